@@ -21,7 +21,7 @@ export interface EntryBody {
    * The buffer that contains the payload, with `frameStartBytes` free bytes before and `frameEndBytes` after it. The
    * log writes its header and padding there, so the payload is appended without being copied.
    */
-  readonly frame?: Uint8Array
+  readonly frame?: Uint8Array | undefined
 }
 
 export interface LogEntry extends EntryBody {

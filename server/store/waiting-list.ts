@@ -30,7 +30,8 @@ export class WaitingList<Call extends { readonly reject: (error: Error) => void 
     const late = this.#waiting.filter(({ untilMs }) => untilMs <= nowMs)
     if (late.length === 0) return
     this.#waiting = this.#waiting.filter(({ untilMs }) => untilMs > nowMs)
-    for (const { call } of late) call.reject(new StoreError('NO_LEADER', message))
+    const error = new StoreError('NO_LEADER', message)
+    for (const { call } of late) call.reject(error)
   }
 
   rejectAll(error: Error): void {

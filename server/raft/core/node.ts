@@ -137,8 +137,11 @@ export class RawNode implements RaftNode {
     const { id, role, log, tracker, transferee, hardState, softState } = this.#raft
     return {
       id,
-      ...hardState,
-      ...softState,
+      term: hardState.term,
+      vote: hardState.vote,
+      commit: hardState.commit,
+      role,
+      leader: softState.leader,
       applied: log.applied,
       lastIndex: log.lastIndex(),
       transferee,

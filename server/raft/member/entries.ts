@@ -23,7 +23,10 @@ const bodyOfPayload = ({ ref }: Payload): EntryBody => (ref === undefined ? empt
 
 export function toLogEntry(entry: Entry): LogEntry {
   const { index, term } = entry
-  if (entry.kind === 'normal') return { ...bodyOfPayload(entry.payload), index, term }
+  if (entry.kind === 'normal') {
+    const { kind, timeMs, operations, payload, frame } = bodyOfPayload(entry.payload)
+    return { kind, timeMs, operations, payload, frame, index, term }
+  }
   return { kind: 'membership', timeMs: 0, operations: 0, payload: encodeChange(entry.change), index, term }
 }
 

@@ -24,6 +24,8 @@ export class Leadership {
   /** The last known leader. */
   #last: NodeId = none
   #isReady = false
+  /** Refused calls share one error, because its stack trace costs more than the rest of a refusal. */
+  #notLeader: StoreError | undefined
 
   constructor(context: LeadershipContext) {
     this.#context = context
@@ -86,7 +88,9 @@ export class Leadership {
   /** Returns the error for calls that only the leader can answer. */
   notLeader(): StoreError {
     const address = this.#context.addressOf(this.#leader)
-    return new StoreError('NOT_LEADER', `Another member leads: ${address ?? this.#leader}.`, address)
+    if (address === undefined || this.#notLeader?.leader !== address)
+      this.#notLeader = new StoreError('NOT_LEADER', `Another member leads: ${address ?? this.#leader}.`, address)
+    return this.#notLeader
   }
 
   #settle(): void {
