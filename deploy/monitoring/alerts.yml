@@ -1,4 +1,5 @@
 # Alerting rules for Prometheus. The scrape job for the nodes must be named "varve".
+# docs/operations.md says what to do at each alert.
 groups:
   - name: varve
     rules:
@@ -16,6 +17,43 @@ groups:
         annotations:
           summary: "No node leads the cluster, so it takes no writes."
           description: "Most of its nodes have to run and reach each other."
+      - alert: VarveQuorumLost
+        expr: varve_cluster_quorum == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} does not reach a majority of the voters."
+          description: "Start the missing members, or repair the network."
+      - alert: VarveStartTakesLong
+        expr: varve_starting == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is still starting."
+          description: "Its /readyz says what it waits for."
+      - alert: VarveDrainForgotten
+        expr: varve_cluster_drained == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is drained, but has not restarted."
+          description: "Restart it, or cancel the drain."
+      # increase() alone would miss a repair that ends before the first scrape.
+      - alert: VarveTableDamaged
+        expr: >-
+          varve_cluster_damaged == 1 or increase(varve_cluster_repairs_total[1h]) > 0
+          or (varve_cluster_repairs_total > 0 and time() - process_start_time_seconds < 3600)
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has found a damaged table."
+          description: "It takes the tables of the leader. Run varve cluster verify, and check its disk."
+      - alert: VarveClockWrong
+        expr: max by (job, member) (abs(varve_cluster_clock_offset_seconds)) > 0.5
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The clock of member {{ $labels.member }} is wrong by {{ $value | humanizeDuration }}."
+          description: "Synchronize it, for example by NTP."
       - alert: VarveLogFailed
         expr: varve_health{state="poisoned"} == 1
         labels: { severity: critical }

@@ -1,5 +1,6 @@
 // `varve cluster` with its subcommands `status` and `transfer`. The others are in cluster/.
 import { Command } from 'commander'
+import { drainSubcommand } from './cluster/drain.ts'
 import { memberSubcommands } from './cluster/members.ts'
 import { recoverSubcommand } from './cluster/recover.ts'
 import { askState, type ClusterState } from './cluster/state.ts'
@@ -15,7 +16,7 @@ export const clusterCommand = (): Command => {
     .addHelpText('after', examples('varve cluster status', 'varve cluster transfer', 'varve cluster transfer node2'))
     .addCommand(statusSubcommand())
     .addCommand(transferSubcommand())
-  for (const subcommand of [...memberSubcommands(), verifySubcommand(), recoverSubcommand()])
+  for (const subcommand of [...memberSubcommands(), drainSubcommand(), verifySubcommand(), recoverSubcommand()])
     cluster.addCommand(subcommand)
   return cluster
 }
@@ -43,7 +44,7 @@ function printStatus(state: ClusterState): void {
     name,
     `${host}:${port}`,
     standing === undefined ? role : `${role} (${standing})`,
-    online ? 'online' : 'offline',
+    `${online ? 'online' : 'offline'}${name === state.drained ? ', drained' : ''}`,
     lag === null ? '' : `lag ${lag}`
   ])
   const widths = [0, 1, 2, 3].map((column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)))

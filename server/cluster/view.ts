@@ -65,7 +65,18 @@ export interface ClusterTime {
   readonly offsets: ReadonlyMap<number, number>
 }
 
+/** Lets one member at a time stop. `drain` and `cancel` need the leader, and reject like the calls of MembershipControl. */
+export interface DrainControl {
+  /** The drained member, by the entries that are applied here. */
+  readonly member: ClusterMember | undefined
+  /** Why this member should not stop; undefined if it can. */
+  obstacle(): Promise<string | undefined>
+  drain(name: string): Promise<void>
+  cancel(name: string): Promise<void>
+}
+
 export interface ClusterView {
+  readonly drains?: DrainControl
   readonly time?: ClusterTime
   readonly verification?: Verification
   readonly snapshotCounts?: { readonly sentBytes: number; readonly receivedBytes: number }

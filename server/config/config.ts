@@ -37,6 +37,7 @@ export interface ServerConfig {
   readonly cluster: {
     readonly name: string
     readonly joinToken?: string | undefined
+    readonly electionTimeoutMs: number
     readonly reads: ReadsConfig
     readonly writes: 'reject' | 'forward'
   }
@@ -99,6 +100,7 @@ export function configOf(values: Values): ServerConfig {
     cluster: {
       name: values['cluster.name'],
       joinToken: values['cluster.join_token'],
+      electionTimeoutMs: values['cluster.election_timeout_ms'],
       reads: readsOf(values),
       writes: values['cluster.writes']
     },

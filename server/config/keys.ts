@@ -66,6 +66,11 @@ const keys = {
   'cluster.name': key(text, 'varve', 'name of the cluster for Sentinel clients'),
   'cluster.join_token': secret('token of `varve cluster add` or `replace`, with which this node joins'),
   'cluster.join_token_file': optional(text, 'file that contains the join token'),
+  'cluster.election_timeout_ms': key(
+    integer(500, 60_000),
+    500,
+    'silence of the leader after which an election can begin; raise it for [distant members](cluster.md#distant-members)'
+  ),
   'cluster.reads': key(
     oneOf('linearizable', 'lease', 'local'),
     'linearizable',

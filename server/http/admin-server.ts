@@ -3,6 +3,7 @@
 //
 //   /livez     200 as long as the event loop runs
 //   /readyz    200 while the server accepts requests, else 503 with the reasons; ?verbose lists every check as JSON
+//   /canstop   like /readyz: 200 if the cluster can do without this member
 //   /metrics   all metrics in the text format of Prometheus
 //   /          the console (console/routes.ts)
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
@@ -17,6 +18,8 @@ export interface AdminOptions {
   readonly port: number
   /** Name of each check → why it fails, or undefined. */
   readonly checks: () => Readonly<Record<string, string | undefined>>
+  /** The same for /canstop. Left out: nothing speaks against a stop. */
+  readonly stopChecks?: () => Promise<Checks>
   readonly metrics: () => Promise<string>
   /** Resolves with undefined for requests that are not for the console. */
   readonly console?: ((request: IncomingMessage) => Promise<Answer | undefined>) | undefined
@@ -122,10 +125,12 @@ export class AdminServer {
         return isVerbose ? verbose({ loop: undefined }) : { status: 200, type: plain, body: 'ok\n' }
       case '/readyz':
         return isVerbose ? verbose(this.#options.checks()) : brief(this.#options.checks())
+      case '/canstop':
+        return (isVerbose ? verbose : brief)((await this.#options.stopChecks?.()) ?? {})
       case '/metrics':
         return { status: 200, type: exposition, body: await this.#options.metrics() }
       default:
-        return { status: 404, type: plain, body: 'there are /livez, /readyz and /metrics\n' }
+        return { status: 404, type: plain, body: 'there are /livez, /readyz, /canstop and /metrics\n' }
     }
   }
 }

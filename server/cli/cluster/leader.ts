@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import { type ClientFlags, targetOf, withTarget } from '../support/address.ts'
 import { type Address, exit, exitCodes } from '../support/exit.ts'
-import type { Target } from '../support/wire.ts'
+import type { Target, Wire } from '../support/wire.ts'
 import { askState, type ClusterState } from './state.ts'
 
 const pollMs = 200
@@ -47,9 +47,14 @@ export class Leader {
   }
 
   /** Sends a subcommand of VARVE.CLUSTER. */
-  async call(...words: readonly string[]): Promise<ReplyValue> {
+  call(...words: readonly string[]): Promise<ReplyValue> {
+    return this.use((wire) => wire.call('VARVE.CLUSTER', ...words))
+  }
+
+  /** Runs the work on a new connection to the leader. */
+  async use<Result>(work: (wire: Wire) => Promise<Result>): Promise<Result> {
     await this.state()
-    return withTarget(this.#target, (wire) => wire.call('VARVE.CLUSTER', ...words))
+    return withTarget(this.#target, work)
   }
 
   async until(isDone: (state: ClusterState) => boolean): Promise<void> {

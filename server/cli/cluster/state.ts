@@ -31,6 +31,7 @@ export interface ClusterState {
   readonly appliedIndex: number
   readonly members: readonly MemberState[]
   readonly version: number | undefined
+  readonly drained: string | undefined
   readonly recoveries: readonly Record<string, string | number>[] | undefined
 }
 
@@ -53,6 +54,7 @@ export async function askState(wire: Wire): Promise<ClusterState> {
     appliedIndex: Number(fields.get('applied_index')),
     members: itemsIn(fields.get('members')).map(memberIn),
     version: numberIn(fields.get('version')),
+    drained: textIn(fields.get('drained')),
     recoveries: recoveries?.map((one) => Object.fromEntries(pairsIn(one)))
   }
 }

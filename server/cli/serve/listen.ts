@@ -62,7 +62,7 @@ export async function listenHttp(
   const { host, port } = config.http
   if (port === undefined) return undefined
   const { AdminServer } = await import('../../http/admin-server.ts')
-  const { checksOf, exposeAll } = await import('../../http/metrics/all.ts')
+  const { checksOf, exposeAll, stopChecksOf } = await import('../../http/metrics/all.ts')
   const { ProcessMetrics } = await import('../../http/metrics/process.ts')
   const { answerConsole } = await import('../../http/console/routes.ts')
   const process = new ProcessMetrics()
@@ -70,6 +70,7 @@ export async function listenHttp(
     server: started.server,
     database: started.served?.database,
     view: started.served?.store.cluster,
+    events: started.served?.events,
     backups: started.server?.view.backups?.status,
     waiting,
     process,
@@ -82,6 +83,7 @@ export async function listenHttp(
       host,
       port,
       checks: () => checksOf(sources()),
+      stopChecks: () => stopChecksOf(sources()),
       console: config.http.console ? (request) => answerConsole(request, started.console ?? waiting()) : undefined,
       // The port for clients logs when the files change.
       tls: tls && { ...tls, onReload: () => {} },

@@ -1,15 +1,18 @@
 // Opens the store that `varve serve` serves: a database alone, or a member of a cluster if the configuration has peers.
 import type { Database } from '../../../lib/index.ts'
+import type { ClusterEvents } from '../../cluster/events.ts'
 import type { ServerConfig } from '../../config/config.ts'
 import type { Effective } from '../../config/load.ts'
 import type { Log } from '../../logging/log.ts'
 import type { NodeOptions } from '../../raft/member/node.ts'
 import type { Store, SystemRecords } from '../../store/store.ts'
 import { databaseExit, exit, exitCodes, messageOf } from '../support/exit.ts'
+import { logClusterEvents } from './cluster-events.ts'
 
 export interface ServedStore {
   readonly store: Store & { readonly records: SystemRecords }
   readonly database: Database<Buffer, Buffer>
+  readonly events?: ClusterEvents
   /** Rejects after an error that prevents the member from writing, so that the process has to end. */
   readonly failed: Promise<never>
   /** Transfers leadership to another member if this one leads and another can take over. */
@@ -64,12 +67,17 @@ async function openMember(directory: string, { config, settings }: Effective, lo
     const node = await startNode(options)
     const { store } = node
     log.info({ cluster: node.view.clusterId, member: node.view.ownId, ...node.address }, 'a member of the cluster')
+    const { events, stop } = logClusterEvents(node.view, config.cluster.electionTimeoutMs, log)
     return {
       store,
+      events,
       database: store.database,
       failed,
       handOver: () => node.handOver(),
-      close: () => node.close()
+      close: () => {
+        stop()
+        return node.close()
+      }
     }
   } catch (error) {
     throw error instanceof Error && 'code' in error ? databaseExit(error) : exit(exitCodes.failed, messageOf(error))
@@ -119,6 +127,7 @@ async function nodeOptions(
     clientTls: cert !== undefined,
     reads: config.cluster.reads.reads === 'lease' ? 'lease' : 'safe',
     insecure: server.insecure,
+    electionTimeoutMs: config.cluster.electionTimeoutMs,
     joinToken: config.cluster.joinToken,
     onWarning: (sentence) => log.warn(sentence),
     onWaiting: (sentence) => log.info(sentence),

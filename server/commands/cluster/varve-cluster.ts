@@ -8,6 +8,7 @@ import type { Caller, ServedCluster } from '../caller.ts'
 import type { Command } from '../command.ts'
 import { container } from '../container.ts'
 import { sessionPlan } from '../session-plan.ts'
+import { drain } from './drain.ts'
 import { notClustered, unlessLeader } from './leader-only.ts'
 import { memberCommands } from './members.ts'
 import { isOnline, lagOfMember } from './replicas.ts'
@@ -40,6 +41,7 @@ function statusOf(cluster: ServedCluster): Reply {
     ['applied_index', integerReply(view.appliedIndex)],
     ['members', arrayReply(view.members.map((member) => memberReply(cluster, member)))],
     ['version', view.version === undefined ? undefined : integerReply(view.version)],
+    ['drained', view.drains?.member && textValue(view.drains.member.name)],
     ['recoveries', view.recoveries && arrayReply(view.recoveries.map(recoveryReply))]
   ])
 }
@@ -112,5 +114,5 @@ function targetFault(view: ClusterView, name: string, target: ClusterMember | un
 
 export const varveCluster = container(
   { name: 'VARVE.CLUSTER', group: 'varve', summary: 'The cluster: its members, and who leads.' },
-  [status, transfer, verify, digests, ...memberCommands]
+  [status, transfer, drain, verify, digests, ...memberCommands]
 )

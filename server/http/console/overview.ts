@@ -37,6 +37,7 @@ const membersOf = (cluster: ServedCluster, access: Access): object[] =>
     role: member.role,
     isOwn: member.id === cluster.view.ownId,
     isOnline: isOnline(cluster, member),
+    isDrained: member.id === cluster.view.drains?.member?.id,
     lag: lagOfMember(cluster, member),
     address: hasRole(access, 'read') ? endpointOf(member) : undefined
   }))

@@ -1,9 +1,10 @@
 // All metrics of a server as one text, and the checks for its readiness.
 import type { Database } from '../../../lib/index.ts'
 import type { BackupStatus } from '../../backup/backups.ts'
+import type { ClusterEvents } from '../../cluster/events.ts'
 import { type ClusterView, leaderOf } from '../../cluster/view.ts'
 import { CertificateFiles } from '../../net/certificates.ts'
-import { type ClusterFigures, exposeCluster } from './cluster.ts'
+import { type ClusterFigures, exposeCluster, exposeEvents } from './cluster.ts'
 import { exposeEngine } from './engine.ts'
 import { Exposition } from './exposition.ts'
 import { exposeBackups, exposeCertificates } from './operations.ts'
@@ -16,6 +17,7 @@ export interface MetricSources {
   readonly database: Pick<Database, 'stats' | 'health'> | undefined
   /** The cluster of a member that does not serve yet. */
   readonly view?: ClusterView | undefined
+  readonly events?: ClusterEvents | undefined
   /** What a starting server waits for. */
   readonly waiting?: () => string
   readonly backups?: BackupStatus | undefined
@@ -26,7 +28,7 @@ export interface MetricSources {
 
 /** The metric families in a fixed order. */
 export async function exposeAll(sources: MetricSources): Promise<string> {
-  const { server, database, view, backups, process, nodeId, version } = sources
+  const { server, database, view, events, backups, process, nodeId, version } = sources
   const to = new Exposition()
   to.gauge('varve_build_info', 'Always 1; its labels say what runs.', [
     { labels: { version, node: nodeId, nodejs: globalThis.process.version }, value: 1 }
@@ -36,6 +38,7 @@ export async function exposeAll(sources: MetricSources): Promise<string> {
   if (server !== undefined) exposeServer(to, server)
   const cluster = server?.cluster ?? (view && { view, watch: { switches: 0 } })
   if (cluster !== undefined) exposeCluster(to, cluster)
+  if (events !== undefined) exposeEvents(to, events)
   if (backups !== undefined) exposeBackups(to, backups)
   exposeCertificates(to, CertificateFiles.expiries())
   await process.expose(to)
@@ -57,8 +60,16 @@ export function checksOf({
     log: health === 'poisoned' ? 'a write of the log failed: start the server again' : undefined,
     disk: health === 'stopped' ? 'the disk is full: puts are refused until there is space' : undefined,
     ...(server.cluster === undefined ? {} : { leader: leaderFault(server.cluster) }),
-    ...(server.cluster?.view.damage === undefined ? {} : { tables: damaged })
+    ...(server.cluster?.view.damage === undefined ? {} : { tables: damaged }),
+    ...(isDrained(server.cluster?.view) ? { drain: 'this member is drained: restart it, or cancel the drain' } : {})
   }
+}
+
+const isDrained = (view: ClusterView | undefined): boolean =>
+  view !== undefined && view.drains?.member?.id === view.ownId
+
+export async function stopChecksOf({ database, view }: Pick<MetricSources, 'database' | 'view'>): Promise<Checks> {
+  return { cluster: database === undefined ? 'The server is starting.' : await view?.drains?.obstacle() }
 }
 
 const damaged = 'a table of this member is damaged: it takes the tables of the leader'

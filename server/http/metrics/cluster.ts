@@ -1,4 +1,5 @@
 // Metrics of a cluster member: its role, the leader, and the progress of this member and its peers.
+import type { ClusterEvents } from '../../cluster/events.ts'
 import { type ClusterView, lagOf, leaderOf, type MemberRole, memberOf, ownOf } from '../../cluster/view.ts'
 import type { RelayCounts } from '../../commands/pubsub/broker.ts'
 import type { Exposition } from './exposition.ts'
@@ -30,10 +31,24 @@ export function exposeCluster(to: Exposition, { view, watch, relayed }: ClusterF
   const { damage, repairs = 0 } = view
   to.gauge('varve_cluster_damaged', 'Whether a table of this member is damaged and being replaced.', damage ? 1 : 0)
   to.counter('varve_cluster_repairs_total', 'How often this member has replaced damaged tables.', repairs)
+  const voters = view.members.filter((member) => member.role !== 'learner')
+  to.gauge('varve_cluster_voters', 'Members that vote.', voters.length)
+  to.gauge('varve_cluster_drained', 'Whether this member is drained.', view.drains?.member?.id === view.ownId ? 1 : 0)
   exposePeers(to, view)
   exposeClocks(to, view)
   exposeSnapshots(to, view)
   if (relayed !== undefined) exposeRelayed(to, relayed)
+}
+
+export function exposeEvents(to: Exposition, events: ClusterEvents): void {
+  to.gauge('varve_cluster_quorum', 'Whether this member belongs to a working majority.', events.hasQuorum ? 1 : 0)
+  to.counter(
+    'varve_cluster_elections_total',
+    'Terms in which this member has seen a leader.',
+    events.countOf('elected')
+  )
+  to.counter('varve_cluster_peer_losses_total', 'Lost connections to other members.', events.countOf('peer-lost'))
+  to.counter('varve_cluster_quorum_losses_total', 'Losses of the quorum.', events.countOf('quorum-lost'))
 }
 
 function exposeClocks(to: Exposition, { time, members }: ClusterView): void {

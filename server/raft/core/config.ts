@@ -21,6 +21,7 @@ export function checkedConfig(config: RaftConfig): Settings {
   whole(config, 'id', none + 1)
   whole(config, 'heartbeatTicks', 1)
   whole(config, 'electionTicks', 2)
+  whole(config, 'electionTicksMin', 2)
   whole(config, 'electionSeed', 0)
   whole(config, 'readIdStart', 0)
   whole(config, 'applied', 0)
@@ -31,6 +32,7 @@ export function checkedConfig(config: RaftConfig): Settings {
   whole(config, 'inflightBytesMax', 1)
   const settings: Settings = {
     ...config,
+    electionTicksMin: Math.min(config.electionTicksMin ?? noLimit, config.electionTicks),
     readIdStart: config.readIdStart ?? 1,
     applied: config.applied ?? 0,
     applyingBytesMax: config.applyingBytesMax ?? Math.max(1, config.messageBytesMax),

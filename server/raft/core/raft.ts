@@ -78,7 +78,7 @@ export class Raft {
     this.id = settings.id
     this.log = new RaftLog(storage, settings.applyingBytesMax)
     this.tracker = new Tracker(settings)
-    this.reads = new Reads(settings.id, settings.electionTicks, settings.reads === 'lease')
+    this.reads = new Reads(settings.id, settings.electionTicksMin, settings.reads === 'lease')
     this.readId = settings.readIdStart
     this.#spread = new Spread(settings.electionSeed)
   }

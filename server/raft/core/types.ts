@@ -75,6 +75,8 @@ export interface RaftConfig {
   readonly id: NodeId
   /** A follower that hears from no leader campaigns after this many ticks, or up to twice as many. */
   readonly electionTicks: number
+  /** The lowest `electionTicks` that any node of the group may have. A lease is shorter. Default: `electionTicks`. */
+  readonly electionTicksMin?: number
   readonly heartbeatTicks: number
   /**
    * The seed of the random election timeouts. It must differ between the nodes of a group, and between the runs of a

@@ -29,6 +29,7 @@ import type { NodeMetadata } from './node-metadata.ts'
 import { entryPayloads } from './payloads.ts'
 import { type PeerServiceOptions, PeerServices, peerLinkOf } from './peer-services.ts'
 import { removeWorkingCopies } from './recovery/working-copy.ts'
+import { tickMs, timeoutsOf } from './timing.ts'
 import { MemberView } from './view.ts'
 
 export interface NodeOptions extends PeerServiceOptions, EnteringOptions {
@@ -45,6 +46,7 @@ export interface NodeOptions extends PeerServiceOptions, EnteringOptions {
   readonly clientTls: boolean
   /** `lease` lets leaders answer reads from their lease. It must be the same on all members. */
   readonly reads?: 'safe' | 'lease'
+  readonly electionTimeoutMs?: number
   readonly insecure: boolean
   readonly onNotice: (notice: Notice) => void
   /** A table of this member is damaged; undefined: all its tables were replaced by those of the leader. */
@@ -55,16 +57,12 @@ export interface NodeOptions extends PeerServiceOptions, EnteringOptions {
   readonly onFailure: (error: Error) => void
 }
 
-const tickMs = 25
 const memberIdMax = 2 ** 48 - 1
-/** The number of ticks for which the other members leave the first campaign of a new cluster to the chosen member. */
-const firstTicks = 80
 /** How long a stopping leader waits for the transfer of its leadership. */
 const transferTimeoutMs = 1_500
 /** A request for tables is dropped if more bytes than this are queued for the leader. */
 const requestQueueBytesMax = 2 ** 20
-const timing: Omit<RaftConfig, 'id' | 'electionSeed' | 'readIdStart' | 'reads'> = {
-  electionTicks: 20,
+const timing: Omit<RaftConfig, 'id' | 'electionTicks' | 'electionSeed' | 'readIdStart' | 'reads'> = {
   heartbeatTicks: 2,
   messageBytesMax: 1 << 20,
   inflightMessagesMax: 256,
@@ -134,6 +132,7 @@ class NodeParts {
     this.#transport = await Transport.listen({
       identity: this.#identity(clusterId),
       expected: peers,
+      limits: timeoutsOf(this.#options.electionTimeoutMs).transport,
       listen,
       clock,
       random: Math.random,
@@ -163,6 +162,7 @@ class NodeParts {
 
   async begin(plan: Plan | undefined): Promise<ClusterNode> {
     const { directory, clock, clientTls, reads = 'safe' } = this.#options
+    const { core, firstTicks } = timeoutsOf(this.#options.electionTimeoutMs)
     const transport = this.#transport as Transport
     const member = await openMember(directory, this.#engineOptions())
     const { clusterId } = member.identity
@@ -174,7 +174,13 @@ class NodeParts {
     this.#contacts = contacts
     const store: ClusterMember = new ClusterMember({
       member,
-      config: { ...timing, reads, electionSeed: randomInt(2 ** 31), readIdStart: randomBytes(6).readUIntBE(0, 6) },
+      config: {
+        ...timing,
+        ...core,
+        reads,
+        electionSeed: randomInt(2 ** 31),
+        readIdStart: randomBytes(6).readUIntBE(0, 6)
+      },
       send: (messages) => {
         for (const message of messages) transport.send(message)
       },
@@ -194,13 +200,14 @@ class NodeParts {
       onDamage: (damage) => this.#damageChanged(damage)
     })
     this.#store = store
+    const view = this.#viewOf(store, transport, clusterId, clientTls)
     const services = new PeerServices(
-      { member, store, transport, members: () => this.#members, newId: randomUUID },
+      { member, store, transport, view, members: () => this.#members, newId: randomUUID },
       this.#options
     )
     this.#services = services
-    const view = this.#viewOf(store, transport, clusterId, clientTls)
     this.#view = view
+    view.drains = services.drains
     view.time = store.time
     view.verification = services.verifier
     view.snapshotCounts = services.snapshotCounts

@@ -1,13 +1,15 @@
-// PeerServices: the work that members do for each other outside of the log, over the transport of a node: snapshots and
-// digests.
+// PeerServices: the work that members do for each other outside of the log, over the transport of a node: snapshots,
+// digests and drains.
 import type { Member } from '../../../lib/replica/member.ts'
 import { PeerCalls } from '../../cluster/peer-calls.ts'
 import { peerMessageKindOf } from '../../cluster/peer-messages.ts'
+import type { ClusterView } from '../../cluster/view.ts'
 import type { NodeId } from '../core/types.ts'
 import type { SnapshotContext } from '../snapshots/context.ts'
 import { defaultSnapshotBytesPerSecond, Snapshots } from '../snapshots/snapshots.ts'
 import type { Transport } from '../transport/transport.ts'
 import { Verifier, type VerifierContext } from '../verification/verifier.ts'
+import { Drains } from './drains.ts'
 import type { ClusterMember } from './member.ts'
 
 export interface PeerServiceOptions extends Pick<SnapshotContext, 'directory' | 'clock'> {
@@ -20,6 +22,7 @@ export interface PeerServicesContext extends Pick<VerifierContext, 'members' | '
   readonly member: Member
   readonly store: ClusterMember
   readonly transport: Transport
+  readonly view: ClusterView
 }
 
 /** Above the bytes of the appends in flight to a peer, so that these do not displace the messages. */
@@ -35,10 +38,11 @@ export class PeerServices {
   readonly snapshots: Snapshots
   readonly snapshotCounts = { sentBytes: 0, receivedBytes: 0 }
   readonly verifier: Verifier
+  readonly drains: Drains
   readonly #calls: PeerCalls
   readonly #store: ClusterMember
 
-  constructor({ member, store, transport, members, newId }: PeerServicesContext, options: PeerServiceOptions) {
+  constructor({ member, store, transport, view, members, newId }: PeerServicesContext, options: PeerServiceOptions) {
     const { directory, clock, snapshotBytesPerSecond = defaultSnapshotBytesPerSecond, onSnapshot = () => {} } = options
     const { sendPeerMessage, isOutdated } = peerLinkOf(transport)
     const calls = new PeerCalls({
@@ -62,6 +66,7 @@ export class PeerServices {
       send: (message, bytes) => transport.sendSnapshot(message, bytes),
       onEvent: onSnapshot
     })
+    this.drains = new Drains({ view, store, calls, clock, isOutdated, run: newId() })
     this.verifier = new Verifier({
       member,
       calls,
@@ -86,6 +91,7 @@ export class PeerServices {
   close(): void {
     this.snapshots.close()
     this.verifier.close()
+    this.drains.close()
     this.#calls.close()
   }
 }

@@ -7,6 +7,7 @@ import type {
   ClusterMember,
   ClusterTime,
   ClusterView,
+  DrainControl,
   MemberRole,
   PeerMessages,
   PeerProgress
@@ -128,6 +129,7 @@ export class MemberView implements ClusterView {
   damage: string | undefined
   repairs = 0
   membership: MembershipControl | undefined
+  drains?: DrainControl
   time?: ClusterTime
   verification?: Verification
   snapshotCounts?: { readonly sentBytes: number; readonly receivedBytes: number }

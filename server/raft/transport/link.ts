@@ -20,8 +20,6 @@ import type { MemberInfo } from './identity.ts'
 import type { SteadyLane } from './lanes.ts'
 import type { Wiring } from './wiring.ts'
 
-const staleDialMs = 250
-
 export interface LinkEvents {
   onReady(link: Link, welcome: Welcome): void
   onEnd(link: Link, cause: EndCause): void
@@ -138,11 +136,12 @@ export class Link {
 
   /**
    * Dials again at once, because the peer is known to be reachable. An attempt in progress that is older than
-   * `staleDialMs` is replaced, since it was probably lost.
+   * a quarter of `dialMs` is replaced, since it was probably lost.
    */
   wake(): void {
     if (this.#isClosed || this.#state === 'ready') return
-    if (this.#state === 'dialling' && this.#wiring.clock.nowMs() - this.#dialledMs < staleDialMs) return
+    const { clock, limits } = this.#wiring
+    if (this.#state === 'dialling' && clock.nowMs() - this.#dialledMs < limits.dialMs / 4) return
     this.#cancel()
     this.#failures = 0
     this.#dial()

@@ -201,7 +201,7 @@ async function examplesOf(): Promise<string[]> {
 const isServe = (line: string): boolean => /\bvarve serve\b/.test(line)
 /** These need real members. Tests in test/processes/cluster/ run them. */
 const changesMembers = (line: string): boolean =>
-  /^varve cluster (add|replace|remove|promote|verify|upgrade|recover) /.test(line)
+  /^varve cluster (add|replace|remove|promote|drain|verify|upgrade|recover) /.test(line)
 
 describe('the examples of --help', () => {
   test('succeed', async () => {

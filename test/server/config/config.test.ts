@@ -120,6 +120,7 @@ describe('valid configurations', () => {
       'a text in UTF-8': ['"x"', 'x'],
       'a duration from 1s to 24d, such as 30m or 6h': ['6h', '6h'],
       'a size of at least 1MiB, such as 64MiB': ['1MiB', '1MiB'],
+      'a whole number from 500 to 60000': ['2000', '2000'],
       'true or false': ['true', 'true'],
       'letters from KEAg$xnm that include K or E': ['Ex', 'Ex'],
       'a list': ['[{ host: a, port: 1 }]', 'a:1'],

@@ -18,7 +18,7 @@ export function showMembers({ cluster }, mayAct) {
   if (!mayAct) setText('join', '')
 }
 
-function memberRow({ name, role, isOwn, isOnline, lag, address }, mayChange) {
+function memberRow({ name, role, isOwn, isOnline, isDrained, lag, address }, mayChange) {
   const button = (text, work) =>
     element(
       'button',
@@ -26,9 +26,10 @@ function memberRow({ name, role, isOwn, isOnline, lag, address }, mayChange) {
       text
     )
   const actions = element('td', {})
-  if (mayChange && role === 'follower' && isOnline) actions.append(button('Make leader', transfer))
+  if (mayChange && role === 'follower' && isOnline && !isDrained) actions.append(button('Make leader', transfer))
   if (mayChange && !isOwn) actions.append(button('Remove', remove))
-  const state = isOnline ? role : element('span', { className: 'bad' }, `${role}, offline`)
+  const standing = isDrained ? `${role}, drained` : role
+  const state = isOnline ? standing : element('span', { className: 'bad' }, `${standing}, offline`)
   return row(
     isOwn ? `${name} (this node)` : name,
     state,
