@@ -28,7 +28,7 @@ export interface Access {
 
 export interface ClusterOptions extends Access {
   /** Additional lines for the configuration of each node. */
-  readonly yaml?: string
+  readonly yaml?: string | ((id: number) => string)
   /** The command line program with which the nodes start. Default: that of this project. */
   readonly program?: string
   /** The data directory of each node. Default: a temporary directory. */
@@ -61,7 +61,7 @@ server: { port: ${port} }
 replication: { port: ${peer[i]} }
 peers: [${others.join(', ')}]
 storage: { data_dir: ${data} }
-${yaml}`
+${typeof yaml === 'string' ? yaml : yaml(id)}`
       writeFileSync(configOf(directory, id), text)
       return { id, port, directory: data, child: spawnNode(directory, id, program), said: '' }
     })
