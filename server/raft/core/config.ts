@@ -30,6 +30,7 @@ export function checkedConfig(config: RaftConfig): Settings {
   whole(config, 'uncommittedBytesMax', 0)
   whole(config, 'inflightMessagesMax', 1)
   whole(config, 'inflightBytesMax', 1)
+  whole(config, 'catchUpBytesPerTick', 1)
   const settings: Settings = {
     ...config,
     electionTicksMin: Math.min(config.electionTicksMin ?? noLimit, config.electionTicks),
@@ -37,6 +38,7 @@ export function checkedConfig(config: RaftConfig): Settings {
     applied: config.applied ?? 0,
     applyingBytesMax: config.applyingBytesMax ?? Math.max(1, config.messageBytesMax),
     uncommittedBytesMax: config.uncommittedBytesMax ?? noLimit,
+    catchUpBytesPerTick: config.catchUpBytesPerTick ?? noLimit,
     inflightBytesMax: config.inflightBytesMax ?? noLimit
   }
   invariant(config.electionTicks > config.heartbeatTicks, 'electionTicks must be more than heartbeatTicks')

@@ -60,6 +60,7 @@ export function stepHeartbeatResponse(raft: Raft, { from, round }: HeartbeatResp
   const peer = raft.tracker.progress(from)
   if (peer === undefined) return
   peer.isActive = true
+  peer.silentTicks = 0
   peer.isFlowPaused = false
   // A probed peer gets an append even if it has every entry: its answer returns it to `replicate`.
   if (peer.match < raft.log.lastIndex() || peer.state === 'probe') sendAppend(raft, peer, true)

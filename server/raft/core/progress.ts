@@ -16,6 +16,7 @@ import type { LogIndex, NodeId, ProgressState, ProgressStatus } from './types.ts
 export interface FlowLimits {
   readonly inflightMessagesMax: number
   readonly inflightBytesMax: number
+  readonly catchUpBytesPerTick?: number
 }
 
 export class Progress {
@@ -29,6 +30,10 @@ export class Progress {
   isActive = false
   isFlowPaused = false
   isLearner: boolean
+  /** The ticks since the peer has last answered a heartbeat. */
+  silentTicks = 0
+  /** The bytes that may be sent before the peer has to wait (catch-up.ts). */
+  allowanceBytes: number
   // The highest commit index that was sent to the peer.
   #sentCommit: LogIndex = 0
 
@@ -36,6 +41,7 @@ export class Progress {
     this.id = id
     this.next = Math.max(next, 1)
     this.isLearner = isLearner
+    this.allowanceBytes = limits.catchUpBytesPerTick ?? Number.POSITIVE_INFINITY
     this.inflight = new Inflight(limits.inflightMessagesMax, limits.inflightBytesMax)
   }
 

@@ -101,7 +101,9 @@ function fitsUncommittedLimit({ uncommittedBytes, settings }: Raft, entries: rea
 
 // The leader acknowledges its own entries through a message, as its peers do, once they are durable.
 function append(raft: Raft, entries: readonly Entry[]): void {
-  raft.uncommittedBytes += totalPayloadBytes(entries)
+  const bytes = totalPayloadBytes(entries)
+  raft.uncommittedBytes += bytes
+  for (const peer of raft.tracker.peers) peer.allowanceBytes += bytes
   raft.log.append(entries)
   const { id, term } = raft
   const index = raft.log.lastIndex()

@@ -1,5 +1,6 @@
 // Sends the leader's messages to its peers (appends, snapshots, heartbeats), and commits entries.
 
+import { isThrottled, spendAllowance } from './catch-up.ts'
 import { totalPayloadBytes } from './entry.ts'
 import { invariant } from './invariant.ts'
 import type { Progress } from './progress.ts'
@@ -17,6 +18,7 @@ export function sendAppend(raft: Raft, peer: Progress, sendIfEmpty: boolean): bo
   const logTerm = log.term(index)
   if (logTerm === undefined) return sendSnapshot(raft, peer)
   if (raft.held.size > 0 && raft.held.has(peer.id)) return false
+  if (isThrottled(raft, peer)) return false
   let entries: readonly Entry[] | undefined = []
   // A peer whose in-flight window is full still gets empty appends: if all appends in flight were lost, its rejection
   // of the empty one reveals that.
@@ -27,7 +29,9 @@ export function sendAppend(raft: Raft, peer: Progress, sendIfEmpty: boolean): bo
   if (entries === undefined) return sendSnapshot(raft, peer)
   const commit = log.committed
   raft.send({ kind: 'append', to: peer.id, from: id, term, index, logTerm, entries, commit })
-  peer.sentEntries(entries.length, totalPayloadBytes(entries))
+  const bytes = totalPayloadBytes(entries)
+  peer.sentEntries(entries.length, bytes)
+  spendAllowance(raft, peer, bytes)
   peer.sentCommit(commit)
   return true
 }

@@ -1,12 +1,13 @@
 // Everything that time triggers: elections, heartbeats, quorum checks, and the end of a leadership transfer that takes
 // too long.
 
+import { renewAllowance } from './catch-up.ts'
 import { campaign } from './election.ts'
 import { checkQuorum } from './leader.ts'
 import { maybeLeaveJoint } from './proposals.ts'
 import type { Raft } from './raft.ts'
 import { releaseReads } from './reading.ts'
-import { sendHeartbeats } from './replication.ts'
+import { sendAppend, sendHeartbeats } from './replication.ts'
 import { none } from './types.ts'
 
 export function tick(raft: Raft): void {
@@ -25,6 +26,10 @@ function tickElection(raft: Raft): void {
 function tickLeader(raft: Raft): void {
   const { settings } = raft
   raft.reads.tick()
+  for (const peer of raft.tracker.peers) {
+    peer.silentTicks++
+    if (renewAllowance(raft, peer)) while (sendAppend(raft, peer, false));
+  }
   raft.heartbeatElapsed++
   if (raft.electionElapsed >= settings.electionTicks) {
     raft.electionElapsed = 0

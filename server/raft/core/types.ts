@@ -108,6 +108,8 @@ export interface RaftConfig {
   readonly inflightMessagesMax: number
   /** Default: no limit. */
   readonly inflightBytesMax?: number
+  /** The rate at which a peer makes up for entries that it has missed (catch-up.ts). Default: no limit. */
+  readonly catchUpBytesPerTick?: number
   /**
    * A leader that hears from no quorum for an election timeout steps down, and voters that hear from a leader do not
    * vote.

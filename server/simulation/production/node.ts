@@ -300,6 +300,7 @@ export class ProductionNode {
         heartbeatTicks,
         messageBytesMax,
         inflightMessagesMax,
+        catchUpBytesPerTick: settings.catchUpBytesPerTick,
         electionSeed: this.#random.next(),
         readIdStart: this.#random.next() * 2 ** 20,
         checkQuorum: true,

@@ -22,6 +22,7 @@ export interface NodeSettings {
   readonly heartbeatTicks: number
   readonly messageBytesMax: number
   readonly inflightMessagesMax: number
+  readonly catchUpBytesPerTick: number
   readonly memtableBytes: number
   readonly tableBytes: number
   readonly blockCacheBytes: number
@@ -65,6 +66,7 @@ export function drawSettings(random: Random, tuning: ProductionTuning): Producti
     heartbeatTicks: 2,
     messageBytesMax: random.oneOf([0, 1000, 1 << 20]),
     inflightMessagesMax: random.oneOf([1, 4, 256]),
+    catchUpBytesPerTick: random.stream('catch-up').oneOf([2 * KiB, 16 * KiB, 1 << 20]),
     memtableBytes: tuning.memtableBytes ?? random.oneOf([16 * KiB, 16 * KiB, 64 * KiB]),
     tableBytes: random.oneOf([32 * KiB, 64 * KiB]),
     blockCacheBytes: random.oneOf([0, 64 * KiB]),
