@@ -87,6 +87,8 @@ export interface ClusterView {
   /** The cluster version, which decides the kinds of records and files that members may write. */
   readonly version?: number
   readonly recoveries?: readonly Recovery[]
+  /** A call of `transferLeadership` is in progress. */
+  readonly isHandingOver?: boolean
   readonly clusterId: string
   readonly ownId: string
   /** All members including this one, in a stable order. */

@@ -24,6 +24,7 @@ export class Leadership {
   /** The last known leader. */
   #last: NodeId = none
   #isReady = false
+  #isHolding = false
   /** Refused calls share one error, because its stack trace costs more than the rest of a refusal. */
   #notLeader: StoreError | undefined
 
@@ -55,17 +56,27 @@ export class Leadership {
    * if no leader is known in time.
    */
   whenReady(): Promise<void> | undefined {
-    if (this.#isReady && this.#waiting.count === 0) return undefined
+    if (this.#isReady && !this.#isHolding && this.#waiting.count === 0) return undefined
     return new Promise((resolve, reject) => {
       this.#waiting.add({ resolve, reject }, this.#context.nowMs())
       this.#settle()
     })
   }
 
+  get isHolding(): boolean {
+    return this.#isHolding
+  }
+
+  /** Makes further calls of `whenReady` wait although this member leads, at most until it loses the leadership. */
+  hold(isHolding: boolean): void {
+    this.#isHolding = isHolding
+    this.#settle()
+  }
+
   roleChanged({ leader, role }: SoftState): void {
     this.#leader = role === 'leader' ? this.#context.id : leader
     if (this.#leader !== none) this.#last = this.#leader
-    if (role !== 'leader') this.#isReady = false
+    if (role !== 'leader') this.#isReady = this.#isHolding = false
     this.#settle()
   }
 
@@ -95,7 +106,7 @@ export class Leadership {
 
   #settle(): void {
     const isElsewhere = this.#leader !== none && !this.isLeader
-    if (!this.#isReady && !isElsewhere) return
+    if (this.#isHolding || (!this.#isReady && !isElsewhere)) return
     for (let call = this.#waiting.shift(); call !== undefined; call = this.#waiting.shift()) {
       if (this.#isReady) call.resolve()
       else call.reject(this.notLeader())

@@ -314,7 +314,7 @@ class NodeParts {
       lastLeader: () =>
         store.leadership.lastLeader === none ? this.#metadata.lastLeader : store.leadership.lastLeader,
       tls,
-      transfer: (to) => store.transferLeader(to),
+      transfer: (to) => store.handover.begin(to),
       sendPeerMessage: (to, message, queueBytesMax) => transport.sendPeerMessage(to, message, queueBytesMax)
     })
   }

@@ -20,6 +20,7 @@ import { MemberDatabases } from './databases.ts'
 import { DiskSpace } from './disk-space.ts'
 import { Driver } from './driver.ts'
 import { isOfSystem } from './entries.ts'
+import { Handover } from './handover.ts'
 import { Inbox } from './inbox.ts'
 import { Leadership } from './leadership.ts'
 import { LeaseClock } from './lease-clock.ts'
@@ -37,6 +38,7 @@ const defaultTickMs = 25
 export class RaftMember {
   readonly databases: MemberDatabases
   readonly time: LogTime
+  readonly handover: Handover
   readonly participation: Participation | undefined
   readonly #options: ClusterMemberOptions
   protected readonly member: Member
@@ -83,6 +85,7 @@ export class RaftMember {
     this.#disks = disks
     const { applied } = log
     this.writes = new LeaderWrites({ databases, driver, leadership, reads, time, disks, applied, nowMs, atEnd })
+    this.handover = new Handover(driver, leadership, this.writes)
     this.#records = memberRecords({
       database: member.database,
       readBarrier: () => this.refresh(),
@@ -166,6 +169,7 @@ export class RaftMember {
     this.#addMissedTicks()
     this.#leaseClock?.tick()
     this.#driver.tick()
+    this.handover.tick()
     this.#leadership.tick()
     this.repair.tick()
     this.#maintenance.tick()

@@ -49,6 +49,7 @@ export class MemberView implements ClusterView {
   readonly #messageListeners = new Set<(from: string, message: Buffer) => void>()
   /** The term of the last known leader. */
   #epoch = 0
+  #transfers = 0
 
   constructor(context: MemberViewContext) {
     this.#context = context
@@ -158,6 +159,10 @@ export class MemberView implements ClusterView {
     for (const listener of [...this.#listeners]) listener()
   }
 
+  get isHandingOver(): boolean {
+    return this.#transfers > 0
+  }
+
   transferLeadership(to?: string, timeoutMs = defaultTimeoutMs): Promise<string> {
     const { leader, progress } = this.#context.status()
     const { ownId } = this.#context
@@ -175,7 +180,9 @@ export class MemberView implements ClusterView {
 
   #transferTo(target: NodeId, timeoutMs: number): Promise<string> {
     return new Promise((resolve, reject) => {
+      this.#transfers++
       const end = (act: () => void) => {
+        this.#transfers--
         cancel()
         stop()
         act()

@@ -127,6 +127,14 @@ export class LeaderWrites {
     this.#backlog.tick()
   }
 
+  /** Resolves once the accepted calls are answered. */
+  async idle(): Promise<void> {
+    await this.#queue.idle()
+    // Writes to the system space do not pass through the queue.
+    if (this.#leadership.isReady && this.#proposed > this.#applied)
+      await this.#proposals.wait(this.#proposed).catch(() => undefined)
+  }
+
   /** Refuses new calls, and resolves once the accepted ones are answered. */
   finish(): Promise<void> {
     this.#isClosing = true

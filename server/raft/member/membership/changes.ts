@@ -29,6 +29,9 @@ interface Request {
   readonly reject: (error: unknown) => void
 }
 
+/** A leaving member that is online stays for this long, so that its server can move its clients to other members. */
+const leavingTicks = 60
+
 export class MembershipChanges implements MembershipControl {
   readonly #context: ChangesContext
   readonly #proposals = new Proposals()
@@ -36,6 +39,7 @@ export class MembershipChanges implements MembershipControl {
   /** A learner has caught up if it gets all entries up to `index` within an election timeout. */
   #round: { readonly index: LogIndex; ticks: number } | undefined
   #isFlushing = false
+  #leaving: { readonly id: NodeId; ticks: number } | undefined
 
   constructor(context: ChangesContext) {
     this.#context = context
@@ -127,8 +131,13 @@ export class MembershipChanges implements MembershipControl {
     const candidates = roster.members.filter(({ id }) => learners.includes(id))
     const leaving = candidates.find(({ standing }) => standing === 'leaving')
     const ready = candidates.find(({ id, standing }) => standing === undefined && this.#hasCaughtUp(id, roster.index))
-    if (leaving !== undefined) this.#attempt(rules.endRemoval(situation, leaving))
+    if (leaving !== undefined && this.#hasLeft(leaving.id)) this.#attempt(rules.endRemoval(situation, leaving))
     else if (ready !== undefined) this.#attempt({ roster, changes: [{ kind: 'voter', id: ready.id }] })
+  }
+
+  #hasLeft(id: NodeId): boolean {
+    if (this.#leaving?.id !== id) this.#leaving = { id, ticks: 0 }
+    return ++this.#leaving.ticks > leavingTicks || !this.#context.peers.isConnected(id)
   }
 
   #hasCaughtUp(id: NodeId, rosterIndex: LogIndex): boolean {
