@@ -6,21 +6,17 @@ import type { Socket } from 'node:net'
 import { exposureFault } from './auth/exposure.ts'
 import { Users } from './auth/users.ts'
 import type { Backups } from './backup/backups.ts'
-import { type LeaderSwitch, LeaderWatch } from './cluster/leader-watch.ts'
 import { Activity } from './commands/activity/activity.ts'
 import type { Caller, ScriptMessage, ServedCluster, ServerView } from './commands/caller.ts'
-import { listensToSentinels, publishSwitch } from './commands/cluster/sentinel-events.ts'
-import { isTransferring } from './commands/cluster/varve-cluster.ts'
 import { CursorTable } from './commands/keys/cursors.ts'
 import { Broker } from './commands/pubsub/broker.ts'
-import { Relay } from './commands/pubsub/relay.ts'
 import { closeRevokedSubscribers } from './commands/pubsub/rights.ts'
 import { type SlowEntry, SlowLog } from './commands/server/slow-log.ts'
 import { Statistics } from './commands/server/statistics.ts'
 import { commands } from './commands/table.ts'
 import { TrackingTable } from './commands/tracking/table.ts'
 import { version } from './config/version.ts'
-import { Forwarder } from './forwarding/forwarding.ts'
+import { ClusterClients } from './forwarding/cluster-clients.ts'
 import { type Address, type Connection, endAndLinger, type Listener } from './net/connection.ts'
 import { NodeListener } from './net/node-listener.ts'
 import { Reactor } from './net/reactor.ts'
@@ -43,13 +39,15 @@ export interface ServerOptions {
   readonly masterName?: string
   /** The consistency of clients' reads, for stores that offer several. */
   readonly reads?: ReadConsistency | undefined
-  /** Forwards writes to the leader when this member is a follower. */
-  readonly forwardsWrites?: boolean
+  /** Forwards writes to the leader when this member is a follower. `auto`: as in `cluster.writes`. */
+  readonly forwardsWrites?: boolean | 'auto'
   /** The keyspace notifications at the start, in the letters of `notify-keyspace-events`. */
   readonly keyspaceEvents?: string | undefined
   readonly host?: string
   /** 0 lets the system choose. */
   readonly port?: number
+  /** A member serves clients of Redis Cluster on the first of these ports that is free. */
+  readonly clusterPorts?: readonly number[]
   readonly limits?: Partial<Limits>
   /** Without users, every client has all permissions. */
   readonly users?: Users | undefined
@@ -75,6 +73,7 @@ const connectionsBeyondMax = 100
 
 export class Server {
   #listener: Listener | undefined
+  #clusterListener: Listener | undefined
   readonly #store: Store
   /** The store for connections that sent READONLY. */
   readonly #localStore: Store | undefined
@@ -89,14 +88,13 @@ export class Server {
   readonly #memory: Memory
   readonly #clock: Clock
   readonly #tlsAcceptor: TlsAcceptor | undefined
-  readonly #leaderWatch: LeaderWatch | undefined
   readonly #broker = new Broker()
   readonly #activity: Activity
-  readonly #relay: Relay | undefined
-  readonly #forwarder: Forwarder | undefined
+  readonly #clusterClients: ClusterClients | undefined
   #stopSweeps = () => {}
   #stopWatchingUsers = () => {}
   #lastId = 0
+  #draining: Promise<void> | undefined
   #stopping: Promise<void> | undefined
 
   private constructor(options: ServerOptions) {
@@ -110,9 +108,7 @@ export class Server {
     this.#clock = options.clock ?? systemClock
     this.#memory = new Memory(this.#limits, () => this.#sessions.values())
     this.#tlsAcceptor = options.tls && this.#makeTlsAcceptor(options.tls)
-    this.#leaderWatch = this.#watchLeader(options)
-    this.#relay = options.store.cluster && new Relay(options.store.cluster, this.#broker)
-    this.#forwarder = this.#makeForwarder(options)
+    this.#clusterClients = this.#makeClusterClients(options)
     this.#activity = new Activity(this.#store, this.#broker, this.#timers())
     this.#activity.notifications.setting = options.keyspaceEvents ?? ''
     this.#view = this.#makeView(options)
@@ -128,11 +124,11 @@ export class Server {
     if (fault !== undefined) throw new Error(fault)
     const server = new Server(options)
     try {
-      await server.#listen(host, options.port ?? 9000)
+      server.#listener = await server.#listen(host, options.port ?? 9000)
+      await server.#listenForCluster(host, options.clusterPorts ?? [])
+      server.#limitConnections(server.#limits.connectionsMax)
     } catch (error) {
-      server.#tlsAcceptor?.close()
-      server.#activity.close()
-      server.#leaveCluster()
+      await server.stop(0)
       throw error
     }
     server.#stopSweeps = server.#clock.everySecond(() => server.#sweep())
@@ -171,7 +167,17 @@ export class Server {
   }
 
   get isStopping(): boolean {
-    return this.#stopping !== undefined
+    return (this.#stopping ?? this.#draining) !== undefined
+  }
+
+  /**
+   * Gives the clients of a member up to a second to move to the others; `stop` has to follow. The cluster port stays open
+   * meanwhile, because its clients connect again to ask for the new leader.
+   */
+  async drain(): Promise<void> {
+    if (!this.isStopping) void this.#listener?.close()
+    this.#draining ??= this.#clusterClients?.drain()
+    await this.#draining
   }
 
   /**
@@ -191,7 +197,7 @@ export class Server {
   #sweep(): void {
     const nowMs = this.#clock.nowMs()
     for (const session of this.#sessions.values()) session.sweep(nowMs)
-    this.#forwarder?.sweep()
+    this.#clusterClients?.sweep()
     this.#activity.sweep()
     this.#memory.tick()
   }
@@ -201,45 +207,55 @@ export class Server {
     this.#activity.pause.close()
     this.#view.scripts.close()
     this.#stopWatchingUsers()
-    this.#leaderWatch?.close()
+    this.#clusterClients?.watch.close()
     this.#tlsAcceptor?.close()
-    const closed = this.#listener?.close()
+    const closed = Promise.all([this.#listener?.close(), this.#clusterListener?.close()])
     const sessions = [...this.#sessions.values()]
     const timer = setTimeout(() => {
       // A session that waits for the reply of another member only ends when the forwarder gives up.
-      this.#forwarder?.close()
+      this.#clusterClients?.forwarder.close()
       for (const session of sessions) session.destroy()
     }, graceMs)
     await Promise.all(sessions.map((session) => session.stop()))
     clearTimeout(timer)
     this.#activity.close()
-    this.#leaveCluster()
+    this.#clusterClients?.close()
     await closed
   }
 
   /** TLS needs Node's sockets; other connections use the reactor where there is one. */
-  async #listen(host: string, port: number): Promise<void> {
+  async #listen(host: string, port: number): Promise<Listener> {
     const acceptor = this.#tlsAcceptor
     const options = { host, port, onFault: this.#onFault }
-    this.#listener =
-      acceptor === undefined
-        ? ((await Reactor.listen({ ...options, onConnection: (connection) => this.#accept(connection) })) ??
+    return acceptor === undefined
+      ? ((await Reactor.listen({ ...options, onConnection: (connection) => this.#accept(connection) })) ??
           (await NodeListener.listen({ ...options, onConnection: (socket) => this.#accept(socket) })))
-        : await NodeListener.listen({ ...options, onConnection: (socket) => this.#receive(socket, acceptor) })
-    this.#limitConnections(this.#limits.connectionsMax)
+      : await NodeListener.listen({ ...options, onConnection: (socket) => this.#receive(socket, acceptor) })
   }
 
-  #leaveCluster(): void {
-    this.#leaderWatch?.close()
-    this.#relay?.close()
-    this.#forwarder?.close()
+  async #listenForCluster(host: string, [port, ...others]: readonly number[]): Promise<void> {
+    if (this.#clusterClients === undefined) return
+    try {
+      if (port !== undefined) this.#clusterListener = await this.#listen(host, port)
+    } catch (error) {
+      if (others.length > 0) return this.#listenForCluster(host, others)
+      throw Object.assign(error as Error, { clusterPort: port })
+    }
+    this.#clusterClients.ports.start(this.#clusterListener?.address?.port)
   }
 
-  #makeForwarder({ store, forwardsWrites = false }: ServerOptions): Forwarder | undefined {
+  #makeClusterClients({
+    store,
+    forwardsWrites = false,
+    masterName = 'varve'
+  }: ServerOptions): ClusterClients | undefined {
     if (store.cluster === undefined) return undefined
-    return new Forwarder({
+    return new ClusterClients({
       view: store.cluster,
       store,
+      masterName,
+      broker: this.#broker,
+      sessions: this.#sessions,
       server: () => this.#view,
       forwards: forwardsWrites,
       ...this.#timers()
@@ -272,6 +288,7 @@ export class Server {
     const id = ++this.#lastId
     const session = new Session(socket, {
       id,
+      isOnClusterPort: this.#clusterListener !== undefined && socket.localPort === this.cluster?.ports.own,
       store: this.#store,
       localStore: this.#localStore,
       limits: this.#limits,
@@ -295,43 +312,15 @@ export class Server {
 
   #limitConnections(connectionsMax: number): void {
     this.#limits = { ...this.#limits, connectionsMax }
-    this.#listener?.limit(connectionsMax + connectionsBeyondMax)
+    for (const listener of [this.#listener, this.#clusterListener])
+      listener?.limit(connectionsMax + connectionsBeyondMax)
   }
 
-  #watchLeader({ store: { cluster } }: ServerOptions): LeaderWatch | undefined {
-    if (cluster === undefined) return undefined
-    return new LeaderWatch(cluster, {
-      nowMs: this.#clock.nowMs,
-      onStepDown: () => this.#disconnectClients(),
-      onSwitch: (change) => this.#publishSwitch(change)
-    })
-  }
-
-  /**
-   * Disconnects clients when this member loses the leadership, so that they connect again and find the new leader.
-   * Clients that learn the new leader in another way stay connected: from refusals (line protocol, MOVED, REDIRECT) or
-   * from Sentinel messages.
-   */
-  #disconnectClients(): void {
-    for (const session of this.#sessions.values()) {
-      const isTold = session.language === 'line' || session.isClusterClient || session.knowsRedirect
-      if (isTold || listensToSentinels(session) || isTransferring(session)) continue
-      session.leave()
-    }
-  }
-
-  #publishSwitch(change: LeaderSwitch): void {
-    const { broker, cluster } = this.#view
-    if (cluster !== undefined) publishSwitch(broker, cluster, change)
-  }
-
-  #makeView({ store: rootStore, onScriptLog, backups, masterName = 'varve' }: ServerOptions): ServerView {
+  #makeView({ store: rootStore, onScriptLog, backups }: ServerOptions): ServerView {
     const sessions: ReadonlyMap<number, Caller> = this.#sessions
     const address = () => this.#listener?.address
     const store = this.#store
     const limits = () => this.#limits
-    const [view, watch, relayed] = [store.cluster, this.#leaderWatch, this.#relay?.counts]
-    const cluster = view && watch && { view, watch, masterName, relayed }
     return {
       nodeId: this.#nodeId,
       runId: randomBytes(20).toString('hex'),
@@ -346,7 +335,7 @@ export class Server {
       changes: store.changes ?? new Changes(),
       publish: (channel, message, kind) => {
         this.#statistics.counts.messagesPublished++
-        this.#relay?.publish(channel, message, kind)
+        this.#clusterClients?.relay.publish(channel, message, kind)
         return this.#broker.publish(channel, message, kind)
       },
       statistics: this.#statistics,
@@ -357,8 +346,8 @@ export class Server {
       limitConnections: (countMax) => this.#limitConnections(countMax),
       users: this.#users,
       backups,
-      cluster,
-      forwarding: this.#forwarder,
+      cluster: this.#clusterClients?.served,
+      forwarding: this.#clusterClients?.forwarder,
       get activeConnections() {
         return sessions.size
       },

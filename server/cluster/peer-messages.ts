@@ -15,7 +15,8 @@ const peerMessageKinds = [
   'disk',
   'call',
   'acknowledged',
-  'keyspace'
+  'keyspace',
+  'cluster-port'
 ] as const
 type PeerMessageKind = (typeof peerMessageKinds)[number]
 

@@ -19,6 +19,7 @@ import type { Stats } from '../../lib/index.ts'
 import type { Access } from '../auth/access.ts'
 import type { Users } from '../auth/users.ts'
 import type { Backups } from '../backup/backups.ts'
+import type { ClusterPorts } from '../cluster/cluster-ports.ts'
 import type { LeaderWatch } from '../cluster/leader-watch.ts'
 import type { ClusterView } from '../cluster/view.ts'
 import type { Reply } from '../protocol/reply.ts'
@@ -153,6 +154,10 @@ export interface Caller extends Subscriber {
   version: 2 | 3
   /** The client used a command of Redis Cluster, so it understands MOVED redirects. */
   isClusterClient: boolean
+  /** The client connected to `server.cluster_port`, where a follower answers MOVED and forwards nothing. */
+  readonly isOnClusterPort?: boolean
+  /** The client used the command SENTINEL. */
+  isSentinelClient?: boolean
   /** Set by READONLY: reads may return the possibly stale data of this member, if the configuration allows that. */
   readsLocally: boolean
   /** Set by CLIENT CAPA REDIRECT: the client understands REDIRECT errors. */
@@ -288,10 +293,12 @@ export interface TrackingOptions {
   readonly prefixes: readonly string[]
 }
 
+export type ForwardedCaller = Pick<Caller, 'language' | 'knowsRedirect' | 'isOnClusterPort'>
+
 /** Forwards writes to the leader. */
 export interface Forwarding {
-  /** Whether writes have to be forwarded, because another member leads. */
-  readonly isNeeded: boolean
+  /** Whether the writes of this connection have to be forwarded, because this member does not lead. */
+  isNeededFor(caller: ForwardedCaller): boolean
   /** Returns one reply for each request, in order. Never rejects. */
   forward(requests: readonly CommandRequest[], caller: Caller): Promise<readonly Reply[]>
   /**
@@ -304,6 +311,7 @@ export interface Forwarding {
 export interface ServedCluster {
   readonly view: ClusterView
   readonly watch: Pick<LeaderWatch, 'isSettling' | 'isLeaderless' | 'isDown' | 'switches'>
+  readonly ports: Pick<ClusterPorts, 'of' | 'own' | 'movedTo'>
   /** The name that clients of Sentinel use for the cluster. */
   readonly masterName: string
   /** Counts of messages published here and relayed to other members. */

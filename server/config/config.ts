@@ -18,6 +18,7 @@ export interface ServerConfig {
   readonly server: {
     readonly host: string
     readonly port: number
+    readonly clusterPort?: number | undefined
     /** The address that clients are told; undefined: the one that the server listens on. */
     readonly advertise: Peer | undefined
     readonly threads: number
@@ -39,7 +40,7 @@ export interface ServerConfig {
     readonly joinToken?: string | undefined
     readonly electionTimeoutMs: number
     readonly reads: ReadsConfig
-    readonly writes: 'reject' | 'forward'
+    readonly writes: 'auto' | 'reject' | 'forward'
   }
   /** Where a value is undefined, the engine uses its default. */
   readonly storage: {
@@ -86,6 +87,7 @@ export function configOf(values: Values): ServerConfig {
     server: {
       host: values['server.host'],
       port: values['server.port'],
+      clusterPort: values['server.cluster_port'],
       advertise: advertisedOf(values['server.advertise']),
       keyspaceEvents: values['server.keyspace_events'],
       threads: values['server.threads'],

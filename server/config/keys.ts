@@ -45,6 +45,10 @@ const keys = {
   'node.role': key(oneOf('leader', 'follower'), 'leader', '`leader`: campaigns first when the cluster begins'),
   'server.host': key(text, '127.0.0.1', 'address to listen on'),
   'server.port': key(port, 9000, 'port to listen on; 0: any free port'),
+  'server.cluster_port': optional(
+    port,
+    'port of a member for [clients of Redis Cluster](cluster-clients.md#the-cluster-port); default on loopback: `server.port` + 10 000'
+  ),
   'server.advertise': optional(
     endpoint,
     'host:port that clients are told, if it differs from the address to listen on'
@@ -78,9 +82,9 @@ const keys = {
   ),
   'cluster.max_staleness_ms': optional(milliseconds, 'maximum age of local reads, including reads after READONLY'),
   'cluster.writes': key(
-    oneOf('reject', 'forward'),
-    'reject',
-    '`reject`: a follower refuses writes and names the leader; `forward`: it hands them to the leader'
+    oneOf('auto', 'reject', 'forward'),
+    'auto',
+    'what a follower does with writes. `forward`: it hands them to the leader; `reject`: it names the leader; `auto`: it forwards those of the Redis protocol'
   ),
   'storage.data_dir': key(text, './data', 'directory of the data'),
   'storage.cache_size': optional(cacheSize, 'block cache; default: ⅛ of the memory, from 64 MiB to 4 GiB'),

@@ -3,18 +3,19 @@
 //   request ─▶ plan `forward` ─▶ message to the leader ─▶ planned and executed there ─▶ message with the replies
 //
 // 1. No write is executed twice. A request is only sent again if the other member confirmed that it executed nothing.
-//    If that member does not answer, or is no longer known as the leader, the outcome is unknown.
+//    If that member does not answer in time, the outcome is unknown.
 // 2. The requests of one message run in order, and a connection sends its messages one after the other.
 // 3. A transaction is one decision on the leader. The follower itself makes the replies of commands that concern the
 //    client's connection.
 
 import { encodePeerMessage, peerMessageKindOf } from '../cluster/peer-messages.ts'
 import { type ClusterView, leaderOf, leads } from '../cluster/view.ts'
-import type { Caller, CommandRequest, Forwarding, ServerView, Watched } from '../commands/caller.ts'
+import type { Caller, CommandRequest, ForwardedCaller, Forwarding, ServerView, Watched } from '../commands/caller.ts'
 import { transact } from '../commands/transactions/atomic.ts'
 import { arrayReply, errorReply, missing, missingArray, type Reply, unknownOutcome } from '../protocol/reply.ts'
 import { Requests, runGroup } from '../session/pipeline.ts'
 import { planLine, planResp } from '../session/planner.ts'
+import { isRefused, repeatable, replaced } from '../session/rerouting.ts'
 import { storeErrorReply } from '../session/store-errors.ts'
 import { LeaderQueue } from '../store/leader-queue.ts'
 import type { Store } from '../store/store.ts'
@@ -30,21 +31,22 @@ import {
 } from './messages.ts'
 import { RemoteCaller } from './remote-caller.ts'
 
-interface ForwarderContext {
+export interface ForwarderContext {
   readonly view: ClusterView
   readonly store: Store
   readonly server: () => ServerView
   /**
-   * Whether this member forwards the writes of its clients. It always executes writes that other members forward to it.
+   * Whether this member forwards the writes of its clients. `auto`: those of RESP clients that have not asked for
+   * redirects. It always executes writes that other members forward to it.
    */
-  readonly forwards: boolean
+  readonly forwards: boolean | 'auto'
   readonly nowMs: () => number
   readonly after: (ms: number, call: () => void) => () => void
 }
 
 interface PendingRequest {
   readonly to: string
-  readonly sinceMs: number
+  untilMs: number
   readonly count: number
   readonly resolve: (replies: readonly Reply[]) => void
 }
@@ -53,18 +55,18 @@ interface PendingRequest {
 const queuedBytesMax = 64 * 2 ** 20
 /** After this time without an answer, the outcome is reported as unknown. */
 const answerTimeoutMs = 5_000
+/** The same after a change of leader. A member that has handed over answers at once. */
+const formerLeaderMs = 1_000
 /** The pause before a refused request is sent again. */
 const retryDelayMs = 50
 const groupSizes = { readsMax: 1_000, writesMax: 1_000 }
 
-const refused = errorReply('nobody was there to take the write', 'NO_LEADER')
+const refused = errorReply('no leader has taken the write; try again', 'NO_LEADER')
 const tooLarge = errorReply(
   `a follower forwards at most ${queuedBytesMax} bytes at once; ask the leader itself`,
   'TOO_LARGE'
 )
 const repeated = (reply: Reply, count: number): readonly Reply[] => Array.from({ length: count }, () => reply)
-const isRefused = (reply: Reply): boolean =>
-  reply.kind === 'error' && (reply.code === 'NOT_LEADER' || reply.code === 'NO_LEADER')
 
 export class Forwarder implements Forwarding {
   readonly #context: ForwarderContext
@@ -74,18 +76,27 @@ export class Forwarder implements Forwarding {
   /** Functions that end the current pauses between attempts. */
   readonly #pauses = new Set<() => void>()
   #lastId = 0
+  #leads: boolean
   #isClosed = false
 
   constructor(context: ForwarderContext) {
     const { view, nowMs, after } = context
     this.#context = context
+    this.#leads = leads(view)
     this.#leaderQueue = new LeaderQueue({ isReady: () => leaderOf(view) !== undefined, nowMs, after })
     const stopMessages = view.peerMessages?.onMessage((from, message) => this.#receive(from, message)) ?? (() => {})
     this.#stops = [stopMessages, view.onChange(() => this.#leaderChanged())]
   }
 
-  get isNeeded(): boolean {
-    return this.#context.forwards && !leads(this.#context.view)
+  /** Whether the writes of this connection are forwarded while another member leads. */
+  serves({ language, knowsRedirect, isOnClusterPort }: ForwardedCaller): boolean {
+    const { forwards } = this.#context
+    if (isOnClusterPort === true) return false
+    return forwards === 'auto' ? language === 'resp' && !knowsRedirect : forwards
+  }
+
+  isNeededFor(caller: ForwardedCaller): boolean {
+    return !this.#leads && this.serves(caller)
   }
 
   forward(requests: readonly CommandRequest[], caller: Caller): Promise<readonly Reply[]> {
@@ -105,7 +116,7 @@ export class Forwarder implements Forwarding {
   /** Gives up requests without an answer. The server calls this about once a second. */
   sweep(): void {
     const nowMs = this.#context.nowMs()
-    this.#abandon(({ sinceMs }) => nowMs - sinceMs >= answerTimeoutMs)
+    this.#abandon(({ untilMs }) => nowMs >= untilMs)
   }
 
   /** Settles all requests: sent ones with an unknown outcome, others as refused. Nothing is sent afterwards. */
@@ -118,20 +129,29 @@ export class Forwarder implements Forwarding {
   }
 
   async #request(payload: ForwardPayload): Promise<readonly Reply[]> {
-    const { nowMs } = this.#context
+    const { view, nowMs } = this.#context
     const untilMs = nowMs() + leaderWaitMs
-    const count = replyCountOf(payload)
-    for (;;) {
-      if (this.#isClosed) return repeated(refused, count)
-      // If the queue for the leader rejects, nothing was sent. If an attempt fails, it is unknown whether the requests
-      // were executed.
-      const replies = await this.#leaderQueue
-        .run(() => this.#attempt(payload).catch(() => repeated(unknownOutcome, count)))
-        .catch(() => repeated(refused, count))
-      const isNothingDone = replies.every(isRefused)
-      if (!isNothingDone || nowMs() >= untilMs) return replies.map((reply) => (isRefused(reply) ? refused : reply))
-      await this.#pause(retryDelayMs)
+    let { epoch } = view
+    let replies = await this.#send(payload)
+    while (replies.some(isRefused) && nowMs() < untilMs && !this.#isClosed) {
+      const positions = repeatable(replies)
+      if (positions.length === 0) break
+      if (view.epoch === epoch) await this.#pause(retryDelayMs)
+      epoch = view.epoch
+      const { requests, watched } = payload
+      const rest = watched === undefined ? positions.map((at) => requests[at] as CommandRequest) : requests
+      replies = replaced(replies, positions, await this.#send({ ...payload, requests: rest }))
     }
+    return replies.map((reply) => (isRefused(reply) ? refused : reply))
+  }
+
+  /** If the queue rejects, nothing was sent. If an attempt fails, it is unknown whether the requests were executed. */
+  async #send(payload: ForwardPayload): Promise<readonly Reply[]> {
+    const count = replyCountOf(payload)
+    if (this.#isClosed) return repeated(refused, count)
+    return this.#leaderQueue
+      .run(() => this.#attempt(payload).catch(() => repeated(unknownOutcome, count)))
+      .catch(() => repeated(refused, count))
   }
 
   #pause(ms: number): Promise<void> {
@@ -157,7 +177,7 @@ export class Forwarder implements Forwarding {
     if (message.length > queuedBytesMax) return repeated(tooLarge, count)
     return new Promise((resolve) => {
       if (view.peerMessages?.send(leader.id, message, queuedBytesMax) !== true) resolve(repeated(refused, count))
-      else this.#pending.set(id, { to: leader.id, sinceMs: nowMs(), count, resolve })
+      else this.#pending.set(id, { to: leader.id, untilMs: nowMs() + answerTimeoutMs, count, resolve })
     })
   }
 
@@ -182,11 +202,17 @@ export class Forwarder implements Forwarding {
     else pending.resolve(replies.length === pending.count ? replies : repeated(unknownOutcome, pending.count))
   }
 
-  /** A member that lost the leadership may or may not have executed the requests that it received. */
+  /** Only a member that lost the leadership can tell whether it has executed the requests that it received. */
   #leaderChanged(): void {
-    const leader = leaderOf(this.#context.view)
-    this.#abandon(({ to }) => to !== leader?.id)
+    const { view, nowMs } = this.#context
+    const leader = leaderOf(view)
+    const connected = view.peers.filter(({ isConnected }) => isConnected).map(({ id }) => id)
+    this.#leads = leader?.id === view.ownId
+    this.#abandon(({ to }) => to !== leader?.id && !connected.includes(to))
+    for (const pending of this.#pending.values())
+      if (pending.to !== leader?.id) pending.untilMs = Math.min(pending.untilMs, nowMs() + formerLeaderMs)
     this.#leaderQueue.release()
+    for (const end of this.#pauses) end()
   }
 
   #abandon(isOver: (pending: PendingRequest) => boolean): void {

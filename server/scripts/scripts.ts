@@ -27,7 +27,7 @@ export class ServerScripts implements Scripts {
 
   async run(plans: readonly ScriptPlan[], caller: Caller): Promise<Reply[]> {
     const { forwarding } = caller.server
-    if (forwarding?.isNeeded === true && !plans.every(({ isReadOnly }) => isReadOnly)) {
+    if (forwarding?.isNeededFor(caller) === true && !plans.every(({ isReadOnly }) => isReadOnly)) {
       const requests = plans.map(({ request }) => withScriptText(request, this.cache))
       return [...(await forwarding.forward(requests, caller))]
     }

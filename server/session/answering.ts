@@ -14,6 +14,7 @@ import { lookahead, type Prefetched } from './lookahead.ts'
 import type { Holder, Memory } from './memory.ts'
 import { type Group, type ReplyLimits, type Requests, runGroup, runGroupNow } from './pipeline.ts'
 import type { BarrierOutcome } from './read-barrier.ts'
+import { needsRerouting, reroute } from './rerouting.ts'
 import { answerGets, writeSets } from './runs.ts'
 import { storeErrorReply } from './store-errors.ts'
 
@@ -118,7 +119,11 @@ export class Answering {
     // An empty array means that the first value is long. `Memory` has to know this before the asynchronous lookup, so
     // that the lookup waits while too many replies are unsent.
     this.#isLongNext = answers !== undefined
-    return this.#answerLater(group).then((late) => this.#settle(group, late, requests))
+    return this.#answerLater(group).then((late) =>
+      needsRerouting(late, this.#caller)
+        ? reroute(requests.of(group), late, this.#caller).then((all) => this.#settle(group, all, requests))
+        : this.#settle(group, late, requests)
+    )
   }
 
   #settle(group: Group, answers: Reply[], requests: Requests): Reply[] {

@@ -16,6 +16,7 @@ export interface ClientContext {
   /** The store for clients that sent READONLY; undefined if READONLY changes nothing. */
   readonly localStore?: Store | undefined
   readonly server: ServerView
+  readonly isOnClusterPort?: boolean
 }
 
 export class ConnectedClient {
@@ -24,6 +25,7 @@ export class ConnectedClient {
   readonly address: string
   readonly localAddress: string
   readonly connectedMs: number
+  readonly isOnClusterPort: boolean
   readonly watched = new Map<string, Watched>()
   readonly channels = new Map<string, Buffer>()
   readonly patterns = new Map<string, Buffer>()
@@ -32,6 +34,7 @@ export class ConnectedClient {
   repliesToDrop = 0
   isEvictionExempt = false
   isClusterClient = false
+  isSentinelClient = false
   readsLocally = false
   knowsRedirect = false
   libraryName = ''
@@ -54,6 +57,7 @@ export class ConnectedClient {
     const { id, store, localStore, server } = context
     this.#context = context
     this.id = id
+    this.isOnClusterPort = context.isOnClusterPort === true
     this.server = server
     this.#store = store
     this.#localStore = localStore

@@ -75,6 +75,12 @@ export class Requests {
     return { kind, plans }
   }
 
+  /** The requests of the group that was taken last. REQUIRES: none of its plans was put back. */
+  of({ plans }: Group): Decoded[] {
+    const end = this.#at - this.#ahead.length
+    return this.#requests.slice(end - plans.length, end)
+  }
+
   /** Returns plans that did not run; they come next. */
   putBack(plans: readonly Plan[]): void {
     this.#ahead = [...plans, ...this.#ahead]

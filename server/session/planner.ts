@@ -23,6 +23,7 @@ import type { Run } from '../protocol/resp-runs.ts'
 import { keyBytesMax } from '../store/store.ts'
 import { observe, observedPlan } from './observing.ts'
 import { needsLogin, noAuth, refusalOf } from './permission.ts'
+import { movedReply } from './store-errors.ts'
 
 type Request = Extract<Single, { kind: 'request' }>
 
@@ -41,8 +42,8 @@ export function planLine(decoded: Single, caller: Caller): Plan {
 }
 
 /** The plan of a write that the leader of the cluster has to execute; undefined if this member executes it. */
-function forwarded({ flags }: Command | LineCommand, { name, args }: Request, { server }: Caller): Plan | undefined {
-  if (server.forwarding?.isNeeded !== true || !flags.includes('write')) return undefined
+function forwarded({ flags }: Command | LineCommand, { name, args }: Request, caller: Caller): Plan | undefined {
+  if (caller.server.forwarding?.isNeededFor(caller) !== true || !flags.includes('write')) return undefined
   return { kind: 'forward', request: { name, args } }
 }
 
@@ -106,7 +107,8 @@ export function planRun(run: Run, caller: Caller): Plan | undefined {
   const { access, store, transaction } = caller
   const reads = store.getFramed ?? store.readBarrier
   const takesRuns = (run.name === 'GET' ? reads : store.putPlaced) !== undefined
-  if (run.name === 'SET' && caller.server.forwarding?.isNeeded === true) return undefined
+  if (run.name === 'SET' && caller.server.forwarding?.isNeededFor(caller) === true) return undefined
+  if (movedTo(caller) !== undefined && !caller.readsLocally) return undefined
   if (!takesRuns || !access.isUnrestricted || transaction !== undefined || subscriptionsOf(caller) > 0) return undefined
   const { monitors, notifications } = caller.server.activity
   if (monitors.clients.size > 0 || caller.repliesToDrop === 1) return undefined
@@ -162,7 +164,21 @@ function respRefusal(command: Command | undefined, request: Request, caller: Cal
   if (needsLogin(access, command)) return noAuth
   const fault = command === undefined ? unknownResp(request) : respFault(command, request.args, caller)
   if (fault !== undefined) return errorReply(fault)
-  return command && refusalOf(access, command, request.args)
+  return command && (refusalOf(access, command, request.args) ?? redirection(command, request.args, caller))
+}
+
+const movedTo = ({ isOnClusterPort, server }: Caller): string | undefined =>
+  isOnClusterPort === true ? server.cluster?.ports.movedTo : undefined
+
+/**
+ * On the cluster port a follower redirects reads too, unless the client sent READONLY, as a replica of Redis Cluster
+ * does. After the first MOVED, node-redis closes the connection and would fail the reads in progress.
+ */
+function redirection(command: Command, args: Arguments, caller: Caller): Reply | undefined {
+  const leader = movedTo(caller)
+  if (leader === undefined || (caller.readsLocally && !command.flags.includes('write'))) return undefined
+  const [key] = keysOf(command, args)
+  return key === undefined ? undefined : movedReply(leader, key)
 }
 
 /**

@@ -3,8 +3,9 @@
 import type { Caller } from '../commands/caller.ts'
 import { missing, ok, type Reply } from '../protocol/reply.ts'
 import { encodeResp } from '../protocol/resp-encoder.ts'
-import { fieldOf, type Run, runItemsMax } from '../protocol/resp-runs.ts'
+import { fieldOf, type Run, requestsOf, runItemsMax } from '../protocol/resp-runs.ts'
 import type { ReadsNow } from '../store/store.ts'
+import { needsRerouting, reroute } from './rerouting.ts'
 import { storeErrorReply } from './store-errors.ts'
 
 /** The largest total size of the replies of one call. Longer values are read one by one. */
@@ -54,7 +55,10 @@ export async function writeSets(run: Run, caller: Caller): Promise<Reply[]> {
     await caller.store.putPlaced?.(run)
     return [{ kind: 'encoded', bytes: oks(count - from), count: count - from }]
   } catch (error) {
-    return Array.from({ length: count - from }, (_, i) => storeErrorReply(error, caller, fieldOf(run, from + i, 0)))
+    const replies = Array.from({ length: count - from }, (_, i) =>
+      storeErrorReply(error, caller, fieldOf(run, from + i, 0))
+    )
+    return needsRerouting(replies, caller) ? reroute(requestsOf(run), replies, caller) : replies
   }
 }
 

@@ -29,6 +29,7 @@ import { planRun } from './planner.ts'
 import { type BarrierOutcome, type BarrierWaiter, readBarrier } from './read-barrier.ts'
 import { ReplyWriter, type WritingSession } from './reply-writer.ts'
 import { RequestReader } from './request-reader.ts'
+import { isRefused } from './rerouting.ts'
 import { Timeouts } from './timeouts.ts'
 
 export interface SessionContext extends ClientContext {
@@ -78,6 +79,7 @@ export class Session extends ConnectedClient implements Caller, WritingSession, 
   #stage: (typeof stages)[keyof typeof stages] = stages.open
   /** Input has arrived since the last sweep. */
   #isActive = false
+  #endsWithReply = false
   #activeMs: number
   #resolveClosed: () => void = () => {}
 
@@ -214,6 +216,11 @@ export class Session extends ConnectedClient implements Caller, WritingSession, 
   leave(): void {
     this.#advance(stages.leaving)
     setImmediate(() => this.#end())
+  }
+
+  /** Closes the connection together with its next reply outside of a transaction. */
+  endWithReply(): void {
+    this.#endsWithReply = true
   }
 
   /** Closes the connection at once. */
@@ -369,16 +376,19 @@ export class Session extends ConnectedClient implements Caller, WritingSession, 
 
   #isUnsent(reply: Reply): boolean {
     if (reply.kind === 'unknown-outcome' || reply.kind === 'unanswered') return true
-    const isRefusal = reply.kind === 'error' && (reply.code === 'NOT_LEADER' || reply.code === 'NO_LEADER')
-    return this.#stage === stages.leaving && isRefusal
+    return this.#stage === stages.leaving && isRefused(reply)
   }
 
   #served(): void {
     this.#isServing = false
     this.#requests = undefined
     if (this.#socket.isPaused()) this.#socket.resume()
-    if (this.#stage !== stages.open) this.#end()
+    if (this.#stage !== stages.open || (this.#endsWithReply && this.#isBetweenCalls)) this.#end()
     this.#settle()
+  }
+
+  get #isBetweenCalls(): boolean {
+    return this.transaction === undefined && this.watched.size === 0 && !this.#reader.decoder.isUnfinished
   }
 
   #fail(error: unknown): void {

@@ -1,17 +1,16 @@
 // Translates errors of the store into replies.
 //
-// When another member leads, RESP clients get one of three answers. Clients that use cluster commands get MOVED and
-// repeat the request at the leader. Clients that declared support for Valkey's REDIRECT error get REDIRECT. All others
-// get READONLY. Clients that use Sentinel, and data connections that never show that they belong to a cluster
-// (ioredis), cannot act on READONLY, but they retry on a new connection when theirs closes. Shortly after a change of
-// leader, while clients still use the old one, these connections are therefore closed without a reply.
+// When another member leads, RESP clients whose writes are not forwarded get one of three answers. Clients on the cluster
+// port, and those that use cluster commands, get MOVED. Clients that declared support for Valkey's REDIRECT error get
+// REDIRECT. All others get READONLY. Clients that use Sentinel cannot act on READONLY, but they retry on a new connection
+// when theirs closes. Shortly after a change of leader, these connections are therefore closed without a reply.
 import { NotGranted } from '../auth/granted-store.ts'
 import { slotOf } from '../cluster/slots.ts'
 import type { Caller } from '../commands/caller.ts'
 import { errorReply, type Reply, unanswered, unknownOutcome } from '../protocol/reply.ts'
 import { type Key, StoreError } from '../store/store.ts'
 
-export type Asker = Pick<Caller, 'language' | 'isClusterClient' | 'knowsRedirect' | 'server'>
+export type Asker = Pick<Caller, 'language' | 'isClusterClient' | 'isOnClusterPort' | 'knowsRedirect' | 'server'>
 
 /** `key` is the first key of the request; it determines the slot in MOVED. */
 export function storeErrorReply(error: unknown, asker: Asker, key?: Key): Reply {
@@ -38,13 +37,17 @@ export function storeErrorReply(error: unknown, asker: Asker, key?: Key): Reply 
 }
 
 function notLeader(leader: string | undefined, asker: Asker, key?: Key): Reply {
-  const { language, isClusterClient, knowsRedirect, server } = asker
+  const { language, isClusterClient, isOnClusterPort, knowsRedirect, server } = asker
   if (leader === undefined) return errorReply('the leader is not known', 'NO_LEADER')
-  if (language === 'line') return errorReply(leader, 'NOT_LEADER')
-  if (isClusterClient) return errorReply(`${key === undefined ? 0 : slotOf(key)} ${leader}`, 'MOVED')
+  // rerouting.ts recognizes the writes to forward by this code.
+  if (language === 'line' || server.forwarding?.isNeededFor(asker) === true) return errorReply(leader, 'NOT_LEADER')
+  if (isClusterClient || isOnClusterPort === true) return movedReply(server.cluster?.ports.movedTo ?? leader, key)
   if (knowsRedirect) return errorReply(leader, 'REDIRECT')
   return server.cluster?.watch.isSettling === true ? unanswered : errorReply(leader, 'NOT_LEADER')
 }
+
+export const movedReply = (leader: string, key?: Key): Reply =>
+  errorReply(`${key === undefined ? 0 : slotOf(key)} ${leader}`, 'MOVED')
 
 export const isDiskFull = (error: unknown): boolean => codeOf(error) === 'VARVE_DISK_FULL'
 

@@ -1,4 +1,4 @@
-// Opens the ports of `varve serve`: the one for clients, and the one for HTTP.
+// Opens the ports of `varve serve`: those for clients, and the one for HTTP.
 import type { ServerConfig } from '../../config/config.ts'
 import type { AdminServer } from '../../http/admin-server.ts'
 import type { ConsoleApi } from '../../http/console/api.ts'
@@ -10,6 +10,7 @@ import type { TlsOptions } from '../../net/tls.ts'
 import type { Server, ServerOptions } from '../../server.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../support/exit.ts'
 import { version } from '../version.ts'
+import { clusterPortsOf } from './cluster-port.ts'
 import type { ServedStore } from './store.ts'
 
 export async function listen(
@@ -28,7 +29,8 @@ export async function listen(
       nodeId: config.node.id,
       masterName: config.cluster.name,
       reads: config.cluster.reads,
-      forwardsWrites: config.cluster.writes === 'forward',
+      forwardsWrites: config.cluster.writes === 'auto' ? 'auto' : config.cluster.writes === 'forward',
+      clusterPorts: clusterPortsOf(config, parts.store.cluster?.members ?? []),
       limits: Object.fromEntries(given),
       tls: tlsOf(config, log),
       insecure,
@@ -38,7 +40,9 @@ export async function listen(
       onScriptLog: scriptLogger(log, Date.now)
     })
   } catch (error) {
-    throw exit(exitCodes.connection, listenFault(codeOf(error), host, port, '--port') ?? messageOf(error))
+    const { clusterPort } = error as { clusterPort?: number }
+    const setting = clusterPort === undefined ? '--port' : 'server.cluster_port'
+    throw exit(exitCodes.connection, listenFault(codeOf(error), host, clusterPort ?? port, setting) ?? messageOf(error))
   }
 }
 

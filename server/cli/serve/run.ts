@@ -13,6 +13,7 @@ import type { Server } from '../../server.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../support/exit.ts'
 import { print } from '../support/output.ts'
 import { printBanner } from './banner.ts'
+import { drainAtRemoval } from './leaving.ts'
 import { listen, listenHttp, openConsole } from './listen.ts'
 import { type Reloading, reloadAtHangup } from './reload.ts'
 import { exitAtSignal, untilSignal } from './signals.ts'
@@ -64,7 +65,7 @@ export async function run(configured: Omit<Reloading, 'users'>, stopExitingAtSig
     stopExitingAtSignal()
     const { server, http } = parts
     parts.console = await openConsole(server, served, config, log)
-    log.info({ dataDir, ...server.address, http: http?.address }, 'listening')
+    log.info({ dataDir, ...server.address, clusterPort: server.cluster?.ports.own, http: http?.address }, 'listening')
     printBanner({
       address: server.address,
       dataDir,
@@ -72,8 +73,10 @@ export async function run(configured: Omit<Reloading, 'users'>, stopExitingAtSig
       hasConsole: config.http.console,
       isTls: config.tls.cert !== undefined
     })
+    drainAtRemoval(server, log)
     await Promise.race([stopped, served.failed])
     await served.handOver()
+    await server.drain()
   } catch (error) {
     if (codeOf(error) === 'MEMBER_REMOVED') throw exit(exitCodes.failed, messageOf(error))
     if (codeOf(error) !== 'MUST_REJOIN') throw error

@@ -1,9 +1,9 @@
 // CLUSTER, READONLY, READWRITE, ASKING: present the cluster to clients of Redis Cluster as a single shard that owns all
 // slots. The leader, or the last known one, is the master, and all other members are replicas. Each member answers from
-// its own view.
+// its own view, and names the cluster ports of the members that have one.
 //
-// READONLY allows reads of its connection to be as old as `cluster.max_staleness_ms`. Without that setting it does not
-// change reads, and only shows that the client understands MOVED.
+// READONLY allows reads of its connection to be as old as `cluster.max_staleness_ms`. Without that setting it only
+// lets a follower answer reads on its cluster port.
 import { nodeIdOf } from '../../cluster/node-id.ts'
 import { slotCount, slotOf } from '../../cluster/slots.ts'
 import { type ClusterMember, lastLeaderOf, ownOf } from '../../cluster/view.ts'
@@ -18,7 +18,7 @@ import { isOnline, offsetOf, replicasOf } from './replicas.ts'
 
 const noCluster = errorReply('This instance has cluster support disabled')
 
-/** A client that sends one of these commands understands redirects, so from then on it gets MOVED. */
+/** A client that sends one of these commands understands redirects, so it gets MOVED in place of READONLY. */
 const clusterPlan = (answer: (cluster: ServedCluster, caller: Caller) => Reply): Plan =>
   sessionPlan((caller) => {
     const { cluster } = caller.server
@@ -58,7 +58,7 @@ const slots = subcommand('SLOTS', {
   summary: 'Who has which slots: the master of all of them, and its replicas.',
   answer: (cluster) => {
     const nodes = shardOf(cluster).map((member) =>
-      arrayReply([textValue(member.host), integerReply(member.port), id(member), emptyArray])
+      arrayReply([textValue(member.host), integerReply(cluster.ports.of(member)), id(member), emptyArray])
     )
     return nodes.length === 0
       ? emptyArray
@@ -89,7 +89,7 @@ const mapOf = (pairs: readonly (readonly [string, Reply])[]): Reply => ({
 function shardNode(cluster: ServedCluster, member: ClusterMember, isMaster: boolean): Reply {
   return mapOf([
     ['id', id(member)],
-    [member.tls ? 'tls-port' : 'port', integerReply(member.port)],
+    [member.tls ? 'tls-port' : 'port', integerReply(cluster.ports.of(member))],
     ['ip', textValue(member.host)],
     ['endpoint', textValue(member.host)],
     ['role', textValue(isMaster ? 'master' : 'replica')],
@@ -117,7 +117,8 @@ function nodeLine(cluster: ServedCluster, member: ClusterMember, master: Cluster
   ]
   // Members have no Redis cluster bus, so the client port stands in place of the bus port. The ping times are 0, as for
   // nodes without pending pings.
-  const place = `${member.host}:${member.port}@${member.port}`
+  const port = cluster.ports.of(member)
+  const place = `${member.host}:${port}@${port}`
   const link = isOnline(cluster, member) ? 'connected' : 'disconnected'
   const masterId = isMaster || master === undefined ? '-' : nodeIdOf(master.id)
   const words = [nodeIdOf(member.id), place, flags.join(','), masterId, 0, 0, view.epoch, link]

@@ -11,10 +11,18 @@ import { sessionPlan } from '../session-plan.ts'
 import { isOnline, offsetOf, replicasOf } from './replicas.ts'
 
 const notClustered = errorReply('This instance has sentinel support disabled: it is no member of a cluster')
+/** Tools such as RedisInsight take every server that answers SENTINEL for a Sentinel. */
+const wrongPort = errorReply("unknown command 'SENTINEL' on the cluster port: Sentinel clients connect to server.port")
 const unknownMaster = errorReply('No such master with that name')
 
 const sentinelPlan = (answer: (cluster: ServedCluster) => Reply): Plan =>
-  sessionPlan(({ server: { cluster } }) => (cluster === undefined ? notClustered : answer(cluster)))
+  sessionPlan((caller) => {
+    const { cluster } = caller.server
+    if (cluster === undefined) return notClustered
+    if (caller.isOnClusterPort === true) return wrongPort
+    caller.isSentinelClient = true
+    return answer(cluster)
+  })
 
 interface Subcommand {
   readonly arity: number

@@ -4,15 +4,17 @@
 // An acknowledged write is already on the disks of a majority. WAIT takes the last index of the leader's log at its
 // call, which covers all earlier writes of the connection, and counts the members whose logs are known to reach it.
 import { setTimeout } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 import { leads } from '../../cluster/view.ts'
 import { errorReply, integerReply, type Reply } from '../../protocol/reply.ts'
 import { notANumber } from '../arguments/expiry.ts'
 import { wholeNumberOf } from '../arguments/number.ts'
-import { type Caller, replyPlan, type ServedCluster } from '../caller.ts'
+import { type Caller, type Forwarding, replyPlan, type ServedCluster } from '../caller.ts'
 import type { Command } from '../command.ts'
 import { type Arguments, argument } from '../description.ts'
 
 const lookEveryMs = 5
+const stepMs = 1_000
 
 const notHere = errorReply(
   'WAIT cannot be used with replica instances. Ask the leader, which knows how far the others are.'
@@ -42,7 +44,7 @@ export const wait: Command = {
 
 async function runWait(caller: Caller, replicas: number, timeoutMs: number): Promise<Reply> {
   const { server } = caller
-  const { cluster } = server
+  const { cluster, forwarding } = server
   const index = cluster?.view.lastIndex ?? 0
   const endMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : server.nowMs() + timeoutMs
   // A server without a cluster has no replicas to wait for.
@@ -50,7 +52,23 @@ async function runWait(caller: Caller, replicas: number, timeoutMs: number): Pro
     if (server.nowMs() >= endMs || caller.isGone) break
     await setTimeout(lookEveryMs)
   }
+  if (forwarding?.isNeededFor(caller) === true) return waitAtLeader(forwarding, caller, replicas, endMs)
   return countedReply(cluster, index)
+}
+
+/** Waits in steps, because a forwarded request has a time limit and the leader may change. */
+async function waitAtLeader(forwarding: Forwarding, caller: Caller, replicas: number, endMs: number): Promise<Reply> {
+  for (;;) {
+    const leftMs = Math.ceil(endMs - caller.server.nowMs())
+    const args = [Math.max(0, Math.min(replicas, 2 ** 31)), Math.max(1, Math.min(leftMs, stepMs))].map((n) =>
+      Buffer.from(String(n))
+    )
+    const [reply = notHere] = await forwarding.forward([{ name: 'WAIT', args }], caller)
+    const isOpen =
+      reply.kind === 'integer' ? reply.value < replicas && leftMs > stepMs : isDeepStrictEqual(reply, notHere)
+    if (!isOpen || caller.isGone || leftMs < -stepMs) return reply
+    await setTimeout(lookEveryMs)
+  }
 }
 
 function countedReply(cluster: ServedCluster | undefined, index: number): Reply {

@@ -76,6 +76,7 @@ export const reset: Command = {
       caller.name = ''
       caller.isEvictionExempt = false
       caller.isClusterClient = false
+      caller.isSentinelClient = false
       caller.readsLocally = false
       caller.knowsRedirect = false
       caller.version = 2

@@ -75,7 +75,7 @@ function answer(caller: Caller, { version, name }: Hello): Reply {
       [textValue('version'), textValue(redisVersion)],
       [textValue('proto'), integerReply(caller.version)],
       [textValue('id'), integerReply(caller.id)],
-      [textValue('mode'), textValue(modeOf(caller.server))],
+      [textValue('mode'), textValue(modeOf(caller))],
       [textValue('role'), textValue(role === 'LEADER' ? 'master' : 'replica')],
       [textValue('modules'), arrayReply([])]
     ]

@@ -16,14 +16,23 @@ import { type Fields, type Section, textOfSections } from './info-text.ts'
 /** The Redis version whose commands varve implements. Clients choose features by it. */
 export const redisVersion = '7.0.15'
 
-export const modeOf = ({ cluster }: ServerView): string => (cluster === undefined ? 'standalone' : 'cluster')
+/**
+ * A member plays all three roles of Redis, and reports the one in which this connection uses it. StackExchange.Redis, for
+ * example, accepts a Sentinel only if INFO reports that mode after SENTINEL MASTERS.
+ */
+export function modeOf({ server: { cluster }, isOnClusterPort, isClusterClient, isSentinelClient }: Caller): string {
+  if (cluster === undefined) return 'standalone'
+  if (isOnClusterPort === true || isClusterClient) return 'cluster'
+  if (isSentinelClient === true) return 'sentinel'
+  return cluster.ports.own === undefined ? 'cluster' : 'standalone'
+}
 
-function server(view: ServerView): Fields {
+function server(view: ServerView, caller: Caller): Fields {
   const uptime = Math.floor((view.nowMs() - view.startedMs) / 1_000)
   return [
     ['redis_version', redisVersion],
     ['varve_version', view.version],
-    ['redis_mode', modeOf(view)],
+    ['redis_mode', modeOf(caller)],
     ['os', `${process.platform} ${process.arch}`],
     ['arch_bits', 64],
     ['node_version', process.versions.node],
@@ -118,10 +127,10 @@ export const info: Command = {
   group: 'server',
   summary: 'Tells about the server, its clients and its engine.',
   usage: '[section [section ...]]',
-  plan: (args: Arguments) => sessionPlan((caller) => textOfSections(sectionsFor(args, caller), caller.server)),
+  plan: (args: Arguments) => sessionPlan((caller) => textOfSections(sectionsFor(args, caller), caller)),
   planFor: (args, asker) => {
     if (!sectionsFor(args, asker).some(({ fields }) => fields === keyspace)) return info.plan(args)
-    const answer = (caller: Caller): Reply => textOfSections(sectionsFor(args, caller), caller.server)
+    const answer = (caller: Caller): Reply => textOfSections(sectionsFor(args, caller), caller)
     const run = (caller: Caller): Promise<Reply> => caller.server.activity.summarize().then(() => answer(caller))
     return { kind: 'slow', run, inTransaction: answer, runsAfterExec: true }
   }

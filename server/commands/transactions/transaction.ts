@@ -5,7 +5,8 @@
 // entry, which changes with every write. A key that was missing, was created and is missing again counts as unchanged.
 
 import { arrayReply, emptyArray, errorReply, missingArray, ok, type Reply } from '../../protocol/reply.ts'
-import { type Caller, sequenceOf, type Watched } from '../caller.ts'
+import { StoreError } from '../../store/store.ts'
+import { type Caller, type Forwarding, sequenceOf, type Transaction, type Watched } from '../caller.ts'
 import type { Command } from '../command.ts'
 import { type Arguments, allKeys } from '../description.ts'
 import { withScriptText } from '../scripts/eval.ts'
@@ -68,17 +69,31 @@ async function runExec(caller: Caller): Promise<Reply> {
   const { plans } = transaction
   if (plans.length === 0 && watched.length === 0) return emptyArray
   const { forwarding } = caller.server
-  if (forwarding?.isNeeded === true) {
-    const requests = transaction.requests.map((request) => withScriptText(request, caller.server.scripts.cache))
-    const reply = await forwarding.exec(requests, watched, caller)
-    if (reply.kind !== 'array') return reply
-    return repliesOf(
-      reply.items.map((item, i) => (plans[i]?.kind === 'session' ? plans[i] : item)),
-      caller
-    )
+  if (forwarding?.isNeededFor(caller) === true) return forwardExec(forwarding, transaction, watched, caller)
+  let answers: readonly Answer[] | undefined
+  try {
+    answers = await transact(plans, watched, caller)
+  } catch (error) {
+    const isHandedOver = error instanceof StoreError && error.code === 'NOT_LEADER'
+    if (!isHandedOver || forwarding?.isNeededFor(caller) !== true) throw error
+    return forwardExec(forwarding, transaction, watched, caller)
   }
-  const answers = await transact(plans, watched, caller)
   return answers === undefined ? missingArray : repliesOf(answers, caller)
+}
+
+async function forwardExec(
+  forwarding: Forwarding,
+  { plans, requests }: Transaction,
+  watched: readonly Watched[],
+  caller: Caller
+): Promise<Reply> {
+  const sent = requests.map((request) => withScriptText(request, caller.server.scripts.cache))
+  const reply = await forwarding.exec(sent, watched, caller)
+  if (reply.kind !== 'array') return reply
+  return repliesOf(
+    reply.items.map((item, i) => (plans[i]?.kind === 'session' ? plans[i] : item)),
+    caller
+  )
 }
 
 async function repliesOf(answers: readonly Answer[], caller: Caller): Promise<Reply> {

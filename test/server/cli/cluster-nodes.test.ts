@@ -106,7 +106,7 @@ async function leaderAmong(some: readonly Node[]): Promise<Node> {
 }
 
 describe('three nodes', () => {
-  test('the node with the role "leader" leads; followers have its writes and refuse their own', async () => {
+  test('the node with the role "leader" leads; followers have its writes, and forward only those of RESP', async () => {
     const leader = await leaderAmong(nodes)
     expect(leader.id).toBe(1)
     expect(await lines(leader, 'PUT test1 value1')).toEqual(['+OK', '+OK'])
@@ -118,7 +118,7 @@ describe('three nodes', () => {
         '-NOT_FOUND',
         '+OK'
       ])
-      expect(await ask(node, 'SET', 'test2', 'value2')).toMatch(/^-READONLY /)
+      expect(await ask(node, 'SET', 'test2', 'value2')).toBe('+OK\r\n')
     }
   })
 

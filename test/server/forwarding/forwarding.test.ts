@@ -175,13 +175,15 @@ describe('if the leader does not answer', () => {
     await ask(await connect(leader), 'GET n', '$1\r\n1\r\n')
   })
 
-  test('because it lost the leadership, the connection closes at once', async () => {
-    const { group, leader, follower, other, connect } = await start()
+  test('because it lost the leadership, the connection closes after a second', async () => {
+    const { clock, group, leader, follower, other, connect } = await start()
     const client = await connect(follower)
     cut(group, leader, follower)
     client.send(respOf('INCR', 'n'))
     await turns(100)
     group.members.transfer(other)
+    await turns(100)
+    await pass(clock, 1)
     expect(await client.rest()).toBe('')
     await ask(await connect(other), 'GET n', '$1\r\n1\r\n')
     // A later connection is forwarded to the new leader.

@@ -3,9 +3,12 @@
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 
-/** Below the ephemeral ports of Linux. Each process starts with its own block and skips blocks that are in use. */
+/**
+ * These ports and the default cluster ports, 10 000 above them, are below the ephemeral ports of Linux. Each process starts
+ * with its own block and skips blocks that are in use.
+ */
 const first = 10_000
-const blocks = 2_000
+const blocks = 1_000
 const blockPorts = 10
 let next = process.pid % blocks
 
