@@ -8,76 +8,21 @@
 //
 // Needs Debian's etcd-server, nghttp2-client and redis-tools.
 
-import { spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
-import { createServer } from 'node:net'
-import { join } from 'node:path'
-import { isThere, makeRequest, revisionOf, runLoad, startEtcd, stopAll } from './support/etcd.mjs'
+import { spawnSync } from 'node:child_process'
+import { isThere, makeRequest, revisionOf, runLoad, startEtcd } from './support/etcd.mjs'
+import { freePorts, withNodes } from './support/nodes.mjs'
 import { floor as atLeast, hundredths, median } from './support/report.mjs'
 
 const rounds = 3
 const connections = 64
 const valueBytes = 256
 const keys = 100_000
-const cli = new URL('../dist/server/cli.js', import.meta.url).pathname
 
 const workloads = [
   { name: 'writes', test: 'set', method: 'put', place: 'leader', floor: 2.5, aim: 5 },
   { name: 'reads at the leader', test: 'get', method: 'range', place: 'leader', floor: 4, aim: 6 },
   { name: 'reads at a follower', test: 'get', method: 'range', place: 'follower', floor: 2.5 }
 ]
-
-/** Finds free ports. All are opened before the first is closed, so that they differ. */
-async function freePorts(count) {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map((server) => once(server, 'listening')))
-  const ports = servers.map((server) => server.address().port)
-  await Promise.all(servers.map((server) => once(server.close(), 'close')))
-  return ports
-}
-
-async function startVarve(directory) {
-  const ports = await freePorts(6)
-  const children = [1, 2, 3].map((id) => {
-    const peers = [3, 4, 5].filter((i) => i !== id + 2).map((i) => `{ host: 127.0.0.1, port: ${ports[i]} }`)
-    const config = join(directory, `varve-${id}.yaml`)
-    writeFileSync(
-      config,
-      `node: { id: ${id}, role: ${id === 1 ? 'leader' : 'follower'} }
-server: { port: ${ports[id - 1]} }
-replication: { port: ${ports[id + 2]} }
-peers: [${peers.join(', ')}]
-storage: { data_dir: ${join(directory, `varve-${id}`)} }
-`
-    )
-    // VARVE_BENCH_NODE has options of Node.js for the nodes, for example to profile them.
-    const options = (process.env.VARVE_BENCH_NODE ?? '').split(' ').filter((option) => option !== '')
-    const child = spawn(process.execPath, [...options, cli, 'serve', '-f', config], { stdio: 'ignore' })
-    return { child, ended: once(child, 'exit') }
-  })
-  const stop = () => stopAll(children)
-  try {
-    const leader = await leaderOf(ports.slice(0, 3))
-    const follower = ports.slice(0, 3).find((port) => port !== leader)
-    return { leader, follower, stop }
-  } catch (error) {
-    await stop()
-    throw error
-  }
-}
-
-const redisCli = (port, ...args) => spawnSync('redis-cli', ['-p', String(port), ...args], { encoding: 'utf8' }).stdout
-
-async function leaderOf(ports) {
-  const untilMs = performance.now() + 15_000
-  while (performance.now() < untilMs) {
-    const leader = ports.find((port) => redisCli(port, 'role').startsWith('master'))
-    if (leader !== undefined && redisCli(leader, 'set', 'first', '1').startsWith('OK')) return leader
-    await new Promise((resolve) => setTimeout(resolve, 50))
-  }
-  throw new Error('varve elected no leader within 15 s.')
-}
 
 /** Runs redis-benchmark, and returns the requests per second. */
 function runVarveLoad(port, test, requests, pipeline = 1) {
@@ -124,8 +69,9 @@ export async function run({ directory, entries }) {
   }
   const etcd = await startEtcd(directory, await freePorts(6))
   try {
-    const varve = await startVarve(directory)
-    try {
+    return await withNodes(directory, async (nodes) => {
+      const leader = await nodes.leader()
+      const varve = { leader: nodes.port(leader), follower: nodes.port((leader % 3) + 1) }
       const put = await makeRequest(directory, etcd.leader, 'put', 'key:000000000000', valueBytes)
       const range = await makeRequest(directory, etcd.leader, 'range', 'key:000000000000', valueBytes)
       // Warms both clusters up, and writes the keys that are read later.
@@ -137,9 +83,7 @@ export async function run({ directory, entries }) {
       }
       const figures = await measure(varve, etcd, { put, range }, entries)
       return { limits: print(figures), figures }
-    } finally {
-      await varve.stop()
-    }
+    })
   } finally {
     await etcd.stop()
   }

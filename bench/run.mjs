@@ -1,7 +1,8 @@
-// usage: node bench/run.mjs [NAME …] [--entries=N] [--out=FILE] [--only=NAME,…] [--profile] [--engine=FILE:NAME]
+// usage: node bench/run.mjs [NAME …] [--entries=N] [--seconds=N] [--out=FILE] [--only=NAME,…] [--profile] [--engine=FILE:NAME]
 //
 // NAME is a workload or a group of workloads, a micro suite, amplification, compression, opening, copies, gaps, calls,
-// indexes, raft, range_deletes, server, cluster, registry, machine, or picture with its files. Default: all workloads.
+// indexes, raft, range_deletes, server, cluster, join, join_failover, outage, registry, machine, or picture with its
+// files. Default: all workloads.
 // bench/README.md describes what each of them measures. --out writes the results as JSON. The exit code is 1 if a limit
 // was missed. Nothing else should run on the machine.
 
@@ -26,6 +27,8 @@ const suites = {
   range_deletes: { file: './range-deletes.mjs', names: ['range_deletes'], entries: 500_000 },
   server: { file: './server.mjs', names: ['server'], entries: 400_000 },
   cluster: { file: './cluster.mjs', names: ['cluster'], entries: 300_000 },
+  join: { file: './joining.mjs', names: ['join', 'join_failover'], entries: 100_000 },
+  outage: { file: './outage.mjs', names: ['outage'], entries: 50_000 },
   registry: { file: './registry.mjs', names: ['registry'], entries: 4_500_000 },
   machine: { file: './machine.mjs', names: ['machine'], entries: 500_000 },
   picture: { file: './picture.mjs', names: ['picture'] }
@@ -54,6 +57,7 @@ async function main() {
     allowPositionals: true,
     options: {
       entries: { type: 'string' },
+      seconds: { type: 'string' },
       out: { type: 'string' },
       only: { type: 'string' },
       profile: { type: 'boolean', default: false },
@@ -73,6 +77,7 @@ async function main() {
       entries,
       directory,
       only,
+      seconds: flags.seconds === undefined ? undefined : Number(flags.seconds),
       profile: flags.profile,
       engine: flags.engine,
       UsageError

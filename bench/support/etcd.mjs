@@ -111,7 +111,7 @@ async function untilAnswers(port) {
 export const isThere = () => ['etcd', 'h2load'].every((name) => spawnSync(name, ['--version']).status === 0)
 
 /** Stops processes, and waits until they have ended. */
-export function stopAll(children) {
+function stopAll(children) {
   for (const { child } of children) child.kill('SIGTERM')
   return Promise.all(children.map(({ ended }) => ended))
 }

@@ -1,0 +1,148 @@
+// Nodes: processes of `varve serve` on this machine. Nodes 1 to 3 found a cluster, and node 4 may join it.
+
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { Redis } from 'ioredis'
+
+const cli = new URL('../../dist/server/cli.js', import.meta.url).pathname
+const founders = [1, 2, 3]
+
+/** Finds free ports. All are opened before the first is closed, so that they differ. */
+export async function freePorts(count) {
+  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'))
+  await Promise.all(servers.map((server) => once(server, 'listening')))
+  const ports = servers.map((server) => server.address().port)
+  await Promise.all(servers.map((server) => once(server.close(), 'close')))
+  return ports
+}
+
+/** Calls `find` until it returns a truthy value, and returns that. */
+export async function waitFor(what, find) {
+  for (const endMs = performance.now() + 180_000; performance.now() < endMs; await sleep(100)) {
+    const found = await find()
+    if (found) return found
+  }
+  throw new Error(`Gave up waiting for ${what} after 3 minutes.`)
+}
+
+const objectOf = (list) => Object.fromEntries(list.flatMap((name, i) => (i % 2 === 0 ? [[name, list[i + 1]]] : [])))
+
+/** Runs the work with a new cluster of three nodes, and ends all nodes afterwards. */
+export async function withNodes(directory, work) {
+  const nodes = new Nodes(directory, await freePorts(8))
+  try {
+    for (const id of founders) nodes.start(id)
+    for (const id of founders) await waitFor(`node ${id}`, async () => (await nodes.status(id))?.leader)
+    return await work(nodes)
+  } catch (error) {
+    for (const id of nodes.ids) console.error(`The log of node ${id} ends with:\n${nodes.log(id).slice(-2_000)}`)
+    throw error
+  } finally {
+    await Promise.all(nodes.ids.map((id) => nodes.kill(id, 'SIGTERM')))
+  }
+}
+
+class Nodes {
+  #root
+  #ports
+  #running = new Map()
+
+  constructor(root, ports) {
+    this.#root = root
+    this.#ports = ports
+  }
+
+  /** The nodes that were started and not killed. */
+  get ids() {
+    return [...this.#running.keys()]
+  }
+
+  port(id) {
+    return this.#ports[id - 1]
+  }
+
+  directory(id) {
+    return join(this.#root, `varve-${id}`)
+  }
+
+  log(id) {
+    return readFileSync(`${this.directory(id)}.log`, 'utf8')
+  }
+
+  /** Only on Linux. */
+  residentMiB(id) {
+    return /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${this.#running.get(id).child.pid}/status`, 'utf8'))[1] / 1024
+  }
+
+  start(id, joinToken) {
+    const peerOf = (other) => ({ host: '127.0.0.1', port: this.#ports[other + 3] })
+    const directory = this.directory(id)
+    const config = {
+      node: { id, role: id === 1 ? 'leader' : 'follower' },
+      server: { port: this.port(id) },
+      replication: { port: peerOf(id).port },
+      peers: founders.filter((other) => other !== id).map(peerOf),
+      storage: { data_dir: directory },
+      cluster: { join_token: joinToken }
+    }
+    writeFileSync(`${directory}.yaml`, JSON.stringify(config))
+    // VARVE_BENCH_NODE has options of Node.js for the nodes, for example to profile them.
+    const options = (process.env.VARVE_BENCH_NODE ?? '').split(' ').filter((option) => option !== '')
+    const log = openSync(`${directory}.log`, 'a')
+    const child = spawn(process.execPath, [...options, cli, 'serve', '-f', `${directory}.yaml`], {
+      stdio: ['ignore', log, log]
+    })
+    closeSync(log)
+    this.#running.set(id, { child, ended: once(child, 'exit') })
+  }
+
+  async kill(id, signal = 'SIGKILL') {
+    const { child, ended } = this.#running.get(id)
+    this.#running.delete(id)
+    child.kill(signal)
+    await ended
+  }
+
+  /** Runs the work with a new connection, which does not reconnect. */
+  async use(id, work) {
+    const redis = new Redis(this.port(id), '127.0.0.1', { retryStrategy: null, enableReadyCheck: false })
+    // The commands report the errors.
+    redis.on('error', () => {})
+    try {
+      return await work(redis)
+    } finally {
+      redis.disconnect()
+    }
+  }
+
+  /** The reply to VARVE.CLUSTER STATUS; undefined if the node does not answer. */
+  async status(id) {
+    const status = await this.use(id, (redis) => redis.call('VARVE.CLUSTER', 'STATUS')).then(objectOf, () => undefined)
+    return status && { ...status, members: status.members.map(objectOf) }
+  }
+
+  leader() {
+    return waitFor('a leader', async () => {
+      for (const id of this.ids) if ((await this.status(id))?.role === 'leader') return id
+    })
+  }
+
+  /** Repeats `step` at the leader while `goesOn`. After a failure it looks for the leader again. */
+  async repeat(goesOn, step) {
+    for (let failures = 0; goesOn(); ) {
+      await this.use(await this.leader(), async (redis) => {
+        for (; goesOn(); failures = 0) await step(redis)
+      }).catch((error) => (++failures < 100 ? sleep(50) : Promise.reject(error)))
+    }
+  }
+
+  /** Rejects unless all members have the same data. */
+  async verify() {
+    await promisify(execFile)(process.execPath, [cli, 'cluster', 'verify', '--port', this.port(await this.leader())])
+  }
+}
