@@ -5,6 +5,7 @@
 //   everysec   varve with its default durability, Redis with an append-only file that is synced every second
 //   always     varve with durability "sync", Redis with "appendfsync always"
 //   counter    64 clients that INCR the same key, compared with 64 clients that SET random keys
+//   console    latencies with the console open and closed; `--only console` measures nothing else
 //
 // Needs Debian's redis-server and redis-tools.
 
@@ -13,6 +14,7 @@ import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
+import { consoleEffect } from './support/console-effect.mjs'
 import { floor as atLeast, hundredths, median } from './support/report.mjs'
 
 const rounds = 5
@@ -59,12 +61,12 @@ function stop(child, ended) {
   return ended
 }
 
-async function varve(directory, durability) {
+async function varve(directory, durability, ...flags) {
   const port = await freePort()
   const config = join(directory, `varve-${durability}.yaml`)
   const data = join(directory, `varve-${durability}`)
   writeFileSync(config, `server: { port: ${port} }\nstorage: { data_dir: ${data}, durability: ${durability} }\n`)
-  return start(process.execPath, [cli, 'serve', '-f', config], port)
+  return start(process.execPath, [cli, 'serve', '-f', config, ...flags], port)
 }
 
 async function redis(directory, fsync) {
@@ -138,10 +140,20 @@ function print(figures, workloads) {
   })
 }
 
-export async function run({ directory, entries, UsageError }) {
+async function measureConsole(directory, entries) {
+  const [own, httpPort] = [join(directory, 'console'), await freePort()]
+  mkdirSync(own)
+  const server = await varve(own, 'interval', '--http-port', String(httpPort))
+  fill(server, entries)
+  return consoleEffect({ ...server, httpPort }, entries / 4).finally(server.stop)
+}
+
+export async function run({ directory, entries, only, UsageError }) {
   if (spawnSync('redis-server', ['--version']).status !== 0) {
     throw new UsageError('This bench needs redis-server and redis-tools.')
   }
+  const effect = await measureConsole(directory, entries)
+  if (only?.includes('console')) return { limits: effect.limits, figures: { console: effect.rows } }
   const quick = {
     varve: await varve(directory, 'interval'),
     redis: await redis(directory, 'everysec'),
@@ -164,7 +176,7 @@ export async function run({ directory, entries, UsageError }) {
   for (const server of Object.values(safe)) fill(server, entries)
   console.log('')
   const synced = measure(safe, durable, entries)
-  limits.push(...print(synced, durable))
+  limits.push(...print(synced, durable), ...effect.limits)
   for (const server of Object.values(safe)) await server.stop()
-  return { limits, figures: { everysec: figures, counted, always: synced } }
+  return { limits, figures: { everysec: figures, counted, always: synced, console: effect.rows } }
 }

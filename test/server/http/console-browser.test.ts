@@ -5,7 +5,7 @@ import { type Browser, type BrowserContextOptions, chromium, type Page } from 'p
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Wire } from '../../../server/cli/support/wire.ts'
 import { ClusterProcesses } from '../../processes/cluster/support/nodes.ts'
-import { isLong } from '../../support/campaign.ts'
+import { isLong, report } from '../../support/campaign.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { startServer } from '../cli/support/local-server.ts'
 import { serveConsole } from './support/console.ts'
@@ -161,6 +161,16 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
       test('fits desktops and phones, in light and dark', async () => {
         await logIn(await leaderUrl())
         await expectToFit('cluster')
+      })
+
+      test('shows the members within a second, in a tab with an empty cache', async () => {
+        await open(await leaderUrl())
+        await shows('#members', 'leader')
+        const [firstViewMs = 0, bytes] = await page.evaluate<number[]>(
+          '[performance.now(), performance.getEntries().reduce((sum, e) => sum + (e.transferSize ?? 0), 0)]'
+        )
+        report('console', { firstViewMs, bytes })
+        expect(firstViewMs).toBeLessThanOrEqual(1_000)
       })
 
       test('transfers the leadership', async () => {
