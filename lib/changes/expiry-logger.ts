@@ -1,34 +1,22 @@
 // ExpiryLogger: writes an operation to the log for each entry that expires (the option `logExpiries`). So an expiry has
 // a sequence, and feeds resume after it as after any other change. The logger follows the log, which adds no work to the
-// path of writes, and keeps its schedule in the system space:
-//
-//   expiry-due:<expiresAt><sequence>   stored key     a put that expires; both numbers have 14 hexadecimal digits
-//   expiry-key:<stored key>            the key above  the last such put of a key, unless the key was deleted since
-//   expiry-position                    sequence       the schedule covers the operations up to this one
+// path of writes, and keeps a schedule (expiry-schedule.ts).
 
 import { toVarveError } from '../base/errors.ts'
-import { keyBytesMax } from '../base/keys.ts'
 import { timers } from '../base/timers.ts'
 import type { Batch } from '../bytes/batch.ts'
-import { spaceEnd, splitKey, storedKey } from '../bytes/codec.ts'
 import type { IndexStore, Pair } from '../indexes/store.ts'
 import { bytesOf, textOf } from '../write/pending.ts'
 import { systemSpace } from '../write/space-records.ts'
 import { Cursor, type Logged } from './cursor.ts'
+import { changesSchedule, dueOf, dueSpan, note, positionKey, type ScheduleWriter } from './expiry-schedule.ts'
 import type { History } from './history.ts'
 
-const duePrefix = 'expiry-due:'
-const positionKey = 'expiry-position'
-const digits = 14
 const stepEntries = 100
 const stepMs = 3
 /** How often the logger looks for new writes and due entries. */
 const pollMs = 50
 const retryMs = 1000
-
-const hex = (number: number): string => number.toString(16).padStart(digits, '0')
-const timeOf = (dueKey: string): number => Number.parseInt(dueKey.slice(duePrefix.length, -digits), 16)
-const latestKeyOf = (stored: string): string => `expiry-key:${stored}`.slice(0, keyBytesMax)
 
 export class ExpiryLogger {
   readonly #history: History
@@ -63,10 +51,7 @@ export class ExpiryLogger {
     try {
       for (;;) {
         const nowMs = time.now()
-        const due = await store.page(
-          { space: systemSpace, span: { start: duePrefix, end: duePrefix + hex(nowMs + 1) } },
-          stepEntries
-        )
+        const due = await store.page({ space: systemSpace, span: dueSpan(nowMs) }, stepEntries)
         store.context.checkOpen()
         await Promise.all(this.#step(cursor, due))
         await (due.length > 0 || !cursor.isAtEnd ? turn.spend(stepEntries) : pause(pollMs))
@@ -85,7 +70,7 @@ export class ExpiryLogger {
     for (const endMs = timers.nowMs() + stepMs; !cursor.isAtEnd; ) {
       const slice = cursor.take().filter((logged) => this.#concerns(logged))
       if (slice.length > 0) {
-        const { isWritten, done } = store.writeNow((batch) => note(slice, batch))
+        const { isWritten, done } = store.writeNow((batch) => note(slice, writerOf(batch)))
         // If a later call throws, this promise is not awaited.
         done.catch(() => undefined)
         writes.push(done)
@@ -97,11 +82,10 @@ export class ExpiryLogger {
     return writes
   }
 
-  // A put without an expiry needs no note, because `#expire` finds its entry.
-  #concerns({ operation }: Logged): boolean {
-    if (operation.type === 'put' && operation.expiresAt === undefined) return false
-    if (operation.type === 'del' && operation.hasExpired) return false
-    if (operation.type === 'deleteRange') return operation.space !== systemSpace
+  #concerns(logged: Logged): boolean {
+    const { operation } = logged
+    if (!changesSchedule(logged)) return false
+    if (operation.type === 'deleteRange') return true
     const { spaces } = this.#store.context
     const isPublic =
       this.#isPublic.get(operation.space) ??
@@ -113,32 +97,18 @@ export class ExpiryLogger {
   #expire(due: readonly Pair[], batch: Batch): void {
     for (const [dueKey, stored] of due) {
       batch.del(systemSpace, dueKey)
-      const latestKey = latestKeyOf(stored)
-      if (this.#store.entryNow(systemSpace, latestKey)?.value.toString() !== dueKey) continue
-      batch.del(systemSpace, bytesOf(latestKey))
-      const { space, key } = splitKey(bytesOf(stored))
-      if (this.#store.entryNow(space, textOf(key)) === undefined) batch.expire(space, key, timeOf(dueKey))
+      const { latestKey, space, key, atMs } = dueOf(bytesOf(dueKey), bytesOf(stored))
+      if (this.#store.entryNow(systemSpace, textOf(latestKey))?.value.toString() !== dueKey) continue
+      batch.del(systemSpace, latestKey)
+      if (this.#store.entryNow(space, textOf(key)) === undefined) batch.expire(space, key, atMs)
     }
   }
 }
 
-function note(slice: readonly Logged[], batch: Batch): void {
-  const latest = (stored: Buffer): Buffer => bytesOf(latestKeyOf(textOf(stored)))
-  for (const { operation, sequence } of slice) {
-    const { space } = operation
-    if (operation.type === 'deleteRange') {
-      const { gte, lt } = operation.range
-      const end = lt === undefined ? spaceEnd(storedKey(space, new Uint8Array(0))) : storedKey(space, lt)
-      batch.deleteRange(systemSpace, latest(storedKey(space, gte)), latest(end))
-    } else if (operation.type === 'del') batch.del(systemSpace, latest(storedKey(space, operation.key)))
-    else {
-      const dueKey = duePrefix + hex(operation.expiresAt as number) + hex(sequence)
-      const stored = storedKey(space, operation.key)
-      batch.put(systemSpace, dueKey, stored)
-      batch.put(systemSpace, latest(stored), dueKey)
-    }
-  }
-  batch.put(systemSpace, positionKey, String(slice.at(-1)?.sequence))
-}
+const writerOf = (batch: Batch): ScheduleWriter => ({
+  put: (key, value) => batch.put(systemSpace, key, value),
+  del: (key) => batch.del(systemSpace, key),
+  deleteRange: ({ gte, lt }) => batch.deleteRange(systemSpace, gte, lt)
+})
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => void timers.after(ms, resolve))

@@ -18,7 +18,15 @@ export interface HistoryContext {
   readonly turn: Turn
   readonly emit: Emit
   readonly closing: AbortController
+  /** Only in a member of a cluster, whose log also has entries that are not committed. */
+  readonly applier: { readonly position: LogEnd } | undefined
   checkOpen(): void
+}
+
+interface LogEnd {
+  readonly index: number
+  readonly sequence: number
+  readonly timeMs: number
 }
 
 export interface LogRecord extends LogEntry {
@@ -37,15 +45,22 @@ export class History {
     context.closing.signal.addEventListener('abort', this.wake)
   }
 
+  /** The last record whose changes may be read. */
+  get end(): LogEnd {
+    return this.context.applier?.position ?? this.context.log.state()
+  }
+
   /** The sequence after which the log has every change. */
   get start(): number {
-    const { firstIndex, index, sequence } = this.context.log.state()
+    const { firstIndex } = this.context.log.state()
+    const { index, sequence } = this.end
     return firstIndex > index ? sequence : this.#sequenceAt(firstIndex) - 1
   }
 
   /** Returns the index of the first record that may have a change after this sequence. */
   locate(since: number): number {
-    const { firstIndex, index, sequence } = this.context.log.state()
+    const { firstIndex } = this.context.log.state()
+    const { index, sequence } = this.end
     if (since >= sequence) return index + 1
     if (since < this.start) throw this.gone(since)
     let [low, high] = [firstIndex, index]
@@ -64,7 +79,9 @@ export class History {
   /** Returns at least one record, and further ones up to `bytesMax`. REQUIRES: the log has the first one. */
   read(index: number, bytesMax: number): LogRecord[] {
     const entries = entriesOf(attempt(() => native.readRecords(this.context.engine, index, bytesMax)))
-    return entries.map((entry) => Object.assign(entry, { sequence: firstSequenceOf(entry) }))
+    return entries
+      .slice(0, this.end.index - index + 1)
+      .map((entry) => Object.assign(entry, { sequence: firstSequenceOf(entry) }))
   }
 
   gone(since: number): VarveError {
@@ -78,14 +95,15 @@ export class History {
   keep(cursor: object, index: number | undefined): void {
     if (index === undefined) this.#needed.delete(cursor)
     else this.#needed.set(cursor, index)
-    this.context.log.keepFrom(Math.min(...this.#needed.values()))
+    this.context.log.keepFrom(Math.min(...this.#needed.values()), 'feeds')
   }
 
   /** Resolves when the record is on disk. Before that, a power cut could give its sequences to other changes. */
   async sync(index: number): Promise<void> {
-    const { log, writer } = this.context
+    const { log, writer, applier } = this.context
     this.context.checkOpen()
-    if (log.state().syncedIndex >= index) return
+    // A majority of the members has an applied entry on disk.
+    if (applier !== undefined || log.state().syncedIndex >= index) return
     await log.sync().catch((error: Error) => {
       throw isFull(error) ? error : writer.poison(error)
     })
@@ -104,7 +122,8 @@ export class History {
         end()
       }
       this.#sleepers.add(cancel)
-      this.context.log.onAppend = this.wake
+      // The owner of a member calls `wake` when entries are applied.
+      if (this.context.applier === undefined) this.context.log.onAppend = this.wake
     })
   }
 

@@ -98,6 +98,17 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     )
   }
 
+  /** The system space with keys and values as bytes. @internal */
+  get systemBytes(): Space<Buffer, Buffer> {
+    const encodings = encodingsOf({ keyEncoding: 'buffer', valueEncoding: 'buffer' }, this.parts.settings)
+    return new Space(this.parts, this.parts.spaces.system, encodings)
+  }
+
+  /** @internal */
+  get history(): Parts['history'] {
+    return this.parts.history
+  }
+
   /** The names of all existing spaces, sorted by their bytes. The default space has no name and is not included. */
   spaces(): string[] {
     this.parts.checkOpen()

@@ -312,8 +312,8 @@ export class Log {
   }
 
   /** Keeps the entries from this index on, even if they are flushed, as far as the size of the log allows. */
-  keepFrom(index: number): void {
-    this.#retention.keepFrom(index)
+  keepFrom(index: number, reader?: 'feeds'): void {
+    this.#retention.keepFrom(index, reader)
   }
 
   /**

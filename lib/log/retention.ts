@@ -16,6 +16,7 @@ export class Retention {
   /** Segments to which nothing is appended any more, in the order of their entries. */
   #sealed: SealedSegment[]
   #keepFrom = Number.POSITIVE_INFINITY
+  readonly #needed = { members: Number.POSITIVE_INFINITY, feeds: Number.POSITIVE_INFINITY }
   readonly #historyBytes: number
 
   /** `replayed`: the segments that earlier processes have written. */
@@ -39,8 +40,9 @@ export class Retention {
   }
 
   /** Keeps the entries from this index on. Infinity keeps none. */
-  keepFrom(index: number): void {
-    this.#keepFrom = index
+  keepFrom(index: number, reader: 'members' | 'feeds' = 'members'): void {
+    this.#needed[reader] = index
+    this.#keepFrom = Math.min(this.#needed.members, this.#needed.feeds)
   }
 
   noteSealed(lastIndex: number, bytes: number): void {

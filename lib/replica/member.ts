@@ -72,7 +72,7 @@ export async function becomeMember(
   environmentOf: EnvironmentOf = realEnvironment
 ): Promise<MemberIdentity> {
   checkNewMember(member)
-  const parts = await openParts(path, options, environmentOf, 'standalone')
+  const parts = await openParts(path, { ...options, logExpiries: false }, environmentOf, 'standalone')
   let made: MemberIdentity
   try {
     await flushOrFail(parts)
@@ -239,6 +239,11 @@ export class Member {
   /** The time up to which entries have expired for the reads of `database`. */
   get timeMs(): number {
     return this.#parts.time.now()
+  }
+
+  /** Whether this member has to log expiries while it leads. */
+  get logsExpiries(): boolean {
+    return this.#parts.settings.logExpiries
   }
 
   /** The clock of this machine, which has no effect on reads. */

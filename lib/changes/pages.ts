@@ -1,0 +1,98 @@
+// ChangePages: reads changes a page at a time, for readers that state their position with each request. The cursor of
+// a page is parked for the next one. That saves the search in the log, and keeps the records that its reader needs.
+
+import { timers } from '../base/timers.ts'
+import { keyEncodingOf, valueEncodingOf } from '../bytes/encodings.ts'
+import type { Bounds } from '../read/bounds.ts'
+import { type Change, changeOf } from './change.ts'
+import { Cursor } from './cursor.ts'
+import type { History } from './history.ts'
+
+export interface PageRequest {
+  /** REQUIRES: it is not after the end of the history. */
+  readonly since: number
+  /** The id of the space; undefined as long as it does not exist. */
+  readonly space: () => number | undefined
+  readonly bounds: Bounds
+  readonly countMax: number
+}
+
+export interface ChangePage {
+  readonly changes: readonly Change<Buffer, Buffer>[]
+  /** The `since` of the next page. */
+  readonly position: number
+}
+
+const encodings = { keyEncoding: keyEncodingOf('buffer'), valueEncoding: valueEncodingOf('buffer') }
+/** A page ends with the slice of operations that reaches one of these limits, also if none was in its range. */
+const pageBytes = 256 << 10
+const pageOperations = 2_048
+const parkedMs = 30_000
+const parkedMax = 256
+const parkedBytesMax = 64 << 20
+
+export class ChangePages {
+  readonly #history: History
+  /** In the order in which they were parked. */
+  readonly #parked = new Map<Cursor, ReturnType<typeof timers.after>>()
+
+  constructor(history: History) {
+    this.#history = history
+    history.context.closing.signal.addEventListener('abort', () => {
+      for (const cursor of this.#parked.keys()) this.#unpark(cursor).close()
+    })
+  }
+
+  /** Resolves when the changes of the page are durable. Rejects with VARVE_HISTORY_GONE. */
+  async read(request: PageRequest): Promise<ChangePage> {
+    const { index, ...page } = await this.#history.context.writer.whenFree(() => {
+      this.#history.context.checkOpen()
+      const parked = [...this.#parked.keys()].find(({ sequence }) => sequence === request.since)
+      const cursor = parked === undefined ? new Cursor(this.#history, request.since) : this.#unpark(parked)
+      try {
+        const changes = changesOf(cursor, request)
+        this.#park(cursor)
+        return { changes, position: cursor.sequence, index: cursor.index }
+      } catch (error) {
+        cursor.close()
+        throw error
+      }
+    })
+    await this.#history.sync(index)
+    return page
+  }
+
+  #park(cursor: Cursor): void {
+    let bytes = cursor.heldBytes
+    for (const [i, other] of [...this.#parked.keys()].reverse().entries()) {
+      bytes += other.heldBytes
+      if (i + 1 >= parkedMax) this.#unpark(other).close()
+      else if (bytes > parkedBytesMax) other.dropRecords()
+    }
+    this.#parked.set(
+      cursor,
+      timers.after(parkedMs, () => this.#unpark(cursor).close())
+    )
+  }
+
+  #unpark(cursor: Cursor): Cursor {
+    const timer = this.#parked.get(cursor)
+    if (timer !== undefined) timers.cancel(timer)
+    this.#parked.delete(cursor)
+    return cursor
+  }
+}
+
+function changesOf(cursor: Cursor, { space, bounds, countMax }: PageRequest): Change<Buffer, Buffer>[] {
+  const id = space()
+  const changes: Change<Buffer, Buffer>[] = []
+  const [bytesEnd, operationsEnd] = [cursor.work.bytes + pageBytes, cursor.work.operations + pageOperations]
+  while (!cursor.isAtEnd && changes.length < countMax) {
+    for (const logged of cursor.take(countMax - changes.length)) {
+      const change = logged.operation.space === id ? changeOf(logged, bounds, encodings) : undefined
+      if (change !== undefined) changes.push(change as Change<Buffer, Buffer>)
+    }
+    if (cursor.work.bytes >= bytesEnd || cursor.work.operations >= operationsEnd) break
+  }
+  return changes
+}
