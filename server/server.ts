@@ -333,6 +333,7 @@ export class Server {
       scripts: new ServerScripts(rootStore, this.#limits.scriptMs, onScriptLog),
       trackingTable: new TrackingTable(store.changes, this.#activity.expiries),
       changes: store.changes ?? new Changes(),
+      changeLog: rootStore.changeLog,
       publish: (channel, message, kind) => {
         this.#statistics.counts.messagesPublished++
         this.#clusterClients?.relay.publish(channel, message, kind)

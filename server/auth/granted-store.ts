@@ -14,6 +14,7 @@ import type {
   StoreStatus,
   WriteOptions
 } from '../store/store.ts'
+import { systemDatabase } from '../store/store.ts'
 import { type Access, canAccessKey, canAccessRange, grantedRanges } from './access.ts'
 
 /** Access was refused: an expected answer to a request, not a fault of the server. */
@@ -98,7 +99,7 @@ function checkRange(access: Access, range: Range): void {
 const grantedView = (view: DecisionView, access: Access): DecisionView => ({
   nowMs: view.nowMs,
   database: view.database ?? 0,
-  in: (database) => grantedView(view.in(database), access),
+  in: (database) => (database === systemDatabase ? view.in(database) : grantedView(view.in(database), access)),
   swap: (database) => {
     checkRange(access, {})
     view.swap(database)

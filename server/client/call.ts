@@ -1,7 +1,8 @@
 // Call: one request and its state: waiting, sent or settled. Reply, timeout and signal may all settle it; the first one
 // counts.
 import type { ReplyValue } from '../protocol/resp-replies.ts'
-import type { ClientError } from './errors.ts'
+import { type ClientError, outcomeUnknown } from './errors.ts'
+import type { ClientSession } from './session.ts'
 
 export interface CallOptions {
   /** Time limit in milliseconds, including the time that the call waits for a connection. */
@@ -12,14 +13,26 @@ export interface CallOptions {
 
 /** @internal */
 export class Call {
-  readonly bytes: Buffer
+  readonly request: Buffer
+  /** What is sent: the request, with its session and number if it has them. */
+  bytes: Buffer
+  /** See `windowOf` in session.ts. */
+  window = 0
+  session: ClientSession | undefined
+  number = 0
+  /** The write was sent on a connection that broke, so only its session knows whether it was executed. */
+  isInDoubt = false
   /** The request changes nothing, so it can be sent again when its reply is lost. */
   readonly isRead: boolean
   readonly promise: Promise<ReplyValue>
-  /** How often the request was sent. */
-  tries = 0
+  /** How often the connection of a read broke. */
+  losses = 0
+  /** How many servers did not know sessions. */
+  strangers = 0
   /** How often a server refused the call because it was not the leader. A refused call was not executed. */
   moves = 0
+  /** The time of the first of these refusals. */
+  movedMs = 0
   /** The last of these refusals. */
   refusal: ClientError | undefined
   /** Position in the order in which the client's calls were made. */
@@ -33,6 +46,7 @@ export class Call {
   #reject: (error: ClientError) => void = () => {}
 
   constructor(bytes: Buffer, isRead: boolean) {
+    this.request = bytes
     this.bytes = bytes
     this.isRead = isRead
     this.promise = new Promise((resolve, reject) => {
@@ -46,12 +60,19 @@ export class Call {
   }
 
   reject(error: ClientError): void {
-    if (this.#settle()) this.#reject(error)
+    if (!this.#settle()) return
+    const isUnknown = this.isInDoubt && error.code !== 'OUTCOME_UNKNOWN'
+    this.#reject(
+      isUnknown
+        ? outcomeUnknown(`its reply was lost, and repeating it ended with ${error.reply ?? error.code}`, error)
+        : error
+    )
   }
 
   #settle(): boolean {
     if (this.state === 'settled') return false
     this.state = 'settled'
+    this.session?.release(this.number)
     this.release?.()
     return true
   }

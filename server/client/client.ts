@@ -1,6 +1,6 @@
 // Client: the API of varve/client, with the calls of a database over the network.
-import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
-import { encodeRequest, type RequestPart } from '../protocol/resp-requests.ts'
+import type { ReplyValue } from '../protocol/resp-replies.ts'
+import type { RequestPart } from '../protocol/resp-requests.ts'
 import {
   appliedOf,
   bytesOrNone,
@@ -12,6 +12,7 @@ import {
   statusOf
 } from './answers.ts'
 import type { CallOptions } from './call.ts'
+import { ChangeFeed, type ChangesOptions } from './changes.ts'
 import { type DecideOptions, type Deciding, decide } from './decide.ts'
 import {
   decodeKey,
@@ -24,12 +25,12 @@ import {
   type ValueEncoding,
   type ValueOf
 } from './encoding.ts'
-import { errorOfReply, invalid } from './errors.ts'
+import { invalid } from './errors.ts'
 import { type Condition, conditionOf, type ExpiryOptions, expiryOf, type Operation, wordsOf } from './operations.ts'
 import { type ClientOptions, type Settings, settingsOf } from './options.ts'
 import { entriesIn, type PageEntry } from './pages.ts'
-import { Pool } from './pool.ts'
 import { boundsOf, type RangeOptions, rangeOf } from './ranges.ts'
+import { Router } from './router.ts'
 
 /** An entry with its metadata. */
 export interface Entry<Value> {
@@ -79,13 +80,13 @@ const stateful =
  */
 export class Client<Key = string, Value = string> {
   readonly #settings: Settings
-  readonly #pool: Pool
+  readonly #router: Router
   readonly #deciding: Deciding
 
-  private constructor(settings: Settings, pool: Pool) {
+  private constructor(settings: Settings, router: Router) {
     this.#settings = settings
-    this.#pool = pool
-    this.#deciding = { send: this.send, nowMs: settings.environment.nowMs, timeoutMs: settings.timeoutMs }
+    this.#router = router
+    this.#deciding = { send: router.toLeader, nowMs: settings.environment.nowMs, timeoutMs: settings.timeoutMs }
   }
 
   /**
@@ -99,12 +100,12 @@ export class Client<Key = string, Value = string> {
     options: ClientOptions<K, V> = {}
   ): Promise<Client<KeyOf<K>, ValueOf<V>>> {
     const settings = settingsOf(options)
-    return new Client<KeyOf<K>, ValueOf<V>>(settings, await Pool.open(settings))
+    return new Client<KeyOf<K>, ValueOf<V>>(settings, await Router.open(settings))
   }
 
   /** Number of open connections. */
   get openConnections(): number {
-    return this.#pool.openConnections
+    return this.#router.openConnections
   }
 
   /** Returns the value of a key, or undefined if the key does not exist. */
@@ -281,6 +282,11 @@ export class Client<Key = string, Value = string> {
     return count
   }
 
+  /** Follows the changes of a range, through lost connections and changes of the leader. */
+  changes(options: ChangesOptions<Key> = {}): ChangeFeed<Key, Value> {
+    return new ChangeFeed(this.#router, this.#settings, options)
+  }
+
   /** Resolves when the server answers. */
   async ping(options?: CallOptions): Promise<void> {
     await this.send(['PING'], true, options)
@@ -307,7 +313,7 @@ export class Client<Key = string, Value = string> {
 
   /** Closes the connections after all calls are answered. Idempotent. */
   close(): Promise<void> {
-    return this.#pool.close()
+    return this.#router.close()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -322,11 +328,7 @@ export class Client<Key = string, Value = string> {
     parts: readonly RequestPart[],
     isRead: boolean,
     options: CallOptions = {}
-  ): Promise<ReplyValue> => {
-    const reply = await this.#pool.submit(encodeRequest(parts), isRead, options)
-    if (reply instanceof ReplyError) throw errorOfReply(reply)
-    return reply
-  }
+  ): Promise<ReplyValue> => this.#router.send(parts, isRead, options)
 
   async #apply(
     checks: readonly RequestPart[],

@@ -11,8 +11,8 @@ import type { Settings } from './options.ts'
 export interface ConnectionEvents {
   /** Replies arrived, so there may be room for more requests. */
   onReply(): void
-  /** Called with each reply before its call is settled. Returns true to take over the call. */
-  onAnswer(call: Call, reply: ReplyValue): boolean
+  /** Called with each reply after the handshake. It has to settle the call, or send it again. */
+  onAnswer(call: Call, reply: ReplyValue): void
   /** The connection ended. `unanswered` are the calls without a reply, in the order in which they were sent. */
   onEnd(unanswered: readonly Call[], error: ClientError): void
 }
@@ -30,6 +30,10 @@ export class Connection {
   #end: ClientError | undefined
   /** Number of the requests without a reply that are not reads. */
   unansweredWrites = 0
+  /** A server without RESP3 has no client sessions either. */
+  isResp3 = false
+  /** Whether the server was the leader at the handshake. */
+  wasLeader = false
 
   private constructor(settings: Settings, target: Target) {
     this.#settings = settings
@@ -95,7 +99,6 @@ export class Connection {
   /** REQUIRES: isOpen. */
   send(call: Call): void {
     call.state = 'sent'
-    call.tries++
     if (!call.isRead) this.unansweredWrites++
     this.#channel.send(call)
   }
@@ -123,6 +126,10 @@ export class Connection {
     const setName = name === '' ? [] : ['SETNAME', name]
     const hello = await this.#ask(['HELLO', 3, ...auth, ...setName])
     if (!(hello instanceof ReplyError)) {
+      for (const [field, value] of hello instanceof Map ? hello : []) {
+        if (String(field) === 'proto') this.isResp3 = value === 3
+        if (String(field) === 'role') this.wasLeader = String(value) === 'master'
+      }
       // With this capability a follower names the leader in its refusals. Servers that do not know it answer with an
       // error, which is ignored.
       if (this.#settings.targets.length > 1) await this.#ask(['CLIENT', 'CAPA', 'redirect'])
@@ -147,8 +154,7 @@ export class Connection {
 
   #answer(call: Call, reply: ReplyValue): void {
     if (!call.isRead) this.unansweredWrites--
-    if (this.#events?.onAnswer(call, reply) === true) return
-    if (reply instanceof ReplyError && this.#events !== undefined) call.reject(errorOfReply(reply))
+    if (this.#events !== undefined) this.#events.onAnswer(call, reply)
     else call.resolve(reply)
   }
 

@@ -13,19 +13,20 @@ export interface Target {
   readonly tls: ConnectionOptions | undefined
 }
 
+/** The number of former leaders that are remembered in addition to the given addresses. */
+const learnedMax = 8
+
 export class Endpoints {
-  readonly #targets: readonly Target[]
-  #at = 0
+  readonly #targets: Target[]
+  readonly #givenCount: number
+  #at: number
   #leader: Target | undefined
 
-  /** REQUIRES: `targets` is not empty. */
-  constructor(targets: readonly Target[]) {
-    this.#targets = targets
-  }
-
-  /** Whether the client looks for the leader among several addresses. */
-  get areSeveral(): boolean {
-    return this.#targets.length > 1
+  /** REQUIRES: `first` is an index of `targets`. */
+  constructor(targets: readonly Target[], first = 0) {
+    this.#targets = [...targets]
+    this.#givenCount = targets.length
+    this.#at = first
   }
 
   get count(): number {
@@ -39,7 +40,12 @@ export class Endpoints {
 
   /** Takes the `host:port` of the leader that a member has named. */
   learn(address: string): void {
-    this.#leader = targetOf(address, this.current.tls)
+    const leader = targetOf(address, this.current.tls)
+    this.#leader = leader
+    if (leader === undefined || this.#targets.some(({ host, port }) => host === leader.host && port === leader.port))
+      return
+    // The members at the given addresses may all be replaced over time.
+    if (this.#targets.push({ ...leader }) > this.#givenCount + learnedMax) this.#targets.splice(this.#givenCount, 1)
   }
 
   /** A connection to `target` failed or was lost. Moves on to the next address, unless another failure already did. */

@@ -15,6 +15,8 @@ export const clientErrorCodes = {
   REFUSED: 'The server answered with an error.',
   NOT_LEADER: 'The server is not the leader, so it takes no writes; nothing was written.',
   NO_LEADER: 'The cluster has no leader now; nothing was written.',
+  HISTORY_GONE: 'The server does not have the changes that a feed needs next.',
+  REPLY_LOST: 'The write was executed once, but its reply was lost and was too long for its session to keep.',
   PROTOCOL: 'What the server said is not what a varve server says.'
 } as const
 
@@ -39,6 +41,16 @@ shareClass(ClientError, 'ClientError')
 /** @internal */
 export const invalid = (message: string): ClientError => new ClientError('INVALID_ARGUMENT', message)
 
+/** @internal */
+export function outcomeUnknown(why: string, cause?: unknown): ClientError {
+  const said = why.endsWith('.') ? why.slice(0, -1) : why
+  return new ClientError('OUTCOME_UNKNOWN', `It was sent and may have been executed, or not: ${said}.`, { cause })
+}
+
+/** Whether the server has refused a request that it, or another member, may accept later. @internal */
+export const isTransient = ({ code, reply }: ClientError): boolean =>
+  code === 'NOT_LEADER' || code === 'NO_LEADER' || reply === 'BUSY'
+
 const codesOfReplies: Readonly<Record<string, ClientErrorCode>> = {
   NOAUTH: 'DENIED',
   WRONGPASS: 'DENIED',
@@ -50,6 +62,8 @@ const codesOfReplies: Readonly<Record<string, ClientErrorCode>> = {
   NOT_LEADER: 'NOT_LEADER',
   NO_LEADER: 'NO_LEADER',
   CLUSTERDOWN: 'NO_LEADER',
+  HISTORY_GONE: 'HISTORY_GONE',
+  EXECUTED: 'REPLY_LOST',
   TIMEOUT: 'OUTCOME_UNKNOWN'
 }
 

@@ -15,6 +15,10 @@ export interface ClientOptions<K extends KeyEncoding = 'utf8', V extends ValueEn
    * follows it when it changes.
    */
   readonly addresses?: readonly string[]
+  /** 'follower': reads and change feeds use a member that does not lead. Needs `addresses`. Default: 'leader'. */
+  readonly readFrom?: 'leader' | 'follower'
+  /** false: writes have no client session, and reject with OUTCOME_UNKNOWN if their reply is lost. Default: true. */
+  readonly exactlyOnce?: boolean
   readonly user?: string
   readonly password?: string
   /** `true`, or options as `tls.connect` takes them: `ca`, `cert`, `key`, `servername`. */
@@ -57,6 +61,8 @@ export interface ClientOptions<K extends KeyEncoding = 'utf8', V extends ValueEn
 export interface Settings {
   /** At least one. With several, the client follows the leader. */
   readonly targets: readonly Target[]
+  readonly readFrom: 'leader' | 'follower'
+  readonly exactlyOnce: boolean
   readonly user: string
   readonly password: string | undefined
   readonly name: string
@@ -77,6 +83,8 @@ const known = new Set([
   'host',
   'port',
   'addresses',
+  'readFrom',
+  'exactlyOnce',
   'user',
   'password',
   'tls',
@@ -113,6 +121,7 @@ export function settingsOf(options: ClientOptions<KeyEncoding, ValueEncoding>): 
   const alone = { host, port: whole('port', options.port ?? 9_000, 1, 65_535), tls: itsTls }
   return {
     targets: addresses === undefined ? [alone] : targetsOf(addresses, itsTls),
+    ...routingOf(options),
     user: options.user ?? 'default',
     password: options.password,
     name: options.name ?? '',
@@ -131,6 +140,14 @@ export function settingsOf(options: ClientOptions<KeyEncoding, ValueEncoding>): 
     valueBytesMax: whole('valueBytesMax', options.valueBytesMax ?? 2 ** 30, 1),
     environment: options.environment ?? realEnvironment
   }
+}
+
+function routingOf(options: ClientOptions<KeyEncoding, ValueEncoding>): Pick<Settings, 'readFrom' | 'exactlyOnce'> {
+  const { readFrom = 'leader', exactlyOnce = true, addresses = [] } = options
+  if (readFrom !== 'leader' && readFrom !== 'follower') throw invalid("readFrom must be 'leader' or 'follower'.")
+  if (readFrom === 'follower' && addresses.length < 2) throw invalid("readFrom 'follower' needs several addresses.")
+  if (typeof exactlyOnce !== 'boolean') throw invalid('exactlyOnce must be true or false.')
+  return { readFrom, exactlyOnce }
 }
 
 /** The longest time that timers of JavaScript support. */

@@ -4,24 +4,21 @@
 //
 // 1. Calls are sent in the order in which they were made. All writes use one connection, the write connection; while a
 //    write is unanswered, reads use it too. So a read sees every earlier write, awaited or not.
-// 2. A call is sent once. Exceptions are reads whose connection broke, at most `triesMax` times, and calls that were
-//    refused because another member leads or there is no leader: nothing was executed then.
+// 2. While calls wait to be sent again (retries.ts), nothing new is sent.
 // 3. The bytes that wait and the bytes that are unanswered are limited. A call that waits longer than its timeout is
 //    rejected.
 // 4. When the leader changes, the old connections are retired: they close after their last reply. Nothing new is sent
 //    until then, which keeps the order of calls.
-import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
+import type { ReplyValue } from '../protocol/resp-replies.ts'
 import { Call, type CallOptions } from './call.ts'
 import { Connection } from './connection.ts'
 import { Endpoints } from './endpoints.ts'
 import { backoffMs } from './environment.ts'
-import { ClientError, errorOfReply } from './errors.ts'
+import { ClientError, outcomeUnknown } from './errors.ts'
 import { Fifo } from './fifo.ts'
 import { type Settings, time } from './options.ts'
-
-const triesMax = 4
-/** After this many refusals with NOT_LEADER or NO_LEADER, a call rejects with the last of them. */
-const movesMax = 16
+import { type Move, Retries } from './retries.ts'
+import { Sessions } from './sessions.ts'
 
 /** One of the `poolSize` connections. A lost connection is replaced. */
 interface Slot {
@@ -37,8 +34,11 @@ export class Pool {
   readonly #waiting = new Fifo<Call>()
   /** Connections to a previous leader that still have unanswered calls. */
   readonly #retiring = new Set<Connection>()
-  /** Calls to be sent again, because they were refused or lost before execution. */
-  #resend: Call[] = []
+  readonly #sessions: Sessions
+  readonly #retries: Retries
+  /** Whether the pool passes over the leader when it connects, and whether it has just done so. */
+  #leaderRule: 'accept' | 'skip' | 'skipped' = 'accept'
+  #unsettledWrites = 0
   #lastOrder = 0
   #waitingBytes = 0
   #unsettled = 0
@@ -48,9 +48,12 @@ export class Pool {
   #closing: Promise<void> | undefined
   #onIdle: (() => void) | undefined
 
-  private constructor(settings: Settings) {
+  private constructor(settings: Settings, firstTarget = 0) {
     this.#settings = settings
-    this.#endpoints = new Endpoints(settings.targets)
+    this.#endpoints = new Endpoints(settings.targets, firstTarget)
+    const nowMs = (): number => settings.environment.nowMs()
+    this.#sessions = new Sessions({ nowMs, onOpened: (error) => this.#onSessionOpened(error) })
+    this.#retries = new Retries(settings, this.#sessions)
     this.#slots = Array.from({ length: settings.poolSize }, () => ({
       connection: undefined,
       tries: 0,
@@ -70,6 +73,14 @@ export class Pool {
     return pool
   }
 
+  /** A pool that connects in the background. It begins at a random member, which spreads the clients. */
+  static forReads(settings: Settings): Pool {
+    const pool = new Pool(settings, Math.floor(settings.environment.random() * settings.targets.length))
+    if (settings.readFrom === 'follower') pool.#leaderRule = 'skip'
+    for (const slot of pool.#slots) void pool.#keepConnecting(slot)
+    return pool
+  }
+
   /** Tries each address once. */
   async #connectFirst(slot: Slot): Promise<void> {
     for (let left = this.#endpoints.count - 1; ; left--) {
@@ -86,10 +97,22 @@ export class Pool {
     return this.#slots.filter(({ connection }) => connection !== undefined).length
   }
 
-  submit(bytes: Buffer, isRead: boolean, options: CallOptions = {}): Promise<ReplyValue> {
+  get hasWrites(): boolean {
+    return this.#unsettledWrites > 0
+  }
+
+  /** Continues at the next address, even if that is the leader's. */
+  tryNextMember(): void {
+    this.#leaderRule = 'accept'
+    this.#move(undefined, true)
+  }
+
+  /** `window`: see `windowOf` in session.ts. */
+  submit(bytes: Buffer, isRead: boolean, options: CallOptions = {}, window = 0): Promise<ReplyValue> {
     const refusal = this.#refusal(bytes, options)
     if (refusal !== undefined) return Promise.reject(refusal)
     const call = new Call(bytes, isRead)
+    call.window = window
     call.order = ++this.#lastOrder
     this.#limit(call, options)
     const connection = this.#waiting.isEmpty ? this.#choose(call) : undefined
@@ -125,9 +148,10 @@ export class Pool {
   #limit(call: Call, { timeoutMs = this.#settings.timeoutMs, signal }: CallOptions): void {
     const { environment } = this.#settings
     this.#unsettled++
+    if (!call.isRead) this.#unsettledWrites++
     const stop = environment.after(timeoutMs, () => call.reject(this.#late(call, timeoutMs)))
     const onAbort = () =>
-      call.reject(call.state === 'sent' && !call.isRead ? unknown('its signal was aborted') : aborted(signal))
+      call.reject(call.state === 'sent' && !call.isRead ? outcomeUnknown('its signal was aborted') : aborted(signal))
     signal?.addEventListener('abort', onAbort, { once: true })
     call.release = () => {
       stop()
@@ -149,6 +173,7 @@ export class Pool {
 
   #onSettled(call: Call): void {
     this.#unsettled--
+    if (!call.isRead) this.#unsettledWrites--
     this.#stopWaiting(call)
     while (this.#waiting.first?.state === 'settled') this.#waiting.shift()
     this.#checkIdle()
@@ -156,7 +181,7 @@ export class Pool {
 
   #late({ state, isRead }: Call, timeoutMs: number): ClientError {
     if (state === 'sent') {
-      if (!isRead) return unknown(`the server did not answer within ${timeoutMs} ms`)
+      if (!isRead) return outcomeUnknown(`the server did not answer within ${timeoutMs} ms`)
       return new ClientError('TIMEOUT', `The server did not answer within ${timeoutMs} ms.`)
     }
     const error = this.openConnections === 0 ? this.#lastError : undefined
@@ -166,14 +191,18 @@ export class Pool {
   }
 
   /** The connection to send this call on immediately; undefined if the call has to wait. */
-  #choose({ isRead }: Call): Connection | undefined {
-    if (this.#retiring.size > 0) return undefined
+  #choose(call: Call): Connection | undefined {
+    if (this.#retiring.size > 0 || !this.#retries.isEmpty) return undefined
     if (this.#writeConnection?.isOpen !== true)
       this.#writeConnection = this.#slots.find(({ connection }) => connection !== undefined)?.connection
     const writeConnection = this.#writeConnection
     if (writeConnection === undefined) return undefined
-    if (!isRead || writeConnection.unansweredWrites > 0)
-      return this.#hasRoom(writeConnection) ? writeConnection : undefined
+    if (call.isRead && writeConnection.unansweredWrites === 0) return this.#leastBusy()
+    if (!this.#hasRoom(writeConnection)) return undefined
+    return call.isRead || this.#sessions.prepare(call, writeConnection) ? writeConnection : undefined
+  }
+
+  #leastBusy(): Connection | undefined {
     let best: Connection | undefined
     for (const { connection } of this.#slots) {
       if (connection === undefined || !this.#hasRoom(connection)) continue
@@ -187,6 +216,13 @@ export class Pool {
   #hasRoom = ({ unansweredBytes }: Connection): boolean => unansweredBytes < this.#settings.windowBytes
 
   #sendWaiting(): void {
+    // Replies that are still to come on the write connection may add calls that have to be sent again, too.
+    const isQuiet = this.#retiring.size === 0 && !(this.#retries.hasWrites && this.#writeConnection?.unanswered)
+    if (!this.#retries.isEmpty && isQuiet) {
+      const calls = this.#retries.take()
+      for (const call of calls) this.#wait(call)
+      this.#waiting.putBack(calls)
+    }
     for (let call = this.#waiting.first; call !== undefined; call = this.#waiting.first) {
       if (call.state === 'waiting') {
         const connection = this.#choose(call)
@@ -199,52 +235,29 @@ export class Pool {
   }
 
   #onReply(slot: Slot, connection: Connection): void {
-    if (this.#retiring.has(connection)) {
-      if (connection.unanswered === 0) void connection.close()
-      return
+    if (!this.#retiring.has(connection)) slot.tries = 0
+    else if (connection.unanswered === 0) this.#release(connection)
+    this.#sendWaiting()
+  }
+
+  /** Closes a connection without unanswered calls. Other calls do not wait for its server to close its side. */
+  #release(connection: Connection): void {
+    this.#retiring.delete(connection)
+    void connection.close()
+  }
+
+  #onSessionOpened(error: ClientError | undefined): void {
+    if (error !== undefined) {
+      const calls: Call[] = []
+      for (let call = this.#waiting.shift(); call !== undefined; call = this.#waiting.shift()) calls.push(call)
+      for (const call of calls) if (call.window > 0) call.reject(error)
+      this.#waiting.putBack(calls)
     }
-    slot.tries = 0
-    if (!this.#waiting.isEmpty) this.#sendWaiting()
+    this.#sendWaiting()
   }
 
-  /** If another member leads, or none does, the refused call is sent again later: it was not executed. */
-  #onAnswer(connection: Connection, call: Call, reply: ReplyValue): boolean {
-    if (!(reply instanceof ReplyError)) return this.#retiring.has(connection) && this.#handleOutOfOrder(call)
-    const error = errorOfReply(reply)
-    const isElsewhere = error.code === 'NOT_LEADER' || error.code === 'NO_LEADER'
-    if (!this.#endpoints.areSeveral || !isElsewhere) return false
-    if (!this.#retiring.has(connection)) this.#move(leaderIn(reply))
-    if (call.state !== 'sent' || ++call.moves > movesMax) return false
-    call.refusal = error
-    this.#scheduleResend(call)
-    return true
-  }
-
-  /**
-   * Handles a reply to a call that was made after a write that must be sent again. A read is repeated after that write.
-   * If the call is a write, it was executed before the refused one, which can therefore not be executed in order and
-   * rejects. Returns true if the call will be sent again.
-   */
-  #handleOutOfOrder(call: Call): boolean {
-    const before = this.#resend.filter(
-      ({ isRead, order, state }) => !isRead && order < call.order && state === 'waiting'
-    )
-    if (before.length === 0 || call.state !== 'sent') return false
-    if (call.isRead) this.#scheduleResend(call)
-    else for (const write of before) if (write.refusal !== undefined) write.reject(write.refusal)
-    return call.isRead
-  }
-
-  #scheduleResend(call: Call): void {
-    call.state = 'waiting'
-    this.#wait(call)
-    this.#resend.push(call)
-  }
-
-  /**
-   * Retires all connections and opens new ones: to the leader if it is known, else to the next address after a pause.
-   */
-  #move(leader: string | undefined): void {
+  /** Retires all connections and opens new ones: to the leader if it is known, else to the next address. */
+  #move(leader: string | undefined, pauses: boolean): void {
     if (leader === undefined) this.#endpoints.failed(this.#endpoints.current)
     else this.#endpoints.learn(leader)
     this.#writeConnection = undefined
@@ -252,43 +265,35 @@ export class Pool {
       const { connection } = slot
       if (connection === undefined) continue
       slot.connection = undefined
-      slot.tries = leader === undefined ? 1 : 0
+      slot.tries = pauses ? 1 : 0
       this.#retiring.add(connection)
-      if (connection.unanswered === 0) void connection.close()
-      if (this.#closing === undefined) void this.#keepConnecting(slot)
+      if (connection.unanswered === 0) this.#release(connection)
+      void this.#keepConnecting(slot)
     }
   }
 
   #onEnd(slot: Slot, connection: Connection, unanswered: readonly Call[], error: ClientError): void {
-    const isRetired = this.#retiring.delete(connection)
-    if (!isRetired) {
+    this.#retiring.delete(connection)
+    for (const call of unanswered) this.#retries.lost(call, error)
+    if (slot.connection === connection) {
       slot.connection = undefined
       this.#lastError = error
       this.#endpoints.failed(connection.target)
+      void this.#keepConnecting(slot)
     }
-    for (const call of unanswered) {
-      if (call.state !== 'sent') continue
-      if (!call.isRead) call.reject(unknown(error.message, error))
-      else if (call.tries >= triesMax + call.moves) call.reject(lostTooOften(error))
-      else this.#scheduleResend(call)
-    }
-    if (this.#retiring.size === 0 && this.#resend.length > 0) {
-      this.#waiting.putBack(this.#resend.sort((a, b) => a.order - b.order))
-      this.#resend = []
-    }
-    if (this.#closing === undefined) {
-      if (!isRetired) void this.#keepConnecting(slot)
-      this.#sendWaiting()
-      return
-    }
-    if (this.openConnections + this.#retiring.size === 0) this.#rejectWaiting(closedBefore())
+    this.#sendWaiting()
+    if (this.#closing !== undefined && this.openConnections + this.#retiring.size === 0)
+      this.#rejectWaiting(closedBefore())
   }
 
   async #connect(slot: Slot): Promise<void> {
     const target = this.#endpoints.current
+    const move: Move = (leader, pauses) => {
+      if (slot.connection === connection) this.#move(leader, pauses)
+    }
     const opening = Connection.open(this.#settings, target, {
       onReply: () => this.#onReply(slot, connection),
-      onAnswer: (call, reply) => this.#onAnswer(connection, call, reply),
+      onAnswer: (call, reply) => this.#retries.answered(call, reply, move),
       onEnd: (unanswered, error) => this.#onEnd(slot, connection, unanswered, error)
     })
     opening.catch(() => this.#endpoints.failed(target))
@@ -297,9 +302,12 @@ export class Pool {
       await connection.close()
       return
     }
+    if (this.#leaderRule === 'skip' && connection.wasLeader) {
+      this.#leaderRule = 'skipped'
+      this.#endpoints.failed(target)
+    } else if (this.#leaderRule === 'skipped' && !connection.wasLeader) this.#leaderRule = 'skip'
     if (target !== this.#endpoints.current) {
-      // Another leader was named while this connection was opened.
-      this.#retiring.add(connection)
+      // Another member was chosen while this connection was opened.
       void connection.close()
       await this.#connect(slot)
       return
@@ -354,6 +362,7 @@ export class Pool {
       this.#onIdle = resolve
       this.#checkIdle()
     })
+    this.#sessions.close(this.#writeConnection)
     await Promise.all([
       ...this.#slots.map(({ connection }) => connection?.close()),
       ...[...this.#retiring].map((one) => one.close())
@@ -367,18 +376,5 @@ export class Pool {
 
 const closedBefore = (): ClientError => new ClientError('CLOSED', 'The client was closed before this was sent.')
 
-function unknown(why: string, cause?: unknown): ClientError {
-  const said = why.endsWith('.') ? why.slice(0, -1) : why
-  return new ClientError('OUTCOME_UNKNOWN', `It was sent and may have been executed, or not: ${said}.`, { cause })
-}
-
-/** The address in `REDIRECT host:port` or `MOVED slot host:port`. */
-function leaderIn({ code, message }: ReplyError): string | undefined {
-  return code === 'REDIRECT' || code === 'MOVED' ? message.split(' ').at(-1) : undefined
-}
-
 const aborted = (signal: AbortSignal | undefined): ClientError =>
   new ClientError('ABORTED', 'The call was aborted by its signal.', { cause: signal?.reason })
-
-const lostTooOften = (cause: ClientError): ClientError =>
-  new ClientError('UNREACHABLE', `The connection was lost ${triesMax} times before an answer came.`, { cause })

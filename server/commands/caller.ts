@@ -9,6 +9,7 @@
 //   entries   entries of keys with expiry, and the time → reply           TTL
 //   write     operations that do not depend on stored data → fixed reply  SET MSET
 //   decide    reads and writes as one atomic step in the order of writes  INCR, SET NX, DEL (which counts the keys)
+//   once      a write or decision that its client session executes once   (sessions/once.ts)
 //   run       consecutive plain GETs or SETs in their encoded form        (protocol/resp-runs.ts)
 //   forward   a write that the leader has to execute                      (forwarding/forwarding.ts)
 //   script    Lua that runs other plans as one atomic step                (scripts/README.md)
@@ -24,6 +25,7 @@ import type { LeaderWatch } from '../cluster/leader-watch.ts'
 import type { ClusterView } from '../cluster/view.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { Run } from '../protocol/resp-runs.ts'
+import type { ChangeLog } from '../store/change-log.ts'
 import type { Changes } from '../store/changes.ts'
 import type {
   DecisionScope,
@@ -43,6 +45,7 @@ import type { Broker, ChannelKind, RelayCounts, Subscriber } from './pubsub/brok
 import type { Script, ScriptCache } from './scripts/cache.ts'
 import type { SlowLog } from './server/slow-log.ts'
 import type { Statistics } from './server/statistics.ts'
+import type { Ticket } from './sessions/ticket.ts'
 import type { TrackingTable } from './tracking/table.ts'
 
 /** A request as the client sent it. */
@@ -75,6 +78,7 @@ export type Plan =
     } & DecisionScope &
       WriteOptions)
   | ScriptPlan
+  | OncePlan
   | { readonly kind: 'run'; readonly run: Run }
   | { readonly kind: 'forward'; readonly request: CommandRequest }
   | {
@@ -94,11 +98,19 @@ export type Plan =
       readonly runsAfterExec?: boolean
     }
 
+export interface OncePlan {
+  readonly kind: 'once'
+  readonly ticket: Ticket
+  readonly plan: Extract<Plan, { kind: 'write' | 'decide' | 'reply' }>
+}
+
 export interface ScriptPlan {
   readonly kind: 'script'
   readonly request: CommandRequest
   /** The keys that the request declares. */
   readonly keys: readonly Key[]
+  /** Set if the script is a write of a client session. */
+  readonly ticket?: Ticket
   readonly isBySha: boolean
   readonly isReadOnly: boolean
 }
@@ -221,6 +233,8 @@ export interface ServerView {
   readonly scripts: Scripts
   readonly trackingTable: TrackingTable
   readonly changes: Pick<Changes, 'listen'>
+  /** Undefined if there is no engine in this process. Such a server keeps no client sessions either. */
+  readonly changeLog?: ChangeLog | undefined
   /** Publishes to the subscribers of all members of the cluster. Returns the number of receivers on this server. */
   publish(channel: Buffer, message: Buffer, kind?: ChannelKind): number
   readonly statistics: Statistics

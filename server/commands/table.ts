@@ -9,6 +9,7 @@ import { auth, quit, reset } from './connection/authentication.ts'
 import { client } from './connection/client.ts'
 import { hello } from './connection/hello.ts'
 import { echo, ping } from './connection/ping.ts'
+import { changes } from './keys/changes.ts'
 import { copy, move, select, swapdb } from './keys/databases.ts'
 import { del, flushall, flushdb, unlink } from './keys/delete.ts'
 import { dump, restore } from './keys/dump.ts'
@@ -44,6 +45,8 @@ import { commandCommand } from './server/introspection.ts'
 import { monitor } from './server/monitor.ts'
 import { debug, lolwut, moduleCommand, role, time } from './server/node.ts'
 import { status } from './server/status.ts'
+import { varveOnce } from './sessions/once.ts'
+import { varveSession } from './sessions/session.ts'
 import { cas } from './strings/cas.ts'
 import { get, mget } from './strings/get.ts'
 import { getdel, getex, getset } from './strings/get-change.ts'
@@ -63,7 +66,7 @@ const generic = [del, unlink, exists, touch, type, rename, renamenx, scan, keys,
 const transfers = [copy, move, swapdb, dump, restore]
 const expiry = [expire, pexpire, expireat, pexpireat, persist, ttl, pttl, expiretime, pexpiretime]
 const transactions = [multi, exec, discard, watch, unwatch]
-const own = [range, delrange, cas, entries, apply, page, status, varveCluster]
+const own = [range, delrange, cas, entries, apply, page, changes, status, varveCluster, varveSession, varveOnce]
 const connections = [ping, echo, hello, auth, quit, reset, select, client]
 const messages = [subscribe, psubscribe, unsubscribe, punsubscribe, publish, pubsub, ssubscribe, sunsubscribe, spublish]
 const objects = [memory, objectCommand]

@@ -14,7 +14,8 @@ export type Reply =
   | { readonly kind: 'integer'; readonly value: number | bigint }
   | { readonly kind: 'boolean'; readonly value: boolean }
   | { readonly kind: 'double'; readonly value: number }
-  | { readonly kind: 'array'; readonly items: readonly Reply[] }
+  /** `isEnvelope`: the only item is the reply of the command that was executed. */
+  | { readonly kind: 'array'; readonly items: readonly Reply[]; readonly isEnvelope?: true }
   /** An array of values that are encoded for RESP already. */
   | { readonly kind: 'bulk-strings'; readonly values: BulkStrings }
   | { readonly kind: 'set'; readonly items: readonly Reply[] }
@@ -69,6 +70,10 @@ export type ErrorCode =
   | 'REDIRECT'
   | 'CLUSTERDOWN'
   | 'NOQUORUM'
+  | 'NOSESSION'
+  | 'OUTOFORDER'
+  | 'EXECUTED'
+  | 'HISTORY_GONE'
 
 /** The approximate encoded size of the replies in bytes. */
 export function sizeOf(replies: readonly Reply[]): number {

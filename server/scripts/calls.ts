@@ -24,8 +24,8 @@ const logBytesMax = 4_096
 const harmless = /^(PING|ECHO|TIME|INFO|SELECT|S?PUBLISH|PUBSUB .*|CLUSTER KEYSLOT)$/
 
 function isAllowed({ name, flags }: Command): boolean {
-  // PAGE can keep a snapshot in the connection.
-  if (flags.includes('script') || name === 'PAGE' || name === 'SWAPDB') return false
+  // PAGE can keep a snapshot in the connection, and CHANGES can wait.
+  if (flags.includes('script') || name === 'PAGE' || name === 'CHANGES' || name === 'SWAPDB') return false
   return flags.includes('read') || flags.includes('write') || harmless.test(name)
 }
 
@@ -52,7 +52,7 @@ export class Calls {
     const args = request.words.slice(1).map((word) => Buffer.from(word, 'latin1'))
     const command = commandOf({ name: spelt.toUpperCase(), args })
     const plan = request.type === 'check' ? replyPlan(this.#check(command, args)) : this.#planCall(spelt, command, args)
-    return plan.kind === 'run' || plan.kind === 'forward' || plan.kind === 'script'
+    return plan.kind === 'run' || plan.kind === 'forward' || plan.kind === 'script' || plan.kind === 'once'
       ? { kind: 'reply', reply: notAllowed }
       : plan
   }

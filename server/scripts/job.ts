@@ -2,6 +2,7 @@
 import { type Caller, type Plan, type ScriptPlan, sequenceOf, type Watched } from '../commands/caller.ts'
 import { argument } from '../commands/description.ts'
 import type { Script } from '../commands/scripts/cache.ts'
+import { keyOfId } from '../commands/sessions/ticket.ts'
 import type { Answer, AtomicPlan } from '../commands/transactions/atomic.ts'
 import type { Compiled, Invocation } from '../lua/interpreter.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
@@ -20,6 +21,10 @@ export const readsOf = (plan: Plan, database: number): Reads => ({
   keys: 'keys' in plan ? plan.keys : [],
   databases: plan.kind === 'decide' && plan.databases !== undefined ? [database, ...plan.databases] : [database]
 })
+
+/** The record of the client session that a plan belongs to. */
+export const sessionKeysOf = (plan: Plan): Buffer[] =>
+  plan.kind === 'script' && plan.ticket !== undefined ? [keyOfId(plan.ticket.id)] : []
 
 export const watchedReads = ({ watched }: Job): Reads => ({
   keys: watched.map(({ key }) => key),

@@ -5,10 +5,11 @@
 import { GrantedStore } from '../auth/granted-store.ts'
 import type { Caller, ScriptPlan } from '../commands/caller.ts'
 import type { Script } from '../commands/scripts/cache.ts'
+import { SessionStep } from '../commands/sessions/ticket.ts'
 import { type Answer, answerOf } from '../commands/transactions/atomic.ts'
 import type { LuaThread } from '../lua/thread.ts'
 import { errorReply, type Reply, sizeOf } from '../protocol/reply.ts'
-import { type DecisionView, type Store, StoreError } from '../store/store.ts'
+import { type DecisionView, type Store, StoreError, systemDatabase } from '../store/store.ts'
 import { WriteLock } from '../store/write-lock.ts'
 import { Calls, respOf } from './calls.ts'
 import { Draft } from './draft.ts'
@@ -26,6 +27,7 @@ import {
   readsOf,
   replyOf,
   scriptOf,
+  sessionKeysOf,
   watchedReads
 } from './job.ts'
 import { Snapshot } from './snapshot.ts'
@@ -110,13 +112,25 @@ class LongRun {
     for (const plan of plans) {
       this.#check()
       database = databaseAfter(plan, database)
-      if (plan.kind === 'script') answers.push(await this.#runScript(plan, database))
+      if (plan.kind === 'script') answers.push(await this.#runOnce(plan, database))
       else {
         await this.#snapshot.load(readsOf(plan, database))
         answers.push(answerOf(plan, this.draft.in(database)))
       }
     }
     return answers
+  }
+
+  /** Under the lock, the record of the session cannot change between its check and the write of the draft. */
+  async #runOnce(plan: ScriptPlan, database: number): Promise<Reply> {
+    const { ticket } = plan
+    if (ticket === undefined) return this.#runScript(plan, database)
+    if (!this.#isLocked) throw new NeedsLock()
+    await this.#snapshot.load({ keys: sessionKeysOf(plan), databases: [systemDatabase] })
+    const step = new SessionStep(this.draft.in(database), ticket)
+    const reply = step.check(ticket) ?? step.executed(ticket, await this.#runScript(plan, database))
+    step.save()
+    return reply
   }
 
   async #runScript(plan: ScriptPlan, database: number): Promise<Reply> {

@@ -2,8 +2,9 @@
 import type { Caller, Plan, ScriptMessage, ScriptPlan, Scripts, Watched } from '../commands/caller.ts'
 import { type Script, ScriptCache } from '../commands/scripts/cache.ts'
 import { withScriptText } from '../commands/scripts/eval.ts'
+import { outerRequestOf } from '../commands/sessions/once.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
-import { storeErrorReply } from '../session/store-errors.ts'
+import { sessionErrorReply, storeErrorReply } from '../session/store-errors.ts'
 import type { Store } from '../store/store.ts'
 import type { Answers, Job } from './job.ts'
 import type { Runner } from './runner.ts'
@@ -28,14 +29,15 @@ export class ServerScripts implements Scripts {
   async run(plans: readonly ScriptPlan[], caller: Caller): Promise<Reply[]> {
     const { forwarding } = caller.server
     if (forwarding?.isNeededFor(caller) === true && !plans.every(({ isReadOnly }) => isReadOnly)) {
-      const requests = plans.map(({ request }) => withScriptText(request, this.cache))
+      const requests = plans.map(({ request, ticket }) => outerRequestOf(withScriptText(request, this.cache), ticket))
       return [...(await forwarding.forward(requests, caller))]
     }
     const runner = this.#runner ?? (await this.#start())
     const jobs = plans.map((plan) => ({ plans: [plan], watched: [] }))
-    const answers = await runner.run(jobs, caller, (error, job) => [
-      storeErrorReply(error, caller, (job.plans[0] as ScriptPlan).keys[0])
-    ])
+    const answers = await runner.run(jobs, caller, (error, job) => {
+      const { ticket, keys } = job.plans[0] as ScriptPlan
+      return [ticket === undefined ? storeErrorReply(error, caller, keys[0]) : sessionErrorReply(error, caller)]
+    })
     return answers.map((each) => each?.[0] as Reply)
   }
 

@@ -4,6 +4,7 @@ import { performance } from 'node:perf_hooks'
 import { leads } from '../cluster/view.ts'
 import type { Caller, ScriptPlan } from '../commands/caller.ts'
 import type { Script } from '../commands/scripts/cache.ts'
+import { SessionStep } from '../commands/sessions/ticket.ts'
 import { answerOf } from '../commands/transactions/atomic.ts'
 import { Interpreter } from '../lua/interpreter.ts'
 import { Exhausted } from '../lua/sandbox.ts'
@@ -26,6 +27,7 @@ import {
   readsOf,
   replyOf,
   scriptOf,
+  sessionKeysOf,
   watchedReads
 } from './job.ts'
 import { type Reads, Snapshot } from './snapshot.ts'
@@ -114,7 +116,9 @@ export class ShortRuns {
       return this.#runAll(jobs, { caller, named }, source, view)
     }
     const scope = named.databases.length > 1 ? { databases: named.databases } : {}
-    return caller.store.decide({ keys: named.keys, ...scope, decide }, { sync: jobs.some(needsSync) })
+    const systemKeys = jobs.flatMap(({ plans }) => plans.flatMap(sessionKeysOf))
+    const sessions = systemKeys.length > 0 ? { systemKeys } : {}
+    return caller.store.decide({ keys: named.keys, ...scope, ...sessions, decide }, { sync: jobs.some(needsSync) })
   }
 
   /** A follower cannot decide, but it can read. */
@@ -163,12 +167,21 @@ export class ShortRuns {
     return job.plans.map((plan, index) => {
       if (plan.kind === 'script') {
         if (index > 0 && performance.now() > untilMs) throw new Exhausted()
-        return this.#runScript(plan, database, context)
+        return this.#runOnce(plan, database, context)
       }
       database = databaseAfter(plan, database)
       named.check(readsOf(plan, database), draft)
       return answerOf(plan, draft.in(database))
     })
+  }
+
+  #runOnce(plan: ScriptPlan, database: number, context: Context): Reply {
+    const { ticket } = plan
+    if (ticket === undefined) return this.#runScript(plan, database, context)
+    const step = new SessionStep(context.draft.in(database), ticket)
+    const reply = step.check(ticket) ?? step.executed(ticket, this.#runScript(plan, database, context))
+    step.save()
+    return reply
   }
 
   #runScript(plan: ScriptPlan, database: number, { caller, named, draft }: Context): Reply {

@@ -4,12 +4,13 @@
 // Some requests change the connection and thereby the meaning of the next request (AUTH, MULTI, HELLO). Each of them is
 // a group of its own, and the next request is planned only after it has run.
 import type { Caller, MutationPlan, Plan } from '../commands/caller.ts'
+import { sessionDecisionOf } from '../commands/sessions/once.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
 import type { Decoded, Single } from '../protocol/request.ts'
 import { type Run, requestsOf } from '../protocol/resp-runs.ts'
 import { isPut } from '../store/overlay.ts'
 import { type Entry, type Key, type Store, StoreError } from '../store/store.ts'
-import { isDiskFull, storeErrorReply } from './store-errors.ts'
+import { isDiskFull, sessionErrorReply, storeErrorReply } from './store-errors.ts'
 
 export interface GroupSizes {
   readonly readsMax: number
@@ -112,7 +113,7 @@ const scriptsMax = 128
 
 function countMaxOf(kind: Group['kind'], { readsMax, writesMax }: GroupSizes): number {
   if (kind === 'lookup' || kind === 'entries') return readsMax
-  if (kind === 'mutation' || kind === 'forward' || kind === 'reply') return writesMax
+  if (kind === 'mutation' || kind === 'once' || kind === 'forward' || kind === 'reply') return writesMax
   return kind === 'script' ? Math.min(writesMax, scriptsMax) : 1
 }
 
@@ -129,8 +130,8 @@ const withoutLimits: ReplyLimits = {
 }
 
 /**
- * Runs a group. Returns one reply for each plan, also if the store fails. Only for scripts and for lookups of long
- * values there may be fewer replies, at least one; they belong to the first plans.
+ * Runs a group. Returns one reply for each plan, also if the store fails. Only for scripts, several sessions and
+ * long values there may be fewer replies, at least one; they belong to the first plans.
  */
 export async function runGroup({ plans }: Group, caller: Caller, limits = withoutLimits): Promise<Reply[]> {
   const [first] = plans
@@ -149,6 +150,8 @@ export async function runGroup({ plans }: Group, caller: Caller, limits = withou
         .catch((error) => [storeErrorReply(error, caller)])
     case 'forward':
       return runForwarded(plans as Of<'forward'>[], caller)
+    case 'once':
+      return runOnce(plans as Of<'once'>[], caller)
     case 'run':
       throw new Error('a run is answered by its session')
     case 'lookup':
@@ -297,6 +300,15 @@ async function runMutation(plan: MutationPlan, caller: Caller): Promise<Reply> {
     return plan.reply
   } catch (error) {
     return storeErrorReply(error, caller, firstKeyOf(plan))
+  }
+}
+
+async function runOnce(plans: readonly Of<'once'>[], caller: Caller): Promise<Reply[]> {
+  try {
+    const decision = sessionDecisionOf(plans)
+    return await caller.store.decide(decision, decision)
+  } catch (error) {
+    return plans.map(() => sessionErrorReply(error, caller))
   }
 }
 

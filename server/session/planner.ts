@@ -16,6 +16,9 @@ import { type LineCommand, lineCommands } from '../commands/line.ts'
 import { otherTypeFault } from '../commands/other-types.ts'
 import { subscriptionsOf } from '../commands/pubsub/broker.ts'
 import { busyRefusal } from '../commands/scripts/script.ts'
+import { innerRequestOf, notAWrite, takesTicket, varveOnce, withTicket } from '../commands/sessions/once.ts'
+import { sessionRefusal } from '../commands/sessions/session.ts'
+import { ticketOf } from '../commands/sessions/ticket.ts'
 import { commands } from '../commands/table.ts'
 import { arrayReply, errorReply, queued, type Reply, textValue, valueReply } from '../protocol/reply.ts'
 import { ownCopies, type Single } from '../protocol/request.ts'
@@ -84,6 +87,7 @@ export function planResp(decoded: Single, caller: Caller): Plan {
     respRefusal(command, decoded, caller) ??
     (caller.server.scripts.isBusy ? command && busyRefusal(command) : undefined)
   if (refused !== undefined || command === undefined) return refuse(caller, command, refused)
+  if (command === varveOnce) return planOnce(args, caller)
   caller.planned(command, args)
   observe(command, decoded, caller)
   const untracked =
@@ -97,6 +101,18 @@ export function planResp(decoded: Single, caller: Caller): Plan {
   }
   const request = { name: decoded.name, spelt: decoded.spelt, args }
   return enqueue({ plan, request }, command, args, transaction)
+}
+
+/** Permissions, statistics and observers see the inner command of VARVE.ONCE. */
+function planOnce(args: Arguments, caller: Caller): Plan {
+  const ticket = sessionRefusal(caller) ?? ticketOf(args, caller)
+  if ('kind' in ticket) return refuse(caller, varveOnce, ticket)
+  const inner = innerRequestOf(args)
+  const command = commandOf(inner)
+  const isRefused = command !== undefined && !takesTicket(command)
+  const plan = isRefused ? refuse(caller, varveOnce, notAWrite) : planResp({ kind: 'request', ...inner }, caller)
+  if (plan.kind === 'script') return withTicket(plan, ticket)
+  return forwarded(varveOnce, { kind: 'request', name: varveOnce.name, args }, caller) ?? withTicket(plan, ticket)
 }
 
 /**

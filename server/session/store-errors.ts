@@ -25,6 +25,8 @@ export function storeErrorReply(error: unknown, asker: Asker, key?: Key): Reply 
       return errorReply(message, 'NO_LEADER')
     case 'BUSY':
       return errorReply(message, 'BUSY')
+    case 'VARVE_HISTORY_GONE':
+      return errorReply(message, 'HISTORY_GONE')
     case 'TOO_LARGE':
     case 'VARVE_TOO_LARGE':
       return errorReply(message, 'TOO_LARGE')
@@ -35,6 +37,10 @@ export function storeErrorReply(error: unknown, asker: Asker, key?: Key): Reply 
       return errorReply(message)
   }
 }
+
+/** A full disk refuses the record of a session. The client then sends its writes without, so that deletes succeed. */
+export const sessionErrorReply = (error: unknown, asker: Asker): Reply =>
+  isDiskFull(error) ? errorReply('the disk has no room for the session', 'NOSESSION') : storeErrorReply(error, asker)
 
 function notLeader(leader: string | undefined, asker: Asker, key?: Key): Reply {
   const { language, isClusterClient, isOnClusterPort, knowsRedirect, server } = asker

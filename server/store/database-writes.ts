@@ -3,9 +3,9 @@
 import type { Spans } from '../../lib/base/spans.ts'
 import type { Database } from '../../lib/index.ts'
 import { type Change, Changes } from './changes.ts'
-import { Databases, slotsKey } from './databases.ts'
+import { Databases, slotsKey, swapKeysOf } from './databases.ts'
 import { type DecideBatch, type DecideOptions, operationsAt, type QueuedDatabase } from './queue.ts'
-import type { Key, Operation, WriteOptions } from './store.ts'
+import { type Key, type Operation, systemDatabase, type WriteOptions } from './store.ts'
 
 export class DatabaseWrites implements QueuedDatabase {
   readonly databases: Databases
@@ -58,8 +58,10 @@ export class DatabaseWrites implements QueuedDatabase {
         if (order === undefined) return { operations, result }
         const value = this.databases.recordOf(order)
         this.#isSwapping = true
+        const put = { type: 'put', space: this.#engine.system } as const
+        const marks = swapKeysOf(order).map((key) => ({ ...put, key, value: true }))
         return {
-          operations: [...operations, { type: 'put', space: this.#engine.system, key: slotsKey, value }],
+          operations: [...operations, { ...put, key: slotsKey, value }, ...marks],
           result
         }
       },
@@ -109,4 +111,4 @@ export class DatabaseWrites implements QueuedDatabase {
 const ignore = (): void => {}
 
 const changesOf = (operations: readonly Operation[]): Change[] =>
-  operations.map((operation) => ({ database: 0, ...operation }))
+  operations.filter(({ database }) => database !== systemDatabase).map((operation) => ({ database: 0, ...operation }))

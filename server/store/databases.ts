@@ -4,8 +4,9 @@
 // SWAPDB exchanges the slots of two databases. The system space then holds the slot of each database:
 //
 //   databases    {"formatVersion":1,"slots":[1,0,2,3,4,5,6,7,8,9,10,11,12,13,14,15]}
+//   swapped:<n>  true; the sequence of this entry tells change feeds when database n was last swapped
 import { type Database, type Snapshot, type Space, VarveError } from '../../lib/index.ts'
-import { type DatabaseSummary, databaseIndexes, type Entry, type Key } from './store.ts'
+import { type DatabaseSummary, databaseIndexes, type Entry, type Key, systemDatabase } from './store.ts'
 
 export type KeySpace = Space<Buffer, Buffer>
 
@@ -16,6 +17,11 @@ const countedKeysMax = 1_000
 const sampledKeys = 128
 
 export const spaceNameOf = (slot: number): string => `redis-db${slot}`
+
+const swapKeyOf = (database: number): string => `swapped:${database}`
+
+/** The keys of the system space that mark the databases whose content a swap replaces. */
+export const swapKeysOf = (order: readonly number[]): string[] => order.filter((from, to) => from !== to).map(swapKeyOf)
 
 export class Databases {
   readonly #engine: Database<Buffer, Buffer>
@@ -30,6 +36,7 @@ export class Databases {
     this.#engine = engine
     this.#isChanging = isChanging
     this.#spaces = [engine]
+    this.#spaces[systemDatabase] = engine.systemBytes
   }
 
   /** The stored slots may have changed. */
@@ -42,7 +49,7 @@ export class Databases {
       this.#slots = slotsOf(this.#engine.system.getSync(slotsKey))
       this.#isStale = false
     }
-    return this.#slots[database] as number
+    return this.#slots[database] ?? database
   }
 
   spaceOf(database = 0): KeySpace {
@@ -62,6 +69,16 @@ export class Databases {
   exists(database: number): boolean {
     const slot = this.slotOf(database)
     return this.#spaces[slot] !== undefined || this.#engine.system.getSync(`space:${spaceNameOf(slot)}`) !== undefined
+  }
+
+  /** The id of the database's space; undefined if nothing was ever written into it. */
+  storedIdOf(database: number): number | undefined {
+    return this.exists(database) ? this.spaceOf(database).storedId : undefined
+  }
+
+  /** The sequence of the last swap of the database; 0 if there was none. */
+  async swapSequenceOf(database: number): Promise<number> {
+    return (await this.#engine.system.getEntry(swapKeyOf(database)))?.sequence ?? 0
   }
 
   /** The record that gives each database `i` the present content of database `order[i]`. */

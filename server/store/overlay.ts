@@ -10,7 +10,8 @@ import {
   type Entry,
   type Key,
   type Operation,
-  type Range
+  type Range,
+  systemDatabase
 } from './store.ts'
 
 /**
@@ -92,7 +93,7 @@ export class Overlay {
 }
 
 function entriesOf({ entries, order }: Batch, database: number): Entries {
-  const original = order[database] as number
+  const original = order[database] ?? database
   entries[original] ??= new Map()
   return entries[original]
 }
@@ -132,6 +133,10 @@ class View implements DecisionView {
     this.#set(textOf(key), undefined)
   }
 
+  expire(key: Key, atMs: number): void {
+    this.#add({ type: 'del', key, expiredAt: atMs })
+  }
+
   deleteRange(range: Range): void {
     this.#add({ type: 'deleteRange', range })
     const from = range.gte === undefined ? '' : textOf(range.gte)
@@ -155,7 +160,7 @@ class View implements DecisionView {
   }
 
   #add(operation: Operation): void {
-    const database = this.#batch.order[this.database] as number
+    const database = this.#batch.order[this.database] ?? this.database
     this.#batch.operations.push(database === 0 ? operation : { ...operation, database })
   }
 
@@ -176,13 +181,21 @@ export function perform(operation: Operation, own: DecisionView): void {
 
 /** The entries that a batch of decisions needs: their keys, and the database of each key unless all are 0. */
 export function readsOf(decisions: readonly Decision[]): { keys: Key[]; databases?: number[] } {
-  if (decisions.every(({ database = 0, databases }) => database === 0 && databases === undefined)) {
+  if (
+    decisions.every(
+      ({ database = 0, databases, systemKeys }) => database === 0 && (databases ?? systemKeys) === undefined
+    )
+  ) {
     return { keys: decisions.flatMap(({ keys }) => keys) }
   }
   const reads = { keys: [] as Key[], databases: [] as number[] }
   // After a swap, a decision finds its keys in any of the swapped databases.
   const swapped = new Set<number>()
-  for (const { keys, database: own = 0, databases = [], swaps } of decisions) {
+  for (const { keys, database: own = 0, databases = [], swaps, systemKeys = [] } of decisions) {
+    for (const key of systemKeys) {
+      reads.keys.push(key)
+      reads.databases.push(systemDatabase)
+    }
     if (swaps === true) for (const database of databases) swapped.add(database)
     for (const database of new Set([own, ...databases, ...swapped])) {
       for (const key of keys) {

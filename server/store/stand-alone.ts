@@ -6,6 +6,7 @@ import type { Spans } from '../../lib/base/spans.ts'
 import type { Database, Stats } from '../../lib/index.ts'
 import { open } from '../../lib/index.ts'
 import { turn } from '../net/turn.ts'
+import { ChangeLog } from './change-log.ts'
 import type { Changes } from './changes.ts'
 import { DatabaseWrites } from './database-writes.ts'
 import type { Databases } from './databases.ts'
@@ -30,6 +31,8 @@ export interface DatabaseStoreOptions {
   readonly durability?: 'interval' | 'sync' | 'os'
   readonly compression?: 'none' | 'lz4'
   readonly diskReserveBytes?: number | undefined
+  readonly historyBytes?: number
+  readonly logExpiries?: boolean
   /** The number of threads for reads from disk. */
   readonly readThreads?: number
 }
@@ -41,6 +44,7 @@ export class DatabaseStore implements Store {
   readonly database: Database<Buffer, Buffer>
   readonly records: SystemRecords
   readonly changes: Changes
+  readonly changeLog: ChangeLog
   readonly databases: Databases
   readonly #queue: DecisionQueue
 
@@ -50,6 +54,12 @@ export class DatabaseStore implements Store {
     const writes = new DatabaseWrites(database)
     this.changes = writes.changes
     this.databases = writes.databases
+    const { history } = database
+    this.changeLog = new ChangeLog({
+      history,
+      databases: this.databases,
+      refresh: () => history.context.writer.settle()
+    })
     this.#queue = new DecisionQueue(writes, { atEnd: (call) => turn.atEnd(call), isAlwaysSynced })
   }
 

@@ -11,6 +11,7 @@
 import type { Spans } from '../../lib/base/spans.ts'
 import type { Stats } from '../../lib/index.ts'
 import type { ClusterView } from '../cluster/view.ts'
+import type { ChangeLog } from './change-log.ts'
 import type { Changes } from './changes.ts'
 import type { WriteLock } from './write-lock.ts'
 
@@ -35,6 +36,9 @@ export interface Range {
 /** The numbers of the databases that SELECT can choose. @internal */
 export const databaseIndexes: readonly number[] = Array.from({ length: 16 }, (_, index) => index)
 
+/** Decisions reach the system space under this number. Clients cannot select it. @internal */
+export const systemDatabase = 16
+
 /** The counts are exact for up to 1 000 keys, and estimates above. @internal */
 export interface DatabaseSummary {
   readonly database: number
@@ -51,7 +55,12 @@ export interface InDatabase {
 export type Operation = InDatabase &
   (
     | { readonly type: 'put'; readonly key: Key; readonly value: Uint8Array; readonly expiresAt?: number }
-    | { readonly type: 'del'; readonly key: Key }
+    | {
+        readonly type: 'del'
+        readonly key: Key
+        /** The entry has expired at this time. @internal */
+        readonly expiredAt?: number
+      }
     | { readonly type: 'deleteRange'; readonly range: Range }
   )
 
@@ -64,6 +73,8 @@ export interface DecisionView extends InDatabase {
   put(key: Key, value: Uint8Array, expiresAt?: number): void
   del(key: Key): void
   deleteRange(range: Range): void
+  /** Logs that an entry has expired at this time. @internal */
+  expire?(key: Key, atMs: number): void
   /** The view of another database. To read there, the decision must name it in `databases`. @internal */
   in(database: number): DecisionView
   /** Exchanges all entries with those of another database. The decision must set `swaps`. @internal */
@@ -76,6 +87,8 @@ export interface DecisionView extends InDatabase {
 export interface DecisionScope {
   /** The databases that it swaps, or in which it also reads its keys. @internal */
   readonly databases?: readonly number[]
+  /** The keys that it reads in `systemDatabase`. Only a store with a `changeLog` has that database. @internal */
+  readonly systemKeys?: readonly Key[]
   /** Whether it may call `swap`. @internal */
   readonly swaps?: boolean
 }
@@ -179,6 +192,8 @@ export interface Store {
   readonly databases?: { summaries(): Promise<DatabaseSummary[]> }
   /** Missing if the store does not report its changes. @internal */
   readonly changes?: Changes | undefined
+  /** Missing if there is no engine in this process. @internal */
+  readonly changeLog?: ChangeLog
   /** The cluster of which the store is a member; undefined for a stand-alone store. @internal */
   readonly cluster?: ClusterView | undefined
   /**

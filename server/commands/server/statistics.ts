@@ -66,8 +66,9 @@ export class Statistics {
   }
 
   /** Counts one command that ran. */
-  ran(name: string, micros: number, reply: Reply | undefined): void {
+  ran(name: string, micros: number, sent: Reply | undefined): void {
     const tally = this.#add(name, micros, 1)
+    const reply = sent?.kind === 'array' && sent.isEnvelope === true ? sent.items[0] : sent
     if (reply?.kind === 'error') {
       tally.failed++
       this.failed(reply.code)

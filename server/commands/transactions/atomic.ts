@@ -14,10 +14,10 @@ export type Answer = Reply | SessionPlan
 type SessionPlan = Extract<Plan, { kind: 'session' }>
 
 /**
- * The kinds of plans that can be combined. `slow` and `script` plans may call the store many times, and `run` and
- * `forward` plans do not occur in transactions.
+ * The kinds of plans that can be combined. `slow` and `script` plans may call the store many times, and `run`,
+ * `once` and `forward` plans do not occur in transactions.
  */
-export type AtomicPlan = Exclude<Plan, { kind: 'slow' | 'run' | 'forward' | 'script' }>
+export type AtomicPlan = Exclude<Plan, { kind: 'slow' | 'run' | 'forward' | 'script' | 'once' }>
 
 /** Runs the plans of a transaction. The result is undefined if a watched key has changed. */
 export function transact(

@@ -3,7 +3,7 @@
 import { type Batch, type EntryBody, type Member, operationsOf } from '../../../lib/replica/member.ts'
 import { SpaceIds } from '../../../lib/replica/space-ids.ts'
 import { type Change, Changes } from '../../store/changes.ts'
-import { Databases, slotsKey, spaceNameOf } from '../../store/databases.ts'
+import { Databases, slotsKey, spaceNameOf, swapKeysOf } from '../../store/databases.ts'
 import { isPlaced, type Write } from '../../store/queue.ts'
 import { databaseIndexes, type Operation } from '../../store/store.ts'
 import type { LogIndex, Entry as RaftEntry } from '../core/types.ts'
@@ -17,6 +17,7 @@ const reset: readonly Change[] = [{ type: 'reset' }]
 
 export class MemberDatabases extends Databases {
   readonly changes = new Changes()
+  readonly #wakeFeeds: () => void
   readonly #ids: SpaceIds
   readonly #leadMs: () => number
   /** The last entry that changes the system space and is being applied; 0 if there is none. */
@@ -27,6 +28,7 @@ export class MemberDatabases extends Databases {
     super(database, () => this.#changingAt > 0 || isInstalling())
     this.#ids = new SpaceIds(database)
     this.#leadMs = leadMs
+    this.#wakeFeeds = database.history.wake
   }
 
   /** Adds writes, and the swap that `order` describes, to the batch of a new entry. */
@@ -42,6 +44,7 @@ export class MemberDatabases extends Databases {
       if (isPlaced(write)) batch.putPlaced(ids[0] as number, write)
       else for (const operation of write) addOperation(batch, ids[operation.database ?? 0], operation)
     }
+    if (order !== undefined) for (const key of swapKeysOf(order)) batch.put(systemSpace, key, 'true')
   }
 
   /** Undefined if the space does not exist and need not be created. */
@@ -68,6 +71,7 @@ export class MemberDatabases extends Databases {
       this.#changingAt = 0
       this.invalidate()
     }
+    this.#wakeFeeds()
     if (!this.changes.hasListeners) return
     try {
       this.changes.emit(this.#changesOf(entries))
@@ -94,7 +98,9 @@ export class MemberDatabases extends Databases {
           if (operation.type === 'put' && slotsKeyBytes.equals(operation.key)) return reset
           continue
         }
-        const database = databases.get(space) ?? this.#databaseOf(space)
+        // Listeners find expiries by the times of the puts, and would take this for a delete.
+        if (operation.type === 'del' && operation.hasExpired) continue
+        const database = databases.get(space) ?? this.databaseOf(space)
         databases.set(space, database)
         if (database >= 0) changes.push({ ...operation, database })
       }
@@ -102,8 +108,9 @@ export class MemberDatabases extends Databases {
     return shiftExpiries(changes, -this.#leadMs())
   }
 
-  #databaseOf(space: number): number {
-    return databaseIndexes.findIndex((index) => this.exists(index) && this.spaceOf(index).storedId === space)
+  /** The number of the database that has this space; -1 if there is none. */
+  databaseOf(space: number): number {
+    return databaseIndexes.findIndex((index) => this.storedIdOf(index) === space)
   }
 }
 
@@ -111,6 +118,8 @@ export class MemberDatabases extends Databases {
 export function addOperation(batch: Batch, space: number | undefined, operation: Operation): void {
   if (space === undefined) return
   if (operation.type === 'put') batch.put(space, operation.key, operation.value, operation.expiresAt ?? 0)
+  else if (operation.type === 'del' && operation.expiredAt !== undefined)
+    batch.expire(space, operation.key, operation.expiredAt)
   else if (operation.type === 'del') batch.del(space, operation.key)
   else batch.deleteRange(space, operation.range.gte ?? noBytes, operation.range.lt ?? null)
 }

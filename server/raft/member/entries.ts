@@ -61,10 +61,12 @@ export function namesRecord(entry: Entry, key: string): boolean {
 }
 
 const batchHeaderBytes = 8
+/** Client sessions and the schedule of expiries change often, and no member keeps them in memory. */
+const bookkeeping = ['client:', 'expiry-'].map((prefix) => Buffer.from(prefix))
 
 /**
- * Tells whether an entry writes to the system space. All operations of a batch use the same space, so the first key
- * decides.
+ * Tells whether an entry writes records of the system space other than bookkeeping. Those come first in their batch,
+ * so the first key decides.
  */
 export function isOfSystem(entry: Entry): boolean {
   if (entry.kind !== 'normal' || entry.payload.ref === undefined) return false
@@ -73,5 +75,5 @@ export function isOfSystem(entry: Entry): boolean {
   // the system space.
   let at = batchHeaderBytes + 1
   while (at < payload.length && ((payload[at] as number) & 0x80) !== 0) at++
-  return payload[at + 1] === 0
+  return payload[at + 1] === 0 && !bookkeeping.some((prefix) => prefix.every((byte, i) => payload[at + 2 + i] === byte))
 }

@@ -7,6 +7,7 @@
 import type { Spans } from '../../../lib/base/spans.ts'
 import type { Member } from '../../../lib/replica/member.ts'
 import type { ClusterView } from '../../cluster/view.ts'
+import { ChangeLog } from '../../store/change-log.ts'
 import type { Changes } from '../../store/changes.ts'
 import type {
   Decision,
@@ -22,6 +23,7 @@ import type {
 import { type LogIndex, none } from '../core/types.ts'
 import { waitMsMax } from '../time/log-time.ts'
 import { ExpiringReads } from './expiring-reads.ts'
+import { LeaderExpiries } from './leader-expiries.ts'
 import { LocalReads } from './local-reads.ts'
 import type { ClusterMemberOptions } from './member-options.ts'
 import { PinnedMember } from './pinned.ts'
@@ -32,6 +34,8 @@ export class ClusterMember extends RaftMember implements Store {
   /** The state of the cluster as this member sees it. The owner of the member sets it. */
   cluster?: ClusterView
   readonly changes: Changes
+  readonly changeLog: ChangeLog
+  readonly #expiries: LeaderExpiries | undefined
   readonly #expiring: ExpiringReads
   readonly #readsNow: ReadsNow = {
     getFramed: (keys, framed) =>
@@ -44,7 +48,14 @@ export class ClusterMember extends RaftMember implements Store {
     super(options)
     const { member, databases, time } = this
     this.changes = databases.changes
+    this.changeLog = new ChangeLog({ history: member.database.history, databases, refresh: () => this.refresh() })
+    this.#expiries = member.logsExpiries ? new LeaderExpiries(this) : undefined
     this.#expiring = new ExpiringReads({ member, databases, time, reach: (timeMs) => time.reach(timeMs) })
+  }
+
+  override tick(): void {
+    super.tick()
+    this.#expiries?.tick()
   }
 
   getMany(keys: readonly Key[], bytesMax?: number, database = 0): Promise<readonly (Uint8Array | undefined)[]> {

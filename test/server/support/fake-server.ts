@@ -81,4 +81,4 @@ export class FakeServer {
 }
 
 // By default, requests of handshakes are answered like all others.
-const helloOf = (reply: string | undefined): string | undefined => (reply?.startsWith('-') === true ? reply : '%0\r\n')
+const helloOf = (reply: string | undefined): string | undefined => (/^[-%]/.test(reply ?? '') ? reply : '%0\r\n')

@@ -1,0 +1,197 @@
+// ChangeFeed: the object that `client.changes` returns. It asks for one page of changes at a time (CHANGES), on a
+// connection of its own because the server holds the request until there is a change.
+import type { ReplyValue } from '../protocol/resp-replies.ts'
+import { encodeRequest, type RequestPart } from '../protocol/resp-requests.ts'
+import { bytesOrNone, listOf, numberOf } from './answers.ts'
+import { decodeKey, decodeValue } from './encoding.ts'
+import { ClientError, invalid, isTransient } from './errors.ts'
+import { type Settings, time } from './options.ts'
+import { Pool } from './pool.ts'
+import { boundsOf, type RangeOptions, rangeOf } from './ranges.ts'
+import type { Router } from './router.ts'
+
+/** One change of the server's data. */
+export type Change<Key = string, Value = string> = {
+  /** Pass it as `since` to continue after this change, at any member of the cluster. */
+  readonly sequence: number
+  /** When the change was written, in milliseconds since 1970. */
+  readonly timeMs: number
+} & (
+  | { readonly type: 'put'; readonly key: Key; readonly value: Value; readonly expiresAt: number | undefined }
+  | { readonly type: 'del' | 'expire'; readonly key: Key }
+  | { readonly type: 'deleteRange'; readonly range: { readonly gte: Buffer; readonly lt?: Buffer } }
+)
+
+export interface ChangesOptions<Key> extends RangeOptions<Key> {
+  /** The sequence after which the feed begins; 'start' for the oldest change that is kept. Default: 'now'. */
+  readonly since?: number | 'start' | 'now'
+  /** false: the feed ends after the last write before the call, instead of waiting for further ones. */
+  readonly follow?: boolean
+  /** Aborting this signal ends the feed with ABORTED. */
+  readonly signal?: AbortSignal
+  /** The feed fails if no server answers for this long. Default: the client's `timeoutMs`. */
+  readonly timeoutMs?: number
+}
+
+const optionNames = new Set(['since', 'follow', 'signal', 'timeoutMs', 'prefix', 'gt', 'gte', 'lt', 'lte'])
+/** How long a server holds a request. A server that stops waits for its reply. */
+const blockMsMax = 500
+
+/** The changes of a range in the order in which they were written. A `for await` loop closes the feed at its end. */
+export class ChangeFeed<Key = string, Value = string> {
+  readonly #router: Router
+  readonly #settings: Settings
+  readonly #signal: AbortSignal | undefined
+  readonly #range: readonly RequestPart[]
+  readonly #changes: AsyncGenerator<Change<Key, Value>, undefined>
+  readonly #ending = new AbortController()
+  #pool: Pool | undefined
+  #position: number | undefined
+  #error: ClientError | undefined
+
+  /** @internal */
+  constructor(router: Router, settings: Settings, options: ChangesOptions<Key>) {
+    if (typeof options !== 'object' || options === null) throw invalid('changes takes an object of options.')
+    for (const name of Object.keys(options)) if (!optionNames.has(name)) throw invalid(`changes has no option ${name}.`)
+    const { since = 'now', follow = true, signal, timeoutMs = settings.timeoutMs } = options
+    if (since !== 'now' && since !== 'start' && !(Number.isSafeInteger(since) && since >= 0)) {
+      throw invalid(`since must be 'start', 'now' or a sequence, not ${String(since)}.`)
+    }
+    const range = rangeOf(options, settings.keyEncoding)
+    this.#range = ['RANGE', ...(range === undefined ? ['\0', '\0'] : boundsOf(range))]
+    this.#router = router
+    this.#settings = { ...settings, poolSize: 1, timeoutMs: time('timeoutMs', timeoutMs) }
+    this.#signal = signal
+    this.#position = typeof since === 'number' ? since : undefined
+    // A request that does not count as a read keeps its place before the client's later writes.
+    const isRead = since !== 'now' && follow
+    const call = { timeoutMs, signal: this.#ending.signal }
+    const now = router.toLeader(['CHANGES', 'SINCE', 'NOW', ...this.#range], isRead, call)
+    now.catch(() => undefined)
+    this.#changes = this.#read(now, since === 'now', follow)
+    router.feeds.add(this.#onClientClosed)
+    signal?.addEventListener('abort', this.#onAbort)
+    if (signal?.aborted === true) this.#onAbort()
+  }
+
+  /**
+   * The sequence up to which the feed has returned all of its changes. It also advances with writes to other keys.
+   * With 'now' and 'start', it is undefined until the feed is read.
+   */
+  get position(): number | undefined {
+    return this.#position
+  }
+
+  /** Resolves to the next change, or to undefined after the end of the feed. An error ends the feed. */
+  async next(): Promise<Change<Key, Value> | undefined> {
+    return (await this.#changes.next()).value
+  }
+
+  async *#read(
+    first: Promise<ReplyValue>,
+    isFromNow: boolean,
+    follows: boolean
+  ): AsyncGenerator<Change<Key, Value>, undefined> {
+    const { signal } = this.#ending
+    try {
+      const now = numberOf(listOf(await first)[0])
+      if (isFromNow) this.#position = now
+      const last = follows ? Number.POSITIVE_INFINITY : now
+      while (this.#position !== last) {
+        const [position, items] = listOf(await this.#page(follows))
+        for (const item of listOf(items)) {
+          signal.throwIfAborted()
+          if (numberOf(listOf(item)[1]) > last) break
+          const change = changeOf(item, this.#settings) as Change<Key, Value>
+          this.#position = change.sequence
+          yield change
+        }
+        this.#position = Math.min(numberOf(position), last)
+      }
+    } catch (error) {
+      if (this.#error !== undefined || !signal.aborted) throw this.#error ?? error
+    } finally {
+      this.close()
+    }
+    return undefined
+  }
+
+  async #page(waits: boolean): Promise<ReplyValue> {
+    const { signal } = this.#ending
+    const { timeoutMs, silenceMs, targets, environment } = this.#settings
+    const block = waits ? ['BLOCK', Math.ceil(Math.min(blockMsMax, timeoutMs / 4, silenceMs / 4))] : []
+    const request = encodeRequest(['CHANGES', 'SINCE', this.#position ?? 'START', ...this.#range, ...block])
+    const endMs = environment.nowMs() + timeoutMs
+    for (let refusals = 0; ; ) {
+      signal.throwIfAborted()
+      this.#pool ??= Pool.forReads(this.#settings)
+      try {
+        const leftMs = Math.max(1, Math.ceil(endMs - environment.nowMs()))
+        return await this.#pool.submit(request, true, { signal, timeoutMs: leftMs })
+      } catch (caught) {
+        const error = caught as ClientError
+        const isPassing = error.code === 'UNREACHABLE' || isTransient(error)
+        // Another member may have a longer history, or a later version of varve.
+        const asksOthers = !isPassing && error.reply !== undefined && ++refusals < targets.length
+        if (!(isPassing || asksOthers) || environment.nowMs() >= endMs) throw error
+        this.#pool.tryNextMember()
+      }
+    }
+  }
+
+  readonly #onAbort = (): void => {
+    const cause = this.#signal?.reason
+    this.#error = new ClientError('ABORTED', 'The change feed was aborted by its signal.', { cause })
+    this.close()
+  }
+
+  readonly #onClientClosed = (): void => {
+    this.#error = new ClientError('CLOSED', 'The client is closed.')
+    this.close()
+  }
+
+  /** Ends the feed without an error, also while a loop waits for it. */
+  close(): void {
+    this.#signal?.removeEventListener('abort', this.#onAbort)
+    this.#router.feeds.delete(this.#onClientClosed)
+    this.#ending.abort()
+    void this.#pool?.close()
+  }
+
+  [Symbol.asyncIterator](): AsyncIterator<Change<Key, Value>, undefined> {
+    return {
+      next: () => this.#changes.next(),
+      // A generator would end only after the change for which it is waiting.
+      return: () => {
+        this.close()
+        return this.#changes.return(undefined)
+      }
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
+}
+
+function changeOf(item: ReplyValue, { keyEncoding, valueEncoding }: Settings): Change<unknown, unknown> {
+  const [type, number, at, first, second = null, expiry] = listOf(item)
+  const [sequence, timeMs, key, value] = [numberOf(number), numberOf(at), bytesOrNone(first), bytesOrNone(second)]
+  if (key !== undefined) {
+    if (type === 'del' || type === 'expire') return { type, key: decodeKey(keyEncoding, key), sequence, timeMs }
+    if (type === 'deleteRange')
+      return { type, range: value?.length ? { gte: key, lt: value } : { gte: key }, sequence, timeMs }
+    if (type === 'put' && value !== undefined) {
+      const expiresAt = expiry === -1 ? undefined : numberOf(expiry)
+      return {
+        type,
+        key: decodeKey(keyEncoding, key),
+        value: decodeValue(valueEncoding, value),
+        expiresAt,
+        sequence,
+        timeMs
+      }
+    }
+  }
+  throw new ClientError('PROTOCOL', `The server sent a change of an unknown form: ${String(type)}.`)
+}

@@ -1,0 +1,122 @@
+// Retries: decides which calls are sent again, and collects them until all calls that were sent after them have a reply.
+//
+// 1. A call that was refused because of the leader was not executed, and is sent to another member.
+// 2. A read whose connection broke is sent again, at most `triesMax` times.
+// 3. A write whose connection broke is *in doubt*. If it has a session, it is sent again until the session answers it.
+import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
+import type { Call } from './call.ts'
+import { ClientError, errorOfReply, isTransient, outcomeUnknown } from './errors.ts'
+import type { Settings } from './options.ts'
+import { lacksSession, type Sessions } from './sessions.ts'
+
+const triesMax = 4
+/** After this many refusals with NOT_LEADER or NO_LEADER, a call rejects with the last of them. */
+const movesMax = 16
+/** Members name a leader that has failed until they have elected another, so redirects are followed at least this long. */
+const electionMs = 5_000
+
+/** Replaces the connections: by some to this leader, or else to the next address. */
+export type Move = (leader: string | undefined, pauses: boolean) => void
+
+export class Retries {
+  readonly #settings: Settings
+  readonly #sessions: Sessions
+  readonly #calls: Call[] = []
+
+  constructor(settings: Settings, sessions: Sessions) {
+    this.#settings = settings
+    this.#sessions = sessions
+  }
+
+  get isEmpty(): boolean {
+    return this.#calls.length === 0
+  }
+
+  get hasWrites(): boolean {
+    return this.#calls.some(({ isRead }) => !isRead)
+  }
+
+  /** Removes the calls, and returns them in the order in which they were made. */
+  take(): Call[] {
+    return this.#calls
+      .splice(0)
+      .filter(({ state }) => state === 'waiting')
+      .sort((a, b) => a.order - b.order)
+  }
+
+  lost(call: Call, error: ClientError): void {
+    if (call.state !== 'sent') return
+    if (call.session !== undefined) call.isInDoubt = true
+    if (!call.isRead && (!call.isInDoubt || error.code === 'PROTOCOL'))
+      call.reject(outcomeUnknown(error.message, error))
+    else if (call.isRead && ++call.losses >= triesMax) call.reject(lostTooOften(error))
+    else this.#add(call)
+  }
+
+  /** Settles the call, or keeps it to be sent again. */
+  answered(call: Call, reply: ReplyValue, move: Move): void {
+    if (reply instanceof ReplyError) {
+      const error = errorOfReply(reply)
+      if (!this.#isRepeatedAfter(reply, error, call, move)) call.reject(error)
+      else if (call.state === 'sent') {
+        call.refusal = error
+        this.#add(call)
+      }
+    } else if (call.session !== undefined) settleFromSession(call, reply)
+    else if (this.isEmpty || !this.#repeatOutOfOrder(call)) call.resolve(reply)
+  }
+
+  #isRepeatedAfter(reply: ReplyError, error: ClientError, call: Call, move: Move): boolean {
+    const { targets, environment } = this.#settings
+    if (call.session !== undefined && reply.code === 'OUTOFORDER') return true
+    if (call.session !== undefined && lacksSession(reply)) {
+      // A follower of an earlier release does not know the command, but its leader may.
+      const asksOthers = call.isInDoubt && reply.code === 'ERR' && ++call.strangers < targets.length
+      if (asksOthers) move(undefined, false)
+      else this.#sessions.ended(call.session)
+      return asksOthers || !call.isInDoubt
+    }
+    const isElsewhere = targets.length > 1 && (error.code === 'NOT_LEADER' || error.code === 'NO_LEADER')
+    if (!isElsewhere && !(call.isInDoubt && isTransient(error))) return false
+    const leader = leaderIn(reply)
+    if (call.moves++ === 0) call.movedMs = environment.nowMs()
+    move(leader, leader === undefined || call.moves > 2)
+    if (call.moves <= movesMax || (call.isInDoubt && reply.code !== 'READONLY')) return true
+    return leader !== undefined && environment.nowMs() - call.movedMs < electionMs
+  }
+
+  /**
+   * Handles a reply to a call that was made after a write that must be sent again. A read is repeated after that write.
+   * If the call is a write, it was executed before the refused one, which can therefore not be executed in order and
+   * rejects. Returns true if the call will be sent again.
+   */
+  #repeatOutOfOrder(call: Call): boolean {
+    const isBefore = ({ isRead, order, state }: Call): boolean => !isRead && order < call.order && state === 'waiting'
+    if (call.state !== 'sent' || !this.#calls.some(isBefore)) return false
+    if (call.isRead) this.#add(call)
+    else for (const write of this.#calls.filter(isBefore)) if (write.refusal !== undefined) write.reject(write.refusal)
+    return call.isRead
+  }
+
+  #add(call: Call): void {
+    call.state = 'waiting'
+    this.#calls.push(call)
+  }
+}
+
+/** A session answers with a list that holds the reply of the write. */
+function settleFromSession(call: Call, list: ReplyValue): void {
+  const reply: ReplyValue | undefined = Array.isArray(list) ? list[0] : undefined
+  call.isInDoubt = false
+  if (reply === undefined) call.reject(new ClientError('PROTOCOL', 'The server answered VARVE.ONCE without a list.'))
+  else if (reply instanceof ReplyError) call.reject(errorOfReply(reply))
+  else call.resolve(reply)
+}
+
+/** The address in `REDIRECT host:port` or `MOVED slot host:port`. */
+function leaderIn({ code, message }: ReplyError): string | undefined {
+  return code === 'REDIRECT' || code === 'MOVED' ? message.split(' ').at(-1) : undefined
+}
+
+const lostTooOften = (cause: ClientError): ClientError =>
+  new ClientError('UNREACHABLE', `The connection was lost ${triesMax} times before an answer came.`, { cause })

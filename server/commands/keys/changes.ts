@@ -1,0 +1,123 @@
+// CHANGES SINCE sequence | START | NOW [PREFIX prefix | RANGE from to] [COUNT n] [BLOCK ms]: one page of the changes of
+// the selected database (docs/changes-server.md). The client asks for each page, so a slow one occupies no memory here.
+import type { Change } from '../../../lib/index.ts'
+import { canAccessRange, hasRole } from '../../auth/access.ts'
+import { NotGranted } from '../../auth/granted-store.ts'
+import { arrayReply, errorReply, integerReply, type Reply, valueReply } from '../../protocol/reply.ts'
+import type { ChangeLog, ChangePage } from '../../store/change-log.ts'
+import type { Range } from '../../store/store.ts'
+import { wholeNumberOf } from '../arguments/number.ts'
+import { type Caller, replyPlan } from '../caller.ts'
+import type { Command } from '../command.ts'
+import { type Arguments, argument, wordOf } from '../description.ts'
+import { rangeOf } from './range.ts'
+import { rangeOfPrefix } from './walk.ts'
+
+interface Options {
+  since: number | 'START' | 'NOW'
+  range: Range
+  countMax: number
+  blockMs: number
+}
+
+const usage = 'SINCE sequence [PREFIX prefix | RANGE from to] [COUNT changes] [BLOCK milliseconds]'
+const misuse = errorReply(`syntax error, write: CHANGES ${usage}`)
+const countMax = 1_000
+/** A request that waits checks this often whether its client is still there, and whether this member is up to date. */
+const checkMs = 1_000
+/** The longest wait. A server cannot tell whether a client that has closed its side still expects the reply. */
+const blockMsMax = 60_000
+const noBytes = Buffer.alloc(0)
+
+export const changes: Command = {
+  name: 'CHANGES',
+  arity: -3,
+  flags: ['read'],
+  rangesIn: (args) => {
+    const options = optionsOf(args)
+    return 'kind' in options ? [] : [options.range]
+  },
+  group: 'varve',
+  summary: 'The next changes after a sequence, or after START or NOW, and the sequence at which to continue.',
+  usage,
+  plan: (args) => {
+    const options = optionsOf(args)
+    return 'kind' in options ? replyPlan(options) : { kind: 'slow', run: (caller) => run(caller, options) }
+  }
+}
+
+async function run(caller: Caller, options: Options): Promise<Reply> {
+  const log = caller.server.changeLog
+  if (log === undefined) return errorReply('the store of this server has no change feed')
+  const now = await log.now()
+  if (typeof options.since === 'number' && options.since > now) {
+    const message = `The last sequence is ${now}. ${options.since} is of other data, or a backup was restored since.`
+    return errorReply(message, 'HISTORY_GONE')
+  }
+  const page = await nextPage(log, now, caller, options)
+  return arrayReply([integerReply(page.position), arrayReply(page.changes.map(replyOf))])
+}
+
+/** Without BLOCK, a page without changes reaches at least to `now`. */
+async function nextPage(log: ChangeLog, now: number, caller: Caller, options: Options): Promise<ChangePage> {
+  const { server, database } = caller
+  const { since, range, blockMs } = options
+  const request = { database, range, countMax: since === 'NOW' && blockMs === 0 ? 0 : options.countMax }
+  let position = since === 'NOW' ? now : since === 'START' ? await log.start(database) : since
+  let checkedMs = server.nowMs()
+  for (const endMs = checkedMs + blockMs; ; ) {
+    const page = await log.page(position, request)
+    // The rights of the user may have changed while the request waited.
+    if (!hasRole(caller.access, 'read') || !canAccessRange(caller.access, range)) throw new NotGranted()
+    position = page.position
+    const leftMs = endMs - server.nowMs()
+    const isOver = leftMs <= 0 && (position >= now || blockMs > 0)
+    if (page.changes.length > 0 || isOver || caller.isGone || caller.hasEnded === true) return page
+    await log.wait(position, Math.min(leftMs, checkMs))
+    if (server.nowMs() - checkedMs < checkMs) continue
+    await log.now()
+    checkedMs = server.nowMs()
+  }
+}
+
+function replyOf(change: Change<Buffer, Buffer>): Reply {
+  const items: Reply[] = [
+    { kind: 'simple', text: change.type },
+    integerReply(change.sequence),
+    integerReply(change.timeMs)
+  ]
+  if (change.type === 'deleteRange') items.push(valueReply(change.range.gte), valueReply(change.range.lt ?? noBytes))
+  else items.push(valueReply(change.key))
+  if (change.type === 'put') items.push(valueReply(change.value), integerReply(change.expiresAt ?? -1))
+  return arrayReply(items)
+}
+
+function numberOf(bytes: Buffer): number | undefined {
+  const number = Number(wholeNumberOf(bytes))
+  return Number.isSafeInteger(number) && number >= 0 ? number : undefined
+}
+
+function optionsOf(args: Arguments): Options | Reply {
+  if (wordOf(argument(args, 0)) !== 'SINCE') return misuse
+  const from = wordOf(argument(args, 1))
+  const since = from === 'START' || from === 'NOW' ? from : numberOf(argument(args, 1))
+  if (since === undefined) return errorReply('SINCE takes a sequence, START or NOW')
+  const options: Options = { since, range: {}, countMax, blockMs: 0 }
+  const seen = new Set<string>()
+  for (let i = 2; i < args.length; i += 2) {
+    const word = wordOf(argument(args, i))
+    const [first, second] = args.slice(i + 1, i + 3)
+    const option = word === 'PREFIX' ? 'RANGE' : word
+    if (first === undefined || seen.has(option)) return misuse
+    seen.add(option)
+    const number = numberOf(first)
+    if (word === 'PREFIX') options.range = rangeOfPrefix(first)
+    else if (word === 'RANGE' && second !== undefined) {
+      options.range = rangeOf(first, second)
+      i++
+    } else if (word === 'COUNT' && number) options.countMax = Math.min(number, countMax)
+    else if (word === 'BLOCK' && number !== undefined) options.blockMs = Math.min(number || blockMsMax, blockMsMax)
+    else return misuse
+  }
+  return options
+}

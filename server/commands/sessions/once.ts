@@ -1,0 +1,65 @@
+// VARVE.ONCE id number floor command [argument …]: executes a write unless its session has executed it before
+// (docs/client-sessions.md). The planner plans the inner command like any other, and `withTicket` wraps that plan.
+import { errorReply, type Reply } from '../../protocol/reply.ts'
+import type { Decision, WriteOptions } from '../../store/store.ts'
+import type { CommandRequest, OncePlan, Plan } from '../caller.ts'
+import type { Command } from '../command.ts'
+import { type Arguments, argument, wordOf } from '../description.ts'
+import { answerOf, decisionOf } from '../transactions/atomic.ts'
+import { notNested } from './session.ts'
+import { keyOfId, SessionStep, type Ticket } from './ticket.ts'
+
+export const varveOnce: Command = {
+  name: 'VARVE.ONCE',
+  arity: -5,
+  flags: ['write', 'secret'],
+  group: 'varve',
+  summary: 'Executes a write of a client session, or repeats its reply.',
+  usage: 'id number floor command [argument ...]',
+  plan: () => ({ kind: 'reply', reply: notNested })
+}
+
+export const notAWrite = errorReply('VARVE.ONCE takes EVAL, EVALSHA, or a command that writes keys except RESTORE')
+
+/** RESTORE decodes a long value in several steps, which one decision cannot hold. */
+export const takesTicket = ({ name, flags }: Command): boolean =>
+  name === 'EVAL' || name === 'EVALSHA' || (flags.includes('write') && !/^VARVE\.|PUBLISH$|^RESTORE$/.test(name))
+
+export const innerRequestOf = (args: Arguments): CommandRequest => ({
+  name: wordOf(argument(args, 3)),
+  args: args.slice(4)
+})
+
+export function outerRequestOf(inner: CommandRequest, ticket: Ticket | undefined): CommandRequest {
+  if (ticket === undefined) return inner
+  const words = [ticket.id, ticket.number, ticket.floor, inner.name].map((word) => Buffer.from(String(word)))
+  return { name: varveOnce.name, args: [...words, ...inner.args] }
+}
+
+/** A refusal of the inner command is a reply of the session too, so the writes after it need not be sent again. */
+export function withTicket(plan: Plan, ticket: Ticket): Plan {
+  if (plan.kind === 'script') return { ...plan, ticket }
+  const isAtomic = plan.kind === 'write' || plan.kind === 'decide' || plan.kind === 'reply'
+  return { kind: 'once', ticket, plan: isAtomic ? plan : { kind: 'reply', reply: notAWrite } }
+}
+
+/** One decision for the first plans that belong to the same session. It reads and writes the session's record once. */
+export function sessionDecisionOf(all: readonly OncePlan[]): Decision<Reply[]> & WriteOptions {
+  const first = (all[0] as OncePlan).ticket
+  const other = all.findIndex(({ ticket }) => ticket.id !== first.id)
+  const own = other === -1 ? all : all.slice(0, other)
+  const plans = own.map(({ plan }) => plan)
+  return {
+    ...decisionOf(plans, []),
+    systemKeys: [keyOfId(first.id)],
+    sync: plans.some((plan) => 'sync' in plan && plan.sync === true),
+    decide: (view) => {
+      const step = new SessionStep(view, first)
+      const replies = own.map(
+        ({ ticket, plan }) => step.check(ticket) ?? step.executed(ticket, answerOf(plan, view) as Reply)
+      )
+      step.save()
+      return replies
+    }
+  }
+}

@@ -1,0 +1,146 @@
+// Tests the change feed of a stand-alone server: CHANGES on the wire, and `client.changes`.
+import { expect, test, vi } from 'vitest'
+import { type Change, Client } from '../../../server/client/index.ts'
+import type { ServerOptions } from '../../../server/server.ts'
+import { DatabaseStore, type DatabaseStoreOptions } from '../../../server/store/stand-alone.ts'
+import { connectTo } from '../support/ask.ts'
+import { LossyProxy } from '../support/lossy-proxy.ts'
+import { atEnd, served, temporaryDirectory } from '../support/served.ts'
+import { usersWith } from '../support/users.ts'
+import { codeOf } from './support/fake-connections.ts'
+
+async function start(
+  storage: DatabaseStoreOptions = {},
+  options: Partial<ServerOptions> = {},
+  path = temporaryDirectory()
+) {
+  const store = await DatabaseStore.open(path, storage)
+  atEnd(() => store.close())
+  const { address } = await served({ store, ...options })
+  const client = await Client.connect({ ...address, ...(options.users && { password: 'secret' }) })
+  atEnd(() => client.close())
+  return { store, address, client, ask: await connectTo(address) }
+}
+
+async function all(feed: AsyncIterable<Change>): Promise<Change[]> {
+  const changes: Change[] = []
+  for await (const change of feed) changes.push(change)
+  return changes
+}
+
+const puts = (count: number, value = '') =>
+  Array.from({ length: count }, (_, i) => ({ type: 'put', key: `k${i}`, value }) as const)
+const past = { since: 'start', follow: false } as const
+
+test('a feed has every kind of change in its range, from the call on', async () => {
+  const { client } = await start({ historyBytes: 2 ** 26, logExpiries: true })
+  void client.put('a:0', 'before')
+  using feed = client.changes({ prefix: 'a:' })
+  await Promise.all([client.put('a:1', 'one'), client.put('b', ''), client.del('a:1'), client.clear()])
+  await client.put('a:2', 'two', { ttl: 1 })
+  expect(await Promise.all(Array.from({ length: 5 }, () => feed.next()))).toMatchObject([
+    { type: 'put', key: 'a:1', value: 'one', expiresAt: undefined },
+    { type: 'del', key: 'a:1' },
+    { type: 'deleteRange', range: { gte: Buffer.from('a:'), lt: Buffer.from('a;') } },
+    { type: 'put', key: 'a:2', expiresAt: expect.any(Number) },
+    { type: 'expire', key: 'a:2' }
+  ])
+})
+
+test('a feed resumes within a batch, also when replies are lost', async () => {
+  const { client, address } = await start()
+  await client.batch(puts(5_000))
+  const changes = await all(client.changes(past))
+  expect(changes.map((change) => 'key' in change && change.key)).toEqual(puts(5_000).map(({ key }) => key))
+  const proxy = await LossyProxy.listen(address.port)
+  atEnd(() => proxy.close())
+  proxy.drops = (chunk) => proxy.dropped < 6 && chunk.includes('k49')
+  await using other = await Client.connect({ port: proxy.port, reconnect: { firstMs: 1 } })
+  expect(await all(other.changes({ since: changes[2_999]?.sequence ?? 0, follow: false }))).toEqual(
+    changes.slice(3_000)
+  )
+  expect(proxy.dropped).toBe(6)
+})
+
+test('a page is bounded by COUNT and by its size', async () => {
+  const { client, ask } = await start()
+  await client.batch(puts(50, 'x'.repeat(100_000)))
+  expect((await ask('CHANGES SINCE START COUNT 1')).slice(0, 70)).toMatch(/^\*2 :2 \*1 \*6 \+put :2 :\d+ \$2 k0 /)
+  expect((await ask('CHANGES SINCE 2')).slice(0, 8)).toBe('*2 :5 *3')
+})
+
+test('a page without changes has passed all writes to other keys', async () => {
+  const { client, ask } = await start()
+  await client.batch(puts(5_000))
+  expect(await ask('CHANGES SINCE 0 PREFIX other')).toBe(await ask('CHANGES SINCE NOW BLOCK 1'))
+})
+
+test.each([
+  [0, 'HISTORY_GONE'],
+  [2 ** 28, 'done']
+])('with a history of %i bytes, resuming after a flush and a restart is %s', async (historyBytes, outcome) => {
+  const path = temporaryDirectory()
+  for (let i = 0; i < 2; i++) {
+    await using before = await DatabaseStore.open(path, { historyBytes })
+    await before.database.put(Buffer.from('k'), Buffer.from('v'))
+    await before.database.flush()
+  }
+  const { client } = await start({ historyBytes }, {}, path)
+  expect(await codeOf(all(client.changes({ since: 0, follow: false })))).toBe(outcome)
+})
+
+test('a feed shows the selected database, and ends when that is swapped', async () => {
+  const { ask } = await start()
+  for (const line of ['SET zero 0', 'SELECT 1', 'SET one 1', 'SWAPDB 2 3']) await ask(line)
+  expect(await ask('CHANGES SINCE 0')).toMatch(/^\*2 :\d+ \*1 .* one /)
+  for (const line of ['SWAPDB 0 1', 'SET later 1']) await ask(line)
+  expect(await ask('CHANGES SINCE 0')).toMatch(/^-HISTORY_GONE SWAPDB/)
+  expect(await ask('CHANGES SINCE START')).toMatch(/^\*2 :\d+ \*1 .* later /)
+})
+
+test('a feed needs a grant for its range, also while it waits', async () => {
+  const { client, ask, store } = await start({}, { users: await usersWith('ann', '+@read ~ann:*') })
+  expect(await ask('CHANGES SINCE 0')).toMatch(/^-NOAUTH/)
+  await ask('AUTH ann ann')
+  for (const range of ['', ' PREFIX an', ' RANGE ann: b'])
+    expect(await ask(`CHANGES SINCE 0${range}`)).toMatch(/^-NOPERM/)
+  const wait = vi.spyOn(store.changeLog, 'wait')
+  const waiting = ask('CHANGES SINCE 0 PREFIX ann: BLOCK 0')
+  await expect.poll(() => wait, { timeout: 30_000 }).toHaveBeenCalled()
+  await client.call(['ACL', 'SETUSER', 'ann', 'resetkeys', '~other:*'])
+  await client.put('ann:1', 'secret')
+  expect(await waiting).toMatch(/^-NOPERM/)
+})
+
+test('invalid requests and options are refused', async () => {
+  const { ask, client } = await start()
+  for (const rest of [
+    '-1',
+    '1.5',
+    '0 COUNT 0',
+    '0 BLOCK -1',
+    '0 PREFIX',
+    '0 RANGE a',
+    '0 PREFIX a RANGE a b',
+    '0 X 1'
+  ]) {
+    expect(await ask(`CHANGES SINCE ${rest}`)).toMatch(/^-ERR/)
+  }
+  expect(await ask('EVAL', "return redis.call('CHANGES', 'SINCE', 0)", 0)).toMatch(/not allowed from script/)
+  for (const options of [{ since: -1 }, { from: 1 }, { timeoutMs: 0 }]) expect(() => client.changes(options)).toThrow()
+  expect(await codeOf(client.changes({ since: 99 }).next())).toBe('HISTORY_GONE')
+})
+
+test('a waiting feed ends by close, by its signal, and with its client', async () => {
+  const { client } = await start()
+  const ending = new AbortController()
+  const feeds = [client.changes(), client.changes({ signal: ending.signal }), client.changes()]
+  await client.put('k', 'v')
+  await Promise.all(feeds.map((feed) => feed.next()))
+  const ends = Promise.all(feeds.map((feed) => codeOf(feed.next())))
+  await client.ping()
+  feeds[0]?.close()
+  ending.abort()
+  await client.close()
+  expect(await ends).toEqual(['done', 'ABORTED', 'CLOSED'])
+})
