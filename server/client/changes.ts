@@ -63,13 +63,11 @@ export class ChangeFeed<Key = string, Value = string> {
     this.#settings = { ...settings, poolSize: 1, timeoutMs: time('timeoutMs', timeoutMs) }
     this.#signal = signal
     this.#position = typeof since === 'number' ? since : undefined
-    // A request that does not count as a read keeps its place before the client's later writes.
-    const isRead = since !== 'now' && follow
-    const call = { timeoutMs, signal: this.#ending.signal }
-    const now = router.toLeader(['CHANGES', 'SINCE', 'NOW', ...this.#range], isRead, call)
+    const now = since === 'now' || !follow ? this.#askNow() : Promise.resolve(0)
     now.catch(() => undefined)
     this.#changes = this.#read(now, since === 'now', follow)
-    router.feeds.add(this.#onClientClosed)
+    if (router.isClosed) this.#onClientClosed()
+    else router.feeds.add(this.#onClientClosed)
     signal?.addEventListener('abort', this.#onAbort)
     if (signal?.aborted === true) this.#onAbort()
   }
@@ -88,13 +86,13 @@ export class ChangeFeed<Key = string, Value = string> {
   }
 
   async *#read(
-    first: Promise<ReplyValue>,
+    first: Promise<number>,
     isFromNow: boolean,
     follows: boolean
   ): AsyncGenerator<Change<Key, Value>, undefined> {
     const { signal } = this.#ending
     try {
-      const now = numberOf(listOf(await first)[0])
+      const now = await first
       if (isFromNow) this.#position = now
       const last = follows ? Number.POSITIVE_INFINITY : now
       while (this.#position !== last) {
@@ -114,6 +112,30 @@ export class ChangeFeed<Key = string, Value = string> {
       this.close()
     }
     return undefined
+  }
+
+  /** The request does not count as a read, so it keeps its place before the client's later writes. */
+  async #askNow(): Promise<number> {
+    const { timeoutMs, environment } = this.#settings
+    const router = this.#router
+    const endMs = environment.nowMs() + timeoutMs
+    for (let leftMs = timeoutMs; ; ) {
+      const options = { timeoutMs: leftMs, signal: this.#ending.signal }
+      const reply = router.toLeader(['CHANGES', 'SINCE', 'NOW', ...this.#range], false, options)
+      const { writeCount } = router
+      try {
+        return numberOf(listOf(await reply)[0])
+      } catch (caught) {
+        const error = caught as ClientError
+        if (error.code !== 'OUTCOME_UNKNOWN' && !isTransient(error)) throw error
+        leftMs = Math.ceil(endMs - environment.nowMs())
+        // Another attempt would come after the writes that were made since, and the feed would miss them.
+        if (leftMs > 0 && router.writeCount === writeCount && error.reply !== 'BUSY') continue
+        throw new ClientError('UNREACHABLE', 'No server has told where the feed begins. Create it again.', {
+          cause: error
+        })
+      }
+    }
   }
 
   async #page(waits: boolean): Promise<ReplyValue> {

@@ -12,6 +12,9 @@ const followerCommands: ReadonlySet<RequestPart | undefined> = new Set(['GET', '
 export class Router {
   /** The open change feeds, which end with the client. */
   readonly feeds = new Set<() => void>()
+  /** The number of requests so far that may write. */
+  writeCount = 0
+  isClosed = false
   readonly #settings: Settings
   readonly #leader: Pool
   readonly #follower: Pool | undefined
@@ -40,11 +43,13 @@ export class Router {
   }
 
   readonly toLeader = (parts: readonly RequestPart[], isRead: boolean, options: CallOptions): Promise<ReplyValue> => {
+    if (!isRead && parts[0] !== 'CHANGES') this.writeCount++
     const window = isRead || !this.#settings.exactlyOnce ? 0 : windowOf(parts[0])
     return this.#leader.submit(encodeRequest(parts), isRead, options, window)
   }
 
   async close(): Promise<void> {
+    this.isClosed = true
     for (const end of this.feeds) end()
     await Promise.all([this.#leader.close(), this.#follower?.close()])
   }

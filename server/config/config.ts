@@ -49,6 +49,8 @@ export interface ServerConfig {
     readonly durability: 'interval' | 'sync' | 'os'
     readonly compression: 'none' | 'lz4'
     readonly diskReserveBytes: number | undefined
+    readonly historyBytes: number | undefined
+    readonly logExpiries: true | undefined
   }
   /** `dir` undefined: a folder of the data directory. `everyMs` undefined: there is no schedule. */
   readonly backup: { readonly dir: string | undefined; readonly everyMs: number | undefined; readonly keep: number }
@@ -111,7 +113,9 @@ export function configOf(values: Values): ServerConfig {
       cacheBytes: values['storage.cache_size'],
       durability: values['storage.durability'],
       compression: values['storage.compression'],
-      diskReserveBytes: values['storage.disk_reserve']
+      diskReserveBytes: values['storage.disk_reserve'],
+      historyBytes: values['storage.history'],
+      logExpiries: values['storage.log_expiries'] || undefined
     },
     backup: backupOf(values),
     logging: { level: values['logging.level'], format: values['logging.format'] },

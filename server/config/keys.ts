@@ -99,6 +99,15 @@ const keys = {
     '`lz4` compresses tables: see [Compression](performance.md#compression)'
   ),
   'storage.disk_reserve': optional(size, 'disk space that puts leave free; default: ⅛ of the disk, at most 64 MiB'),
+  'storage.history': optional(
+    size,
+    'size of the log that is kept for [change feeds](changes-server.md) after it is flushed'
+  ),
+  'storage.log_expiries': key(
+    trueOrFalse,
+    false,
+    'change feeds also report entries that expire; needs `storage.history`'
+  ),
   'backup.dir': optional(
     text,
     'directory for [backups](backup.md#backing-up-a-server); default: `backup` in the data directory'

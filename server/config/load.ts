@@ -40,6 +40,10 @@ export function loadConfig({ file, env = {}, flags = {}, readSecret }: ConfigSou
   if (readSecret !== undefined) {
     for (const [secret, file] of secrets) openSecret(secret, file, settings, readSecret, faults)
   }
+  const expiries = settings.get('storage.log_expiries')
+  if (expiries?.value === true && !settings.get('storage.history')?.value) {
+    faults.push(`${expiries.origin}: storage.log_expiries needs storage.history, for example 256MiB.`)
+  }
   if (faults.length > 0) return { ok: false, faults }
   const values = Object.fromEntries([...settings].map(([name, { value }]) => [name, value]))
   const notes = [...fromFile.notes, ...fromEnv.notes]

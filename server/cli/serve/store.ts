@@ -28,6 +28,14 @@ export async function openServedStore(dataDir: string, effective: Effective, log
   return config.peers.length === 0 ? openAlone(dataDir, config) : openMember(dataDir, effective, log)
 }
 
+const historyOf = ({
+  historyBytes = 0,
+  logExpiries
+}: ServerConfig['storage']): { historyBytes: number; logExpiries: boolean } => ({
+  historyBytes,
+  logExpiries: logExpiries === true
+})
+
 const never = new Promise<never>(() => {})
 
 async function openAlone(dataDir: string, { storage, server, node }: ServerConfig): Promise<ServedStore> {
@@ -41,7 +49,7 @@ async function openAlone(dataDir: string, { storage, server, node }: ServerConfi
   try {
     const { DatabaseStore } = await import('../../store/stand-alone.ts')
     const options = { cacheBytes, durability, compression, diskReserveBytes, readThreads: server.threads }
-    const store = await DatabaseStore.open(dataDir, options)
+    const store = await DatabaseStore.open(dataDir, { ...options, ...historyOf(storage) })
     return { store, database: store.database, failed: never, handOver: async () => {}, close: () => store.close() }
   } catch (error) {
     throw databaseExit(error)
@@ -119,6 +127,7 @@ async function nodeOptions(
     peers: peers.map(({ host, port }) => ({ addresses: [endpoint(host, port)] })),
     engine: {
       compression: storage.compression,
+      ...historyOf(storage),
       ...(storage.cacheBytes === undefined ? {} : { blockCacheBytes: storage.cacheBytes }),
       ...(storage.diskReserveBytes === undefined ? {} : { limits: { diskReserveBytes: storage.diskReserveBytes } })
     },

@@ -1,6 +1,7 @@
 // Tests the change feed of a stand-alone server: CHANGES on the wire, and `client.changes`.
 import { expect, test, vi } from 'vitest'
 import { type Change, Client } from '../../../server/client/index.ts'
+import { parseConfig } from '../../../server/config/load.ts'
 import type { ServerOptions } from '../../../server/server.ts'
 import { DatabaseStore, type DatabaseStoreOptions } from '../../../server/store/stand-alone.ts'
 import { connectTo } from '../support/ask.ts'
@@ -143,4 +144,24 @@ test('a waiting feed ends by close, by its signal, and with its client', async (
   ending.abort()
   await client.close()
   expect(await ends).toEqual(['done', 'ABORTED', 'CLOSED'])
+})
+
+test.each([
+  [false, 'done'],
+  [true, 'UNREACHABLE']
+])('a feed whose first reply is lost asks again unless the client wrote since: %s, %s', async (writes, outcome) => {
+  const proxy = await LossyProxy.listen((await start()).address.port)
+  atEnd(() => proxy.close())
+  await using client = await Client.connect({ port: proxy.port, poolSize: 1 })
+  proxy.drops = () => proxy.dropped === 0
+  const feed = client.changes({ follow: false })
+  if (writes) await client.put('k', 'v')
+  expect(await codeOf(feed.next())).toBe(outcome)
+})
+
+test('the configuration refuses storage.log_expiries without storage.history', () => {
+  expect(parseConfig('storage: { log_expiries: true }', 'f')).toMatchObject({
+    faults: [expect.stringContaining('needs storage.history')]
+  })
+  expect(parseConfig('storage: { log_expiries: true, history: 1GiB }', 'f').ok).toBe(true)
 })

@@ -29,6 +29,9 @@ export interface Access {
 export interface ClusterOptions extends Access {
   /** Additional lines for the configuration of each node. */
   readonly yaml?: string | ((id: number) => string)
+  /** Additional keys of the sections `server` and `storage`. */
+  readonly server?: (id: number) => string
+  readonly storage?: string
   /** The command line program with which the nodes start. Default: that of this project. */
   readonly program?: string
   /** The data directory of each node. Default: a temporary directory. */
@@ -49,7 +52,15 @@ export class ClusterProcesses {
   }
 
   /** Resolves when all three nodes are serving. */
-  static async start({ yaml = '', directoryOf, login, tls, program }: ClusterOptions = {}): Promise<ClusterProcesses> {
+  static async start({
+    yaml = '',
+    directoryOf,
+    login,
+    tls,
+    program,
+    server,
+    storage = ''
+  }: ClusterOptions = {}): Promise<ClusterProcesses> {
     const directory = mkdtempSync(join(tmpdir(), 'varve-cluster-'))
     const [client, peer] = await steadyPorts(6).then((ports) => [ports.slice(0, 3), ports.slice(3)] as const)
     const nodes = client.map((port, i): Node => {
@@ -57,10 +68,10 @@ export class ClusterProcesses {
       const data = directoryOf?.(id) ?? join(directory, `data${id}`)
       const others = peer.filter((each) => each !== peer[i]).map((each) => `{ host: 127.0.0.1, port: ${each} }`)
       const text = `node: { id: ${id}, role: ${id === 1 ? 'leader' : 'follower'} }
-server: { port: ${port} }
+server: { port: ${port}, ${server?.(id) ?? ''} }
 replication: { port: ${peer[i]} }
 peers: [${others.join(', ')}]
-storage: { data_dir: ${data} }
+storage: { data_dir: ${data}, ${storage} }
 ${typeof yaml === 'string' ? yaml : yaml(id)}`
       writeFileSync(configOf(directory, id), text)
       return { id, port, directory: data, child: spawnNode(directory, id, program), said: '' }
