@@ -12,8 +12,8 @@ export interface RecentLimits {
 
 export class RecentEntries {
   readonly #limits: RecentLimits
-  #entries: Entry[] = []
-  /** The number of removed entries at the start of `#entries`, which is truncated only from time to time. */
+  #entries: (Entry | undefined)[] = []
+  /** The number of empty places at the start of `#entries`, which is truncated only from time to time. */
   #gone = 0
   #bytes = 0
 
@@ -42,7 +42,7 @@ export class RecentEntries {
     const from = this.#first
     if (first < from) return undefined
     const offset = this.#gone - from
-    return this.#entries.slice(first + offset, end + offset)
+    return this.#entries.slice(first + offset, end + offset) as Entry[]
   }
 
   clear(): void {
@@ -70,7 +70,7 @@ export class RecentEntries {
       const oldest = this.#entries[this.#gone]
       if (oldest === undefined) break
       this.#bytes -= entryBytes(oldest)
-      this.#gone++
+      this.#entries[this.#gone++] = undefined
     }
     if (this.#gone < 64 || this.#gone * 2 < this.#entries.length) return
     this.#entries = this.#entries.slice(this.#gone)

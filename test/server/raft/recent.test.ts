@@ -1,4 +1,7 @@
 // Tests the cache of recent log entries, which is limited in bytes and in entries.
+import { setImmediate as turn } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import type { Entry } from '../../../server/raft/core/types.ts'
 import { RecentEntries } from '../../../server/raft/member/recent-entries.ts'
@@ -21,4 +24,17 @@ test('the oldest entries are removed first, by number or by bytes', () => {
   expect(indexes(recent, 501)).toEqual([501])
   recent.append([entry(502, 9_000)])
   expect([indexes(recent, 501), indexes(recent, 502)]).toEqual([undefined, [502]])
+})
+
+test('the memory of a removed entry is free at once', async () => {
+  const recent = new RecentEntries({ bytesMax: 10_000, entriesMax: 100 })
+  const added = [1, 2].map((index) => {
+    const one = entry(index, 9_000)
+    recent.append([one])
+    return new WeakRef(one)
+  })
+  await turn()
+  setFlagsFromString('--expose-gc')
+  runInNewContext('gc')()
+  expect(added.flatMap((one) => one.deref()?.index ?? [])).toEqual(indexes(recent, 2))
 })
