@@ -1,5 +1,5 @@
-// One attempt to connect to another node: name resolution, connection, TLS and handshake, within one deadline. Names
-// are resolved again for each attempt.
+// One attempt to connect to another node: name resolution, connection, TLS and handshake. Names are resolved again for
+// each attempt. A machine that accepts the connection is reachable and may only be busy, so it gets a longer deadline.
 import { type Address, addressText } from './address.ts'
 import { ByteReader } from './bytes.ts'
 import { Connection, type EndCause } from './connection.ts'
@@ -31,10 +31,11 @@ export function dial(wiring: Wiring, options: DialOptions): () => void {
     isOver = true
     if (!isGivenUp) onEnd(cause, fault)
   }
-  const cancelDeadline = clock.after(limits.dialMs, () => {
+  const giveUp = (): void => {
     const fault = new TransportFault('UNREACHABLE', `${addressText(address)} did not answer in time.`)
     connection?.bye('own', fault)
-  })
+  }
+  let cancelDeadline = clock.after(limits.dialMs, giveUp)
   try {
     const { lookup } = wiring
     const socket = security.connect({ ...address, ...(lookup === undefined ? {} : { lookup }) }, () =>
@@ -42,6 +43,10 @@ export function dial(wiring: Wiring, options: DialOptions): () => void {
         helloFrame({ ...wiring.versions, identity: wiring.identity(), lane, recipient: target.id ?? 0 })
       )
     )
+    socket.once('connect', () => {
+      cancelDeadline()
+      if (!isOver && !isGivenUp) cancelDeadline = clock.after(limits.handshakeMs, giveUp)
+    })
     connection = new Connection(socket, {
       clock,
       payloadBytesMax: limits.helloBytesMax,

@@ -1,10 +1,10 @@
 // All time and size limits of the transport. Times are in milliseconds, sizes in bytes.
 
 export interface TransportLimits {
-  /** The time from dialling to the welcome, including name resolution and TLS. */
+  /** The time from dialling to the TCP connection, including name resolution. */
   readonly dialMs: number
   /**
-   * The time from an incoming connection to its hello. It also limits the wait for a statement before a cluster exists.
+   * The time from a TCP connection to its hello or welcome, including TLS. It also limits the wait for a statement.
    */
   readonly handshakeMs: number
   /** The interval at which both sides of a connection send something. */
@@ -33,7 +33,7 @@ export interface TransportLimits {
 
 export const defaultTransportLimits: TransportLimits = {
   dialMs: 1_000,
-  handshakeMs: 2_000,
+  handshakeMs: 5_000,
   keepAliveMs: 250,
   silentMs: 1_500,
   backoffMsMin: 25,

@@ -59,7 +59,6 @@ test.runIf(skipUnless('openssl', hasCommand('openssl'), 'openssl makes the certi
   async () => {
     const site = await Site.empty()
     const { ca, first, second } = makeCertificates(site.root)
-    // All nodes share this event loop. With many of them, the handshakes miss their deadline on a busy machine.
     await site.start(1, { peers: [], tls: { ...first, ca: ca.cert } })
     await site.put('first', '1')
     await site.change((control) => control.invite({ name: 'second', as: 'voter', token: 'secret', validMs: 600_000 }))

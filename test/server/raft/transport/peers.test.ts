@@ -17,6 +17,7 @@ import {
   readHello,
   welcomeFrame
 } from '../../../../server/raft/transport/handshake.ts'
+import { defaultTransportLimits } from '../../../../server/raft/transport/limits.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import {
@@ -284,6 +285,23 @@ describe('reconnecting', () => {
     socket.write(Buffer.concat([magic, ...hello.parts]))
     await seen.until(() => attempts === before + 2)
     expect(only([...transport.status().keys()])).toBe(2)
+  })
+
+  test('a busy peer that has accepted the connection may take seconds for its welcome', async () => {
+    const clock = new HandClock()
+    const greeted: Socket[] = []
+    const port = await bareServer((socket) => socket.once('data', () => greeted.push(socket)))
+    const { transport, seen, member } = await transportOf(1, 'a', {
+      clock,
+      limits: { ...defaultTransportLimits, keepAliveMs: 1e9 }
+    })
+    transport.become(identityOf(member), [member, memberOf(2, 'b', port)])
+    await seen.until(() => greeted.length === 2)
+    clock.advance(4_000)
+    expect(transport.status().get(2)?.log.state).toBe('dialling')
+    const welcome = welcomeFrame({ protocol: 1, features: 0, identity: identityOf(memberOf(2, 'b')) })
+    for (const socket of greeted) socket.write(Buffer.concat([magic, ...welcome.parts]))
+    await seen.until(() => transport.status().get(2)?.log.state === 'ready')
   })
 
   test('a silent connection is closed, but not after this process itself was blocked', async () => {
