@@ -45,6 +45,9 @@ export type { FlushedState, MemberIdentity, TableFile, Version } from '../tree/v
 export type { Applicable } from '../write/applier.ts'
 export type { IncomingSnapshot, IncomingTable } from './incoming.ts'
 
+/** A log file grows in steps of this size. */
+const growthBytes = 1 << 20
+
 type EnvironmentOf = (settings: Settings) => Environment
 
 /** Options of a member's database. Keys and values are always bytes, and the group decides about durability. */
@@ -223,6 +226,21 @@ export class Member {
     if (health.refusal === undefined) return Number.POSITIVE_INFINITY
     const spareBytes = health.spaceBytes - (usesReserve ? 0 : health.reserveBytes / 2)
     return log.roomBytes(usesReserve) + Math.max(0, spareBytes)
+  }
+
+  /** The bytes that can be appended to the log without using free space. */
+  get allocatedLogBytes(): number {
+    return this.#parts.log.roomBytes(true)
+  }
+
+  /** The longest record that the log can take with this much free space. A flush has to store it a second time. */
+  recordBytesMax(freeBytes: number): number {
+    return Math.max(this.allocatedLogBytes, (freeBytes - this.#parts.tree.unflushedBytes() - growthBytes) / 2)
+  }
+
+  /** Starts a measurement of the free space, after which `refusal` is up to date. */
+  checkSpace(): void {
+    this.#parts.health.check()
   }
 
   /** Measures the free space of the disk that no pending flush needs. */

@@ -12,7 +12,7 @@
 
 import type { Spans } from '../../lib/base/spans.ts'
 import { isLongArgument } from '../protocol/long-arguments.ts'
-import { isPut, Overlay, perform, readsOf } from './overlay.ts'
+import { isPut, type Outcome, Overlay, perform, readsOf } from './overlay.ts'
 import { type Decision, type Entry, type Key, keyBytesMax, type Operation, StoreError } from './store.ts'
 import type { WriteLock } from './write-lock.ts'
 
@@ -24,6 +24,8 @@ export interface QueuedDatabase {
    * calls with puts by itself, so that the deletes of the batch succeed.
    */
   putRefusal?(): Error | undefined
+  /** Once the decisions of a batch have put this many bytes, the others are postponed until these are written. */
+  roomBytes?(): number
   /** Frees a buffer. A database with this method copies the values of a batch within the call. */
   discard?(bytes: Uint8Array): void
   /** Puts of keys and values that lie in `source`, each of them a write of its own. */
@@ -88,6 +90,8 @@ export class DecisionQueue {
   /** The writes without puts, by their position in `#plain`. */
   #deletes: Map<number, readonly Operation[]> | undefined
   #waiting: Waiting[] = []
+  /** The decisions for which their batch had no room. They block the queue. */
+  #postponed: Waiting[] = []
   #bytes = 0
   /** The batch has to be on disk before its calls resolve. */
   #sync = false
@@ -156,6 +160,11 @@ export class DecisionQueue {
       this.#waiting.push({ decision, resolve: resolve as (result: unknown) => void, reject })
       this.#schedule()
     })
+  }
+
+  /** Rejects the decisions that wait for room. They have not run. */
+  rejectPostponed(error: Error): void {
+    for (const { reject } of this.#postponed.splice(0)) reject(error)
   }
 
   /** Synced and unsynced writes go into separate batches, unless the queue is blocked. */
@@ -271,10 +280,12 @@ export class DecisionQueue {
     })
   }
 
-  async #decideAll(waiting: readonly Waiting[], options: { readonly sync: boolean }, isSynced: boolean): Promise<void> {
-    const { keys, databases } = readsOf(waiting.map(({ decision }) => decision))
+  async #decideAll(waiting: Waiting[], options: { readonly sync: boolean }, isSynced: boolean): Promise<void> {
+    const decisions = waiting.map(({ decision }) => decision)
+    const { keys, databases } = readsOf(decisions)
     // Blocked until the decisions have run. Usually that happens within the call of `decide`.
     this.#isBlocked = true
+    let blocks = true
     let isLate = false
     let overlay: Overlay | undefined
     try {
@@ -282,9 +293,12 @@ export class DecisionQueue {
         keys,
         (entries, nowMs) => {
           const batch = new Overlay(keys, entries, nowMs, databases)
-          const result = waiting.map(({ decision }) => batch.run(decision, this.#database.putRefusal?.()))
+          const roomBytes = this.#database.roomBytes?.() ?? Number.POSITIVE_INFINITY
+          const result = runUpTo(batch, decisions, roomBytes, this.#database.putRefusal?.())
+          this.#postponed = waiting.splice(result.length)
           overlay = batch
-          this.#isBlocked = batch.order !== undefined
+          blocks = batch.order !== undefined || this.#postponed.length > 0
+          this.#isBlocked = blocks
           if (isLate) this.#schedule()
           return { operations: batch.operations.map(withLowerBound), ends: batch.ends, order: batch.order, result }
         },
@@ -300,16 +314,32 @@ export class DecisionQueue {
     } catch (error) {
       for (const { reject } of waiting) reject(error)
     }
-    if (overlay === undefined || overlay.order !== undefined) {
-      this.#isBlocked = false
-      this.#schedule()
-    }
+    if (!blocks) return
+    if (this.#postponed.length > 0) return this.#decideAll(this.#postponed.splice(0), options, isSynced)
+    this.#isBlocked = false
+    this.#schedule()
   }
 
   #track(work: Promise<unknown>): void {
     this.#running.add(work)
     void work.finally(() => this.#running.delete(work))
   }
+}
+
+/** Runs decisions until their puts have reached `bytesMax`, but at least one. */
+function runUpTo(batch: Overlay, decisions: readonly Decision[], bytesMax: number, putRefusal?: Error): Outcome[] {
+  const outcomes: Outcome[] = []
+  let bytes = 0
+  for (const decision of decisions) {
+    const from = batch.operations.length
+    outcomes.push(batch.run(decision, putRefusal))
+    for (let i = from; i < batch.operations.length; i++) {
+      const operation = batch.operations[i]
+      if (operation?.type === 'put') bytes += operation.key.length + operation.value.length
+    }
+    if (bytes >= bytesMax) break
+  }
+  return outcomes
 }
 
 /** A write in the form of a decision, for writes that come after decisions. */

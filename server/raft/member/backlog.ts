@@ -1,5 +1,6 @@
 // Backlog: bounds the size of log entries, and the bytes that a leader has accepted and not applied yet. Above that
-// bound further writes wait in their order, and the server does not read from their connections.
+// bound further writes wait in their order, and the server does not read from their connections. The size of a
+// decision is known only once it has run, so the queue postpones the decisions that follow when the bound is reached.
 import { isPlaced, type Write } from '../../store/queue.ts'
 import { StoreError } from '../../store/store.ts'
 import type { LogIndex } from '../core/types.ts'
@@ -10,6 +11,12 @@ interface Waiting {
   readonly reject: (error: Error) => void
 }
 
+export interface BacklogQueue {
+  /** The size of the writes that were admitted and are not proposed yet. */
+  readonly bytes: number
+  rejectPostponed(error: Error): void
+}
+
 const groupBytesMax = 8 << 20
 const backlogBytesMax = 64 << 20
 const waitMsMax = 2_000
@@ -18,16 +25,22 @@ const operationBytes = 32
 
 export class Backlog {
   readonly #nowMs: () => number
-  readonly #queuedBytes: () => number
+  readonly #queue: BacklogQueue
   /** In ascending order of the index. */
   readonly #entries: { readonly index: LogIndex; readonly bytes: number }[] = []
   readonly #waiting: Waiting[] = []
   #bytes = 0
+  /** When the proposed entries have reached the bound; undefined while they are below it. */
+  #fullSinceMs: number | undefined
 
-  /** `queuedBytes`: the size of the writes that were admitted and are not proposed yet. */
-  constructor(nowMs: () => number, queuedBytes: () => number) {
+  constructor(nowMs: () => number, queue: BacklogQueue) {
     this.#nowMs = nowMs
-    this.#queuedBytes = queuedBytes
+    this.#queue = queue
+  }
+
+  /** The bytes that may be proposed until the bound is reached. */
+  get roomBytes(): number {
+    return backlogBytesMax - this.#bytes
   }
 
   /** Starts a write of any size once the backlog is below its bound. Rejects with BUSY if that takes too long. */
@@ -41,6 +54,7 @@ export class Backlog {
   proposed(index: LogIndex, bytes: number): void {
     this.#entries.push({ index, bytes })
     this.#bytes += bytes
+    if (this.roomBytes <= 0) this.#fullSinceMs ??= this.#nowMs()
   }
 
   /** The entries up to `index` are applied, or no concern of this member any more. */
@@ -49,12 +63,14 @@ export class Backlog {
       this.#entries.shift()
       this.#bytes -= first.bytes
     }
+    if (this.roomBytes > 0) this.#fullSinceMs = undefined
     this.#startWaiting()
   }
 
   tick(): void {
     this.#startWaiting()
     const nowMs = this.#nowMs()
+    if (nowMs - (this.#fullSinceMs ?? nowMs) >= waitMsMax) this.#queue.rejectPostponed(new StoreError('BUSY', busy))
     while (nowMs - (this.#waiting[0]?.sinceMs ?? nowMs) >= waitMsMax)
       this.#waiting.shift()?.reject(new StoreError('BUSY', busy))
   }
@@ -64,7 +80,7 @@ export class Backlog {
   }
 
   get #isFull(): boolean {
-    return this.#bytes + this.#queuedBytes() >= backlogBytesMax
+    return this.#queue.bytes >= this.roomBytes
   }
 
   #startWaiting(): void {
@@ -89,7 +105,8 @@ export function groupsOf(writes: readonly Write[]): (readonly Write[])[] {
   return groups.length > 1 ? groups : [writes]
 }
 
-function bytesOf(write: Write): number {
+/** An upper bound for the size of a write in the log. */
+export function bytesOf(write: Write): number {
   let bytes = 0
   if (isPlaced(write)) {
     const { spans, from, count } = write

@@ -4,20 +4,23 @@
 // 2. A follower ignores appends for which it has no room, because a failed write of the log would stop it. It keeps a
 //    part of its room until the leader needs it to commit deletes.
 // 3. Members report their state to each other in peer messages of the kind `disk`. No report means that there is room.
+// 4. A record that makes the log file grow is checked against the free space of that moment. The leader refuses a long
+//    record for which no majority has room, because all later writes would wait behind it.
 import { VarveError } from '../../../lib/index.ts'
 import type { Member } from '../../../lib/replica/member.ts'
 import { fieldsOf } from '../../cluster/peer-calls.ts'
 import { decodePeerMessage, encodePeerMessage } from '../../cluster/peer-messages.ts'
-import { totalPayloadBytes } from '../core/entry.ts'
+import { payloadBytes } from '../core/entry.ts'
 import { membersOf } from '../core/membership.ts'
 import { jointIndex } from '../core/quorum.ts'
-import { type NodeId, none, type PeerMessage as RaftMessage, type Status } from '../core/types.ts'
+import { type Entry, type NodeId, none, type PeerMessage as RaftMessage, type Status } from '../core/types.ts'
 import type { Driver } from './driver.ts'
 
 export interface DiskSpaceContext {
   readonly member: Member
   readonly driver: Driver
   readonly send: (to: NodeId, message: Buffer) => void
+  readonly freeBytes: (() => number) | undefined
 }
 
 interface Report {
@@ -26,9 +29,15 @@ interface Report {
   readonly isRefusing: boolean
   /** The leader has no majority with room. */
   readonly needsAll: boolean
+  /** The longest record that the member can store. */
+  readonly roomBytes: number
 }
 
 const reportTicks = 4
+const measureTicks = 20
+const longRecordBytes = 1 << 20
+/** More than any record needs, so this much room is not reported. */
+const ampleBytes = 2 ** 31
 /** After this time a report is void, and a silent voter counts as down. */
 const silentTicks = 40
 /** Writes fail during a handover, so one that has failed is not repeated at once. */
@@ -43,8 +52,9 @@ export class DiskSpace {
   readonly #silentSince = new Map<NodeId, number>()
   #ticks = 0
   #handOverAt = 0
-  /** The size of the append for which there is no room; 0 if there is none. */
-  #refusedBytes = 0
+  /** The size of the append for which there is no room, and the state of this member when it arrived. */
+  #refused: (Pick<Status, 'term' | 'lastIndex'> & { readonly bytes: number }) | undefined
+  #roomBytes = ampleBytes
   #needsAll = false
   #hasReported = false
 
@@ -57,36 +67,73 @@ export class DiskSpace {
     return this.#context.member.refusal ?? (this.#needsAll ? new VarveError('VARVE_DISK_FULL', othersFull) : undefined)
   }
 
-  /** Whether the leader's own log has room for an entry of this size. */
+  /** Whether the leader may propose an entry of this size. */
   fits(bytes: number): boolean {
-    return bytes + recordBytes <= this.#context.member.logRoomBytes(true)
+    if (!this.#hasRoom(bytes + recordBytes, true)) return false
+    if (bytes < longRecordBytes) return true
+    const { membership } = this.#context.driver.status
+    return (
+      jointIndex(membership, (id) => (bytes + recordBytes > (this.#reports.get(id)?.roomBytes ?? ampleBytes) ? 0 : 1)) >
+      0
+    )
+  }
+
+  checkFits(bytes: number): void {
+    if (!this.fits(bytes)) throw this.refusal ?? new VarveError('VARVE_DISK_FULL', tooLong(bytes))
   }
 
   /** Returns the messages without the appends for which there is no room. */
   admit(messages: readonly RaftMessage[]): readonly RaftMessage[] {
-    if (this.#context.member.refusal === undefined) return messages
-    let roomBytes = this.#roomBytes()
+    let totalBytes = 0
     return messages.filter((message) => {
-      if (message.kind !== 'append' || message.entries.length === 0) return true
-      const bytes = totalPayloadBytes(message.entries) + message.entries.length * recordBytes
-      roomBytes -= bytes
-      if (roomBytes < 0) this.#refusedBytes ||= bytes
-      return roomBytes >= 0
+      const bytes = message.kind === 'append' ? this.#newBytes(message.entries) : 0
+      totalBytes += bytes
+      if (bytes === 0 || this.#hasRoom(totalBytes, this.#isNeeded)) return true
+      const { term, lastIndex } = this.#context.driver.status
+      this.#refused ??= { bytes, term, lastIndex }
+      return false
     })
   }
 
+  #newBytes(entries: readonly Entry[]): number {
+    const { log } = this.#context.member
+    let bytes = 0
+    for (const entry of entries) if (log.term(entry.index) !== entry.term) bytes += payloadBytes(entry) + recordBytes
+    return bytes
+  }
+
+  #hasRoom(bytes: number, usesReserve: boolean): boolean {
+    const { member } = this.#context
+    if (bytes > member.logRoomBytes(usesReserve)) return false
+    if (bytes <= member.allocatedLogBytes || bytes <= this.#measure()) return true
+    member.checkSpace()
+    return false
+  }
+
+  #measure(): number {
+    const { member, freeBytes } = this.#context
+    if (freeBytes !== undefined) this.#roomBytes = Math.min(member.recordBytesMax(freeBytes()), ampleBytes)
+    return this.#roomBytes
+  }
+
   receive(from: NodeId, message: Buffer): void {
-    const { isFull, isRefusing, needsAll } = fieldsOf(decodePeerMessage(message)?.body)
-    const report = { isFull: isFull === true, isRefusing: isRefusing === true, needsAll: needsAll === true }
+    const { isFull, isRefusing, needsAll, roomBytes } = fieldsOf(decodePeerMessage(message)?.body)
+    const report = {
+      isFull: isFull === true,
+      isRefusing: isRefusing === true,
+      needsAll: needsAll === true,
+      roomBytes: typeof roomBytes === 'number' ? roomBytes : ampleBytes
+    }
     this.#reports.set(from, { ...report, at: this.#ticks })
     this.#context.driver.holdAppends(from, report.isRefusing)
   }
 
   tick(): void {
     const { member, driver } = this.#context
-    const isFull = member.refusal !== undefined
-    this.#ticks++
-    if (!isFull && !this.#hasReported && this.#reports.size === 0) return
+    if (this.#ticks++ % measureTicks === 0) this.#measure()
+    this.#reconsider()
+    const isFull = member.refusal !== undefined || this.#refused !== undefined
+    if (!isFull && this.#roomBytes === ampleBytes && !this.#hasReported && this.#reports.size === 0) return
     for (const [id, { at }] of this.#reports) {
       if (this.#ticks - at <= silentTicks) continue
       this.#reports.delete(id)
@@ -97,12 +144,20 @@ export class DiskSpace {
     this.#needsAll = false
     if (status.role === 'leader' && isAnyFull) this.#lead(status, isFull)
     else this.#silentSince.clear()
-    if (this.#refusedBytes <= this.#roomBytes()) this.#refusedBytes = 0
     if (this.#ticks % reportTicks === 0) this.#report(status, isFull)
   }
 
-  #roomBytes(): number {
-    return this.#context.member.logRoomBytes([...this.#reports.values()].some(({ needsAll }) => needsAll))
+  // In another term, or after a snapshot, the next append may be a different one.
+  #reconsider(): void {
+    const refused = this.#refused
+    if (refused === undefined) return
+    const { term, lastIndex } = this.#context.driver.status
+    if (term !== refused.term || lastIndex !== refused.lastIndex || this.#hasRoom(refused.bytes, this.#isNeeded))
+      this.#refused = undefined
+  }
+
+  get #isNeeded(): boolean {
+    return this.#reports.size > 0 && [...this.#reports.values()].some(({ needsAll }) => needsAll)
   }
 
   #lead({ id: ownId, progress, membership, transferee }: Status, isFull: boolean): void {
@@ -123,14 +178,22 @@ export class DiskSpace {
   }
 
   #report({ id: ownId, membership }: Status, isFull: boolean): void {
-    const hasNews = isFull || this.#needsAll
+    const hasNews = isFull || this.#needsAll || this.#roomBytes < ampleBytes
     if (!hasNews && !this.#hasReported) return
     this.#hasReported = hasNews
-    const report: Report = { isFull, isRefusing: this.#refusedBytes > 0, needsAll: this.#needsAll }
+    const report: Report = {
+      isFull,
+      isRefusing: this.#refused !== undefined,
+      needsAll: this.#needsAll,
+      roomBytes: this.#roomBytes
+    }
     const message = encodePeerMessage('disk', report)
     for (const id of membersOf(membership)) if (id !== ownId) this.#context.send(id, message)
   }
 }
+
+const tooLong = (bytes: number): string =>
+  `The disks of the cluster have no room for a write of ${bytes} bytes. Nothing was written. Free some space, or write less at once.`
 
 const othersFull =
   'Too many members have a full disk. Free some space on them; deletes still work, and writing goes on by itself.'

@@ -28,6 +28,8 @@ export interface ClusterMemberOptions {
   readonly onClock?: OnClock
   /** Returns the address of a member for clients. */
   readonly addressOf: (id: NodeId) => string | undefined
+  /** Measures the free space of the disk. Without it, every record is taken to fit until the disk is full. */
+  readonly freeBytes?: () => number
   readonly nowMs: () => number
   /** The interval between two ticks, in milliseconds. Lease reads rely on it. */
   readonly tickMs?: number

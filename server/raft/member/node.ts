@@ -17,6 +17,7 @@ import type { TransportTls } from '../transport/security.ts'
 import { Transport } from '../transport/transport.ts'
 import type { Notice } from '../transport/wiring.ts'
 import type { Plan } from './bootstrap.ts'
+import { freeBytesAt } from './free-bytes.ts'
 import { ClusterMember } from './member.ts'
 import { readAcknowledgements } from './membership/acknowledgement-file.ts'
 import { type Arrival, arrivalAt } from './membership/arrival.ts'
@@ -29,7 +30,7 @@ import type { NodeMetadata } from './node-metadata.ts'
 import { entryPayloads } from './payloads.ts'
 import { type PeerServiceOptions, PeerServices, peerLinkOf } from './peer-services.ts'
 import { removeWorkingCopies } from './recovery/working-copy.ts'
-import { tickMs, timeoutsOf } from './timing.ts'
+import { catchUpBytesPerTick, tickMs, timeoutsOf } from './timing.ts'
 import { MemberView } from './view.ts'
 
 export interface NodeOptions extends PeerServiceOptions, EnteringOptions {
@@ -176,6 +177,7 @@ class NodeParts {
       member,
       config: {
         ...timing,
+        catchUpBytesPerTick: catchUpBytesPerTick(this.#options.snapshotBytesPerSecond),
         ...core,
         reads,
         electionSeed: randomInt(2 ** 31),
@@ -192,6 +194,7 @@ class NodeParts {
       nowMs: () => clock.nowMs(),
       tickMs,
       atEnd: (call) => turn.atEnd(call),
+      freeBytes: () => freeBytesAt(directory),
       peers: contacts,
       onFailure: (error) => this.#failed(asExclusion(error)),
       onRole: () => this.#roleChanged(),

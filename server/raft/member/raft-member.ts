@@ -81,7 +81,7 @@ export class RaftMember {
     this.#driver = driver
     const time = this.#makeTime()
     this.time = time
-    const disks = new DiskSpace({ member, driver, send: options.sendPeerMessage })
+    const disks = new DiskSpace({ member, driver, send: options.sendPeerMessage, freeBytes: options.freeBytes })
     this.#disks = disks
     const { applied } = log
     this.writes = new LeaderWrites({ databases, driver, leadership, reads, time, disks, applied, nowMs, atEnd })

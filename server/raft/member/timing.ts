@@ -1,10 +1,15 @@
-// The timeouts that follow from the configured election timeout.
+// The timeouts and rates that follow from the configuration.
 import type { RaftConfig } from '../core/types.ts'
+import { defaultSnapshotBytesPerSecond } from '../snapshots/snapshots.ts'
 import { defaultTransportLimits, type TransportLimits } from '../transport/limits.ts'
 
 export const tickMs = 25
 /** The default, and the lowest value that can be configured. */
 const electionMsMin = 500
+
+/** Missed entries are sent at the same rate as snapshots. */
+export const catchUpBytesPerTick = (bytesPerSecond = defaultSnapshotBytesPerSecond): number =>
+  Math.ceil((bytesPerSecond * tickMs) / 1_000)
 
 export interface Timeouts {
   readonly core: Pick<RaftConfig, 'electionTicks' | 'electionTicksMin'>

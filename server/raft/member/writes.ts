@@ -24,7 +24,7 @@ import { type Decision, type Key, type Operation, StoreError } from '../../store
 import type { LogIndex, Entry as RaftEntry, Role } from '../core/types.ts'
 import { expiresBy, shiftExpiries } from '../time/conversion.ts'
 import type { LogTime } from '../time/log-time.ts'
-import { Backlog, groupsOf } from './backlog.ts'
+import { Backlog, bytesOf, groupsOf } from './backlog.ts'
 import { addOperation, type MemberDatabases, systemSpace } from './databases.ts'
 import type { DiskSpace } from './disk-space.ts'
 import type { Driver } from './driver.ts'
@@ -66,7 +66,6 @@ export class LeaderWrites {
   constructor({ databases, driver, leadership, reads, time, disks, applied, nowMs, atEnd }: LeaderWritesContext) {
     this.#time = time
     this.#disks = disks
-    this.#backlog = new Backlog(nowMs, () => this.#queue.bytes)
     this.#databases = databases
     this.#driver = driver
     this.#leadership = leadership
@@ -76,10 +75,12 @@ export class LeaderWrites {
       batch: (operations) => this.#propose([operations]),
       putPlaced: (puts) => this.#propose([puts]),
       putRefusal: () => disks.refusal,
+      roomBytes: () => this.#backlog.roomBytes,
       together: (writes) => this.#propose(writes),
       decide: (keys, decide, options) => this.#decide(keys, decide, options)
     }
     this.#queue = new DecisionQueue(deciding, { atEnd, isAlwaysSynced: true })
+    this.#backlog = new Backlog(nowMs, this.#queue)
   }
 
   putPlaced(puts: Spans): Promise<void> {
@@ -153,9 +154,12 @@ export class LeaderWrites {
   async #propose(writes: readonly Write[], order?: readonly number[]): Promise<void> {
     const { refusal } = this.#disks
     if (refusal !== undefined && writes.some(hasPut)) throw refusal
+    const groups = order === undefined ? groupsOf(writes) : [writes]
+    // A refusal after the first group would leave the outcome unknown.
+    if (groups.length > 1) this.#disks.checkFits(writes.reduce((sum, write) => sum + bytesOf(write), 0))
     let index = 0
     try {
-      for (const group of order === undefined ? groupsOf(writes) : [writes]) {
+      for (const group of groups) {
         index = this.#append((batch) => this.#databases.encode(batch, group, order))
         this.#inFlight.add(index, group)
       }
@@ -167,11 +171,10 @@ export class LeaderWrites {
 
   /** Returns the index of the new entry. Throws if nothing was proposed. */
   #append(encode: (batch: Batch) => void): LogIndex {
-    const { refusal } = this.#disks
     if (!this.#leadership.isReady) throw this.#notReady()
     const body = batchesOf(encode, this.#time.nowMs())
     if (this.#driver.isStopped) throw this.#notReady()
-    if (refusal !== undefined && !this.#disks.fits(body.payload.length)) throw refusal
+    this.#disks.checkFits(body.payload.length)
     const result = this.#driver.propose(body.operations > 0 ? body : { ...emptyBody, timeMs: body.timeMs })
     // The member has failed during the call, so the entry may be in the log.
     if (this.#driver.isStopped) throw new StoreError('OUTCOME_UNKNOWN', 'This member failed during the write.')

@@ -40,9 +40,8 @@ test.each(['writes', 'decisions'])('%s are grouped up to 8 MiB, and a larger one
   expect(append.mock.calls.flat(2).map(({ operations }) => operations)).toEqual([2, 1, 3, 1])
 })
 
-test('above 64 MiB that are not committed, writes wait in their order and fail with BUSY after 2 s', async () => {
-  let nowMs = 0
-  const leader = await start(1, { nowMs: () => nowMs })
+/** Nothing is committed until the returned function is called. */
+function holdSyncs(): () => void {
   const { log } = memberOf(1)
   const sync = log.sync.bind(log)
   let resume = () => {}
@@ -50,6 +49,13 @@ test('above 64 MiB that are not committed, writes wait in their order and fail w
     resume = resolve
   })
   log.sync = () => stuck.then(sync)
+  return resume
+}
+
+test('above 64 MiB that are not committed, writes wait in their order and fail with BUSY after 2 s', async () => {
+  let nowMs = 0
+  const leader = await start(1, { nowMs: () => nowMs })
+  const resume = holdSyncs()
   const value = Buffer.alloc(32 * MiB)
   const writes = [put('a', value), put('b', value), put('late', value)].map((write) => outcomeOf(leader.write(write)))
   nowMs = 1
@@ -59,6 +65,30 @@ test('above 64 MiB that are not committed, writes wait in their order and fail w
   resume()
   expect(await Promise.all(writes)).toEqual(['done', 'done', 'BUSY', 'done', 'done'])
   expect((await leader.getMany([Buffer.from('late'), Buffer.from('key')])).map(String)).toEqual(['undefined', 'second'])
+})
+
+test.each([
+  [1_999, 'done'],
+  [2_000, 'BUSY']
+])('conditional and expiring writes above 64 MiB wait in their order; after %i ms: %s', async (waitMs, outcome) => {
+  let nowMs = 0
+  const leader = await start(1, { nowMs: () => nowMs })
+  const resume = holdSyncs()
+  const append = vi.spyOn(memberOf(1).log, 'append')
+  const [key, value] = [Buffer.from('key'), Buffer.alloc(32 * MiB)]
+  const writes = [
+    leader.write([{ type: 'put', key, value, expiresAt: 2 ** 50 }]),
+    leader.decide(writeDecision(put('key', value))),
+    leader.decide(writeDecision(put('key', Buffer.from('postponed'))))
+  ].map(outcomeOf)
+  await members.until(() => append.mock.calls.length > 0)
+  nowMs = waitMs
+  members.tick()
+  writes.push(outcomeOf(leader.write(put('key', Buffer.from('last')))))
+  const proposed = append.mock.calls.length
+  resume()
+  expect([proposed, ...(await Promise.all(writes))]).toEqual([2, 'done', 'done', outcome, 'done'])
+  expect(String(await leader.getMany([key]))).toBe('last')
 })
 
 describe('full disks', { timeout: 60_000 }, () => {
@@ -98,6 +128,37 @@ describe('full disks', { timeout: 60_000 }, () => {
     await members.until(() => members.leader !== undefined && members.leader.id !== id)
     for (let done = 0; done < 200; ) if ((await write()) === 'done') done++
     expect(memberOf(id).log.lastIndex).toBeLessThan(100)
+    await expectHealed()
+  })
+
+  /** Disks that are not full, but too small for `long`. */
+  async function startWithSmall(ids: (leader: number) => number[]): Promise<Map<number, number>> {
+    const free = new Map<number, number>()
+    const leader = await start(3, { engine, freeBytes: (id) => free.get(id) })
+    for (const id of ids(leader.raftStatus.id)) {
+      native.memoryCapacity(members.node(id).fs, 4 * MiB)
+      free.set(id, 3 * MiB)
+    }
+    return free
+  }
+  const long = put('long', Buffer.alloc(5 * MiB))
+
+  test('the leader refuses a record that is longer than its free space, and takes shorter ones', async () => {
+    await startWithSmall(() => [1, 2, 3])
+    expect([await write(long), await write()]).toEqual(['VARVE_DISK_FULL', 'done'])
+  })
+
+  test('the leader refuses a record for which no follower has room', async () => {
+    await startWithSmall((leader) => [1, 2, 3].filter((id) => id !== leader))
+    const reportedAt = members.ticks + 30
+    await members.until(() => members.ticks > reportedAt)
+    expect([await write(long), await write()]).toEqual(['VARVE_DISK_FULL', 'done'])
+  })
+
+  test('a follower without room for a record gets it once it has room', async () => {
+    const free = await startWithSmall((leader) => [(leader % 3) + 1])
+    expect([await write(long), await write()]).toEqual(['done', 'done'])
+    free.clear()
     await expectHealed()
   })
 

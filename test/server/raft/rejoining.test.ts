@@ -11,7 +11,9 @@ function damage(directory: string, files: RegExp, text: string): void {
   for (const name of readdirSync(directory).filter((one) => files.test(one))) {
     const bytes = readFileSync(join(directory, name))
     if (bytes.includes(text))
-      writeFileSync(join(directory, name), bytes.fill(0x55, bytes.indexOf(text), bytes.indexOf(text) + 1))
+      writeFileSync(join(directory, name), bytes.fill(0x55, bytes.indexOf(text), bytes.indexOf(text) + 1), {
+        flag: 'r+'
+      })
   }
 }
 
@@ -36,6 +38,29 @@ test.each(Object.entries(losses))('a member with %s votes again under a new id',
   await site.voters(1, 2, 3)
   expect(site.node(3).view.ownId).not.toBe(formerId)
   expect(await site.get(3, 'first')).toBe('1')
+})
+
+test('a leader that meets damage in its log while it runs sends none of it, and votes again under a new id', async () => {
+  const site = await Site.ofThree()
+  await site.stop(3)
+  await site.put('second', 'missed by 3')
+  await site.put('third', '3')
+  // After a restart the entries are only on disk.
+  await site.stop(1, 2)
+  await site.startAll(1, 2)
+  for (const n of [1, 2]) await site.get(n, 'third')
+  const { view } = await site.atLeader(async (leader) => leader)
+  const n = site.node(1).view === view ? 1 : 2
+  const { term, ownId } = view
+  damage(site.directory(n), /\.wal$/, 'missed by 3')
+  await site.start(3)
+  expect(await site.get(3, 'second')).toBe('missed by 3')
+  expect(site.node(3).view.term).toBeGreaterThan(term)
+  // On a busy machine the leader may have changed before it read the entry. Then its next start finds the damage.
+  if (site.nodes.get(n)?.view === view) await site.stop(n).then(() => site.start(n))
+  await site.voters(1, 2, 3)
+  expect(site.node(n).view.ownId).not.toBe(ownId)
+  expect(await site.get(n, 'second')).toBe('missed by 3')
 })
 
 test('a successor at another address needs a token, and then makes a majority even after a restart', async () => {

@@ -34,6 +34,7 @@ export interface MembersOptions {
   readonly reads?: 'safe' | 'lease'
   readonly nowMs?: () => number
   readonly engine?: MemberOptions
+  readonly freeBytes?: (id: NodeId) => number | undefined
   /** The wall clock of each member. */
   readonly wallMs?: (id: NodeId) => number
 }
@@ -160,6 +161,7 @@ export class Members {
       onClock: (of, offsetMs) => void this.clockReports.push({ by: id, of, offsetMs }),
       addressOf: (member) => `member-${member}:6379`,
       nowMs: this.#options.nowMs ?? (() => performance.now()),
+      freeBytes: () => this.#options.freeBytes?.(id) ?? Number.POSITIVE_INFINITY,
       atEnd: (call) => turn.atEnd(call),
       onFailure: (error) => this.failures.push(error),
       requestTables: (leader, index) => void this.#sendTables(this.node(leader), node, index),
