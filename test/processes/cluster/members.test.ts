@@ -1,7 +1,11 @@
 // Runs the subcommands of `varve cluster` against processes of `varve serve`.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { cpSync, rmSync } from 'node:fs'
+import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { run as varve } from '../../server/cli/support/in-process.ts'
+import { program, tracked } from '../../support/varve.ts'
 import { ClusterProcesses, type Node } from './support/nodes.ts'
 
 vi.setConfig({ testTimeout: 120_000 })
@@ -26,12 +30,26 @@ async function atLeader(line: string): Promise<string> {
   }
 }
 
+/** Runs `cluster add --wait` and starts the node with the token. Resolves once the command has ended. */
+async function addAndWait(id: number, ...flags: string[]): Promise<Node> {
+  for (let attempt = 1; ; attempt++) {
+    const args = ['cluster', 'add', String(id), '--wait', '--port', String(first().port), ...flags]
+    const child = tracked(spawn(process.execPath, [program, ...args]))
+    const ended = Promise.all([once(child, 'close'), text(child.stderr)])
+    const [token] = await Promise.race([once(child.stdout, 'data'), ended.then(() => [])])
+    if (token === undefined && attempt < 3) continue
+    const node = token && (await cluster.add(id, String(token).trim()))
+    expect(await ended).toEqual([[0, null], expect.stringMatching(/has joined as a learner\n.*has caught up\n$/s)])
+    return node
+  }
+}
+
 test('transfer reports the new leader although the old one closes its connections', async () => {
   expect(await atLeader('cluster transfer')).toMatch(/^[123] leads$/)
 })
 
 test('a node is added as a replica, promoted, made the leader, and removed', async () => {
-  const added = await cluster.add(4, await atLeader('cluster add 4 --replica'))
+  const added = await addAndWait(4, '--replica')
   await expect.poll(status, patiently).toMatch(/^4 .* learner \(replica\) +online/m)
   expect(await atLeader('cluster promote 4')).toBe('4 votes')
   await at(await cluster.leader(), 'cluster transfer 4')
@@ -73,6 +91,17 @@ test('a server that starts from an old copy rejoins within the same process', as
   await expect.poll(async () => (await at(node, 'get lake')).stdout, patiently).toContain('deep')
   await expect.poll(status, patiently).not.toContain('learner')
   expect(await cluster.end(node, 'SIGTERM')).toBe(0)
+})
+
+test('add --wait fails if no node uses the token in time', async () => {
+  await expect
+    .poll(() => at(first(), 'cluster add 6 --wait --expires 1'), patiently)
+    .toMatchObject({ code: 1, stderr: expect.stringContaining('The token has expired, and 6 has not joined.') })
+})
+
+test('add --wait ends once the node votes', async () => {
+  await addAndWait(5)
+  expect(await atLeader('cluster status')).toMatch(/^5 .* (follower|leader) /m)
 })
 
 test('recover --dry-run prints the end of the log', async () => {
