@@ -1,9 +1,16 @@
 // Changes: tells listeners which keys were written. On a member of a cluster these are the writes of all clients of the
 // cluster, as this member applies them. A store does no work for it while there are no listeners.
 
+interface KeyChange {
+  readonly database: number
+  readonly key: Uint8Array
+  /** The time of the store at which the write was decided. */
+  readonly timeMs?: number
+}
+
 export type Change =
-  | { readonly type: 'put'; readonly database: number; readonly key: Uint8Array; readonly expiresAt?: number }
-  | { readonly type: 'del'; readonly database: number; readonly key: Uint8Array }
+  | (KeyChange & { readonly type: 'put'; readonly expiresAt?: number })
+  | (KeyChange & { readonly type: 'del' })
   | {
       readonly type: 'deleteRange'
       readonly database: number

@@ -27,7 +27,7 @@ export class DatabaseWrites implements QueuedDatabase {
   batch(operations: readonly Operation[], options?: WriteOptions): Promise<void> {
     try {
       const written = this.#engine.batch(this.#inSpaces(operations), options)
-      return this.changes.hasListeners ? this.#report(written, () => changesOf(operations)) : written
+      return this.changes.hasListeners ? this.#report(written, (timeMs) => changesOf(operations, timeMs)) : written
     } catch (error) {
       return Promise.reject(error)
     }
@@ -40,18 +40,22 @@ export class DatabaseWrites implements QueuedDatabase {
   putPlaced(puts: Spans, sync: boolean): Promise<void> {
     try {
       const written = this.databases.spaceOf(0).putPlaced(puts, sync)
-      return this.changes.hasListeners ? this.#report(written, () => changesOf(operationsAt(puts))) : written
+      return this.changes.hasListeners
+        ? this.#report(written, (timeMs) => changesOf(operationsAt(puts), timeMs))
+        : written
     } catch (error) {
       return Promise.reject(error)
     }
   }
 
   async decide<Result>(keys: readonly Key[], decide: DecideBatch<Result>, options: DecideOptions): Promise<Result> {
+    let decidedMs = 0
     let batch: ReturnType<DecideBatch<Result>> | undefined
     const written = this.#engine.decideAcross<Result>(
       keys,
       (i) => this.databases.spaceOf(options.databases?.[i]),
       (entries, nowMs) => {
+        decidedMs = nowMs
         batch = decide(entries, nowMs)
         const { order, result } = batch
         const operations = this.#inSpaces(batch.operations)
@@ -68,7 +72,7 @@ export class DatabaseWrites implements QueuedDatabase {
       options.sync === true
     )
     const changes = (): Change[] =>
-      batch?.order === undefined ? changesOf(batch?.operations ?? []) : [{ type: 'reset' }]
+      batch?.order === undefined ? changesOf(batch?.operations ?? [], decidedMs) : [{ type: 'reset' }]
     try {
       if (this.changes.hasListeners) return await this.#report(written, changes)
       const result = await written
@@ -97,10 +101,11 @@ export class DatabaseWrites implements QueuedDatabase {
   }
 
   /** A synced write may resolve after a later one, so each report waits for the one before it. */
-  #report<Result>(written: Promise<Result>, changes: () => readonly Change[]): Promise<Result> {
+  #report<Result>(written: Promise<Result>, changes: (timeMs: number) => readonly Change[]): Promise<Result> {
+    const timeMs = Date.now()
     const reported = Promise.allSettled([written, this.#reported]).then(([outcome]) => {
       if (outcome.status === 'rejected') throw outcome.reason
-      this.changes.emit(changes())
+      this.changes.emit(changes(timeMs))
       return outcome.value
     })
     this.#reported = reported.then(ignore, ignore)
@@ -110,5 +115,7 @@ export class DatabaseWrites implements QueuedDatabase {
 
 const ignore = (): void => {}
 
-const changesOf = (operations: readonly Operation[]): Change[] =>
-  operations.filter(({ database }) => database !== systemDatabase).map((operation) => ({ database: 0, ...operation }))
+const changesOf = (operations: readonly Operation[], timeMs: number): Change[] =>
+  operations
+    .filter(({ database }) => database !== systemDatabase)
+    .map((operation) => ({ database: 0, timeMs, ...operation }))

@@ -39,6 +39,14 @@ export class Databases {
     this.#spaces[systemDatabase] = engine.systemBytes
   }
 
+  get directory(): string {
+    return this.#engine.path
+  }
+
+  flush(): Promise<void> {
+    return this.#engine.flush()
+  }
+
   /** The stored slots may have changed. */
   invalidate(): void {
     this.#isStale = true

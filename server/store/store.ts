@@ -189,7 +189,7 @@ export interface ReadsNow {
 
 export interface Store {
   /** Missing if there is no engine in this process. @internal */
-  readonly databases?: { summaries(): Promise<DatabaseSummary[]> }
+  readonly databases?: { readonly directory: string; summaries(): Promise<DatabaseSummary[]>; flush(): Promise<void> }
   /** Missing if the store does not report its changes. @internal */
   readonly changes?: Changes | undefined
   /** Missing if there is no engine in this process. @internal */

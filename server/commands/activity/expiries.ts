@@ -3,119 +3,137 @@
 //
 // 1. The times come from the changes of the store, and from one scan for the keys that existed before.
 // 2. A key that is due is read again. It is reported only if the store, by its own clock, has no such entry.
-// 3. Memory is bounded. Keys that expire late may take half of it. Those that were left out are found by another scan,
-//    shortly before the first of them expires.
+// 3. A key that is written before that read is reported if the time of the write is not before its expiry time.
+import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import type { Change } from '../../store/changes.ts'
-import { databaseIndexes, type Key, type Range, type Store } from '../../store/store.ts'
-import { ExpirySchedule, slotMs } from './expiry-schedule.ts'
+import { databaseIndexes, type Store } from '../../store/store.ts'
+import { ExpiryScan } from './expiry-scan.ts'
+import { slotMs } from './expiry-schedule.ts'
+import { bytesOf, ExpiryTimes, type TimesContext, textOf } from './expiry-times.ts'
 import type { Timers } from './timers.ts'
 
 export type ExpiryListener = (database: number, key: Buffer) => void
 
-const scanIntervalMs = 5 * 60_000
-const soonMs = 3 * scanIntervalMs
-const pageLimits = { entriesMax: 256, bytesMax: 2 ** 20 }
-const never = Number.POSITIVE_INFINITY
-
-const textOf = (key: Key): string => Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')
-const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
+const gapIntervalMs = 1_000
+/** A watch that has lost times begins again after this many reports of the gap. */
+const gapsMax = 300
 
 export class Expiries {
-  readonly #listeners = new Set<ExpiryListener>()
-  readonly #context: WatchContext
+  readonly #listeners = new Map<ExpiryListener, () => void>()
+  readonly #store: Store
+  readonly #timers: Timers
+  readonly #bytesMax: number
   #watch: ExpiryWatch | undefined
+  #stopChanges: (() => void) | undefined
+  #vacated = Promise.resolve()
 
   constructor(store: Store, timers: Timers, bytesMax = 64 * 2 ** 20) {
-    this.#context = { store, timers, bytesMax, listeners: this.#listeners }
+    this.#store = store
+    this.#timers = timers
+    this.#bytesMax = bytesMax
   }
 
-  /** Returns a function that removes the listener. */
-  listen(listener: ExpiryListener): () => void {
-    this.#listeners.add(listener)
-    this.#watch ??= new ExpiryWatch(this.#context)
+  /** `onGap` is called about once a second while keys may expire unreported. Returns a function that removes both. */
+  listen(listener: ExpiryListener, onGap: () => void = () => {}): () => void {
+    this.#listeners.set(listener, onGap)
+    if (this.#watch === undefined) {
+      this.#restart()
+      this.#stopChanges = this.#store.changes?.listen((changes) => {
+        for (const change of changes) this.#watch?.changed(change)
+      })
+    }
     return () => {
       this.#listeners.delete(listener)
       if (this.#listeners.size > 0) return
-      this.#watch?.close()
-      this.#watch = undefined
+      this.#stopChanges?.()
+      this.#stop()
     }
+  }
+
+  /** The expiry of this key, in latin1, has to be reported in time even if the scan has not reached it. */
+  hasten(key: string): void {
+    this.#watch?.scan.hasten(key)
+  }
+
+  /** Resolves when the files of the watches that have ended are removed. */
+  idle(): Promise<void> {
+    return this.#vacated
+  }
+
+  #stop(): void {
+    this.#vacated = this.#watch?.close() ?? this.#vacated
+    this.#watch = undefined
+  }
+
+  #restart(): void {
+    this.#stop()
+    const directory = this.#store.databases?.directory
+    this.#watch = new ExpiryWatch({
+      store: this.#store,
+      timers: this.#timers,
+      bytesMax: this.#bytesMax,
+      path: directory && join(directory, 'expiries'),
+      vacated: this.#vacated,
+      restart: () => this.#restart(),
+      onExpired: (database, key) => {
+        for (const listener of this.#listeners.keys()) listener(database, bytesOf(key))
+      },
+      onGap: () => {
+        for (const onGap of this.#listeners.values()) onGap()
+      }
+    })
   }
 }
 
-interface WatchContext {
+interface WatchContext extends TimesContext {
   readonly store: Store
   readonly timers: Timers
-  readonly bytesMax: number
-  readonly listeners: ReadonlySet<ExpiryListener>
+  readonly restart: () => void
+  readonly onExpired: (database: number, key: string) => void
+  readonly onGap: () => void
 }
 
 class ExpiryWatch {
+  readonly scan: ExpiryScan
   readonly #context: WatchContext
-  readonly #stopChanges: (() => void) | undefined
-  readonly #schedules = new Map<number, ExpirySchedule>()
+  readonly #times: ExpiryTimes
   /** The keys that are being read. A change removes its key, because it is more recent than the result of the read. */
   #reading = { database: 0, keys: new Set<string>() }
-  /** Where the scan continues; undefined if there is none. */
-  #scan: { database: number; gte: Buffer } | undefined
-  #scannedMs = 0
-  /** The earliest expiry time that did not fit into memory. */
-  #leftOutMs = never
+  #isScanning = false
+  #gaps = { count: 0, lastMs: 0 }
   #cancelTimer: (() => void) | undefined
   #isClosed = false
 
   constructor(context: WatchContext) {
     this.#context = context
-    this.#stopChanges = context.store.changes?.listen((changes) => {
-      for (const change of changes) this.#changed(change)
-    })
-    this.#beginScan()
+    this.#times = new ExpiryTimes(context)
+    this.scan = new ExpiryScan(context.store, this.#times, context.onExpired)
     void this.#work()
   }
 
-  close(): void {
+  close(): Promise<void> {
     this.#isClosed = true
     this.#reading.keys.clear()
-    this.#stopChanges?.()
     this.#cancelTimer?.()
+    this.scan.close()
+    return this.#times.close()
   }
 
-  #changed(change: Change): void {
-    if (change.type === 'reset') {
-      this.#schedules.clear()
-      this.#reading.keys.clear()
-      this.#beginScan()
-    } else if (change.type === 'deleteRange') this.#removeRange(change.database, change.range)
-    else this.#set(change.database, textOf(change.key), change.type === 'put' ? change.expiresAt : undefined)
-  }
-
-  #removeRange(database: number, { gte, lt }: Range): void {
-    const [from, to] = [gte === undefined ? '' : textOf(gte), lt && textOf(lt)]
-    if (from === '' && to === undefined) this.#schedules.delete(database)
-    for (const keys of [this.#reading.keys, this.#schedules.get(database)?.keys() ?? []]) {
-      for (const key of keys) if (key >= from && (to === undefined || key < to)) this.#set(database, key, undefined)
+  changed(change: Change): void {
+    if (change.type === 'reset') this.#context.restart()
+    else if (change.type === 'deleteRange') {
+      this.#times.deleteRange(change.database, change.range)
+      this.scan.rangeDeleted(change.database, change.range)
+    } else {
+      const { database, timeMs = this.#context.timers.nowMs() } = change
+      const key = textOf(change.key)
+      if (this.#reading.database === database) this.#reading.keys.delete(key)
+      const formerMs = this.#times.take(database, key)
+      this.scan.written(database, key, timeMs)
+      if (change.type === 'put' && change.expiresAt !== undefined) this.#times.add(database, key, change.expiresAt)
+      if (formerMs !== undefined && formerMs <= timeMs) this.#context.onExpired(database, key)
     }
-  }
-
-  #set(database: number, key: string, expiresAt: number | undefined): void {
-    if (this.#reading.database === database) this.#reading.keys.delete(key)
-    this.#schedules.get(database)?.delete(key)
-    if (expiresAt === undefined) return
-    const { timers, bytesMax } = this.#context
-    const nowMs = timers.nowMs()
-    let bytes = 0
-    for (const schedule of this.#schedules.values()) bytes += schedule.bytes
-    if (bytes >= (expiresAt - nowMs < soonMs ? bytesMax : bytesMax / 2)) {
-      this.#leftOutMs = Math.min(this.#leftOutMs, expiresAt)
-      return
-    }
-    if (!this.#schedules.has(database)) this.#schedules.set(database, new ExpirySchedule())
-    this.#schedules.get(database)?.add(key, Math.max(expiresAt, nowMs + 1))
-  }
-
-  #beginScan(): void {
-    this.#scan = { database: 0, gte: Buffer.alloc(0) }
-    this.#leftOutMs = never
   }
 
   async #work(): Promise<void> {
@@ -130,43 +148,50 @@ class ExpiryWatch {
   /** Returns whether there may be more to do. */
   async #step(): Promise<boolean> {
     const nowMs = this.#context.timers.nowMs()
-    let hasWorked = false
-    for (const [database, schedule] of this.#schedules) {
-      const keys = schedule.due(nowMs, pageLimits.entriesMax)
-      await this.#read(database, keys)
-      hasWorked ||= keys.length > 0
+    if (!this.#isScanning) void this.#scanAll()
+    this.#reportGaps(nowMs)
+    const hasUrgent = await this.scan.readUrgent()
+    let hasDue = false
+    for (const database of databaseIndexes) {
+      const keys = this.#times.due(database, nowMs)
+      if (keys.length === 0 || this.#isClosed) continue
+      await this.#confirm(database, keys)
+      hasDue = true
     }
-    if (this.#scan !== undefined) this.#scannedMs = nowMs
-    else if (this.#leftOutMs - nowMs < scanIntervalMs && nowMs - this.#scannedMs >= scanIntervalMs) this.#beginScan()
-    await this.#scanPage()
-    return hasWorked || this.#scan !== undefined
+    return hasDue || (await this.#times.fetchDue(nowMs - (nowMs % slotMs))) || hasUrgent
   }
 
-  async #scanPage(): Promise<void> {
-    const scan = this.#scan
-    if (scan === undefined || this.#isClosed) return
-    const pinned = this.#context.store.pin(scan.database)
-    // The page includes the values, so that its limit also bounds the entries that are read next.
-    const page = await pinned.page({ gte: scan.gte }, pageLimits).finally(() => pinned.close())
-    const keys = page.map(([key]) => textOf(key))
-    await this.#read(scan.database, keys)
-    scan.gte = bytesOf(keys.length === 0 ? '' : `${keys.at(-1)}\0`)
-    if (keys.length === 0) scan.database++
-    if (this.#scan?.database === databaseIndexes.length) this.#scan = undefined
+  async #scanAll(): Promise<void> {
+    this.#isScanning = true
+    try {
+      for (; !this.scan.isDone; await setImmediate()) await this.scan.readPage()
+    } catch {
+      // The next step continues the scan.
+      this.#isScanning = false
+    }
   }
 
-  async #read(database: number, keys: readonly string[]): Promise<void> {
-    if (keys.length === 0 || this.#isClosed) return
+  #reportGaps(nowMs: number): void {
+    if (this.scan.isOverloaded) {
+      this.scan.forgetUrgent()
+      this.#context.onGap()
+    }
+    if (!this.#times.hasGaps || Math.abs(nowMs - this.#gaps.lastMs) < gapIntervalMs) return
+    this.#gaps = { count: this.#gaps.count + 1, lastMs: nowMs }
+    if (this.#gaps.count === gapsMax) this.#context.restart()
+    this.#context.onGap()
+  }
+
+  async #confirm(database: number, keys: readonly string[]): Promise<void> {
+    const { store, timers, onExpired } = this.#context
     this.#reading = { database, keys: new Set(keys) }
-    const entries = await this.#context.store.getEntries(keys.map(bytesOf), database)
+    const entries = await store.getEntries(keys.map(bytesOf), database)
     for (const [i, key] of keys.entries()) {
       if (!this.#reading.keys.has(key)) continue
       const entry = entries[i]
-      if (entry !== undefined) this.#set(database, key, entry.expiresAt)
-      else if (this.#schedules.get(database)?.isDue(key, this.#context.timers.nowMs()) === true) {
-        this.#set(database, key, undefined)
-        for (const listener of this.#context.listeners) listener(database, bytesOf(key))
-      }
+      // Either the clock of the store is behind, or the entry is that of a write that is not reported yet.
+      if (entry !== undefined) this.#times.postpone(database, key, Math.max(entry.expiresAt ?? 0, timers.nowMs() + 1))
+      else if (this.#times.take(database, key) !== undefined) onExpired(database, key)
     }
   }
 }

@@ -5,7 +5,7 @@ export const slotMs = 100
 const keyOverheadBytes = 256
 
 export class ExpirySchedule {
-  readonly #slotOf = new Map<string, number>()
+  readonly #entries = new Map<string, { readonly atMs: number; readonly slot: number }>()
   readonly #keysIn = new Map<number, Set<string>>()
   /** All slots before this one are empty. */
   #first = Number.POSITIVE_INFINITY
@@ -16,30 +16,29 @@ export class ExpirySchedule {
   }
 
   keys(): Iterable<string> {
-    return this.#slotOf.keys()
+    return this.#entries.keys()
   }
 
   /** REQUIRES: the key is not in the schedule. */
-  add(key: string, atMs: number): void {
-    const slot = Math.ceil(atMs / slotMs)
-    this.#slotOf.set(key, slot)
+  add(key: string, atMs: number, dueMs = atMs): void {
+    const slot = Math.ceil(dueMs / slotMs)
+    this.#entries.set(key, { atMs, slot })
     this.#keysIn.set(slot, (this.#keysIn.get(slot) ?? new Set<string>()).add(key))
     this.#first = Math.min(this.#first, slot)
     this.#bytes += key.length + keyOverheadBytes
   }
 
-  isDue(key: string, nowMs: number): boolean {
-    return (this.#slotOf.get(key) ?? Number.POSITIVE_INFINITY) * slotMs <= nowMs
-  }
-
-  delete(key: string): void {
-    const slot = this.#slotOf.get(key)
-    if (slot === undefined) return
+  /** Removes a key, and returns its time. */
+  take(key: string): number | undefined {
+    const entry = this.#entries.get(key)
+    if (entry === undefined) return undefined
+    const { slot, atMs } = entry
     const keys = this.#keysIn.get(slot)
     keys?.delete(key)
     if (keys?.size === 0) this.#keysIn.delete(slot)
     this.#bytes -= key.length + keyOverheadBytes
-    this.#slotOf.delete(key)
+    this.#entries.delete(key)
+    return atMs
   }
 
   /** Up to `countMax` keys of the earliest slot that is due. They stay in the schedule. */

@@ -19,6 +19,7 @@ const readerBytes = 30
 
 export class TrackingTable {
   readonly #listen: () => (() => void)[]
+  readonly #expiries: Pick<Expiries, 'hasten'>
   readonly #bytesMax: number
   readonly #members = new Map<number, Tracked>()
   readonly #broadcasts = new Map<number, Tracked>()
@@ -30,13 +31,17 @@ export class TrackingTable {
 
   constructor(
     changes: Pick<Changes, 'listen'> | undefined,
-    expiries: Pick<Expiries, 'listen'>,
+    expiries: Pick<Expiries, 'listen' | 'hasten'>,
     bytesMax = 64 * 2 ** 20
   ) {
+    this.#expiries = expiries
     this.#bytesMax = bytesMax
     this.#listen = () => [
       changes?.listen((some) => this.#apply(some)) ?? (() => {}),
-      expiries.listen((database, key) => this.#apply([{ type: 'del', database, key }]))
+      expiries.listen(
+        (database, key) => this.#apply([{ type: 'del', database, key }]),
+        () => this.#apply([{ type: 'reset' }])
+      )
     ]
   }
 
@@ -60,6 +65,7 @@ export class TrackingTable {
   remember(id: number, key: string): void {
     const readers = this.#readers.get(key) ?? new Set()
     if (readers.has(id)) return
+    if (readers.size === 0) this.#expiries.hasten(key)
     this.#bytes += readerBytes + (readers.size === 0 ? key.length + keyBytes : 0)
     this.#readers.set(key, readers.add(id))
     if (this.#bytes <= this.#bytesMax) return

@@ -92,7 +92,9 @@ export class MemberDatabases extends Databases {
     const databases = new Map<number, number>()
     for (const entry of entries) {
       if (entry.kind !== 'normal' || entry.payload.ref === undefined) continue
-      for (const operation of operationsOf((entry.payload.ref as EntryBody).payload)) {
+      const body = entry.payload.ref as EntryBody
+      const decided = { timeMs: body.timeMs - this.#leadMs() }
+      for (const operation of operationsOf(body.payload)) {
         const { space } = operation
         if (space === systemSpace) {
           if (operation.type === 'put' && slotsKeyBytes.equals(operation.key)) return reset
@@ -102,7 +104,7 @@ export class MemberDatabases extends Databases {
         if (operation.type === 'del' && operation.hasExpired) continue
         const database = databases.get(space) ?? this.databaseOf(space)
         databases.set(space, database)
-        if (database >= 0) changes.push({ ...operation, database })
+        if (database >= 0) changes.push({ ...operation, ...decided, database })
       }
     }
     return shiftExpiries(changes, -this.#leadMs())

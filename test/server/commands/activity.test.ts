@@ -1,10 +1,9 @@
 // Pauses, monitors, idle times, counts and notifications: their timing, their rights, and their behaviour in a cluster.
 import { setImmediate } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
-import { Expiries } from '../../../server/commands/activity/expiries.ts'
 import type { ServerOptions } from '../../../server/server.ts'
 import { type Ask, connectTo } from '../support/ask.ts'
-import { atEnd, databaseStore, FakeClock, served } from '../support/served.ts'
+import { databaseStore, FakeClock, served } from '../support/served.ts'
 import { servedGroup } from '../support/served-group.ts'
 import { usersWith } from '../support/users.ts'
 
@@ -128,39 +127,6 @@ test('only keys that reach their expiry time are reported as expired', async () 
     'MULTI;SET f 1 PX 1;FLUSHDB;SET d 1 PX 1;DEL d;SET p 1 PX 1;PERSIST p;SET r 1 PX 1;DELRANGE r s;SET k 1 PX 150;MOVE k 2;EXEC'
   for (const line of lines.split(';')) await admin(line)
   expect(await other.next()).toMatch(/__keyevent@2__:expired \$1 k$/)
-})
-
-test('scans find the keys that existed before the listener, and those that did not fit into memory', async () => {
-  const store = await databaseStore()
-  let nowMs = 2 ** 45
-  const put = (name: string, minutes: number) =>
-    ({
-      type: 'put',
-      database: 3,
-      key: Buffer.from(name),
-      value: Buffer.of(),
-      expiresAt: nowMs + minutes * 60_000
-    }) as const
-  await store.write([put('a', 2), put('b', 20)])
-  const getEntries = store.getEntries.bind(store)
-  store.getEntries = async (...asked) =>
-    (await getEntries(...asked)).map((entry) => (Number(entry?.expiresAt) > nowMs ? entry : undefined))
-  const timers: (() => void)[] = []
-  const after = (_: number, call: () => void) => {
-    timers.push(call)
-    return () => {}
-  }
-  const expired: string[] = []
-  atEnd(
-    new Expiries(store, { nowMs: () => nowMs, after }, 1).listen((database, key) => expired.push(`${database} ${key}`))
-  )
-  await until(() => timers.length > 0)
-  for (let minute = 0; minute < 22; minute++) {
-    nowMs += 60_000
-    timers.pop()?.()
-    await until(() => timers.length > 0)
-  }
-  expect(expired).toEqual(['3 a', '3 b'])
 })
 
 async function cluster() {

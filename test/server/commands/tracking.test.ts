@@ -82,7 +82,7 @@ test('a user learns only of granted keys, and cannot redirect to another user', 
 })
 
 test('a full table invalidates its oldest keys', () => {
-  const table = new TrackingTable(undefined, { listen: () => () => {} }, 1_000)
+  const table = new TrackingTable(undefined, { listen: () => () => {}, hasten: () => {} }, 1_000)
   const reported: string[] = []
   const id = table.join({ prefixes: [], changed: (keys) => reported.push(...keys), allChanged: () => {} })
   for (const key of 'abcde') table.remember(id, key)

@@ -56,7 +56,7 @@ export function callerOver(store: Store, nowMs: () => number = () => 0): TestCal
       commands,
       broker,
       scripts: new ServerScripts(store, defaultLimits.scriptMs),
-      trackingTable: new TrackingTable(store.changes, { listen: () => () => {} }),
+      trackingTable: new TrackingTable(store.changes, { listen: () => () => {}, hasten: () => {} }),
       activity: new Activity(store, broker, { nowMs, after: () => () => {} }),
       changes: new Changes(),
       publish: (channel, message) => broker.publish(channel, message),
