@@ -1,5 +1,6 @@
 // All metrics of a server as one text, and the checks for its readiness.
-import type { Database } from '../../../lib/index.ts'
+import { statfs } from 'node:fs/promises'
+import type { Database, Stats } from '../../../lib/index.ts'
 import type { BackupStatus } from '../../backup/backups.ts'
 import type { ClusterEvents } from '../../cluster/events.ts'
 import { type ClusterView, leaderOf } from '../../cluster/view.ts'
@@ -14,7 +15,7 @@ import { exposeServer, type ServerFigures } from './server.ts'
 export interface MetricSources {
   /** Undefined while the server is starting. */
   readonly server: ServerFigures | undefined
-  readonly database: Pick<Database, 'stats' | 'health'> | undefined
+  readonly database: (Pick<Database, 'stats' | 'health'> & { readonly path?: string }) | undefined
   /** The cluster of a member that does not serve yet. */
   readonly view?: ClusterView | undefined
   readonly events?: ClusterEvents | undefined
@@ -34,7 +35,7 @@ export async function exposeAll(sources: MetricSources): Promise<string> {
     { labels: { version, node: nodeId, nodejs: globalThis.process.version }, value: 1 }
   ])
   to.gauge('varve_starting', 'Whether the server is starting and accepts no clients yet.', server === undefined ? 1 : 0)
-  if (database !== undefined) exposeEngine(to, database.stats())
+  if (database !== undefined) exposeEngine(to, await withFreeSpace(database.stats(), database.path))
   if (server !== undefined) exposeServer(to, server)
   const cluster = server?.cluster ?? (view && { view, watch: { switches: 0 } })
   if (cluster !== undefined) exposeCluster(to, cluster)
@@ -43,6 +44,12 @@ export async function exposeAll(sources: MetricSources): Promise<string> {
   exposeCertificates(to, CertificateFiles.expiries())
   await process.expose(to)
   return to.text
+}
+
+/** The engine measures the free space only while it writes, but other programs can fill the disk of an idle server. */
+async function withFreeSpace(stats: Stats, path: string | undefined): Promise<Stats> {
+  const disk = path === undefined ? undefined : await statfs(path).catch(() => undefined)
+  return disk === undefined ? stats : { ...stats, disk: { ...stats.disk, freeBytes: disk.bavail * disk.bsize } }
 }
 
 /** Name of each check → why it fails, or undefined. */
