@@ -151,7 +151,8 @@ export class LeaderWrites {
   }
 
   /** Resolves once the writes are applied. */
-  async #propose(writes: readonly Write[], order?: readonly number[]): Promise<void> {
+  /** An entry with the time of its decisions tells all members which of the entries that they read had expired. */
+  async #propose(writes: readonly Write[], order?: readonly number[], decidedMs?: number): Promise<void> {
     const { refusal } = this.#disks
     if (refusal !== undefined && writes.some(hasPut)) throw refusal
     const groups = order === undefined ? groupsOf(writes) : [writes]
@@ -160,7 +161,10 @@ export class LeaderWrites {
     let index = 0
     try {
       for (const group of groups) {
-        index = this.#append((batch) => this.#databases.encode(batch, group, order))
+        index = this.#append(
+          (batch) => this.#databases.encode(batch, group, order),
+          index === 0 ? decidedMs : undefined
+        )
         this.#inFlight.add(index, group)
       }
     } catch (error) {
@@ -170,9 +174,9 @@ export class LeaderWrites {
   }
 
   /** Returns the index of the new entry. Throws if nothing was proposed. */
-  #append(encode: (batch: Batch) => void): LogIndex {
+  #append(encode: (batch: Batch) => void, timeMs?: number): LogIndex {
     if (!this.#leadership.isReady) throw this.#notReady()
-    const body = batchesOf(encode, this.#time.nowMs())
+    const body = batchesOf(encode, timeMs ?? this.#time.nowMs())
     if (this.#driver.isStopped) throw this.#notReady()
     this.#disks.checkFits(body.payload.length)
     const result = this.#driver.propose(body.operations > 0 ? body : { ...emptyBody, timeMs: body.timeMs })
@@ -219,7 +223,8 @@ export class LeaderWrites {
       const logged = shiftExpiries(operations, leadMs)
       await this.#propose(
         ends.map((end, i) => logged.slice(ends[i - 1] ?? 0, end)),
-        order
+        order,
+        nowMs
       )
       return result
     }

@@ -59,6 +59,15 @@ test('a request from a follower in the leader’s term counts as its response', 
   expect(heartbeats(larger)).toHaveLength(2)
 })
 
+test('a lease ends before the shortest election timeout that any node may have', () => {
+  const group = new Group(3, { config: { reads: 'lease', electionTicks: 100, electionTicksMin: 10 } }).elect(1)
+  group.tick(1)
+  group.isLost = () => true
+  expect(read(group, 1)).toEqual([committed])
+  for (let ticks = 0; ticks < 10; ticks++) group.tick(1)
+  expect(read(group, 1)).toEqual([])
+})
+
 test('a request from another term confirms nothing', () => {
   const group = new Group(3).elect(1)
   const isAnswer = ({ kind }: PeerMessage) => kind === 'heartbeatResponse'
