@@ -573,6 +573,8 @@ declare namespace native {
   function writeParts(reactor: Reactor, bytes: Uint8Array, parts: Uint32Array, count: number): number
   function waitingBytes(reactor: Reactor, connection: number): number
   function setReading(reactor: Reactor, connection: number, on: boolean): void
+  /** Short writes wait in the kernel until `finishConnection`. */
+  function corkConnection(reactor: Reactor, connection: number): void
   function finishConnection(reactor: Reactor, connection: number): void
   function closeConnection(reactor: Reactor, connection: number): void
   function addressesOf(reactor: Reactor, connection: number): string

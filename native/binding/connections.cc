@@ -78,6 +78,12 @@ napi_value SetReading(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
+napi_value Cork(napi_env env, napi_callback_info info) {
+  ConnectionArguments<2> arguments(env, info);
+  if (net::Reactor* reactor = arguments.reactor()) reactor->Cork(arguments.number);
+  return nullptr;
+}
+
 napi_value Finish(napi_env env, napi_callback_info info) {
   ConnectionArguments<2> arguments(env, info);
   if (net::Reactor* reactor = arguments.reactor()) reactor->Finish(arguments.number);
@@ -100,7 +106,7 @@ napi_value Addresses(napi_env env, napi_callback_info info) {
 constexpr Export kExports[] = {{"writeConnection", Write},   {"writeParts", WriteParts},
                                {"waitingBytes", Waiting},    {"setReading", SetReading},
                                {"finishConnection", Finish}, {"closeConnection", Close},
-                               {"addressesOf", Addresses}};
+                               {"addressesOf", Addresses},   {"corkConnection", Cork}};
 
 }  // namespace
 

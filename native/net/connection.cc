@@ -84,6 +84,11 @@ void Connection::SetReading(bool on) {
   if (!has_ended_) is_reading_ = on;
 }
 
+void Connection::Cork() const {
+  const int on = 1;
+  setsockopt(fd_, IPPROTO_TCP, TCP_CORK, &on, sizeof on);
+}
+
 void Connection::Finish() {
   if (is_finishing_) return;
   is_finishing_ = true;

@@ -34,6 +34,8 @@ class Connection {
   // As recv does, at most `size` bytes.
   ssize_t Read(char* to, size_t size);
   void SetReading(bool on);
+  // Makes the kernel keep short writes, so that they share a packet with the end that Finish sends.
+  void Cork() const;
   // Closes the sending side once all kept bytes are sent.
   void Finish();
   // Makes epoll watch for the events that the connection needs: bytes to read, room to send, both

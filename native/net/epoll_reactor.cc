@@ -189,6 +189,11 @@ void EpollReactor::SetReading(uint32_t number, bool on) {
   connection.Watch(&epoll_, number);
 }
 
+void EpollReactor::Cork(uint32_t number) {
+  const Connection& connection = slots_[number].connection;
+  if (connection.fd() >= 0) connection.Cork();
+}
+
 void EpollReactor::Finish(uint32_t number) {
   Connection& connection = slots_[number].connection;
   if (connection.fd() >= 0) connection.Finish();

@@ -77,6 +77,8 @@ class Reactor {
   virtual size_t Write(uint32_t connection, const char* bytes, size_t size) = 0;
   virtual size_t PendingBytes(uint32_t connection) const = 0;
   virtual void SetReading(uint32_t connection, bool on) = 0;
+  // Makes the kernel keep short writes, so that they share a packet with the end that Finish sends.
+  virtual void Cork(uint32_t connection) = 0;
   // Closes the sending side once all kept bytes are sent.
   virtual void Finish(uint32_t connection) = 0;
   virtual void Close(uint32_t connection) = 0;

@@ -12,6 +12,7 @@ export interface ReactorPort {
   flush(): void
   waiting(connection: number): number
   setReading(connection: number, on: boolean): void
+  cork(connection: number): void
   finish(connection: number): void
   forget(connection: ReactorConnection): void
   addresses(connection: number): string
@@ -130,6 +131,8 @@ export class ReactorConnection implements Connection {
   }
 
   end(done: () => void = ignore): void {
+    // The client learns of the end together with the last reply, and not after it has sent its next request.
+    if (!this.#isDestroyed) this.#port.cork(this.number)
     this.uncork()
     if (this.#isDestroyed) return
     if (this.#laterBytes > 0) this.#port.flush()

@@ -221,6 +221,10 @@ export class Reactor implements Listener, ReactorPort {
     native.setReading(this.#handle, connection, on)
   }
 
+  cork(connection: number): void {
+    native.corkConnection(this.#handle, connection)
+  }
+
   finish(connection: number): void {
     native.finishConnection(this.#handle, connection)
   }

@@ -217,6 +217,7 @@ export const validArguments: Record<FunctionName, Make> = {
   writeParts: ({ reactor }) => [reactor, bytes(10), new Uint32Array([0, 5, 1, 10]), 2],
   waitingBytes: ({ reactor }) => [reactor, 0],
   setReading: ({ reactor }) => [reactor, 0, true],
+  corkConnection: ({ reactor }) => [reactor, 0],
   finishConnection: ({ reactor }) => [reactor, 0],
   closeConnection: ({ reactor }) => [reactor, 0],
   addressesOf: ({ reactor }) => [reactor, 0],
