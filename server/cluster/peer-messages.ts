@@ -16,7 +16,8 @@ const peerMessageKinds = [
   'call',
   'acknowledged',
   'keyspace',
-  'cluster-port'
+  'cluster-port',
+  'settling'
 ] as const
 type PeerMessageKind = (typeof peerMessageKinds)[number]
 

@@ -326,6 +326,8 @@ export interface ServedCluster {
   readonly view: ClusterView
   readonly watch: Pick<LeaderWatch, 'isSettling' | 'isLeaderless' | 'isDown' | 'switches'>
   readonly ports: Pick<ClusterPorts, 'of' | 'own' | 'movedTo'>
+  /** Shortly after a change of leader, waits until the former one has answered the requests that it is serving. */
+  readonly settled: () => Promise<void> | undefined
   /** The name that clients of Sentinel use for the cluster. */
   readonly masterName: string
   /** Counts of messages published here and relayed to other members. */

@@ -8,6 +8,7 @@ import type { Broker } from '../commands/pubsub/broker.ts'
 import { Relay } from '../commands/pubsub/relay.ts'
 import type { Session } from '../session/session.ts'
 import { Forwarder, type ForwarderContext } from './forwarding.ts'
+import { Settling } from './settling.ts'
 
 interface ClusterClientsContext extends ForwarderContext {
   readonly masterName: string
@@ -28,6 +29,8 @@ export class ClusterClients {
   readonly watch: LeaderWatch
   readonly served: ServedCluster
   readonly #context: ClusterClientsContext
+  readonly #settling: Settling
+  #formerLeader = ''
 
   constructor(context: ClusterClientsContext) {
     const { view, broker, masterName, nowMs } = context
@@ -36,11 +39,16 @@ export class ClusterClients {
     this.watch = new LeaderWatch(view, {
       nowMs,
       onStepDown: () => this.#disconnect(),
-      onSwitch: (change) => publishSwitch(broker, this.served, change)
+      onSwitch: (change) => {
+        this.#formerLeader = change.from.id
+        publishSwitch(broker, this.served, change)
+      }
     })
     this.relay = new Relay(view, broker)
     this.forwarder = new Forwarder(context)
-    this.served = { view, watch: this.watch, ports: this.ports, masterName, relayed: this.relay.counts }
+    this.#settling = new Settling(context)
+    const settled = () => (this.watch.isSettling ? this.#settling.wait(this.#formerLeader) : undefined)
+    this.served = { view, settled, watch: this.watch, ports: this.ports, masterName, relayed: this.relay.counts }
   }
 
   /**
@@ -66,7 +74,7 @@ export class ClusterClients {
   }
 
   close(): void {
-    for (const part of [this.watch, this.relay, this.forwarder, this.ports]) part.close()
+    for (const part of [this.watch, this.relay, this.forwarder, this.ports, this.#settling]) part.close()
   }
 
   /**

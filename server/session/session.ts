@@ -80,6 +80,8 @@ export class Session extends ConnectedClient implements Caller, WritingSession, 
   /** Input has arrived since the last sweep. */
   #isActive = false
   #endsWithReply = false
+  #whenServed: Promise<void> | undefined
+  #resolveServed: (() => void) | undefined
   #activeMs: number
   #resolveClosed: () => void = () => {}
 
@@ -216,6 +218,12 @@ export class Session extends ConnectedClient implements Caller, WritingSession, 
   leave(): void {
     this.#advance(stages.leaving)
     setImmediate(() => this.#end())
+  }
+
+  /** Resolves when all input is answered; undefined if it is. */
+  whenServed(): Promise<void> | undefined {
+    if (this.#isServing) this.#whenServed ??= new Promise((resolve) => (this.#resolveServed = resolve))
+    return this.#whenServed
   }
 
   /** Closes the connection together with its next reply outside of a transaction. */
@@ -382,6 +390,8 @@ export class Session extends ConnectedClient implements Caller, WritingSession, 
   #served(): void {
     this.#isServing = false
     this.#requests = undefined
+    this.#resolveServed?.()
+    this.#whenServed = this.#resolveServed = undefined
     if (this.#socket.isPaused()) this.#socket.resume()
     if (this.#stage !== stages.open || (this.#endsWithReply && this.#isBetweenCalls)) this.#end()
     this.#settle()

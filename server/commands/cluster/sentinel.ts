@@ -3,7 +3,7 @@
 import { nodeIdOf } from '../../cluster/node-id.ts'
 import { type ClusterMember, lastLeaderOf, othersOf, ownOf } from '../../cluster/view.ts'
 import { arrayReply, errorReply, missingArray, type Reply, textValue } from '../../protocol/reply.ts'
-import type { Plan, ServedCluster } from '../caller.ts'
+import type { Caller, Plan, ServedCluster } from '../caller.ts'
 import type { Command } from '../command.ts'
 import { container } from '../container.ts'
 import { type Arguments, argument } from '../description.ts'
@@ -140,11 +140,22 @@ const getMaster = subcommand('GET-MASTER-ADDR-BY-NAME', {
   plan: ofMaster((_, { host, port }) => arrayReply([textValue(host), textValue(String(port))]), missingArray)
 })
 
+/** forwarding/settling.ts explains the wait. */
+function whenSettled(plan: Plan): Plan {
+  if (plan.kind !== 'session') return plan
+  const run = async (caller: Caller): Promise<Reply> => {
+    caller.isSentinelClient = true
+    await caller.server.cluster?.settled()
+    return plan.run(caller)
+  }
+  return { kind: 'slow', run, inTransaction: plan.run }
+}
+
 const oneMaster = subcommand('MASTER', {
   arity: 3,
   usage: '<master-name>',
   summary: 'What is known of the master.',
-  plan: ofMaster((cluster, master) => mapOf(masterFields(cluster, master)))
+  plan: (args) => whenSettled(ofMaster((cluster, master) => mapOf(masterFields(cluster, master)))(args))
 })
 
 const masters = subcommand('MASTERS', {
