@@ -38,6 +38,9 @@ export interface ClusterOptions extends Access {
   readonly directoryOf?: (id: number) => string
 }
 
+/** A busy machine causes no election in such a cluster. */
+export const withoutElections: ClusterOptions = { yaml: 'cluster: { election_timeout_ms: 10000 }' }
+
 const saidMax = 8_000
 
 export class ClusterProcesses {
