@@ -27,7 +27,7 @@ constexpr Exports (*kFiles[])() = {
     WalExports,         SegmentExports,    RecordExports,     WriteExports,    ReplayExports,
     ReadExports,        ReadManyExports,   EntryExports,      ScanExports,     ScanPageExports,
     CountExports,       MergeExports,      CopyExports,       SalvageExports,  FramedReadExports,
-    PlacedPutExports,   ReactorExports,    ConnectionExports,
+    PlacedPutExports,   ReactorExports,    ConnectionExports, PortExports,     IndexReadExports,
 };
 
 }  // namespace

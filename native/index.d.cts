@@ -17,8 +17,9 @@
 //    `space` write the id as a varint before the user's key. The result is the "stored form" of the key.
 //  - `Lane x` in a comment names the executor's queue that runs the job.
 //
-// The functions are members of one exported object, whose type cannot be spread over several files. Larger types have
-// files of their own: recovery.d.cts and structures.d.cts.
+// Larger types are in recovery.d.cts and structures.d.cts, and the functions for threads in ports.d.cts.
+
+import './ports.cjs'
 
 import recovery = require('./recovery.cjs')
 import structures = require('./structures.cjs')
@@ -34,11 +35,12 @@ declare namespace native {
   type AppendFile = number & { readonly brand: 'AppendFile' }
   type Lock = number & { readonly brand: 'Lock' }
   type Reactor = number & { readonly brand: 'Reactor' }
+  type Port = number & { readonly brand: 'Port' }
   /** Not a handle: a receiver is removed when its callback is garbage-collected. */
   type Receiver = number & { readonly brand: 'Receiver' }
   type Timer = number & { readonly brand: 'Timer' }
   type StoreHandle = FileSystem | Executor | Engine | Memtable | Table | Segment | Scan | AppendFile | Lock
-  type Handle = StoreHandle | Reactor
+  type Handle = StoreHandle | Reactor | Port
   /** A job is a number. `Result` only tells the type checker what its outcome is. */
   type Job<Result> = number & { readonly result?: Result }
 
@@ -209,6 +211,15 @@ declare namespace native {
     frozen: readonly Memtable[],
     levels: readonly (readonly Table[])[]
   ): void
+  /** Gives a read-only engine the log and the visible sequence of another one. */
+  function adoptWal(engine: Engine, other: Engine): void
+  /** The first value under a prefix, as a string if it is ASCII. -1: there is none. -2: it needs a scan. */
+  function firstValue(
+    engine: Engine,
+    space: number,
+    prefix: string | Uint8Array,
+    nowMs: number
+  ): string | Buffer | -1 | -2
 
   // ── write-ahead log ────────────────────────────────────────────────────────────────────────────────────────
   type LogPosition = structures.LogPosition

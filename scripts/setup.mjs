@@ -36,6 +36,7 @@ const compilerInputs = [
   'tsconfig.json',
   'package.json',
   'native/index.d.cts',
+  'native/ports.d.cts',
   'native/recovery.d.cts',
   'native/structures.d.cts',
   'scripts/support/commonjs.mjs'

@@ -107,11 +107,19 @@ napi_value SetView(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
+napi_value AdoptWal(napi_env env, napi_callback_info info) {
+  Arguments<2> arguments(env, info);
+  Engine* engine = arguments.Handle<Engine>(0, "engine");
+  const Engine* other = arguments.Handle<Engine>(1, "other");
+  if (arguments.failed()) return nullptr;
+  if (!other->wal()) return ThrowInvalid(env, "other", "must have a log");
+  engine->AdoptWal(*other);
+  return nullptr;
+}
+
 constexpr Export kExports[] = {
-    {"createEngine", CreateEngine},
-    {"setCacheBytes", SetCacheBytes},
-    {"engineStats", EngineStats},
-    {"setView", SetView},
+    {"createEngine", CreateEngine}, {"setCacheBytes", SetCacheBytes}, {"engineStats", EngineStats},
+    {"setView", SetView},           {"adoptWal", AdoptWal},
 };
 
 }  // namespace

@@ -1,5 +1,5 @@
 // Environment: all state of the binding for one Node.js environment (the main thread or a worker).
-// There are no globals, so environments share nothing.
+// Environments share nothing, except through ports (core/port.h).
 //
 // It ends in two steps. First a clean-up hook, EndWork, cancels all jobs, waits for the threads and
 // releases all objects, while Node-API can still be called. Then Node.js deletes the instance data,

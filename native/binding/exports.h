@@ -39,6 +39,8 @@ Exports CountExports();
 Exports MergeExports();
 Exports CopyExports();
 Exports SalvageExports();
+Exports PortExports();
+Exports IndexReadExports();
 Exports ReactorExports();
 Exports ConnectionExports();
 

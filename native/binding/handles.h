@@ -27,6 +27,7 @@ enum class HandleKind : uint8_t {
   kAppendFile,
   kLock,
   kReactor,
+  kPort,
 };
 
 // Specialised for each type T that has handles: their kind, and the rule that error messages name.

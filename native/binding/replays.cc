@@ -113,6 +113,7 @@ napi_value ReplayJob(napi_env env, napi_callback_info info) {
   if (!ReadSegments(&request, &work.options.segments) || !ReadCopyTo(&request, &work)) {
     return nullptr;
   }
+  work.options.may_grow = !work.segment;
   if (work.engine->wal()) return ThrowInvalid(env, "engine", "must not have its log yet");
   const std::shared_ptr<Executor> executor = work.engine->executor();
   return StartJob(&arguments.environment(), executor, Lane::kCompact, std::move(work));

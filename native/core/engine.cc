@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/port.h"
+
 namespace varve {
 
 namespace {
@@ -37,9 +39,30 @@ void Engine::SetView(std::shared_ptr<const View> view) {
 }
 
 void Engine::Publish(std::shared_ptr<const View> view) {
+  if (shared_) shared_->SetView(view);
   // The previous view is destroyed after the mutex is released: parameters outlive local variables.
   std::lock_guard<std::mutex> lock(view_mutex_);
   view_.swap(view);
+}
+
+void Engine::PublishTo(std::shared_ptr<SharedState> shared) {
+  std::lock_guard<std::mutex> lock(write_mutex_);
+  shared_ = std::move(shared);
+  if (!shared_) return;
+  shared_->SetView(view_);
+  shared_->NoteWrite(Slice(), visible_sequence());
+}
+
+void Engine::Follow(std::shared_ptr<const View> view, Sequence visible) {
+  if (view) Publish(std::move(view));
+  visible_.store(visible, std::memory_order_release);
+}
+
+void Engine::AdoptWal(const Engine& other) {
+  std::lock_guard<std::mutex> lock(write_mutex_);
+  wal_ = other.wal_;
+  empty_spans_->Renew();
+  visible_.store(other.visible_sequence(), std::memory_order_release);
 }
 
 std::shared_ptr<Memtable> Engine::ActiveMemtable() {
@@ -102,6 +125,7 @@ Status Engine::WriteLocked(const WriteRequest& request, uint64_t* memtable_bytes
   const RecordHeader logged = DecodeRecordHeader(request.frame);
   failed_ = ApplyBatches(payload, logged.first_sequence, logged.count, memtable.get());
   if (!failed_.ok()) return failed_;
+  if (shared_) shared_->NoteWrite(payload, logged.last_sequence());
   visible_.store(logged.last_sequence(), std::memory_order_release);
   *memtable_bytes = memtable->bytes();
   return Status::Ok();

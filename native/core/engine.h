@@ -21,6 +21,8 @@
 
 namespace varve {
 
+class SharedState;
+
 // A record of batches to be logged and applied. `frame` is laid out as for Wal::Append.
 struct WriteRequest {
   char* frame = nullptr;
@@ -63,6 +65,15 @@ class Engine {
   const std::shared_ptr<const View>& view() const { return view_; }
   // Any thread.
   Sequence visible_sequence() const { return visible_.load(std::memory_order_acquire); }
+
+  // Passes the view and the visible sequence to `shared`, at once and after each SetView and Write.
+  // nullptr ends that.
+  void PublishTo(std::shared_ptr<SharedState> shared);
+  // Shows what another engine has published. nullptr keeps the view.
+  void Follow(std::shared_ptr<const View> view, Sequence visible);
+  // Takes the log and the visible sequence of an engine that has replayed a later state. REQUIRES:
+  // neither engine is written to.
+  void AdoptWal(const Engine& other);
 
   // Sets the engine's log, once. Sequences up to `visible` become visible.
   Status OpenWal(std::shared_ptr<Wal> wal, Sequence visible);
@@ -119,6 +130,8 @@ class Engine {
   std::mutex view_mutex_;             // taken inside write_mutex_, held briefly
   std::shared_ptr<const View> view_;  // written by the owner, under view_mutex_
   std::shared_ptr<Wal> wal_;          // written by the owner, under write_mutex_
+
+  std::shared_ptr<SharedState> shared_;  // written by the owner, under write_mutex_
 
   std::mutex write_mutex_;  // protects the log, the memtable and the next two members
   uint64_t term_ = 1;       // of the log's last entry; batches are logged with it

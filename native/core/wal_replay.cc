@@ -42,6 +42,7 @@ class Replay {
   Status ReadSegment(size_t position);
   uint64_t LimitOf(size_t position) const;
   Status CheckStop();
+  bool HasGrown() const;
   void TakeState();
 
   const ReplayOptions& options_;
@@ -51,6 +52,7 @@ class Replay {
   std::vector<size_t> chain_;
   std::vector<Extent> extents_;  // of the segments that belong to the log
   ReplayStop stop_;
+  bool stopped_at_invalid_ = false;
 };
 
 uint64_t Replay::LimitOf(size_t position) const {
@@ -89,6 +91,7 @@ Status Replay::ReadSegment(size_t position) {
   Extent extent{0, 0, segment.header.synced_index};
   RecordReader reader(segment.file.get(), segment.header.identity.life, limit);
   stop_ = ReplayStop();
+  stopped_at_invalid_ = false;
   while (offset < limit) {
     RecordReader::Found found;
     VARVE_TRY(reader.At(offset, false, &found));
@@ -99,6 +102,7 @@ Status Replay::ReadSegment(size_t position) {
     }
     if (!follows) {
       stop_.reason = found.valid ? "a record does not follow the one before it" : found.reason;
+      stopped_at_invalid_ = !found.valid;
       stop_.of_this_life = found.valid || found.of_this_life;
       break;
     }
@@ -117,12 +121,24 @@ Status Replay::ReadSegment(size_t position) {
   return Status::Ok();
 }
 
+// Whether a record has appeared where the replay found none. The log did end there, and the records
+// behind that place are no sign of damage.
+bool Replay::HasGrown() const {
+  if (!stopped_at_invalid_) return false;
+  const ListedSegment& segment = segments_[stop_.segment];
+  RecordReader reader(segment.file.get(), segment.header.identity.life, stop_.limit);
+  RecordReader::Found found;
+  return reader.At(stop_.offset, false, &found).ok() && found.valid;
+}
+
 Status Replay::CheckStop() {
   const bool empty = extents_.empty();
   stop_.missing_index = std::max(log_.tail().index, options_.flushed.index) + 1;
   if (stop_.reason.empty()) stop_.reason = empty ? "no segment has a valid header" : "it ends";
   bool dropped = false;
-  VARVE_TRY(CheckEvidence(segments_, options_, stop_, &dropped));
+  const Status evidence = CheckEvidence(segments_, options_, stop_, &dropped);
+  if (options_.may_grow && HasGrown()) return Status::Ok();
+  if (!evidence.ok()) return evidence;
   if ((dropped || stop_.of_this_life) && !segments_.empty()) {
     result_->cut_file = segments_[stop_.segment].path();
     result_->cut_offset = stop_.offset;

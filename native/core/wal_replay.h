@@ -28,6 +28,7 @@ struct ReplayOptions {
   uint64_t synced_index = 0;         // from the manifest: entries up to it were on disk
   uint64_t apply_to = ~uint64_t{0};  // later entries are read but not applied
   bool only_committed = false;       // entries above the logged commit index are not applied either
+  bool may_grow = false;             // another process may append to the log meanwhile
 };
 
 struct ReplayResult {

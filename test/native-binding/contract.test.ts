@@ -8,7 +8,9 @@ import { contract } from './support/frames.ts'
 import { failure } from './support/jobs.ts'
 
 test('exports exactly the functions of index.d.cts', () => {
-  const contract = readFileSync(new URL('../../native/index.d.cts', import.meta.url), 'utf8')
+  const contract = ['index', 'ports']
+    .map((name) => readFileSync(new URL(`../../native/${name}.d.cts`, import.meta.url), 'utf8'))
+    .join('')
   const declared = [...contract.matchAll(/^ {2}function (\w+)/gm)].map((match) => match[1])
   expect(Object.keys(native).sort()).toEqual(declared.sort())
   for (const value of Object.values(native)) expect(value).toBeTypeOf('function')

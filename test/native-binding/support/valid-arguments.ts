@@ -15,6 +15,7 @@ export interface NativeObjects {
   readonly scan: native.Scan
   readonly file: native.AppendFile
   readonly reactor: native.Reactor
+  readonly port: native.Port
 }
 
 export function createObjects(): NativeObjects {
@@ -40,13 +41,14 @@ export function createObjects(): NativeObjects {
     segment: stepped(executor, native.createSegment(engine, '/d/2.wal', 4096)),
     scan: native.openScan(engine, 0, 0, null, null, -1, 0),
     file: stepped(executor, native.openAppend(executor, fs, '/d/log', 1)),
+    port: native.openPort(engine, 'shared', true, () => {}) as native.Port,
     reactor: native.openReactor(() => {})
   }
 }
 
 export function releaseObjects(objects: NativeObjects): void {
-  const { reactor, scan, file, segment, table, memtable, engine, fs, executor } = objects
-  for (const handle of [reactor, scan, file, segment, table, memtable, engine, fs, executor]) {
+  const { port, reactor, scan, file, segment, table, memtable, engine, fs, executor } = objects
+  for (const handle of [port, reactor, scan, file, segment, table, memtable, engine, fs, executor]) {
     try {
       native.release(handle)
     } catch {
@@ -121,6 +123,17 @@ export const validArguments: Record<FunctionName, Make> = {
       { segments, ...flushed, syncedIndex: 0, isEndKnown: true, lastIndex: 1000, fromStart: true, memtable }
     ]
   },
+  adoptWal: ({ engine }) => [engine, engine],
+  firstValue: ({ engine }) => [engine, 0, 'k', 1],
+  openPort: ({ engine }) => [engine, 'not shared', false, () => {}],
+  refPort: ({ port }) => [port, false],
+  postMessage: ({ port }) => [port, 0, 'text', bytes(10)],
+  takeMessages: ({ port }) => [port],
+  catchUp: ({ port }) => [port],
+  pinLatest: ({ port }) => [port, 1],
+  pin: ({ port }) => [port, 1, 1],
+  unpin: ({ port }) => [port, 1, 1],
+  sharedPins: ({ port }) => [port, 1],
   memoryCrash: ({ fs }) => [fs, 1],
   memoryKill: ({ fs }) => [fs],
   memoryFaults: ({ fs }) => [fs, { atCall: 0 }],
