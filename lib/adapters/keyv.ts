@@ -32,13 +32,13 @@ export class KeyvVarve extends EventEmitter {
   }
 
   /**
-   * Only Keyv 6 reads this property. To an adapter without capabilities it passes durations, as Keyv 5 does. So the
-   * versions differ only in the result that they expect of `deleteMany`.
+   * Only Keyv 6 reads this property. It passes points in time where Keyv 5 passes durations, and expects another result
+   * of `deleteMany`.
    * @internal
    */
-  get capabilities(): undefined {
+  get capabilities(): { readonly expires: true } {
     this.#isKeyv6 = true
-    return undefined
+    return { expires: true }
   }
 
   readonly #stored = (key: string): StoredKey => [this.namespace ?? '', key]
@@ -59,19 +59,25 @@ export class KeyvVarve extends EventEmitter {
     return (await this.#source.space()).hasMany(keys.map(this.#stored))
   }
 
-  /** `ttl`: the milliseconds until the entry expires. */
-  async set(key: string, value: string, ttl?: number): Promise<boolean> {
-    await (await this.#source.space()).put(this.#stored(key), value, expiryOf(ttl))
+  /** `expiry`: the milliseconds until the entry expires; under Keyv 6, the time at which it does. */
+  async set(key: string, value: string, expiry?: number): Promise<boolean> {
+    await (await this.#source.space()).put(
+      this.#stored(key),
+      value,
+      this.#isKeyv6 ? deadlineOf(expiry) : expiryOf(expiry)
+    )
     return true
   }
 
   /** Stores all entries in one atomic batch. Keyv 5 declares no result, but passes the array on to its caller. */
-  async setMany<Result = boolean[]>(entries: { key: string; value: string; ttl?: number }[]): Promise<Result> {
-    const puts = entries.map(({ key, value, ttl }) => ({
+  async setMany<Result = boolean[]>(
+    entries: { key: string; value: string; ttl?: number; expires?: number }[]
+  ): Promise<Result> {
+    const puts = entries.map(({ key, value, ttl, expires }) => ({
       type: 'put' as const,
       key: this.#stored(key),
       value,
-      ...expiryOf(ttl)
+      ...(expires === undefined ? expiryOf(ttl) : deadlineOf(expires))
     }))
     await (await this.#source.space()).batch(puts)
     return puts.map(() => true) as Result
@@ -121,6 +127,10 @@ export class KeyvVarve extends EventEmitter {
 function expiryOf(ttl: number | undefined): ExpiryOptions {
   if (!ttl) return {}
   return ttl < 0 ? { expiresAt: 1 } : { ttl }
+}
+
+function deadlineOf(expires: number | undefined): ExpiryOptions {
+  return typeof expires === 'number' && expires <= Number.MAX_SAFE_INTEGER ? { expiresAt: Math.max(1, expires) } : {}
 }
 
 export default KeyvVarve

@@ -26,7 +26,7 @@ describe.each([
   [6, (store: KeyvVarve, namespace: string) => new Keyv6(store, { namespace }) as unknown as Keyv]
 ])('Keyv %i', (version, keyvOf) => {
   test('entries expire in the database', async () => {
-    let nowMs = 1000
+    let nowMs = Date.now()
     await using db = await open(scratch(), { clock: () => nowMs })
     const keyv = keyvOf(new KeyvVarve({ db }), 'cache')
     await keyv.set('a', 1, 3_600_000)
@@ -37,7 +37,7 @@ describe.each([
       ])
     ).toEqual([true, true])
     expect(await keyv.getMany(['a', 'b', 'c'])).toEqual([1, 2, 3])
-    nowMs += 3_600_001
+    nowMs = Date.now() + 3_600_001
     expect(await keyv.hasMany(['a', 'b', 'c'])).toEqual([false, false, true])
     expect(await db.space('keyv').count()).toBe(1)
   })
