@@ -37,5 +37,8 @@ export async function run({ entries, directory }) {
   await db.close()
   const results = Object.entries(times).map(([name, time]) => ({ name, microseconds: hundredths(time) }))
   printRows(results)
-  return { results, limits: [limit('a unique lookup', hundredths(times['lookup, unique'] / times.get), 2, 'gets')] }
+  const limits = ['lookup, unique', 'lookup, not unique'].map((name) =>
+    limit(name, hundredths(times[name] / times.get), 2, 'gets')
+  )
+  return { results, limits }
 }

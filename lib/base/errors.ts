@@ -16,6 +16,7 @@ export const errorCodes = {
   VARVE_POISONED:
     'A write or sync of the log failed, so nothing more may be written until the database is opened again.',
   VARVE_READ_ONLY: 'The database was opened with readOnly.',
+  VARVE_OWNER_ONLY: 'The call is not available in a thread that opened the database with attach.',
   VARVE_CLOSED: 'The database, snapshot or iterator was closed, or the space dropped.',
   VARVE_TOO_LARGE: 'A key, value or batch is over its limit.',
   VARVE_CONFLICT: 'What a transaction read was changed before it could write, more often than it may be retried.',

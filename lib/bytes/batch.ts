@@ -40,12 +40,16 @@ export interface Mark {
 }
 
 export class Batch {
-  #bytes = Buffer.allocUnsafeSlow(16 << 10)
+  #bytes: Buffer<ArrayBuffer>
   #end = frameStartBytes
   #operations = 0
   #batchStart = -1
   #batchOperations = 0
   #puts = 0
+
+  constructor(bytes = 16 << 10) {
+    this.#bytes = Buffer.allocUnsafeSlow(bytes)
+  }
 
   get frame(): Buffer {
     return this.#bytes

@@ -15,7 +15,7 @@ export type Copies = Pick<Database, 'backup' | 'checkpoint'>
 
 /** REQUIRES: nothing was written to the checkpoint at `path`, so that all its entries are in tables. */
 export async function withCopiesOf<Result>(path: string, use: (copies: Copies) => Promise<Result>): Promise<Result> {
-  const parts = await openParts(path, { readOnly: true }, realEnvironment, 'standalone')
+  const parts = await openParts(path, { readOnly: true, lock: true }, realEnvironment, 'standalone')
   try {
     const { directory, recovered, engine, tree, environment, settings, closing } = parts
     assert(parts.now().sequence === tree.version.flushed.sequence, 'a checkpoint has all its entries in tables')

@@ -16,8 +16,13 @@ const closeFlushBytes = 3 << 20
  * Closes all parts, whatever fails. Rejects afterwards if something could not be written and no earlier error or event
  * has reported that.
  */
-export async function closeParts(parts: Parts): Promise<void> {
-  const { recovered, environment, writer, scheduler, idleMaintenance, health, tree, engine } = parts
+export function closeParts(parts: Parts): Promise<void> {
+  parts.closed ??= closeOnce(parts)
+  return parts.closed
+}
+
+async function closeOnce(parts: Parts): Promise<void> {
+  const { recovered, environment, writer, scheduler, idleMaintenance, health, engine } = parts
   parts.isClosed = true
   await parts.endCopies()
   // An earlier failure was already reported by an event and by every later write.
@@ -27,13 +32,14 @@ export async function closeParts(parts: Parts): Promise<void> {
   parts.applier?.end()
   scheduler.end()
   await writer.close()
+  if (parts.endSharing !== undefined) await parts.endSharing()
   await parts.applier?.close()
   await Promise.all(parts.pins.live().map((pinned) => pinned.release()))
   parts.pins.close()
   let failure = recovered.manifest === undefined ? undefined : await closeFiles(parts, recovered.manifest)
-  tree.close()
+  parts.tree.close()
   native.release(engine)
-  native.release(recovered.lock)
+  if (recovered.lock !== undefined) native.release(recovered.lock)
   recovered.disk.release()
   native.release(environment.executor)
   failure ??= writer.failure
@@ -43,7 +49,7 @@ export async function closeParts(parts: Parts): Promise<void> {
 // Returns the first error.
 async function closeFiles(parts: Parts, manifest: Manifest): Promise<unknown> {
   const { writer, scheduler, idleMaintenance, tree, log, sweeper, recovered } = parts
-  const isOwner = await recovered.disk.renewLock(recovered.lock).then(
+  const isOwner = await recovered.disk.renewLock(recovered.lock as native.Lock).then(
     () => true,
     () => false
   )

@@ -22,6 +22,7 @@ import type { Snapshot } from '../read/snapshot.ts'
 import { Transaction } from '../write/transaction.ts'
 import type { TransactionOptions } from '../write/transactions.ts'
 import { closeParts } from './closing.ts'
+import { FollowingParts } from './following-parts.ts'
 import { describeTree } from './inspect.ts'
 import type { Parts } from './parts.ts'
 import { Space } from './space.ts'
@@ -38,8 +39,6 @@ import { type Stats, statsOf } from './stats.ts'
  * await db.close()
  */
 export class Database<Key = string, Value = string> extends Space<Key, Value> {
-  #closing: Promise<void> | undefined
-
   /** @internal */
   constructor(parts: Parts) {
     super(parts, parts.spaces.default, parts.settings)
@@ -133,6 +132,15 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   }
 
   /**
+   * Moves a read-only database to a state with all writes that its writer had acknowledged before the call. Open
+   * snapshots and iterators keep their state. Other databases are always up to date, so it does nothing there.
+   */
+  async refresh(): Promise<void> {
+    this.parts.checkOpen()
+    if (this.parts instanceof FollowingParts) await this.parts.refresh()
+  }
+
+  /**
    * Whether the database accepts writes:
    * - 'ok': all writes are accepted.
    * - 'slowed': writes resolve later, because flushes and compactions do not keep up.
@@ -140,6 +148,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * - 'poisoned': all writes are refused until the database is opened again, because its files could not be written.
    */
   get health(): HealthState {
+    this.parts.checkNotAttached()
     return this.parts.health.state
   }
 
@@ -191,6 +200,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
 
   /** Resolves when no flush or compaction is due. */
   async drain(): Promise<void> {
+    this.parts.checkNotAttached()
     this.parts.checkOpen()
     // A read-only database never flushes or compacts, whatever its tables look like.
     if (this.parts.settings.readOnly) return
@@ -226,12 +236,14 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
 
   /** Statistics of all parts of the database, as plain data. */
   stats(): Stats {
+    this.parts.checkNotAttached()
     this.parts.checkOpen()
     return statsOf(this.parts)
   }
 
   /** A readable summary of the log, the memtable, the spaces and the levels. */
   describe(): string {
+    this.parts.checkNotAttached()
     this.parts.checkOpen()
     const { tree, log, spaces } = this.parts
     return describeTree(tree, log.state(), spaces)
@@ -267,8 +279,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * something could not be written and no earlier error or event has reported that; the database is closed even then.
    */
   close(): Promise<void> {
-    this.#closing ??= closeParts(this.parts)
-    return this.#closing
+    return closeParts(this.parts)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -9,8 +9,12 @@ import { attempt } from '../disk/fs.ts'
 import { IndexedSpace } from '../indexes/indexed-space.ts'
 import { IndexStore } from '../indexes/store.ts'
 import { type Environment, type OpenOptions, realEnvironment, type Settings, settingsOf } from '../options/options.ts'
+import { Host } from '../threads/host.ts'
+import { sharedName } from '../threads/messages.ts'
+import { AttachedParts } from './attached-parts.ts'
 import { closeParts } from './closing.ts'
 import { Database } from './database.ts'
+import { FollowingParts } from './following-parts.ts'
 import { Parts } from './parts.ts'
 import { type Role, recover } from './recovery.ts'
 
@@ -36,8 +40,10 @@ export function open<Key, Value>(
   path: string,
   ...options: OptionsFor<Omit<OpenOptions, 'keyEncoding' | 'valueEncoding'> & EncodingsFor<Key, Value>>
 ): Promise<Database<Key, Value>>
-export function open(path: string, options?: OpenOptions): Promise<Database<unknown, unknown>> {
-  return openIn<unknown, unknown>(path, options, realEnvironment)
+export async function open(path: string, options?: OpenOptions): Promise<Database<unknown, unknown>> {
+  const parts = await openParts(path, options, realEnvironment, 'standalone')
+  if (parts.recovered.manifest !== undefined) await closingOnError(parts, share)
+  return new Database<unknown, unknown>(parts)
 }
 
 /**
@@ -70,21 +76,43 @@ export async function openParts(
   try {
     // This runs before the first await, because the process may change its working directory later.
     const directory = attempt(() => native.makeAbsolute(environment.fs, path))
-    const recovered = await recover(directory, settings, environment, role)
-    parts = new Parts(directory, settings, environment, recovered)
+    parts = await partsOf(directory, settings, environment, role)
   } catch (error) {
     native.release(environment.executor)
     throw error
   }
+  await closingOnError(parts, load)
+  if (settings.logExpiries && parts.recovered.manifest !== undefined && role === 'standalone') {
+    void new ExpiryLogger(parts.history, new IndexStore(parts)).run()
+  }
+  return parts
+}
+
+async function partsOf(directory: string, settings: Settings, environment: Environment, role: Role): Promise<Parts> {
+  if (settings.attach) return AttachedParts.open(directory, settings, environment)
+  const follows = !settings.lock && !settings.errorIfExists && role === 'standalone'
+  const following = follows ? await FollowingParts.open(directory, settings, environment) : undefined
+  return following ?? new Parts(directory, settings, environment, await recover(directory, settings, environment, role))
+}
+
+// Reads the names of the spaces and the records of the indexes.
+async function load(parts: Parts): Promise<void> {
+  if (parts instanceof AttachedParts) return parts.greet()
+  await parts.spaces.load()
+  if (parts.recovered.version.member === undefined) await IndexedSpace.load(parts)
+}
+
+// Lets other threads attach.
+async function share(parts: Parts): Promise<void> {
+  const host = new Host(parts, await sharedName(parts.recovered.disk, parts.directory))
+  parts.endSharing = () => host.close()
+}
+
+async function closingOnError(parts: Parts, step: (parts: Parts) => Promise<void>): Promise<void> {
   try {
-    await parts.spaces.load()
-    if (parts.recovered.version.member === undefined) await IndexedSpace.load(parts)
+    await step(parts)
   } catch (error) {
     await closeParts(parts).catch(() => undefined)
     throw error
   }
-  if (settings.logExpiries && !settings.readOnly && role === 'standalone') {
-    void new ExpiryLogger(parts.history, new IndexStore(parts)).run()
-  }
-  return parts
 }

@@ -29,9 +29,9 @@ import { Applier } from '../write/applier.ts'
 import { Checker } from '../write/checks.ts'
 import { Conditional } from '../write/conditional.ts'
 import { Decisions } from '../write/decisions.ts'
-import { Spaces } from '../write/spaces.ts'
-import { Transactions } from '../write/transactions.ts'
-import { Writer } from '../write/writer.ts'
+import { Spaces, type SpacesContext } from '../write/spaces.ts'
+import { Transactions, type TransactionsContext } from '../write/transactions.ts'
+import { Writer, type WriterContext } from '../write/writer.ts'
 import type { Recovered } from './recovery.ts'
 
 export class Parts {
@@ -65,6 +65,9 @@ export class Parts {
   readonly closing = new AbortController()
   readonly history: History = new History(this)
   isClosed = false
+  closed: Promise<void> | undefined
+  /** Ends the work for or with other threads and processes, when the database closes. */
+  endSharing: (() => Promise<void>) | undefined
   readonly #picker: Picker
   #nextNumber: number
 
@@ -100,24 +103,14 @@ export class Parts {
     this.installer = this.#makeInstaller()
     this.scheduler = this.#makeScheduler()
     this.idleMaintenance = this.#makeIdleMaintenance()
-    this.writer = this.#makeWriter()
+    this.writer = new Writer(this.writerContext())
     this.applier = this.#makeApplier()
     this.entries = new EntryReader(this.engine)
-    const { engine, tree, writer, entries, time, turn, slabs } = this
-    this.spaces = new Spaces({ engine, tree, writer, turn, slabs, clock: time.now, isReplicated: this.#isMember })
-    const { spaces } = this
+    this.spaces = new Spaces(this.spacesContext())
+    const { engine, writer, spaces, entries, time } = this
     this.decisions = new Decisions(writer, new Checker(engine, entries, time))
     this.conditional = new Conditional({ spaces, decisions: this.decisions, entries, time })
-    this.transactions = new Transactions({
-      writer,
-      spaces,
-      decisions: this.decisions,
-      snapshot: () => this.snapshot(this.snapshot),
-      lastSequence: () => native.visibleSequence(engine),
-      now: time.now,
-      turn,
-      entriesMax: settings.limits.checkedEntriesMax
-    })
+    this.transactions = new Transactions(this.transactionsContext())
     if (recovered.manifest !== undefined) {
       void this.log.prepare().catch(() => undefined)
       this.scheduler.wake()
@@ -150,7 +143,7 @@ export class Parts {
     const { directory, tree, settings, recovered, emit } = this
     return new Health({
       disk: recovered.disk,
-      lock: recovered.lock,
+      lock: recovered.lock as native.Lock,
       directory,
       tree,
       reserveBytes: settings.limits.diskReserveBytes,
@@ -238,26 +231,25 @@ export class Parts {
     })
   }
 
-  #makeWriter(): Writer {
+  protected writerContext(): WriterContext {
     const { engine, tree, log, scheduler, idleMaintenance, health, turn, settings, emit, time } = this
     const { durability, memtableBytes } = settings
-    const clock = time.now
-    const refusal = this.#isMember ? memberRefusal() : undefined
-    const context = {
-      engine,
-      tree,
-      log,
-      scheduler,
-      idleMaintenance,
-      health,
-      turn,
-      refusal,
-      durability,
-      memtableBytes,
-      clock,
-      emit
-    }
-    return new Writer(context)
+    const rules = { durability, memtableBytes, refusal: this.#isMember ? memberRefusal() : undefined }
+    return { engine, tree, log, scheduler, idleMaintenance, health, turn, clock: time.now, emit, ...rules }
+  }
+
+  protected spacesContext(): SpacesContext {
+    const { engine, tree, writer, turn, slabs, time } = this
+    const isFollowing = this.recovered.lock === undefined
+    return { engine, tree, writer, turn, slabs, clock: time.now, isReplicated: this.#isMember, isFollowing }
+  }
+
+  protected transactionsContext(): TransactionsContext {
+    const { engine, writer, spaces, decisions, turn, time, settings } = this
+    const snapshot = (): Snapshot => this.snapshot(this.snapshot)
+    const lastSequence = (): number => native.visibleSequence(engine)
+    const entriesMax = settings.limits.checkedEntriesMax
+    return { writer, spaces, decisions, snapshot, lastSequence, now: time.now, turn, entriesMax }
   }
 
   get #isMember(): boolean {
@@ -310,6 +302,13 @@ export class Parts {
     const { syncedIndex } = this.log.state()
     return this.applier === undefined ? syncedIndex : Math.min(syncedIndex, this.applier.position.index)
   }
+
+  get viewNumber(): number {
+    return this.tree.viewNumber
+  }
+
+  /** Throws if the tables and the log belong to another thread. */
+  checkNotAttached(): void {}
 
   checkOpen(): void {
     if (this.isClosed) throw new VarveError('VARVE_CLOSED', 'The database is closed.')

@@ -19,6 +19,7 @@ import { reserve } from '../read/long-answer.ts'
 import { diskNeeded, type Framed, longValue, Reader, tiers } from '../read/reader.ts'
 import type { Snapshot } from '../read/snapshot.ts'
 import { never } from '../write/expiry.ts'
+import { firstProvisionalId } from '../write/space-records.ts'
 import { checkNotDropped, type KnownSpace } from '../write/spaces.ts'
 import type { Parts } from './parts.ts'
 import type { Entry, ReadOptions } from './space-options.ts'
@@ -37,7 +38,9 @@ export class PointReads<Key = string, Value = string> {
     this.#space = space
     this.#encodings = encodings
     const { engine, slabs, time } = parts
-    this.#reader = new Reader({ engine, space: space.id, clock: time.now, slabs })
+    const context = { engine, space: space.id, clock: time.now, slabs }
+    if (space.id >= firstProvisionalId) Object.defineProperty(context, 'space', { get: () => space.id })
+    this.#reader = new Reader(context)
   }
 
   // Subclasses use these getters. Private fields do not show up when a user prints the object.
@@ -95,15 +98,10 @@ export class PointReads<Key = string, Value = string> {
     }
   }
 
-  /**
-   * The reader for a snapshot. It differs from the usual one only after a cluster member has replaced all of its
-   * tables.
-   */
+  /** The reader for a snapshot. It differs from the usual one only after all tables were replaced. */
   #readerAt(snapshot: Snapshot | undefined): Reader {
     const engine = snapshot?.engine
-    if (engine === undefined) return this.#reader
-    const { slabs, time } = this.#parts
-    return new Reader({ engine, space: this.#space.id, clock: time.now, slabs })
+    return engine === undefined ? this.#reader : this.#reader.on(engine)
   }
 
   #getSettled<Found>(
@@ -179,6 +177,8 @@ export class PointReads<Key = string, Value = string> {
     const found = reserve<Found>(length)
     let end = 0
     for (let i = 0; i < slices.length; i++) {
+      // The owner may close the database at any time.
+      if (this.#parts.settings.attach) this.checkReadable()
       const slice = slices[i] as unknown[]
       slices[i] = []
       const encoded = isLong ? encodeKeys(keyEncoding, slice) : (slice as (string | Uint8Array)[])
@@ -335,9 +335,9 @@ export class PointReads<Key = string, Value = string> {
     const { writer, time, turn } = this.#parts
     this.checkReadable()
     const sequence = snapshot === undefined ? -1 : snapshot.check()
-    const { id } = this.#space
     const waiting = writer.settle()
     if (waiting !== undefined) await waiting
+    const { id } = this.#space
     const nowMs = snapshot === undefined ? time.now() : snapshot.timeMs
     const own = snapshot?.engine
     const entries = own === undefined ? this.#parts.entries : new EntryReader(own)

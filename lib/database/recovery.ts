@@ -22,7 +22,8 @@ export interface Recovered {
   /** The disk that is bound to the directory until the database is closed. */
   readonly disk: Disk
   readonly engine: native.Engine
-  readonly lock: native.Lock
+  /** undefined if the database follows another writer. */
+  readonly lock: native.Lock | undefined
   readonly version: Version
   readonly tables: ReadonlyMap<number, OpenedTable>
   /** The tables that could not be opened. There are none unless a cluster member is opened. */
@@ -82,7 +83,7 @@ export async function recover(
 
 // Opens the directory before it is locked, so that the lock and all files are in the same directory even if it is
 // renamed.
-async function enter(outside: Disk, directory: string, settings: Settings): Promise<Disk> {
+export async function enter(outside: Disk, directory: string, settings: Settings): Promise<Disk> {
   const isThere = (await outside.statIfThere(directory)) !== undefined
   if (!isThere) {
     if (!settings.createIfMissing || settings.readOnly) throw noDatabase(directory)
@@ -198,7 +199,7 @@ async function segmentBytesFor(disk: Disk, directory: string, { memtableBytes, r
   return Math.max(64 << 10, Math.floor(most))
 }
 
-async function loadState(
+export async function loadState(
   disk: Disk,
   directory: string,
   names: readonly string[],
@@ -241,7 +242,7 @@ async function loadState(
   return { version, nextNumber }
 }
 
-async function openTables(
+export async function openTables(
   engine: native.Engine,
   directory: string,
   version: Version,
@@ -270,7 +271,7 @@ async function openTables(
 const isDamage = (error: unknown): error is VarveError =>
   error instanceof VarveError && (error.code === 'VARVE_CORRUPTION' || isNotFound(error))
 
-function numbersOf(names: readonly string[], kind: string): number[] {
+export function numbersOf(names: readonly string[], kind: string): number[] {
   return names
     .map(parseName)
     .filter((name) => name.kind === kind)

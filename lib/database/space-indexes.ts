@@ -39,6 +39,7 @@ export class SpaceIndexes<Key = string, Value = string> extends SpaceReads<Key, 
   /** Removes an index in one small write, and cancels its build. Does nothing if there is no such index. */
   async dropIndex(name: string): Promise<void> {
     this.parts.checkWritable()
+    this.parts.checkNotAttached()
     await this.#indexed.drop(name)
   }
 

@@ -58,6 +58,7 @@ export class SpaceReads<Key = string, Value = string> extends PointReads<Key, Va
    * the disk. Larger numbers are estimated from the sizes of the tables.
    */
   estimateCount(range: RangeOptions<Input<Key>> = {}): number {
+    this.parts.checkNotAttached()
     const { engine, writer, time, tree } = this.parts
     this.checkReadable()
     writer.settleSync()
@@ -132,6 +133,7 @@ export class SpaceReads<Key = string, Value = string> extends PointReads<Key, Va
    * for await (const change of db.changes({ prefix: 'user:' })) console.log(change.type, change.sequence)
    */
   changes(options: ChangesOptions<Input<Key>> = {}): ChangeFeed<Key, Value> {
+    this.parts.checkNotAttached()
     const { history, settings, recovered } = this.parts
     this.checkReadable()
     if (recovered.version.member !== undefined) {
@@ -178,7 +180,7 @@ export class SpaceReads<Key = string, Value = string> extends PointReads<Key, Va
         space: this.knownSpace.id,
         ...encodings,
         clock: time.local,
-        view: own === undefined ? () => tree.viewNumber : () => 0,
+        view: own === undefined ? () => parts.viewNumber : () => 0,
         turn,
         slabs,
         settle: () => writer.settle(),
@@ -214,6 +216,7 @@ export class SpaceReads<Key = string, Value = string> extends PointReads<Key, Va
 
   /** Returns the approximate number of bytes that the entries of the range take in table files. */
   approximateSize(range: RangeOptions<Input<Key>> = {}): number {
+    this.parts.checkNotAttached()
     this.checkReadable()
     const { tree } = this.parts
     const { first, last } = this.storedSpan(range)

@@ -167,6 +167,8 @@ export class Space<Key = string, Value = string> extends SpaceIndexes<Key, Value
     if (limitOf(limit) === Number.MAX_SAFE_INTEGER) {
       return this.#write((batch) => batch.deleteRange(id, start ?? noBytes, end), sync === true)
     }
+    // An iterator of an attached thread sees only the writes that the owner has answered.
+    if (this.parts.settings.attach) await this.parts.writer.settle()
     const scan = this.scan({ start, end }, reverse === true)
     try {
       for (let left = limitOf(limit); left > 0; ) {

@@ -35,7 +35,7 @@ export async function lockDirectory(disk: Disk, directory: string, exclusive: bo
     const holder = String((error.cause as Error | undefined)?.message ?? 'another process')
     throw new VarveError(
       'VARVE_LOCKED',
-      `${directory} is open already, by ${holder}. Close it there first. Several processes can share a database through varve serve.`,
+      `${directory} is open already, by ${holder}. Close it there first. Several processes can share a database through varve serve, and threads through the option attach.`,
       {
         cause: error,
         file: directory

@@ -27,6 +27,8 @@ export class Definition {
     checkOptions('index', options, ['unique', 'version', 'onProgress'])
     const { unique = false, version = String(keysOf), onProgress } = options
     if (typeof unique !== 'boolean') throw invalid(`unique must be true or false, not ${nameOf(unique)}.`)
+    if (onProgress !== undefined && typeof onProgress !== 'function')
+      throw invalid(`onProgress must be a function, not ${nameOf(onProgress)}.`)
     this.name = name
     this.isUnique = unique
     this.encodings = encodings

@@ -4,12 +4,12 @@
 import { invalid, VarveError } from '../base/errors.ts'
 import type { Batch } from '../bytes/batch.ts'
 import type { LoggedOperation } from '../bytes/batch-reader.ts'
-import type { Derived } from '../write/derived.ts'
+import type { Derived, Fetches } from '../write/derived.ts'
 import type { KnownSpace } from '../write/spaces.ts'
 import type { Definition } from './definition.ts'
 import { type Effect, effectOf } from './derive.ts'
 import { LiveIndex } from './live-index.ts'
-import { deleteMark, eraseIndex, hasMark, type IndexRecord, putRecord, readRecords } from './records.ts'
+import { deleteMark, eraseIndex, hasMark, type IndexRecord, putRecord, readRecords, recordsNow } from './records.ts'
 import { type IndexContext, IndexStore } from './store.ts'
 
 export class IndexedSpace implements Derived {
@@ -29,9 +29,25 @@ export class IndexedSpace implements Derived {
 
   /** Attaches the stored indexes to their spaces when a database is opened. */
   static async load(context: IndexContext): Promise<void> {
+    if (context.spaces.hasAllocated) IndexedSpace.#addAll(context, await readRecords(new IndexStore(context)))
+  }
+
+  /** Updates the indexes of all spaces from the records that another thread or process has stored. */
+  static follow(context: IndexContext): void {
     const { spaces } = context
-    if (!spaces.hasAllocated) return
-    for (const record of await readRecords(new IndexStore(context))) {
+    const records = recordsNow(new IndexStore(context))
+    const ids = new Set(records.map(({ id }) => id))
+    for (const { derived } of [spaces.default, ...spaces.some(spaces.count)]) {
+      if (!(derived instanceof IndexedSpace)) continue
+      for (const { id, name } of derived.#records.values()) if (!ids.has(id)) derived.#remove(name)
+      for (const live of derived.#live.values()) live.follow()
+    }
+    IndexedSpace.#addAll(context, records)
+  }
+
+  static #addAll(context: IndexContext, records: readonly IndexRecord[]): void {
+    const { spaces } = context
+    for (const record of records) {
       const space = record.space === '' ? spaces.default : spaces.of(record.space)
       // The ids differ if a version of varve without indexes has dropped the space.
       if (space.id === record.spaceId) IndexedSpace.of(context, space).#add(record)
@@ -72,7 +88,9 @@ export class IndexedSpace implements Derived {
     store.context.writer.settleSync()
     if (!hasMark(store, record.id, 'complete')) return this.#create(definition)
     const live = new LiveIndex(store, space, record, definition)
-    if (!hasMark(store, record.id, 'swept')) live.sweepSoon()
+    const { readOnly, attach } = store.context.settings
+    if (readOnly || attach) live.follow()
+    else if (!hasMark(store, record.id, 'swept')) live.sweepSoon()
     this.#live.set(name, live)
     return live
   }
@@ -80,6 +98,10 @@ export class IndexedSpace implements Derived {
   #create(definition: Definition): LiveIndex {
     const { store, space } = this
     const { name, fingerprint } = definition
+    if (store.context.settings.attach) {
+      const text = `The owner has not built the index '${name}'. Declare it there with the same function or version, and wait for its ready.`
+      throw new VarveError('VARVE_OWNER_ONLY', text)
+    }
     const old = this.#records.get(name)
     const record = { id: 0, space: space.name, spaceId: space.id, name, fingerprint }
     const { isWritten, done } = store.writeNow((batch, into) => {
@@ -105,7 +127,16 @@ export class IndexedSpace implements Derived {
     await done
   }
 
-  derive(operations: readonly LoggedOperation[], batch: Batch): void {
+  derive(operations: readonly LoggedOperation[], batch: Batch, fetches: Fetches | undefined): void {
+    this.store.fetches = fetches
+    try {
+      this.#derive(operations, batch)
+    } finally {
+      this.store.fetches = undefined
+    }
+  }
+
+  #derive(operations: readonly LoggedOperation[], batch: Batch): void {
     let effect: Effect | undefined
     for (const { name, id } of this.#records.values()) {
       const live = this.#live.get(name)

@@ -11,7 +11,7 @@ import { bytesOf, textOf } from '../write/pending.ts'
 import { checkNotDropped, type KnownSpace } from '../write/spaces.ts'
 import type { Definition } from './definition.ts'
 import { derive, type Effect, noEffect, type Target } from './derive.ts'
-import { deleteMark, type IndexRecord, putMark } from './records.ts'
+import { deleteMark, hasMark, type IndexRecord, markedAt, putMark } from './records.ts'
 import { beyond, everything } from './spans.ts'
 import type { IndexStore, Scan } from './store.ts'
 
@@ -59,6 +59,19 @@ export class LiveIndex implements Target {
       'VARVE_INVALID_ARGUMENT',
       `The snapshot is older than the index '${this.record.name}'. Wait for index.ready before you make it.`
     )
+  }
+
+  /** Reads the marks of an index that another thread or process maintains. */
+  follow(): void {
+    const { id, name } = this.record
+    const sequence = markedAt(this.store, id, 'complete')
+    this.#unswept = hasMark(this.store, id, 'swept') ? 0 : 1
+    if (sequence !== undefined) this.#completeSequence = sequence
+    else
+      this.failure ??= new VarveError(
+        'VARVE_CLOSED',
+        `The index '${name}' is outdated: the writer has not declared it.`
+      )
   }
 
   apply(effect: Effect, batch: Batch): void {

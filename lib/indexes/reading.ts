@@ -12,6 +12,8 @@ export async function snapshotFor(
   given?: Snapshot
 ): Promise<Snapshot> {
   for (const live of indexes) if (!live.isComplete) await live.ready
+  // A snapshot of an attached thread shows only the writes that the owner has answered.
+  if (store.context.settings.attach) await store.context.writer.settle()
   for (const live of indexes) live.check(given)
   return given ?? store.context.snapshot(snapshotFor)
 }

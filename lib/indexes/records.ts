@@ -21,7 +21,7 @@ import { valueEncodingOf } from '../bytes/encodings.ts'
 import { bytesOf } from '../write/pending.ts'
 import { firstNamedId, systemSpace } from '../write/space-records.ts'
 import { everything, prefixed } from './spans.ts'
-import type { IndexStore } from './store.ts'
+import type { IndexStore, Pair } from './store.ts'
 
 export interface IndexRecord {
   /** The id of the space of the index entries. */
@@ -38,11 +38,15 @@ type Mark = 'complete' | 'swept'
 const formatVersion = 1
 const rootKey = 'indexes'
 const recordPrefix = 'index:'
+const recordScan = { space: systemSpace, span: prefixed(recordPrefix, everything) }
 const json = valueEncodingOf('json')
 const markKey = (id: number, mark: Mark): string => `index-${mark}:${id}`
 
-export const hasMark = (store: IndexStore, id: number, mark: Mark): boolean =>
-  store.entryNow(systemSpace, markKey(id, mark)) !== undefined
+/** The sequence of the write that has set a mark; undefined if it is not set. */
+export const markedAt = (store: IndexStore, id: number, mark: Mark): number | undefined =>
+  store.entryNow(systemSpace, markKey(id, mark))?.sequence
+
+export const hasMark = (store: IndexStore, id: number, mark: Mark): boolean => markedAt(store, id, mark) !== undefined
 
 export const putMark = (batch: Batch, id: number, mark: Mark): void => batch.put(systemSpace, markKey(id, mark), 'true')
 
@@ -74,17 +78,16 @@ export async function readRecords(store: IndexStore): Promise<IndexRecord[]> {
     )
   }
   const records: IndexRecord[] = []
-  for await (const page of store.pages({ space: systemSpace, span: prefixed(recordPrefix, everything) })) {
-    for (const [key, value] of page) {
-      const record = {
-        ...(fromText(json, bytesOf(value).toString()) as IndexRecord),
-        id: Number(key.slice(recordPrefix.length))
-      }
-      if (!(record.id >= firstNamedId) || typeof record.space !== 'string' || typeof record.name !== 'string') {
-        throw new VarveError('VARVE_CORRUPTION', `The entry '${key}' of the system's space is not valid: ${value}.`)
-      }
-      records.push(record)
-    }
-  }
+  for await (const page of store.pages(recordScan)) records.push(...page.map(recordOf))
   return records
+}
+
+/** `readRecords` that blocks if the disk is needed. */
+export const recordsNow = (store: IndexStore): IndexRecord[] => store.pageNow(recordScan, -1).map(recordOf)
+
+function recordOf([key, value]: Pair): IndexRecord {
+  const id = Number(key.slice(recordPrefix.length))
+  const record = { ...(fromText(json, bytesOf(value).toString()) as IndexRecord), id }
+  if (id >= firstNamedId && typeof record.space === 'string' && typeof record.name === 'string') return record
+  throw new VarveError('VARVE_CORRUPTION', `The entry '${key}' of the system's space is not valid: ${value}.`)
 }

@@ -6,11 +6,12 @@ import { diskNeeded, tiers } from '../read/reader.ts'
 import { IndexIterator } from './index-iterator.ts'
 import type { LiveIndex } from './live-index.ts'
 import { snapshotFor } from './reading.ts'
-import { asciiTermOf, termOf } from './spans.ts'
+import { asciiTermOf } from './spans.ts'
 import type { IndexRange, IndexReadOptions, IndexVerification } from './types.ts'
 import { verifyIndex } from './verify.ts'
 
 const asBuffer = valueEncodingOf('buffer')
+const asText = valueEncodingOf('utf8')
 
 /** A secondary index of a space. Its reads wait until it is built. */
 export class Index<Key = string, Value = string> {
@@ -49,14 +50,24 @@ export class Index<Key = string, Value = string> {
     const { definition, store } = live
     live.check()
     if (!live.isComplete || !live.isSwept || store.context.writer.settle() !== undefined) return diskNeeded
-    const primary = definition.isUnique
-      ? live.indexReader.get(asciiTermOf(key) ?? encodeOrdered(key), asBuffer, -1, 0, tiers.noWait)
-      : store.firstValue(live.record.id, termOf(key))
+    const term = asciiTermOf(key) ?? encodeOrdered(key)
+    const primary = definition.isUnique ? this.#holderOf(term) : store.firstValue(live.record.id, term)
     if (primary === undefined || primary === diskNeeded) return primary
     // If the entry has expired between the two reads, an iterator finds the next one.
     return (
-      live.spaceReader.get(primary as Buffer, definition.encodings.valueEncoding, -1, 0, tiers.noWait) ?? diskNeeded
+      live.spaceReader.get(primary as string | Buffer, definition.encodings.valueEncoding, -1, 0, tiers.noWait) ??
+      diskNeeded
     )
+  }
+
+  // A string is cheaper than a Buffer. It has the same bytes unless it has the replacement character.
+  #holderOf(term: string | Uint8Array): unknown {
+    const { indexReader, definition } = this.#live
+    if (definition.encodings.keyEncoding.isText) {
+      const text = indexReader.get(term, asText, -1, 0, tiers.noWait)
+      if (typeof text !== 'string' || !text.includes('\ufffd')) return text
+    }
+    return indexReader.get(term, asBuffer, -1, 0, tiers.noWait)
   }
 
   /**

@@ -89,8 +89,8 @@ export class Selection {
 }
 
 function conditionOf(live: LiveIndex, wanted: unknown): Condition {
-  const isRange =
-    typeof wanted === 'object' && wanted !== null && !Array.isArray(wanted) && !(wanted instanceof Uint8Array)
+  // A Date or a Set has no bounds, and would match every entry if it counted as a range.
+  const isRange = Object.prototype.toString.call(wanted) === '[object Object]'
   const range = (isRange ? wanted : { eq: wanted }) as IndexRange
   checkOptions(`The condition on '${live.record.name}'`, range, ['eq', ...boundNames])
   return { live, span: termSpanOf(range), term: range.eq === undefined ? undefined : termOf(range.eq) }

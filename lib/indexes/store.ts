@@ -6,19 +6,20 @@ import type { Emit } from '../base/events.ts'
 import type { Batch } from '../bytes/batch.ts'
 import type { Encoding } from '../bytes/codec.ts'
 import { keyEncodingOf, valueEncodingOf } from '../bytes/encodings.ts'
+import { attempt } from '../disk/fs.ts'
 import type { Time } from '../log/time.ts'
-import { countIn, countInFromDisk } from '../read/counting.ts'
+import { type CountedRange, countIn, countInFromDisk } from '../read/counting.ts'
 import type { EntryReader, StoredEntry } from '../read/entry.ts'
 import { EntryIterator } from '../read/iterator.ts'
-import { PageReader } from '../read/page-reader.ts'
-import { diskNeeded, Reader, tiers } from '../read/reader.ts'
+import { diskNeeded, missing, Reader, tiers } from '../read/reader.ts'
 import type { Slabs } from '../read/slabs.ts'
 import type { Snapshot } from '../read/snapshot.ts'
 import type { Turn } from '../read/turn.ts'
+import type { Fetches } from '../write/derived.ts'
 import { bytesOf, textOf } from '../write/pending.ts'
 import type { KnownSpace, Spaces } from '../write/spaces.ts'
 import type { Writer } from '../write/writer.ts'
-import { behind, beyond, type Span } from './spans.ts'
+import { beyond, type Span } from './spans.ts'
 
 export interface IndexContext {
   readonly engine: native.Engine
@@ -29,6 +30,7 @@ export interface IndexContext {
   readonly turn: Turn
   readonly slabs: Slabs
   readonly emit: Emit
+  readonly settings: { readonly readOnly: boolean; readonly attach: boolean }
   checkOpen(): void
   checkWritable(): void
   snapshot(opened: (...options: never[]) => unknown): Snapshot
@@ -48,13 +50,14 @@ export type Pair = [key: string, value: string]
 
 const latin1 = { name: 'latin1', encode: bytesOf, decode: textOf }
 const encodings = { keyEncoding: keyEncodingOf(latin1), valueEncoding: valueEncodingOf(latin1) }
-const valueBytes = { key: undefined, value: valueEncodingOf('buffer') }
 const firstPageEntries = 16
 const pageEntriesMax = 256
 const nothing = (): undefined => undefined
 
 export class IndexStore {
   readonly context: IndexContext
+  /** While this is set, `entryNow` and `pageNow` do not block. They start a fetch and find nothing. */
+  fetches: Fetches | undefined
 
   constructor(context: IndexContext) {
     this.context = context
@@ -62,34 +65,35 @@ export class IndexStore {
 
   /** Reads the latest state, and blocks if the disk is needed. REQUIRES: earlier writes are applied. */
   entryNow(space: number, key: string, nowMs = this.context.time.now()): StoredEntry | undefined {
-    return this.context.entries.get(space, bytesOf(key), -1, nowMs, tiers.mayBlock, true) as StoredEntry | undefined
+    const { entries } = this.context
+    const bytes = bytesOf(key)
+    const entry = entries.get(space, bytes, -1, nowMs, this.fetches === undefined ? tiers.mayBlock : tiers.noWait, true)
+    if (entry !== diskNeeded) return entry
+    this.fetches?.push(entries.getFromDisk(space, bytes, -1, nowMs))
+    return undefined
   }
 
   /** `page` that blocks if the disk is needed. REQUIRES: earlier writes are applied. */
   pageNow(scan: Scan, limit: number): Pair[] {
-    return [...this.#iterator(scan, limit)]
+    const { engine } = this.context
+    const range = this.#rangeOf(scan.space, scan.span, limit)
+    if (this.fetches === undefined || countIn(engine, range, tiers.noWait) !== diskNeeded)
+      return [...this.#iterator(scan, limit)]
+    this.fetches.push(countInFromDisk(engine, range))
+    return []
+  }
+
+  #rangeOf(space: number, { start, end }: Span, entriesMax: number): CountedRange {
+    const nowMs = this.context.time.now()
+    return { space, start: bytesOf(start), end: end === undefined ? null : bytesOf(end), nowMs, entriesMax }
   }
 
   /** The value of the first entry whose key begins with a term, or `diskNeeded`. REQUIRES: earlier writes are applied. */
-  firstValue(space: number, term: string): Buffer | undefined | typeof diskNeeded {
-    const { engine, slabs, time } = this.context
-    const pages = new PageReader<Buffer>(
-      { engine, space, slabs, clock: time.now, view: () => 0 },
-      {
-        bounds: { start: bytesOf(term), end: bytesOf(behind(term)) },
-        isReverse: false,
-        fillsCache: true,
-        limit: 1,
-        sides: valueBytes,
-        shape: 'value',
-        at: { sequence: -1, timeMs: time.now() }
-      }
-    )
-    try {
-      return pages.read(tiers.noWait) ? pages.take() : diskNeeded
-    } finally {
-      pages.close()
-    }
+  firstValue(space: number, term: string | Uint8Array): string | Buffer | undefined | typeof diskNeeded {
+    const { engine, time } = this.context
+    const value = attempt(() => native.firstValue(engine, space, term, time.now()))
+    if (typeof value !== 'number') return value
+    return value === missing ? undefined : diskNeeded
   }
 
   reader(space: number): Reader {
@@ -98,7 +102,8 @@ export class IndexStore {
   }
 
   /** REQUIRES: the writes that the snapshot shows are applied, as they are after `page`. */
-  get(reader: Reader, key: string, encoding: Encoding, snapshot?: Snapshot): Promise<unknown> {
+  get(usual: Reader, key: string, encoding: Encoding, snapshot?: Snapshot): Promise<unknown> {
+    const reader = snapshot?.engine === undefined ? usual : usual.on(snapshot.engine)
     const [bytes, sequence, nowMs] = [bytesOf(key), snapshot?.check() ?? -1, snapshot?.timeMs ?? 0]
     const value = reader.get(bytes, encoding, sequence, nowMs, tiers.noWait)
     return value === diskNeeded
@@ -130,7 +135,7 @@ export class IndexStore {
     const { keyEncoding, valueEncoding } = encodings
     return new EntryIterator<Pair>(
       {
-        engine,
+        engine: snapshot?.engine ?? engine,
         space,
         keyEncoding,
         valueEncoding,
@@ -148,17 +153,11 @@ export class IndexStore {
   }
 
   /** Counts the entries of the latest state in C++, but stops at `entriesMax + 1`. */
-  async count(space: number, { start, end }: Span, entriesMax: number): Promise<number> {
-    const { engine, time, turn, writer } = this.context
+  async count(space: number, span: Span, entriesMax: number): Promise<number> {
+    const { engine, turn, writer } = this.context
     await writer.settle()
     this.context.checkOpen()
-    const range = {
-      space,
-      start: bytesOf(start),
-      end: end === undefined ? null : bytesOf(end),
-      nowMs: time.now(),
-      entriesMax
-    }
+    const range = this.#rangeOf(space, span, entriesMax)
     const counted = countIn(engine, range, tiers.noWait)
     if (counted === diskNeeded) return (await countInFromDisk(engine, range)).entries
     return turn.answer(counted.entries, counted.entries / 8)

@@ -101,10 +101,14 @@ export interface OpenOptions<
   /** Type of the values: 'utf8' (default), 'json', 'buffer', 'view', 'msgpack' or a codec. */
   readonly valueEncoding?: AskedValue
   /**
-   * Opens the database for reading only. Several processes may do that at the same time, but not while another process
-   * has the database open for writing. Default false.
+   * Opens the database for reading only, also while another process writes to it. Reads show the state at `open`, or at
+   * the last `refresh`. Default false.
    */
   readonly readOnly?: boolean
+  /** With `readOnly`: keeps writers out, and rejects with VARVE_LOCKED if there is one. Default false. */
+  readonly lock?: boolean
+  /** Shares the database that another thread of this process has open for writing. Default false. */
+  readonly attach?: boolean
   /** Creates the directory and the database if they are missing. Default true. */
   readonly createIfMissing?: boolean
   /** Rejects with VARVE_EXISTS if the directory already contains a database. Default false. */
@@ -131,6 +135,8 @@ export interface Settings extends Encodings {
   readonly logExpiries: boolean
   readonly readThreads: number
   readonly readOnly: boolean
+  readonly lock: boolean
+  readonly attach: boolean
   readonly createIfMissing: boolean
   readonly errorIfExists: boolean
   readonly limits: Limits
@@ -188,7 +194,8 @@ export function realEnvironment({ readThreads }: Pick<Settings, 'readThreads'> =
   }
 }
 
-const known = [
+/** The names of the options of `open`. @internal */
+export const optionNames: readonly string[] = [
   'durability',
   'syncIntervalMs',
   'memoryBytes',
@@ -202,6 +209,8 @@ const known = [
   'keyEncoding',
   'valueEncoding',
   'readOnly',
+  'lock',
+  'attach',
   'createIfMissing',
   'errorIfExists',
   'limits',
@@ -217,11 +226,17 @@ const known = [
 export function settingsOf(options: OpenOptions = {}): Settings {
   if (typeof options !== 'object' || options === null) throw invalid('Options must be an object.')
   for (const name of Object.keys(options)) {
-    if (!known.includes(name))
-      throw invalid(`There is no option '${name}'${suggestion(name, known)}. Options: ${known.join(', ')}.`)
+    if (!optionNames.includes(name))
+      throw invalid(`There is no option '${name}'${suggestion(name, optionNames)}. Options: ${optionNames.join(', ')}.`)
   }
   if (options.logExpiries === true && !options.historyBytes) {
     throw invalid('logExpiries needs historyBytes, because it reads the puts from the history of changes.')
+  }
+  if (options.lock !== undefined && (options.readOnly !== true || options.attach === true)) {
+    throw invalid('lock needs readOnly, without attach: a writer always locks its directory.')
+  }
+  if (options.attach === true && options.errorIfExists === true) {
+    throw invalid('attach shares a database that exists, so it cannot be combined with errorIfExists.')
   }
   const memtableBytes = bytesOption('memtableBytes', options.memtableBytes, 16 * MiB, 16 * KiB, 1024 * MiB)
   const blockCacheBytes = bytesOption('blockCacheBytes', options.blockCacheBytes, cacheBytesByDefault(), 0, 2 ** 40)
@@ -244,6 +259,8 @@ export function settingsOf(options: OpenOptions = {}): Settings {
     readThreads: bytesOption('readThreads', options.readThreads, readThreadsByDefault, 1, 64),
     ...encodingsOf(options, defaultEncodings),
     readOnly: flag('readOnly', options.readOnly, false),
+    lock: flag('lock', options.lock, options.readOnly !== true && options.attach !== true),
+    attach: flag('attach', options.attach, false),
     createIfMissing: flag('createIfMissing', options.createIfMissing, true),
     errorIfExists: flag('errorIfExists', options.errorIfExists, false),
     limits: limitsOf(options.limits),

@@ -1,6 +1,6 @@
-// KeptView: the old view of a cluster member after it has installed a snapshot of another member. Open snapshots and
-// iterators continue to read it, because the new view may lack entries that only they still see. The view has an engine
-// of its own. The files of its tables stay until its last reader has closed.
+// KeptView: the old view after a cluster member has installed a snapshot of another member, or after a read-only
+// database was refreshed. Open snapshots and iterators continue to read it, because the new view may lack entries that
+// only they still see. The view has an engine of its own. Its tables stay readable until its last reader has closed.
 import native from '#native'
 
 export class KeptView {

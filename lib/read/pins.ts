@@ -39,6 +39,9 @@ export interface Pin {
   calls: number
 }
 
+/** A state to read: a sequence, and the time against which the expiry of entries is checked. */
+export type Point = Pick<Pin, 'sequence' | 'timeMs'>
+
 export interface PinStats {
   readonly count: number
   /** 0 if nothing is open. */
@@ -72,6 +75,8 @@ export class Pins {
   #isTicking = false
   #ticks = 0
   #stacks = stacksMax
+  /** Returns the pins of attached threads. */
+  ofOtherThreads: (() => Point[]) | undefined
 
   constructor(options: PinsOptions) {
     this.#options = options
@@ -179,14 +184,18 @@ export class Pins {
     if (this.#live.size > 0 && !this.#isTicking) this.#wake()
   }
 
+  #points(): Point[] {
+    return [...this.#live, ...(this.ofOtherThreads?.() ?? [])]
+  }
+
   /** The pinned sequences in ascending order, without duplicates. */
   sequences(): number[] {
-    return [...new Set([...this.#live].map((pin) => pin.sequence))].sort((a, b) => a - b)
+    return [...new Set(this.#points().map((pin) => pin.sequence))].sort((a, b) => a - b)
   }
 
   /** The lowest pinned time. Entries that expire after it must be kept. */
   oldestTimeMs(): number {
-    return [...this.#live].reduce((least, pin) => Math.min(least, pin.timeMs), Number.MAX_SAFE_INTEGER)
+    return this.#points().reduce((least, pin) => Math.min(least, pin.timeMs), Number.MAX_SAFE_INTEGER)
   }
 
   stats(kind: Pin['kind']): PinStats {

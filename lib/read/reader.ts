@@ -48,6 +48,11 @@ export class Reader {
     this.#slabs = context.slabs
   }
 
+  /** A reader of the same space in another engine. */
+  on(engine: native.Engine): Reader {
+    return new Reader({ ...this.#context, engine })
+  }
+
   /**
    * Returns the value, undefined if there is none, or `diskNeeded` if the tier does not allow the necessary reads. With
    * `nowMs` 0 the clock is read only if the entry can expire.

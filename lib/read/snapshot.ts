@@ -1,5 +1,5 @@
 // Snapshot: a sequence and a time to read at. Flush and compaction keep the entries that it can see. It keeps no files,
-// except after a cluster member has replaced all of its tables.
+// except after all tables were replaced (kept-view.ts).
 
 import type native from '#native'
 import { VarveError } from '../base/errors.ts'

@@ -82,7 +82,7 @@ export class Conditional {
    * Adds to the whole number at a key and resolves to the sum. A missing key counts as 0. The expiry does not change.
    */
   async increment(place: SpaceKey, by: number, sync: boolean): Promise<number> {
-    if (!Number.isSafeInteger(by)) throw invalid(`increment takes a whole number, not ${String(by)}.`)
+    checkAddend(by)
     return settled(
       await this.#onEntry(place, (entry): Decided<number> => {
         const sum = (entry === undefined ? 0 : wholeNumber(entry.value)) + by
@@ -154,6 +154,10 @@ export class Conditional {
       return decide(entry)
     })
   }
+}
+
+export function checkAddend(by: number): void {
+  if (!Number.isSafeInteger(by)) throw invalid(`increment takes a whole number, not ${String(by)}.`)
 }
 
 async function settled<Result>({ result, done }: Decided<Result>): Promise<Result> {

@@ -33,7 +33,11 @@ export class Decisions {
   /** Runs `decide` when all earlier writes are visible. If `decide` writes, this is the next record in the log. */
   async run<Result>(decide: (tier: Tier) => Result | Fetch): Promise<Result> {
     for (let fetches = 0; ; fetches++) {
-      for (let waiting = this.#writer.settle(); waiting !== undefined; waiting = this.#writer.settle()) await waiting
+      for (let waiting = this.#writer.settle(); waiting !== undefined; waiting = this.#writer.settle()) {
+        await waiting
+        // Writes that wait for the disk could follow one another without end.
+        this.#writer.settleDeferred()
+      }
       // The database may have been closed while this decision waited.
       this.#writer.checkOpen()
       const decided = decide(fetches < fetchesMax ? tiers.noWait : tiers.mayBlock)

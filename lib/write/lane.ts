@@ -7,9 +7,10 @@ import type { Turn } from '../read/turn.ts'
 export interface LaneGroup {
   /** The number of operations. */
   readonly weight: number
-  readonly isLarge: boolean
-  /** Writes the group on a thread. Never rejects. The returned function is called when the thread is done. */
-  start(): Promise<() => void>
+  /** Only for a large group: writes it on a thread. Never rejects. The returned function ends the write. */
+  readonly start?: (() => Promise<() => void>) | undefined
+  /** Called when the group is the next one. Returns a promise if `writeNow` would have to wait for the disk. */
+  readonly prepare?: () => Promise<unknown> | undefined
   /** Writes the group on the event loop. */
   writeNow(): void
 }
@@ -55,9 +56,16 @@ export class WriteLane {
 
   async #drain(): Promise<void> {
     this.#isDraining = true
-    for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
+    for (let next = this.#queue[0]; next !== undefined; next = this.#queue[0]) {
       const { group } = next
-      if (group.isLarge) {
+      const preparing = group.prepare?.()
+      if (preparing !== undefined) {
+        // The group stays in the queue, so `writeNow` can still write it in its place.
+        await preparing
+        continue
+      }
+      this.#queue.shift()
+      if (group.start !== undefined) {
         this.#isWriting = true
         const end = await group.start()
         this.#isWriting = false
@@ -65,7 +73,7 @@ export class WriteLane {
         for (const work of this.#between.splice(0)) work()
       } else this.#end(next, () => group.writeNow())
       // Even without a pause, the reads that have waited for this group run before the next one is written.
-      await this.#turn.spend(group.isLarge ? 1 : group.weight)
+      await this.#turn.spend(group.start === undefined ? group.weight : 1)
     }
     this.#isDraining = false
   }
@@ -79,6 +87,8 @@ export class WriteLane {
   /** Writes all waiting groups on the event loop. REQUIRES: no thread is writing. */
   writeNow(): void {
     for (const next of this.#queue.splice(0)) this.#end(next, () => next.group.writeNow())
+    // Only the group on the thread is left. A loop that waited for a resolved promise would never let it end.
+    if (this.#isWriting) this.#last = this.whenFree(() => undefined)
   }
 
   /** Runs `work` while no thread is writing: at once, or after the current group. */

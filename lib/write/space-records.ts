@@ -7,6 +7,8 @@ import type { TableFile } from '../tree/version.ts'
 export const systemSpace = 0
 export const defaultSpaceId = 1
 export const firstNamedId = defaultSpaceId + 1
+/** A database that follows a writer uses ids from here on for the spaces that the writer has not created yet. */
+export const firstProvisionalId = 2 ** 30
 export const rootKey = 'spaces'
 export const namePrefix = 'space:'
 const formatVersion = 1

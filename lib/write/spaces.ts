@@ -16,20 +16,20 @@
 import type native from '#native'
 import { invalid, VarveError } from '../base/errors.ts'
 import type { Batch } from '../bytes/batch.ts'
-import { isWellFormed, nameOf } from '../bytes/codec.ts'
-import { keyEncodingOf, valueEncodingOf } from '../bytes/encodings.ts'
-import { EntryIterator } from '../read/iterator.ts'
+import { valueEncodingOf } from '../bytes/encodings.ts'
 import { Reader } from '../read/reader.ts'
 import type { Slabs } from '../read/slabs.ts'
 import type { Turn } from '../read/turn.ts'
 import type { Tree } from '../tree/tree.ts'
-import { addDerived, type Derived } from './derived.ts'
+import type { Derived } from './derived.ts'
 import { KnownSpaces } from './known-spaces.ts'
 import { SortedNames } from './sorted-names.ts'
+import { checkName, storedNames } from './space-names.ts'
 import {
   damaged,
   defaultSpaceId,
   firstNamedId,
+  firstProvisionalId,
   nameAndId,
   namePrefix,
   nextIdOf,
@@ -43,14 +43,14 @@ import type { Writer } from './writer.ts'
 
 /** An id that is never stored. */
 const nowhere = Number.MAX_SAFE_INTEGER
-const nameBytesMax = 255
 
 /** A space of the database. All objects that use the space share it. */
 export interface KnownSpace {
   readonly owner: Spaces
   /** '' for the default space. */
   readonly name: string
-  readonly id: number
+  /** It changes only from a provisional id to the stored one. */
+  id: number
   /**
    * new: nothing was written. begun: the write that stores the name was submitted. failed: that write has failed.
    * stored: the name is stored. dropped: the space was dropped.
@@ -71,6 +71,8 @@ export interface SpacesContext {
   readonly clock: () => number
   /** true in a cluster member: names arrive with the applied entries, so they are read again at each use. */
   readonly isReplicated: boolean
+  /** true if another thread or process gives the spaces their ids. */
+  readonly isFollowing: boolean
 }
 
 export class Spaces {
@@ -83,6 +85,7 @@ export class Spaces {
   /** The space for varve's own entries. */
   readonly system = this.#knownAs('(system)', systemSpace, 'stored')
   #nextId = firstNamedId
+  #nextProvisionalId = firstProvisionalId
   #failure: unknown
   #hasDerived = false
 
@@ -119,7 +122,7 @@ export class Spaces {
       )
     }
     this.#nextId = nextIdOf(root)
-    for (const entry of await this.#storedNames().all()) {
+    for (const entry of await storedNames(this.#context).all()) {
       const [name, id] = nameAndId(entry)
       if (id >= this.#nextId) throw damaged(`space:${name}`, entry[1])
       this.#addStored(name, id)
@@ -137,40 +140,28 @@ export class Spaces {
     else this.#names.delete(space.name)
   }
 
-  #storedNames(): EntryIterator {
-    const { engine, slabs, clock, turn } = this.#context
-    return new EntryIterator(
-      {
-        engine,
-        space: systemSpace,
-        keyEncoding: keyEncodingOf('utf8'),
-        valueEncoding: valueEncodingOf('json'),
-        turn,
-        slabs,
-        clock,
-        view: () => 0,
-        settle: () => undefined,
-        settleSync: () => undefined,
-        onClose: () => undefined
-      },
-      { prefix: namePrefix },
-      { sequence: -1, timeMs: clock() }
-    )
+  #refresh(): void {
+    if (this.#context.isReplicated) this.follow()
   }
 
   /**
-   * In a cluster member, updates the known spaces from the stored names. Objects of a space that was dropped or
+   * Updates the known spaces from the names that another writer has stored. Objects of a space that was dropped or
    * replaced refuse calls from then on.
    */
-  #refresh(): void {
-    if (!this.#context.isReplicated) return
-    const stored = new Map([...this.#storedNames()].map(nameAndId))
+  follow(): void {
+    const stored = new Map([...storedNames(this.#context)].map(nameAndId))
     for (const known of this.#known.all()) {
       if (stored.get(known.name) === known.id) continue
       // An unwritten space may still be created.
       if (known.state === 'new' && !stored.has(known.name)) continue
-      this.#setState(known, 'dropped')
-      this.#known.delete(known)
+      if (known.state === 'new' && this.#context.isFollowing) {
+        known.id = stored.get(known.name) as number
+        this.#setState(known, 'stored')
+        this.#known.add(known)
+      } else {
+        this.#setState(known, 'dropped')
+        this.#known.delete(known)
+      }
     }
     for (const [name, id] of stored) {
       if (this.#known.get(name) === undefined) this.#addStored(name, id)
@@ -206,7 +197,8 @@ export class Spaces {
     const known = this.#known.get(name)
     if (known !== undefined) return known
     // In a cluster member the ids come with the applied entries. Until then the space has an id without entries.
-    const id = this.#context.isReplicated ? nowhere : this.#nextId++
+    const { isReplicated, isFollowing } = this.#context
+    const id = isReplicated ? nowhere : isFollowing ? this.#nextProvisionalId++ : this.#nextId++
     const replaced = this.#dropping.get(name)
     const made = this.#knownAs(name, id, 'new', replaced)
     // If dropping the previous space with this name fails, the first write into the new space must drop it. So the new
@@ -251,25 +243,18 @@ export class Spaces {
     let begun: Set<KnownSpace> | undefined
     let derived: Map<number, Derived> | undefined
     const { writer } = this.#context
-    // Deriving reads the result of the open group, which cannot be submitted once this batch has joined it.
-    if (this.#hasDerived) void writer.settle()
-    const written = writer.batch(
-      (batch) => {
-        each(batch, (space) => {
-          if (space.derived !== undefined) derived = (derived ?? new Map()).set(space.id, space.derived)
-          if (space.state === 'stored' || begun?.has(space) === true) return
-          checkNotDropped(space)
-          begun ??= new Set()
-          begun.add(space)
-          this.#store(batch, space)
-        })
-        if (derived === undefined) return
-        writer.settleSync()
-        addDerived(batch, derived)
-      },
-      sync,
-      prepared
-    )
+    const fill = (batch: Batch): typeof derived => {
+      each(batch, (space) => {
+        if (space.derived !== undefined) derived = (derived ?? new Map()).set(space.id, space.derived)
+        if (space.state === 'stored' || begun?.has(space) === true) return
+        checkNotDropped(space)
+        begun ??= new Set()
+        begun.add(space)
+        this.#store(batch, space)
+      })
+      return derived
+    }
+    const written = this.#hasDerived ? writer.derivedBatch(fill, sync, prepared) : writer.batch(fill, sync, prepared)
     if (begun === undefined) return written
     for (const space of begun) {
       if (space.name !== '') this.#known.add(space)
@@ -369,16 +354,4 @@ export function checkNotDropped(space: KnownSpace): void {
 
 function exists({ state }: KnownSpace): boolean {
   return state === 'stored' || state === 'begun'
-}
-
-function checkName(name: unknown): asserts name is string {
-  if (typeof name !== 'string' || name === '') {
-    const given = name === '' ? 'an empty one' : nameOf(name)
-    throw invalid(`The name of a space must be a string that is not empty, not ${given}.`)
-  }
-  const bytes = Buffer.byteLength(name)
-  if (bytes > nameBytesMax) {
-    throw invalid(`The name of a space is limited to ${nameBytesMax} bytes of utf8; this one has ${bytes}.`)
-  }
-  if (!isWellFormed(name)) throw invalid('The name of a space has a lone surrogate, which utf8 cannot hold.')
 }

@@ -68,6 +68,11 @@ export class Attempt implements TransactionReads {
     return pending
   }
 
+  /** The spaces that the attempt has used. */
+  get spaces(): Iterable<KnownSpace> {
+    return this.#pending.keys()
+  }
+
   get hasWrites(): boolean {
     return [...this.#pending.values()].some((pending) => !pending.isEmpty)
   }

@@ -37,6 +37,8 @@ export interface TransactionsContext {
   readonly turn: Turn
   /** The maximum number of entries that a transaction may read. */
   readonly entriesMax: number
+  /** In an attached thread: lets the owner check and write an attempt. Resolves to false after a conflict. */
+  readonly commit?: (attempt: Attempt, sync: boolean, prepared: Batch | undefined) => Promise<boolean>
 }
 
 /** @internal */
@@ -82,7 +84,12 @@ export class Transactions {
   ): Promise<{ readonly result: Result } | undefined> {
     await admission?.wait()
     const { writer, spaces, now, entriesMax, turn } = this.#context
-    for (let waiting = writer.settle(); waiting !== undefined; waiting = writer.settle()) await waiting
+    for (let waiting = writer.settle(); waiting !== undefined; waiting = writer.settle()) {
+      await waiting
+      // The snapshot of an attached thread leaves out the writes that were made meanwhile.
+      if (this.#context.commit !== undefined) break
+      writer.settleDeferred()
+    }
     const snapshot = this.#context.snapshot()
     try {
       const attempt = new Attempt(new ReadSet(entriesMax), snapshot, spaces, now, turn)
@@ -102,9 +109,10 @@ export class Transactions {
 
   async #commit(attempt: Attempt, sync: boolean, admission: Admission | undefined): Promise<boolean> {
     if (!attempt.hasWrites) return true
-    const { spaces, decisions, lastSequence } = this.#context
+    const { spaces, decisions, lastSequence, commit } = this.#context
     const prepared = await attempt.writeMany()
     await admission?.wait()
+    if (commit !== undefined) return commit(attempt, sync, prepared)
     const written = await decisions.run((tier): Fetch | { readonly done: Promise<void> | undefined } => {
       const isUntouched = attempt.readSet.isTimeless && lastSequence() === attempt.sequence
       const failed = isUntouched ? undefined : decisions.firstFailed(attempt.readSet.checks(), tier)

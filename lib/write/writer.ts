@@ -9,6 +9,8 @@ import { VarveError } from '../base/errors.ts'
 import type { Spans } from '../base/spans.ts'
 import { Batch } from '../bytes/batch.ts'
 import { limits } from '../options/options.ts'
+import { Completion } from './completion.ts'
+import type { Derived } from './derived.ts'
 import { durablePart, type Group, newGroup } from './group.ts'
 import { GroupWriter, type GroupWriterContext } from './group-writer.ts'
 import { WriteLane } from './lane.ts'
@@ -22,6 +24,9 @@ export interface WriterContext extends GroupWriterContext {
 // per call.
 const settled = Promise.resolve()
 
+/** The cost of an operation on an indexed space, in point reads. */
+const deferredWeight = 8
+
 export class Writer {
   readonly #context: WriterContext
   #batch = new Batch()
@@ -31,6 +36,8 @@ export class Writer {
   readonly #groups: GroupWriter
   /** The last sequence of the groups in the lane. */
   #laneSequence = 0
+  /** The number of batches in the lane whose derived operations are not known yet. */
+  #deferred = 0
   #closed = false
 
   constructor(context: WriterContext) {
@@ -116,6 +123,63 @@ export class Writer {
     return this.#join(sync)
   }
 
+  /** `batch` in a database with indexes. `each` returns the indexed spaces that it has written into. */
+  derivedBatch(
+    each: (batch: Batch) => ReadonlyMap<number, Derived> | undefined,
+    sync: boolean,
+    begun?: Batch
+  ): Promise<void> {
+    const refusal = this.#refusal()
+    if (refusal !== undefined) return Promise.reject(refusal)
+    // Deriving reads the result of the open group.
+    const isNext = this.settle() === undefined
+    const batch = begun ?? this.#batch
+    if (begun === undefined) batch.beginBatch()
+    try {
+      const spaces = each(batch)
+      const { refusal: full } = this.#context.health
+      if (full !== undefined && batch.puts > 0) throw full
+      if (spaces !== undefined) {
+        const completion = new Completion(batch, spaces)
+        if (completion.prepare(isNext) !== undefined || !isNext) return this.#defer(completion, sync)
+        completion.finish()
+      }
+    } catch (error) {
+      batch.reset()
+      throw error
+    }
+    batch.endBatch()
+    this.#batch = batch
+    return this.#join(sync)
+  }
+
+  #defer(completion: Completion, sync: boolean): Promise<void> {
+    const { batch } = completion
+    const group = newGroup()
+    group.isDurable = sync || this.#context.durability === 'sync'
+    group.weight = batch.operations * deferredWeight
+    const result = group.isDurable ? durablePart(group) : group.written
+    const writeNow = (): void => {
+      this.#deferred--
+      try {
+        if (this.failure !== undefined) throw this.failure
+        completion.finish()
+        batch.finish()
+        this.#laneSequence += batch.operations
+        this.#groups.write(group, batch)
+      } catch (error) {
+        group.reject(error as Error)
+        group.rejectDurable(error as Error)
+      }
+    }
+    // Many small batches may wait at once.
+    this.#batch = new Batch(512)
+    this.#laneSequence = this.#submittedSequence()
+    this.#deferred++
+    this.#groups.track(this.#lane.add({ weight: group.weight, prepare: () => completion.prepare(true), writeNow }))
+    return result
+  }
+
   /**
    * Submits the open group, so that a read that begins next sees it. Returns a promise if a thread still has to apply
    * it.
@@ -135,9 +199,15 @@ export class Writer {
     this.#lane.writeNow()
   }
 
+  /** Blocks until the batches are applied that wait for their derived operations. */
+  settleDeferred(): void {
+    if (this.#deferred > 0) this.settleSync()
+  }
+
   /** The sequence of the last write call. It may not be applied yet. */
   lastSequence(): number {
     this.settle()
+    this.settleDeferred()
     return this.#submittedSequence()
   }
 
@@ -203,8 +273,7 @@ export class Writer {
     this.#laneSequence = this.#submittedSequence() + batch.operations
     const written = this.#lane.add({
       weight: batch.operations,
-      isLarge,
-      start: () => this.#groups.writeOnThread(group, batch),
+      start: isLarge ? () => this.#groups.writeOnThread(group, batch) : undefined,
       writeNow: () => this.#groups.write(group, batch)
     })
     this.#groups.track(written)

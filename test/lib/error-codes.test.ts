@@ -120,6 +120,11 @@ const provocations: Readonly<Record<ErrorCode, () => Promise<unknown>>> = {
     await using db = await open(path, { readOnly: true })
     return await db.put('a', '1')
   },
+  async VARVE_OWNER_ONLY() {
+    await using owner = await open(scratch())
+    await using db = await open(owner.path, { attach: true })
+    return await db.flush()
+  },
   async VARVE_CLOSED() {
     const db = await open(scratch())
     await db.close()

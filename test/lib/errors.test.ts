@@ -24,7 +24,7 @@ describe('opening', () => {
     const error = await failureOf(() => open(path))
     expect(error).toMatchObject({ name: 'VarveError', code: 'VARVE_LOCKED', file: path })
     expect(error.message).toContain(`process ${process.pid}`)
-    expect((await failureOf(() => open(path, { readOnly: true }))).code).toBe('VARVE_LOCKED')
+    expect((await failureOf(() => open(path, { readOnly: true, lock: true }))).code).toBe('VARVE_LOCKED')
     await db.put('a', 'still mine')
   })
 

@@ -207,7 +207,7 @@ describe('readOnly', () => {
     const before = readdirSync(path).sort()
     {
       await using one = await open(path, { readOnly: true })
-      await using two = await open(path, { readOnly: true })
+      await using two = await open(path, { readOnly: true, lock: true })
       expect(await one.get('last')).toBe('in the log')
       expect((await two.keys().all()).length).toBe(201)
       using snapshot = one.snapshot()

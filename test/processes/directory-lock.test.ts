@@ -59,7 +59,7 @@ test('the error names the process and host of the writer', async () => {
   const writer = await hold(path)
   const named = `process ${writer.pid} on ${hostname()}.`
   expect(await refusalOf(path)).toContain(named)
-  expect(await refusalOf(path, { readOnly: true })).toContain(named)
+  expect(await refusalOf(path, { readOnly: true, lock: true })).toContain(named)
   await writer.end('SIGKILL')
   await (await open(path)).close()
 })
@@ -72,12 +72,12 @@ test.runIf(skipUnless('lock readers', isLinux, 'only Linux tells who reads'))(
     const killed = await hold(path)
     await killed.end('SIGKILL')
     // The LOCK file still has the content of the killed writer.
-    const first = await hold(path, { readOnly: true })
+    const first = await hold(path, { readOnly: true, lock: true })
     expect(await refusalOf(path)).toContain(`process ${first.pid} on ${hostname()}, to read it.`)
     // Readers must work without write permission for the directory.
     chmodSync(path, 0o555)
-    const second = await hold(path, { readOnly: true })
-    await using here = await open(path, { readOnly: true })
+    const second = await hold(path, { readOnly: true, lock: true })
+    await using here = await open(path, { readOnly: true, lock: true })
     const message = await refusalOf(path)
     expect(message).toMatch(/by processes \d+, \d+ and \d+ on .*, to read it\./)
     for (const pid of [first.pid, second.pid, process.pid]) expect(message).toContain(String(pid))

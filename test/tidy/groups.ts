@@ -29,9 +29,21 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib/compaction',
     'lib/read'
   ],
-  'lib/indexes': ['lib/base', 'lib/bytes', 'lib/log', 'lib/read', 'lib/write'],
+  'lib/indexes': ['lib/base', 'lib/bytes', 'lib/disk', 'lib/log', 'lib/read', 'lib/write'],
   'lib/changes': ['lib/base', 'lib/bytes', 'lib/disk', 'lib/log', 'lib/read', 'lib/write', 'lib/indexes'],
+  'lib/threads': [
+    'lib/base',
+    'lib/bytes',
+    'lib/disk',
+    'lib/options',
+    'lib/log',
+    'lib/tree',
+    'lib/compaction',
+    'lib/read',
+    'lib/write'
+  ],
   'lib/database': [
+    'lib/threads',
     'lib/indexes',
     'lib/changes',
     'lib/base',
@@ -70,7 +82,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib/write',
     'lib/database'
   ],
-  'lib/adapters': ['lib'],
+  'lib/adapters': ['lib', 'lib/options'],
 
   'server/protocol': ['lib/base'],
   'server/net': [],

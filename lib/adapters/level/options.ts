@@ -3,33 +3,22 @@
 
 import { type AbstractDatabaseOptions, AbstractSnapshot } from 'abstract-level'
 import type { AnyOperation, ExpiryOptions, OpenOptions, Snapshot } from '../../index.ts'
+import { optionNames } from '../../options/options.ts'
 
 /** The formats in which abstract-level passes encoded keys and values. varve has encodings with the same names. */
 export type Format = 'utf8' | 'buffer' | 'view'
 /** An encoded key or value. */
 export type Data = string | Buffer | Uint8Array
 
-const passedOn = [
-  'durability',
-  'syncIntervalMs',
-  'memoryBytes',
-  'memtableBytes',
-  'blockCacheBytes',
-  'tableBytes',
-  'historyBytes',
-  'logExpiries',
-  'readThreads',
-  'readOnly',
-  'limits',
-  'logger',
-  'events',
-  'clock'
-] as const
+/** abstract-level has options of these names, or `openOptionsOf` converts them. */
+const converted = ['keyEncoding', 'valueEncoding', 'createIfMissing', 'errorIfExists', 'compression'] as const
+type PassedOn = Exclude<keyof OpenOptions, (typeof converted)[number]>
+const passedOn = optionNames.filter((name) => !converted.some((one) => one === name)) as PassedOn[]
 
 /** The options of abstract-level, those of varve's `open`, and those of classic-level that varve has, too. */
 export interface VarveLevelOptions<Key, Value>
   extends AbstractDatabaseOptions<Key, Value>,
-    Pick<OpenOptions, (typeof passedOn)[number]> {
+    Pick<OpenOptions, PassedOn> {
   /** true means 'lz4', and false means 'none'. */
   readonly compression?: OpenOptions['compression'] | boolean
   /** classic-level's name of `blockCacheBytes`. */

@@ -25,7 +25,7 @@ export async function databaseFindings(directory: string): Promise<readonly Find
 async function lockFinding(directory: string): Promise<Finding> {
   const { open } = await import('../../../lib/index.ts')
   try {
-    const database = await open(directory, { readOnly: true })
+    const database = await open(directory, { readOnly: true, lock: true })
     try {
       const { log, levels } = database.stats()
       const bytes = levels.reduce((total, level) => total + level.bytes, 0)

@@ -14,7 +14,11 @@ export async function withDirectory<T>(
 ): Promise<T> {
   const { open } = await import('../../../lib/index.ts')
   try {
-    const db = await open(dir, { keyEncoding: 'buffer', valueEncoding: 'buffer', readOnly })
+    const db = await open(dir, {
+      keyEncoding: 'buffer',
+      valueEncoding: 'buffer',
+      ...(readOnly && { readOnly, lock: true })
+    })
     try {
       return await use(db)
     } finally {

@@ -81,3 +81,52 @@ test('a feed fails instead of yielding a change that cannot be synced', async ()
   expect((await failureOf(() => feed.next())).code).toMatch(/^VARVE_(IO_ERROR|POISONED)$/)
   await db.close().catch(() => undefined)
 })
+
+test('a write leaves the reading of old values to read threads, and later calls keep their order', async () => {
+  await using db = (await cold({ blockCacheBytes: 8 << 20 })).db
+  const { records } = db.stats().writes
+  const calls = [
+    db.put('k7', 'moved'),
+    db.put('k1500', 'v7', { sync: true }),
+    failureOf(() => db.put('new', 'v900')).then(({ code }) => code),
+    db.deleteRange({ prefix: 'k40' }),
+    db.putIf('k7', 'v400', { value: 'moved' }),
+    db.get('k1500')
+  ]
+  expect(db.stats().writes.records).toBe(records)
+  expect(await Promise.all(calls)).toEqual([undefined, undefined, 'VARVE_DUPLICATE_KEY', undefined, true, 'v7'])
+  expect(await db.index('value', whole, { unique: true }).verify()).toMatchObject({ ok: true, entries: 1989 })
+})
+
+test('a snapshot, getSync and close do not overtake a write that waits for the disk', async () => {
+  const { fs, db } = await cold()
+  void db.put('k7', 'first')
+  const snapshot = db.snapshot()
+  void db.put('k900', 'second')
+  expect([db.getSync('k900'), ...(await db.getMany(['k7', 'k900'], { snapshot }))]).toEqual(['second', 'first', 'v900'])
+  void db.put('k1500', 'third')
+  await db.close()
+  await using reopened = await openMemory(fs)
+  expect(await reopened.index('value', whole, { unique: true }).get('third')).toBe('third')
+})
+
+test('a decision ends after getSync has applied the writes behind a large batch', async () => {
+  await using db = await openMemory(native.memoryFileSystem())
+  void db.put('long', 'v'.repeat(1 << 20))
+  void db.put('n', '1')
+  expect([db.getSync('n'), await db.increment('n')]).toEqual(['1', 2])
+})
+
+test.each([new Date(), new Set(['v7'])])('a query refuses the condition %o', async (value) => {
+  await using db = (await cold()).db
+  expect((await failureOf(() => db.query({ where: { value: value as never } }))).code).toBe('VARVE_INVALID_ARGUMENT')
+})
+
+test.each([true, false])('a lookup finds any primary key with unique: %s', async (unique) => {
+  await using db = await openMemory(native.memoryFileSystem())
+  const index = db.index('value', Number, { unique })
+  await index.ready
+  const keys = ['', 'ä', '\ufffd', '\ufeffa', 'a\0', 'k'.repeat(5000), Uint8Array.of(255)]
+  for (const [i, key] of keys.entries()) await db.put(Buffer.from(key), `${-i - 1}`, { keyEncoding: 'buffer' })
+  for (const i of keys.keys()) expect(await index.get(-i - 1)).toBe(`${-i - 1}`)
+})

@@ -168,3 +168,17 @@ test('1000 queries are right and read at most twice the entries of the best plan
   }
   expect([...plans].sort()).toEqual(['0 in order', '0 sorted', '1 in order', '1 sorted', '2 in order'])
 })
+
+test('a lookup finds the first entry of its key in any memtable or table', async () => {
+  const { below } = drawsOf(randomOf(seedOf('indexes')))
+  await using db = await openMemory(native.memoryFileSystem())
+  const index = db.index('term', (value) => value[0])
+  await index.ready
+  for (let step = 0; step < 600; step++) {
+    const [key, term] = [`k${below(20)}`, `${below(10)}`]
+    await (below(5) === 0 ? db.del(key) : db.put(key, `${below(10)} ${key}`))
+    if (below(200) === 0) await db.clear()
+    if (below(15) === 0) await db.flush()
+    expect(await index.get(term)).toBe((await db.values().all()).find((value) => value[0] === term))
+  }
+})

@@ -13,7 +13,7 @@ export async function withWorkingCopy<Result>(
   work: (database: Database<Buffer, Buffer>) => Promise<Result>
 ): Promise<Result> {
   // Its lock keeps the server from starting meanwhile.
-  await using _original = await open(directory, { readOnly: true })
+  await using _original = await open(directory, { readOnly: true, lock: true })
   // Tables can be linked only within their file system, but that may be read-only.
   const copy = await mkdtemp(join(directory, prefix)).catch(() => mkdtemp(join(tmpdir(), prefix)))
   try {

@@ -1,0 +1,180 @@
+// AttachedParts: the parts of a database that another thread owns. It has no files. Its engine shows the memtables and
+// tables of the owner, and moves to their latest state at the start of each call. Its writes go to the owner.
+
+import native from '#native'
+import { VarveError } from '../base/errors.ts'
+import { Disk, isNotFound } from '../disk/fs.ts'
+import { IndexedSpace } from '../indexes/indexed-space.ts'
+import type { Environment, Settings } from '../options/options.ts'
+import type { Point } from '../read/pins.ts'
+import { Link, ownerClosed } from '../threads/link.ts'
+import { sharedName } from '../threads/messages.ts'
+import { commitRemotely, RemoteConditional } from '../threads/remote-decisions.ts'
+import { RemoteSpaces, RemoteWriter } from '../threads/remote-writes.ts'
+import { SharedPins } from '../threads/shared-pins.ts'
+import { Alarm } from '../tree/alarm.ts'
+import { emptyVersion } from '../tree/version.ts'
+import { Transactions } from '../write/transactions.ts'
+import { closeParts } from './closing.ts'
+import { unlocked } from './live-recovery.ts'
+import { Parts } from './parts.ts'
+import type { Recovered } from './recovery.ts'
+
+/** The bits of `native.catchUp`. */
+const [newView, newSystem, closed] = [1, 2, 4]
+/** How often an idle thread releases the view that it has read last. */
+const tickMs = 1_000
+const nothing = (): undefined => undefined
+
+export class AttachedParts extends Parts {
+  override readonly writer: RemoteWriter
+  override readonly spaces: RemoteSpaces
+  override readonly conditional: RemoteConditional
+  override readonly transactions: Transactions
+  override readonly pins: SharedPins
+  readonly #port: native.Port
+  readonly #link: Link
+  readonly #alarm = new Alarm(() => this.#tick())
+  #viewNumber = 0
+  /** Whether the names of spaces and the records of indexes have to be read again. */
+  #isOutdated = true
+  #hasOwnerClosed = false
+
+  static async open(directory: string, settings: Settings, environment: Environment): Promise<AttachedParts> {
+    const outside = new Disk(environment.fs, environment.executor)
+    const name = await sharedName(outside, directory).catch((error) => {
+      throw isNotFound(error) ? noOwner(directory) : error
+    })
+    const disk = await outside.hold(directory)
+    const engine = native.createEngine(disk.executor, disk.fs, 0)
+    const port = native.openPort(engine, name, false, () => parts.#link.receive())
+    if (port === undefined) {
+      native.release(engine)
+      disk.release()
+      throw noOwner(directory)
+    }
+    const parts: AttachedParts = new AttachedParts(directory, settings, environment, emptyState(disk, engine), port)
+    return parts
+  }
+
+  private constructor(
+    directory: string,
+    settings: Settings,
+    environment: Environment,
+    empty: Recovered,
+    port: native.Port
+  ) {
+    super(directory, settings, environment, empty)
+    const { time, emit } = this
+    this.#port = port
+    this.#link = new Link({
+      port,
+      isDurable: settings.durability === 'sync',
+      onReplies: (timeMs) => {
+        time.reach(timeMs)
+        this.#catchUpQuietly()
+      },
+      onOwnerClosed: () => {
+        this.#hasOwnerClosed = true
+        void closeParts(this)
+      }
+    })
+    const ageMsMax = settings.limits.snapshotAgeMaxMs
+    this.pins = new SharedPins({ clock: time.local, ageMsMax, emit, onClosed: nothing, onRefreshed: nothing }, port)
+    this.writer = new RemoteWriter(this.writerContext(), this.#link)
+    this.spaces = new RemoteSpaces(this.spacesContext(), this.#link)
+    this.conditional = new RemoteConditional(this)
+    this.transactions = new Transactions({
+      ...this.transactionsContext(),
+      commit: (attempt, sync, prepared) => commitRemotely(this.spaces, attempt, sync, prepared)
+    })
+    this.endSharing = async () => {
+      this.#alarm.end()
+      this.pins.forgetPort()
+      native.release(port)
+    }
+    this.#alarm.set(tickMs)
+  }
+
+  /** Resolves when the owner has answered. */
+  async greet(): Promise<void> {
+    await this.#link.request({ type: 'attach' }, false)
+    this.#isOutdated = true
+    this.checkOpen()
+  }
+
+  #catchUp(): void {
+    const news = native.catchUp(this.#port)
+    if (news & closed) throw ownerClosed()
+    if (news & newView) {
+      this.#viewNumber++
+      this.pins.noteView()
+    }
+    if (news & newSystem) this.#isOutdated = true
+    if (!this.#isOutdated) return
+    this.spaces.follow()
+    IndexedSpace.follow(this)
+    this.#isOutdated = false
+  }
+
+  #catchUpQuietly(): void {
+    try {
+      this.#catchUp()
+    } catch {
+      // The next call meets the error again and reports it.
+    }
+  }
+
+  #tick(): void {
+    this.pins.dropReserved()
+    this.#catchUpQuietly()
+    this.#alarm.set(tickMs)
+  }
+
+  override get viewNumber(): number {
+    return this.#viewNumber
+  }
+
+  override checkOpen(): void {
+    if (this.#hasOwnerClosed) throw ownerClosed()
+    super.checkOpen()
+    this.#catchUp()
+  }
+
+  override checkWritable(): void {
+    super.checkOwner()
+  }
+
+  override checkOwner(): void {
+    this.checkNotAttached()
+  }
+
+  override checkNotAttached(): never {
+    this.checkOpen()
+    throw new VarveError(
+      'VARVE_OWNER_ONLY',
+      'An attached thread only reads and writes entries. Make this call in the thread that opened the database without attach.'
+    )
+  }
+
+  override now(): Point {
+    const point = this.pins.reserve(this.time.now())
+    this.time.reach(point.timeMs)
+    this.#catchUp()
+    return point
+  }
+}
+
+function emptyState(disk: Disk, engine: native.Engine): Recovered {
+  const position = { ...emptyVersion.flushed, hardTerm: 0, hardVote: 0, hardCommit: 0, syncedIndex: 0 }
+  native.openWal(engine, position, new Uint8Array(0))
+  const memtable = native.createMemtable(engine, 16 << 10)
+  return unlocked({ disk, engine, memtable, version: emptyVersion, tables: new Map(), cut: null })
+}
+
+const noOwner = (directory: string): VarveError =>
+  new VarveError(
+    'VARVE_NOT_FOUND',
+    `No thread of this process has ${directory} open for writing. Open it without attach first. Other processes can read it with readOnly.`,
+    { file: directory }
+  )

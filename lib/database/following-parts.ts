@@ -1,0 +1,109 @@
+// FollowingParts: the parts of a read-only database that holds no lock. `refresh` replaces its state by the one that the
+// writer has reached.
+
+import native from '#native'
+import { VarveError } from '../base/errors.ts'
+import { History, type LogRecord } from '../changes/history.ts'
+import { identityName } from '../disk/files.ts'
+import { Disk } from '../disk/fs.ts'
+import { checkIdentity } from '../disk/identity.ts'
+import { IndexedSpace } from '../indexes/indexed-space.ts'
+import type { Environment, Settings } from '../options/options.ts'
+import { KeptView } from '../read/kept-view.ts'
+import { ManifestTail } from '../tree/manifest-tail.ts'
+import { Tree } from '../tree/tree.ts'
+import { type LiveContext, LiveRecovery, type LiveState, unlocked } from './live-recovery.ts'
+import { Parts } from './parts.ts'
+import { enter } from './recovery.ts'
+
+const nothing = (): void => undefined
+
+// The replay has verified every record. So one that is invalid later was overwritten by the writer.
+class FollowedHistory extends History {
+  override read(index: number, bytesMax: number): LogRecord[] {
+    try {
+      return super.read(index, bytesMax)
+    } catch (cause) {
+      if (!(cause instanceof VarveError && cause.code === 'VARVE_CORRUPTION')) throw cause
+      const text = 'The writer has reused a part of the log. Call refresh(), and start the feed again.'
+      throw new VarveError('VARVE_HISTORY_GONE', text, { cause })
+    }
+  }
+}
+
+export class FollowingParts extends Parts {
+  declare tree: Tree
+  override readonly history: History = new FollowedHistory(this)
+  readonly #context: LiveContext
+  #last: Promise<void> = Promise.resolve()
+  /** The refresh that has not begun yet. All calls until then share it. */
+  #next: Promise<void> | undefined
+
+  /** Resolves to undefined for the directory of a cluster member, which can be read only under its lock. */
+  static async open(directory: string, settings: Settings, environment: Environment): Promise<Parts | undefined> {
+    const disk = await enter(new Disk(environment.fs, environment.executor), directory, settings)
+    const engine = native.createEngine(disk.executor, disk.fs, settings.blockCacheBytes)
+    const context = { disk, directory, settings, engine, manifests: new ManifestTail() }
+    let parts: Parts | undefined
+    try {
+      if ((await disk.list(directory)).includes(identityName)) await checkIdentity(disk, directory)
+      const state = await new LiveRecovery(context).run()
+      if (state !== 'member') parts = new FollowingParts(context, environment, state)
+      return parts
+    } finally {
+      if (parts === undefined) for (const handle of [engine, disk.fs]) native.release(handle)
+    }
+  }
+
+  private constructor(context: LiveContext, environment: Environment, state: LiveState) {
+    const { disk, directory, settings, engine } = context
+    adoptLog(engine, state)
+    super(directory, settings, environment, unlocked({ ...state, disk, engine }))
+    this.#context = context
+    this.endSharing = () => this.#last
+  }
+
+  refresh(): Promise<void> {
+    this.#next ??= this.#last.then(() => {
+      this.#next = undefined
+      return this.#refresh()
+    })
+    this.#last = this.#next.catch(nothing)
+    return this.#next
+  }
+
+  async #refresh(): Promise<void> {
+    const { engine, directory, settings, tree } = this
+    this.checkOpen()
+    const tables = tree.openFiles().map((file) => [file, tree.table(file.number)] as const)
+    const state = await new LiveRecovery(this.#context, tables).run()
+    if (state === 'member') {
+      const text = `${directory} has become that of a member of a cluster. Read it through the server.`
+      throw new VarveError('VARVE_MEMBER', text, { file: directory })
+    }
+    this.#keepForReaders()
+    adoptLog(engine, state)
+    this.tree = new Tree({ ...settings, engine, directory }, state.version, state.tables, state.memtable)
+    native.release(tree.memtable)
+    for (const [{ number }, table] of tables) if (state.tables.get(number) !== table) native.release(table.handle)
+    this.time.reach(this.log.state().timeMs)
+    this.spaces.follow()
+    IndexedSpace.follow(this)
+  }
+
+  // The writer knows nothing of the snapshots of this process, so its new tables may lack the entries that they see.
+  #keepForReaders(): void {
+    const { disk, engine } = this.#context
+    const own = native.createEngine(disk.executor, disk.fs, 0)
+    native.adoptWal(own, engine)
+    this.tree.showTo(own)
+    const view = new KeptView(own, nothing)
+    for (const pinned of this.pins.live()) pinned.keep(view)
+    view.endIfFree()
+  }
+}
+
+function adoptLog(engine: native.Engine, { replayed }: LiveState): void {
+  native.adoptWal(engine, replayed)
+  native.release(replayed)
+}

@@ -1,0 +1,98 @@
+// Host: the owner's side of a shared database. It runs the requests of attached threads in the order of their arrival,
+// and reports their snapshots to flush and compaction.
+
+import native from '#native'
+import type { IdleMaintenance } from '../compaction/idle-maintenance.ts'
+import type { Time } from '../log/time.ts'
+import type { Pins } from '../read/pins.ts'
+import { Alarm } from '../tree/alarm.ts'
+import type { Sweeper } from '../tree/sweeper.ts'
+import { HostedCalls, type HostedCallsContext } from './hosted-calls.ts'
+import { noBytes, type Replies, type Requests, type Result, type SentError, sentError } from './messages.ts'
+
+export interface HostContext extends HostedCallsContext {
+  readonly engine: native.Engine
+  readonly pins: Pins
+  readonly time: Time
+  readonly sweeper: Sweeper
+  readonly idleMaintenance: IdleMaintenance
+  position(): { readonly timeMs: number }
+}
+
+const tickMs = 1_000
+/** A longer batch is copied in slices, between which the event loop continues. */
+const shortBatchBytesMax = 16 << 10
+
+export class Host {
+  readonly #context: HostContext
+  readonly #calls: HostedCalls
+  readonly #port: native.Port
+  readonly #attached = new Set<number>()
+  readonly #replying = new Set<Promise<void>>()
+  readonly #alarm = new Alarm(() => this.#tick())
+  #starting: Promise<void> = Promise.resolve()
+  #isClosed = false
+
+  constructor(context: HostContext, name: string) {
+    this.#context = context
+    this.#calls = new HostedCalls(context)
+    this.#port = native.openPort(context.engine, name, true, () => this.#receive()) as native.Port
+    context.pins.ofOtherThreads = () => native.sharedPins(this.#port, context.position().timeMs)
+  }
+
+  #receive(): void {
+    if (this.#isClosed) return
+    for (const { from, text, bytes } of native.takeMessages(this.#port)) {
+      if (text === '') this.#attached.delete(from)
+      else {
+        this.#attached.add(from)
+        this.#starting = this.#starting.then(() => this.#start(from, JSON.parse(text) as Requests, bytes))
+      }
+    }
+    this.#alarm.set(tickMs)
+  }
+
+  // Resolves when all calls of the message have begun.
+  async #start(from: number, { id, calls, names }: Requests, bytes: Buffer): Promise<void> {
+    const results: (Promise<Result | SentError> | SentError)[] = []
+    let start = 0
+    for (const [call, sync, end] of calls) {
+      const request = { call, sync, names, payload: bytes.subarray(start, end) }
+      try {
+        const isLong = end - start > shortBatchBytesMax && (call.type === 'write' || call.type === 'commit')
+        const copied = isLong ? await this.#calls.copy(request) : undefined
+        results.push(this.#calls.run(request, copied).then(resultOf, sentError))
+      } catch (error) {
+        results.push(sentError(error))
+      }
+      const pause = this.#context.turn.spend(2 + ((end - start) >>> 6))
+      if (pause !== undefined) await pause
+      start = end
+    }
+    const replying = Promise.all(results).then((settled) => {
+      const replies: Replies = { id, results: settled, timeMs: this.#context.time.now() }
+      native.postMessage(this.#port, from, JSON.stringify(replies), noBytes)
+      this.#replying.delete(replying)
+    })
+    this.#replying.add(replying)
+  }
+
+  // Attached threads release views and snapshots without a message.
+  #tick(): void {
+    void this.#context.sweeper.sweep()
+    this.#context.idleMaintenance.noteClosed()
+    if (this.#attached.size > 0) this.#alarm.set(tickMs)
+  }
+
+  /** Answers the requests that have begun. So a request without an answer has written nothing. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#alarm.end()
+    await this.#starting
+    await Promise.all(this.#replying)
+    this.#context.pins.ofOtherThreads = undefined
+    native.release(this.#port)
+  }
+}
+
+const resultOf = (value: unknown): Result => (value ?? null) as Result

@@ -1,0 +1,122 @@
+// HostedCalls: runs a request of an attached thread through the owner's write path, which creates spaces and maintains
+// indexes as it does for the owner's own writes.
+
+import { VarveError } from '../base/errors.ts'
+import { Batch } from '../bytes/batch.ts'
+import { type LoggedOperation, operationsOf } from '../bytes/batch-reader.ts'
+import type { Turn } from '../read/turn.ts'
+import type { Conditional } from '../write/conditional.ts'
+import { type Decisions, Fetch } from '../write/decisions.ts'
+import { never } from '../write/expiry.ts'
+import type { KnownSpace, Spaces } from '../write/spaces.ts'
+import type { Writer } from '../write/writer.ts'
+import { type Call, type Requests, receivedCheck, type SentCheck } from './messages.ts'
+
+export interface HostedCallsContext {
+  readonly writer: Writer
+  readonly spaces: Spaces
+  readonly conditional: Conditional
+  readonly decisions: Decisions
+  readonly turn: Turn
+  checkWritable(): void
+}
+
+interface Request {
+  readonly call: Call
+  readonly sync: boolean
+  readonly names: Requests['names']
+  readonly payload: Uint8Array
+}
+
+/** The operations of a request with the owner's ids, and their spaces. */
+interface Copied {
+  readonly batch: Batch
+  readonly spaces: ReadonlySet<KnownSpace>
+}
+
+type Put = Extract<LoggedOperation, { type: 'put' }> & { readonly value: Uint8Array }
+type Del = Extract<LoggedOperation, { type: 'del' }>
+
+export class HostedCalls {
+  readonly #context: HostedCallsContext
+  #spacesById = new Map<number, KnownSpace>()
+
+  constructor(context: HostedCallsContext) {
+    this.#context = context
+  }
+
+  /** May throw instead of rejecting. */
+  run(request: Request, copied: Copied | undefined): Promise<unknown> {
+    const { writer, spaces, conditional } = this.#context
+    const { call, sync } = request
+    this.#context.checkWritable()
+    if (call.type === 'write') return this.#write(request, copied)
+    if (call.type === 'commit') return this.#commit(request, call.checks, copied)
+    if (call.type === 'drop') return spaces.drop(call.name, sync)
+    // A write that began before the thread attached does not tell it of new spaces, so it has to end first.
+    if (call.type === 'attach') return writer.settle() ?? Promise.resolve()
+    const [first, second] = [...operationsOf(request.payload, true)] as [Put | Del, Put]
+    const place = { space: this.#spaceOf(first.space, request), key: first.key }
+    if (call.type === 'increment') return conditional.increment(place, call.by, sync)
+    if (call.type === 'expireAt') return conditional.expireAt(place, call.timeMs, sync)
+    const expected = call.expected === 'value' ? { value: second.value } : call.expected
+    if (first.type === 'del') return conditional.delIf(place, expected, sync)
+    return conditional.putIf(place, expected, first.value, first.expiresAt ?? never, sync)
+  }
+
+  /** Prepares a long batch without holding the event loop. */
+  async copy(request: Request): Promise<Copied> {
+    const copied = { batch: new Batch(), spaces: new Set<KnownSpace>() }
+    copied.batch.beginBatch()
+    for (const operation of operationsOf(request.payload, true)) {
+      const space = this.#spaceOf(operation.space, request)
+      copied.spaces.add(space)
+      add(copied.batch, space.id, operation)
+      const pause = this.#context.turn.spend(1)
+      if (pause !== undefined) await pause
+    }
+    return copied
+  }
+
+  #write(request: Request, copied: Copied | undefined): Promise<void> {
+    const { spaces } = this.#context
+    if (copied !== undefined) return spaces.write((_, into) => copied.spaces.forEach(into), request.sync, copied.batch)
+    return spaces.write((batch, into) => {
+      for (const operation of operationsOf(request.payload, true)) {
+        const space = this.#spaceOf(operation.space, request)
+        into(space)
+        add(batch, space.id, operation)
+      }
+    }, request.sync)
+  }
+
+  // Resolves to false after a conflict.
+  async #commit(request: Request, sent: readonly SentCheck[], copied: Copied | undefined): Promise<boolean> {
+    const { decisions } = this.#context
+    const written = await decisions.run((tier): Fetch | { readonly done: Promise<void> } | undefined => {
+      const checks = sent.map((check) => receivedCheck(check, this.#spaceOf(check[0], request).id))
+      const failed = decisions.firstFailed(checks, tier)
+      if (failed instanceof Fetch) return failed
+      return failed === undefined ? { done: this.#write(request, copied) } : undefined
+    })
+    await written?.done
+    return written !== undefined
+  }
+
+  #spaceOf(id: number, { names }: Request): KnownSpace {
+    const { spaces } = this.#context
+    if (id === spaces.default.id) return spaces.default
+    const name = names[id]
+    if (name !== undefined) return spaces.of(name)
+    if (!this.#spacesById.has(id)) this.#spacesById = new Map(spaces.some(spaces.count).map((one) => [one.id, one]))
+    const space = this.#spacesById.get(id)
+    if (space !== undefined) return space
+    throw new VarveError('VARVE_CLOSED', 'The space was dropped. db.space(name) gives a new one of that name.')
+  }
+}
+
+function add(batch: Batch, space: number, operation: LoggedOperation): void {
+  if (operation.type === 'put') batch.put(space, operation.key, operation.value as Uint8Array, operation.expiresAt)
+  else if (operation.type === 'del') batch.del(space, operation.key)
+  else batch.deleteRange(space, operation.range.gte, operation.range.lt ?? null)
+}

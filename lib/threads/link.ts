@@ -1,0 +1,124 @@
+// Link: an attached thread's connection to the owner. The requests of one turn of the event loop share a message.
+
+import native from '#native'
+import { VarveError } from '../base/errors.ts'
+import { Batch } from '../bytes/batch.ts'
+import { frameStartBytes } from '../bytes/frame.ts'
+import { limits } from '../options/options.ts'
+import { type Call, ownerPort, type Replies, type Requests, type Result, receivedError } from './messages.ts'
+
+export interface LinkOptions {
+  readonly port: native.Port
+  /** true: every write waits for the disk. */
+  readonly isDurable: boolean
+  /** Called with the owner's time, before the callers get their answers. */
+  readonly onReplies: (timeMs: number) => void
+  readonly onOwnerClosed: () => void
+}
+
+interface Waiter {
+  readonly resolve: (result: Result | undefined) => void
+  readonly reject: (error: Error) => void
+}
+
+export const ownerClosed = (): VarveError =>
+  new VarveError('VARVE_CLOSED', 'The database is closed: the thread that owns it has closed it, or has ended.')
+
+const nothing = (): void => undefined
+
+export class Link {
+  readonly #options: LinkOptions
+  #batch = new Batch()
+  #open: Requests = { id: 0, calls: [], names: {} }
+  #waiters: Waiter[] = []
+  /** The callers of the unanswered messages, by the ids of these. */
+  readonly #sent = new Map<number, Waiter[]>()
+  #answered: Promise<unknown> = Promise.resolve()
+  #refusal: Error | undefined
+
+  constructor(options: LinkOptions) {
+    this.#options = options
+  }
+
+  /** Sends a call with the operations that `each` writes. `begun` is a batch that already contains operations. */
+  request<Answer>(call: Call, sync: boolean, each: (batch: Batch) => void = nothing, begun?: Batch): Promise<Answer> {
+    if (this.#refusal !== undefined) return Promise.reject(this.#refusal)
+    if (begun === undefined) this.#batch.beginBatch()
+    else this.#send()
+    const batch = begun ?? this.#batch
+    const mark = batch.mark()
+    try {
+      each(batch)
+    } catch (error) {
+      batch.rewind(mark)
+      throw error
+    } finally {
+      batch.endBatch()
+    }
+    this.#batch = batch
+    const count = this.#open.calls.push([call, sync || this.#options.isDurable, batch.payloadBytes])
+    const answer = new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }))
+    if (count >= limits.slicedOperations || batch.payloadBytes >= limits.slicedBytes) this.#send()
+    else if (count === 1) void Promise.resolve().then(() => this.#send())
+    return answer as Promise<Answer>
+  }
+
+  /** Tells the owner the name behind a provisional id. REQUIRES: called by `each` of a request. */
+  name(id: number, name: string): void {
+    this.#open.names[id] = name
+  }
+
+  #send(): void {
+    const { port } = this.#options
+    const [requests, waiters, batch] = [this.#open, this.#waiters, this.#batch]
+    if (waiters.length === 0) return
+    this.#open = { id: requests.id + 1, calls: [], names: {} }
+    this.#waiters = []
+    const answered = new Promise((resolve) => waiters.push({ resolve, reject: resolve }))
+    this.#answered = this.#answered.then(() => answered)
+    if (this.#sent.size === 0) native.refPort(port, true)
+    this.#sent.set(requests.id, waiters)
+    const payload = batch.frame.subarray(frameStartBytes, frameStartBytes + batch.payloadBytes)
+    native.postMessage(port, ownerPort, JSON.stringify(requests), payload)
+    batch.reset()
+  }
+
+  /** Resolves when all earlier requests are answered; undefined if there are none. */
+  settle(): Promise<unknown> | undefined {
+    if (this.#waiters.length > 0) this.#send()
+    return this.#sent.size === 0 ? undefined : this.#answered
+  }
+
+  receive(): void {
+    const { port } = this.#options
+    if (this.#refusal !== undefined && this.#sent.size === 0) return
+    for (const { text } of native.takeMessages(port)) {
+      if (text === '') this.#abandon()
+      else this.#answer(JSON.parse(text) as Replies)
+    }
+    if (this.#sent.size === 0) native.refPort(port, false)
+  }
+
+  #answer({ id, results, timeMs }: Replies): void {
+    this.#options.onReplies(timeMs)
+    this.#sent.get(id)?.forEach(({ resolve, reject }, i) => {
+      const result = results[i] ?? undefined
+      if (typeof result === 'object') reject(receivedError(result))
+      else resolve(result)
+    })
+    this.#sent.delete(id)
+  }
+
+  #abandon(): void {
+    this.#refusal = ownerClosed()
+    for (const { reject } of [...this.#sent.values(), this.#waiters.splice(0)].flat()) reject(this.#refusal)
+    this.#sent.clear()
+    this.#options.onOwnerClosed()
+  }
+
+  /** Waits for the answers to earlier requests, and refuses later ones. */
+  async close(): Promise<void> {
+    this.#refusal ??= new VarveError('VARVE_CLOSED', 'The database is closed.')
+    await this.settle()
+  }
+}
