@@ -1,0 +1,207 @@
+// Causes each event of docs/operations.md on real servers, waits for its alert in a real Prometheus, and follows the
+// advice of the page. The short form has only the first test.
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { appendFileSync, readdirSync, renameSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { makeCertificates } from '../../server/support/certificates.ts'
+import { isLong } from '../../support/campaign.ts'
+import { isRoot, skipUnless } from '../../support/skip.ts'
+import { program, tracked } from '../../support/varve.ts'
+import {
+  connect,
+  follow,
+  type Member,
+  type Place,
+  scratch,
+  startAlone,
+  startCluster,
+  succeeds
+} from './support/operated.ts'
+import { needsPrometheus, Prometheus, patiently } from './support/prometheus.ts'
+
+const canTrace = isRoot && spawnSync('strace', ['true']).status === 0
+
+/** Makes the syncs of a server fail or wait, until the returned function is called. */
+async function disturbSyncs(place: Place, fault: string): Promise<() => void> {
+  await using wire = await connect(place)
+  const pid = /process_id:(\d+)/.exec(String(await wire.call('INFO', 'server')))?.[1] ?? ''
+  const calls = 'fsync,fdatasync,io_submit,pwritev2'
+  const args = ['-f', '-o', '/dev/null', '-e', `trace=${calls}`, '-e', `inject=${calls}:${fault}`, '-p', pid]
+  const strace = tracked(spawn('strace', args))
+  await new Promise((attached) => strace.stderr.on('data', attached))
+  const stop = (): void => void strace.kill('SIGKILL')
+  onTestFinished(stop)
+  return stop
+}
+
+async function write(place: Pick<Place, 'port'>, count: number, bytes = 1): Promise<void> {
+  await using wire = await connect(place)
+  for (let i = 0; i < count; i++) await wire.call('SET', `key${i}`, Buffer.alloc(bytes))
+}
+
+describe.runIf(skipUnless(...needsPrometheus))('an alert fires', () => {
+  test('when members fail, until they are back', async () => {
+    const { cluster, members, httpPorts } = await startCluster()
+    const prometheus = await Prometheus.start(httpPorts)
+    const [first, ...others] = members
+    const alerts = ['VarveNodeDown', 'VarvePeerUnreachable', 'VarveQuorumLost', 'VarveNoLeader']
+    await prometheus.raises(alerts, () => Promise.all(others.map((member) => cluster.kill(member))))
+    await expect.poll(() => first.said, patiently).toContain('"event":"quorum-lost"')
+    await succeeds('varve cluster status', first, 'offline')
+    expect((await follow('varve doctor ./data', others[0])).stdout).toContain('database')
+    await Promise.all(others.map((member) => cluster.restart(member)))
+    await prometheus.resolves(alerts)
+  })
+
+  if (!isLong) return
+
+  test('while a member waits for the others at its start', async () => {
+    const { cluster, members, httpPorts } = await startCluster()
+    const prometheus = await Prometheus.start(httpPorts)
+    const [first, second] = members
+    await Promise.all(members.map((member) => cluster.kill(member)))
+    await prometheus.raises(['VarveStartTakesLong'], () => void cluster.restart(first))
+    await succeeds('curl http://127.0.0.1:9080/readyz', first, 'no connection to member 2')
+    await cluster.restart(second)
+    await prometheus.resolves(['VarveStartTakesLong'])
+  })
+
+  test('when the leader changes five times', async () => {
+    const { cluster, httpPorts } = await startCluster()
+    const prometheus = await Prometheus.start(httpPorts)
+    const transfer = async () => follow('varve cluster transfer', (await cluster.leader()) as Member)
+    await prometheus.raises(['VarveLeaderChangesOften'], async () => {
+      for (let i = 0; i < 5; i++) await expect.poll(transfer, patiently).toMatchObject({ code: 0 })
+    })
+  })
+
+  test('while a member is far behind', async () => {
+    const { cluster, members, httpPorts } = await startCluster()
+    const prometheus = await Prometheus.start(httpPorts)
+    await cluster.kill(members[2])
+    const leader = (await cluster.leader()) as Member
+    await prometheus.raises(['VarveFollowerBehind'], () => write(leader, 10_100))
+    await succeeds('varve cluster status', leader, 'lag 101')
+    await cluster.restart(members[2])
+    await prometheus.resolves(['VarveFollowerBehind'])
+  })
+
+  test('while a drained member is not restarted', async () => {
+    const { members, httpPorts } = await startCluster()
+    const prometheus = await Prometheus.start(httpPorts)
+    await prometheus.raises(['VarveDrainForgotten'], () => succeeds('varve cluster drain 2 --wait 600', members[0]))
+    await succeeds('varve cluster drain 2 --cancel', members[0])
+    await prometheus.resolves(['VarveDrainForgotten'])
+  })
+
+  test('when a table of a member is damaged', async () => {
+    const { members, httpPorts } = await startCluster()
+    const prometheus = await Prometheus.start(httpPorts)
+    const [first, { directory }] = members
+    await prometheus.raises(['VarveTableDamaged'], () => {
+      for (const name of readdirSync(directory))
+        if (name.endsWith('.sst')) writeFileSync(join(directory, name), 'damage', { flag: 'r+' })
+      return follow('varve cluster verify', first)
+    })
+    await succeeds('varve cluster verify', first, 'the same data')
+  })
+
+  test('while the clock of a member is wrong', async () => {
+    const { cluster, members, httpPorts } = await startCluster()
+    const prometheus = await Prometheus.start(httpPorts)
+    const ahead = join(scratch(), 'ahead.mjs')
+    writeFileSync(
+      ahead,
+      `const { now } = Date; Date.now = () => now() + 5000; await import(${JSON.stringify(program)})`
+    )
+    const restart = (cli: string) => cluster.kill(members[2]).then(() => cluster.restart(members[2], cli))
+    await prometheus.raises(['VarveClockWrong'], () => restart(ahead))
+    await restart(program)
+    await prometheus.resolves(['VarveClockWrong'])
+  })
+
+  test.runIf(skipUnless('disk full on a disk of its own', isRoot, 'needs root for a mount'))(
+    'as a disk fills',
+    async () => {
+      const disk = scratch()
+      execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=128m', 'tmpfs', disk])
+      onTestFinished(() => void execFileSync('umount', ['-l', disk]))
+      const place = await startAlone({}, disk)
+      const prometheus = await Prometheus.start([place.httpPort])
+      const fill = (share: number): void => {
+        const { bavail, bsize } = statfsSync(disk)
+        appendFileSync(join(disk, 'filler'), Buffer.alloc(Math.floor(bavail * share) * bsize))
+      }
+      await prometheus.raises(['VarveDiskFillsUp'], () => fill(0.5))
+      await prometheus.raises(['VarveDiskFull'], () => {
+        fill(0.7)
+        return expect(write(place, 100, 2 ** 20)).rejects.toMatchObject({ word: 'MISCONF' })
+      })
+      rmSync(join(disk, 'filler'))
+      await prometheus.resolves(['VarveDiskFull'])
+    }
+  )
+
+  test.runIf(skipUnless('failing syncs', canTrace, 'needs strace and root'))('when a sync fails', async () => {
+    const place = await startAlone({ VARVE_STORAGE_DURABILITY: 'sync' })
+    const prometheus = await Prometheus.start([place.httpPort])
+    const repairDisk = await disturbSyncs(place, 'error=EIO')
+    await prometheus.raises(['VarveLogFailed'], () => expect(write(place, 1)).rejects.toThrow())
+    repairDisk()
+    await place.server.end('SIGTERM')
+    await succeeds('varve verify ./data', place)
+  })
+
+  test.runIf(skipUnless('failing syncs', canTrace, 'needs strace and root'))('when the disk is too slow', async () => {
+    const place = await startAlone({ VARVE_STORAGE_DURABILITY: 'os' })
+    const prometheus = await Prometheus.start([place.httpPort])
+    await disturbSyncs(place, 'delay_enter=10s')
+    await prometheus.raises(['VarveWritersWait'], () => void write(place, 2_000, 2 ** 18).catch(() => undefined))
+  })
+
+  test('while the process is throttled', async () => {
+    const place = await startAlone()
+    const prometheus = await Prometheus.start([place.httpPort])
+    let timer: NodeJS.Timeout | undefined
+    let ticks = 0
+    await prometheus
+      .raises(['VarveEventLoopSlow'], () => {
+        timer = setInterval(() => place.server.signal(ticks++ % 2 === 0 ? 'SIGSTOP' : 'SIGCONT'), 200)
+      })
+      .finally(() => clearInterval(timer))
+    place.server.signal('SIGCONT')
+    await succeeds("echo 'SLOWLOG GET' | varve shell", place)
+    await prometheus.resolves(['VarveEventLoopSlow'])
+  })
+
+  test('while backups fail', async () => {
+    const place = await startAlone({ VARVE_BACKUP_EVERY: '2s' })
+    const prometheus = await Prometheus.start([place.httpPort])
+    await prometheus.raises(['VarveBackupOverdue'], () => {
+      renameSync(place.backups, `${place.backups}.away`)
+      writeFileSync(place.backups, '')
+    })
+    expect(await follow('varve backup', place)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(place.backups)
+    })
+    rmSync(place.backups)
+    await succeeds('varve backup', place)
+    await prometheus.resolves(['VarveBackupOverdue'])
+  })
+
+  test('while a certificate has ten days left', async () => {
+    const directory = scratch()
+    const { cert, key } = makeCertificates(directory, 90).first
+    const place = await startAlone({ VARVE_TLS_CERT: cert, VARVE_TLS_KEY: key })
+    const prometheus = await Prometheus.start([place.httpPort])
+    const renew = (days: number): void => {
+      makeCertificates(directory, days)
+      place.server.signal('SIGHUP')
+    }
+    await prometheus.raises(['VarveCertificateExpires'], () => renew(10))
+    renew(90)
+    await prometheus.resolves(['VarveCertificateExpires'])
+  })
+})

@@ -1,0 +1,84 @@
+// Servers with an HTTP port that end with their test, and the commands of docs/operations.md aimed at them.
+import { join } from 'node:path'
+import { expect, onTestFinished } from 'vitest'
+import { open } from '../../../../lib/index.ts'
+import { Wire } from '../../../../server/cli/support/wire.ts'
+import { run } from '../../../server/cli/support/in-process.ts'
+import { blocksOf, pageAt } from '../../../support/pages.ts'
+import { type Ended, ServerProcess, temporaryDirectory } from '../../../support/varve.ts'
+import { ClusterProcesses, type Node } from '../../cluster/support/nodes.ts'
+import { steadyPorts } from '../../cluster/support/ports.ts'
+import { patiently } from './prometheus.ts'
+
+export const page = pageAt('docs/operations.md')
+export const commands = blocksOf({ path: '', text: page }, 'sh').flatMap((block) => block.trim().split('\n'))
+
+export interface Place {
+  readonly port: number
+  readonly httpPort: number
+  readonly directory: string
+  readonly backups: string
+}
+
+export type Member = Node & Place
+
+export function scratch(): string {
+  const directory = temporaryDirectory()
+  onTestFinished(() => directory[Symbol.dispose]())
+  return directory.path
+}
+
+interface OperatedCluster {
+  readonly cluster: ClusterProcesses
+  readonly members: readonly [Member, Member, Member]
+  readonly httpPorts: readonly number[]
+}
+
+/** Every member has a table with the key `seed`. */
+export async function startCluster(): Promise<OperatedCluster> {
+  const path = scratch()
+  const db = await open(join(path, 'data1'))
+  await db.put('seed', 'x'.repeat(1_000))
+  await db.flush()
+  await db.close()
+  const httpPorts = await steadyPorts(3)
+  const placeOf = (id: number) => ({ httpPort: httpPorts[id - 1], backups: join(path, `backups${id}`) })
+  const cluster = await ClusterProcesses.start({
+    directoryOf: (id) => join(path, `data${id}`),
+    yaml: (id) => `http: { port: ${placeOf(id).httpPort} }\nbackup: { dir: ${placeOf(id).backups} }\n`
+  })
+  onTestFinished(() => cluster[Symbol.asyncDispose]())
+  const members = cluster.nodes.map((node) => Object.assign(node, placeOf(node.id))) as [Member, Member, Member]
+  return { cluster, members, httpPorts }
+}
+
+export async function startAlone(
+  env: Readonly<Record<string, string>> = {},
+  path = scratch()
+): Promise<Place & { readonly server: ServerProcess }> {
+  const [httpPort = 0] = await steadyPorts(1)
+  const [directory, backups] = [join(path, 'data'), join(path, 'backups')]
+  const args = ['--port', '0', '--http-port', String(httpPort), '--data-dir', directory]
+  const server = await ServerProcess.start(args, { VARVE_BACKUP_DIR: backups, ...env })
+  onTestFinished(() => server[Symbol.asyncDispose]())
+  return { server, port: server.port, httpPort, directory, backups }
+}
+
+export const connect = ({ port }: { readonly port: number }): Promise<Wire> => Wire.connect({ host: '127.0.0.1', port })
+
+/** Runs a command of the page, with the ports and directories of this place. `fetch` stands in for curl. */
+export async function follow(line: string, { port, httpPort, directory, backups }: Place): Promise<Ended> {
+  expect(commands).toContain(line)
+  if (line.startsWith('curl')) {
+    const answer = await fetch(`http://127.0.0.1:${httpPort}${line.slice(line.lastIndexOf('/'))}`)
+    return { code: answer.ok || !line.includes('--fail') ? 0 : 22, stdout: await answer.text(), stderr: '' }
+  }
+  const [, input = '', words = ''] = /^(?:echo '(.*)' \| )?varve (.*)$/.exec(line) ?? []
+  const args = words.split(' ').map((word) => ({ './data': directory, './backups': backups })[word] ?? word)
+  const address = line.includes('./') ? [] : ['--host', '127.0.0.1', '--port', String(port)]
+  return run([...args, ...address], { input: `${input}\n` })
+}
+
+/** Repeats the command until it succeeds, because the leader may change on a busy machine. */
+export const succeeds = (line: string, place: Place, output = ''): Promise<void> =>
+  expect.poll(() => follow(line, place), patiently).toMatchObject({ code: 0, stdout: expect.stringContaining(output) })
