@@ -43,6 +43,10 @@ export interface ServerOptions {
   readonly forwardsWrites?: boolean | 'auto'
   /** The keyspace notifications at the start, in the letters of `notify-keyspace-events`. */
   readonly keyspaceEvents?: string | undefined
+  /** The limit for the size of the data at the start, which is `maxmemory` for clients. */
+  readonly dataBytesMax?: number | undefined
+  /** A user has sent SHUTDOWN. Without it, the command is refused. */
+  readonly onShutdown?: (user: string) => void
   readonly host?: string
   /** 0 lets the system choose. */
   readonly port?: number
@@ -79,7 +83,7 @@ export class Server {
   readonly #localStore: Store | undefined
   readonly #nodeId: number
   readonly #statistics = new Statistics()
-  #limits: Limits
+  readonly #limits: Limits
   readonly #onFault: (error: unknown) => void
   readonly #onSlow: ((entry: SlowEntry) => void) | undefined
   readonly #sessions = new Map<number, Session>()
@@ -111,6 +115,7 @@ export class Server {
     this.#clusterClients = this.#makeClusterClients(options)
     this.#activity = new Activity(this.#store, this.#broker, this.#timers())
     this.#activity.notifications.setting = options.keyspaceEvents ?? ''
+    this.#activity.quota.bytesMax = options.dataBytesMax ?? 0
     this.#view = this.#makeView(options)
   }
 
@@ -311,16 +316,15 @@ export class Server {
   }
 
   #limitConnections(connectionsMax: number): void {
-    this.#limits = { ...this.#limits, connectionsMax }
+    Object.assign(this.#limits, { connectionsMax })
     for (const listener of [this.#listener, this.#clusterListener])
       listener?.limit(connectionsMax + connectionsBeyondMax)
   }
 
-  #makeView({ store: rootStore, onScriptLog, backups }: ServerOptions): ServerView {
+  #makeView({ store: rootStore, onScriptLog, onShutdown, backups }: ServerOptions): ServerView {
     const sessions: ReadonlyMap<number, Caller> = this.#sessions
     const address = () => this.#listener?.address
     const store = this.#store
-    const limits = () => this.#limits
     return {
       nodeId: this.#nodeId,
       runId: randomBytes(20).toString('hex'),
@@ -341,9 +345,8 @@ export class Server {
       },
       statistics: this.#statistics,
       slowLog: new SlowLog(this.#onSlow),
-      get limits() {
-        return limits()
-      },
+      limits: this.#limits,
+      shutDown: onShutdown,
       limitConnections: (countMax) => this.#limitConnections(countMax),
       users: this.#users,
       backups,

@@ -43,6 +43,7 @@ import type { CursorTable } from './keys/cursors.ts'
 import type { KeptSnapshot } from './keys/kept-snapshot.ts'
 import type { Broker, ChannelKind, RelayCounts, Subscriber } from './pubsub/broker.ts'
 import type { Script, ScriptCache } from './scripts/cache.ts'
+import type { Libraries } from './scripts/libraries.ts'
 import type { SlowLog } from './server/slow-log.ts'
 import type { Statistics } from './server/statistics.ts'
 import type { Ticket } from './sessions/ticket.ts'
@@ -241,6 +242,8 @@ export interface ServerView {
   readonly slowLog: SlowLog
   readonly limits: ServedLimits
   limitConnections(countMax: number): void
+  /** Asks the owner of the server to stop it. */
+  readonly shutDown?: ((user: string) => void) | undefined
   readonly users: Users
   readonly backups?: Backups | undefined
   /** Undefined if the store is not a member of a cluster. */
@@ -260,6 +263,7 @@ export interface ServerView {
 /** Runs Lua scripts. */
 export interface Scripts {
   readonly cache: ScriptCache
+  readonly libraries: Libraries
   /** A script is stopped after this time. */
   timeoutMs: number
   /** When a script has run for this time, `isBusy` is set and requests are refused. 0 means never. */
@@ -334,8 +338,11 @@ export interface ServedCluster {
   readonly relayed?: Readonly<RelayCounts> | undefined
 }
 
-/** The limits that commands apply or report. */
+/** The limits that commands apply or report. A change applies to open connections too. */
 interface ServedLimits {
+  requestBytesMax: number
+  inputBytesTotalMax: number
+  outputBytesTotalMax: number
   readonly connectionsMax: number
   readonly bulkBytesMax: number
   readonly subscriptionsMax: number

@@ -21,6 +21,8 @@ export interface CommandDescription {
   readonly keysIn?: (args: Arguments) => readonly Key[]
   /** Finds the key ranges that the request reads or removes. */
   readonly rangesIn?: (args: Arguments) => readonly Range[]
+  /** Whether a write is refused above the quota. Left out: activity/quota.ts decides by the name. */
+  readonly addsData?: (args: Arguments) => boolean
   /** A short description of the command. */
   readonly summary: string
   /** The syntax of the arguments. */

@@ -22,7 +22,6 @@ const typeOf: ReadonlyMap<string, string> = new Map(
 
 /** Why the command is refused, or undefined if it is not for one of these types. */
 export function otherTypeFault(name: string): string | undefined {
-  if (['FUNCTION', 'FCALL', 'FCALL_RO'].includes(name)) return `varve has no ${name}, send the script with EVAL`
   const type = typeOf.get(name)
   return type === undefined ? undefined : `varve holds strings only, and ${name} is for ${type}`
 }

@@ -17,6 +17,7 @@ import { entries } from './keys/entries.ts'
 import { exists, touch, type } from './keys/exists.ts'
 import { expire, expireat, persist, pexpire, pexpireat } from './keys/expire.ts'
 import { dbsize, keys, randomkey } from './keys/keys.ts'
+import { migrate } from './keys/migrate.ts'
 import { memory, objectCommand } from './keys/objects.ts'
 import { page } from './keys/page.ts'
 import { delrange, range } from './keys/range.ts'
@@ -35,6 +36,7 @@ import {
   unsubscribe
 } from './pubsub/subscribe.ts'
 import { evalCommands } from './scripts/eval.ts'
+import { functionCommand } from './scripts/function.ts'
 import { script } from './scripts/script.ts'
 import { acl } from './server/acl.ts'
 import { backupCommands } from './server/backup.ts'
@@ -44,6 +46,7 @@ import { info } from './server/info.ts'
 import { commandCommand } from './server/introspection.ts'
 import { monitor } from './server/monitor.ts'
 import { debug, lolwut, moduleCommand, role, time } from './server/node.ts'
+import { shutdown } from './server/shutdown.ts'
 import { status } from './server/status.ts'
 import { varveOnce } from './sessions/once.ts'
 import { varveSession } from './sessions/session.ts'
@@ -63,7 +66,7 @@ const strings = [get, mget, set, setnx, setex, psetex, mset, msetnx, getset, get
 const numbers = [incr, decr, incrby, decrby, incrbyfloat]
 const slices = [strlen, getrange, substr, append, setrange, lcs]
 const generic = [del, unlink, exists, touch, type, rename, renamenx, scan, keys, randomkey, dbsize, flushdb, flushall]
-const transfers = [copy, move, swapdb, dump, restore]
+const transfers = [copy, move, swapdb, dump, restore, migrate]
 const expiry = [expire, pexpire, expireat, pexpireat, persist, ttl, pttl, expiretime, pexpiretime]
 const transactions = [multi, exec, discard, watch, unwatch]
 const own = [range, delrange, cas, entries, apply, page, changes, status, varveCluster, varveSession, varveOnce]
@@ -72,7 +75,7 @@ const messages = [subscribe, psubscribe, unsubscribe, punsubscribe, publish, pub
 const objects = [memory, objectCommand]
 const nodes = [role, time, wait, moduleCommand, debug, lolwut]
 const clusters = [cluster, readonly, readwrite, asking, sentinel]
-const servers = [acl, commandCommand, info, config, slowlog, latency, monitor]
+const servers = [acl, commandCommand, info, config, slowlog, latency, monitor, shutdown]
 
 const all: readonly Command[] = [
   ...strings,
@@ -84,6 +87,7 @@ const all: readonly Command[] = [
   ...transactions,
   ...evalCommands,
   script,
+  functionCommand,
   ...own,
   ...connections,
   ...messages,

@@ -48,6 +48,7 @@ export interface ServerConfig {
     readonly cacheBytes: number | undefined
     readonly durability: 'interval' | 'sync' | 'os'
     readonly compression: 'none' | 'lz4'
+    readonly dataBytesMax?: number | undefined
     readonly diskReserveBytes: number | undefined
     readonly historyBytes: number | undefined
     readonly logExpiries: true | undefined
@@ -113,6 +114,7 @@ export function configOf(values: Values): ServerConfig {
       cacheBytes: values['storage.cache_size'],
       durability: values['storage.durability'],
       compression: values['storage.compression'],
+      dataBytesMax: values['storage.max_size'],
       diskReserveBytes: values['storage.disk_reserve'],
       historyBytes: values['storage.history'],
       logExpiries: values['storage.log_expiries'] || undefined

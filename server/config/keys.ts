@@ -108,6 +108,10 @@ const keys = {
     false,
     'change feeds also report entries that expire; needs `storage.history`'
   ),
+  'storage.max_size': optional(
+    size,
+    'size of the data above which puts are refused: see [`maxmemory`](redis.md#differences); not set: no limit'
+  ),
   'backup.dir': optional(
     text,
     'directory for [backups](backup.md#backing-up-a-server); default: `backup` in the data directory'

@@ -60,6 +60,8 @@ export type ErrorCode =
   | 'NOTBUSY'
   | 'NOSCRIPT'
   | 'BUSYKEY'
+  | 'OOM'
+  | 'IOERR'
   | 'TOO_LARGE'
   | 'NOT_LEADER'
   | 'NO_LEADER'

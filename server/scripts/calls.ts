@@ -26,6 +26,8 @@ const harmless = /^(PING|ECHO|TIME|INFO|SELECT|S?PUBLISH|PUBSUB .*|CLUSTER KEYSL
 function isAllowed({ name, flags }: Command): boolean {
   // PAGE can keep a snapshot in the connection, and CHANGES can wait.
   if (flags.includes('script') || name === 'PAGE' || name === 'CHANGES' || name === 'SWAPDB') return false
+  // A script may be run again, but the effect on the other server would stay.
+  if (name === 'MIGRATE') return false
   return flags.includes('read') || flags.includes('write') || harmless.test(name)
 }
 
@@ -106,7 +108,12 @@ export class Calls {
     }
     if (keysOf(command, args).some((key) => key.length > keyBytesMax))
       return errorReply(`the key is longer than ${keyBytesMax} bytes`)
-    return refusalOf(this.#caller.access, command, args)
+    const { access, server } = this.#caller
+    // As in Redis, a script that has begun to write is not stopped halfway by the quota.
+    return (
+      refusalOf(access, command, args) ??
+      (this.#draft.hasWrites ? undefined : server.activity.quota.refusalOf(command, args))
+    )
   }
 
   #check(command: Command | undefined, args: Arguments): Reply {

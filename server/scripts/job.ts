@@ -2,6 +2,7 @@
 import { type Caller, type Plan, type ScriptPlan, sequenceOf, type Watched } from '../commands/caller.ts'
 import { argument } from '../commands/description.ts'
 import type { Script } from '../commands/scripts/cache.ts'
+import { callsFunction } from '../commands/scripts/eval.ts'
 import { keyOfId } from '../commands/sessions/ticket.ts'
 import type { Answer, AtomicPlan } from '../commands/transactions/atomic.ts'
 import type { Compiled, Invocation } from '../lua/interpreter.ts'
@@ -40,8 +41,18 @@ export const databaseAfter = (plan: Plan, database: number): number =>
 
 const noScript = errorReply('No matching script. Please use EVAL.', 'NOSCRIPT')
 
-export function scriptOf({ request, isBySha }: ScriptPlan, { server: { scripts } }: Caller): Script | Reply {
+export function scriptOf(
+  { request, isBySha, isReadOnly }: ScriptPlan,
+  { server: { scripts } }: Caller
+): Script | Reply {
   const text = argument(request.args, 0)
+  if (callsFunction(request)) {
+    const script = scripts.libraries.scriptOf(text, scripts.cache)
+    if (script === undefined) return errorReply('Function not found')
+    return isReadOnly && !script.isReadOnly
+      ? errorReply('Can not execute a script with write flag using *_ro command.')
+      : script
+  }
   return isBySha ? (scripts.cache.get(text) ?? noScript) : scripts.cache.parse(text)
 }
 

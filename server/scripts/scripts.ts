@@ -1,7 +1,8 @@
 // ServerScripts: the scripts of one server. The interpreter and the rest of this folder are loaded by the first script.
 import type { Caller, Plan, ScriptMessage, ScriptPlan, Scripts, Watched } from '../commands/caller.ts'
 import { type Script, ScriptCache } from '../commands/scripts/cache.ts'
-import { withScriptText } from '../commands/scripts/eval.ts'
+import { callsFunction, withScriptText } from '../commands/scripts/eval.ts'
+import { Libraries } from '../commands/scripts/libraries.ts'
 import { outerRequestOf } from '../commands/sessions/once.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
 import { sessionErrorReply, storeErrorReply } from '../session/store-errors.ts'
@@ -9,8 +10,11 @@ import type { Store } from '../store/store.ts'
 import type { Answers, Job } from './job.ts'
 import type { Runner } from './runner.ts'
 
+const needsLibraries = (plan: Plan): boolean => plan.kind === 'script' && callsFunction(plan.request)
+
 export class ServerScripts implements Scripts {
   readonly cache = new ScriptCache()
+  readonly libraries: Libraries
   readonly log: (message: ScriptMessage) => void
   timeoutMs: number
   busyAfterMs = 5_000
@@ -22,6 +26,7 @@ export class ServerScripts implements Scripts {
 
   constructor(store: Store, timeoutMs: number, log: (message: ScriptMessage) => void = () => {}) {
     this.#store = store
+    this.libraries = new Libraries(store)
     this.timeoutMs = timeoutMs
     this.log = log
   }
@@ -34,15 +39,20 @@ export class ServerScripts implements Scripts {
     }
     const runner = this.#runner ?? (await this.#start())
     const jobs = plans.map((plan) => ({ plans: [plan], watched: [] }))
-    const answers = await runner.run(jobs, caller, (error, job) => {
-      const { ticket, keys } = job.plans[0] as ScriptPlan
-      return [ticket === undefined ? storeErrorReply(error, caller, keys[0]) : sessionErrorReply(error, caller)]
-    })
+    const failure = (error: unknown, { ticket, keys }: ScriptPlan): Reply =>
+      ticket === undefined ? storeErrorReply(error, caller, keys[0]) : sessionErrorReply(error, caller)
+    try {
+      if (plans.some(needsLibraries)) await this.libraries.list()
+    } catch (error) {
+      return plans.map((plan) => failure(error, plan))
+    }
+    const answers = await runner.run(jobs, caller, (error, job) => [failure(error, job.plans[0] as ScriptPlan)])
     return answers.map((each) => each?.[0] as Reply)
   }
 
   async transact(plans: readonly Plan[], watched: readonly Watched[], caller: Caller): Promise<Answers> {
     const runner = await this.#start()
+    if (plans.some(needsLibraries)) await this.libraries.list()
     const [answers] = await runner.run([{ plans: plans as Job['plans'], watched }], caller, (error) => {
       throw error
     })

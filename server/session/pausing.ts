@@ -8,7 +8,7 @@ import { commands } from '../commands/table.ts'
 import type { Decoded } from '../protocol/request.ts'
 
 /** These commands do not have the flag `write`, but Redis delays them with the writes. */
-const mayWrite = ['PUBLISH', 'SPUBLISH', 'EVAL', 'EVALSHA']
+const mayWrite = ['PUBLISH', 'SPUBLISH', 'EVAL', 'EVALSHA', 'FCALL', 'FUNCTION']
 
 const isWrite = (name: string): boolean =>
   mayWrite.includes(name) || (commands.get(name) ?? lineCommands.get(name))?.flags.includes('write') === true

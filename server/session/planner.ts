@@ -50,11 +50,15 @@ function forwarded({ flags }: Command | LineCommand, { name, args }: Request, ca
   return { kind: 'forward', request: { name, args } }
 }
 
-function lineRefusal(command: LineCommand | undefined, request: Request, { access }: Caller): Reply | undefined {
+function lineRefusal(
+  command: LineCommand | undefined,
+  request: Request,
+  { access, server }: Caller
+): Reply | undefined {
   if (needsLogin(access, command)) return noAuth
   const fault = command === undefined ? unknownLine(request.name) : lineFault(command, request)
   if (fault !== undefined) return errorReply(fault)
-  return command && refusalOf(access, command, request.args)
+  return command && (refusalOf(access, command, request.args) ?? server.activity.quota.refusalOf(command, request.args))
 }
 
 /** Plans an error reply and counts the rejected request. A rejected request in a transaction makes EXEC fail. */
@@ -126,7 +130,8 @@ export function planRun(run: Run, caller: Caller): Plan | undefined {
   if (run.name === 'SET' && caller.server.forwarding?.isNeededFor(caller) === true) return undefined
   if (movedTo(caller) !== undefined && !caller.readsLocally) return undefined
   if (!takesRuns || !access.isUnrestricted || transaction !== undefined || subscriptionsOf(caller) > 0) return undefined
-  const { monitors, notifications } = caller.server.activity
+  const { monitors, notifications, quota } = caller.server.activity
+  if (quota.isExceeded && run.name === 'SET') return undefined
   if (monitors.clients.size > 0 || caller.repliesToDrop === 1) return undefined
   if (notifications.isOn && (run.name === 'GET' ? notifications.wants('m') : notifiesWrites(notifications)))
     return undefined
@@ -180,7 +185,12 @@ function respRefusal(command: Command | undefined, request: Request, caller: Cal
   if (needsLogin(access, command)) return noAuth
   const fault = command === undefined ? unknownResp(request) : respFault(command, request.args, caller)
   if (fault !== undefined) return errorReply(fault)
-  return command && (refusalOf(access, command, request.args) ?? redirection(command, request.args, caller))
+  return (
+    command &&
+    (refusalOf(access, command, request.args) ??
+      redirection(command, request.args, caller) ??
+      caller.server.activity.quota.refusalOf(command, request.args))
+  )
 }
 
 const movedTo = ({ isOnClusterPort, server }: Caller): string | undefined =>

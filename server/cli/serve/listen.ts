@@ -14,7 +14,7 @@ import { clusterPortsOf } from './cluster-port.ts'
 import type { ServedStore } from './store.ts'
 
 export async function listen(
-  parts: Pick<ServerOptions, 'store' | 'users' | 'backups'>,
+  parts: Pick<ServerOptions, 'store' | 'users' | 'backups' | 'onShutdown'>,
   config: ServerConfig,
   log: Log
 ): Promise<Server> {
@@ -34,6 +34,7 @@ export async function listen(
       limits: Object.fromEntries(given),
       tls: tlsOf(config, log),
       insecure,
+      dataBytesMax: config.storage.dataBytesMax,
       keyspaceEvents: config.server.keyspaceEvents,
       onFault: (error) => log.error({ err: error }, 'a fault of the server; the connection it hit is closed'),
       onSlow: slowCommandLogger(log, Date.now),

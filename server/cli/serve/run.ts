@@ -16,7 +16,7 @@ import { printBanner } from './banner.ts'
 import { drainAtRemoval } from './leaving.ts'
 import { listen, listenHttp, openConsole } from './listen.ts'
 import { type Reloading, reloadAtHangup } from './reload.ts'
-import { exitAtSignal, untilSignal } from './signals.ts'
+import { exitAtSignal, shutdownRequests, untilSignal } from './signals.ts'
 import { logWaiting, waitingReason } from './starting.ts'
 import { openServedStore, type ServedStore } from './store.ts'
 import { openUsers } from './users.ts'
@@ -58,7 +58,8 @@ export async function run(configured: Omit<Reloading, 'users'>, stopExitingAtSig
       log.warn({ err }, 'requests of "varve backup" cannot be answered')
     )
     parts.backups = await openBackups(source, config, log)
-    parts.server = await listen({ store, users, backups: parts.backups }, config, log)
+    const { onShutdown, requested } = shutdownRequests(log)
+    parts.server = await listen({ store, users, backups: parts.backups, onShutdown }, config, log)
     provideUsers(users)
     stopLoggingWaits()
     const stopped = untilSignal(log)
@@ -74,7 +75,7 @@ export async function run(configured: Omit<Reloading, 'users'>, stopExitingAtSig
       isTls: config.tls.cert !== undefined
     })
     drainAtRemoval(server, log)
-    await Promise.race([stopped, served.failed])
+    await Promise.race([stopped, requested, served.failed])
     await served.handOver()
     await server.drain()
   } catch (error) {

@@ -1,4 +1,4 @@
-// The signals that stop `varve serve`.
+// The signals and the request that stop `varve serve`.
 import type { Log, OpenLog } from '../../logging/log.ts'
 import { exitCodes } from '../support/exit.ts'
 
@@ -22,6 +22,15 @@ export function exitAtSignal({ log, flush }: OpenLog): () => void {
   return () => {
     for (const name of stopSignals) process.off(name, end)
   }
+}
+
+/** `requested` resolves when a client has sent SHUTDOWN. */
+export function shutdownRequests(log: Log): { onShutdown: (user: string) => void; requested: Promise<void> } {
+  let onShutdown: (user: string) => void = () => {}
+  const requested = new Promise<string>((resolve) => (onShutdown = resolve)).then((user) =>
+    log.info({ user }, 'SHUTDOWN: finishing what was received, then stopping')
+  )
+  return { onShutdown, requested }
 }
 
 /** Resolves at the first stop signal. The second one ends the process at once. */

@@ -6,11 +6,13 @@ import { KeyUsage } from './key-usage.ts'
 import { Monitors } from './monitors.ts'
 import { Notifications } from './notifications.ts'
 import { Pause } from './pause.ts'
+import { Quota } from './quota.ts'
 import type { Timers } from './timers.ts'
 
 export class Activity {
   readonly monitors: Monitors
   readonly pause: Pause
+  readonly quota: Quota
   readonly usage: KeyUsage
   readonly expiries: Expiries
   readonly notifications: Notifications
@@ -23,6 +25,7 @@ export class Activity {
     this.#store = store
     this.monitors = new Monitors(timers.nowMs)
     this.pause = new Pause(timers)
+    this.quota = new Quota(store)
     this.usage = new KeyUsage(timers.nowMs)
     this.expiries = new Expiries(store, { ...timers, nowMs: () => store.cluster?.time?.clientMs() ?? timers.nowMs() })
     this.notifications = new Notifications(broker, this.expiries, store.cluster)
@@ -41,6 +44,7 @@ export class Activity {
   /** Has to be called about once a second. */
   sweep(): void {
     this.usage.tick()
+    this.quota.tick()
     this.notifications.tick()
   }
 

@@ -1,7 +1,7 @@
 // Expiry times in the arguments of SET, GETEX, EXPIRE and similar commands, with the checks and error texts of Redis.
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import { type Arguments, argument, wordOf } from '../description.ts'
-import { wholeNumberOf } from './number.ts'
+import { isInt64, wholeNumberOf } from './number.ts'
 
 export const syntaxError = errorReply('syntax error')
 export const notANumber = errorReply('value is not an integer or out of range')
@@ -17,12 +17,15 @@ export type ExpiryWord = 'EX' | 'PX' | 'EXAT' | 'PXAT'
 const isExpiryWord = (word: string): word is ExpiryWord =>
   word === 'EX' || word === 'PX' || word === 'EXAT' || word === 'PXAT'
 
-/**
- * The latest expiry time is the largest safe integer, in the year 287 396. Relative times may be half of it, so that
- * adding the current time stays safe.
- */
-export const latestMs = Number.MAX_SAFE_INTEGER
-export const longestMs = Math.floor(latestMs / 2)
+/** The largest safe integer, in the year 287 396. Clients send later times to mean "never", and get this one. */
+const latestMs = Number.MAX_SAFE_INTEGER
+
+/** Undefined for a time that Redis refuses, because it does not fit into 64 bits. */
+export function expiryAfter(ms: bigint, isRelative: boolean): Expiry | undefined {
+  const span = Number(ms)
+  if (!isInt64(isRelative && span > latestMs ? ms + BigInt(Date.now()) : ms)) return undefined
+  return { at: (nowMs) => Math.min(isRelative ? nowMs + span : span, latestMs), isRelative }
+}
 
 export const invalidExpiry = (command: string): Reply => errorReply(`invalid expire time in '${command}' command`)
 
@@ -32,9 +35,7 @@ export function expiryOf(word: ExpiryWord, argument: Buffer, command: string): E
   if (number === undefined) return notANumber
   const isRelative = word === 'EX' || word === 'PX'
   const ms = word === 'EX' || word === 'EXAT' ? number * 1_000n : number
-  if (number <= 0n || ms > BigInt(isRelative ? longestMs : latestMs)) return invalidExpiry(command)
-  const span = Number(ms)
-  return { at: (nowMs) => (isRelative ? nowMs + span : span), isRelative }
+  return (number > 0n ? expiryAfter(ms, isRelative) : undefined) ?? invalidExpiry(command)
 }
 
 /** The options that SET and GETEX share, as far as they have been read. */

@@ -2,8 +2,8 @@
 // removes it. The conditions and errors are those of Redis; a time in the past deletes the key.
 import { errorReply, integerReply, type Reply } from '../../protocol/reply.ts'
 import type { DecisionView } from '../../store/store.ts'
-import { invalidExpiry, latestMs, longestMs, notANumber } from '../arguments/expiry.ts'
-import { isInt64, wholeNumberOf } from '../arguments/number.ts'
+import { expiryAfter, invalidExpiry, notANumber } from '../arguments/expiry.ts'
+import { wholeNumberOf } from '../arguments/number.ts'
 import { decideKey, type Plan, replyPlan } from '../caller.ts'
 import type { Command } from '../command.ts'
 import { type Arguments, argument, oneKey, shownText, wordOf } from '../description.ts'
@@ -23,7 +23,6 @@ interface ExpireVariant {
 
 function expireCommand({ name, unitMs, isRelative, summary, argument: shown }: ExpireVariant): Command {
   const invalid = invalidExpiry(name.toLowerCase())
-  const max = BigInt(isRelative ? longestMs : latestMs)
   return {
     name,
     arity: -3,
@@ -37,12 +36,10 @@ function expireCommand({ name, unitMs, isRelative, summary, argument: shown }: E
       if ('kind' in conditions) return replyPlan(conditions)
       const number = wholeNumberOf(argument(args, 1))
       if (number === undefined) return replyPlan(notANumber)
-      const ms = number * unitMs
-      if (ms > max || !isInt64(ms)) return replyPlan(invalid)
+      const expiry = expiryAfter(number * unitMs, isRelative)
+      if (expiry === undefined) return replyPlan(invalid)
       const key = argument(args, 0)
-      // All times before 1970 have the same effect, so the value is clamped to the safe range.
-      const span = Number(ms < -max ? -max : ms)
-      return decideKey(key, (view) => decideExpiry(view, key, isRelative ? view.nowMs + span : span, conditions))
+      return decideKey(key, (view) => decideExpiry(view, key, expiry.at(view.nowMs), conditions))
     }
   }
 }

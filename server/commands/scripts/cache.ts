@@ -15,7 +15,7 @@ export interface Script {
 
 const sourceBytesMax = 4 * 2 ** 20
 const cacheBytesMax = 64 * 2 ** 20
-const knownFlags = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys']
+export const knownFlags = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys']
 
 const sizeOf = ({ source, bytecode = '' }: Script): number => source.length + bytecode.length + 1_000
 

@@ -1,4 +1,4 @@
-// EVAL, EVALSHA and their read-only forms, as in Redis. The folder server/scripts runs their plans.
+// EVAL, EVALSHA, FCALL and their read-only forms, as in Redis. The folder server/scripts runs their plans.
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import { notANumber } from '../arguments/expiry.ts'
 import { wholeNumberOf } from '../arguments/number.ts'
@@ -14,6 +14,8 @@ function declaredKeys(args: Arguments): Buffer[] | Reply {
   return count < 0 ? errorReply("Number of keys can't be negative") : args.slice(2, 2 + Number(count))
 }
 
+export const callsFunction = ({ name }: Pick<CommandRequest, 'name'>): boolean => name.startsWith('FCALL')
+
 function evalCommand(name: string, summary: string): Command {
   const [isBySha, isReadOnly] = [name.includes('SHA'), name.endsWith('_RO')]
   return {
@@ -26,7 +28,7 @@ function evalCommand(name: string, summary: string): Command {
     },
     group: 'scripting',
     summary,
-    usage: `${isBySha ? 'sha1' : 'script'} numkeys [key ...] [arg ...]`,
+    usage: `${isBySha ? 'sha1' : callsFunction({ name }) ? 'function' : 'script'} numkeys [key ...] [arg ...]`,
     plan: (args) => {
       const keys = declaredKeys(args)
       return 'kind' in keys ? replyPlan(keys) : { kind: 'script', request: { name, args }, keys, isBySha, isReadOnly }
@@ -38,7 +40,9 @@ export const evalCommands: readonly Command[] = [
   evalCommand('EVAL', 'Runs a Lua script atomically.'),
   evalCommand('EVALSHA', 'Runs a cached Lua script atomically.'),
   evalCommand('EVAL_RO', 'Runs a Lua script that only reads.'),
-  evalCommand('EVALSHA_RO', 'Runs a cached Lua script that only reads.')
+  evalCommand('EVALSHA_RO', 'Runs a cached Lua script that only reads.'),
+  evalCommand('FCALL', 'Runs a function of a library atomically.'),
+  evalCommand('FCALL_RO', 'Runs a function that has the flag no-writes.')
 ]
 
 /**

@@ -17,7 +17,10 @@ export const busyText = 'Redis is busy running a script. You can only call SCRIP
 
 /** The refusal of a command while a script has run for longer than `busy-reply-threshold`. */
 export function busyRefusal(command: Command): Reply | undefined {
-  const isAllowed = command.name === kill.name || command.group === 'transactions' || command.flags.includes('noauth')
+  const isAllowed =
+    [kill.name, 'FUNCTION KILL', 'SHUTDOWN'].includes(command.name) ||
+    command.group === 'transactions' ||
+    command.flags.includes('noauth')
   return isAllowed ? undefined : errorReply(busyText, 'BUSY')
 }
 
@@ -65,7 +68,7 @@ const flush: Command = {
   }
 }
 
-const kill: Command = {
+export const kill: Command = {
   name: 'SCRIPT KILL',
   arity: 2,
   flags: [],

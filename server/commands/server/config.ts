@@ -10,6 +10,7 @@ import type { Command } from '../command.ts'
 import { container } from '../container.ts'
 import { type Arguments, argument } from '../description.ts'
 import { sessionPlan } from '../session-plan.ts'
+import { clientMemory, maxmemory, queryBufferLimit } from './config-sizes.ts'
 
 interface Parameter {
   readonly get: (server: ServerView) => string | number
@@ -63,6 +64,7 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
   ['appendonly', fixed('yes')],
   ['bind', { get: ({ host }) => host }],
   ['busy-reply-threshold', scriptTime('busyAfterMs')],
+  ['client-query-buffer-limit', queryBufferLimit],
   ['client-reply-off', replyOff],
   ['cluster-enabled', fixed('no')],
   ['daemonize', fixed('no')],
@@ -76,7 +78,8 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
       set: { min: 1, max: 1_000_000, assign: (server, count) => server.limitConnections(count) }
     }
   ],
-  ['maxmemory', fixed(0)],
+  ['maxmemory', maxmemory],
+  ['maxmemory-clients', clientMemory],
   ['maxmemory-policy', fixed('noeviction')],
   ['notify-keyspace-events', keyspaceEvents],
   ['port', { get: ({ port }) => port }],

@@ -64,8 +64,9 @@ function memory(view: ServerView): Fields {
     ['used_memory_human', human(used)],
     ['used_memory_rss', rss],
     ['used_memory_rss_human', human(rss)],
-    ['maxmemory', 0],
-    ['maxmemory_human', '0B'],
+    ['used_memory_dataset', view.activity.quota.usedBytes],
+    ['maxmemory', view.activity.quota.bytesMax],
+    ['maxmemory_human', human(view.activity.quota.bytesMax)],
     ['maxmemory_policy', 'noeviction']
   ]
 }

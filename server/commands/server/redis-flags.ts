@@ -2,10 +2,10 @@
 import type { CommandDescription, Flag } from '../description.ts'
 
 const subscribing = 'SUBSCRIBE PSUBSCRIBE SSUBSCRIBE UNSUBSCRIBE PUNSUBSCRIBE SUNSUBSCRIBE'
-const scripts = 'EVAL EVALSHA EVAL_RO EVALSHA_RO'
+const scripts = 'EVAL EVALSHA EVAL_RO EVALSHA_RO FCALL FCALL_RO'
 const numbers = 'INCR DECR INCRBY DECRBY INCRBYFLOAT'
 const ofConnection = 'AUTH HELLO QUIT RESET MULTI DISCARD WATCH UNWATCH'
-const ofServer = `ACL CLIENT CONFIG DEBUG EXEC LATENCY MONITOR ROLE ${ofConnection} ${subscribing}`
+const ofServer = `ACL CLIENT CONFIG DEBUG EXEC LATENCY MONITOR ROLE SHUTDOWN ${ofConnection} ${subscribing}`
 const withoutData = `${ofServer} HELP COMMAND ECHO INFO LASTSAVE PUBLISH SPUBLISH PUBSUB READONLY READWRITE SELECT SLOWLOG TIME`
 
 type Test = (command: CommandDescription) => boolean
@@ -28,13 +28,13 @@ const commandFlags: Readonly<Record<string, Test>> = {
   denyoom: among(`APPEND COPY GETSET MSET MSETNX PSETEX RESTORE SET SETEX SETNX SETRANGE ${numbers}`),
   admin: has('admin'),
   pubsub: has('pubsub'),
-  noscript: among(`${ofServer} ${scripts} SCRIPT BGSAVE SAVE MODULE WAIT`),
+  noscript: among(`${ofServer} ${scripts} SCRIPT FUNCTION BGSAVE SAVE MODULE WAIT`),
   loading: among(withoutData),
   stale: among(`${withoutData} ${scripts} CLUSTER`),
   fast: has('fast'),
   no_auth: has('noauth'),
   movablekeys: ({ keysIn }) => keysIn !== undefined,
-  allow_busy: among(ofConnection)
+  allow_busy: among(`${ofConnection} SHUTDOWN`)
 }
 
 export const redisFlagsOf = (command: CommandDescription): string[] =>
@@ -42,14 +42,14 @@ export const redisFlagsOf = (command: CommandDescription): string[] =>
 
 const keyFlags: Readonly<Record<string, Test>> = {
   RO: among('EXISTS TOUCH TYPE STRLEN OBJECT MEMORY WATCH'),
-  'RO access': among('COPY EVAL_RO EVALSHA_RO'),
+  'RO access': among('COPY EVAL_RO EVALSHA_RO FCALL_RO'),
   'OW update': among('MSET SETEX PSETEX RESTORE'),
   'OW insert': among('SETNX MSETNX'),
   'RM delete': among('DEL UNLINK'),
   'RW insert': among('APPEND'),
   'RW update': among('EXPIRE PEXPIRE EXPIREAT PEXPIREAT PERSIST SETRANGE'),
-  'RW access delete': among('GETDEL RENAME RENAMENX'),
-  'RW access update': among('EVAL EVALSHA')
+  'RW access delete': among('GETDEL MIGRATE RENAME RENAMENX'),
+  'RW access update': among('EVAL EVALSHA FCALL')
 }
 
 /** Whether the second key has other flags than the first. */

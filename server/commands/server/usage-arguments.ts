@@ -62,7 +62,7 @@ class Parser {
   }
 }
 
-const isToken = (word: string): boolean => /^[A-Z][A-Z-]*$/.test(word)
+const isToken = (word: string): boolean => /^[A-Z][A-Z\d-]*$/.test(word)
 
 const tokenOf = (token: string): DocsArgument => ({ name: token.toLowerCase(), type: 'pure-token', token })
 

@@ -19,11 +19,14 @@ export const varveOnce: Command = {
   plan: () => ({ kind: 'reply', reply: notNested })
 }
 
-export const notAWrite = errorReply('VARVE.ONCE takes EVAL, EVALSHA, or a command that writes keys except RESTORE')
+export const notAWrite = errorReply(
+  'VARVE.ONCE takes EVAL, EVALSHA, FCALL, or a command that writes keys except RESTORE and MIGRATE'
+)
 
-/** RESTORE decodes a long value in several steps, which one decision cannot hold. */
+/** RESTORE, MIGRATE and FUNCTION take several steps, which one decision cannot hold. */
 export const takesTicket = ({ name, flags }: Command): boolean =>
-  name === 'EVAL' || name === 'EVALSHA' || (flags.includes('write') && !/^VARVE\.|PUBLISH$|^RESTORE$/.test(name))
+  ['EVAL', 'EVALSHA', 'FCALL'].includes(name) ||
+  (flags.includes('write') && !/^VARVE\.|PUBLISH$|^RESTORE$|^MIGRATE$|^FUNCTION /.test(name))
 
 export const innerRequestOf = (args: Arguments): CommandRequest => ({
   name: wordOf(argument(args, 3)),

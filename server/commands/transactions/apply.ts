@@ -55,6 +55,10 @@ export const apply: Command = {
     const parsed = parse(args)
     return 'kind' in parsed ? [] : rangesOf(parsed)
   },
+  addsData: (args) => {
+    const parsed = parse(args)
+    return !('kind' in parsed) && parsed.operations.some(({ type }) => type === 'put' || type === 'putFor')
+  },
   group: 'varve',
   summary: 'Checks entries and writes, all at once or not at all.',
   usage:

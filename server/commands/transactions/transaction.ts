@@ -6,7 +6,15 @@
 
 import { arrayReply, emptyArray, errorReply, missingArray, ok, type Reply } from '../../protocol/reply.ts'
 import { StoreError } from '../../store/store.ts'
-import { type Caller, type Forwarding, sequenceOf, type Transaction, type Watched } from '../caller.ts'
+import { overQuotaText } from '../activity/quota.ts'
+import {
+  type Caller,
+  type CommandRequest,
+  type Forwarding,
+  sequenceOf,
+  type Transaction,
+  type Watched
+} from '../caller.ts'
 import type { Command } from '../command.ts'
 import { type Arguments, allKeys } from '../description.ts'
 import { withScriptText } from '../scripts/eval.ts'
@@ -66,6 +74,8 @@ async function runExec(caller: Caller): Promise<Reply> {
     const refusal = check(caller.access)
     if (refusal !== undefined) return refusal
   }
+  if (caller.server.activity.quota.isExceeded && transaction.requests.some((request) => exceedsQuota(request, caller)))
+    return errorReply(`Transaction discarded because of: OOM ${overQuotaText}`, 'EXECABORT')
   const { plans } = transaction
   if (plans.length === 0 && watched.length === 0) return emptyArray
   const { forwarding } = caller.server
@@ -94,6 +104,11 @@ async function forwardExec(
     reply.items.map((item, i) => (plans[i]?.kind === 'session' ? plans[i] : item)),
     caller
   )
+}
+
+function exceedsQuota({ name, args }: CommandRequest, { server }: Caller): boolean {
+  const command = server.commands.get(name)
+  return command !== undefined && server.activity.quota.refusalOf(command, args) !== undefined
 }
 
 async function repliesOf(answers: readonly Answer[], caller: Caller): Promise<Reply> {

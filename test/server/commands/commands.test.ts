@@ -90,7 +90,7 @@ describe('expiry', () => {
     session([
       ['SET a 1', '+OK'],
       ['PEXPIREAT a 9007199254740991', ':1'],
-      ['PEXPIREAT a 9007199254740992', "-ERR invalid expire time in 'pexpireat' command"],
+      ['PEXPIRE a 9223372036854775807', "-ERR invalid expire time in 'pexpire' command"],
       ['EXPIRE a 9223372036854776', "-ERR invalid expire time in 'expire' command"],
       ['PEXPIRETIME a', ':9007199254740991']
     ])

@@ -85,7 +85,8 @@ export const differences: readonly Difference[] = [
     reason: 'times are safe integers of milliseconds, up to the year 287396',
     example: [
       ['SET', 'k', '1'],
-      ['PEXPIREAT', 'k', '9223372036854775807']
+      ['PEXPIREAT', 'k', '9223372036854775807'],
+      ['PEXPIRETIME', 'k']
     ]
   },
   {

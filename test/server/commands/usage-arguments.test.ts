@@ -54,7 +54,7 @@ function namesOf(items: readonly DocsArgument[], names = new Set<string>()): Set
 
 /** The number of tokens that are not followed by a name. */
 const tokensOf = (usage: string): number =>
-  new Set(usage.match(/\b[A-Z][A-Z-]*\b(?!\s+[<(]?[a-z])/g)?.map((word) => word.toLowerCase()) ?? []).size
+  new Set(usage.match(/\b[A-Z][A-Z\d-]*\b(?!\s+[<(]?[a-z])/g)?.map((word) => word.toLowerCase()) ?? []).size
 
 test.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the Debian package of this name'))(
   'arguments of commands that Redis has too are described in the same way',

@@ -60,6 +60,20 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       for (const script of examples) await compare('EVAL', prefix + script, 2, 'k', 'other', 7, '\0\xff')
     })
 
+    test.each([2, 3])('functions in RESP%i', async (version) => {
+      const compare = await comparison(version)
+      const write = "redis.register_function('put', function(k, a) return redis.call('set', k[1], a[1]) end) -- end"
+      const read = `redis.register_function{ function_name = 'Get', description = 'r\xe9ad', flags = { 'no-writes' },
+        callback = function(keys) return redis.call('get', keys[1]) end }`
+      const heads = 'x|#!lua|#!js name=a|#!lua name=a-b|#!lua x=y|#!lua name=a|#!lua name=a|#!lua name=b'
+      for (const head of heads.split('|')) await compare('FUNCTION LOAD', `${head}\n${write}`)
+      for (const code of ['', read, read]) await compare('FUNCTION LOAD REPLACE', `#!lua name=r\n${code}`)
+      const dialogue = `FCALL put 1 k v|FCALL_RO get 1 k|FCALL_RO put 1 k w|FCALL none 0|FCALL put 3 k|FUNCTION LIST x
+        FUNCTION LIST LIBRARYNAME r* WITHCODE|FUNCTION DELETE r|FUNCTION DELETE r|FCALL get 1 k|FUNCTION LIST
+        FUNCTION KILL|FUNCTION LOAD x y|FUNCTION FLUSH x|FUNCTION FLUSH|FUNCTION LIST`
+      for (const line of dialogue.split(/\||\n */)) await compare(line)
+    })
+
     test('flags in the first line of a script', async () => {
       const compare = await comparison(2)
       for (const line of ['lua', 'lua flags=no-writes,allow-oom', 'lua flags=x', 'lua name=x', 'js']) {

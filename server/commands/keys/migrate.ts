@@ -1,0 +1,120 @@
+// MIGRATE: moves keys to another varve or Redis server by RESTORE. Other clients are served meanwhile, so a key is
+// deleted only if it still has the entry that was sent. The server connects to an address that the client names, so the
+// command is for administrators.
+import { errorReply, ok, type Reply } from '../../protocol/reply.ts'
+import { StoreError } from '../../store/store.ts'
+import { notifying } from '../activity/notifying.ts'
+import { notANumber, syntaxError } from '../arguments/expiry.ts'
+import { wholeNumberOf } from '../arguments/number.ts'
+import { type Caller, type MutationPlan, replyPlan } from '../caller.ts'
+import type { Command } from '../command.ts'
+import { type Arguments, argument, oneKey, shownText, wordOf } from '../description.ts'
+import { runInTurns } from '../steps.ts'
+import { encodeDump } from './dump-format.ts'
+import { MigrateTarget, TargetError } from './migrate-target.ts'
+
+interface Options {
+  readonly keys: Arguments
+  readonly login: Arguments
+  readonly words: ReadonlySet<string>
+}
+
+interface Migration extends Options {
+  readonly host: string
+  readonly port: number
+  readonly database: number
+  readonly timeoutMs: number
+}
+
+export const migrate: Command = {
+  name: 'MIGRATE',
+  arity: -6,
+  flags: ['write', 'admin', 'dangerous', 'secret'],
+  keysIn: (args) => {
+    const options = optionsOf(args)
+    return 'kind' in options ? [] : options.keys
+  },
+  group: 'generic',
+  summary: 'Moves keys to another server.',
+  usage: 'host port key database timeout [COPY] [REPLACE] [AUTH password | AUTH2 username password] [KEYS key ...]',
+  plan: (args) => {
+    const migration = parse(args)
+    return 'kind' in migration ? replyPlan(migration) : { kind: 'slow', run: (caller) => run(migration, caller) }
+  }
+}
+
+function optionsOf(args: Arguments): Options | Reply {
+  const words = new Set<string>()
+  let login: Arguments = []
+  for (let i = 5; i < args.length; i++) {
+    const word = wordOf(argument(args, i))
+    if (word === 'KEYS') {
+      if (argument(args, 2).length === 0) return { keys: args.slice(i + 1), login, words }
+      return errorReply('When using MIGRATE KEYS option, the key argument must be set to the empty string')
+    }
+    const count = ['AUTH', 'AUTH2'].indexOf(word) + 1
+    if (count > 0 && i + count < args.length) login = args.slice(i + 1, i + 1 + count)
+    else if (word === 'COPY' || word === 'REPLACE') words.add(word)
+    else return syntaxError
+    i += count
+  }
+  return { keys: [argument(args, 2)], login, words }
+}
+
+function parse(args: Arguments): Migration | Reply {
+  const options = optionsOf(args)
+  if ('kind' in options) return options
+  const [port = 0, database = 0, ms = 0] = [1, 3, 4].map((i) => Number(wholeNumberOf(argument(args, i))))
+  if (!(port >= 1 && port <= 65_535) || Number.isNaN(database + ms)) return notANumber
+  const host = argument(args, 0).toString('latin1', 0, 256)
+  if (!/^[\w.:%-]{1,255}$/.test(host)) return errorReply('the host must be a name or an IP address')
+  return { ...options, host, port, database, timeoutMs: ms <= 0 ? 1_000 : Math.min(ms, 2 ** 31 - 1) }
+}
+
+async function run({ host, port, timeoutMs, database, keys, login, words }: Migration, caller: Caller): Promise<Reply> {
+  let target: MigrateTarget | undefined
+  try {
+    for (const key of keys) {
+      // A decision fails on a follower, before anything is sent.
+      const { entry, nowMs } = await caller.store.decide({
+        keys: [key],
+        decide: (view) => ({ entry: view.get(key), nowMs: view.nowMs })
+      })
+      if (entry === undefined) continue
+      const payload = await runInTurns(encodeDump(entry.value), caller)
+      if (target === undefined) {
+        target = new MigrateTarget(host, port, timeoutMs)
+        if (login.length > 0) await target.call('AUTH', ...login)
+        await target.call('SELECT', String(database))
+      }
+      const ttlMs = entry.expiresAt === undefined ? 0 : Math.max(1, entry.expiresAt - nowMs)
+      await target.call('RESTORE', key, String(ttlMs), payload, ...(words.has('REPLACE') ? ['REPLACE'] : []))
+      const removed = words.has('COPY') ? ok : await remove(key, entry.sequence, caller)
+      if (removed !== ok) return removed
+    }
+    return target === undefined ? { kind: 'simple', text: 'NOKEY' } : ok
+  } catch (error) {
+    if (error instanceof TargetError) return errorReply(error.message, error.code)
+    if (target === undefined || !(error instanceof StoreError)) throw error
+    // The usual reply would claim that nothing has happened.
+    return errorReply(`MIGRATE stopped after it had sent keys: ${error.message}`)
+  } finally {
+    target?.close()
+  }
+}
+
+function remove(key: Buffer, sequence: number, { store, server }: Caller): Promise<Reply> {
+  const plan: MutationPlan = {
+    kind: 'decide',
+    keys: [key],
+    decide: (view) => {
+      if (view.get(key)?.sequence !== sequence)
+        return errorReply(
+          `the key '${shownText(key, 128)}' changed during MIGRATE, and the target has its earlier value`
+        )
+      view.del(key)
+      return ok
+    }
+  }
+  return store.decide(notifying(plan, { name: 'DEL', keys: oneKey }, [key], server.activity.notifications))
+}

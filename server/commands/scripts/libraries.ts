@@ -1,0 +1,90 @@
+// Libraries: the libraries of a server or cluster. One system record holds them all, so each change is atomic, durable,
+// replicated and part of backups.
+//
+//   functions    {"formatVersion":1,"libraries":[{"name":"locks","code":"#!lua name=locks…","functions":[…]}]}
+import { errorReply, type Reply } from '../../protocol/reply.ts'
+import { type Store, StoreError } from '../../store/store.ts'
+import type { Script, ScriptCache } from './cache.ts'
+import { type Library, type LibraryFunction, scriptFor } from './library.ts'
+
+interface Registered {
+  readonly library: Library
+  readonly declared: LibraryFunction
+  /** The digest of its script, once it was called. */
+  sha?: string
+}
+
+const recordKey = 'functions'
+const formatVersion = 1
+export const librariesBytesMax = 2 ** 20
+export const librariesTooLarge = errorReply('all libraries together have at most 1 MiB', 'TOO_LARGE')
+
+export class Libraries {
+  readonly #store: Store
+  /** By their names in lower case. */
+  #functions = new Map<string, Registered>()
+  /** Undefined if the record may have changed. */
+  #read: Promise<readonly Library[]> | undefined
+  #reads: Promise<unknown> = Promise.resolve()
+  #changes: Promise<unknown> = Promise.resolve()
+
+  constructor(store: Store) {
+    this.#store = store
+    store.records?.onChange?.(() => {
+      this.#read = undefined
+    })
+  }
+
+  /** Returns the libraries with every change that was acknowledged before the call. */
+  async list(): Promise<readonly Library[]> {
+    await this.#store.readBarrier?.()
+    if (this.#read === undefined) {
+      this.#read = this.#reads.then(() => this.#load())
+      this.#reads = this.#read.catch(() => {
+        this.#read = undefined
+      })
+    }
+    return this.#read
+  }
+
+  /** The script of a function, as of the last `list`. */
+  scriptOf(name: Buffer, cache: ScriptCache): Script | undefined {
+    const found = this.#functions.get(name.toString('latin1', 0, librariesBytesMax).toLowerCase())
+    if (found === undefined) return undefined
+    const script = cache.get(found.sha ?? '') ?? scriptFor(found.library, found.declared)
+    found.sha = script.sha
+    return script
+  }
+
+  /** Stores the result of `edit`. Resolves with the error reply if there is one. */
+  change(edit: (libraries: readonly Library[]) => readonly Library[] | Reply): Promise<Reply | undefined> {
+    const store = this.#store
+    const changed = this.#changes.then(async () => {
+      if (store.records === undefined) return errorReply('this store cannot keep functions')
+      const term = await store.decide({ keys: [], decide: () => store.status().term })
+      const libraries = edit(await this.list())
+      if ('kind' in libraries) return libraries
+      if (JSON.stringify(libraries).length > librariesBytesMax) return librariesTooLarge
+      const status = store.status()
+      if (status.term !== term || status.role !== 'LEADER')
+        throw new StoreError('NO_LEADER', 'The leader has changed. Try again.')
+      await store.records.put(recordKey, { formatVersion, libraries })
+      this.#read = undefined
+      return undefined
+    })
+    this.#changes = changed.catch(() => undefined)
+    return changed
+  }
+
+  async #load(): Promise<readonly Library[]> {
+    const [, record = { formatVersion, libraries: [] }] = (await this.#store.records?.list(recordKey))?.[0] ?? []
+    const { formatVersion: found, libraries } = record as { formatVersion: unknown; libraries: Library[] }
+    if (found !== formatVersion) throw new Error(`The record '${recordKey}' has an unknown format. Upgrade varve.`)
+    this.#functions = new Map(
+      libraries.flatMap((library) =>
+        library.functions.map((declared) => [declared.name.toLowerCase(), { library, declared }])
+      )
+    )
+    return libraries
+  }
+}

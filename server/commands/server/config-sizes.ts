@@ -1,0 +1,56 @@
+// The parameters of CONFIG that are sizes. They take the units of Redis: k, m and g for powers of 1 000, and kb, mb and
+// gb for powers of 1 024.
+import { totalmem } from 'node:os'
+import type { ServerView } from '../caller.ts'
+
+type Change = (server: ServerView) => void
+
+interface SizeParameter {
+  readonly get: (server: ServerView) => number
+  /** Returns the reason if the value is refused. */
+  readonly set: (text: string) => Change | string
+}
+
+const units: Readonly<Record<string, number>> = { b: 1, k: 1e3, m: 1e6, g: 1e9, kb: 2 ** 10, mb: 2 ** 20, gb: 2 ** 30 }
+
+function sizeSetting(min: number, assign: (server: ServerView, bytes: number) => void): SizeParameter['set'] {
+  return (text) => {
+    const [, count, unit] = /^(\d{1,16})([kmg]?b?)$/.exec(text.toLowerCase()) ?? []
+    const bytes = Number(count) * (units[unit || 'b'] ?? Number.NaN)
+    if (!Number.isSafeInteger(bytes)) return 'argument must be a memory value'
+    if (bytes < min) return `argument must be between ${min} and ${Number.MAX_SAFE_INTEGER} inclusive`
+    return (server) => assign(server, bytes)
+  }
+}
+
+export const maxmemory: SizeParameter = {
+  get: ({ activity }) => activity.quota.bytesMax,
+  set: sizeSetting(0, ({ activity }, bytes) => {
+    activity.quota.bytesMax = bytes
+  })
+}
+
+export const queryBufferLimit: SizeParameter = {
+  get: ({ limits }) => limits.requestBytesMax,
+  set: sizeSetting(2 ** 20, ({ limits }, bytes) => {
+    limits.requestBytesMax = bytes
+  })
+}
+
+/** Requests and replies keep their shares of the total. */
+const setClientMemory = sizeSetting(2 ** 20, ({ limits }, bytes) => {
+  const share = limits.outputBytesTotalMax / (limits.inputBytesTotalMax + limits.outputBytesTotalMax)
+  limits.outputBytesTotalMax = Math.max(1, Math.round(bytes * share))
+  limits.inputBytesTotalMax = bytes - limits.outputBytesTotalMax
+})
+
+export const clientMemory: SizeParameter = {
+  get: ({ limits }) => limits.inputBytesTotalMax + limits.outputBytesTotalMax,
+  set: (text) => {
+    if (!/^\d+%$/.test(text)) return setClientMemory(text)
+    const share = Number.parseInt(text, 10) / 100
+    if (share > 1) return 'percentage argument must be less or equal to 100'
+    // The share is that of the real memory, because `maxmemory` limits data on disk.
+    return setClientMemory(String(Math.floor(share * Math.min(totalmem(), process.constrainedMemory() || totalmem()))))
+  }
+}

@@ -1,0 +1,28 @@
+// SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [ABORT]: stops the server like SIGTERM. The options choose whether Redis saves
+// its data and waits for replicas. Every stop of varve keeps all data, so they are only checked.
+import { errorReply, type Reply } from '../../protocol/reply.ts'
+import { syntaxError } from '../arguments/expiry.ts'
+import type { Caller } from '../caller.ts'
+import type { Command } from '../command.ts'
+import { wordOf } from '../description.ts'
+
+export const shutdown: Command = {
+  name: 'SHUTDOWN',
+  arity: -1,
+  flags: ['admin', 'dangerous'],
+  group: 'server',
+  usage: '[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]',
+  summary: 'Stops the server after it has answered the requests that it has received.',
+  plan: (args) => ({ kind: 'slow', run: async (caller) => run(args.map(wordOf), caller) })
+}
+
+function run(words: readonly string[], caller: Caller): Reply {
+  if (words.join() === 'ABORT') return errorReply('No shutdown in progress.')
+  if (words.some((word) => !['NOSAVE', 'SAVE', 'NOW', 'FORCE'].includes(word))) return syntaxError
+  if (words.includes('SAVE') && words.includes('NOSAVE')) return syntaxError
+  if (caller.server.shutDown === undefined) return errorReply('this server is stopped by the program that contains it')
+  caller.server.shutDown(caller.user)
+  // Clients take the end of the connection for the success.
+  caller.close()
+  return { kind: 'many', replies: [] }
+}
