@@ -108,7 +108,7 @@ groups:
           summary: "Another node came to lead {{ $value | humanize }} times within 15 minutes."
           description: "Look for a slow disk, a busy processor, or a network that loses packets."
       - alert: VarveWritersWait
-        expr: avg_over_time(varve_stalled[5m]) > 0.5
+        expr: avg_over_time(varve_health{state="slowed"}[5m]) > 0.5
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -1,7 +1,7 @@
 // Causes each event of docs/operations.md on real servers, waits for its alert in a real Prometheus, and follows the
-// advice of the page. The short form has only the first test.
+// advice of the page. The short form only checks that none is left out.
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
-import { appendFileSync, readdirSync, renameSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
+import { appendFileSync, readdirSync, readFileSync, renameSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { makeCertificates } from '../../server/support/certificates.ts'
@@ -9,16 +9,18 @@ import { isLong } from '../../support/campaign.ts'
 import { isRoot, skipUnless } from '../../support/skip.ts'
 import { program, tracked } from '../../support/varve.ts'
 import {
+  commands,
   connect,
   follow,
   type Member,
   type Place,
+  page,
   scratch,
   startAlone,
   startCluster,
   succeeds
 } from './support/operated.ts'
-import { needsPrometheus, Prometheus, patiently } from './support/prometheus.ts'
+import { monitoringFile, needsPrometheus, Prometheus, patiently } from './support/prometheus.ts'
 
 const canTrace = isRoot && spawnSync('strace', ['true']).status === 0
 
@@ -40,8 +42,23 @@ async function write(place: Pick<Place, 'port'>, count: number, bytes = 1): Prom
   for (let i = 0; i < count; i++) await wire.call('SET', `key${i}`, Buffer.alloc(bytes))
 }
 
-describe.runIf(skipUnless(...needsPrometheus))('an alert fires', () => {
-  test('when members fail, until they are back', async () => {
+describe.runIf(skipUnless(...needsPrometheus))('alerts', () => {
+  const names = monitoringFile('alerts.yml').match(/(?<=alert: )\w+/g) ?? []
+
+  test('the page has a section for each alert', () => {
+    expect(page.match(/(?<=^### )\w+/gm)?.sort()).toEqual([...names].sort())
+  })
+
+  test('the tests of this folder use each command and each alert', () => {
+    const files = readdirSync(import.meta.dirname).filter((name) => name.endsWith('.test.ts'))
+    const source = files.map((name) => readFileSync(join(import.meta.dirname, name), 'utf8')).join()
+    const isUsed = (text: string): boolean => source.includes(`'${text}'`) || source.includes(`"${text}"`)
+    expect([...commands, ...names].filter((text) => !isUsed(text))).toEqual([])
+  })
+
+  if (!isLong) return
+
+  test('fire when members fail, until they are back', async () => {
     const { cluster, members, httpPorts } = await startCluster()
     const prometheus = await Prometheus.start(httpPorts)
     const [first, ...others] = members
@@ -54,9 +71,7 @@ describe.runIf(skipUnless(...needsPrometheus))('an alert fires', () => {
     await prometheus.resolves(alerts)
   })
 
-  if (!isLong) return
-
-  test('while a member waits for the others at its start', async () => {
+  test('fire while a member waits for the others at its start', async () => {
     const { cluster, members, httpPorts } = await startCluster()
     const prometheus = await Prometheus.start(httpPorts)
     const [first, second] = members
@@ -67,7 +82,7 @@ describe.runIf(skipUnless(...needsPrometheus))('an alert fires', () => {
     await prometheus.resolves(['VarveStartTakesLong'])
   })
 
-  test('when the leader changes five times', async () => {
+  test('fire when the leader changes five times', async () => {
     const { cluster, httpPorts } = await startCluster()
     const prometheus = await Prometheus.start(httpPorts)
     const transfer = async () => follow('varve cluster transfer', (await cluster.leader()) as Member)
@@ -76,7 +91,7 @@ describe.runIf(skipUnless(...needsPrometheus))('an alert fires', () => {
     })
   })
 
-  test('while a member is far behind', async () => {
+  test('fire while a member is far behind', async () => {
     const { cluster, members, httpPorts } = await startCluster()
     const prometheus = await Prometheus.start(httpPorts)
     await cluster.kill(members[2])
@@ -87,7 +102,7 @@ describe.runIf(skipUnless(...needsPrometheus))('an alert fires', () => {
     await prometheus.resolves(['VarveFollowerBehind'])
   })
 
-  test('while a drained member is not restarted', async () => {
+  test('fire while a drained member is not restarted', async () => {
     const { members, httpPorts } = await startCluster()
     const prometheus = await Prometheus.start(httpPorts)
     await prometheus.raises(['VarveDrainForgotten'], () => succeeds('varve cluster drain 2 --wait 600', members[0]))
@@ -95,7 +110,7 @@ describe.runIf(skipUnless(...needsPrometheus))('an alert fires', () => {
     await prometheus.resolves(['VarveDrainForgotten'])
   })
 
-  test('when a table of a member is damaged', async () => {
+  test('fire when a table of a member is damaged', async () => {
     const { members, httpPorts } = await startCluster()
     const prometheus = await Prometheus.start(httpPorts)
     const [first, { directory }] = members
@@ -107,7 +122,7 @@ describe.runIf(skipUnless(...needsPrometheus))('an alert fires', () => {
     await succeeds('varve cluster verify', first, 'the same data')
   })
 
-  test('while the clock of a member is wrong', async () => {
+  test('fire while the clock of a member is wrong', async () => {
     const { cluster, members, httpPorts } = await startCluster()
     const prometheus = await Prometheus.start(httpPorts)
     const ahead = join(scratch(), 'ahead.mjs')
@@ -122,7 +137,7 @@ describe.runIf(skipUnless(...needsPrometheus))('an alert fires', () => {
   })
 
   test.runIf(skipUnless('disk full on a disk of its own', isRoot, 'needs root for a mount'))(
-    'as a disk fills',
+    'fire as a disk fills',
     async () => {
       const disk = scratch()
       execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=128m', 'tmpfs', disk])
@@ -143,7 +158,7 @@ describe.runIf(skipUnless(...needsPrometheus))('an alert fires', () => {
     }
   )
 
-  test.runIf(skipUnless('failing syncs', canTrace, 'needs strace and root'))('when a sync fails', async () => {
+  test.runIf(skipUnless('failing syncs', canTrace, 'needs strace and root'))('fire when a sync fails', async () => {
     const place = await startAlone({ VARVE_STORAGE_DURABILITY: 'sync' })
     const prometheus = await Prometheus.start([place.httpPort])
     const repairDisk = await disturbSyncs(place, 'error=EIO')
@@ -153,14 +168,17 @@ describe.runIf(skipUnless(...needsPrometheus))('an alert fires', () => {
     await succeeds('varve verify ./data', place)
   })
 
-  test.runIf(skipUnless('failing syncs', canTrace, 'needs strace and root'))('when the disk is too slow', async () => {
-    const place = await startAlone({ VARVE_STORAGE_DURABILITY: 'os' })
-    const prometheus = await Prometheus.start([place.httpPort])
-    await disturbSyncs(place, 'delay_enter=10s')
-    await prometheus.raises(['VarveWritersWait'], () => void write(place, 2_000, 2 ** 18).catch(() => undefined))
-  })
+  test.runIf(skipUnless('failing syncs', canTrace, 'needs strace and root'))(
+    'fire when the disk is too slow',
+    async () => {
+      const place = await startAlone({ VARVE_STORAGE_DURABILITY: 'os' })
+      const prometheus = await Prometheus.start([place.httpPort])
+      await disturbSyncs(place, 'delay_enter=10s')
+      await prometheus.raises(['VarveWritersWait'], () => void write(place, 2_000, 2 ** 18).catch(() => undefined))
+    }
+  )
 
-  test('while the process is throttled', async () => {
+  test('fire while the process is throttled', async () => {
     const place = await startAlone()
     const prometheus = await Prometheus.start([place.httpPort])
     let timer: NodeJS.Timeout | undefined
@@ -175,7 +193,7 @@ describe.runIf(skipUnless(...needsPrometheus))('an alert fires', () => {
     await prometheus.resolves(['VarveEventLoopSlow'])
   })
 
-  test('while backups fail', async () => {
+  test('fire while backups fail', async () => {
     const place = await startAlone({ VARVE_BACKUP_EVERY: '2s' })
     const prometheus = await Prometheus.start([place.httpPort])
     await prometheus.raises(['VarveBackupOverdue'], () => {
@@ -191,7 +209,7 @@ describe.runIf(skipUnless(...needsPrometheus))('an alert fires', () => {
     await prometheus.resolves(['VarveBackupOverdue'])
   })
 
-  test('while a certificate has ten days left', async () => {
+  test('fire while a certificate has ten days left', async () => {
     const directory = scratch()
     const { cert, key } = makeCertificates(directory, 90).first
     const place = await startAlone({ VARVE_TLS_CERT: cert, VARVE_TLS_KEY: key })

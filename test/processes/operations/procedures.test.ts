@@ -1,23 +1,9 @@
 // Follows the procedures of docs/operations.md on processes of `varve serve`.
-import { readdirSync, readFileSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
+import { rmSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { run } from '../../server/cli/support/in-process.ts'
-import { commands, connect, follow, page, startCluster, succeeds } from './support/operated.ts'
-import { monitoringFile, patiently } from './support/prometheus.ts'
-
-const alerts = monitoringFile('alerts.yml').match(/(?<=alert: )\w+/g) ?? []
-
-test('the page has a section for each alert', () => {
-  expect(page.match(/(?<=^### )\w+/gm)?.sort()).toEqual([...alerts].sort())
-})
-
-test('the tests of this folder use each command and each alert', () => {
-  const files = readdirSync(import.meta.dirname).filter((name) => name.endsWith('.test.ts'))
-  const source = files.map((name) => readFileSync(join(import.meta.dirname, name), 'utf8')).join()
-  const isUsed = (text: string): boolean => source.includes(`'${text}'`) || source.includes(`"${text}"`)
-  expect([...commands, ...alerts].filter((text) => !isUsed(text))).toEqual([])
-})
+import { connect, follow, startCluster, succeeds } from './support/operated.ts'
+import { patiently } from './support/prometheus.ts'
 
 test('members restart one at a time', async () => {
   const { cluster, members } = await startCluster()

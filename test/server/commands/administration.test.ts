@@ -1,5 +1,6 @@
 // The sizes of CONFIG, MIGRATE and SHUTDOWN.
 import { describe, expect, test } from 'vitest'
+import { isLong } from '../../support/campaign.ts'
 import { ServerProcess, temporaryDirectory } from '../../support/varve.ts'
 import { eventually, start } from '../scripts/support.ts'
 import { connectTo } from '../support/ask.ts'
@@ -24,6 +25,9 @@ describe('above maxmemory', () => {
     await other('CONFIG SET maxmemory 1')
     expect(await ask('EXEC')).toMatch(/^-EXECABORT .* OOM/)
   })
+
+  // The engine compacts only after some idle seconds.
+  if (!isLong) return
 
   test('deletes make room again', async () => {
     const clock = new FakeClock()

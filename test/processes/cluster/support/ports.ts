@@ -8,8 +8,8 @@ import { createServer } from 'node:net'
  * with its own block and skips blocks that are in use.
  */
 const first = 10_000
-const blocks = 1_000
-const blockPorts = 10
+const blocks = 900
+const blockPorts = 11
 let next = process.pid % blocks
 
 async function isFree(port: number): Promise<boolean> {
@@ -25,11 +25,23 @@ async function isFree(port: number): Promise<boolean> {
   return true
 }
 
+/** This process listens on the last port of its blocks, so that no other takes a block whose ports are not in use yet. */
+function reserve(start: number): Promise<boolean> {
+  const guard = createServer()
+    .listen(start + blockPorts - 1, '127.0.0.1')
+    .unref()
+  return once(guard, 'listening').then(
+    () => true,
+    () => false
+  )
+}
+
 /** Returns `count` free ports, at most ten. */
 export async function steadyPorts(count: number): Promise<number[]> {
   for (let tries = 0; tries < blocks; tries++) {
     const start = first + blockPorts * next
     next = (next + 1) % blocks
+    if (!(await reserve(start))) continue
     const ports = Array.from({ length: count }, (_, i) => start + i)
     const free = await Promise.all(ports.map(isFree))
     if (free.every(Boolean)) return ports
