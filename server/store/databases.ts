@@ -81,7 +81,10 @@ export class Databases {
 
   /** The id of the database's space; undefined if nothing was ever written into it. */
   storedIdOf(database: number): number | undefined {
-    return this.exists(database) ? this.spaceOf(database).storedId : undefined
+    const slot = this.slotOf(database)
+    // The record of a new space is visible with its first write, but its object has the id only once that is durable.
+    const record = () => this.#engine.system.getSync(`space:${spaceNameOf(slot)}`) as { id: number } | undefined
+    return this.#spaces[slot]?.storedId ?? record()?.id
   }
 
   /** The sequence of the last swap of the database; 0 if there was none. */

@@ -165,3 +165,12 @@ test('the configuration refuses storage.log_expiries without storage.history', (
   })
   expect(parseConfig('storage: { log_expiries: true, history: 1GiB }', 'f').ok).toBe(true)
 })
+
+test('a feed has the first write of a database while that still waits for the disk', async () => {
+  const { store } = await start({ durability: 'sync' })
+  const written = store.databases.spaceOf(5).put(Buffer.from('k'), Buffer.from('v'))
+  await store.changeLog.now()
+  const { changes } = await store.changeLog.page(0, { database: 5, range: {}, countMax: 10 })
+  await written
+  expect(changes).toHaveLength(1)
+})
