@@ -23,16 +23,29 @@ const tooLate = errorReply('this number is below the floor of the session')
 /** The list distinguishes an error of the write, which is final, from an error of one attempt to send it. */
 const envelope = (reply: Reply): Reply => ({ kind: 'array', items: [reply], isEnvelope: true })
 
+/** The writes of a pipeline all have the same id, so it is checked once. */
+let lastId = '0-0000000000000000'
+
 export function idOf(bytes: Buffer): string | undefined {
+  let same = 0
+  while (same < lastId.length && bytes[same] === lastId.charCodeAt(same)) same++
+  if (same === lastId.length && same === bytes.length) return lastId
   const id = bytes.toString('latin1', 0, 32)
-  return /^\d{1,5}-[0-9a-f]{16}$/.test(id) && Number.parseInt(id, 10) < slotCount ? id : undefined
+  if (!/^\d{1,5}-[0-9a-f]{16}$/.test(id) || Number.parseInt(id, 10) >= slotCount) return undefined
+  lastId = id
+  return id
 }
 
 export const keyOfId = (id: string): Buffer => keyOfSlot(Number.parseInt(id, 10))
 
+/** A record stores numbers in 48 bits. */
+const digitsMax = 14
+
 function numberOf(bytes: Buffer): number {
-  const text = bytes.toString('latin1', 0, 16)
-  return /^[1-9]\d{0,13}$/.test(text) ? Number(text) : Number.NaN
+  if (bytes.length > digitsMax) return Number.NaN
+  let number = 0
+  for (const byte of bytes) number = byte >= 0x30 && byte <= 0x39 ? number * 10 + byte - 0x30 : Number.NaN
+  return number > 0 ? number : Number.NaN
 }
 
 /** Parses the first three arguments of VARVE.ONCE. */
