@@ -1,0 +1,98 @@
+// Counts with varve/client on a real cluster, through proxies that drop replies, while leaders are killed.
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, onTestFinished, test } from 'vitest'
+import { Client } from '../../../server/client/index.ts'
+import { isSessionReply, LossyProxy } from '../../server/support/lossy-proxy.ts'
+import { randomOf } from '../../server/support/random.ts'
+import { campaign, report, seedOf } from '../../support/campaign.ts'
+import { skipUnless } from '../../support/skip.ts'
+import { ClusterProcesses, type Node } from './support/nodes.ts'
+
+const name = 'exactly once'
+const checkout = process.env['RELEASED_VARVE']
+const numbers = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1)
+
+/** The members advertise their proxies, so redirects do not lead around them. */
+async function start(options: { program?: string } = {}) {
+  const proxies = await Promise.all(numbers(3).map(() => LossyProxy.listen()))
+  const addresses = proxies.map(({ port }) => `127.0.0.1:${port}`)
+  const cluster = await ClusterProcesses.start({ ...options, server: (id) => `advertise: "${addresses[id - 1]}"` })
+  onTestFinished(async () => {
+    await Promise.all([cluster[Symbol.asyncDispose](), ...proxies.map((proxy) => proxy.close())])
+  })
+  const random = randomOf(seedOf(name))
+  const dropped = (): number => proxies.reduce((sum, proxy) => sum + proxy.dropped, 0)
+  for (const [i, proxy] of proxies.entries()) {
+    proxy.target = (cluster.nodes[i] as Node).port
+    proxy.drops = (chunk) => isSessionReply(chunk) && (dropped() === 0 || random.below(10) === 0)
+  }
+  return { cluster, dropped, client: await Client.connect({ addresses, timeoutMs: 120_000 }) }
+}
+
+/** Makes `count` increments, 10 at a time, and adds their replies to `sums`. */
+async function increment(client: Client, count: number, sums: number[]): Promise<void> {
+  let left = count
+  await Promise.all(
+    numbers(10).map(async () => {
+      while (left-- > 0) sums.push(await client.increment('n'))
+    })
+  )
+}
+
+async function expectCounted({ nodes }: ClusterProcesses, sums: readonly number[], count: number): Promise<void> {
+  expect(sums).toEqual(numbers(count))
+  for (const { port } of nodes) {
+    await using reader = await Client.connect({ port })
+    await expect.poll(() => reader.get('n'), { timeout: 60_000 }).toBe(String(count))
+    await expect.poll(() => reader.count(), { timeout: 60_000 }).toBe(1)
+  }
+}
+
+test('every increment counts once through dropped replies and killed leaders', { timeout: 900_000 }, async () => {
+  const { count, kills } = campaign(name, { short: { count: 1_000, kills: 2 }, long: { count: 10_000, kills: 10 } })
+  const { cluster, dropped, client } = await start()
+  await using _ = client
+  const sums: number[] = []
+  for (let round = 0; round < kills; round++) {
+    const leader = await cluster.leader()
+    const killMidway = async (): Promise<void> => {
+      while (sums.length < (round + 0.3) * (count / kills)) await sleep(1)
+      await cluster.kill(leader)
+      await cluster.restart(leader)
+    }
+    await Promise.all([increment(client, count / kills, sums), killMidway()])
+  }
+  await expectCounted(cluster, sums, count)
+  expect(dropped()).toBeGreaterThan(0)
+  report(name, { counted: sums.at(-1), kills, droppedReplies: dropped() })
+})
+
+test.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED_VARVE'))(
+  'members of the first release take plain writes as leaders, and store sessions as followers',
+  { timeout: 400_000 },
+  async () => {
+    const released = join(checkout ?? '', 'dist', 'server', 'cli.js')
+    const { cluster, dropped, client } = await start({ program: released })
+    await using _ = client
+    const [old, upgraded] = cluster.nodes as [Node, Node]
+    const sums: number[] = []
+    const lead = async (node: Node): Promise<void> => {
+      for (let leader = await cluster.leader(); leader !== node; leader = await cluster.leader()) {
+        await using admin = await Client.connect({ port: leader.port })
+        await admin.call(['VARVE.CLUSTER', 'TRANSFER', node.id]).catch(() => sleep(100))
+      }
+    }
+    await increment(client, 300, sums)
+    await cluster.end(upgraded, 'SIGTERM')
+    await cluster.restart(upgraded)
+    await lead(upgraded)
+    await increment(client, 300, sums)
+    expect(dropped()).toBeGreaterThan(0)
+    await cluster.kill(old)
+    await cluster.restart(old, released)
+    await lead(old)
+    await increment(client, 300, sums)
+    await expectCounted(cluster, sums, 900)
+  }
+)
