@@ -89,7 +89,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/cluster': [],
   'server/backup': ['lib'],
   'server/config': ['lib/base'],
-  'server/store': ['lib', 'lib/base', 'server/net', 'server/protocol', 'server/cluster'],
+  'server/store': ['lib', 'lib/base', 'lib/changes', 'server/net', 'server/protocol', 'server/cluster'],
   'server/auth': ['server/net', 'server/protocol', 'server/store'],
   'server/client': ['lib/base', 'server/protocol', 'server/store'],
   'server/commands': ['server/backup', 'lib', 'server/auth', 'server/cluster', 'server/protocol', 'server/store'],
@@ -140,6 +140,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/raft/member': [
     'lib',
     'lib/base',
+    'lib/changes',
     'lib/replica',
     'server/cluster',
     'server/net',
