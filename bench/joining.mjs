@@ -98,6 +98,9 @@ export function run({ names, directory, entries }) {
         ? floor('leaders killed during the transfer', 4 - nodes.ids.length, 1)
         : limit('p99 of writes', joining.p99Ms, Math.max(25, hundredths(3 * quiet.p99Ms)), 'ms')
     ]
+    // Only another source may begin again at the first byte.
+    const sources = nodes.log(4).match(/"source":\d+(?=.*"heldBytes":0,)/g) ?? []
+    limits.push(limit('transfers that were not resumed', sources.length - new Set(sources).size, 0, ''))
     if (!failsOver) await nodes.verify()
     return { limits, figures: { quiet, joining } }
   })

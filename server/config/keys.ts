@@ -65,7 +65,7 @@ const keys = {
     endpoint,
     'host:port that other nodes are told, if its host differs from that of `server.advertise`'
   ),
-  'replication.snapshot_rate': optional(rate, 'bytes of snapshots that this node sends per second; default: 64 MiB'),
+  'replication.snapshot_rate': optional(rate, 'bytes per second for snapshots and for catching up; default: 64 MiB'),
   peers: key(peers, [], 'the other nodes; the list may include the node itself'),
   'cluster.name': key(text, 'varve', 'name of the cluster for Sentinel clients'),
   'cluster.join_token': secret('token of `varve cluster add` or `replace`, with which this node joins'),
