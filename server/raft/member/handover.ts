@@ -8,12 +8,18 @@ import type { Driver } from './driver.ts'
 import type { Leadership } from './leadership.ts'
 import type { LeaderWrites } from './writes.ts'
 
+/** The transfer begins after this time even if accepted writes are not answered, for example with a failing disk. */
+const waitTicksMax = 30
+/** The transfer is cancelled before held writes time out, however long the election timeout is. */
+const holdTicksMax = 60
+
 export class Handover {
   readonly #driver: Driver
   readonly #leadership: Leadership
   readonly #writes: LeaderWrites
   /** The transfer that waits for the accepted writes. */
-  #planned: { readonly to: NodeId; ticks: number } | undefined
+  #planned: { readonly to: NodeId } | undefined
+  #ticks = 0
 
   constructor(driver: Driver, leadership: Leadership, writes: LeaderWrites) {
     this.#driver = driver
@@ -23,7 +29,8 @@ export class Handover {
 
   begin(to: NodeId): void {
     if (!this.#leadership.isLeader) return
-    const planned = { to, ticks: 0 }
+    if (!this.#leadership.isHolding) this.#ticks = 0
+    const planned = { to }
     this.#planned = planned
     this.#leadership.hold(true)
     void this.#writes.idle().then(() => {
@@ -32,10 +39,12 @@ export class Handover {
   }
 
   tick(): void {
-    const planned = this.#planned
-    if (planned === undefined) {
-      if (this.#leadership.isHolding && this.#driver.status.transferee === none) this.#leadership.hold(false)
-    } else if (++planned.ticks >= waitTicksMax) this.#transfer(planned.to)
+    if (!this.#leadership.isHolding) return
+    this.#ticks++
+    // A transfer to the leader itself cancels the one in progress.
+    if (this.#ticks >= holdTicksMax) this.#transfer(this.#leadership.leader)
+    if (this.#planned !== undefined && this.#ticks >= waitTicksMax) this.#transfer(this.#planned.to)
+    if (this.#planned === undefined && this.#driver.status.transferee === none) this.#leadership.hold(false)
   }
 
   #transfer(to: NodeId): void {
@@ -43,6 +52,3 @@ export class Handover {
     if (this.#leadership.isHolding) this.#driver.transferLeader(to)
   }
 }
-
-/** The transfer begins after this time even if accepted writes are not answered, for example with a failing disk. */
-const waitTicksMax = 30
