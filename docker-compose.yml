@@ -1,7 +1,8 @@
 # Three nodes on this machine: npm run docker:build && npm run docker:up
 #
 # Clients on this machine connect to 127.0.0.1:9000, 9001 and 9002, containers of this network to varve:9000, which is any node.
-# Nobody is asked for a password, as only this machine reaches the ports; compose.secure.yml adds TLS and users. The profile
+# Clients of Redis Cluster are sent on to the ports 19000 to 19002.
+# No password is required, as only this machine reaches the ports; compose.secure.yml adds TLS and users. The profile
 # "monitoring" adds Prometheus and Grafana.
 
 x-hardened: &hardened
@@ -34,30 +35,33 @@ x-environment: &environment
 services:
   varve1:
     <<: *node
-    ports: ["127.0.0.1:9000:9000"]
+    ports: ["127.0.0.1:9000:9000", "127.0.0.1:19000:19000"]
     volumes: ["varve1:/var/lib/varve"]
     environment:
       <<: *environment
       VARVE_NODE_ID: 1
       VARVE_SERVER_ADVERTISE: 127.0.0.1:9000
+      VARVE_SERVER_CLUSTER_PORT: 19000
       VARVE_REPLICATION_ADVERTISE: varve1:9100
   varve2:
     <<: *node
-    ports: ["127.0.0.1:9001:9000"]
+    ports: ["127.0.0.1:9001:9000", "127.0.0.1:19001:19001"]
     volumes: ["varve2:/var/lib/varve"]
     environment:
       <<: *environment
       VARVE_NODE_ID: 2
       VARVE_SERVER_ADVERTISE: 127.0.0.1:9001
+      VARVE_SERVER_CLUSTER_PORT: 19001
       VARVE_REPLICATION_ADVERTISE: varve2:9100
   varve3:
     <<: *node
-    ports: ["127.0.0.1:9002:9000"]
+    ports: ["127.0.0.1:9002:9000", "127.0.0.1:19002:19002"]
     volumes: ["varve3:/var/lib/varve"]
     environment:
       <<: *environment
       VARVE_NODE_ID: 3
       VARVE_SERVER_ADVERTISE: 127.0.0.1:9002
+      VARVE_SERVER_CLUSTER_PORT: 19002
       VARVE_REPLICATION_ADVERTISE: varve3:9100
 
   prometheus:

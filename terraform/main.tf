@@ -22,6 +22,7 @@ locals {
       advertised_ip   = var.public_access ? aws_eip.node[name].public_ip : node.private_ip
       peers           = jsonencode([for peer in local.nodes : { host = peer.private_ip, port = var.peer_port } if peer.id != node.id])
       client_port     = var.client_port
+      cluster_port    = var.cluster_port
       peer_port       = var.peer_port
       insecure        = !var.tls
       log_level       = var.log_level

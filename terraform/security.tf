@@ -23,6 +23,17 @@ resource "aws_vpc_security_group_ingress_rule" "client" {
   to_port           = var.client_port
 }
 
+resource "aws_vpc_security_group_ingress_rule" "cluster_client" {
+  for_each = toset(var.client_cidrs)
+
+  security_group_id = aws_security_group.node.id
+  description       = "Clients of Redis Cluster"
+  cidr_ipv4         = each.key
+  ip_protocol       = "tcp"
+  from_port         = var.cluster_port
+  to_port           = var.cluster_port
+}
+
 resource "aws_vpc_security_group_ingress_rule" "peer" {
   security_group_id            = aws_security_group.node.id
   description                  = "Other nodes"

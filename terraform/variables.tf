@@ -134,6 +134,22 @@ variable "peer_port" {
   }
 }
 
+variable "cluster_port" {
+  description = "Port to which the nodes send clients of Redis Cluster."
+  type        = number
+  default     = 19000
+
+  validation {
+    condition     = var.cluster_port >= 1024 && var.cluster_port <= 65535 && floor(var.cluster_port) == var.cluster_port
+    error_message = "The port is a whole number from 1024 to 65535."
+  }
+
+  validation {
+    condition     = var.cluster_port != var.client_port && var.cluster_port != var.peer_port
+    error_message = "The port must differ from client_port and peer_port."
+  }
+}
+
 variable "tls" {
   description = "Encrypts the connections of clients and between nodes. Without TLS, passwords and data cross the network in plain text."
   type        = bool

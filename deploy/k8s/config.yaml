@@ -2,6 +2,7 @@
 server:
   host: "0.0.0.0"
   port: 9000
+  cluster_port: 19000
 replication:
   port: 9100
 # The list is the same for all members: each member ignores its own address.

@@ -1,4 +1,4 @@
-# Allows connections to the client port and the HTTP port from everywhere, and to the peer port only from the members.
+# Allows connections to the client ports and the HTTP port from everywhere, and to the peer port only from the members.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -11,6 +11,7 @@ spec:
   ingress:
     - ports:
         - { port: client }
+        - { port: cluster }
         - { port: http }
     - from:
         - podSelector:

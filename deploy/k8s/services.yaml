@@ -22,5 +22,6 @@ spec:
   selector: { app.kubernetes.io/name: varve }
   ports:
     - { name: client, port: 9000, targetPort: client }
+    - { name: cluster, port: 19000, targetPort: cluster }
     - { name: peer, port: 9100, targetPort: peer }
     - { name: http, port: 9080, targetPort: http }

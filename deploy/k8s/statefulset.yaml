@@ -55,6 +55,7 @@ spec:
               value: "$(POD_NAME).varve-members:9000"
           ports:
             - { name: client, containerPort: 9000 }
+            - { name: cluster, containerPort: 19000 }
             - { name: peer, containerPort: 9100 }
             - { name: http, containerPort: 9080 }
           # A member opens its HTTP port when it knows a leader, so the first start takes until other members are

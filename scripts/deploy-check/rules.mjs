@@ -8,7 +8,7 @@ const isTrue = (value) => value === true || value === 'true'
 
 /** The rules by name. `all(kind)` returns the resources of a kind. */
 const rules = {
-  'clients reach only the client port, from the given ranges': ({ all }) =>
+  'clients reach only the client ports, from the given ranges': ({ all }) =>
     all('aws_vpc_security_group_ingress_rule')
       .filter(({ body }) => body.referenced_security_group_id === undefined)
       .filter(
@@ -16,9 +16,10 @@ const rules = {
           body.for_each !== '${toset(var.client_cidrs)}' ||
           body.cidr_ipv4 !== '${each.key}' ||
           body.ip_protocol !== 'tcp' ||
-          [body.from_port, body.to_port].some((port) => port !== '${var.client_port}')
+          body.from_port !== body.to_port ||
+          !['${var.client_port}', '${var.cluster_port}'].includes(body.from_port)
       )
-      .map(({ address }) => `${address} opens something else than the client port for client_cidrs`),
+      .map(({ address }) => `${address} opens something else than a client port for client_cidrs`),
 
   'nodes reach each other on the peer port, and endpoints on 443': ({ all }) =>
     ['ingress', 'egress'].flatMap((direction) =>

@@ -79,6 +79,7 @@ const invalidValues = [
   'client_cidrs=["10.0.0.1"]',
   'client_port=80',
   'peer_port=9000',
+  'cluster_port=9100',
   'volume_size=0',
   'volume_iops=100',
   'volume_throughput=2000',

@@ -27,6 +27,7 @@ export function sampleValues(id, changes = {}) {
     advertised_ip: address,
     peers: JSON.stringify(others.map((host) => ({ host, port: 9100 }))),
     client_port: 9000,
+    cluster_port: 19000,
     peer_port: 9100,
     insecure: false,
     log_level: 'info',
