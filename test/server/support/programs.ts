@@ -10,6 +10,7 @@ import { atEnd } from './served.ts'
 export interface Program {
   set(key: string, value: string): Promise<unknown>
   get(key: string): Promise<string | null>
+  incr(key: string): Promise<unknown>
 }
 
 export interface Access {

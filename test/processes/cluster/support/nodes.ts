@@ -39,7 +39,7 @@ export interface ClusterOptions extends Access {
 }
 
 /** A busy machine causes no election in such a cluster. */
-export const withoutElections: ClusterOptions = { yaml: 'cluster: { election_timeout_ms: 10000 }' }
+export const withoutElections: ClusterOptions = { yaml: 'cluster: { election_timeout_ms: 2500 }' }
 
 const saidMax = 8_000
 

@@ -1,0 +1,136 @@
+// Counters: programs that increment a key and read it back without a pause, through client libraries in their default
+// settings. The programs themselves repeat nothing, and note every call that fails.
+import { spawn, spawnSync } from 'node:child_process'
+import { createInterface } from 'node:readline'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { createCluster as createCluster6 } from 'redis'
+import { createCluster as createCluster5 } from 'redis5'
+import { Client } from '../../../../server/client/index.ts'
+import { clients, type Program } from '../../../server/support/programs.ts'
+import { atEnd } from '../../../server/support/served.ts'
+import { skipUnless } from '../../../support/skip.ts'
+import { tracked } from '../../../support/varve.ts'
+
+/** Returns the result of the increment, and the value that is read afterwards. */
+type Step = (key: string) => Promise<readonly [number, number]>
+export type Library = readonly [name: string, connect: (ports: readonly number[]) => Promise<Step>]
+
+const stepOf =
+  (program: Pick<Program, 'incr' | 'get'>): Step =>
+  async (key) => [Number(await program.incr(key)), Number(await program.get(key))]
+
+async function varveClient(ports: readonly number[]): Promise<Step> {
+  const client = await Client.connect({ addresses: ports.map((port) => `127.0.0.1:${port}`) })
+  atEnd(() => client.close())
+  return async (key) => [Number(await client.increment(key)), Number(await client.get(key))]
+}
+
+async function nodeRedisCluster(create: typeof createCluster6, ports: readonly number[]): Promise<Step> {
+  const client = create({ rootNodes: ports.map((port) => ({ socket: { host: '127.0.0.1', port } })) })
+  client.on('error', () => {})
+  await client.connect()
+  atEnd(() => client.destroy())
+  return stepOf(client)
+}
+
+async function redisPy(kind: string, ports: readonly number[]): Promise<Step> {
+  const script = fileURLToPath(new URL('redis-py.py', import.meta.url))
+  const child = spawn('python3', [script, kind, ...ports.map(String)], { stdio: ['pipe', 'pipe', 'inherit'] })
+  tracked(child)
+  atEnd(() => void child.kill())
+  // The end of the program is reported by the missing answer.
+  child.stdin.on('error', () => {})
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]()
+  return async (key) => {
+    child.stdin.write(`${key}\n`)
+    const result: string | [number, number] = JSON.parse((await lines.next()).value ?? '"the program has ended"')
+    if (typeof result === 'string') throw new Error(result)
+    return result
+  }
+}
+
+const hasRedisPy = spawnSync('python3', ['-c', 'import redis; assert redis.VERSION[0] >= 6']).status === 0
+const ofPython: readonly Library[] = [
+  ['redis-py Cluster', (ports) => redisPy('cluster', ports)],
+  ['redis-py Sentinel', (ports) => redisPy('sentinel', ports)]
+]
+
+export const libraries: readonly Library[] = [
+  ['varve/client', varveClient],
+  ...clients.map(
+    ([name, connect]): Library => [name, async (ports) => stepOf(await connect(ports, { login: {}, tls: undefined }))]
+  ),
+  ['node-redis 6 Cluster', (ports) => nodeRedisCluster(createCluster6, ports)],
+  ['node-redis 5 Cluster', (ports) => nodeRedisCluster(createCluster5 as unknown as typeof createCluster6, ports)],
+  ...(skipUnless('redis-py', hasRedisPy, 'needs redis-py 6 or later: pip install redis') ? ofPython : [])
+]
+
+export class Counter {
+  readonly library: string
+  readonly failures: string[] = []
+  /** Results that lack an acknowledged increment. */
+  readonly losses: string[] = []
+  steps = 0
+  /** Increments without an acknowledgement, because a call failed or the library sent it twice. */
+  surplus = 0
+  /** The longest time between two acknowledged increments. */
+  gapMs = 0
+  readonly #running: Promise<void>
+  #isEnding = false
+
+  constructor(library: string, key: string, step: Step) {
+    this.library = library
+    this.#running = this.#run(key, step)
+  }
+
+  end(): Promise<void> {
+    this.#isEnding = true
+    return this.#running
+  }
+
+  async #run(key: string, step: Step): Promise<void> {
+    let last = 0
+    let lastMs = performance.now()
+    while (!this.#isEnding) {
+      try {
+        const [count, read] = await step(key)
+        if (count <= last || read < count) this.losses.push(`${key}: ${last}, then ${count}, read as ${read}`)
+        this.surplus += count - last - 1
+        this.gapMs = Math.max(this.gapMs, performance.now() - lastMs)
+        this.steps++
+        last = count
+        lastMs = performance.now()
+      } catch (error) {
+        this.failures.push(`${this.library}: ${String(error)}`)
+        await sleep(50)
+      }
+    }
+  }
+}
+
+/** Starts three counters that share one client, for each library. */
+export async function startCounters(ports: readonly number[], some = libraries): Promise<Counter[]> {
+  const connected = await Promise.all(
+    some.map(async ([name, connect]) => {
+      const step = await connect(ports)
+      await step(name)
+      return { name, step }
+    })
+  )
+  const counters = connected.flatMap(({ name, step }) => [1, 2, 3].map((i) => new Counter(name, `${name} ${i}`, step)))
+  atEnd(() => void Promise.all(counters.map((counter) => counter.end())))
+  await progressOf(counters)
+  return counters
+}
+
+/** Resolves when each counter has made some more steps. */
+export async function progressOf(counters: readonly Counter[], more = 4): Promise<void> {
+  const goals = counters.map(({ steps }) => steps + more)
+  for (const endMs = performance.now() + 60_000; ; await sleep(10)) {
+    const behind = counters.filter(({ steps }, i) => steps < (goals[i] ?? 0))
+    if (behind.length === 0) return
+    if (performance.now() > endMs)
+      throw new Error(`no progress: ${behind.map(({ library, failures }) => failures.at(-1) ?? library).join(', ')}`)
+  }
+}
