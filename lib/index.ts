@@ -42,6 +42,7 @@ export type {
   FirstOptions,
   PutOptions,
   ReadOptions,
+  SpaceOptions,
   WriteOptions
 } from './database/space-options.ts'
 export type { Stats } from './database/stats.ts'

@@ -185,7 +185,14 @@ declare namespace native {
 
   /** `bytesExpected` decides the size of the index and of the memory blocks that are allocated. */
   function createMemtable(engine: Engine, bytesExpected: number): Memtable
-  type MemtableStats = { bytes: number; entries: number; tombstones: number; rangeTombstones: number; expiring: number }
+  type MemtableStats = {
+    bytes: number
+    entries: number
+    tombstones: number
+    rangeTombstones: number
+    expiring: number
+    valueBytesMax: number
+  }
   function memtableStats(memtable: Memtable): MemtableStats
   type TableProperties = structures.TableProperties
   /** Lane `disk`. `id` has 16 bytes. */
@@ -203,7 +210,7 @@ declare namespace native {
   function verifyTable(table: Table): Job<void>
   /**
    * Sets the memtables and tables that reads and writes use. `frozen` and level 0 are sorted from newest to oldest.
-   * With a new `memtable`, blocks until all earlier writeJobs have ended.
+   * The value files are a further level. With a new `memtable`, blocks until all earlier writeJobs have ended.
    */
   function setView(
     engine: Engine,
@@ -428,7 +435,7 @@ declare namespace native {
   function encodePuts(frame: Uint8Array, at: number, space: number, ...placed: Placed): number
   /**
    * `flags`: 1 for reverse order, 2 to leave the block cache unchanged. `start` is inclusive, `end` exclusive; both are
-   * user keys. null: the first or last key of the space.
+   * user keys. null: the first or last key of the space. The scan reads no further ahead than for `limit` entries.
    */
   function openScan(
     engine: Engine,
@@ -437,7 +444,8 @@ declare namespace native {
     start: Uint8Array | null,
     end: Uint8Array | null,
     sequence: number,
-    nowMs: number
+    nowMs: number,
+    limit?: number
   ): Scan
   /**
    * Reads the next entries. Keys are written to `keys` one after another, values to `slab` from `slabOffset` on.
@@ -518,6 +526,7 @@ declare namespace native {
   type JobResult = structures.JobResult
   function flushJob(engine: Engine, request: structures.FlushRequest): Job<JobResult>
   function compactJob(engine: Engine, request: structures.CompactionRequest): Job<JobResult>
+  function collectJob(engine: Engine, request: structures.CollectionRequest): Job<JobResult>
 
   // ── salvage of damaged files, lane `compact` ────────────────────────────────────────────────────────────────
   /** Lane `disk`. Reads the identity from a table's header or footer. */
@@ -531,7 +540,13 @@ declare namespace native {
   function salvageTable(
     executor: Executor,
     fs: FileSystem,
-    request: { path: string; id: Uint8Array; output?: OutputFile | null; table?: TableOptions }
+    request: {
+      path: string
+      id: Uint8Array
+      output?: OutputFile | null
+      table?: TableOptions
+      values?: readonly Table[]
+    }
   ): Job<TableSalvage>
   type LostRecords = recovery.LostRecords
   type WalSalvage = recovery.WalSalvage

@@ -80,6 +80,8 @@ declare namespace structures {
     fileBytes: number
     blocks: number
     compressedBlocks: number
+    values: number
+    referredBytes: number
     keyFirst: Buffer
     keyLast: Buffer
     boundIsRangeEnd: boolean
@@ -101,8 +103,10 @@ declare namespace structures {
     restartInterval: number
     filterBitsPerKey: number
     hashIndex: boolean
-    /** 0 (default): none; 1: LZ4. */
+    /** 0 (default): none; 1: LZ4; 2: Zstandard. */
     compression?: number
+    /** The spaces that have another compression. */
+    spaces?: readonly { id: number; compression: number }[]
   }
   interface OutputFile {
     path: string
@@ -122,12 +126,16 @@ declare namespace structures {
     entriesDropped: number
     bytesIn: number
     bytesOut: number
+    /** For the number of each value file: the stored bytes of the values whose references were dropped. */
+    garbage: Record<number, number>
   }
   interface FlushRequest {
     memtables: readonly native.Memtable[]
     output: OutputFile
     table: TableOptions
     facts: MergeFacts
+    /** Values of at least `bytesMin` bytes go to this value file, which is file 1 of the result. */
+    values?: { bytesMin: number; output: OutputFile; table: TableOptions } | undefined
   }
   interface CompactionRequest {
     /** Each table of level 0 is a run of its own. The tables of a deeper level are one run, in key order. */
@@ -139,6 +147,17 @@ declare namespace structures {
     cutAfter: readonly Uint8Array[]
     table: TableOptions
     facts: MergeFacts
+    /** All value files. */
+    values?: readonly native.Table[]
+    /** true: replaces references by their values. */
+    inlinesValues?: boolean
+  }
+  /** See CollectionJob in jobs.h. */
+  interface CollectionRequest {
+    files: readonly native.Table[]
+    runs: CompactionRequest['runs']
+    output: OutputFile
+    table: TableOptions
   }
 }
 export = structures

@@ -40,7 +40,8 @@ const checks = {
     title: 'C++: static analysis (cppcheck)',
     tool: 'cppcheck',
     skipInFix: true,
-    files: nativeFiles.filter((path) => path.startsWith('native/') && path.endsWith('.cc')),
+    // zstd.cc only includes the sources of that library.
+    files: nativeFiles.filter((path) => /^native\/.*(?<!\/zstd)\.cc$/.test(path)),
     run: runCppcheck
   }
 }

@@ -36,6 +36,8 @@ function checkTarball({ path, files, size, unpackedSize }) {
     'native/addon.cc',
     'native/vendor/lz4/lz4.c',
     'native/vendor/lz4/LICENSE',
+    'native/vendor/zstd/lib/zstd.h',
+    'native/vendor/zstd/LICENSE',
     'LICENSE',
     'README.md'
   ]

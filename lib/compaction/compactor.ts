@@ -1,11 +1,11 @@
-// Runs a compaction: a native merge job, or only an edit if tables just move to another level.
+// Runs a compaction: a native merge or collection, or only an edit if tables just move to another level.
 
 import native from '#native'
-import { join, tableName } from '../disk/files.ts'
 import { outcome } from '../disk/jobs.ts'
-import { type CompressionName, tableOptions } from '../options/options.ts'
+import { type NewFile, newFile, outputsNeeded, writtenTables } from '../tree/new-files.ts'
 import type { Tree } from '../tree/tree.ts'
-import { bytesOf, type TableFile, tableFileOf, type VersionEdit } from '../tree/version.ts'
+import { bytesOf, keyLevelsOf, referredBytesOf, type TableFile, type VersionEdit, valueLevel } from '../tree/version.ts'
+import type { Layout } from './layout.ts'
 import type { Compaction } from './picker.ts'
 
 export interface CompactorContext {
@@ -13,7 +13,7 @@ export interface CompactorContext {
   readonly directory: string
   readonly tree: Tree
   readonly tableBytes: number
-  readonly compression: CompressionName
+  readonly layout: Layout
   readonly nextNumber: () => number
   readonly random: (bytes: number) => Uint8Array
   readonly snapshots: () => number[]
@@ -37,8 +37,8 @@ export function moveEdit(compaction: Compaction): VersionEdit {
 }
 
 /** Each table of level 0 is a sorted run of its own. On deeper levels all tables of a level form one run. */
-function runsOf(compaction: Compaction, tree: Tree): native.Table[][] {
-  return compaction.inputs.flatMap(({ level, tables }) => {
+function runsOf(inputs: Compaction['inputs'], tree: Tree): native.Table[][] {
+  return inputs.flatMap(({ level, tables }) => {
     const handles = tables.map((table) => tree.table(table.number).handle)
     return level === 0 ? handles.map((handle) => [handle]) : [handles]
   })
@@ -46,7 +46,7 @@ function runsOf(compaction: Compaction, tree: Tree): native.Table[][] {
 
 function factsOf(compaction: Compaction, context: CompactorContext): native.MergeFacts {
   const inputs = new Set(compaction.inputs.flatMap(({ tables }) => tables.map(({ number }) => number)))
-  const deeper = context.tree.version.levels
+  const deeper = keyLevelsOf(context.tree.version)
     .slice(compaction.outputLevel)
     .map((tables) => tables.filter(({ number }) => !inputs.has(number)))
     .filter((tables) => tables.length > 0)
@@ -54,32 +54,60 @@ function factsOf(compaction: Compaction, context: CompactorContext): native.Merg
   return { snapshots: context.snapshots(), expiredMs: context.expiredMs(), bottommost: deeper.length === 0, deeper }
 }
 
-/** Starts the merge. `job` can be cancelled. REQUIRES: the inputs are marked as busy. */
-export function startMerge(
+interface Started {
+  readonly job: native.Job<native.JobResult>
+  readonly files: readonly NewFile[]
+}
+
+function startMerge(compaction: Compaction, table: native.TableOptions, context: CompactorContext): Started {
+  const { engine, tree, layout } = context
+  const inputs = compaction.inputs.flatMap(({ tables }) => tables)
+  const inlinesValues = compaction.reason === 'manual' && layout.largeValueBytes === 0
+  const outputBytesMax = compaction.outputBytesMax ?? context.tableBytes
+  const most = outputsNeeded(inputs, outputBytesMax, inlinesValues ? referredBytesOf(inputs) : 0)
+  const files = Array.from({ length: most }, () => newFile(context))
+  const below = keyLevelsOf(tree.version)[compaction.outputLevel + 1] ?? []
+  const job = native.compactJob(engine, {
+    runs: runsOf(compaction.inputs, tree),
+    outputs: files,
+    outputBytesMax,
+    cutAfter: below.map(({ keyLast }) => keyLast),
+    table,
+    facts: factsOf(compaction, context),
+    values: tree.valueHandles(),
+    inlinesValues
+  })
+  return { job, files }
+}
+
+function startCollection({ inputs }: Compaction, table: native.TableOptions, context: CompactorContext): Started {
+  const { engine, tree } = context
+  const output = newFile(context)
+  const levels = keyLevelsOf(tree.version).map((tables, level) => ({ level, tables }))
+  const job = native.collectJob(engine, {
+    files: runsOf(inputs, tree).flat(),
+    runs: runsOf(levels, tree),
+    output,
+    table
+  })
+  return { job, files: [output] }
+}
+
+/** Starts the native job, which can be cancelled. REQUIRES: the inputs are marked as busy. */
+export function startJob(
   compaction: Compaction,
+  options: native.TableOptions,
   context: CompactorContext
 ): { job: number; done: Promise<CompactionOutcome> } {
-  const bytes = compaction.inputs.reduce((sum, { tables }) => sum + bytesOf(tables), 0)
-  const outputBytesMax = compaction.outputBytesMax ?? context.tableBytes
-  const most =
-    Math.ceil(bytes / outputBytesMax) * 2 + 8 + compaction.inputs.reduce((sum, { tables }) => sum + tables.length, 0)
-  const files = Array.from({ length: most }, () => ({ number: context.nextNumber(), id: context.random(16) }))
-  const below = context.tree.version.levels[compaction.outputLevel + 1] ?? []
-  const job = native.compactJob(context.engine, {
-    runs: runsOf(compaction, context.tree),
-    outputs: files.map(({ number, id }) => ({ path: join(context.directory, tableName(number)), id })),
-    outputBytesMax,
-    cutAfter: below.map((table) => table.keyLast),
-    table: { ...tableOptions, compression: context.compression === 'lz4' ? 1 : 0 },
-    facts: factsOf(compaction, context)
-  })
+  const isCollection = compaction.outputLevel === valueLevel
+  const { job, files } = (isCollection ? startCollection : startMerge)(compaction, options, context)
   const done = outcome(job).then((result): CompactionOutcome => {
-    const tables = result.outputs.map(({ file, properties }) => {
-      const { number, id } = files[file] ?? { number: 0, id: new Uint8Array(16) }
-      return tableFileOf(number, id, properties)
-    })
+    const { garbage, bytesIn } = result
+    const tables = writtenTables(files, result)
     const add = tables.map((table) => ({ level: compaction.outputLevel, table }))
-    return { edit: { add, remove: removals(compaction) }, bytesRead: bytes, bytesWritten: bytesOf(tables), tables }
+    const edit = { add, remove: removals(compaction), ...(Object.keys(garbage).length > 0 ? { garbage } : {}) }
+    const bytesRead = isCollection ? bytesIn : bytesOf(compaction.inputs.flatMap((input) => input.tables))
+    return { edit, bytesRead, bytesWritten: bytesOf(tables), tables }
   })
   return { job, done }
 }

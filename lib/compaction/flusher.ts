@@ -1,21 +1,23 @@
-// Flusher: writes all frozen memtables to one table of level 0.
+// Flusher: writes all frozen memtables to one table of level 0, and their large values to a value file.
 
 import native from '#native'
 import type { Emit } from '../base/events.ts'
-import { join, tableName } from '../disk/files.ts'
 import { isFull } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'
 import type { Log } from '../log/log.ts'
 import { tableOptions } from '../options/options.ts'
 import type { Health } from '../tree/health.ts'
 import type { Installer } from '../tree/installer.ts'
+import { newFile, writtenTables } from '../tree/new-files.ts'
 import type { FrozenMemtable, Tree } from '../tree/tree.ts'
-import { tableFileOf } from '../tree/version.ts'
+import { isValueFile, overlaps, type TableFile, valueLevel } from '../tree/version.ts'
+import type { Layout } from './layout.ts'
 
 export interface FlusherContext {
   readonly engine: native.Engine
   readonly directory: string
   readonly tree: Tree
+  readonly layout: Layout
   readonly log: Log
   readonly installer: Installer
   readonly health: Health
@@ -28,6 +30,12 @@ export interface FlusherContext {
 export class Flusher {
   readonly #context: FlusherContext
   readonly counts = { flushes: 0, flushBytes: 0 }
+  #last: TableFile | undefined
+  /**
+   * Whether the last two tables did not overlap. Such tables move to the last level without a merge, so the flush has to
+   * compress them. Other tables of level 0 are replaced too soon for that to pay.
+   */
+  #isInKeyOrder = false
 
   constructor(context: FlusherContext) {
     this.#context = context
@@ -52,23 +60,27 @@ export class Flusher {
   }
 
   async #write(batch: readonly FrozenMemtable[], newest: FrozenMemtable): Promise<void> {
-    const { engine, directory, installer, nextNumber, random, snapshots, emit } = this.#context
-    const number = nextNumber()
-    const id = random(16)
-    const result = await outcome(
-      native.flushJob(engine, {
-        memtables: batch.map((one) => one.memtable),
-        output: { path: join(directory, tableName(number)), id },
-        table: tableOptions,
-        facts: { snapshots: snapshots(), expiredMs: 0, bottommost: false, deeper: everything }
-      })
-    )
-    const tables = result.outputs.map(({ properties }) => tableFileOf(number, id, properties))
-    const add = tables.map((table) => ({ level: 0, table }))
+    const { engine, installer, layout, snapshots, emit } = this.#context
+    const memtables = batch.map((one) => one.memtable)
+    const lasting = layout.lastingOptions()
+    const table = this.#isInKeyOrder ? lasting : tableOptions
+    const bytesMin = layout.largeValueBytes
+    const separates = bytesMin > 0 && memtables.some((one) => native.memtableStats(one).valueBytesMax >= bytesMin)
+    if (separates || table.compression !== undefined) await installer.requireFormat2()
+    const output = newFile(this.#context)
+    const values = separates ? { bytesMin, output: newFile(this.#context), table: lasting } : undefined
+    const facts = { snapshots: snapshots(), expiredMs: 0, bottommost: false, deeper: everything }
+    const result = await outcome(native.flushJob(engine, { memtables, output, table, facts, values }))
+    const tables = writtenTables(values === undefined ? [output] : [output, values.output], result)
+    const add = tables.map((file) => ({ level: isValueFile(file) ? valueLevel : 0, table: file }))
     await installer.install({ add, remove: [], flushed: newest.upTo }, tables, batch)
+    const [before, written] = [this.#last, tables[0]]
+    this.#last = written
+    this.#isInKeyOrder =
+      before !== undefined && written !== undefined && !overlaps(before, written.keyFirst, written.keyLast)
     this.counts.flushes++
     this.counts.flushBytes += result.bytesOut
-    emit('flush', { tables: tables.length, bytes: result.bytesOut })
+    emit('flush', { tables: written === undefined ? 0 : 1, bytes: result.bytesOut })
   }
 }
 

@@ -159,8 +159,8 @@ export class IdleMaintenance {
   }
 
   #reclaimable(timeMs: number, oldestSnapshot: number): Compaction | undefined {
-    const { tree, picker } = this.#context
-    return picker.reclaim(tree.version, tree.busy, timeMs, oldestSnapshot)
+    const { tree, picker, health } = this.#context
+    return picker.reclaim(tree.version, tree.busy, timeMs, oldestSnapshot, health.spaceBytes)
   }
 
   // Returns false if there is nothing to compact, or not enough space for it.

@@ -1,13 +1,23 @@
 // LeveledPicker: leveled compaction as pure functions. Level 0 is compacted by its number of tables, deeper levels by
-// their size.
+// their size, which includes the values that they refer to.
 //
 // The last level has no limit. Each level above it may hold a tenth of the level below. The base level is the deepest
 // level whose size or limit is at most 16 memtables. Level 0 is merged into the base level. So a small database
 // consists of level 0 and one other level, which minimises rewriting and space.
 
 import { limits } from '../options/options.ts'
-import { bytesOf, overlaps, spanOf, type TableFile, type Version } from '../tree/version.ts'
-import { type Compaction, outputBytesOf, type Picker, type PickerOptions } from './picker.ts'
+import {
+  bytesOf,
+  keyLevelsOf,
+  overlaps,
+  spanOf,
+  type TableFile,
+  type Version,
+  valueLevel,
+  weightOf
+} from '../tree/version.ts'
+import { garbageMax, garbageShareOf, pickCollection } from './collection.ts'
+import { type Compaction, outputBytesOf, type Picker, type PickerOptions, valueFileBytesOf } from './picker.ts'
 import { type Garbage, isLevel0Worth, nextExpiryMs, pickGarbage } from './reclaim.ts'
 
 const lastLevel = limits.levels - 1
@@ -27,14 +37,14 @@ export function targetsOf(version: Version, options: PickerOptions): Targets {
   const baseBytes = options.memtableBytes * baseMemtables
   const bytes = new Array<number>(limits.levels).fill(Number.POSITIVE_INFINITY)
   let base = lastLevel
-  let target = Math.max(...version.levels.slice(1).map(bytesOf))
+  let target = Math.max(...keyLevelsOf(version).slice(1).map(weightOf))
   while (target > baseBytes && base > 1) {
     target /= limits.levelFactor
     base--
     bytes[base] = target
   }
   // Tables above the base level remain from a time when the database was larger. They move down first.
-  const highest = version.levels.findIndex((tables, level) => level > 0 && tables.length > 0)
+  const highest = keyLevelsOf(version).findIndex((tables, level) => level > 0 && tables.length > 0)
   for (let level = highest; level > 0 && level < base; level++) bytes[level] = 0
   return { base: highest > 0 ? Math.min(base, highest) : base, bytes }
 }
@@ -85,7 +95,7 @@ function pickTable(version: Version, busy: ReadonlySet<number>, level: number): 
     if (busy.has(table.number)) continue
     const below = overlapping(next, [table])
     if (below.some((one) => busy.has(one.number))) continue
-    const ratio = bytesOf(below) / Math.max(1, table.fileBytes)
+    const ratio = bytesOf(below) / Math.max(1, weightOf([table]))
     if (best === undefined || ratio < best.ratio) best = { table, below, ratio }
   }
   if (best === undefined) return undefined
@@ -96,6 +106,13 @@ function pickTable(version: Version, busy: ReadonlySet<number>, level: number): 
     outputLevel: level + 1,
     isMove: below.length === 0
   }
+}
+
+// Garbage beyond its limit takes precedence over level 0 until that slows the writers down, but never until it stops
+// them. A score of 1 stands for a level at its limit.
+function collectionScoreOf(version: Version): number {
+  const most = (limits.level0Slow + limits.level0Stop) / 2 / limits.level0Trigger
+  return Math.min(most, 1 + 50 * Math.max(0, garbageShareOf(version) - garbageMax.busy))
 }
 
 export class LeveledPicker implements Picker {
@@ -117,15 +134,21 @@ export class LeveledPicker implements Picker {
     const level0 = (version.levels[0]?.length ?? 0) / limits.level0Trigger
     if (level0 >= 1) scores.push({ level: 0, score: level0 })
     for (let level = 1; level < lastLevel; level++) {
-      const held = bytesOf(version.levels[level] ?? [])
+      const held = weightOf(version.levels[level] ?? [])
       const score = held / Math.max(1, bytes[level] ?? Number.POSITIVE_INFINITY)
       if (held > 0 && score > 1) scores.push({ level, score })
     }
+    scores.push({ level: valueLevel, score: collectionScoreOf(version) })
     scores.sort((a, b) => b.score - a.score)
     const fits = (picked: Compaction | undefined): picked is Compaction =>
       picked !== undefined && outputBytesOf(picked) <= spaceBytes
     for (const { level } of scores) {
-      const picked = level === 0 ? pickLevel0(version, busy, base) : pickTable(version, busy, level)
+      const picked =
+        level === valueLevel
+          ? this.#collect(version, busy, garbageMax.busy, spaceBytes)
+          : level === 0
+            ? pickLevel0(version, busy, base)
+            : pickTable(version, busy, level)
       if (fits(picked)) return picked
       if (picked === undefined || level > 0) continue
       const pieces = pickLevel0InPieces(version, busy, base)
@@ -135,7 +158,29 @@ export class LeveledPicker implements Picker {
     return fits(expired) ? expired : undefined
   }
 
-  reclaim(version: Version, busy: ReadonlySet<number>, timeMs: number, oldestSnapshot: number): Compaction | undefined {
+  #collect(version: Version, busy: ReadonlySet<number>, garbage: number, spaceBytes: number): Compaction | undefined {
+    return pickCollection(version, busy, { garbage, outputBytes: valueFileBytesOf(this.#options), spaceBytes })
+  }
+
+  reclaim(
+    version: Version,
+    busy: ReadonlySet<number>,
+    timeMs: number,
+    oldestSnapshot: number,
+    spaceBytes = Number.POSITIVE_INFINITY
+  ): Compaction | undefined {
+    // Tables come first, because their compaction reveals more garbage in the value files.
+    const picked = this.#reclaimTables(version, busy, timeMs, oldestSnapshot)
+    if (picked !== undefined && outputBytesOf(picked) <= spaceBytes) return picked
+    return this.#collect(version, busy, garbageMax.idle, spaceBytes) ?? picked
+  }
+
+  #reclaimTables(
+    version: Version,
+    busy: ReadonlySet<number>,
+    timeMs: number,
+    oldestSnapshot: number
+  ): Compaction | undefined {
     const picked = pickGarbage(version, busy, timeMs, oldestSnapshot, idlyWorth)
     if (picked !== undefined || !isLevel0Worth(version, timeMs, oldestSnapshot, idlyWorth)) return picked
     const level0 = pickLevel0(version, busy, targetsOf(version, this.#options).base)
@@ -148,7 +193,7 @@ export class LeveledPicker implements Picker {
 
   deepen(version: Version, busy: ReadonlySet<number>, spaceBytes: number): Compaction | undefined {
     const { base } = targetsOf(version, this.#options)
-    const highest = version.levels.findIndex((tables) => tables.length > 0)
+    const highest = keyLevelsOf(version).findIndex((tables) => tables.length > 0)
     if (highest < 0 || highest === lastLevel) return undefined
     const choices =
       highest === 0
@@ -167,7 +212,7 @@ export class LeveledPicker implements Picker {
 export function pickManual(version: Version, first: Buffer, last: Buffer): Compaction | undefined {
   const inputs: { level: number; tables: readonly TableFile[] }[] = []
   let [low, high, lastIsEnd] = [first, last, true]
-  version.levels.forEach((all, level) => {
+  keyLevelsOf(version).forEach((all, level) => {
     const touched = all.filter((table) => overlaps(table, low, high, lastIsEnd))
     if (touched.length === 0) return
     // Tables of level 0 overlap, so they must move down together.

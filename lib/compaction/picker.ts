@@ -1,11 +1,11 @@
 // Picker: the interface that chooses the next compaction. Implementations are pure: the same arguments give the same
 // result.
 
-import { bytesOf, type TableFile, type Version } from '../tree/version.ts'
+import { bytesOf, liveBytesOf, type TableFile, type Version, valueLevel } from '../tree/version.ts'
 
 export interface Compaction {
   /** The reason, for events and logs. */
-  readonly reason: 'level0' | 'size' | 'manual' | 'kept' | 'expired' | 'tombstones' | 'garbage'
+  readonly reason: 'level0' | 'size' | 'manual' | 'kept' | 'expired' | 'tombstones' | 'garbage' | 'values'
   readonly inputs: readonly { readonly level: number; readonly tables: readonly TableFile[] }[]
   readonly outputLevel: number
   /** The tables only move to another level. This needs an edit, but no merge. */
@@ -18,6 +18,10 @@ export interface PickerOptions {
   readonly memtableBytes: number
   readonly tableBytes: number
 }
+
+/** The size up to which value files are merged. Puts leave room on the disk for a copy of the largest one. */
+export const valueFileBytesOf = ({ memtableBytes, tableBytes }: PickerOptions): number =>
+  Math.min(memtableBytes, tableBytes)
 
 export interface Picker {
   /**
@@ -32,7 +36,13 @@ export interface Picker {
     spaceBytes?: number
   ): Compaction | undefined
   /** Returns a compaction that removes garbage and is only worthwhile while the database is idle. */
-  reclaim(version: Version, busy: ReadonlySet<number>, timeMs: number, oldestSnapshot: number): Compaction | undefined
+  reclaim(
+    version: Version,
+    busy: ReadonlySet<number>,
+    timeMs: number,
+    oldestSnapshot: number,
+    spaceBytes?: number
+  ): Compaction | undefined
   /** When `reclaim` may find more garbage after `timeMs` because entries expire; Infinity if never. */
   nextReclaimMs(version: Version, timeMs: number): number
   /**
@@ -45,8 +55,9 @@ export interface Picker {
 /**
  * Estimates the size of the output. Each tombstone is assumed to remove one entry, and a range tombstone everything.
  */
-export function outputBytesOf({ inputs, isMove }: Compaction): number {
+export function outputBytesOf({ inputs, isMove, outputLevel }: Compaction): number {
   const tables = inputs.flatMap((input) => input.tables)
+  if (outputLevel === valueLevel) return tables.reduce((sum, file) => sum + liveBytesOf(file), 0)
   if (isMove || tables.some(({ rangeTombstones }) => rangeTombstones > 0)) return 0
   const entries = tables.reduce((sum, table) => sum + table.entries, 0)
   const tombstones = tables.reduce((sum, table) => sum + table.tombstones, 0)

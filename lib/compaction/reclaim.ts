@@ -8,7 +8,7 @@
 // because a tombstone must not be dropped before the entries that it deletes.
 
 import { limits } from '../options/options.ts'
-import { overlaps, type TableFile, type Version } from '../tree/version.ts'
+import { keyLevelsOf, overlaps, type TableFile, type Version } from '../tree/version.ts'
 import type { Compaction } from './picker.ts'
 
 const lastLevel = limits.levels - 1
@@ -56,7 +56,12 @@ export function pickGarbage(
       const reason = expiredOf(table, timeMs) > 0 ? 'expired' : 'tombstones'
       const touches = (other: TableFile): boolean =>
         overlaps(other, table.keyFirst, table.keyLast, table.boundIsRangeEnd)
-      if (!version.levels.slice(level + 1).some((tables) => tables.some(touches))) return inPlace(table, level, reason)
+      if (
+        !keyLevelsOf(version)
+          .slice(level + 1)
+          .some((tables) => tables.some(touches))
+      )
+        return inPlace(table, level, reason)
       const below = (version.levels[level + 1] ?? []).filter(touches)
       if (below.some(({ number }) => busy.has(number)) || !isWorth(table, below, timeMs, garbage)) continue
       return {

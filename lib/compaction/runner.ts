@@ -3,11 +3,11 @@
 
 import { VarveError } from '../base/errors.ts'
 import type { Emit } from '../base/events.ts'
-import { tableName } from '../disk/files.ts'
+import { nameOf, tableName } from '../disk/files.ts'
 import type { Installer } from '../tree/installer.ts'
 import type { Pacing } from '../tree/pacing.ts'
-import type { TableFile } from '../tree/version.ts'
-import { type CompactorContext, moveEdit, startMerge } from './compactor.ts'
+import { keyLevelsOf, valueLevel } from '../tree/version.ts'
+import { type CompactorContext, moveEdit, startJob } from './compactor.ts'
 import type { Compaction } from './picker.ts'
 
 export interface CompactionRunnerContext extends CompactorContext {
@@ -35,7 +35,7 @@ export class CompactionRunner {
         this.counts.moves += inputs.length
       } else await this.#merge(compaction)
     } catch (error) {
-      this.#setAside(inputs, error)
+      this.#setAside(error)
       throw error
     } finally {
       this.#pacing.end()
@@ -44,7 +44,9 @@ export class CompactionRunner {
   }
 
   async #merge(compaction: Compaction): Promise<void> {
-    const { job, done } = startMerge(compaction, this.#context)
+    const options = this.#context.layout.lastingOptions()
+    if (options.compression !== undefined) await this.#context.installer.requireFormat2()
+    const { job, done } = startJob(compaction, options, this.#context)
     this.#pacing.begin(job)
     const { edit, bytesRead, bytesWritten, tables } = await done
     await this.#context.installer.install(edit, tables, [])
@@ -56,19 +58,23 @@ export class CompactionRunner {
   }
 
   // Sets aside the table that a read error names.
-  #setAside(inputs: readonly TableFile[], error: unknown): void {
+  #setAside(error: unknown): void {
     if (!(error instanceof VarveError) || error.file === undefined) return
     if (error.code !== 'VARVE_CORRUPTION' && error.code !== 'VARVE_IO_ERROR') return
     const { file } = error
-    const damaged = inputs.find(({ number }) => file.endsWith(`/${tableName(number)}`))
-    if (damaged !== undefined) this.#context.tree.aside.set(damaged.number, error)
+    const { tree } = this.#context
+    const damaged = tree.openFiles().find(({ number }) => nameOf(file) === tableName(number))
+    if (damaged === undefined) return
+    tree.aside.set(damaged.number, error)
+    tree.busy.add(damaged.number)
   }
 
-  /** The error of an input table that was set aside; undefined if there is none. */
+  /** The error of a table that the compaction has to read and that was set aside; undefined if there is none. */
   damageIn(compaction: Compaction): VarveError | undefined {
-    const { aside } = this.#context.tree
+    const { aside, version } = this.#context.tree
     if (aside.size === 0) return undefined
     const tables = compaction.inputs.flatMap((input) => input.tables)
+    if (compaction.outputLevel === valueLevel) tables.push(...keyLevelsOf(version).flat())
     return tables.map(({ number }) => aside.get(number)).find((error) => error !== undefined)
   }
 }

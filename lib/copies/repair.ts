@@ -26,7 +26,7 @@ import { type ExaminedLog, examineLog, type SavedLog, saveLog } from './repair/l
 import type { DamagedFile } from './repair/lost.ts'
 import { damageOf, type FoundState, findState, twice } from './repair/state.ts'
 import { switchTo } from './repair/switch.ts'
-import { type Examined, examineTable, mergedLevel, mergeTables, type RepairContext } from './repair/tables.ts'
+import { dropLostReferences, type Examined, examineTable, mergeTables, type RepairContext } from './repair/tables.ts'
 
 /** Options of `repair`. */
 export interface RepairOptions extends CopyOptions {
@@ -165,7 +165,7 @@ class RepairRun {
       this.#state = this.#state.guess
       found = undefined
     }
-    const { version, damaged } = this.#state
+    const { damaged } = this.#state
     const examined = await this.#examineTables(options)
     const isLossy = examined.some((one) => (one.damaged?.lost.length ?? 0) > 0)
     const log = await this.#saveLog(examined, isLossy, found)
@@ -175,7 +175,8 @@ class RepairRun {
     if (report.ok || this.#context.isDryRun) return report
     const next = await this.#versionOf(examined, log.saved)
     this.#cancellation.check()
-    const replaced = examined.filter((one) => version === undefined || one.damaged !== undefined)
+    const kept = new Set(next.levels.flat().map(({ number }) => number))
+    const replaced = examined.filter(({ number }) => !kept.has(number))
     const keptIn = await switchTo(this.#context, {
       version: next,
       names: this.#names,
@@ -219,7 +220,7 @@ class RepairRun {
       examined.push(await examineTable(this.#context, one, there.has(one.number)))
       progress.add(there.get(one.number) ?? 0)
     }
-    return examined
+    return dropLostReferences(this.#context, examined)
   }
 
   get #walNumbers(): readonly number[] {
@@ -266,7 +267,13 @@ class RepairRun {
 
   async #versionOf(examined: readonly Examined[], saved: SavedLog | undefined): Promise<Version> {
     const { version } = this.#state
-    const levels = version === undefined ? await this.#merged(examined) : replacedIn(version, examined)
+    const levels =
+      version === undefined
+        ? await mergeTables(
+            this.#context,
+            examined.flatMap((one) => one.table ?? [])
+          )
+        : replacedIn(version, examined)
     const flushed = saved?.upTo ?? withoutMembership((version ?? emptyVersion).flushed)
     const syncedIndex = saved === undefined ? (version?.syncedIndex ?? 0) : flushed.index
     // The records of the log are newer than all tables.
@@ -276,12 +283,6 @@ class RepairRun {
       flushed,
       syncedIndex
     }
-  }
-
-  async #merged(examined: readonly Examined[]): Promise<Levels> {
-    const tables = examined.flatMap((one) => one.table ?? [])
-    const run = tables.length === 0 ? [] : await mergeTables(this.#context, tables)
-    return emptyVersion.levels.map((_, level) => (level === mergedLevel ? run : []))
   }
 }
 

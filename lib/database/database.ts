@@ -17,6 +17,7 @@ import {
 import { type Backup, type BackupOptions, backup } from '../copies/backup.ts'
 import type { CopyOptions } from '../copies/cancellation.ts'
 import { type Checkpoint, checkpoint } from '../copies/checkpoint.ts'
+import { compressionOf } from '../options/options.ts'
 import { slabValueBytesMax } from '../read/slabs.ts'
 import type { Snapshot } from '../read/snapshot.ts'
 import { Transaction } from '../write/transaction.ts'
@@ -26,6 +27,7 @@ import { FollowingParts } from './following-parts.ts'
 import { describeTree } from './inspect.ts'
 import type { Parts } from './parts.ts'
 import { Space } from './space.ts'
+import type { SpaceOptions } from './space-options.ts'
 import { type Stats, statsOf } from './stats.ts'
 
 /**
@@ -61,7 +63,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    */
   space<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     name: string,
-    options?: CallEncodings<AskedKey, AskedValue>
+    options?: CallEncodings<AskedKey, AskedValue> & SpaceOptions
   ): Space<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>
   /**
    * Returns the key space with this name, with explicit types of keys and values:
@@ -69,11 +71,14 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    */
   space<ItsKey, ItsValue>(
     name: string,
-    ...options: OptionsFor<EncodingsFor<ItsKey, ItsValue, Key, Value>>
+    ...options: OptionsFor<EncodingsFor<ItsKey, ItsValue, Key, Value> & SpaceOptions>
   ): Space<ItsKey, ItsValue>
-  space(name: string, options?: CallEncodings<KeyEncoding, ValueEncoding>): Space<unknown, unknown> {
+  space(name: string, options?: CallEncodings<KeyEncoding, ValueEncoding> & SpaceOptions): Space<unknown, unknown> {
     this.parts.checkOpen()
-    return new Space(this.parts, this.parts.spaces.of(name), encodingsOf(options, this.parts.settings))
+    const known = this.parts.spaces.of(name)
+    if (options?.compression !== undefined)
+      this.parts.layout.setCompression(known.id, compressionOf(options.compression))
+    return new Space(this.parts, known, encodingsOf(options, this.parts.settings))
   }
 
   /**

@@ -11,9 +11,9 @@ import { checkIdentity } from '../disk/identity.ts'
 import { outcome } from '../disk/jobs.ts'
 import { replay } from '../log/replay.ts'
 import { type Environment, realEnvironment } from '../options/options.ts'
-import { currentManifest, readManifest } from '../tree/manifest.ts'
+import { currentManifest, formatOf, readManifest } from '../tree/manifest.ts'
 import type { Tree } from '../tree/tree.ts'
-import { bytesOf, type TableFile, type Version } from '../tree/version.ts'
+import { bytesOf, type TableFile, type Version, valueLevel } from '../tree/version.ts'
 
 type Write = (line: string) => void
 
@@ -27,14 +27,18 @@ function keyText(stored: Buffer): string {
 const tableLine = (table: TableFile): string =>
   `  ${tableName(table.number)}  ${table.fileBytes} bytes  ${table.entries} entries  ${table.tombstones + table.rangeTombstones} tombstones  ` +
   `sequences ${table.sequenceFirst}..${table.sequenceLast}  ${keyText(table.keyFirst)}..${keyText(table.keyLast)}` +
-  (table.compressedBlocks === undefined ? '' : `  ${table.compressedBlocks} compressed blocks`)
+  (table.compressedBlocks === undefined ? '' : `  ${table.compressedBlocks} compressed blocks`) +
+  (table.referredBytes === undefined ? '' : `  refers to ${table.referredBytes} bytes`) +
+  (table.garbageBytes === undefined ? '' : `  ${table.garbageBytes} bytes of garbage`) +
+  (formatOf([table]) === 1 ? '' : '  format 2')
 
 /** @internal */
 function describeVersion(version: Version): string[] {
   const lines: string[] = []
   version.levels.forEach((tables, level) => {
     if (tables.length === 0) return
-    lines.push(`level ${level}: ${tables.length} tables, ${bytesOf(tables)} bytes`)
+    const heading = level === valueLevel ? `values: ${tables.length} files` : `level ${level}: ${tables.length} tables`
+    lines.push(`${heading}, ${bytesOf(tables)} bytes`)
     for (const table of tables) lines.push(tableLine(table))
   })
   const { index, term, sequence } = version.flushed

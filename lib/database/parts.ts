@@ -6,6 +6,7 @@ import { VarveError } from '../base/errors.ts'
 import { type Emit, logEvent } from '../base/events.ts'
 import { History } from '../changes/history.ts'
 import { IdleMaintenance } from '../compaction/idle-maintenance.ts'
+import { Layout } from '../compaction/layout.ts'
 import { LeveledPicker } from '../compaction/leveled.ts'
 import type { Picker } from '../compaction/picker.ts'
 import { Scheduler } from '../compaction/scheduler.ts'
@@ -41,6 +42,7 @@ export class Parts {
   readonly recovered: Recovered
   readonly engine: native.Engine
   readonly tree: Tree
+  readonly layout: Layout
   readonly log: Log
   readonly health: Health
   readonly installer: Installer
@@ -88,6 +90,7 @@ export class Parts {
       recovered.damaged
     )
     this.#picker = new LeveledPicker({ memtableBytes, tableBytes: settings.tableBytes })
+    this.layout = new Layout(settings, !this.#isMember)
     this.health = this.#makeHealth()
     this.log = this.#makeLog()
     const { timeMs } = this.#isMember ? recovered.version.flushed : this.log.state()
@@ -185,13 +188,12 @@ export class Parts {
 
   #makeScheduler(): Scheduler {
     const { engine, directory, tree, log, installer, health, settings, environment, emit } = this
-    const { tableBytes, compression } = settings
     return new Scheduler({
       engine,
       directory,
       tree,
-      tableBytes,
-      compression,
+      tableBytes: settings.tableBytes,
+      layout: this.layout,
       nextNumber: this.nextNumber,
       random: environment.random,
       emit,

@@ -133,8 +133,7 @@ async function recoverLocked(
     // The log was copied to a new segment and synced, and a torn end was cut off. So its present end is certain.
     const syncedIndex = provable(state.version, native.walState(engine))
     const version = { ...state.version, syncedIndex }
-    const isCompressed = settings.compression !== 'none'
-    manifest = await Manifest.create(disk, directory, number, version, nextNumber, isCompressed)
+    manifest = await Manifest.create(disk, directory, number, version, nextNumber)
     try {
       await removeOrphans(disk, directory, names, state.version, replayed.unused)
       retention = await trimReplayed({ engine, disk, directory, walNumbers }, droppable(version), settings.historyBytes)

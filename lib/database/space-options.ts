@@ -1,10 +1,17 @@
 // Option and result types of the calls of a space.
 
 import type { CallEncodings, KeyEncoding, ValueEncoding } from '../bytes/encodings.ts'
+import type { CompressionName } from '../options/options.ts'
 import type { RangeOptions } from '../read/bounds.ts'
 import type { Snapshot } from '../read/snapshot.ts'
 import type { ExpiryOptions } from '../write/expiry.ts'
 import type { BatchOperation } from '../write/operations.ts'
+
+/** The options of `db.space` besides the encodings. */
+export interface SpaceOptions {
+  /** How files that are written until the database is closed compress this space. Default: as the database. */
+  readonly compression?: CompressionName
+}
 
 /** Options of a write. */
 export interface WriteOptions<AskedKey extends KeyEncoding = never, AskedValue extends ValueEncoding = never>

@@ -233,7 +233,7 @@ export class SpaceReads<Key = string, Value = string> extends PointReads<Key, Va
     const { tree } = this.parts
     const { first, last } = this.storedSpan({})
     const counts = { entries: 0, expiring: 0 }
-    for (const { number, fileBytes, entries, tombstones, expiring } of tree.openFiles()) {
+    for (const { number, fileBytes, entries, tombstones, expiring } of tree.openTables()) {
       const { handle } = tree.table(number)
       const share = (native.tableOffset(handle, last) - native.tableOffset(handle, first)) / fileBytes
       counts.entries += share * (entries - tombstones)

@@ -13,7 +13,7 @@ import {
   type ValueOf
 } from '../bytes/encodings.ts'
 import type { Input } from '../bytes/input.ts'
-import { pickManual } from '../compaction/leveled.ts'
+import { compactSpan } from '../compaction/manual.ts'
 import { limits } from '../options/options.ts'
 import { type Bounds, boundsOf, limitOf, type RangeOptions } from '../read/bounds.ts'
 import type { Expected } from '../write/checks.ts'
@@ -329,14 +329,13 @@ export class Space<Key = string, Value = string> extends SpaceIndexes<Key, Value
    * optional: the database also compacts its tables by itself.
    */
   async compact(range: RangeOptions<Input<Key>> = {}): Promise<void> {
-    const { scheduler, log, tree, sweeper } = this.parts
+    const { log, tree } = this.parts
     this.parts.checkOwner()
     checkNotDropped(this.knownSpace)
     await this.parts.flush()
     await log.shrink(tree.version.flushed.index)
     const { first, last } = this.storedSpan(range)
-    await scheduler.runExclusive(() => pickManual(tree.version, first, last))
-    await sweeper.sweep()
+    await compactSpan(this.parts, first, last)
   }
 }
 

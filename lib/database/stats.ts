@@ -2,6 +2,7 @@
 
 import native from '#native'
 import type { HealthState } from '../base/events.ts'
+import { valueSizesOf } from '../tree/version.ts'
 import type { Parts } from './parts.ts'
 
 /** Statistics of snapshots or iterators. */
@@ -80,8 +81,10 @@ export interface Stats {
     /** Transactions that ran exclusively after several conflicts. */
     readonly alone: number
   }
-  /** The tables on each level, beginning with level 0. */
+  /** The tables on each level, beginning with level 0. `bytes` includes the level's share of the value files. */
   readonly levels: readonly { readonly tables: number; readonly bytes: number }[]
+  /** The files that hold large values. `garbageBytes` is the part of their size that is known to be reclaimable. */
+  readonly values: { readonly files: number; readonly bytes: number; readonly garbageBytes: number }
   readonly memory: {
     /** Size of all memtables, including frozen ones. */
     readonly memtableBytes: number
@@ -154,6 +157,7 @@ export function statsOf(parts: Parts): Stats {
     upkeep: { ...parts.idleMaintenance.counts },
     transactions: { ...parts.transactions.counts },
     levels: tree.levelSizes(),
+    values: valueSizesOf(tree.version),
     memory: {
       memtableBytes: tree.memtableBytes(),
       frozen: tree.frozen.length,

@@ -18,7 +18,13 @@ import {
 export type Durability = 'interval' | 'sync' | 'os'
 
 /** How tables are compressed. The option `compression` of `open` explains the values. */
-export type CompressionName = 'none' | 'lz4'
+export type CompressionName = 'none' | 'lz4' | 'zstd'
+
+/** In the order of their numbers in native/core/compression.h. @internal */
+export const compressions: readonly CompressionName[] = ['none', 'lz4', 'zstd']
+
+/** @internal */
+export const compressionOf = (given: unknown): CompressionName => choice('compression', given, compressions, 'lz4')
 
 /** Receives messages for operators. `console` is a valid logger. */
 export interface Logger {
@@ -82,12 +88,17 @@ export interface OpenOptions<
   /** Size in bytes at which a compaction completes a table file and starts the next one. Default 32 MiB. */
   readonly tableBytes?: number
   /**
-   * How compaction compresses tables:
-   * - 'none' (default): not at all. Reads from outside the block cache are then fastest.
-   * - 'lz4': by LZ4, which saves disk space. Blocks that do not shrink by an eighth stay uncompressed. Versions of varve
-   *   without this option refuse to open the database.
+   * How value files and the tables below level 0 are compressed. Blocks that do not shrink by an eighth stay as they are.
+   * - 'lz4' (default): by LZ4, which costs little time.
+   * - 'zstd': by Zstandard, which saves more space but is slower.
+   * - 'none': not at all.
    */
   readonly compression?: CompressionName
+  /**
+   * Values of at least this many bytes are stored apart from their keys, so that compactions need not copy them. With 0,
+   * all values stay with their keys. Default 4096.
+   */
+  readonly largeValueBytes?: number
   /** How many bytes of the log are kept for `changes({ since })` although they are flushed. Default 0. */
   readonly historyBytes?: number
   /** true: change feeds also report entries that expire. Needs `historyBytes`. Default false. */
@@ -131,6 +142,7 @@ export interface Settings extends Encodings {
   readonly blockCacheBytes: number
   readonly tableBytes: number
   readonly compression: CompressionName
+  readonly largeValueBytes: number
   readonly historyBytes: number
   readonly logExpiries: boolean
   readonly readThreads: number
@@ -203,6 +215,7 @@ export const optionNames: readonly string[] = [
   'blockCacheBytes',
   'tableBytes',
   'compression',
+  'largeValueBytes',
   'historyBytes',
   'logExpiries',
   'readThreads',
@@ -253,7 +266,8 @@ export function settingsOf(options: OpenOptions = {}): Settings {
     memtableBytes,
     blockCacheBytes,
     tableBytes: bytesOption('tableBytes', options.tableBytes, 32 * MiB, 32 * KiB, 1024 * MiB),
-    compression: choice('compression', options.compression, ['none', 'lz4'] as const, 'none'),
+    compression: compressionOf(options.compression),
+    largeValueBytes: bytesOption('largeValueBytes', options.largeValueBytes, 4 * KiB, 0, 1024 * MiB),
     historyBytes: bytesOption('historyBytes', options.historyBytes, 0, 0, 2 ** 40),
     logExpiries: flag('logExpiries', options.logExpiries, false),
     readThreads: bytesOption('readThreads', options.readThreads, readThreadsByDefault, 1, 64),

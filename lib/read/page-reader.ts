@@ -86,9 +86,12 @@ export class PageReader<Item> {
   open(): native.Scan {
     if (this.#scan !== undefined) return this.#scan
     const { engine, space, view } = this.#context
-    const { bounds, isReverse, fillsCache, at } = this.#request
+    const { bounds, isReverse, fillsCache, at, limit } = this.#request
     const flags = (isReverse ? 1 : 0) | (fillsCache ? 0 : 2)
-    this.#scan = attempt(() => native.openScan(engine, space, flags, bounds.start, bounds.end, at.sequence, at.timeMs))
+    const wanted = Number.isSafeInteger(limit) ? limit : 0
+    this.#scan = attempt(() =>
+      native.openScan(engine, space, flags, bounds.start, bounds.end, at.sequence, at.timeMs, wanted)
+    )
     this.#view = view()
     this.#viewMs = at.timeMs
     return this.#scan

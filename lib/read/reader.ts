@@ -127,10 +127,8 @@ export class Reader {
   /** `has` on a read thread, which may wait for the disk. */
   async hasOnDisk(key: Key, sequence: number, nowMs: number): Promise<boolean> {
     const { engine, space, clock } = this.#context
-    return (
-      (await outcome(attempt(() => native.getJob(engine, space, key, sequence, nowMs === 0 ? clock() : nowMs)))) !==
-      undefined
-    )
+    const job = attempt(() => native.getEntryJob(engine, space, key, sequence, nowMs === 0 ? clock() : nowMs, false))
+    return (await outcome(job)) !== undefined
   }
 
   /**

@@ -75,7 +75,9 @@ export async function becomeMember(
   environmentOf: EnvironmentOf = realEnvironment
 ): Promise<MemberIdentity> {
   checkNewMember(member)
-  const parts = await openParts(path, { ...options, logExpiries: false }, environmentOf, 'standalone')
+  // It is not known yet whether the other members read format 2.
+  const format1 = { compression: 'none', largeValueBytes: 0 } as const
+  const parts = await openParts(path, { ...options, ...format1, logExpiries: false }, environmentOf, 'standalone')
   let made: MemberIdentity
   try {
     await flushOrFail(parts)
@@ -139,17 +141,18 @@ export async function ownerOf(
 }
 
 /**
- * Opens the storage of a member.
+ * Opens the storage of a member. `allowsFormat2` tells whether all members can read compressed blocks and value files.
  *
  * @throws VarveError: VARVE_MEMBER if the directory belongs to no member, and the errors of `open`
  */
 export async function openMember(
   path: string,
-  options: MemberOptions = {},
+  { allowsFormat2 = () => true, ...options }: MemberOptions & { readonly allowsFormat2?: () => boolean } = {},
   environmentOf: EnvironmentOf = realEnvironment
 ): Promise<Member> {
   const bytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
   const parts = await openParts(path, { ...options, ...bytes, durability: 'os' }, environmentOf, 'member')
+  parts.layout.allowsFormat2 = allowsFormat2
   return new Member(parts)
 }
 

@@ -44,7 +44,7 @@ export async function entriesPerLive(context: EstimateContext): Promise<number> 
 
 // Distributes the windows evenly over the bytes of all tables.
 function windowsOf(tree: Tree): Window[] {
-  const files = tree.openFiles()
+  const files = tree.openTables()
   const step = bytesOf(files) / windowsMax
   const windows: Window[] = []
   let before = 0
@@ -111,7 +111,7 @@ function spaceOf(key: Buffer): number {
 // Each table contributes its entries in proportion to the bytes in the window.
 function storedIn(tree: Tree, { start, end }: Window): number {
   let entries = 0
-  for (const file of tree.openFiles()) {
+  for (const file of tree.openTables()) {
     const { handle } = tree.table(file.number)
     const bytes = native.tableOffset(handle, end) - native.tableOffset(handle, start)
     if (bytes > 0) entries += (file.entries * bytes) / native.tableOffset(handle, after(file.keyLast))

@@ -24,7 +24,7 @@ import type { Emit, HealthState } from '../base/events.ts'
 import { type Disk, isPermanent } from '../disk/fs.ts'
 import { Alarm } from './alarm.ts'
 import type { Tree } from './tree.ts'
-import { bytesOf } from './version.ts'
+import { bytesOf, liveBytesOf, valueFilesOf } from './version.ts'
 
 export interface HealthContext {
   readonly disk: Disk
@@ -118,7 +118,12 @@ export class Health {
     if (this.reserveBytes === 0) return 0
     const { tree } = this.#context
     const level0 = bytesOf(tree.version.levels[0] ?? []) + tree.unflushedBytes()
-    return this.reserveBytes * (1 + slack) + this.#upcomingBytes() + level0
+    // Likewise, a value file has to be copied before its garbage is freed. A single value needs no copy.
+    const valueFile = valueFilesOf(tree.version).reduce(
+      (most, file) => Math.max(most, liveBytesOf(file) * (1 - 1 / file.entries)),
+      0
+    )
+    return this.reserveBytes * (1 + slack) + this.#upcomingBytes() + Math.max(level0, valueFile)
   }
 
   get reserveBytes(): number {

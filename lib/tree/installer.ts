@@ -96,6 +96,11 @@ export class Installer {
     }
   }
 
+  /** Must precede a job that may write a file of format 2, so that an older version never sees such a file. */
+  async requireFormat2(): Promise<void> {
+    if (this.#context.manifest.format < 2) await this.resumeAfterFullDisk(2)
+  }
+
   /** Makes the manifest writable again after a full disk. Rejects if there is still no space. */
   async resumeAfterFullDisk(format?: Format): Promise<void> {
     try {

@@ -18,6 +18,7 @@ import {
   applyEdit,
   emptyVersion,
   type FlushedState,
+  isValueFile,
   type MemberIdentity,
   type TableFile,
   type Version,
@@ -27,11 +28,11 @@ import {
 export type Format = 1 | 2
 
 /**
- * The format of a database with these tables. In format 2 tables may have compressed blocks. Versions that cannot read
- * them refuse the directory by the number.
+ * The format of a database with these tables. Format 2 adds compressed blocks and value files. Versions that cannot
+ * read them refuse the directory by the number.
  */
 export const formatOf = (tables: readonly TableFile[]): Format =>
-  tables.some(({ compressedBlocks = 0 }) => compressedBlocks > 0) ? 2 : 1
+  tables.some((table) => (table.compressedBlocks ?? table.referredBytes) !== undefined || isValueFile(table)) ? 2 : 1
 
 export const isKnownFormat = (format: unknown): boolean => format === 1 || format === 2
 
@@ -47,6 +48,7 @@ interface EditLine {
   readonly format?: number
   readonly add?: readonly TableLine[]
   readonly remove?: readonly { readonly level: number; readonly number: number }[]
+  readonly garbage?: Readonly<Record<number, number>>
   readonly flushed?: FlushedState
   readonly syncedIndex?: number
   readonly nextNumber?: number
@@ -83,6 +85,7 @@ function encodeEdit(edit: VersionEdit, format?: number): Buffer {
     ...(format === undefined ? {} : { format }),
     add,
     ...(edit.remove.length > 0 ? { remove: edit.remove } : {}),
+    ...(edit.garbage === undefined ? {} : { garbage: edit.garbage }),
     ...(edit.flushed === undefined ? {} : { flushed: edit.flushed }),
     ...(edit.syncedIndex === undefined ? {} : { syncedIndex: edit.syncedIndex }),
     ...(edit.nextNumber === undefined ? {} : { nextNumber: edit.nextNumber }),
@@ -100,6 +103,7 @@ function editOf(line: EditLine): VersionEdit {
   return {
     add: (line.add ?? []).map(tableOfLine),
     remove: line.remove ?? [],
+    ...(line.garbage === undefined ? {} : { garbage: line.garbage }),
     ...(line.flushed === undefined ? {} : { flushed: line.flushed }),
     ...(line.syncedIndex === undefined ? {} : { syncedIndex: line.syncedIndex }),
     ...(line.nextNumber === undefined ? {} : { nextNumber: line.nextNumber }),
@@ -177,18 +181,15 @@ export async function currentManifest(disk: Disk, directory: string): Promise<st
   return name
 }
 
-/** The first line of a manifest: the complete state. `compresses`: later edits may add compressed tables. */
+/** The first line of a manifest: the complete state. */
 export function encodeState(
   { levels, flushed, syncedIndex, member }: Version,
   nextNumber: number,
-  compresses = false
+  format: Format = formatOf(levels.flat())
 ): Buffer {
   const add = levels.flatMap((tables, level) => tables.map((table) => ({ level, table })))
   const of = member === undefined ? {} : { member }
-  return encodeEdit(
-    { add, remove: [], flushed, syncedIndex, nextNumber, ...of },
-    compresses ? 2 : formatOf(levels.flat())
-  )
+  return encodeEdit({ add, remove: [], flushed, syncedIndex, nextNumber, ...of }, format)
 }
 
 interface Location {
@@ -237,6 +238,9 @@ async function writeFirst(place: Location, number: number, first: Buffer): Promi
   }
 }
 
+/** Bounds the size of the file, and the time that the next open takes to read it. */
+const editBytesMax = 2 << 20
+
 export class Manifest {
   readonly #place: Location
   #name: string
@@ -245,6 +249,8 @@ export class Manifest {
   /** The state that the file describes. */
   #version: Version
   #isFull = false
+  /** The size of the lines after the first. */
+  #editBytes = 0
 
   /** The format in the first line of the file. */
   #format: Format
@@ -263,18 +269,21 @@ export class Manifest {
     directory: string,
     number: number,
     version: Version,
-    nextNumber: number,
-    compresses: boolean
+    nextNumber: number
   ): Promise<Manifest> {
     const place = { disk, directory }
-    const made = await writeFirst(place, number, encodeState(version, nextNumber, compresses))
+    const made = await writeFirst(place, number, encodeState(version, nextNumber))
     try {
       await renameCurrent(place)
     } catch (error) {
       made.file.close()
       throw error
     }
-    return new Manifest(place, made, version, compresses ? 2 : formatOf(version.levels.flat()))
+    return new Manifest(place, made, version, formatOf(version.levels.flat()))
+  }
+
+  get format(): Format {
+    return this.#format
   }
 
   /** Appends the edit that `make` returns, and then calls `install` with it. Both happen in the order of the calls. */
@@ -282,7 +291,9 @@ export class Manifest {
     return this.#queued(async () => {
       const edit = make()
       try {
-        await this.#file.append(encodeEdit(edit))
+        const line = encodeEdit(edit)
+        await this.#file.append(line)
+        this.#editBytes += line.length
       } catch (error) {
         this.#isFull ||= isFull(error)
         throw error
@@ -294,16 +305,17 @@ export class Manifest {
 
   /**
    * Continues in a new file if the present one can no longer be used: after a full disk, if the next open would not read
-   * it, or if the next edit needs a higher `format` than it states. Rejects while there is no space, without changing
-   * anything. Rejects with VARVE_LOCKED if CURRENT names an unknown manifest, which only another process can have
-   * written.
+   * it, if it is too long, or if the next edit needs a higher `format` than it states. Rejects while there is no space,
+   * without changing anything. Rejects with VARVE_LOCKED if CURRENT names an unknown manifest, which only another
+   * process can have written.
    */
   renew(nextNumber: () => number, format: Format = 1): Promise<void> {
     return this.#queued(async () => {
-      if (!this.#isFull && format <= this.#format && (await this.#isInForce())) return
-      const isSecond = Math.max(format, this.#format) === 2
+      const isLong = this.#editBytes > editBytesMax
+      if (!this.#isFull && (await this.#isInForce()) && format <= this.#format && !isLong) return
+      const stated = format === 2 ? format : this.#format
       const number = nextNumber()
-      const made = await writeFirst(this.#place, number, encodeState(this.#version, number + 1, isSecond))
+      const made = await writeFirst(this.#place, number, encodeState(this.#version, number + 1, stated))
       const { disk, directory } = this.#place
       const [nameBefore, fileBefore] = [this.#name, this.#file]
       try {
@@ -318,7 +330,8 @@ export class Manifest {
       this.#name = made.name
       this.#file = made.file
       this.#isFull = false
-      this.#format = isSecond ? 2 : 1
+      this.#format = stated
+      this.#editBytes = 0
       fileBefore.close()
       await disk.unlink(join(directory, nameBefore)).catch(() => undefined)
     })

@@ -14,7 +14,17 @@ import type { VarveError } from '../base/errors.ts'
 import { join, tableName } from '../disk/files.ts'
 import { outcome } from '../disk/jobs.ts'
 import { limits } from '../options/options.ts'
-import { applyEdit, bytesOf, type FlushedState, type TableFile, type Version, type VersionEdit } from './version.ts'
+import {
+  applyEdit,
+  bytesOf,
+  type FlushedState,
+  keyLevelsOf,
+  referredBytesOf,
+  type TableFile,
+  type Version,
+  type VersionEdit,
+  valueFilesOf
+} from './version.ts'
 
 export interface FrozenMemtable {
   readonly memtable: native.Memtable
@@ -99,7 +109,16 @@ export class Tree {
     return table
   }
 
-  /** The tables of the version that are open. */
+  /** The tables of the version that are open, without the value files. */
+  openTables(): readonly TableFile[] {
+    return this.#openOf(keyLevelsOf(this.#version).flat())
+  }
+
+  valueHandles(): native.Table[] {
+    return this.#openOf(valueFilesOf(this.#version)).map(({ number }) => this.table(number).handle)
+  }
+
+  /** The tables and value files of the version that are open. */
   openFiles(): readonly TableFile[] {
     return this.#openOf(this.#version.levels.flat())
   }
@@ -215,8 +234,14 @@ export class Tree {
     return memtables.reduce((sum, one) => sum + Math.max(0, native.memtableStats(one).bytes - indexBytes), 0)
   }
 
+  /** The size of the value files is divided among the levels, in proportion to what they refer to. */
   levelSizes(): { tables: number; bytes: number }[] {
-    return this.#version.levels.map((tables) => ({ tables: tables.length, bytes: bytesOf(tables) }))
+    const levels = keyLevelsOf(this.#version)
+    const scale = bytesOf(valueFilesOf(this.#version)) / Math.max(1, referredBytesOf(levels.flat()))
+    return levels.map((tables) => ({
+      tables: tables.length,
+      bytes: bytesOf(tables) + Math.round(referredBytesOf(tables) * scale)
+    }))
   }
 
   /** The backpressure on writers: 0 none, 1 slow them down, 2 let them wait. */

@@ -1,7 +1,8 @@
 // Version: the immutable set of tables on each level. VersionEdit: the difference between two versions.
 //
 // Tables of level 0 may overlap and are sorted from newest to oldest. On deeper levels they are disjoint and sorted by
-// key.
+// key. After the last level, `levels` has the value files (native/core/value_files.h), sorted by their sequences. They
+// have the format of tables, so code that copies, verifies or removes files need not tell them apart.
 
 import type native from '#native'
 import { assert } from '../base/assert.ts'
@@ -27,6 +28,14 @@ export interface TableFile {
   readonly snapshotSequenceLast: number
   /** Missing if the table has none. Versions that know only format 1 cannot read them. */
   readonly compressedBlocks?: number
+  /** Only with compressed blocks: about the size of the entries without compression. */
+  readonly plainBytes?: number
+  /** The uncompressed size of the values in value files that the table refers to. Missing if there are none. */
+  readonly referredBytes?: number
+  /** Only in a value file: the stored size of its values. */
+  readonly valueBytes?: number
+  /** The part of `valueBytes` that no table refers to. Missing if there is none. */
+  readonly garbageBytes?: number
 }
 
 export type Levels = readonly (readonly TableFile[])[]
@@ -56,6 +65,8 @@ export interface MemberIdentity {
 export interface VersionEdit {
   readonly add: readonly { readonly level: number; readonly table: TableFile }[]
   readonly remove: readonly { readonly level: number; readonly number: number }[]
+  /** The bytes to add to `garbageBytes`, by the numbers of value files. */
+  readonly garbage?: Readonly<Record<number, number>>
   readonly flushed?: FlushedState
   /** The entries of the log up to this index are on disk. If one of them is missing, the log is damaged, not torn. */
   readonly syncedIndex?: number
@@ -70,16 +81,27 @@ export interface Version {
   readonly member?: MemberIdentity
 }
 
+export const valueLevel: number = limits.levels
+
+export const keyLevelsOf = ({ levels }: Version): Levels => levels.slice(0, valueLevel)
+export const valueFilesOf = ({ levels }: Version): readonly TableFile[] => levels[valueLevel] ?? []
+export const isValueFile = (file: TableFile): boolean => file.valueBytes !== undefined
+export const liveBytesOf = ({ valueBytes = 0, garbageBytes = 0 }: TableFile): number =>
+  Math.max(0, valueBytes - garbageBytes)
+
 export const emptyVersion: Version = {
-  levels: Array.from({ length: limits.levels }, () => []),
+  levels: Array.from({ length: valueLevel + 1 }, () => []),
   flushed: { index: 0, term: 0, timeMs: 0, sequence: 0 },
   syncedIndex: 0
 }
+
+const entryOverheadBytes = 12
 
 export function tableFileOf(number: number, id: Uint8Array, properties: native.TableProperties): TableFile {
   const { fileBytes, keyFirst, keyLast, boundIsRangeEnd, entries, tombstones, rangeTombstones, expiring } = properties
   const { expiresFirstMs, expiresLastMs, sequenceFirst, sequenceLast, snapshotSequenceLast, compressedBlocks } =
     properties
+  const plainBytes = properties.keyBytes + properties.valueBytes + entryOverheadBytes * entries
   return {
     number,
     id,
@@ -96,7 +118,9 @@ export function tableFileOf(number: number, id: Uint8Array, properties: native.T
     sequenceFirst,
     sequenceLast,
     snapshotSequenceLast,
-    ...(compressedBlocks > 0 ? { compressedBlocks } : {})
+    ...(compressedBlocks > 0 ? { compressedBlocks, plainBytes } : {}),
+    ...(properties.referredBytes > 0 ? { referredBytes: properties.referredBytes } : {}),
+    ...(properties.values > 0 ? { valueBytes: properties.dataBytes } : {})
   }
 }
 
@@ -110,7 +134,10 @@ export function applyEdit(version: Version, edit: VersionEdit): Version {
   }
   for (const { level, table } of edit.add) levels[level]?.push(table)
   levels[0]?.sort((a, b) => b.sequenceLast - a.sequenceLast || b.number - a.number)
-  for (const tables of levels.slice(1)) checkDisjoint(tables.sort((a, b) => a.keyFirst.compare(b.keyFirst)))
+  for (const tables of levels.slice(1, valueLevel)) checkDisjoint(tables.sort((a, b) => a.keyFirst.compare(b.keyFirst)))
+  levels[valueLevel] = (levels[valueLevel] ?? [])
+    .map((file) => withGarbage(file, edit.garbage?.[file.number]))
+    .sort((a, b) => a.sequenceFirst - b.sequenceFirst)
   const member = edit.member ?? version.member
   return {
     levels,
@@ -119,6 +146,9 @@ export function applyEdit(version: Version, edit: VersionEdit): Version {
     ...(member === undefined ? {} : { member })
   }
 }
+
+const withGarbage = (file: TableFile, bytes: number | undefined): TableFile =>
+  bytes === undefined ? file : { ...file, garbageBytes: (file.garbageBytes ?? 0) + bytes }
 
 // An edit may be applied after a newer one was made, and must not move the flushed position back.
 function laterOf(now: FlushedState, then: FlushedState | undefined): FlushedState {
@@ -151,6 +181,18 @@ export function overlaps(table: TableFile, first: Buffer, last: Buffer, lastIsEn
 }
 
 export const bytesOf = (tables: readonly TableFile[]): number => tables.reduce((sum, table) => sum + table.fileBytes, 0)
+
+export const referredBytesOf = (tables: readonly TableFile[]): number =>
+  tables.reduce((sum, { referredBytes = 0 }) => sum + referredBytes, 0)
+
+/** The size of the tables together with the values that they refer to. */
+export const weightOf = (tables: readonly TableFile[]): number => bytesOf(tables) + referredBytesOf(tables)
+
+export function valueSizesOf(version: Version): { files: number; bytes: number; garbageBytes: number } {
+  const files = valueFilesOf(version)
+  const garbageBytes = files.reduce((sum, file) => sum + (file.garbageBytes ?? 0), 0)
+  return { files: files.length, bytes: bytesOf(files), garbageBytes }
+}
 
 /** The smallest span that contains all tables; undefined if there are none. */
 export function spanOf(tables: readonly TableFile[]): { first: Buffer; last: Buffer } | undefined {

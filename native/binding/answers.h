@@ -9,6 +9,7 @@
 #include "core/coding.h"
 #include "core/engine.h"
 #include "core/lookup.h"
+#include "core/table_entry.h"
 
 namespace varve::binding {
 
@@ -49,24 +50,39 @@ ReadContext ReadContextArguments(const Engine& engine, Arguments<kCount>* argume
 struct ReadAnswer {
   int32_t code = kMissing;  // kFound, kMissing, kNeedsTime or kWouldBlock
   // Only with kFound:
-  Slice value;              // the user's value, without the stored expiry
+  size_t size = 0;          // of the user's value
+  Slice value;              // the user's value, once LoadValue was called
   uint64_t expires_at = 0;  // 0: never
 };
 
-// Checks the expiry of what a lookup has found. kCorruption: the stored value is too short to hold
-// its expiry.
+// Checks the expiry of what a lookup has found. kCorruption: the entry is malformed.
 inline Status CheckExpiry(const LookupResult& result, uint64_t now_ms, ReadAnswer* answer) {
   *answer = ReadAnswer();
   if (result.state != LookupResult::State::kFound) return Status::Ok();
   answer->value = result.value;
-  if (result.kind == Kind::kPutExpiring) {
-    if (result.value.size() < 8) return Status::Corruption("an expiring entry has no expiry");
+  if (!IsWellFormed(result.kind, result.value)) {
+    return Status::Corruption("an entry is without its time or size");
+  }
+  if (HasExpiry(result.kind)) {
     answer->expires_at = DecodeFixed64(result.value.data());
-    answer->value.remove_prefix(8);
+    answer->value.remove_prefix(kExpiryBytes);
     if (now_ms == 0) answer->code = kNeedsTime;
     if (now_ms == 0 || answer->expires_at <= now_ms) return Status::Ok();
   }
   answer->code = kFound;
+  answer->size = IsReference(result.kind) ? ReferredBytes(answer->value) : answer->value.size();
+  return Status::Ok();
+}
+
+// Reads the value from its value file, if the lookup has found a reference. *pin then keeps it
+// readable. The answer becomes kWouldBlock if the tier does not allow that.
+inline Status LoadValue(const View& view, Slice key, const LookupResult& result, ReadTier tier,
+                        BlockPin* pin, ReadAnswer* answer) {
+  if (answer->code != kFound || !IsReference(result.kind)) return Status::Ok();
+  Status status = view.values().Read(key, result.sequence, answer->size, tier, CacheFill::kAlways,
+                                     pin, &answer->value);
+  if (!status.IsWouldBlock()) return status;
+  answer->code = kWouldBlock;
   return Status::Ok();
 }
 

@@ -43,6 +43,20 @@ napi_value MakeBuffer(napi_env env, std::unique_ptr<char[]> bytes, size_t size);
 napi_value MakeUint32Array(napi_env env, const uint32_t* data, size_t length);
 napi_value MakeTextArray(napi_env env, const std::vector<std::string>& texts);
 
+// Converts each element of `list` with `make`, and returns them as an array.
+template <class List, class Make>
+napi_value MakeArray(napi_env env, const List& list, Make make) {
+  napi_value array = nullptr;
+  if (napi_create_array_with_length(env, list.size(), &array) != napi_ok) return nullptr;
+  for (size_t i = 0; i < list.size(); ++i) {
+    napi_value element = make(list[i]);
+    if (!element || napi_set_element(env, array, static_cast<uint32_t>(i), element) != napi_ok) {
+      return nullptr;
+    }
+  }
+  return array;
+}
+
 // Builds a plain object. After the first error value() returns nullptr.
 class ObjectBuilder {
  public:

@@ -19,23 +19,21 @@ napi_value GetEntry(napi_env env, napi_callback_info info) {
   const uint64_t offset = arguments.Integer(8, "offset");
   LookupResult result;
   ReadAnswer answer;
-  if (arguments.failed() || !LookUp(env, &arguments, &result, &answer)) return nullptr;
+  const size_t room = offset < slab_size ? slab_size - offset : 0;
+  if (arguments.failed() || !LookUp(env, &arguments, room, &result, &answer)) return nullptr;
   if (answer.code != kFound) return MakeInteger(env, answer.code);
   facts[0] = static_cast<double>(result.sequence);
   facts[1] = static_cast<double>(answer.expires_at);
-  const Slice value = answer.value;
-  const int32_t size = static_cast<int32_t>(value.size());
+  const int32_t size = static_cast<int32_t>(answer.size);
   if (slab_size == 0 || size == 0) return MakeInteger(env, size);
-  if (offset > slab_size || value.size() > slab_size - offset) {
+  if (offset > slab_size || answer.size > room) {
     return MakeInteger(env, kTooLong - size);
   }
-  std::memcpy(slab + offset, value.data(), value.size());
+  std::memcpy(slab + offset, answer.value.data(), answer.size);
   return MakeInteger(env, size);
 }
 
 struct GetEntryWork : LookUpWork {
-  bool wants_value = false;
-
   napi_value Result(Environment* environment) {
     const napi_env env = environment->env();
     if (!CheckTime(env)) return nullptr;

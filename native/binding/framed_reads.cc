@@ -26,6 +26,7 @@ class Target {
  public:
   Target(char* bytes, size_t size) : bytes_(bytes), size_(size) {}
   size_t at() const { return at_; }
+  size_t room() const { return size_ - at_; }
 
   bool Add(Slice bytes) {
     if (bytes.size() > size_ - at_) return false;
@@ -82,8 +83,14 @@ Status AnswerSlice(const View& view, const ReadContext& context, const Places& p
   for (size_t i = 0; i < count; ++i) {
     ReadAnswer answer;
     if (!scratch->blocked[i]) VARVE_TRY(CheckExpiry(scratch->results[i], context.now_ms, &answer));
+    BlockPin pin;
+    const bool is_long = answer.size > target->room();
+    if (!is_long) {
+      VARVE_TRY(
+          LoadValue(view, scratch->keys[i].key, scratch->results[i], context.tier, &pin, &answer));
+    }
     const bool found = answer.code == kFound;
-    if (scratch->blocked[i] ||
+    if (scratch->blocked[i] || is_long || answer.code == kWouldBlock ||
         !(found ? target->AddBulkString(answer.value) : target->Add(missing))) {
       *stopped = true;
       return Status::Ok();

@@ -1,10 +1,10 @@
 // Finds the primary key to which a secondary index refers, in one call and without a scan handle.
 #include <algorithm>
 
-#include "binding/ascii.h"
 #include "binding/convert.h"
 #include "binding/exports.h"
 #include "binding/look_up.h"
+#include "core/ascii.h"
 #include "core/level_cursor.h"
 
 namespace varve::binding {

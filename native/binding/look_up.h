@@ -18,8 +18,10 @@ inline napi_value ThrowNoView(napi_env env) {
 }
 
 // False: an exception is pending. `answer` borrows the value from `result`, which must outlive it.
+// It has only the size of a value that is longer than `room`.
 template <size_t kCount>
-bool LookUp(napi_env env, Arguments<kCount>* arguments, LookupResult* result, ReadAnswer* answer) {
+bool LookUp(napi_env env, Arguments<kCount>* arguments, size_t room, LookupResult* result,
+            ReadAnswer* answer) {
   Engine* engine = arguments->template Handle<Engine>(0, "engine");
   if (!engine) return false;
   const uint64_t space = arguments->Integer(1, "space", kSpaceMax);
@@ -30,6 +32,9 @@ bool LookUp(napi_env env, Arguments<kCount>* arguments, LookupResult* result, Re
   if (!view) return ThrowNoView(env) != nullptr;
   Status status = view->Get(key.Lookup(context.sequence), context.tier, result);
   if (status.ok()) status = CheckExpiry(*result, context.now_ms, answer);
+  if (status.ok() && answer->size <= room) {
+    status = LoadValue(*view, key.stored(), *result, context.tier, &result->pin, answer);
+  }
   if (status.ok()) return true;
   answer->code = kWouldBlock;
   if (status.IsWouldBlock()) return true;
@@ -44,6 +49,7 @@ struct LookUpWork {
   std::string key;
   LookupKey lookup;
   uint64_t now_ms = 0;
+  bool wants_value = true;
   // Results:
   LookupResult result;
   ReadAnswer answer;
@@ -51,7 +57,9 @@ struct LookUpWork {
   Status Run(JobProgress*) {
     lookup.key = key;
     VARVE_TRY(view->Get(lookup, ReadTier::kMayBlock, &result));
-    return CheckExpiry(result, now_ms, &answer);
+    VARVE_TRY(CheckExpiry(result, now_ms, &answer));
+    if (!wants_value) return Status::Ok();
+    return LoadValue(*view, key, result, ReadTier::kMayBlock, &result.pin, &answer);
   }
   // False: the entry expires, but the caller passed no time. An exception is pending.
   bool CheckTime(napi_env env) const {

@@ -56,6 +56,7 @@ napi_value MemtableStats(napi_env env, napi_callback_info info) {
   stats.Number("tombstones", memtable->tombstones());
   stats.Number("rangeTombstones", memtable->ranges().size());
   stats.Number("expiring", memtable->expiring());
+  stats.Number("valueBytesMax", memtable->value_bytes_max());
   return stats.value();
 }
 

@@ -1,4 +1,4 @@
-// Jobs that flush memtables to a table, and compact tables.
+// Jobs that flush memtables to a table, compact tables, and collect the garbage of value files.
 #include "binding/arguments.h"
 #include "binding/convert.h"
 #include "binding/exports.h"
@@ -58,21 +58,18 @@ MergeFacts ReadFacts(ObjectReader* request) {
 }
 
 napi_value MakeJobResult(napi_env env, const JobResult& result) {
-  napi_value outputs = nullptr;
-  if (napi_create_array_with_length(env, result.outputs.size(), &outputs) != napi_ok) {
-    return nullptr;
-  }
-  for (size_t i = 0; i < result.outputs.size(); ++i) {
-    ObjectBuilder output(env);
-    output.Number("file", uint64_t{result.outputs[i].file});
-    output.Set("properties", MakeProperties(env, result.outputs[i].properties));
-    if (!output.value() ||
-        napi_set_element(env, outputs, static_cast<uint32_t>(i), output.value()) != napi_ok) {
-      return nullptr;
-    }
-  }
   ObjectBuilder object(env);
-  object.Set("outputs", outputs);
+  object.Set("outputs", MakeArray(env, result.outputs, [env](const JobOutput& one) {
+               ObjectBuilder output(env);
+               output.Number("file", uint64_t{one.file});
+               output.Set("properties", MakeProperties(env, one.properties));
+               return output.value();
+             }));
+  ObjectBuilder garbage(env);
+  for (const auto& [number, bytes] : result.garbage) {
+    garbage.Number(std::to_string(number).c_str(), bytes);
+  }
+  object.Set("garbage", garbage.value());
   object.Number("entriesIn", result.entries_in);
   object.Number("entriesOut", result.entries_out);
   object.Number("entriesDropped", result.entries_dropped);
@@ -81,7 +78,7 @@ napi_value MakeJobResult(napi_env env, const JobResult& result) {
   return object.value();
 }
 
-// `kRun` is RunFlush or RunCompaction. `engine` keeps the file system alive that `request` uses.
+// `kRun` is a function of jobs.h. `engine` keeps the file system alive that `request` uses.
 template <class Request, Status (*kRun)(const Request&, JobProgress*, JobResult*)>
 struct MergeWork {
   std::shared_ptr<Engine> engine;
@@ -91,6 +88,26 @@ struct MergeWork {
   Status Run(JobProgress* progress) { return kRun(request, progress, &result); }
   napi_value Result(Environment* environment) { return MakeJobResult(environment->env(), result); }
 };
+
+// Reads what all requests have in common, and starts the job.
+template <class Work>
+napi_value Start(ObjectReader* request, Lane lane, Work work) {
+  work.request.table = ReadTableOptions(request);
+  work.request.fs = work.engine->fs();
+  if (request->failed()) return nullptr;
+  const std::shared_ptr<Executor> executor = work.engine->executor();
+  return StartJob(request->environment(), executor, lane, std::move(work));
+}
+
+ValueOutput ReadValueOutput(ObjectReader* request) {
+  ObjectReader values(request->environment(), request->Get("values"), "values");
+  ValueOutput output;
+  output.bytes_min = values.Integer("bytesMin");
+  output.file = ReadOutput(&values, values.Get("output"));
+  output.table = ReadTableOptions(&values);
+  if (values.failed()) request->Fail();
+  return output;
+}
 
 napi_value Flush(napi_env env, napi_callback_info info) {
   Arguments<2> arguments(env, info);
@@ -102,25 +119,17 @@ napi_value Flush(napi_env env, napi_callback_info info) {
     work.request.memtables.push_back(request.ShareValue<Memtable>(element, "memtables"));
   }
   work.request.output = ReadOutput(&request, request.Get("output"));
-  work.request.table = ReadTableOptions(&request);
+  if (request.Has("values")) work.request.values = ReadValueOutput(&request);
   work.request.facts = ReadFacts(&request);
-  work.request.fs = work.engine->fs();
-  if (request.failed()) return nullptr;
-  const std::shared_ptr<Executor> executor = work.engine->executor();
-  return StartJob(&arguments.environment(), executor, Lane::kFlush, std::move(work));
+  return Start(&request, Lane::kFlush, std::move(work));
 }
 
-void ReadRuns(ObjectReader* request, CompactionJob* job) {
+std::vector<View::Tables> ReadRuns(ObjectReader* request) {
+  std::vector<View::Tables> runs;
   for (const napi_value run : request->Elements("runs")) {
-    std::vector<napi_value> tables;
-    if (!ToElements(request->env(), run, "runs", &tables)) return request->Fail();
-    auto& readers = job->runs.emplace_back();
-    for (const napi_value table : tables) {
-      const auto handle = request->ShareValue<TableHandle>(table, "runs");
-      if (!handle) return;
-      readers.push_back(handle->reader);
-    }
+    runs.push_back(ReadTables(request, run, "runs"));
   }
+  return runs;
 }
 
 napi_value Compact(napi_env env, napi_callback_info info) {
@@ -129,22 +138,35 @@ napi_value Compact(napi_env env, napi_callback_info info) {
   work.engine = arguments.Share<Engine>(0, "engine");
   if (arguments.failed()) return nullptr;
   ObjectReader request(&arguments.environment(), arguments[1], "request");
-  ReadRuns(&request, &work.request);
+  work.request.runs = ReadRuns(&request);
+  if (request.Has("values")) {
+    work.request.values = ValueFiles(ReadTables(&request, request.Get("values"), "values"));
+  }
+  work.request.inlines_values = request.Has("inlinesValues") && request.Boolean("inlinesValues");
   for (const napi_value output : request.Elements("outputs")) {
     work.request.outputs.push_back(ReadOutput(&request, output));
   }
   work.request.output_bytes_max = request.Integer("outputBytesMax");
   const napi_value cut_after = request.Get("cutAfter");
   if (cut_after && !ReadKeys(env, cut_after, "cutAfter", &work.request.cut_after)) request.Fail();
-  work.request.table = ReadTableOptions(&request);
   work.request.facts = ReadFacts(&request);
-  work.request.fs = work.engine->fs();
-  if (request.failed()) return nullptr;
-  const std::shared_ptr<Executor> executor = work.engine->executor();
-  return StartJob(&arguments.environment(), executor, Lane::kCompact, std::move(work));
+  return Start(&request, Lane::kCompact, std::move(work));
 }
 
-constexpr Export kExports[] = {{"flushJob", Flush}, {"compactJob", Compact}};
+napi_value Collect(napi_env env, napi_callback_info info) {
+  Arguments<2> arguments(env, info);
+  MergeWork<CollectionJob, RunCollection> work;
+  work.engine = arguments.Share<Engine>(0, "engine");
+  if (arguments.failed()) return nullptr;
+  ObjectReader request(&arguments.environment(), arguments[1], "request");
+  work.request.files = ReadTables(&request, request.Get("files"), "files");
+  work.request.runs = ReadRuns(&request);
+  work.request.output = ReadOutput(&request, request.Get("output"));
+  return Start(&request, Lane::kCompact, std::move(work));
+}
+
+constexpr Export kExports[] = {
+    {"flushJob", Flush}, {"compactJob", Compact}, {"collectJob", Collect}};
 
 }  // namespace
 

@@ -3,11 +3,11 @@
 
 #include "binding/answers.h"
 #include "binding/arguments.h"
-#include "binding/ascii.h"
 #include "binding/convert.h"
 #include "binding/exports.h"
 #include "binding/keys.h"
 #include "binding/scratch.h"
+#include "core/ascii.h"
 
 namespace varve::binding {
 
@@ -73,13 +73,18 @@ Status AnswerKey(ManyRequest* request, size_t i, const LookupScratch& scratch, b
   }
   ReadAnswer answer;
   VARVE_TRY(CheckExpiry(scratch.results[i], request->context.now_ms, &answer));
+  BlockPin pin;
+  if (!scratch.slabs.empty() && answer.size <= request->value_bytes_max) {
+    VARVE_TRY(LoadValue(*request->view, scratch.keys[i].key, scratch.results[i],
+                        request->context.tier, &pin, &answer));
+  }
   const Slice value = answer.value;
   if (answer.code != kFound) {
     *size = answer.code;
   } else if (scratch.slabs.empty()) {
     *size = 0;
-  } else if (value.size() > request->value_bytes_max) {
-    *size = kTooLong - static_cast<int32_t>(value.size());
+  } else if (answer.size > request->value_bytes_max) {
+    *size = kTooLong - static_cast<int32_t>(answer.size);
   } else if (CopyToSlab(request, value, scratch)) {
     *size = static_cast<int32_t>(value.size());
   } else {

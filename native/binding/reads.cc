@@ -1,10 +1,10 @@
 // Reads of one key's value. The synchronous ones allocate no C++ memory for short keys.
 #include <cstring>
 
-#include "binding/ascii.h"
 #include "binding/convert.h"
 #include "binding/exports.h"
 #include "binding/look_up.h"
+#include "core/ascii.h"
 
 namespace varve::binding {
 
@@ -17,14 +17,14 @@ napi_value Get(napi_env env, napi_callback_info info) {
   const uint64_t offset = arguments.Integer(7, "offset");
   LookupResult result;
   ReadAnswer answer;
-  if (arguments.failed() || !LookUp(env, &arguments, &result, &answer)) return nullptr;
+  const size_t room = offset < slab_size ? slab_size - offset : 0;
+  if (arguments.failed() || !LookUp(env, &arguments, room, &result, &answer)) return nullptr;
   if (answer.code != kFound) return MakeInteger(env, answer.code);
-  const Slice value = answer.value;
-  const int32_t size = static_cast<int32_t>(value.size());
-  if (offset > slab_size || value.size() > slab_size - offset) {
+  const int32_t size = static_cast<int32_t>(answer.size);
+  if (offset > slab_size || answer.size > room) {
     return MakeInteger(env, kTooLong - size);
   }
-  if (size != 0) std::memcpy(slab + offset, value.data(), value.size());
+  if (size != 0) std::memcpy(slab + offset, answer.value.data(), answer.size);
   return MakeInteger(env, size);
 }
 
@@ -32,7 +32,7 @@ napi_value GetText(napi_env env, napi_callback_info info) {
   Arguments<6> arguments(env, info);
   LookupResult result;
   ReadAnswer answer;
-  if (!LookUp(env, &arguments, &result, &answer)) return nullptr;
+  if (!LookUp(env, &arguments, SIZE_MAX, &result, &answer)) return nullptr;
   if (answer.code != kFound) return MakeInteger(env, answer.code);
   const Slice value = answer.value;
   napi_value text = nullptr;
@@ -47,7 +47,7 @@ napi_value Has(napi_env env, napi_callback_info info) {
   Arguments<6> arguments(env, info);
   LookupResult result;
   ReadAnswer answer;
-  if (!LookUp(env, &arguments, &result, &answer)) return nullptr;
+  if (!LookUp(env, &arguments, 0, &result, &answer)) return nullptr;
   return MakeInteger(env, answer.code == kFound ? 1 : answer.code);
 }
 

@@ -40,20 +40,6 @@ napi_value Identify(napi_env env, napi_callback_info info) {
   return StartJob(&arguments.environment(), executor->executor, Lane::kDisk, std::move(work));
 }
 
-// Converts each element of `list` with `make`, and returns them as an array.
-template <class List, class Make>
-napi_value MakeArray(napi_env env, const List& list, Make make) {
-  napi_value array = nullptr;
-  if (napi_create_array_with_length(env, list.size(), &array) != napi_ok) return nullptr;
-  for (size_t i = 0; i < list.size(); ++i) {
-    napi_value element = make(list[i]);
-    if (!element || napi_set_element(env, array, static_cast<uint32_t>(i), element) != napi_ok) {
-      return nullptr;
-    }
-  }
-  return array;
-}
-
 void SetBound(ObjectBuilder* object, const char* name, bool is_known, const std::string& key) {
   if (is_known) {
     object->Bytes(name, key);
@@ -116,6 +102,8 @@ napi_value SalvageTableJob(napi_env env, napi_callback_info info) {
     work.request.output = ReadOutput(&request, request.Get("output"));
     work.request.table = ReadTableOptions(&request);
   }
+  if (request.Has("values"))
+    work.request.values.emplace(ReadTables(&request, request.Get("values"), "values"));
   if (request.failed()) return nullptr;
   return StartJob(&arguments.environment(), executor->executor, Lane::kCompact, std::move(work));
 }

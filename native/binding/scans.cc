@@ -14,7 +14,7 @@ namespace {
 constexpr uint64_t kReverse = 1, kDoNotFill = 2;
 
 napi_value OpenScan(napi_env env, napi_callback_info info) {
-  Arguments<7> arguments(env, info);
+  Arguments<8> arguments(env, info);
   auto engine = arguments.Share<Engine>(0, "engine");
   const uint64_t space = arguments.Integer(1, "space", kSpaceMax);
   const uint64_t flags = arguments.Integer(2, "flags", kReverse | kDoNotFill);
@@ -26,6 +26,7 @@ napi_value OpenScan(napi_env env, napi_callback_info info) {
   options.fill_cache = (flags & kDoNotFill) == 0;
   options.sequence = SequenceArgument(*engine, &arguments, 5);
   options.now_ms = arguments.Integer(6, "nowMs");
+  if (!arguments.IsUndefined(7)) options.limit = arguments.Integer(7, "limit");
   options.strip = prefix.size();
   if (arguments.failed()) return nullptr;
   if (!engine->view()) return Throw(env, Status::InvalidArgument("the engine has no view yet"));

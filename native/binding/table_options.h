@@ -10,5 +10,6 @@ namespace varve::binding {
 TableOptions ReadTableOptions(ObjectReader* request);
 // `value`: { path, id }.
 OutputFile ReadOutput(ObjectReader* request, napi_value value);
+View::Tables ReadTables(ObjectReader* request, napi_value array, const char* what);
 
 }  // namespace varve::binding

@@ -26,6 +26,8 @@ Status RunCompaction(const CompactionJob& job, JobProgress* progress, JobResult*
     }
   }
   input.cursor = NewMergingCursor(std::move(cursors), false);
+  input.values = &job.values;
+  input.inlines_values = job.inlines_values;
   JobOutputOptions options;
   options.fs = job.fs;
   options.files = &job.outputs;

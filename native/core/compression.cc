@@ -1,49 +1,112 @@
-// Compression of blocks by LZ4.
+// Compression of blocks by LZ4 and Zstandard.
 #include "core/compression.h"
 
+#include <mutex>
+#include <vector>
+
 #include "core/coding.h"
+#include "core/immortal.h"
+#include "core/zstd_config.h"
 #include "vendor/lz4/lz4.h"
+#include "vendor/zstd/lib/zstd.h"
 
 namespace varve {
 namespace {
 
-// LZ4 cannot shrink data to less than one 255th. A block that states a larger size is damaged, and no
-// memory is allocated for it.
-constexpr uint64_t kRatioMax = 255;
+constexpr size_t kSizeBytes = sizeof(uint32_t);
+constexpr int kZstdLevel = 3;
+// LZ4 cannot shrink data to less than one 255th.
+constexpr uint64_t kLz4RatioMax = 255;
+
+// A context takes longer to create than a block to decompress, so contexts are reused. There are as
+// many as threads have decompressed at the same time.
+class ZstdContexts {
+ public:
+  // Returns nullptr if there is no memory.
+  ZSTD_DCtx* Take() {
+    const std::lock_guard lock(mutex_);
+    if (unused_.empty()) return ZSTD_createDCtx();
+    ZSTD_DCtx* const context = unused_.back();
+    unused_.pop_back();
+    return context;
+  }
+  void Return(ZSTD_DCtx* context) {
+    const std::lock_guard lock(mutex_);
+    unused_.push_back(context);
+  }
+
+ private:
+  std::mutex mutex_;
+  std::vector<ZSTD_DCtx*> unused_;
+};
 
 Status Malformed() { return Status::Corruption("a compressed block is malformed"); }
 
+// A block that states an impossible size is damaged, and no memory is allocated for it.
+bool IsPossible(Compression compression, Slice payload, size_t size) {
+  if (compression == Compression::kLz4) {
+    return size <= LZ4_MAX_INPUT_SIZE && payload.size() < size &&
+           size <= payload.size() * kLz4RatioMax;
+  }
+  return size <= kCompressedContentsMax &&
+         size == ZSTD_getFrameContentSize(payload.data(), payload.size());
+}
+
+Status Decode(Compression compression, Slice payload, char* to, size_t size) {
+  if (compression == Compression::kLz4) {
+    const int expected = static_cast<int>(size);
+    const int read =
+        LZ4_decompress_safe(payload.data(), to, static_cast<int>(payload.size()), expected);
+    return read == expected ? Status::Ok() : Malformed();
+  }
+  static Immortal<ZstdContexts> contexts;
+  ZSTD_DCtx* const context = contexts->Take();
+  if (context == nullptr) return Status(Code::kIoError, "there is no memory to decompress a block");
+  const size_t read = ZSTD_decompressDCtx(context, to, size, payload.data(), payload.size());
+  contexts->Return(context);
+  return read == size ? Status::Ok() : Malformed();
+}
+
 }  // namespace
 
-bool CompressLz4(Slice contents, std::string* to) {
-  const size_t start = to->size(), size = contents.size();
-  const size_t room = size - size / 8;
-  if (size > LZ4_MAX_INPUT_SIZE || room <= sizeof(uint32_t)) return false;
-  to->resize(start + room);
-  char* const payload = to->data() + start + sizeof(uint32_t);
-  const int written = LZ4_compress_default(contents.data(), payload, static_cast<int>(size),
-                                           static_cast<int>(room - sizeof(uint32_t)));
-  if (written <= 0) {
-    to->resize(start);
+void Compressor::FreeContext::operator()(ZSTD_CCtx* context) const { ZSTD_freeCCtx(context); }
+
+size_t Compressor::Encode(Compression compression, Slice contents, char* to, size_t room) {
+  if (compression == Compression::kLz4) {
+    return static_cast<size_t>(LZ4_compress_default(
+        contents.data(), to, static_cast<int>(contents.size()), static_cast<int>(room)));
+  }
+  if (!zstd_) zstd_.reset(ZSTD_createCCtx());
+  if (!zstd_) return 0;
+  const size_t written =
+      ZSTD_compressCCtx(zstd_.get(), to, room, contents.data(), contents.size(), kZstdLevel);
+  return ZSTD_isError(written) ? 0 : written;
+}
+
+bool Compressor::Compress(Compression compression, Slice contents, Slice* stored) {
+  const size_t size = contents.size(), room = size - size / 8;
+  if (compression == Compression::kNone || size > kCompressedContentsMax || room <= kSizeBytes) {
     return false;
   }
-  EncodeFixed32(to->data() + start, static_cast<uint32_t>(size));
-  to->resize(start + sizeof(uint32_t) + static_cast<size_t>(written));
+  if (buffer_.size() < room) buffer_.resize(room);
+  const size_t written =
+      Encode(compression, contents, buffer_.data() + kSizeBytes, room - kSizeBytes);
+  if (written == 0) return false;
+  EncodeFixed32(buffer_.data(), static_cast<uint32_t>(size));
+  *stored = Slice(buffer_.data(), kSizeBytes + written);
   return true;
 }
 
-Status DecompressLz4(Slice compressed, std::unique_ptr<char[]>* contents, size_t* size) {
-  if (compressed.size() <= sizeof(uint32_t)) return Malformed();
-  const uint64_t stated = DecodeFixed32(compressed.data());
-  compressed.remove_prefix(sizeof(uint32_t));
-  if (stated > LZ4_MAX_INPUT_SIZE || stated > compressed.size() * kRatioMax) return Malformed();
-  auto bytes = std::make_unique_for_overwrite<char[]>(stated);
-  const int read =
-      LZ4_decompress_safe(compressed.data(), bytes.get(), static_cast<int>(compressed.size()),
-                          static_cast<int>(stated));
-  if (read < 0 || static_cast<uint64_t>(read) != stated) return Malformed();
+size_t DecompressedSize(Slice stored) {
+  return stored.size() <= kSizeBytes ? 0 : DecodeFixed32(stored.data());
+}
+
+Status Decompress(Compression compression, Slice stored, std::unique_ptr<char[]>* contents) {
+  const size_t size = DecompressedSize(stored);
+  if (size == 0 || !IsPossible(compression, stored.substr(kSizeBytes), size)) return Malformed();
+  auto bytes = std::make_unique_for_overwrite<char[]>(size);
+  VARVE_TRY(Decode(compression, stored.substr(kSizeBytes), bytes.get(), size));
   *contents = std::move(bytes);
-  *size = stated;
   return Status::Ok();
 }
 

@@ -14,6 +14,7 @@ Status RunFlush(const FlushJob& job, JobProgress* progress, JobResult* result) {
     input.entries += memtable->entries();
   }
   input.cursor = NewMergingCursor(std::move(cursors), false);
+  input.separated = job.values;
   const std::vector<OutputFile> files{job.output};
   JobOutputOptions options;
   options.fs = job.fs;

@@ -28,11 +28,23 @@ enum class Kind : uint8_t {
   kTombstone = 3,
   kRangeTombstone = 4,  // key = first deleted key, value = end of the range (exclusive)
   kExpire = 5,          // a tombstone that is logged when an expired entry is removed
+  // Only in tables (table_entry.h, value_files.h):
+  kReference = 6,
+  kReferenceExpiring = 7,
+  kValue = 8,
 };
+// Whether the log may contain the kind.
 inline constexpr bool IsKnownKind(uint8_t kind) { return kind >= 1 && kind <= 5; }
 inline constexpr bool IsTombstone(Kind kind) {
   return kind == Kind::kTombstone || kind == Kind::kExpire;
 }
+inline constexpr bool IsReference(Kind kind) {
+  return kind == Kind::kReference || kind == Kind::kReferenceExpiring;
+}
+inline constexpr bool HasExpiry(Kind kind) {
+  return kind == Kind::kPutExpiring || kind == Kind::kReferenceExpiring;
+}
+inline constexpr size_t kExpiryBytes = sizeof(uint64_t);
 
 inline constexpr uint64_t PackTrailer(Sequence sequence, Kind kind) {
   return sequence << 8 | static_cast<uint64_t>(kind);

@@ -66,4 +66,21 @@ class JobOutputs {
   size_t files_used_ = 0;
 };
 
+// The outputs of a job that writes at most one file, without range tombstones.
+class SingleOutput {
+ public:
+  SingleOutput(FileSystem* fs, const OutputFile& file, const TableOptions& table,
+               JobProgress* progress, JobResult* result)
+      : files_{file},
+        outputs_({.fs = fs, .files = &files_, .table = table, .ranges = &ranges_}, progress,
+                 result) {}
+
+  JobOutputs* get() { return &outputs_; }
+
+ private:
+  const std::vector<OutputFile> files_;
+  const RangeTombstones ranges_{};
+  JobOutputs outputs_;
+};
+
 }  // namespace varve

@@ -1,4 +1,4 @@
-// Flush and compaction: jobs that write tables from sorted entries and drop entries that no reader
+// Flush, compaction and collection: jobs that write tables from sorted entries and drop entries that no reader
 // needs.
 //
 // They decide by the rules below and by facts that the TypeScript code passes in. They read neither
@@ -6,6 +6,7 @@
 #pragma once
 
 #include <atomic>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -13,6 +14,7 @@
 #include "core/memtable.h"
 #include "core/table_reader.h"
 #include "core/table_writer.h"
+#include "core/value_files.h"
 
 namespace varve {
 
@@ -59,6 +61,15 @@ struct JobResult {
   std::vector<JobOutput> outputs;
   uint64_t entries_in = 0, entries_out = 0, entries_dropped = 0;
   uint64_t bytes_in = 0, bytes_out = 0;
+  // For the number of each value file: the stored bytes of the values whose references were dropped.
+  std::map<uint64_t, uint64_t> garbage;
+};
+
+// Where a flush writes large values.
+struct ValueOutput {
+  uint64_t bytes_min = 0;  // 0: all values stay with their keys
+  OutputFile file;
+  TableOptions table;
 };
 
 struct FlushJob {
@@ -67,9 +78,10 @@ struct FlushJob {
   OutputFile output;
   TableOptions table;
   MergeFacts facts;
+  ValueOutput values;
 };
 // Writes one table, syncs it, reads it back and verifies it. Writes none if all entries were
-// dropped. After a failure the incomplete file is removed.
+// dropped. A value file is output 1. After a failure both files are removed.
 Status RunFlush(const FlushJob& job, JobProgress* progress, JobResult* result);
 
 struct CompactionJob {
@@ -83,10 +95,24 @@ struct CompactionJob {
   std::vector<std::string> cut_after;
   TableOptions table;
   MergeFacts facts;
+  ValueFiles values;
+  bool inlines_values = false;  // true: references are replaced by their values
 };
 // Writes, syncs and verifies the outputs. All versions of a key go to the same output. After a
 // failure all outputs are removed. An input with a wrong checksum fails the job with its file and
 // offset.
 Status RunCompaction(const CompactionJob& job, JobProgress* progress, JobResult* result);
+
+struct CollectionJob {
+  FileSystem* fs = nullptr;
+  std::vector<std::shared_ptr<TableReader>> files;  // the value files to replace
+  // All tables of the database, in runs as for a compaction. A missing one would lose its values.
+  std::vector<std::vector<std::shared_ptr<TableReader>>> runs;
+  OutputFile output;
+  TableOptions table;
+};
+// Copies the values that a table refers to into one new value file, even if no reader sees the
+// reference. It does not read the other values, and writes no file if there are only those.
+Status RunCollection(const CollectionJob& job, JobProgress* progress, JobResult* result);
 
 }  // namespace varve

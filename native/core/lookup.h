@@ -18,7 +18,7 @@ struct LookupResult {
   Sequence sequence = 0;
   // The newest visible range tombstone over the key in the sources searched so far; 0: none.
   Sequence covering = 0;
-  Slice value;   // as stored: begins with the expiry if kind is kPutExpiring
+  Slice value;   // as stored: it may begin with the expiry, and may be a reference
   BlockPin pin;  // keeps the block of `value` in memory, if it is in one
 
   // Called when a source has found the entry (trailer, found), which decides the result: a

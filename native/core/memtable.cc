@@ -46,6 +46,8 @@ Status Memtable::Add(Sequence sequence, Kind kind, Slice key, Slice value, uint6
   index_.Put(hash, entry);
   if (sequence > sequence_last()) sequence_last_.store(sequence, std::memory_order_release);
   Increment(&entries_);
+  if (value.size() > value_bytes_max())
+    value_bytes_max_.store(value.size(), std::memory_order_relaxed);
   if (IsTombstone(kind)) Increment(&tombstones_);
   if (kind == Kind::kPutExpiring) Increment(&expiring_);
   return Status::Ok();

@@ -61,6 +61,7 @@ class Memtable {
   uint64_t entries() const { return entries_.load(std::memory_order_relaxed); }
   uint64_t tombstones() const { return tombstones_.load(std::memory_order_relaxed); }
   uint64_t expiring() const { return expiring_.load(std::memory_order_relaxed); }
+  uint64_t value_bytes_max() const { return value_bytes_max_.load(std::memory_order_relaxed); }
 
  private:
   // The newest version at or below key.sequence, or nullptr.
@@ -71,7 +72,7 @@ class Memtable {
   KeyIndex index_;
   MemtableRanges ranges_;
   std::shared_ptr<EmptySpans> empty_spans_;
-  std::atomic<uint64_t> entries_{0}, tombstones_{0}, expiring_{0};
+  std::atomic<uint64_t> entries_{0}, tombstones_{0}, expiring_{0}, value_bytes_max_{0};
   std::atomic<Sequence> sequence_last_{0};
 };
 

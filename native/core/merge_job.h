@@ -10,8 +10,11 @@ namespace varve {
 
 struct MergeInput {
   std::unique_ptr<Cursor> cursor;
-  std::vector<RangeSpan> ranges;  // of all inputs, which own the keys
-  uint64_t entries = 0;           // number of entries that the inputs report
+  std::vector<RangeSpan> ranges;       // of all inputs, which own the keys
+  uint64_t entries = 0;                // number of entries that the inputs report
+  ValueOutput separated;               // of a flush
+  const ValueFiles* values = nullptr;  // of a compaction
+  bool inlines_values = false;
 };
 
 // RunMerge sets options.ranges. After a failure there are no output files and *result is empty.

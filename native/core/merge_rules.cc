@@ -66,7 +66,7 @@ size_t MergeRules::StratumOf(Sequence sequence) const {
 
 bool MergeRules::IsDeleted(Kind kind, Slice value) const {
   if (IsTombstone(kind)) return true;
-  if (kind != Kind::kPutExpiring || facts_.expired_ms == 0) return false;
+  if (!HasExpiry(kind) || facts_.expired_ms == 0) return false;
   uint64_t expires_at;
   return GetFixed64(&value, &expires_at) && expires_at <= facts_.expired_ms;
 }

@@ -5,8 +5,9 @@
 #include <cstring>
 #include <utility>
 
-#include "core/coding.h"
+#include "core/ascii.h"
 #include "core/scan_walk.h"
+#include "core/table_entry.h"
 
 namespace varve {
 namespace {
@@ -19,35 +20,19 @@ constexpr int64_t VisitsMax(ReadTier tier) {
   return tier == ReadTier::kMayBlock ? 1 << 14 : 1 << 12;
 }
 
-bool AllAscii(const char* bytes, size_t size) {
-  uint64_t high = 0;
-  size_t at = 0;
-  for (; at + 8 <= size; at += 8) high |= DecodeFixed64(bytes + at);
-  for (; at < size; ++at) high |= static_cast<uint64_t>(bytes[at] & 0x80);
-  return (high & 0x8080808080808080) == 0;
-}
+// After this many large values a scan is long, and its values may not displace others in the cache.
+constexpr uint64_t kShortScanValues = 16;
 
-bool CopyBytes(Slice bytes, char* to, size_t capacity, size_t* used) {
-  if (capacity == 0) return true;
-  if (bytes.size() > capacity - *used) return false;
-  if (!bytes.empty()) std::memcpy(to + *used, bytes.data(), bytes.size());
+void CopyBytes(Slice bytes, char* to, size_t capacity, size_t* used) {
+  if (capacity == 0 || bytes.empty()) return;
+  std::memcpy(to + *used, bytes.data(), bytes.size());
   *used += bytes.size();
-  return true;
 }
 
-// Returns false if there is no room. The page's entries are then unchanged.
-bool AddToPage(Slice key, Slice value, ScanPage* page) {
-  if (page->entries == page->entries_max) return false;
-  const size_t keys_bytes = page->keys_bytes;
-  if (!CopyBytes(key, page->keys, page->keys_capacity, &page->keys_bytes)) return false;
-  if (!CopyBytes(value, page->values, page->values_capacity, &page->values_bytes)) {
-    page->keys_bytes = keys_bytes;
-    return false;
-  }
-  page->sizes[2 * page->entries] = static_cast<uint32_t>(key.size());
-  page->sizes[2 * page->entries + 1] = static_cast<uint32_t>(value.size());
-  page->entries += 1;
-  return true;
+bool HasRoom(const ScanPage& page, size_t key_bytes, size_t value_bytes) {
+  return page.entries < page.entries_max &&
+         (page.keys_capacity == 0 || key_bytes <= page.keys_capacity - page.keys_bytes) &&
+         (page.values_capacity == 0 || value_bytes <= page.values_capacity - page.values_bytes);
 }
 
 }  // namespace
@@ -56,27 +41,46 @@ struct Scan::Impl {
   Impl(std::shared_ptr<const View> view, ScanOptions scan_options)
       : walk(std::move(view), std::move(scan_options)) {}
 
-  Status Fill(int64_t* visits, ScanPage* page);
+  Status Fill(ReadTier tier, int64_t* visits, ScanPage* page);
+  Status CopyReferred(ReadTier tier, size_t size, ScanPage* page);
 
   ScanWalk walk;
+  uint64_t values_read = 0;
 };
 
-Status Scan::Impl::Fill(int64_t* visits, ScanPage* page) {
+Status Scan::Impl::CopyReferred(ReadTier tier, size_t size, ScanPage* page) {
+  CacheFill fill = ++values_read <= kShortScanValues ? CacheFill::kAlways : CacheFill::kIfRoom;
+  if (!walk.options().fill_cache) fill = CacheFill::kNever;
+  BlockPin pin;
+  Slice value;
+  VARVE_TRY(walk.view().values().Read(walk.key(), walk.sequence(), size, tier, fill, &pin, &value));
+  CopyBytes(value, page->values, page->values_capacity, &page->values_bytes);
+  return Status::Ok();
+}
+
+Status Scan::Impl::Fill(ReadTier tier, int64_t* visits, ScanPage* page) {
   for (;;) {
     const Found found = walk.Find(visits);
-    if (found == Found::kFailed) {
-      Status status = walk.TakeStatus();
-      return page->entries > 0 && !status.IsWouldBlock() ? Status::Ok() : status;
-    }
+    if (found == Found::kFailed) return walk.TakeStatus();
     page->done = found == Found::kEnd;
     if (found != Found::kEntry) return Status::Ok();
     Slice key = walk.key();
     key.remove_prefix(std::min(walk.options().strip, key.size()));
-    if (!AddToPage(key, walk.value(), page)) {
+    const size_t size = walk.is_reference() ? ReferredBytes(walk.value()) : walk.value().size();
+    if (!HasRoom(*page, key.size(), size)) {
       page->next_key_bytes = page->entries == 0 ? key.size() : 0;
-      page->next_value_bytes = page->entries == 0 ? walk.value().size() : 0;
+      page->next_value_bytes = page->entries == 0 ? size : 0;
       return Status::Ok();
     }
+    if (!walk.is_reference()) {
+      CopyBytes(walk.value(), page->values, page->values_capacity, &page->values_bytes);
+    } else if (page->values_capacity != 0) {
+      VARVE_TRY(CopyReferred(tier, size, page));
+    }
+    CopyBytes(key, page->keys, page->keys_capacity, &page->keys_bytes);
+    page->sizes[2 * page->entries] = static_cast<uint32_t>(key.size());
+    page->sizes[2 * page->entries + 1] = static_cast<uint32_t>(size);
+    page->entries += 1;
     walk.Pass();
   }
 }
@@ -93,10 +97,11 @@ Status Scan::Fill(ReadTier tier, ScanPage* page) {
   const int64_t visits_max = VisitsMax(tier);
   int64_t visits = visits_max;
   impl_->walk.MoveToPosition(tier);
-  Status status = impl_->Fill(&visits, page);
+  Status status = impl_->Fill(tier, &visits, page);
+  if (page->entries > 0 && !status.IsWouldBlock()) status = Status::Ok();
   page->visits = static_cast<uint64_t>(visits_max - visits);
-  page->keys_ascii = AllAscii(page->keys, page->keys_bytes);
-  page->values_ascii = AllAscii(page->values, page->values_bytes);
+  page->keys_ascii = IsAscii(Slice(page->keys, page->keys_bytes));
+  page->values_ascii = IsAscii(Slice(page->values, page->values_bytes));
   return status;
 }
 

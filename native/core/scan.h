@@ -19,7 +19,8 @@ struct ScanOptions {
   bool fill_cache = true;
   Sequence sequence = kSequenceMax;  // the newest sequence that is visible
   uint64_t now_ms = 0;               // entries with expiresAt <= now_ms have expired
-  size_t strip = 0;  // leading bytes of stored keys (the space id) that pages leave out
+  size_t strip = 0;    // leading bytes of stored keys (the space id) that pages leave out
+  uint64_t limit = 0;  // how many entries the caller will read at most; 0: unknown
 };
 
 // Memory for the entries of a page. The sizes of entry i are sizes[2i] (key) and sizes[2i + 1]

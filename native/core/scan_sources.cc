@@ -123,6 +123,7 @@ void ScanSources::AddTables(View::Tables tables, const ScanOptions& options) {
   cursor_options.reverse = options.reverse;
   cursor_options.fill_cache = options.fill_cache;
   cursor_options.readahead_bytes = kReadaheadBytes;
+  cursor_options.entries_wanted = options.limit;
   source.cursor = tables.size() == 1 ? tables.front()->NewCursor(cursor_options)
                                      : NewLevelCursor(std::move(tables), cursor_options);
   sources_.push_back(std::move(source));

@@ -5,6 +5,7 @@
 
 #include "core/coding.h"
 #include "core/hash.h"
+#include "core/table_entry.h"
 
 namespace varve {
 namespace {
@@ -15,7 +16,6 @@ constexpr int kStepsBeforeSeek = 32;  // over versions of one key
 // A run is long if it has at least this many entries. Each time after this many entries, the walk
 // looks for a span to skip.
 constexpr uint64_t kLongRunEntries = 32;
-constexpr size_t kExpiryBytes = 8;
 
 std::string KeyAfter(Slice key) {
   std::string after(key);
@@ -101,11 +101,13 @@ bool ScanWalk::IsVisible(Slice key, uint64_t trailer, Slice* value) {
   const Kind kind = TrailerKind(trailer);
   if (IsTombstone(kind)) return false;
   if (sources_.covering()->At(key) > TrailerSequence(trailer)) return false;
-  if (kind != Kind::kPutExpiring) return true;
-  if (value->size() < kExpiryBytes) {
-    damage_ = Status::Corruption("an expiring value is too short for its expiry");
+  is_reference_ = IsReference(kind);
+  if (kind == Kind::kPut) return true;
+  if (!IsWellFormed(kind, *value)) {
+    damage_ = Status::Corruption("an entry is without its time or size");
     return false;
   }
+  if (!HasExpiry(kind)) return true;
   const uint64_t expires_at = DecodeFixed64(value->data());
   value->remove_prefix(kExpiryBytes);
   if (expires_at > options_.now_ms) return true;
@@ -207,8 +209,7 @@ bool ScanWalk::LookUpVersion() {
 Found ScanWalk::FindBackward(int64_t* visits) {
   value_ = newest_;
   if (is_pending_) {
-    const bool expires = TrailerKind(newest_trailer_) == Kind::kPutExpiring;
-    if (expires) value_.remove_prefix(kExpiryBytes);
+    if (HasExpiry(TrailerKind(newest_trailer_))) value_.remove_prefix(kExpiryBytes);
     return Found::kEntry;
   }
   while (sources_.cursor()->valid()) {

@@ -31,6 +31,7 @@ class ScanWalk {
   }
 
   const ScanOptions& options() const { return options_; }
+  const View& view() const { return sources_.view(); }
   // Sets the position. REQUIRES: it is within the bounds.
   void SetPosition(Slice key);
   // Continues on another view.
@@ -43,7 +44,8 @@ class ScanWalk {
   Found Find(int64_t* visits);
   // The entry that was found, readable until Pass.
   Slice key() const { return options_.reverse ? Slice(key_) : sources_.cursor()->key(); }
-  Slice value() const { return value_; }
+  Slice value() const { return value_; }  // without the expiry
+  bool is_reference() const { return is_reference_; }
   Sequence sequence() const {
     return options_.reverse ? TrailerSequence(newest_trailer_) : sources_.cursor()->sequence();
   }
@@ -86,6 +88,7 @@ class ScanWalk {
   std::string key_;
   uint64_t trailer_ = kTrailerFirst;
   Slice value_;
+  bool is_reference_ = false;
   bool is_positioned_ = false;  // the cursor is at the position
   int versions_ = 0;            // forward: how many versions of one key were passed in a row
   // Forward: key_ has a put that is newer than the scan. Reverse: the key in group_key_ has one.

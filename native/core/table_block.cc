@@ -1,25 +1,33 @@
 // Parses blocks as tables store them.
 #include "core/table_block.h"
 
+#include <cstring>
 #include <utility>
 
 #include "core/compression.h"
 
 namespace varve {
 
-Status ParseTableBlock(std::unique_ptr<char[]> bytes, size_t size, Block* block) {
-  const size_t stored = size - 1;
-  switch (static_cast<Compression>(bytes[stored])) {
-    case Compression::kNone:
-      return Block::Parse(std::move(bytes), stored, block);
-    case Compression::kLz4: {
-      std::unique_ptr<char[]> contents;
-      size_t contents_size = 0;
-      VARVE_TRY(DecompressLz4(Slice(bytes.get(), stored), &contents, &contents_size));
-      return Block::Parse(std::move(contents), contents_size, block);
-    }
+Status ParseTableBlock(Slice stored, std::unique_ptr<char[]> owner, Block* block) {
+  const size_t size = ContentsBytes(stored);
+  const auto compression = static_cast<Compression>(stored.back());
+  stored.remove_suffix(1);
+  if (compression > Compression::kZstd) {
+    return Status::Unsupported("a block's compression is not known");
   }
-  return Status::Unsupported("a block's compression is not known");
+  if (compression != Compression::kNone) {
+    VARVE_TRY(Decompress(compression, stored, &owner));
+  } else if (!owner) {
+    owner = std::make_unique_for_overwrite<char[]>(size);
+    std::memcpy(owner.get(), stored.data(), size);
+  }
+  return Block::Parse(std::move(owner), size, block);
+}
+
+size_t ContentsBytes(Slice stored) {
+  const Slice contents = stored.substr(0, stored.size() - 1);
+  const bool is_plain = static_cast<Compression>(stored.back()) == Compression::kNone;
+  return is_plain ? contents.size() : DecompressedSize(contents);
 }
 
 }  // namespace varve

@@ -7,8 +7,11 @@
 
 namespace varve {
 
-// Takes over the contents and the compression byte, `size` bytes together, whose checksum is
-// correct. Decompresses them if necessary.
-Status ParseTableBlock(std::unique_ptr<char[]> bytes, size_t size, Block* block);
+// `stored` is the contents and the compression byte, whose checksum is correct. If `owner` is not
+// null, it begins with these bytes, and an uncompressed block takes it over instead of copying them.
+Status ParseTableBlock(Slice stored, std::unique_ptr<char[]> owner, Block* block);
+
+// The size of the contents after decompression.
+size_t ContentsBytes(Slice stored);
 
 }  // namespace varve

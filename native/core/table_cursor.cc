@@ -2,7 +2,6 @@
 #include "core/table_cursor.h"
 
 #include <algorithm>
-#include <cstring>
 #include <utility>
 
 namespace varve {
@@ -137,6 +136,16 @@ bool TableCursor::ReadsAhead(uint32_t block) const {
          (options_.tier == ReadTier::kNoWait && !readahead_blocked_);
 }
 
+// How many blocks the reader probably still needs, with the current one. A scan that has gone far
+// beyond the estimate is passing deleted entries, and its end is unknown.
+uint32_t TableCursor::BlocksWanted() const {
+  const uint64_t entries = table_->properties_.entries;
+  if (options_.entries_wanted == 0 || options_.entries_wanted >= entries) return UINT32_MAX;
+  const auto left = static_cast<int64_t>(options_.entries_wanted * index().blocks() / entries) -
+                    consecutive_blocks_;
+  return left < -kShortScanBlocks ? UINT32_MAX : static_cast<uint32_t>(std::max<int64_t>(left, 1));
+}
+
 CacheFill TableCursor::Fill() const {
   if (!options_.fill_cache) return CacheFill::kNever;
   return consecutive_blocks_ < kShortScanBlocks ? CacheFill::kAlways : CacheFill::kIfRoom;
@@ -169,13 +178,10 @@ Status TableCursor::Load(uint32_t block) {
 
 Status TableCursor::LoadAhead(uint32_t block) {
   if (!IsAhead(block)) VARVE_TRY(ReadAhead(block));
-  const size_t size = index().block_bytes(block);
-  auto bytes = std::make_unique_for_overwrite<char[]>(size);
-  std::memcpy(bytes.get(),
-              ahead_.get() + (index().block_offset(block) - index().block_offset(ahead_first_)),
-              size);
+  const char* const bytes =
+      ahead_.get() + (index().block_offset(block) - index().block_offset(ahead_first_));
   Block parsed;
-  VARVE_TRY(table_->AdoptBlock(block, std::move(bytes), &parsed));
+  VARVE_TRY(table_->AdoptBlock(block, bytes, nullptr, options_.tier, &parsed));
   pin_ = table_->slots_->Insert(block, std::move(parsed), Fill());
   return Status::Ok();
 }
@@ -194,6 +200,10 @@ Status TableCursor::ReadAhead(uint32_t block) {
   };
   while (options_.reverse && first > 0 && bytes(first - 1, end) <= window_) --first;
   while (!options_.reverse && end < index().blocks() && bytes(first, end + 1) <= window_) ++end;
+  if (const uint32_t most = BlocksWanted(); end - first > most) {
+    if (options_.reverse) first = end - most;
+    end = first + most;
+  }
   const size_t size = bytes(first, end);
   if (size > ahead_capacity_) {
     ahead_first_ = ahead_end_ = 0;

@@ -34,6 +34,7 @@ class TableCursor final : public Cursor {
   Status ReadAhead(uint32_t block);
   void AdviseNext() const;
   bool ReadsAhead(uint32_t block) const;
+  uint32_t BlocksWanted() const;
   CacheFill Fill() const;
   bool IsAhead(uint32_t block) const { return block >= ahead_first_ && block < ahead_end_; }
   // Copy the walker's entry, or move to the nearest block with an entry in the given direction.

@@ -2,6 +2,7 @@
 #include "core/table_format.h"
 
 #include <utility>
+#include <vector>
 
 #include "core/coding.h"
 
@@ -31,8 +32,12 @@ constexpr Number kNumbers[] = {
     {"blocks", &P::blocks},
     {"bound_is_range_end", &P::bound_is_range_end},
 };
-// Encoded only if it is not zero, so that tables without compression are the same in all versions.
-constexpr Number kCompressedBlocks{"compressed_blocks", &P::compressed_blocks};
+// Encoded only if they are not zero, so that other tables are the same in all format versions.
+constexpr Number kOptionalNumbers[] = {
+    {"compressed_blocks", &P::compressed_blocks},
+    {"values", &P::values},
+    {"referred_bytes", &P::referred_bytes},
+};
 constexpr Bytes kStrings[] = {
     {"key_first", &P::key_first},
     {"key_last", &P::key_last},
@@ -45,7 +50,9 @@ bool DecodeNumber(Slice* input, TableProperties* properties) {
   for (const auto& [known, member] : kNumbers) {
     if (name == known) properties->*member = value;
   }
-  if (name == kCompressedBlocks.first) properties->compressed_blocks = value;
+  for (const auto& [known, member] : kOptionalNumbers) {
+    if (name == known) properties->*member = value;
+  }
   return true;
 }
 
@@ -71,14 +78,15 @@ bool DecodeAll(Slice* input, bool (*decode)(Slice*, TableProperties*), TableProp
 
 std::string EncodeProperties(const TableProperties& properties) {
   std::string encoded;
-  const auto put = [&](const Number& number) {
-    PutLengthPrefixed(&encoded, number.first);
-    PutVarint64(&encoded, properties.*number.second);
-  };
-  const bool is_compressed = properties.compressed_blocks > 0;
-  PutVarint64(&encoded, std::size(kNumbers) + (is_compressed ? 1 : 0));
-  for (const Number& number : kNumbers) put(number);
-  if (is_compressed) put(kCompressedBlocks);
+  std::vector<Number> numbers(std::begin(kNumbers), std::end(kNumbers));
+  for (const Number& number : kOptionalNumbers) {
+    if (properties.*number.second != 0) numbers.push_back(number);
+  }
+  PutVarint64(&encoded, numbers.size());
+  for (const auto& [name, member] : numbers) {
+    PutLengthPrefixed(&encoded, name);
+    PutVarint64(&encoded, properties.*member);
+  }
   PutVarint64(&encoded, std::size(kStrings));
   for (const auto& [name, member] : kStrings) {
     PutLengthPrefixed(&encoded, name);

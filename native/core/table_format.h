@@ -3,7 +3,7 @@
 //   header     64 bytes: magic "VARVESST" · fixed32 format version (1) · fixed32 zero ·
 //              file id [16] · zero [28] ·
 //              fixed32 checksum of the 60 bytes before it (kind kHeader, offset 0)
-//   block*     contents · u8 compression (0: none, 1: LZ4, see compression.h) · fixed32 checksum
+//   block*     contents · u8 compression (compression.h) · fixed32 checksum
 //              of the stored contents and the compression byte (kind kBlock, offset of the block)
 //   section*   bytes · fixed32 checksum (kind kSection + section number, offset of the section)
 //   directory  fixed32 count, then for each section: length-prefixed name · u8 flags
@@ -20,6 +20,7 @@
 // optional section is ignored.
 //   "index"   required               see below
 //   "filter"  optional               filter.h
+//   "refers"  required when present  one byte, 1: the table has references (table_entry.h)
 //   "ranges"  required when present  range_tombstones.h
 //   "props"   required               TableProperties
 //
@@ -62,7 +63,7 @@ struct TableProperties {
   uint64_t entries = 0;           // all versions with tombstones, but without range tombstones
   uint64_t tombstones = 0;        // point tombstones (kTombstone, kExpire)
   uint64_t range_tombstones = 0;  // number of fragments × sequences
-  uint64_t expiring = 0;          // entries of kind kPutExpiring
+  uint64_t expiring = 0;          // entries with an expiry
   uint64_t expires_first_ms = 0;  // earliest and latest expiresAt among them
   uint64_t expires_last_ms = 0;
   uint64_t sequence_first = 0;  // lowest and highest sequence in the table
@@ -74,7 +75,10 @@ struct TableProperties {
   uint64_t key_bytes = 0, value_bytes = 0;  // uncompressed sizes of all entries
   uint64_t data_bytes = 0, index_bytes = 0, filter_bytes = 0, file_bytes = 0;
   uint64_t blocks = 0;
-  uint64_t compressed_blocks = 0;  // only in databases of format version 2
+  // Only in databases of format version 2:
+  uint64_t compressed_blocks = 0;
+  uint64_t values = 0;          // entries of kind kValue; not 0 in a value file
+  uint64_t referred_bytes = 0;  // uncompressed size of the values that references stand for
   // Bounds of all keys, with those of range tombstones. key_last is inclusive, unless it is the end
   // of a range tombstone (bound_is_range_end = 1). That key is not in the table, so tables that
   // touch there do not overlap.

@@ -7,7 +7,9 @@
 
 #include "core/block_entry.h"
 #include "core/coding.h"
+#include "core/compression.h"
 #include "core/table_block.h"
+#include "core/table_entry.h"
 #include "core/wal_format.h"
 
 namespace varve {
@@ -55,12 +57,27 @@ bool FooterId(const File& file, FileId* id) {
                   at, kFooterIdAt, id);
 }
 
-bool LooksLikeBlock(const char* at, size_t size) {
+bool LooksLikePlainBlock(const char* at, size_t size) {
   if (size == 0 || *at != 0) return false;
   BlockEntry entry;
   if (DecodeEntry(at, at + size, &entry) == nullptr) return false;
   return entry.shared == 0 && entry.unshared <= kKeyBytesMax &&
-         IsKnownKind(static_cast<uint8_t>(TrailerKind(entry.trailer)));
+         IsTableKind(TrailerKind(entry.trailer));
+}
+
+// The contents of a block begin with 0, which LZ4 stores among the literals of its first sequence.
+bool LooksLikeCompressedBlock(Slice bytes) {
+  const size_t stated = DecompressedSize(bytes);
+  if (stated == 0 || stated > kCompressedContentsMax) return false;
+  bytes.remove_prefix(sizeof(uint32_t));
+  if (bytes.starts_with("\x28\xb5\x2f\xfd")) return true;
+  const int literals = static_cast<uint8_t>(bytes[0]) >> 4;
+  const size_t length_end = literals < 15 ? 0 : bytes.find_first_not_of('\xff', 1);
+  return literals > 0 && length_end < bytes.size() - 1 && bytes[length_end + 1] == 0;
+}
+
+bool LooksLikeBlock(const char* at, size_t size) {
+  return LooksLikePlainBlock(at, size) || LooksLikeCompressedBlock(Slice(at, size));
 }
 
 }  // namespace
@@ -94,7 +111,8 @@ bool TableParts::Read(const Part& part, Block* block) const {
       DecodeFixed32(bytes.get() + covered)) {
     return false;
   }
-  return ParseTableBlock(std::move(bytes), covered, block).ok();
+  const Slice stored(bytes.get(), covered);
+  return ParseTableBlock(stored, std::move(bytes), block).ok();
 }
 
 Status TableParts::Locate() {
@@ -262,7 +280,7 @@ Status TableParts::ScanBlocks(uint64_t limit, bool stops_at_sections, uint64_t* 
   return Status::Ok();
 }
 
-// Finds the sections without a directory: index, filter (if there are blocks), maybe ranges, props.
+// Finds the sections without a directory: index, filter (if there are blocks), maybe refers and ranges, props.
 void TableParts::ScanSections(uint64_t offset) {
   ranges_lost_ = true;
   if (offset == 0) return;

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/block_entry.h"
 #include "core/coding.h"
 #include "core/huge_pages.h"
 #include "core/table_block.h"
@@ -12,13 +13,15 @@ namespace varve {
 namespace {
 
 constexpr size_t kFilterLead = 8;  // aligns the filter's lines to cache lines
+constexpr size_t kStackBlockBytesMax = 16 << 10;
 
 void Increment(std::atomic<uint64_t>* counter, uint64_t by = 1) {
   counter->fetch_add(by, std::memory_order_relaxed);
 }
 
 bool IsKnownSection(Slice name) {
-  return name == "index" || name == "filter" || name == "ranges" || name == "props";
+  return name == "index" || name == "filter" || name == "refers" || name == "ranges" ||
+         name == "props";
 }
 
 }  // namespace
@@ -129,6 +132,25 @@ Status TableReader::GetFrom(uint32_t block, BlockPin pin, const LookupKey& key, 
   return Status::Ok();
 }
 
+bool TableReader::MayReferTo(const LookupKey& key) const {
+  return properties_.referred_bytes > 0 && key.sequence >= properties_.sequence_first &&
+         key.sequence <= properties_.sequence_last &&
+         (!has_filter_ || filter_.MayContain(key.hash));
+}
+
+Status TableReader::ReadValue(uint32_t block, ReadTier tier, CacheFill fill, BlockPin* pin,
+                              Slice* value) const {
+  VARVE_TRY(ReadBlock(block, tier, fill, pin));
+  const char* const start = pin->get()->contents().data();
+  BlockEntry entry;
+  if (DecodeEntry(start, start + pin->get()->entries_end(), &entry) == nullptr ||
+      entry.trailer != index_.separator_trailer(block)) {
+    return DamagedBlock(block);
+  }
+  *value = entry.value;
+  return Status::Ok();
+}
+
 Status TableReader::ReadBlock(uint32_t block, ReadTier tier, CacheFill fill, BlockPin* pin) const {
   *pin = slots_->Find(block);
   return *pin ? Status::Ok() : FetchBlock(block, tier, fill, pin);
@@ -140,13 +162,19 @@ Status TableReader::FetchBlock(uint32_t block, ReadTier tier, CacheFill fill, Bl
     Increment(&counters_->would_block);
     return Status::WouldBlock();
   }
-  auto bytes = std::make_unique_for_overwrite<char[]>(size);
-  PreferHugePages(bytes.get(), size);
-  VARVE_TRY(ReadRange(index_.block_offset(block), size, tier, bytes.get()));
+  // Compressed bytes are needed only for a moment. On the heap they would leave gaps between cached blocks.
+  char stack[kStackBlockBytesMax];
+  std::unique_ptr<char[]> owner;
+  if (size > sizeof(stack) || properties_.compressed_blocks * 2 < properties_.blocks) {
+    owner = std::make_unique_for_overwrite<char[]>(size);
+    PreferHugePages(owner.get(), size);
+  }
+  char* const bytes = owner ? owner.get() : stack;
+  VARVE_TRY(ReadRange(index_.block_offset(block), size, tier, bytes));
   Increment(tier == ReadTier::kNoWait ? &counters_->blocks_from_page_cache
                                       : &counters_->blocks_from_disk);
   Block parsed;
-  VARVE_TRY(AdoptBlock(block, std::move(bytes), &parsed));
+  VARVE_TRY(AdoptBlock(block, bytes, std::move(owner), tier, &parsed));
   *pin = slots_->Insert(block, std::move(parsed), fill);
   return Status::Ok();
 }
@@ -165,15 +193,20 @@ Status TableReader::ReadRange(uint64_t offset, size_t size, ReadTier tier, char*
   return status;
 }
 
-Status TableReader::AdoptBlock(uint32_t block, std::unique_ptr<char[]> bytes, Block* parsed) const {
+Status TableReader::AdoptBlock(uint32_t block, const char* bytes, std::unique_ptr<char[]> owner,
+                               ReadTier tier, Block* parsed) const {
   const uint64_t offset = index_.block_offset(block);
   const size_t size = index_.block_bytes(block) - kTableChecksumBytes;
-  const uint32_t checksum =
-      seed_.Of(static_cast<uint8_t>(TablePart::kBlock), offset, bytes.get(), size);
-  if (checksum != DecodeFixed32(bytes.get() + size)) {
+  const uint32_t checksum = seed_.Of(static_cast<uint8_t>(TablePart::kBlock), offset, bytes, size);
+  if (checksum != DecodeFixed32(bytes + size)) {
     return Status::Corruption("bad checksum of a block").At(path_, offset);
   }
-  return ParseTableBlock(std::move(bytes), size, parsed).At(path_, offset);
+  const Slice stored(bytes, size);
+  if (tier == ReadTier::kNoWait && ContentsBytes(stored) > kNoWaitBytesMax) {
+    Increment(&counters_->would_block);
+    return Status::WouldBlock();
+  }
+  return ParseTableBlock(stored, std::move(owner), parsed).At(path_, offset);
 }
 
 Status TableReader::DamagedBlock(uint32_t block) const {

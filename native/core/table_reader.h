@@ -55,6 +55,12 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
     if (has_filter_) filter_.Prefetch(hash);
   }
 
+  // False if the table has no reference with this key and exactly this sequence.
+  bool MayReferTo(const LookupKey& key) const;
+  // Reads the only entry of a block of a value file. *pin keeps *value readable.
+  Status ReadValue(uint32_t block, ReadTier tier, CacheFill fill, BlockPin* pin,
+                   Slice* value) const;
+
   struct CursorOptions {
     ReadTier tier = ReadTier::kMayBlock;
     bool reverse = false;
@@ -62,10 +68,12 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
     // After two consecutive blocks the cursor reads ahead, in growing steps of at most this many
     // bytes. 0: never.
     size_t readahead_bytes = 0;
+    uint64_t entries_wanted = 0;  // it reads no further ahead than for so many entries; 0: unknown
   };
   std::unique_ptr<Cursor> NewCursor(const CursorOptions& options);
 
   const TableProperties& properties() const { return properties_; }
+  const TableIndex& index() const { return index_; }
   const RangeTombstones& range_tombstones() const { return range_tombstones_; }
   uint64_t number() const { return number_; }
   const std::string& path() const { return path_; }
@@ -97,8 +105,10 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   // Reads a block that is not in the cache, as the tier allows, and caches it as `fill` says.
   Status FetchBlock(uint32_t block, ReadTier tier, CacheFill fill, BlockPin* pin) const;
   Status ReadRange(uint64_t offset, size_t size, ReadTier tier, char* to) const;
-  // Verifies and parses a block that was just read with its trailer.
-  Status AdoptBlock(uint32_t block, std::unique_ptr<char[]> bytes, Block* parsed) const;
+  // Verifies and parses a block that was just read with its trailer. `owner`: see ParseTableBlock.
+  // kWouldBlock: it decompresses to more than the tier allows.
+  Status AdoptBlock(uint32_t block, const char* bytes, std::unique_ptr<char[]> owner, ReadTier tier,
+                    Block* parsed) const;
   Status DamagedBlock(uint32_t block) const;
 
   std::string path_;

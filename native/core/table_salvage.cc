@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/table_entry.h"
 #include "core/table_parts.h"
 
 namespace varve {
@@ -46,10 +47,20 @@ class Salvage {
     BlockWalker walker;
     walker.Attach(&block);
     for (walker.SeekToFirst(); walker.valid(); walker.Next()) {
+      if (HasLostValue(walker)) {
+        const std::string key(walker.key());
+        AddLoss({part.offset, 0, true, true, true, key, key});
+        continue;
+      }
       if (in_loss_) EndLoss(walker.key());
       VARVE_TRY(SalvageEntry(walker));
     }
     return Status::Ok();
+  }
+
+  bool HasLostValue(const BlockWalker& entry) const {
+    return request_.values && IsReference(TrailerKind(entry.trailer())) &&
+           request_.values->Locate(entry.key(), TrailerSequence(entry.trailer())).file == nullptr;
   }
 
   // Checks the whole block before any entry is taken from it.
@@ -61,8 +72,7 @@ class Salvage {
     bool has_key = result_->entries > 0;
     for (walker.SeekToFirst(); walker.valid(); walker.Next()) {
       const Kind kind = TrailerKind(walker.trailer());
-      if (!IsKnownKind(static_cast<uint8_t>(kind)) || kind == Kind::kRangeTombstone) return false;
-      if (kind == Kind::kPutExpiring && walker.value().size() < sizeof(uint64_t)) return false;
+      if (!IsTableKind(kind) || !IsWellFormed(kind, walker.value())) return false;
       if (has_key && CompareEntries(key, trailer, walker.key(), walker.trailer()) >= 0) {
         return false;
       }

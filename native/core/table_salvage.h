@@ -4,6 +4,7 @@
 // Thread safety: the function keeps no state; any thread may call it.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,6 +29,7 @@ struct TableSalvage {
   bool writes = false;  // false: only creates the report
   OutputFile output;
   TableOptions table;
+  std::optional<ValueFiles> values;  // references to values that these files lack count as lost
 };
 
 struct TableSalvageResult {
@@ -42,7 +44,7 @@ struct TableSalvageResult {
 };
 
 // Entries keep their sequences, and the new table's bounds are within the old ones, so that it can
-// replace the old table in its level. Of each block either all entries are taken or none. After a
+// replace the old table in its level. No entry of a damaged block is taken. After a
 // failure there is no output file. kCorruption: the file belongs to another table.
 Status SalvageTable(const TableSalvage& request, JobProgress* progress, TableSalvageResult* result);
 

@@ -1,10 +1,10 @@
 // TableReader::Verify: reads and checks the whole file, from its first byte to its last.
 #include <algorithm>
-#include <cstring>
 #include <utility>
 
 #include "core/coding.h"
 #include "core/hash.h"
+#include "core/table_entry.h"
 #include "core/table_reader.h"
 
 namespace varve {
@@ -83,24 +83,18 @@ class TableVerifier {
     return Status::Ok();
   }
 
-  // A block that fills the buffer takes it over, so that a long value is not in memory twice.
-  std::unique_ptr<char[]> TakeBlock(uint32_t number) {
-    const size_t size = index_.block_bytes(number);
-    if (size == capacity_) {
-      capacity_ = 0;
-      return std::move(batch_);
-    }
-    auto bytes = std::make_unique_for_overwrite<char[]>(size);
-    std::memcpy(bytes.get(), batch_.get() + (index_.block_offset(number) - batch_offset_), size);
-    return bytes;
-  }
-
   Status CheckBlock(uint32_t number) {
     const size_t size = index_.block_bytes(number);
-    std::unique_ptr<char[]> bytes = TakeBlock(number);
+    const char* const bytes = batch_.get() + (index_.block_offset(number) - batch_offset_);
     if (bytes[size - kBlockTrailerBytes] != 0) ++seen_.compressed_blocks;
+    // A block that fills the buffer takes it over, so that a long value is not in memory twice.
+    std::unique_ptr<char[]> owner;
+    if (size == capacity_) {
+      capacity_ = 0;
+      owner = std::move(batch_);
+    }
     Block block;
-    VARVE_TRY(table_.AdoptBlock(number, std::move(bytes), &block));
+    VARVE_TRY(table_.AdoptBlock(number, bytes, std::move(owner), ReadTier::kMayBlock, &block));
     BlockWalker walker;
     walker.Attach(&block);
     bool first = true;
@@ -115,9 +109,11 @@ class TableVerifier {
       VARVE_TRY(CheckHashIndex(block, walker));
     }
     if (walker.damaged() || first) return table_.DamagedBlock(number);
-    if (CompareEntries(last_key_, last_trailer_, index_.separator_key(number),
-                       index_.separator_trailer(number)) > 0) {
-      return Status::Corruption("a block's last entry is above its separator");
+    const int order = CompareEntries(last_key_, last_trailer_, index_.separator_key(number),
+                                     index_.separator_trailer(number));
+    if (order > 0) return Status::Corruption("a block's last entry is above its separator");
+    if (seen_.values > 0 && (order != 0 || seen_.entries != number + 1)) {
+      return Status::Corruption("the index of a value file does not list a value");
     }
     return Status::Ok();
   }
@@ -128,27 +124,16 @@ class TableVerifier {
       return Status::Corruption("entries are out of order");
     }
     const Kind kind = TrailerKind(entry.trailer());
-    if (!IsKnownKind(static_cast<uint8_t>(kind)) || kind == Kind::kRangeTombstone) {
+    if (!IsTableKind(kind)) {
       return Status::Corruption("an entry is of no known kind");
     }
     if (!table_.filter_.MayContain(Hash64(entry.key()))) {
       return Status::Corruption("the filter denies a key");
     }
-    CountSequence(TrailerSequence(entry.trailer()));
-    if (seen_.entries++ == 0) seen_.key_first.assign(entry.key());
-    seen_.key_bytes += entry.key().size();
-    seen_.value_bytes += entry.value().size();
-    if (IsTombstone(kind)) ++seen_.tombstones;
-    if (kind == Kind::kPutExpiring) {
-      if (entry.value().size() < sizeof(uint64_t)) {
-        return Status::Corruption("an expiring entry without its time");
-      }
-      const uint64_t expires = DecodeFixed64(entry.value().data());
-      seen_.expires_first_ms =
-          seen_.expiring == 0 ? expires : std::min(seen_.expires_first_ms, expires);
-      seen_.expires_last_ms = std::max(seen_.expires_last_ms, expires);
-      ++seen_.expiring;
+    if (!IsWellFormed(kind, entry.value())) {
+      return Status::Corruption("an entry is without its time or size");
     }
+    CountEntry(entry.key(), entry.trailer(), entry.value(), &seen_);
     last_key_.assign(entry.key());
     last_trailer_ = entry.trailer();
     return Status::Ok();
@@ -165,12 +150,6 @@ class TableVerifier {
     return Status::Ok();
   }
 
-  void CountSequence(Sequence sequence) {
-    const bool first = seen_.entries == 0 && seen_.range_tombstones == 0;
-    seen_.sequence_first = first ? sequence : std::min(seen_.sequence_first, sequence);
-    seen_.sequence_last = std::max(seen_.sequence_last, sequence);
-  }
-
   void CountRanges() {
     if (seen_.entries > 0) seen_.key_last = last_key_;
     for (const auto& fragment : table_.range_tombstones_.fragments()) {
@@ -181,7 +160,7 @@ class TableVerifier {
         seen_.bound_is_range_end = 1;
       }
       for (size_t i = 0; i < fragment.count(); ++i) {
-        CountSequence(fragment.sequence(i));
+        CountSequence(fragment.sequence(i), &seen_);
         ++seen_.range_tombstones;
       }
     }

@@ -6,6 +6,7 @@
 
 #include "core/coding.h"
 #include "core/hash.h"
+#include "core/table_entry.h"
 
 namespace varve {
 namespace {
@@ -26,13 +27,15 @@ TableWriter::TableWriter(const TableOptions& options, std::unique_ptr<File> file
       id_(id),
       seed_(id),
       block_(options.restart_interval, options.hash_index),
-      filter_(options.filter_bits_per_key) {
+      filter_(options.filter_bits_per_key),
+      compression_(options.compression) {
   Write(EncodeTableHeader(id_));
 }
 
 Status TableWriter::Add(Slice key, uint64_t trailer, Slice value) {
   if (status_.ok()) status_ = Check(key, trailer, value);
   if (!status_.ok()) return status_;
+  if (!options_.space_compressions.empty()) ChooseCompression(key);
   if (!block_.empty() &&
       block_.SizeEstimate() + key.size() + value.size() + kEntryOverhead + kBlockTrailerBytes >
           options_.block_bytes) {
@@ -40,19 +43,25 @@ Status TableWriter::Add(Slice key, uint64_t trailer, Slice value) {
   }
   if (needs_separator_) AddSeparator(key);
   const uint64_t hash = Hash64(key);
-  filter_.Add(hash);
-  Count(key, trailer, value);
+  CountEntry(key, trailer, value, &properties_);
   block_.Add(key, hash, trailer, value);
+  if (properties_.values > 0) {
+    FinishBlock();
+  } else {
+    filter_.Add(hash);
+  }
   return status_;
 }
 
 Status TableWriter::Check(Slice key, uint64_t trailer, Slice value) const {
-  const auto kind = static_cast<uint8_t>(TrailerKind(trailer));
-  if (!IsKnownKind(kind) || TrailerKind(trailer) == Kind::kRangeTombstone) {
+  const Kind kind = TrailerKind(trailer);
+  const bool is_mixed =
+      properties_.entries > 0 && (kind == Kind::kValue) != (properties_.values > 0);
+  if (!IsTableKind(kind) || is_mixed) {
     return Status::InvalidArgument("an entry of this kind has no place in a table");
   }
-  if (TrailerKind(trailer) == Kind::kPutExpiring && value.size() < sizeof(uint64_t)) {
-    return Status::InvalidArgument("an expiring entry without its time");
+  if (!IsWellFormed(kind, value)) {
+    return Status::InvalidArgument("an entry is without its time or size");
   }
   // Offsets in a block have 32 bits. An entry may use half of this range; the rest is for the other
   // parts of the block.
@@ -66,26 +75,6 @@ Status TableWriter::Check(Slice key, uint64_t trailer, Slice value) const {
   return order < 0 ? Status::Ok() : Status::InvalidArgument("entries are out of order");
 }
 
-void TableWriter::Count(Slice key, uint64_t trailer, Slice value) {
-  TableProperties& counts = properties_;
-  CountSequence(TrailerSequence(trailer));
-  if (counts.entries++ == 0) counts.key_first.assign(key);
-  counts.key_bytes += key.size();
-  counts.value_bytes += value.size();
-  if (IsTombstone(TrailerKind(trailer))) ++counts.tombstones;
-  if (TrailerKind(trailer) != Kind::kPutExpiring) return;
-  const uint64_t expires = DecodeFixed64(value.data());
-  const bool first = counts.expiring++ == 0;
-  counts.expires_first_ms = first ? expires : std::min(counts.expires_first_ms, expires);
-  counts.expires_last_ms = std::max(counts.expires_last_ms, expires);
-}
-
-void TableWriter::CountSequence(Sequence sequence) {
-  const bool first = properties_.entries == 0 && properties_.range_tombstones == 0;
-  properties_.sequence_first = first ? sequence : std::min(properties_.sequence_first, sequence);
-  properties_.sequence_last = std::max(properties_.sequence_last, sequence);
-}
-
 void TableWriter::NoteKeptFor(Sequence snapshot) {
   properties_.snapshot_sequence_last = std::max(properties_.snapshot_sequence_last, snapshot);
 }
@@ -95,10 +84,9 @@ void TableWriter::SetRangeTombstones(RangeTombstones tombstones) {
 }
 
 void TableWriter::FinishBlock() {
-  const Slice contents = block_.Finish();
+  Slice stored = block_.Finish();
   last_block_offset_ = written_ + buffer_.size();
-  const Compression compression = Compress(contents);
-  const Slice stored = compression == Compression::kNone ? contents : Slice(scratch_);
+  const Compression compression = Compress(&stored);
   char trailer[kBlockTrailerBytes] = {static_cast<char>(compression)};
   const uint32_t checksum = seed_.Of(static_cast<uint8_t>(TablePart::kBlock), last_block_offset_,
                                      stored.data(), stored.size());
@@ -112,23 +100,35 @@ void TableWriter::FinishBlock() {
   block_.Reset();
 }
 
-// Compresses the contents into scratch_, if the options ask for it and the block shrinks.
-Compression TableWriter::Compress(Slice contents) {
-  scratch_.clear();
+// Replaces *contents by their compressed form, if the options ask for it and the block shrinks.
+Compression TableWriter::Compress(Slice* contents) {
   const bool is_tried = incompressible_ < kTriesMax || incompressible_ % kTriesMax == 0;
-  if (options_.compression == Compression::kLz4 && is_tried && CompressLz4(contents, &scratch_)) {
+  if (is_tried && compressor_.Compress(compression_, *contents, contents)) {
     incompressible_ = 0;
     ++properties_.compressed_blocks;
-    return Compression::kLz4;
+    return compression_;
   }
   ++incompressible_;
   return Compression::kNone;
 }
 
+// Ends the block if the key's space has another compression.
+void TableWriter::ChooseCompression(Slice key) {
+  const auto& spaces = options_.space_compressions;
+  const auto is_passed = [key](Slice prefix) { return prefix < key && !key.starts_with(prefix); };
+  while (space_at_ < spaces.size() && is_passed(spaces[space_at_].first)) ++space_at_;
+  const bool is_listed = space_at_ < spaces.size() && key.starts_with(spaces[space_at_].first);
+  const Compression wanted = is_listed ? spaces[space_at_].second : options_.compression;
+  if (wanted == compression_) return;
+  if (!block_.empty()) FinishBlock();
+  compression_ = wanted;
+  incompressible_ = 0;
+}
+
 // Adds the separator between the last finished block and `key`.
 void TableWriter::AddSeparator(Slice key) {
   needs_separator_ = false;
-  if (key == last_block_key_) {
+  if (key == last_block_key_ || properties_.values > 0) {
     index_.Add(last_block_offset_, last_block_key_, last_block_trailer_);
   } else {
     index_.Add(last_block_offset_, ShortestSeparator(last_block_key_, key), kTrailerLast);
@@ -138,7 +138,7 @@ void TableWriter::AddSeparator(Slice key) {
 void TableWriter::CountRanges() {
   for (const RangeTombstones::Fragment& fragment : ranges_.fragments()) {
     for (size_t i = 0; i < fragment.count(); ++i) {
-      CountSequence(fragment.sequence(i));
+      CountSequence(fragment.sequence(i), &properties_);
       ++properties_.range_tombstones;
     }
   }
@@ -174,6 +174,7 @@ Status TableWriter::Finish() {
   std::string filter = filter_.Finish();
   properties_.filter_bytes = filter.size();
   if (!filter.empty()) AddSection("filter", 0, std::move(filter));
+  if (properties_.referred_bytes > 0) AddSection("refers", kSectionRequired, "\x01");
   if (!ranges_.empty()) {
     std::string ranges;
     ranges_.EncodeTo(&ranges);

@@ -25,6 +25,8 @@ struct TableOptions {
   double filter_bits_per_key = 10;
   bool hash_index = true;
   Compression compression = Compression::kNone;
+  // The key prefixes of spaces that have another compression, in key order.
+  std::vector<std::pair<std::string, Compression>> space_compressions;
 };
 
 // Blocks are collected in a buffer, which is written when it is full. Write-back to the disk is
@@ -34,7 +36,7 @@ class TableWriter {
  public:
   TableWriter(const TableOptions& options, std::unique_ptr<File> file, const FileId& id);
 
-  // REQUIRES: entries come in entry order; kind != kRangeTombstone.
+  // REQUIRES: entries come in entry order; kind != kRangeTombstone. If one has the kind kValue, all have.
   Status Add(Slice key, uint64_t trailer, Slice value);
   // Records that the table contains an entry or range tombstone that is kept only because of this
   // snapshot (TableProperties::snapshot_sequence_last).
@@ -50,12 +52,11 @@ class TableWriter {
 
  private:
   Status Check(Slice key, uint64_t trailer, Slice value) const;
-  void Count(Slice key, uint64_t trailer, Slice value);
-  void CountSequence(Sequence sequence);
   void CountRanges();
   void SetBounds();
   void FinishBlock();
-  Compression Compress(Slice contents);
+  void ChooseCompression(Slice key);
+  Compression Compress(Slice* contents);
   void AddSeparator(Slice key);
   void AddSection(const char* name, uint8_t flags, std::string bytes);
   void AddProperties();
@@ -79,10 +80,12 @@ class TableWriter {
   bool needs_separator_ = false;
   uint64_t last_block_offset_ = 0, last_block_trailer_ = 0;
   std::string last_block_key_;
-  std::string buffer_;           // not written to the file yet
-  uint64_t written_ = 0;         // bytes in the file
-  uint64_t written_back_ = 0;    // bytes whose write-back was started
-  std::string scratch_;          // a compressed block
+  std::string buffer_;         // not written to the file yet
+  uint64_t written_ = 0;       // bytes in the file
+  uint64_t written_back_ = 0;  // bytes whose write-back was started
+  Compressor compressor_;
+  Compression compression_;      // of the current block
+  size_t space_at_ = 0;          // the first of space_compressions that is not before the last key
   uint64_t incompressible_ = 0;  // blocks since the last one that was compressed
 };
 

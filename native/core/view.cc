@@ -51,6 +51,10 @@ View::Bounds::Bounds(const Tables& tables) {
 View::View(std::shared_ptr<Memtable> memtable, std::vector<std::shared_ptr<Memtable>> frozen,
            std::vector<Tables> levels)
     : memtable_(std::move(memtable)), frozen_(std::move(frozen)), levels_(std::move(levels)) {
+  if (!levels_.empty() && !levels_.back().empty() && levels_.back()[0]->properties().values > 0) {
+    values_ = ValueFiles(std::move(levels_.back()));
+    levels_.pop_back();
+  }
   bounds_.reserve(levels_.size());
   for (const Tables& tables : levels_) bounds_.emplace_back(tables);
 }

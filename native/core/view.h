@@ -12,11 +12,12 @@
 #include "core/lookup.h"
 #include "core/memtable.h"
 #include "core/table_reader.h"
+#include "core/value_files.h"
 
 namespace varve {
 
 // The tables of level 0 may overlap; the newest comes first. Each deeper level has disjoint tables
-// in key order.
+// in key order. The constructor takes the value files as a further level after the last one.
 class View {
  public:
   using Tables = std::vector<std::shared_ptr<TableReader>>;
@@ -27,7 +28,7 @@ class View {
   // Finds the newest visible version of the key. It searches the memtable, the frozen memtables and
   // level 0, each from the newest to the oldest, then one table of each deeper level. It stops at
   // the first source that has the key or a range tombstone over it, because all later sources are
-  // older.
+  // older. The result may be a reference, whose value `values()` reads.
   Status Get(const LookupKey& key, ReadTier tier, LookupResult* result) const;
 
   // Looks up `count` keys; results[i] belongs to keys[i]. The keys are visited in key order, so
@@ -39,6 +40,7 @@ class View {
   const std::shared_ptr<Memtable>& memtable() const { return memtable_; }
   const std::vector<std::shared_ptr<Memtable>>& frozen() const { return frozen_; }
   const std::vector<Tables>& levels() const { return levels_; }
+  const ValueFiles& values() const { return values_; }
 
  private:
   // The bounds of a level's tables as KeyPrefix numbers, so that a search mostly reads one array.
@@ -67,6 +69,7 @@ class View {
   std::shared_ptr<Memtable> memtable_;
   std::vector<std::shared_ptr<Memtable>> frozen_;
   std::vector<Tables> levels_;
+  ValueFiles values_;
 };
 
 }  // namespace varve

@@ -59,8 +59,9 @@ std::string DescribeOperation(const Operation& operation) {
       return "range-tombstone " + key + " .. " + Escape(operation.value);
     case Kind::kExpire:
       return "expire " + key + " " + std::to_string(operation.expires_at);
+    default:
+      return "unknown";
   }
-  return "unknown";
 }
 
 std::string DescribeOperations(Slice payload) {

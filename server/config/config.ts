@@ -47,8 +47,8 @@ export interface ServerConfig {
     readonly dataDir: string
     readonly cacheBytes: number | undefined
     readonly durability: 'interval' | 'sync' | 'os'
-    readonly compression: 'none' | 'lz4'
     readonly dataBytesMax?: number | undefined
+    readonly compression: 'none' | 'lz4' | 'zstd'
     readonly diskReserveBytes: number | undefined
     readonly historyBytes: number | undefined
     readonly logExpiries: true | undefined

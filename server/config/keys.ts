@@ -94,9 +94,9 @@ const keys = {
     'when a write is answered: see [Durability](durability.md)'
   ),
   'storage.compression': key(
-    oneOf('none', 'lz4'),
-    'none',
-    '`lz4` compresses tables: see [Compression](performance.md#compression)'
+    oneOf('none', 'lz4', 'zstd'),
+    'lz4',
+    '`none`, `lz4` or `zstd`: see [Compression](storage.md#compression)'
   ),
   'storage.disk_reserve': optional(size, 'disk space that puts leave free; default: ⅛ of the disk, at most 64 MiB'),
   'storage.history': optional(

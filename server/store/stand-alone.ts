@@ -29,7 +29,7 @@ export interface DatabaseStoreOptions {
   /** The size of the block cache. The rest of the memory budget keeps its default. */
   readonly cacheBytes?: number | undefined
   readonly durability?: 'interval' | 'sync' | 'os'
-  readonly compression?: 'none' | 'lz4'
+  readonly compression?: 'none' | 'lz4' | 'zstd'
   readonly diskReserveBytes?: number | undefined
   readonly historyBytes?: number
   readonly logExpiries?: boolean

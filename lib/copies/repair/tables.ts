@@ -5,8 +5,9 @@ import { toVarveError, VarveError } from '../../base/errors.ts'
 import { join, tableName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
-import { limits, tableOptions } from '../../options/options.ts'
-import { type TableFile, tableFileOf } from '../../tree/version.ts'
+import { compressions, limits, tableOptions } from '../../options/options.ts'
+import { type NewFile, newFile, outputsNeeded, writtenTables } from '../../tree/new-files.ts'
+import { emptyVersion, isValueFile, type Levels, type TableFile, tableFileOf } from '../../tree/version.ts'
 import { type DamagedFile, lostKeysOf } from './lost.ts'
 import { damageOf, type FoundState, twice } from './state.ts'
 
@@ -69,7 +70,7 @@ export async function examineTable(
   } catch (error) {
     const { message } = damageOf(error)
     try {
-      return await salvage(context, { number, file }, path, id, message)
+      return await salvage(context, { number, file }, { path, id }, message)
     } catch (second) {
       // The file belongs to another table.
       if (second instanceof VarveError && second.code === 'VARVE_CORRUPTION') return gone(message)
@@ -98,13 +99,12 @@ async function verified(
 async function salvage(
   context: RepairContext,
   { number, file }: Known,
-  path: string,
-  id: Uint8Array,
+  source: { readonly path: string; readonly id: Uint8Array; readonly values?: readonly native.Table[] },
   error: string
-): Promise<Examined> {
+): Promise<Examined & { readonly damaged: DamagedFile }> {
   const { disk, isDryRun, signal } = context
   const output = isDryRun ? null : newTable(context)
-  const request = { path, id, output, table: tableOptions }
+  const request = { ...source, output, table: optionsFor([file]) }
   const saved = await outcome(native.salvageTable(disk.executor, disk.fs, request), signal)
   const { properties, lost, entriesLost, sequenceLast } = saved
   return {
@@ -121,50 +121,75 @@ async function salvage(
 }
 
 /** Allocates the file for a new table. */
-export function newTable({
-  directory,
-  nextNumber,
-  random,
-  made
-}: RepairContext): native.OutputFile & { number: number } {
-  const number = nextNumber()
-  made.push(tableName(number))
-  return { number, path: join(directory, tableName(number)), id: random(16) }
+export function newTable(context: RepairContext): NewFile {
+  const file = newFile(context)
+  context.made.push(tableName(file.number))
+  return file
 }
 
-const outputBytes = 32 << 20
-
-/**
- * Merges tables whose levels are unknown into one sorted run. The sequences tell which entry of a key is the newest.
- */
-export async function mergeTables(context: RepairContext, tables: readonly TableFile[]): Promise<TableFile[]> {
-  const { engine, directory, signal } = context
-  const runs: native.Table[][] = []
+async function withOpened<Result>(
+  { engine, directory, signal }: RepairContext,
+  tables: readonly TableFile[],
+  use: (handles: native.Table[]) => Promise<Result>
+): Promise<Result> {
+  const handles: native.Table[] = []
   try {
     for (const { number, id } of tables) {
       const path = join(directory, tableName(number))
-      runs.push([(await outcome(native.openTable(engine, path, number, id), signal)).table])
+      handles.push((await twice(() => outcome(native.openTable(engine, path, number, id), signal))).table)
     }
-    const bytes = tables.reduce((sum, { fileBytes }) => sum + fileBytes, 0)
-    const most = Math.ceil(bytes / outputBytes) * 2 + 8
-    const outputs = Array.from({ length: most }, () => newTable(context))
-    const request = {
-      runs,
-      outputs: outputs.map(({ path, id }) => ({ path, id })),
-      outputBytesMax: outputBytes,
-      cutAfter: [],
-      table: tableOptions,
-      facts: { snapshots: [], expiredMs: 0, bottommost: true, deeper: [] }
-    }
-    const result = await outcome(native.compactJob(engine, request), signal)
-    return result.outputs.map(({ file, properties }) => {
-      const { number, id } = outputs[file] ?? { number: 0, id: new Uint8Array(16) }
-      return tableFileOf(number, id, properties)
-    })
+    return await use(handles)
   } finally {
-    for (const table of runs.flat()) native.release(table)
+    for (const handle of handles) native.release(handle)
   }
 }
 
-/** The level for the merged run. */
-export const mergedLevel = limits.levels - 1
+/**
+ * Removes the references whose values are lost, and reports their keys. In a dry run no values are saved, so all values of
+ * a damaged value file count as lost.
+ */
+export function dropLostReferences(context: RepairContext, examined: readonly Examined[]): Promise<Examined[]> {
+  const files = examined.flatMap(({ table }) => table ?? []).filter(isValueFile)
+  return withOpened(context, files, async (values) => {
+    const checked: Examined[] = []
+    for (const one of examined) checked.push(await withoutLostReferences(context, one, values))
+    return checked
+  })
+}
+
+async function withoutLostReferences(context: RepairContext, one: Examined, values: native.Table[]): Promise<Examined> {
+  const { number, table: file, damaged, sequenceLast } = one
+  if (file?.referredBytes === undefined) return one
+  const source = { path: join(context.directory, tableName(file.number)), id: file.id, values }
+  const error = damaged?.error ?? 'The table refers to values that are lost.'
+  const found = await salvage({ ...context, isDryRun: true }, { number, file }, source, error)
+  if (found.damaged.lost.length === 0) return one
+  const saved = context.isDryRun ? found : await salvage(context, { number, file }, source, error)
+  const lost = [...(damaged?.lost ?? []), ...saved.damaged.lost]
+  return { ...saved, sequenceLast, damaged: { ...(damaged ?? saved.damaged), lost } }
+}
+
+const outputBytesMax = 32 << 20
+
+/**
+ * Places files whose levels are unknown. The tables are merged into one sorted run, in which the sequences tell which
+ * entry of a key is the newest.
+ */
+export async function mergeTables(context: RepairContext, files: readonly TableFile[]): Promise<Levels> {
+  const tables = files.filter((file) => !isValueFile(file))
+  const run = await withOpened(context, tables, async (handles) => {
+    if (handles.length === 0) return []
+    const outputs = Array.from({ length: outputsNeeded(tables, outputBytesMax) }, () => newTable(context))
+    const facts = { snapshots: [], expiredMs: 0, bottommost: true, deeper: [] }
+    const runs = handles.map((handle) => [handle])
+    const request = { runs, outputs, outputBytesMax, cutAfter: [], table: optionsFor(tables), facts }
+    return writtenTables(outputs, await outcome(native.compactJob(context.engine, request), context.signal))
+  })
+  return [...emptyVersion.levels.slice(0, limits.levels - 1), run, files.filter(isValueFile)]
+}
+
+// Compressed entries stay compressed, because they might not fit on the disk otherwise.
+const optionsFor = (inputs: readonly (TableFile | undefined)[]): native.TableOptions =>
+  inputs.some((file) => file?.compressedBlocks !== undefined)
+    ? { ...tableOptions, compression: compressions.indexOf('lz4') }
+    : tableOptions

@@ -70,7 +70,7 @@ function exposeReads(to: Exposition, { reads, memory }: Stats): void {
   to.counter('varve_blocks_read_bytes_total', 'Bytes of blocks read from tables.', reads.blockBytesRead)
 }
 
-function exposeShape(to: Exposition, { levels, memory, snapshots, iterators, spaces }: Stats): void {
+function exposeShape(to: Exposition, { levels, values, memory, snapshots, iterators, spaces }: Stats): void {
   const ofLevels = (value: (level: Stats['levels'][number]) => number): Sample[] =>
     levels.map((level, number) => ({ labels: { level: number }, value: value(level) }))
   to.gauge(
@@ -83,6 +83,9 @@ function exposeShape(to: Exposition, { levels, memory, snapshots, iterators, spa
     'Bytes of a level.',
     ofLevels(({ bytes }) => bytes)
   )
+  to.gauge('varve_value_files', 'Files that hold large values.', values.files)
+  to.gauge('varve_value_file_bytes', 'Bytes of value files. The bytes of the levels include them.', values.bytes)
+  to.gauge('varve_value_garbage_bytes', 'Bytes of value files that can be reclaimed.', values.garbageBytes)
   to.gauge('varve_memtable_bytes', 'Bytes of the memtable that is written to.', memory.memtableBytes)
   to.gauge('varve_frozen_memtables', 'Memtables that wait for their flush.', memory.frozen)
   to.gauge('varve_pinned_bytes', 'Bytes of indexes and filters in memory.', memory.pinnedBytes)

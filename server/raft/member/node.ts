@@ -6,7 +6,7 @@
 // made up for. After the event loop was blocked, the messages that arrived in the meantime are thus handled before a
 // peer is considered silent.
 import { randomBytes, randomInt, randomUUID } from 'node:crypto'
-import { type Member, type MemberOptions, openMember } from '../../../lib/replica/member.ts'
+import { type Member, openMember } from '../../../lib/replica/member.ts'
 import { encodePeerMessage } from '../../cluster/peer-messages.ts'
 import type { Clock } from '../../net/clock.ts'
 import { turn } from '../../net/turn.ts'
@@ -165,7 +165,8 @@ class NodeParts {
     const { directory, clock, clientTls, reads = 'safe' } = this.#options
     const { core, firstTicks } = timeoutsOf(this.#options.electionTimeoutMs)
     const transport = this.#transport as Transport
-    const member = await openMember(directory, this.#engineOptions())
+    const allowsFormat2 = (): boolean => this.#metadata.clusterVersion > 1
+    const member = await openMember(directory, { ...this.#options.engine, allowsFormat2 })
     const { clusterId } = member.identity
     // Keeps the whole log until the positions of the other members are known.
     member.keepFrom(1)
@@ -253,13 +254,6 @@ class NodeParts {
   async #receiveSnapshot(message: InstallSnapshot, chunks: AsyncIterable<Buffer>): Promise<void> {
     if (this.#services === undefined) throw new Error('This node is not a member yet.')
     await this.#services.snapshots.receive(message, chunks)
-  }
-
-  #engineOptions(): MemberOptions {
-    const { engine, onWarning } = this.#options
-    if (this.#metadata.clusterVersion > 1 || engine.compression !== 'lz4') return engine
-    onWarning?.('storage.compression takes effect at the first start after "varve cluster upgrade finalize".')
-    return { ...engine, compression: 'none' }
   }
 
   async #contactsOf(

@@ -156,12 +156,7 @@ export class Entering {
 
   async #become(clusterId: string, membership: unknown): Promise<void> {
     const { directory, engine } = this.#options
-    // Whether tables may be compressed is decided when the member is opened.
-    await becomeMember(
-      directory,
-      { clusterId, memberId: this.#arrival.id, membership },
-      { ...engine, compression: 'none' }
-    )
+    await becomeMember(directory, { clusterId, memberId: this.#arrival.id, membership }, engine)
   }
 
   #wait(reason: string): void {

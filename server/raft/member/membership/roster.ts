@@ -9,7 +9,7 @@ import type { MemberInfo } from '../../transport/identity.ts'
 import { changePayloadOf } from '../entries.ts'
 import type { StoredMembership } from '../log.ts'
 
-/** The highest cluster version that this varve supports. Version 2 adds rosters and compressed tables. */
+/** The highest cluster version that this varve supports. Version 2 adds rosters and files of format 2. */
 export const ownVersion = 2
 
 export interface RosterMember extends MemberInfo {

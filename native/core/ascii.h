@@ -7,7 +7,7 @@
 
 #include "core/status.h"
 
-namespace varve::binding {
+namespace varve {
 
 inline bool IsAscii(Slice bytes) {
   constexpr uint64_t kHighBits = 0x8080808080808080;
@@ -28,4 +28,4 @@ inline bool IsAscii(Slice bytes) {
   return (seen & kHighBits) == 0;
 }
 
-}  // namespace varve::binding
+}  // namespace varve

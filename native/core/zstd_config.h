@@ -1,0 +1,20 @@
+// The configuration of the Zstandard library. It leaves out the strategies of the levels above 3 and
+// the variants for special processors, which take long to compile.
+#pragma once
+
+#define ZSTDLIB_VISIBLE
+#define ZSTDERRORLIB_VISIBLE
+#define ZSTD_DISABLE_ASM
+#define ZSTD_TRACE 0
+#define ZSTD_LEGACY_SUPPORT 0
+#define ZSTD_STRIP_ERROR_STRINGS
+#define ZSTD_DISABLE_DEPRECATE_WARNINGS
+#define ZSTD_FORCE_DECOMPRESS_SEQUENCES_SHORT
+#define HUF_FORCE_DECOMPRESS_X1
+#define DYNAMIC_BMI2 0
+#define ZSTD_EXCLUDE_GREEDY_BLOCK_COMPRESSOR
+#define ZSTD_EXCLUDE_LAZY_BLOCK_COMPRESSOR
+#define ZSTD_EXCLUDE_LAZY2_BLOCK_COMPRESSOR
+#define ZSTD_EXCLUDE_BTLAZY2_BLOCK_COMPRESSOR
+#define ZSTD_EXCLUDE_BTOPT_BLOCK_COMPRESSOR
+#define ZSTD_EXCLUDE_BTULTRA_BLOCK_COMPRESSOR
