@@ -185,14 +185,7 @@ declare namespace native {
 
   /** `bytesExpected` decides the size of the index and of the memory blocks that are allocated. */
   function createMemtable(engine: Engine, bytesExpected: number): Memtable
-  type MemtableStats = {
-    bytes: number
-    entries: number
-    tombstones: number
-    rangeTombstones: number
-    expiring: number
-    valueBytesMax: number
-  }
+  type MemtableStats = structures.MemtableStats
   function memtableStats(memtable: Memtable): MemtableStats
   type TableProperties = structures.TableProperties
   /** Lane `disk`. `id` has 16 bytes. */
@@ -537,17 +530,7 @@ declare namespace native {
    * Copies the entries of all undamaged blocks to `output`. null or undefined: writes nothing, and only reports the
    * damage.
    */
-  function salvageTable(
-    executor: Executor,
-    fs: FileSystem,
-    request: {
-      path: string
-      id: Uint8Array
-      output?: OutputFile | null
-      table?: TableOptions
-      values?: readonly Table[]
-    }
-  ): Job<TableSalvage>
+  function salvageTable(executor: Executor, fs: FileSystem, request: structures.TableSalvageRequest): Job<TableSalvage>
   type LostRecords = recovery.LostRecords
   type WalSalvage = recovery.WalSalvage
   /** Applies every readable record of a damaged log to `memtable`, where replayJob would fail; see wal_salvage.h. */

@@ -152,6 +152,22 @@ declare namespace structures {
     /** true: replaces references by their values. */
     inlinesValues?: boolean
   }
+  type MemtableStats = {
+    bytes: number
+    entries: number
+    tombstones: number
+    rangeTombstones: number
+    expiring: number
+    valueBytesMax: number
+  }
+  /** See TableSalvage in table_salvage.h. */
+  interface TableSalvageRequest {
+    path: string
+    id: Uint8Array
+    output?: OutputFile | null
+    table?: TableOptions
+    values?: readonly Table[]
+  }
   /** See CollectionJob in jobs.h. */
   interface CollectionRequest {
     files: readonly native.Table[]

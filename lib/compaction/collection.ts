@@ -19,7 +19,7 @@ import type { Compaction } from './picker.ts'
  * The garbage that value files may hold, as a share of the rest of the database. Under random overwrites, a smaller
  * share means that more live values are copied. The upper levels hide up to another ninth.
  */
-export const garbageMax = { busy: 0.34, idle: 0.1 } as const
+export const garbageMax = { busy: 0.34, idle: 0.1, diskFull: 0.01 } as const
 /** A file with this share of garbage is so cheap to collect that the other files do not matter. */
 const cheapShare = 0.8
 /** So many small files in a row are merged. A file is small if that many of it fit into an output. */
@@ -50,14 +50,9 @@ export function pickCollection(
   limits: CollectionLimits
 ): Compaction | undefined {
   const files = valueFilesOf(version)
+  if (files.length === 0) return undefined
   // A table that is set aside as damaged may refer to any value.
-  if (
-    files.length === 0 ||
-    keyLevelsOf(version)
-      .flat()
-      .some(({ number }) => busy.has(number))
-  )
-    return undefined
+  if (keyLevelsOf(version).some((tables) => tables.some(({ number }) => busy.has(number)))) return undefined
   const outputBytes = Math.min(limits.outputBytes, limits.spaceBytes)
   const isFree = (file: TableFile): boolean => !busy.has(file.number) && liveBytesOf(file) <= limits.spaceBytes
   const isSmall = (file: TableFile): boolean => isFree(file) && liveBytesOf(file) * smallFiles <= outputBytes

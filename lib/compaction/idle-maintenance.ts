@@ -160,7 +160,14 @@ export class IdleMaintenance {
 
   #reclaimable(timeMs: number, oldestSnapshot: number): Compaction | undefined {
     const { tree, picker, health } = this.#context
-    return picker.reclaim(tree.version, tree.busy, timeMs, oldestSnapshot, health.spaceBytes)
+    return picker.reclaim(
+      tree.version,
+      tree.busy,
+      timeMs,
+      oldestSnapshot,
+      health.spaceBytes,
+      health.refusal !== undefined
+    )
   }
 
   // Returns false if there is nothing to compact, or not enough space for it.

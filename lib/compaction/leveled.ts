@@ -167,12 +167,13 @@ export class LeveledPicker implements Picker {
     busy: ReadonlySet<number>,
     timeMs: number,
     oldestSnapshot: number,
-    spaceBytes = Number.POSITIVE_INFINITY
+    spaceBytes = Number.POSITIVE_INFINITY,
+    isDiskFull = false
   ): Compaction | undefined {
     // Tables come first, because their compaction reveals more garbage in the value files.
     const picked = this.#reclaimTables(version, busy, timeMs, oldestSnapshot)
     if (picked !== undefined && outputBytesOf(picked) <= spaceBytes) return picked
-    return this.#collect(version, busy, garbageMax.idle, spaceBytes) ?? picked
+    return this.#collect(version, busy, isDiskFull ? garbageMax.diskFull : garbageMax.idle, spaceBytes) ?? picked
   }
 
   #reclaimTables(

@@ -15,11 +15,13 @@ export interface ManualContext {
   readonly settings: PickerOptions
 }
 
+/** The stored keys of all spaces. */
+export const everySpace = { first: Buffer.alloc(1), last: Buffer.alloc(10, 255) } as const
+
 /** `first` and the exclusive `last` are stored keys. */
 export async function compactSpan(
   { tree, scheduler, sweeper, settings }: ManualContext,
-  first: Buffer,
-  last: Buffer
+  { first, last }: { readonly first: Buffer; readonly last: Buffer }
 ): Promise<void> {
   await scheduler.runExclusive(() => pickManual(tree.version, first, last))
   // Files without garbage are rewritten for the present compression, unless they have keys outside of the span.

@@ -41,7 +41,8 @@ export interface Picker {
     busy: ReadonlySet<number>,
     timeMs: number,
     oldestSnapshot: number,
-    spaceBytes?: number
+    spaceBytes?: number,
+    isDiskFull?: boolean
   ): Compaction | undefined
   /** When `reclaim` may find more garbage after `timeMs` because entries expire; Infinity if never. */
   nextReclaimMs(version: Version, timeMs: number): number

@@ -8,7 +8,7 @@
 // because a tombstone must not be dropped before the entries that it deletes.
 
 import { limits } from '../options/options.ts'
-import { keyLevelsOf, overlaps, type TableFile, type Version } from '../tree/version.ts'
+import { bytesOf, keyLevelsOf, overlaps, referredBytesOf, type TableFile, type Version } from '../tree/version.ts'
 import type { Compaction } from './picker.ts'
 
 const lastLevel = limits.levels - 1
@@ -29,12 +29,17 @@ function expiredOf({ expiring, expiresFirstMs, expiresLastMs }: TableFile, timeM
 
 const entriesOf = (tables: readonly TableFile[]): number => tables.reduce((sum, table) => sum + table.entries, 0)
 
+/** Whether the large values that so many tombstones probably delete outweigh the tables that have to be merged. */
+const freesValues = (tombstones: number, tables: readonly TableFile[]): boolean =>
+  tombstones * referredBytesOf(tables) > bytesOf(tables) * entriesOf(tables)
+
 /**
  * Whether enough of the table, together with `below`, is garbage. A range tombstone always suffices, because it is
  * unknown how much it deletes.
  */
 function isWorth(table: TableFile, below: readonly TableFile[], timeMs: number, garbage: Garbage): boolean {
   if (garbage.withTombstones && table.rangeTombstones > 0) return true
+  if (garbage.withTombstones && freesValues(table.tombstones, [table, ...below])) return true
   const tombstones = garbage.withTombstones ? 2 * table.tombstones : 0
   const gone = tombstones + expiredOf(table, timeMs)
   return gone > 0 && gone * garbage.oneIn >= table.entries + entriesOf(below)
@@ -56,12 +61,8 @@ export function pickGarbage(
       const reason = expiredOf(table, timeMs) > 0 ? 'expired' : 'tombstones'
       const touches = (other: TableFile): boolean =>
         overlaps(other, table.keyFirst, table.keyLast, table.boundIsRangeEnd)
-      if (
-        !keyLevelsOf(version)
-          .slice(level + 1)
-          .some((tables) => tables.some(touches))
-      )
-        return inPlace(table, level, reason)
+      const deeper = keyLevelsOf(version).slice(level + 1)
+      if (!deeper.some((tables) => tables.some(touches))) return inPlace(table, level, reason)
       const below = (version.levels[level + 1] ?? []).filter(touches)
       if (below.some(({ number }) => busy.has(number)) || !isWorth(table, below, timeMs, garbage)) continue
       return {

@@ -18,7 +18,8 @@ export interface CompactionRunnerContext extends CompactorContext {
 export class CompactionRunner {
   readonly #context: CompactionRunnerContext
   readonly #pacing: Pacing
-  readonly counts = { compactions: 0, moves: 0, compactionBytesRead: 0, compactionBytesWritten: 0 }
+  #isClosed = false
+  readonly counts = { compactions: 0, collections: 0, moves: 0, compactionBytesRead: 0, compactionBytesWritten: 0 }
 
   constructor(context: CompactionRunnerContext, pacing: Pacing) {
     this.#context = context
@@ -46,15 +47,23 @@ export class CompactionRunner {
   async #merge(compaction: Compaction): Promise<void> {
     const options = this.#context.layout.lastingOptions()
     if (options.compression !== undefined) await this.#context.installer.requireFormat2()
+    if (this.#isClosed) throw new VarveError('VARVE_CLOSED', 'The database is closing.')
     const { job, done } = startJob(compaction, options, this.#context)
     this.#pacing.begin(job)
     const { edit, bytesRead, bytesWritten, tables } = await done
     await this.#context.installer.install(edit, tables, [])
     this.counts.compactions++
+    if (compaction.outputLevel === valueLevel) this.counts.collections++
     this.counts.compactionBytesRead += bytesRead
     this.counts.compactionBytesWritten += bytesWritten
     const { reason, outputLevel: level } = compaction
     this.#context.emit('compaction', { reason, level, bytesRead, bytesWritten })
+  }
+
+  /** Cancels the running job, and starts no other. */
+  close(): void {
+    this.#isClosed = true
+    this.#pacing.close()
   }
 
   // Sets aside the table that a read error names.

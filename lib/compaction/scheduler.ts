@@ -23,6 +23,7 @@ export interface SchedulerContext extends CompactionRunnerContext, FlusherContex
 export interface BackgroundCounts {
   readonly flushes: number
   readonly compactions: number
+  readonly collections: number
   readonly moves: number
   readonly flushBytes: number
   readonly compactionBytesRead: number
@@ -66,8 +67,8 @@ export class Scheduler {
 
   get counts(): BackgroundCounts {
     const { flushes, flushBytes } = this.#flusher.counts
-    const { compactions, moves, compactionBytesRead, compactionBytesWritten } = this.#compactions.counts
-    return { flushes, compactions, moves, flushBytes, compactionBytesRead, compactionBytesWritten }
+    const { compactions, collections, moves, compactionBytesRead, compactionBytesWritten } = this.#compactions.counts
+    return { flushes, compactions, collections, moves, flushBytes, compactionBytesRead, compactionBytesWritten }
   }
 
   /** How often a compaction was slowed down for syncs. */
@@ -293,7 +294,7 @@ export class Scheduler {
     this.#closing = true
     this.#pauses.cut()
     this.#gate.disable()
-    this.#pacing.close()
+    this.#compactions.close()
     await this.#flushing
     await this.#compacting
   }

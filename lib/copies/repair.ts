@@ -26,7 +26,8 @@ import { type ExaminedLog, examineLog, type SavedLog, saveLog } from './repair/l
 import type { DamagedFile } from './repair/lost.ts'
 import { damageOf, type FoundState, findState, twice } from './repair/state.ts'
 import { switchTo } from './repair/switch.ts'
-import { dropLostReferences, type Examined, examineTable, mergeTables, type RepairContext } from './repair/tables.ts'
+import { type Examined, examineTable, mergeTables, type RepairContext } from './repair/tables.ts'
+import { dropLostReferences, holdsValues, withUncountedGarbage } from './repair/values.ts'
 
 /** Options of `repair`. */
 export interface RepairOptions extends CopyOptions {
@@ -202,7 +203,7 @@ class RepairRun {
     }
   }
 
-  async #examineTables(options: CopyOptions): Promise<Examined[]> {
+  async #examineTables(options: CopyOptions): Promise<readonly Examined[]> {
     const { tables } = this.#state
     const { disk, directory } = this.#context
     const there = new Map<number, number>()
@@ -246,7 +247,9 @@ class RepairRun {
     const walNumbers = this.#walNumbers
     const lastIndex = found !== undefined && 'lastIndex' in found && !isTorn ? found.lastIndex : undefined
     if (lastIndex !== undefined && !isLossy) return { saved: undefined, damaged: [] }
-    const sequence = Math.max(this.#state.flushedSequence, ...examined.map((one) => one.sequenceLast))
+    // A value file does not prove that its flush has ended: only the log may have its keys.
+    const tables = examined.filter((one) => !holdsValues(one))
+    const sequence = Math.max(this.#state.flushedSequence, ...tables.map((one) => one.sequenceLast))
     const error =
       found !== undefined && 'error' in found
         ? found.error.message
@@ -267,20 +270,16 @@ class RepairRun {
 
   async #versionOf(examined: readonly Examined[], saved: SavedLog | undefined): Promise<Version> {
     const { version } = this.#state
-    const levels =
-      version === undefined
-        ? await mergeTables(
-            this.#context,
-            examined.flatMap((one) => one.table ?? [])
-          )
-        : replacedIn(version, examined)
+    const files = examined.flatMap((one) => one.table ?? [])
+    const levels = version === undefined ? await mergeTables(this.#context, files) : replacedIn(version, examined)
     const flushed = saved?.upTo ?? withoutMembership((version ?? emptyVersion).flushed)
     const syncedIndex = saved === undefined ? (version?.syncedIndex ?? 0) : flushed.index
     // The records of the log are newer than all tables.
     const newest = saved?.table === undefined ? [] : [saved.table]
     return {
-      levels: levels.map((tables, level) => (level === 0 ? [...newest, ...tables] : tables)),
-      flushed,
+      levels: levels.map((tables, level) => (level === 0 ? [...newest, ...tables] : tables.map(withUncountedGarbage))),
+      // A new write must not get the sequence of a value without a reference, because it would refer to that value.
+      flushed: { ...flushed, sequence: Math.max(flushed.sequence, ...files.map((file) => file.sequenceLast)) },
       syncedIndex
     }
   }

@@ -13,13 +13,14 @@ import {
   type ValueOf
 } from '../bytes/encodings.ts'
 import type { Input } from '../bytes/input.ts'
-import { compactSpan } from '../compaction/manual.ts'
+import { compactSpan, everySpace } from '../compaction/manual.ts'
 import { limits } from '../options/options.ts'
 import { type Bounds, boundsOf, limitOf, type RangeOptions } from '../read/bounds.ts'
 import type { Expected } from '../write/checks.ts'
 import type { SpaceKey } from '../write/conditional.ts'
 import { expiresAtOf, never } from '../write/expiry.ts'
 import type { AnyOperation, CheckedOperations } from '../write/operations.ts'
+import { defaultSpaceId } from '../write/space-records.ts'
 import { checkNotDropped, foreignSpaceError, type KnownSpace } from '../write/spaces.ts'
 import { toEntry } from './point-reads.ts'
 import { SpaceIndexes } from './space-indexes.ts'
@@ -326,16 +327,16 @@ export class Space<Key = string, Value = string> extends SpaceIndexes<Key, Value
 
   /**
    * Merges all tables of the range into one sorted run, which takes the least space and is read fastest. This is
-   * optional: the database also compacts its tables by itself.
+   * optional: the database also compacts its tables by itself. `db.compact()` without a range compacts all spaces.
    */
-  async compact(range: RangeOptions<Input<Key>> = {}): Promise<void> {
+  async compact(range?: RangeOptions<Input<Key>>): Promise<void> {
     const { log, tree } = this.parts
     this.parts.checkOwner()
     checkNotDropped(this.knownSpace)
     await this.parts.flush()
     await log.shrink(tree.version.flushed.index)
-    const { first, last } = this.storedSpan(range)
-    await compactSpan(this.parts, first, last)
+    const isWhole = range === undefined && this.knownSpace.id === defaultSpaceId
+    await compactSpan(this.parts, isWhole ? everySpace : this.storedSpan(range === undefined ? {} : range))
   }
 }
 

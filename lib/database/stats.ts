@@ -57,6 +57,8 @@ export interface Stats {
   readonly background: {
     readonly flushes: number
     readonly compactions: number
+    /** The compactions that rewrote value files. */
+    readonly collections: number
     /** Tables that were moved to another level without being rewritten. */
     readonly moves: number
     readonly flushBytes: number

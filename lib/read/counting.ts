@@ -88,7 +88,7 @@ export function countInFromDisk(engine: native.Engine, range: CountedRange): Pro
 export function estimateEntries(tree: Tree, first: Buffer, last: Buffer): number {
   let inRange = 0
   let inTables = 0
-  for (const file of tree.openFiles()) {
+  for (const file of tree.openTables()) {
     const { handle } = tree.table(file.number)
     const bytes = native.tableOffset(handle, last) - native.tableOffset(handle, first)
     const kept = Math.max(0, file.entries - 2 * file.tombstones)

@@ -61,7 +61,7 @@ test('tables that accumulate during a manual compaction are compacted after it',
   const compaction = (event: unknown): void => {
     if ((event as { reason: string }).reason === 'level0') compacted()
   }
-  const options = { tableBytes: 32 << 10, durability: 'os' } as const
+  const options = { tableBytes: 32 << 10, compression: 'none', durability: 'os' } as const
   const db = await machine.run(machine.open({ ...options, events: { compaction } }))
   for (let i = 0; i < 20_000; i++) void db.put(`key${String(i).padStart(6, '0')}`, 'v'.repeat(400))
   await machine.run(db.flush())

@@ -4,6 +4,7 @@ import native from '#native'
 import { backupsIn, pruneBackupsIn, verifyBackupIn } from '../../lib/copies/backups.ts'
 import { restoreIn } from '../../lib/copies/restore.ts'
 import { campaign, seedOf } from '../support/campaign.ts'
+import { fileCountOf } from '../support/layouts.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import { contentOf, type Entries, failure, namesIn, openAt, opened, smallDatabase } from './support/copies-world.ts'
 import { type Files, Machine, useMachineTime } from './support/machine.ts'
@@ -100,7 +101,7 @@ test('compaction does not remove tables that are being copied', async () => {
     await machine.run(Promise.all([...work, ...later]))
     await machine.run(db.drain())
     const numbers = (await namesIn(machine, '/data')).filter((name) => name.endsWith('.sst'))
-    expect(numbers).toHaveLength(db.stats().levels.reduce((sum, level) => sum + level.tables, 0))
+    expect(numbers).toHaveLength(fileCountOf(db.stats()))
     await machine.run(db.close())
     await machine.run(restoreIn('/backups', '/restored', {}, machine.environment))
     const wanted = at(3).sort(([a], [b]) => (a < b ? -1 : 1))

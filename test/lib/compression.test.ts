@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { inspectLevels, inspectManifest } from '../../lib/database/inspect.ts'
 import { type Database, type OpenOptions, open, repair, restore, verify, verifyBackup } from '../../lib/index.ts'
+import { format1 } from '../support/layouts.ts'
 import { scratch } from './support/databases.ts'
 
 const count = 3_000
@@ -44,15 +45,16 @@ const formatOf = (path: string): number =>
   statedFormat(readFileSync(join(path, readdirSync(path).find(isManifest) ?? '')))
 
 describe('compression', () => {
-  test('tables shrink, and the manifest says format 2 before the first of them exists', async () => {
+  test.each(['lz4', 'zstd'] as const)('%s shrinks tables, which need format 2', async (compression) => {
     const [plain, compressed] = [scratch(), scratch()]
-    const db = await open(compressed, { compression: 'lz4' })
-    expect(formatOf(compressed)).toBe(2)
+    const db = await open(compressed, { compression })
+    expect(formatOf(compressed)).toBe(1)
     await fill(db)
+    expect(formatOf(compressed)).toBe(2)
     await db.close()
-    const other = await open(plain)
-    expect(formatOf(plain)).toBe(1)
+    const other = await open(plain, format1)
     await fill(other)
+    expect(formatOf(plain)).toBe(1)
     await other.close()
     expect(tableBytes(compressed)).toBeLessThan(tableBytes(plain) / 3)
     expect(await verify(compressed)).toMatchObject({ ok: true })
@@ -66,7 +68,7 @@ describe('compression', () => {
     await expectAll(path)
     await expectAll(path, { readOnly: true })
     await expectAll(path, { blockCacheBytes: 0 })
-    const plain = await open(path)
+    const plain = await open(path, format1)
     expect(formatOf(path)).toBe(2)
     await plain.compact()
     await plain.close()

@@ -143,13 +143,14 @@ test.each([0, 1, 2])('the power fails during a restore or checkpoint, seed %s', 
   })
 })
 
-/** The files with damage in the first table, the log and IDENTITY. */
+/** The files with damage in the first table, the last value file, the log and IDENTITY. */
 function damagedFiles(): Files {
+  const tables = [...files.keys()].filter((name) => parseName(name).kind === 'table')
   return new Map(
     [...files].map(([name, bytes]) => {
       const copy = Buffer.from(bytes)
       const { kind } = parseName(name)
-      if (kind === 'table') copy[100] = (copy[100] ?? 0) ^ 1
+      if (name === tables[0] || name === tables.at(-1)) copy[100] = (copy[100] ?? 0) ^ 1
       if (kind === 'wal' && copy.length > 200) copy[200] = (copy[200] ?? 0) ^ 1
       if (kind === 'identity') copy[20] = (copy[20] ?? 0) ^ 1
       return [name, copy]

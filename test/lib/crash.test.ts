@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { seedOf } from '../support/campaign.ts'
+import { layoutAt } from '../support/layouts.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import { openMemory } from './support/databases.ts'
 
@@ -10,8 +11,14 @@ test('a crash loses no write that was acknowledged after a sync', async () => {
   const { below } = drawsOf(random)
   const fs = native.memoryFileSystem()
   const synced = new Map<string, string>()
+  let collections = 0
   for (let crash = 0; crash < 12; crash++) {
-    const db = await openMemory(fs, { memtableBytes: 16 << 10, tableBytes: 32 << 10, syncIntervalMs: 1 })
+    const db = await openMemory(fs, {
+      memtableBytes: 16 << 10,
+      tableBytes: 32 << 10,
+      syncIntervalMs: 1,
+      ...layoutAt(crash)
+    })
     for (const [key, value] of synced) expect(await db.get(key), key).toBe(value)
     for (let i = 0; i < 150; i++) {
       const key = `k${below(200)}`
@@ -21,17 +28,21 @@ test('a crash loses no write that was acknowledged after a sync', async () => {
       if (i % 10 === 0) void db.put(`unsynced${i}`, 'v').catch(() => undefined)
       if (below(60) === 0) await db.flush()
     }
+    // The last life waits for its collections, however slow the threads are.
+    if (crash === 11) await db.drain()
+    collections += db.stats().background.collections
     native.memoryCrash(fs, crash === 0 ? 0 : 1 + below(2 ** 31))
     await db.close().catch(() => undefined)
   }
   await using db = await openMemory(fs)
   expect(await db.getMany([...synced.keys()])).toEqual([...synced.values()])
+  expect(collections).toBeGreaterThan(0)
 })
 
 test('the death of the process loses no acknowledged write', async () => {
   const fs = native.memoryFileSystem()
   for (let round = 0; round < 5; round++) {
-    const db = await openMemory(fs, { durability: 'os', memtableBytes: 16 << 10 })
+    const db = await openMemory(fs, { durability: 'os', memtableBytes: 16 << 10, ...layoutAt(round) })
     expect((await db.keys().all()).length).toBe(round * 200)
     for (let i = 0; i < 200; i++) await db.put(`${round}.${i}`, 'v'.repeat(100))
     native.memoryKill(fs)

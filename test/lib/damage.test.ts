@@ -7,6 +7,7 @@ import { parseName } from '../../lib/disk/files.ts'
 import { VarveError } from '../../lib/index.ts'
 import type { OpenOptions } from '../../lib/options/options.ts'
 import { campaign, report, seedOf } from '../support/campaign.ts'
+import { layoutAt } from '../support/layouts.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import { directory, type Files, filesOf, Machine, machineWith, useMachineTime } from './support/machine.ts'
 
@@ -36,8 +37,11 @@ const missing = ['', 'key', 'key0000', 'key000x', 'key0131', 'key999', 'zzz']
 beforeAll(async () => {
   useMachineTime()
   const machine = new Machine(seedOf('damage'))
-  const db = await machine.run(machine.open(options))
+  const db = await machine.run(
+    machine.open({ ...options, compression: layoutAt(seedOf('damage')).compression, largeValueBytes: 90 })
+  )
   await write(machine, db)
+  expect(db.stats().values.files).toBe(1)
   await machine.run(db.close())
   files = await filesOf(machine)
   for (const bytes of files.values()) counts.bytes += bytes.length
@@ -162,7 +166,7 @@ function offsetsOf(bytes: Buffer): number[] {
 test('the test database has a file of every kind', () => {
   const kinds = [...files.keys()].map((name) => parseName(name).kind)
   expect(new Set(kinds)).toEqual(new Set(['current', 'identity', 'lock', 'manifest', 'table', 'wal']))
-  expect(kinds.filter((kind) => kind === 'table').length).toBe(3)
+  expect(kinds.filter((kind) => kind === 'table').length).toBe(4)
 })
 
 test('without damage everything is read as written', async () => {

@@ -5,6 +5,7 @@ import native from '#native'
 import type { Database } from '../../lib/database/database.ts'
 import type { OpenOptions } from '../../lib/index.ts'
 import { campaign, isLong, report, seedOf } from '../support/campaign.ts'
+import { fileCountOf, layoutAt, layouts, noise } from '../support/layouts.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import { failureOf } from './support/databases.ts'
 import { filesOf, Machine, useMachineTime } from './support/machine.ts'
@@ -58,7 +59,7 @@ class Filling {
     const { below } = this.#draws
     for (;;) {
       const key = `key${below(2000)}`
-      const value = `${this.counts.puts++}.`.padEnd(200 + below(3000), 'v')
+      const value = noise(this.counts.puts++, 200 + below(3000))
       if (await this.#refusedFor(this.db.put(key, value))) break
       this.model.set(key, value)
       if (below(50) === 0) await this.check(2)
@@ -106,7 +107,7 @@ class Filling {
     await this.machine.run(this.db.drain())
     await this.sleep(100)
     const names = [...(await filesOf(this.machine)).keys()]
-    const tables = this.db.stats().levels.reduce((sum, level) => sum + level.tables, 0)
+    const tables = fileCountOf(this.db.stats())
     expect(names.filter((name) => name.endsWith('.sst')).length, names.join(' ')).toBe(tables)
     expect(names.filter((name) => name.startsWith('MANIFEST')).length, names.join(' ')).toBe(1)
     expect(names.filter((name) => name.endsWith('.tmp'))).toEqual([])
@@ -130,13 +131,13 @@ const reserves = [
   { name: 'no reserve', limits: { diskReserveBytes: 0 } },
   { name: 'a reserve', limits: { diskReserveBytes: 300 << 10 } },
   { name: 'the usual reserve', limits: {} }
-]
+].map((reserve, i) => ({ ...reserve, layout: layoutAt(seed + i) }))
 
 test.each(reserves)(
   '$name: the disk fills up, puts are refused, and they continue when there is space, repeatedly',
   { timeout: isLong ? 4 * 3_600_000 : 300_000 },
-  async ({ name, limits }) => {
-    const filling = await Filling.open(3 << 20, { limits })
+  async ({ name, limits, layout }) => {
+    const filling = await Filling.open(3 << 20, { limits, ...layout })
     for (let cycle = 1; cycle <= cycles; cycle++) {
       await filling.fill()
       await filling.checkAll()
@@ -148,6 +149,7 @@ test.each(reserves)(
       await filling.machine.run(filling.db.compact())
       native.memoryCapacity(filling.machine.fs, filling.capacity)
     }
+    expect(filling.db.stats().background.collections > 0).toBe(layout.largeValueBytes > 0)
     const { stops } = filling.db.stats().disk
     expect(stops).toBeGreaterThanOrEqual(cycles)
     console.log(`disk full, ${name}: ${JSON.stringify({ ...filling.counts, stops })}`)
@@ -156,11 +158,11 @@ test.each(reserves)(
   }
 )
 
-test.each([1, 0.5, 0.2])(
-  'deletes on a full disk free space without further calls (share %d)',
+test.each([1, 0.5, 0.2].flatMap((share, i) => [[share, {}] as const, [share, layoutAt(i)] as const]))(
+  'deletes on a full disk free space without further calls (share %d, %j)',
   { timeout: isLong ? 4 * 3_600_000 : 300_000 },
-  async (share) => {
-    const filling = await Filling.open(2 << 20, {})
+  async (share, layout) => {
+    const filling = await Filling.open(2 << 20, layout)
     for (let cycle = 1; cycle <= Math.ceil(cycles / 3); cycle++) {
       await filling.fill()
       await filling.delete(share)
@@ -171,6 +173,24 @@ test.each([1, 0.5, 0.2])(
     await filling.reopen({})
   }
 )
+
+test('on a full disk, value files are collected within the reserve for little garbage', async () => {
+  const filling = await Filling.open(3 << 20, { ...layouts[0], limits: { diskReserveBytes: 100 << 10 } })
+  const { machine, db, model } = filling
+  for (let i = 0; db.health !== 'stopped'; i++) {
+    const [key, value] = [`${i % 14}.${i}`, noise(i, 1000)]
+    await machine.run(db.put(key, value))
+    model.set(key, value)
+  }
+  const before = db.stats().values.bytes
+  await machine.run(db.deleteRange({ prefix: '5.' }))
+  for (const key of model.keys()) if (key.startsWith('5.')) model.delete(key)
+  // Without this, the flush of the last memtable could free enough.
+  native.memoryCapacity(machine.fs, filling.capacity - (60 << 10))
+  await filling.untilResumed()
+  expect(db.stats().values.bytes).toBeLessThan(before)
+  await filling.reopen({})
+})
 
 describe('a database that is stopped by a full disk', () => {
   /** Fills the disk up to the reserve, and records the events. */
@@ -252,7 +272,7 @@ test.each([false, true])(
   async (shortWrite) => {
     let renewed = 0
     for (let atCall = 1; atCall < 12; atCall++) {
-      const filling = await Filling.open(0, { limits: { diskReserveBytes: 0 } })
+      const filling = await Filling.open(0, { compression: 'none', limits: { diskReserveBytes: 0 } })
       const { machine, db, model } = filling
       const manifest = async (): Promise<string | undefined> =>
         [...(await filesOf(machine)).keys()].find((file) => file.startsWith('MANIFEST'))

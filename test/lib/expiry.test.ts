@@ -104,7 +104,7 @@ test('an expired entry never reappears: with the clock set back, after flush, co
 })
 
 test('compaction frees the space of expired entries', async () => {
-  const { db, clock } = await opened({ memtableBytes: 64 << 10 })
+  const { db, clock } = await opened({ memtableBytes: 64 << 10, compression: 'none' })
   for (let i = 0; i < 2000; i++) void db.put(`k${i}`, 'v'.repeat(100), { ttl: 1000 })
   await db.put('stays', 'v')
   await db.flush()

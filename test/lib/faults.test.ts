@@ -2,6 +2,7 @@
 // a write. Every call of the database must succeed or reject with a VarveError, and no acknowledged write may be lost.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { campaign, report, seedOf } from '../support/campaign.ts'
+import { layoutAt } from '../support/layouts.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import { type Fault, FaultRun } from './support/fault-run.ts'
 import { useMachineTime } from './support/machine.ts'
@@ -33,15 +34,16 @@ const kinds = [
   { name: 'a short write, EIO', errno: 5, shortWrite: true },
   { name: 'a short write, ENOSPC', errno: 28, shortWrite: true }
 ]
-const faults = kinds.flatMap((kind): Fault[] => [
-  { ...kind, forever: false },
-  { ...kind, forever: true }
+const faults = kinds.flatMap((kind, i): Fault[] => [
+  { ...kind, forever: false, layout: layoutAt(seed + i) },
+  { ...kind, forever: true, layout: layoutAt(seed + i + 1) }
 ])
 
 async function run(fault: Fault, n: number, order: number, powerCut: number | undefined): Promise<boolean> {
   try {
     const one = new FaultRun(seed, order, fault)
     const isOver = await one.work(n)
+    if (isOver) expect(one.collections > 0).toBe(fault.layout.largeValueBytes > 0)
     await one.checkAfter(powerCut)
     expect(unhandled).toEqual([])
     one.machine.release()

@@ -12,7 +12,7 @@ afterAll(() => {
   vi.useRealTimers()
 })
 
-const options: OpenOptions = { memtableBytes: 64 << 10, tableBytes: 64 << 10, durability: 'os' }
+const options: OpenOptions = { memtableBytes: 64 << 10, tableBytes: 64 << 10, durability: 'os', compression: 'none' }
 const keys = 2000
 const valueBytes = 100
 const keyOf = (i: number): string => `key${String(i).padStart(6, '0')}`

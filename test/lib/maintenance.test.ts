@@ -148,7 +148,8 @@ describe('closing and opening again', () => {
     const db = await open(path)
     for (let i = 0; i < 40; i++) await db.put(`k${i}`, 'x'.repeat(100_000))
     await db.close()
-    expect(tablesIn(path)).toBe(1)
+    // A table and its value file.
+    expect(tablesIn(path)).toBe(2)
     await using again = await open(path)
     expect((await again.values().all()).join('').length).toBe(4_000_000)
   })

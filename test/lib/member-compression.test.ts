@@ -1,8 +1,9 @@
-// A member without the option `compression` that receives compressed tables from another member.
+// A member that writes format 1 and receives files of format 2 from another member.
 import { beforeAll, expect, test } from 'vitest'
 import native from '#native'
 import { outcome } from '../../lib/disk/jobs.ts'
 import type { Member, MemberOptions } from '../../lib/replica/member.ts'
+import { layouts } from '../support/layouts.ts'
 import { directory, Machine, useMachineTime } from './support/machine.ts'
 import { at, become, contentOf, enter, put, ship } from './support/members.ts'
 
@@ -31,10 +32,10 @@ async function formatOn(machine: Machine): Promise<string | undefined> {
   return /"format":(\d+)/.exec(bytes.toString())?.[1]
 }
 
-test('the manifest states format 2 before it names a compressed table', async () => {
+test.each(layouts.slice(0, 3))('the manifest states format 2 before it names files of %j', async (layout) => {
   const [source, target] = [new Machine(1), new Machine(2)]
-  const from = await filled(source, 100, { compression: 'lz4' })
-  const to = await filled(target, 60)
+  const from = await filled(source, 100, layout)
+  const to = await filled(target, 60, { compression: 'none' })
   expect(await formatOn(target)).toBe('1')
   await target.run(to.install(ship(from, source, target)))
   expect(await formatOn(target)).toBe('2')

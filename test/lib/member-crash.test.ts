@@ -15,7 +15,7 @@ const { step } = campaign('member crashes', { short: { step: 40 }, long: { step:
 const seed = seedOf('member crashes')
 const draws = drawsOf(randomOf(seed))
 const rounds = 40
-const counts = { runs: 0, failures: 0, calls: 0, becoming: 0, becameMember: 0, stayedAlone: 0 }
+const counts = { runs: 0, failures: 0, calls: 0, valueFiles: 0, becoming: 0, becameMember: 0, stayedAlone: 0 }
 
 beforeAll(useMachineTime)
 afterAll(() => {
@@ -38,6 +38,7 @@ async function crashAt(n: number, order: number, powerCut: number | undefined, f
     await run.recover(draws.below(2 ** 31))
     run.machine.release()
     counts.runs++
+    counts.valueFiles += run.valueFiles
     counts.failures += run.failures
     counts.calls = Math.max(counts.calls, calls)
     return isOver && calls < n
@@ -57,6 +58,7 @@ test.each([true, false])('a running member, permanent fault: %s', async (forever
     await crashAt(n, 1 + draws.below(2 ** 31), draws.below(2 ** 31), forever)
   }
   expect(counts.failures).toBeGreaterThan(10)
+  expect(counts.valueFiles).toBeGreaterThan(0)
 })
 
 test('turning a database into a member', async () => {

@@ -50,6 +50,7 @@ test('every set of options gives the history of the model', { timeout: isLong ? 
   expect(executions).toBeGreaterThanOrEqual(isLong ? 5_000_000 : 200_000)
   expect(tally.flushes).toBeGreaterThanOrEqual(200)
   expect(tally.compactions).toBeGreaterThanOrEqual(100)
+  expect(tally.collections).toBeGreaterThanOrEqual(100)
   expect(tally.moves).toBeGreaterThanOrEqual(10)
   expect(tally.levelsMost).toBeGreaterThanOrEqual(3)
   for (const name of ['conflicts', 'conditionsHeld']) expect(kinds[name]).toBeGreaterThanOrEqual(50)

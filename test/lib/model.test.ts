@@ -258,7 +258,16 @@ class Run {
 
 test('agrees with a sorted map', { timeout: isLong ? 3_600_000 : 180_000 }, async () => {
   const seed = seedOf('library model')
-  const total = { operations: 0, flushes: 0, compactions: 0, moves: 0, reopens: 0, crashes: 0, levelsMost: 0 }
+  const total = {
+    operations: 0,
+    flushes: 0,
+    compactions: 0,
+    collections: 0,
+    moves: 0,
+    reopens: 0,
+    crashes: 0,
+    levelsMost: 0
+  }
   for (let i = 0; i < size.worlds; i++) {
     const world = new World((seed + i) % 2 ** 32)
     await world.open(optionSets[i % optionSets.length] ?? {})
@@ -277,6 +286,7 @@ test('agrees with a sorted map', { timeout: isLong ? 3_600_000 : 180_000 }, asyn
   if (isInstrumented) return
   expect(total.flushes).toBeGreaterThanOrEqual(200)
   expect(total.compactions).toBeGreaterThanOrEqual(100)
+  expect(total.collections).toBeGreaterThanOrEqual(10)
   expect(total.moves).toBeGreaterThanOrEqual(10)
   expect(total.levelsMost).toBeGreaterThanOrEqual(3)
   expect(total.crashes).toBeGreaterThan(0)

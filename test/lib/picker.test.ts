@@ -1,5 +1,6 @@
 // The rules for choosing compactions, checked on random versions.
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
+import { garbageMax, pickCollection, pickWanted } from '../../lib/compaction/collection.ts'
 import { LeveledPicker, pickManual } from '../../lib/compaction/leveled.ts'
 import { type Compaction, outputBytesOf } from '../../lib/compaction/picker.ts'
 import { emptyVersion, overlaps, type TableFile, type Version } from '../../lib/tree/version.ts'
@@ -243,3 +244,61 @@ function afterExpiry({ expiresFirstMs, expiresLastMs, expiring }: TableFile, tim
   if (expiring === 0 || timeMs >= expiresLastMs) return { expiring: 0, expiresFirstMs: 0, expiresLastMs: 0 }
   return { expiresFirstMs: Math.max(expiresFirstMs, timeMs + 1) }
 }
+
+describe('a collection', () => {
+  const limits = { garbage: garbageMax.busy, outputBytes: 2000, spaceBytes: Number.POSITIVE_INFINITY }
+  const keys = table(99, 0, 999, { fileBytes: 10 })
+  /** Value files with these bytes of garbage, numbered from 0. */
+  function withGarbage(garbage: readonly number[], valueBytes = 1000): Version {
+    const files = garbage.map((garbageBytes, i) =>
+      table(i, 0, 999, { fileBytes: valueBytes, valueBytes, garbageBytes })
+    )
+    return versionOf([[], [], [], [], [], [], [keys], files])
+  }
+  const filesOf = (picked: Compaction | undefined): number[] | undefined =>
+    picked?.inputs[0]?.tables.map(({ number }) => number)
+
+  test.each([
+    { rule: 'is not due for little garbage', garbage: [500, 100, 0], picked: undefined },
+    { rule: 'takes the file with the most garbage', garbage: [300, 600, 300], picked: [1] },
+    { rule: 'always takes a file that is nearly all garbage', garbage: [0, 0, 0, 800, 0], picked: [3] },
+    { rule: 'merges only neighbours', garbage: [600, 0, 600, 700, 600], picked: [2, 3, 4] },
+    { rule: 'fills one output at most', garbage: [400, 400, 400, 400, 400], picked: [0, 1, 2] },
+    { rule: 'fits into the free space', garbage: [600, 600], spaceBytes: 500, picked: [0] },
+    { rule: 'needs no space for a file without live values', garbage: [900, 1000], spaceBytes: 0, picked: [1] },
+    { rule: 'leaves out a damaged value file', garbage: [900, 1000, 900], busy: [1], picked: [0] },
+    { rule: 'waits while a table is damaged', garbage: [1000], busy: [keys.number], picked: undefined }
+  ])('$rule', ({ garbage, busy, spaceBytes = limits.spaceBytes, picked }) => {
+    expect(filesOf(pickCollection(withGarbage(garbage), new Set(busy), { ...limits, spaceBytes }))).toEqual(picked)
+  })
+
+  test('merges small files when there are eight in a row', () => {
+    const pick = (files: number) => pickCollection(withGarbage(new Array(files).fill(0), 100), new Set(), limits)
+    expect(pick(7)).toBeUndefined()
+    expect(filesOf(pick(8))).toHaveLength(8)
+  })
+
+  test('on request takes the first wanted file and its wanted neighbours', () => {
+    expect(filesOf(pickWanted(withGarbage([0, 0, 0, 0, 0]), new Set([1, 2, 4]), 9000))).toEqual([1, 2])
+  })
+
+  const leveled = new LeveledPicker({ memtableBytes: 2000, tableBytes: 2000 })
+
+  test('is due for less garbage in an idle database, and for still less on a full disk', () => {
+    const reasons = (version: Version): unknown[] => [
+      leveled.pick(version, new Set(), 0, 999)?.reason,
+      ...[false, true].map((isFull) => leveled.reclaim(version, new Set(), 0, 999, 1000, isFull)?.reason)
+    ]
+    expect(reasons(withGarbage([200]))).toEqual([undefined, 'values', 'values'])
+    expect(reasons(withGarbage([50]))).toEqual([undefined, undefined, 'values'])
+  })
+
+  test('is prepared by a merge of few tombstones if they delete large values', () => {
+    const tombstones = table(2, 0, 999, { entries: 10, tombstones: 10 })
+    const reason = (referredBytes: number) => {
+      const below = table(1, 0, 999, { entries: 1000, fileBytes: 30_000, referredBytes })
+      return leveled.reclaim(versionOf([[], [], [], [], [], [tombstones], [below]]), new Set(), 0, 999)?.reason
+    }
+    expect([reason(0), reason(16e6)]).toEqual([undefined, 'tombstones'])
+  })
+})

@@ -1,5 +1,6 @@
 // Databases written by the first release (commit 817610f) open completely in this version, which can also write to
 // them. One archive is in test/fixtures, with the script that created it. A larger one may exist beside the project.
+// A further archive has the files of format 2.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -83,6 +84,19 @@ describe('a database of the first release', () => {
   test('after its process was killed', () => check(join(directory, 'killed'), expected))
   test('restored from a backup', () => checkBackup(join(directory, 'backups'), expected))
 
+  test('grows into format 2 file by file', async () => {
+    const path = join(unpacked(fixture), 'closed')
+    const tables = readdirSync(path).filter((name) => name.endsWith('.sst'))
+    await withDatabase(path, {}, async (db) => {
+      expect(db.describe()).not.toContain('format 2')
+      await db.put('large text', (await db.get('large text')) ?? '')
+      await db.flush()
+      expect(db.describe()).toMatch(/values: 1 files.*\n.*format 2/)
+    })
+    expect(tables.filter((name) => existsSync(join(path, name)))).not.toEqual([])
+    expect(await withDatabase(path, {}, linesOf)).toEqual(expected)
+  })
+
   test('the archive uses every feature of format 1', async () => {
     await withDatabase(join(directory, 'closed'), { readOnly: true }, async (db) => {
       expect(db.spaces()).toEqual(['users', 'visits'])
@@ -97,6 +111,18 @@ describe('a database of the first release', () => {
       ])
     })
   })
+})
+
+describe('a database of format 2', () => {
+  const directory = unpacked(join(root, 'test', 'fixtures', 'format-2.tar.gz'))
+  const expected = listed(join(directory, 'entries.jsonl'))
+
+  test('closed normally', async () => {
+    const shape = await withDatabase(join(directory, 'closed'), { readOnly: true }, async (db) => db.describe())
+    expect(shape).toMatch(/compressed blocks {2}refers to.*values: .*bytes of garbage/s)
+    await check(join(directory, 'closed'), expected)
+  })
+  test('restored from a backup', () => checkBackup(join(directory, 'backups'), expected))
 })
 
 const hasLarger = existsSync(larger)

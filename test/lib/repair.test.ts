@@ -7,6 +7,7 @@ import type { Database } from '../../lib/database/database.ts'
 import { parseName } from '../../lib/disk/files.ts'
 import type { Lost, OpenOptions, Repair } from '../../lib/index.ts'
 import { campaign, report, seedOf } from '../support/campaign.ts'
+import { format1, layoutAt } from '../support/layouts.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import { lineOf } from './support/databases.ts'
 import { directory, type Files, filesOf, Machine, machineWith, useMachineTime } from './support/machine.ts'
@@ -51,32 +52,36 @@ function deleteRange(db: Database, first: number, count: number): Promise<void> 
 
 const keyOf = (n: number): string => `key${String(n).padStart(4, '0')}`
 
-/** Writes tables on three levels, with deleted keys on each, and a log of several segments. */
-async function write(machine: Machine, db: Database): Promise<void> {
-  for (let round = 0; round < 3; round++) {
+/** Writes tables on three levels, with deleted keys on each, value files of each compression, and a log of several segments. */
+async function write(machine: Machine): Promise<Database> {
+  let db = await machine.run(machine.open({ ...options, ...format1 }))
+  for (let round = 0; round < 4; round++) {
     for (let n = 0; n < 400; n++) {
       if (round > 0 && below(3) > 0) continue
       if (round > 0 && below(4) === 0) void del(db, keyOf(n))
       else void put(db, keyOf(n), `${round}.${n} ${'v'.repeat(below(200))}`)
     }
     if (round === 1) void put(db, keyOf(200), 'large '.repeat(3000))
-    if (round > 0) void deleteRange(db, 100 * round + below(50), 20)
+    if (round > 0) void deleteRange(db, 80 * round + below(50), 20)
     if (round === 0) await machine.run(db.compact())
     else await machine.run(db.flush())
     await machine.run(db.drain())
+    await machine.run(db.close())
+    db = await machine.run(machine.open({ ...options, ...layoutAt(round) }))
   }
   for (let i = 0; i < 60; i++) {
     const key = keyOf(below(420))
     if (i === 30) await machine.run(deleteRange(db, below(400), 10))
     await machine.run(below(4) === 0 ? del(db, key) : put(db, key, `wal ${i} ${'w'.repeat(below(150))}`))
   }
+  expect(db.stats().values.files).toBeGreaterThan(0)
+  return db
 }
 
 beforeAll(async () => {
   useMachineTime()
   const machine = new Machine(seedOf('repair'))
-  const db = await machine.run(machine.open(options))
-  await write(machine, db)
+  const db = await write(machine)
   live = await filesOf(machine)
   await machine.run(db.close())
   files = await filesOf(machine)
@@ -220,7 +225,7 @@ test('a damaged block loses only its own entries', async () => {
   const machine = machineWith(files)
   const [name, bytes] = [...files].find(([one]) => one.endsWith('.sst')) as [string, Buffer]
   const copy = Buffer.from(bytes)
-  copy[5000] = (copy[5000] ?? 0) ^ 1
+  copy[2000] = (copy[2000] ?? 0) ^ 1
   native.memoryOverwrite(machine.fs, `${directory}/${name}`, copy)
   const result = await repaired(machine)
   expect(result).toMatchObject({ ok: false, isLossy: true, keptIn: `${directory}/lost/1` })

@@ -18,50 +18,62 @@ std::string RandomBytes(size_t size) {
   return bytes;
 }
 
-TEST(CompressionTest, DecompressionRestoresTheContents) {
-  for (const size_t size : {size_t{64}, size_t{4096}, size_t{100000}, size_t{1} << 20}) {
+class CompressionTest : public testing::TestWithParam<Compression> {
+ protected:
+  Compressor compressor_;
+  Slice stored_;
+  std::unique_ptr<char[]> read_;
+};
+
+INSTANTIATE_TEST_SUITE_P(Compressions, CompressionTest,
+                         testing::Values(Compression::kLz4, Compression::kZstd));
+
+TEST_P(CompressionTest, DecompressionRestoresTheContents) {
+  for (const size_t size : {size_t{4096}, size_t{1} << 20, size_t{256}, size_t{100000}}) {
     std::string contents;
     while (contents.size() < size) contents += "entry " + std::to_string(contents.size());
-    std::string stored = "before";
-    ASSERT_TRUE(CompressLz4(contents, &stored)) << size;
-    EXPECT_EQ(stored.substr(0, 6), "before");
-    EXPECT_LE(stored.size() - 6, contents.size() - contents.size() / 8);
-    std::unique_ptr<char[]> read;
-    size_t read_size = 0;
-    ASSERT_TRUE(DecompressLz4(Slice(stored).substr(6), &read, &read_size).ok());
-    EXPECT_EQ(Slice(read.get(), read_size), contents);
+    ASSERT_TRUE(compressor_.Compress(GetParam(), contents, &stored_)) << size;
+    EXPECT_LE(stored_.size(), contents.size() - contents.size() / 8);
+    ASSERT_TRUE(Decompress(GetParam(), stored_, &read_).ok());
+    EXPECT_EQ(Slice(read_.get(), DecompressedSize(stored_)), contents);
   }
 }
 
-TEST(CompressionTest, IncompressibleContentsAreNotStored) {
+TEST_P(CompressionTest, IncompressibleContentsAreNotStored) {
   for (const size_t size : {size_t{0}, size_t{1}, size_t{5}, size_t{4096}}) {
-    std::string stored = "before";
-    EXPECT_FALSE(CompressLz4(RandomBytes(size), &stored)) << size;
-    EXPECT_EQ(stored, "before");
+    stored_ = "before";
+    EXPECT_FALSE(compressor_.Compress(GetParam(), RandomBytes(size), &stored_)) << size;
+    EXPECT_EQ(stored_, "before");
   }
 }
 
-TEST(CompressionTest, DamageIsReportedWithoutLargeAllocations) {
-  const std::string contents(4096, 'x');
-  std::string stored;
-  ASSERT_TRUE(CompressLz4(contents, &stored));
-  std::unique_ptr<char[]> read;
-  size_t size = 0;
-  for (size_t length = 0; length < stored.size(); ++length) {
-    EXPECT_TRUE(DecompressLz4(Slice(stored).substr(0, length), &read, &size).IsCorruption());
-  }
-  for (size_t at = 0; at < stored.size(); ++at) {
+TEST_P(CompressionTest, ContentsAreCompressedUpToTheLimit) {
+  const std::string contents(kCompressedContentsMax + 1, 'x');
+  EXPECT_FALSE(compressor_.Compress(GetParam(), contents, &stored_));
+  ASSERT_TRUE(compressor_.Compress(GetParam(), Slice(contents).substr(1), &stored_));
+  EXPECT_TRUE(Decompress(GetParam(), stored_, &read_).ok());
+}
+
+TEST_P(CompressionTest, DamageIsReportedOrKeepsTheSize) {
+  ASSERT_TRUE(compressor_.Compress(GetParam(), std::string(4096, 'x'), &stored_));
+  for (size_t at = 0; at < stored_.size(); ++at) {
+    EXPECT_TRUE(Decompress(GetParam(), stored_.substr(0, at), &read_).IsCorruption());
     for (int bit = 0; bit < 8; ++bit) {
-      std::string damaged = stored;
+      std::string damaged(stored_);
       damaged[at] = static_cast<char>(damaged[at] ^ (1 << bit));
-      if (DecompressLz4(damaged, &read, &size).ok()) {
-        EXPECT_LE(size, damaged.size() * 255);
+      if (Decompress(GetParam(), damaged, &read_).ok()) {
+        EXPECT_EQ(DecompressedSize(damaged), 4096u);
       }
     }
   }
-  // A size that the bytes cannot have is refused before memory is allocated for it.
-  EncodeFixed32(stored.data(), 1u << 30);
-  EXPECT_TRUE(DecompressLz4(stored, &read, &size).IsCorruption());
+}
+
+TEST_P(CompressionTest, AnImpossibleSizeIsRefusedWithoutAnAllocation) {
+  ASSERT_TRUE(compressor_.Compress(GetParam(), std::string(4096, 'x'), &stored_));
+  std::string damaged(stored_);
+  EncodeFixed32(damaged.data(), 1u << 30);
+  EXPECT_TRUE(Decompress(GetParam(), damaged, &read_).IsCorruption());
+  EXPECT_FALSE(read_);
 }
 
 }  // namespace

@@ -17,6 +17,7 @@ import { expect, test } from 'vitest'
 import { verify } from '../../lib/database/inspect.ts'
 import { type Database, open, VarveError } from '../../lib/index.ts'
 import { campaign, isLong, report, seedOf } from '../support/campaign.ts'
+import { fileCountOf, layoutAt, noiseBytes } from '../support/layouts.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import { skipUnless } from '../support/skip.ts'
 import { diskKinds, fileSystemsNeed, hasFileSystems, Mounts } from './support/file-systems.ts'
@@ -49,7 +50,7 @@ async function fill(db: Db, model: Model, isSynced: boolean): Promise<void> {
   const write = async (writer: number): Promise<void> => {
     while (!isFull) {
       const key = `key${writer}.${below(400)}`
-      const value = Buffer.alloc(500 + below(20_000), `${counts.puts++}.`)
+      const value = noiseBytes(counts.puts++, 500 + below(20_000))
       const before = model.get(key)
       model.set(key, value)
       try {
@@ -140,7 +141,8 @@ test.runIf(skipUnless('disk full on a disk of its own', hasFileSystems, fileSyst
     const directory = smallDisk(kind, mounts)
     const ballast = join(directory, '..', 'ballast')
     writeFileSync(ballast, Buffer.alloc(ballastBytes, 'b'))
-    await using db = await open(directory, options)
+    const { compression } = layoutAt(diskKinds.indexOf(kind))
+    await using db = await open(directory, { ...options, compression })
     const model: Model = new Map()
     for (let cycle = 1; cycle <= cycles; cycle++) {
       await fill(db, model, cycle % 2 === 0)
@@ -162,9 +164,10 @@ test.runIf(skipUnless('disk full on a disk of its own', hasFileSystems, fileSyst
       }
       counts.cycles++
     }
+    expect(db.stats().background.collections).toBeGreaterThan(0)
     counts.stops = db.stats().disk.stops
     await db.compact()
-    const tables = db.stats().levels.reduce((sum, level) => sum + level.tables, 0)
+    const tables = fileCountOf(db.stats())
     expect(filesOf(directory)).toMatchObject({ tables, manifests: 1, others: [] })
     expect(filesOf(directory).segments).toBeLessThan(5)
     await db.close()
@@ -199,7 +202,7 @@ test.runIf(skipUnless('disk full on a disk of its own', hasFileSystems, fileSyst
     using mounts = new Mounts()
     const directory = smallDisk(kind, mounts)
     // Without a reserve the database uses the disk up to the last block.
-    await using db = await open(directory, { ...options, limits: { diskReserveBytes: 0 } })
+    await using db = await open(directory, { ...options, compression: 'none', limits: { diskReserveBytes: 0 } })
     const expected = new Map<string, string>()
     for (let round = 0; round < 3; round++) {
       const other = join(directory, '..', 'other')

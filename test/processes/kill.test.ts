@@ -10,7 +10,8 @@ import native from '#native'
 import { verify } from '../../lib/database/inspect.ts'
 import { open } from '../../lib/index.ts'
 import { openMemory } from '../lib/support/databases.ts'
-import { campaign, report, seedOf } from '../support/campaign.ts'
+import { campaign, isInstrumented, report, seedOf } from '../support/campaign.ts'
+import { layoutAt } from '../support/layouts.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import { Expected, type Plan, WritingProcess } from './support/rounds.ts'
 import { writesOf } from './support/workload.mjs'
@@ -23,7 +24,15 @@ const seed = seedOf('kill -9')
 const random = randomOf(seed)
 const { below, oneOf } = drawsOf(random)
 
-const counts = { kills: 0, killsInRecovery: 0, killsAtClose: 0, acknowledged: 0, readOnlyLooks: 0, verified: 0 }
+const counts = {
+  kills: 0,
+  killsInRecovery: 0,
+  killsAtClose: 0,
+  acknowledged: 0,
+  readOnlyLooks: 0,
+  verified: 0,
+  valueFiles: 0
+}
 
 function planOf(round: number): Plan {
   return {
@@ -38,7 +47,8 @@ function planOf(round: number): Plan {
       durability: oneOf(['interval', 'interval', 'sync', 'os'] as const),
       syncIntervalMs: oneOf([1, 10]),
       memtableBytes: oneOf([16 << 10, 64 << 10, 16 << 20]),
-      tableBytes: 64 << 10
+      tableBytes: 64 << 10,
+      ...layoutAt(round)
     }
   }
 }
@@ -86,6 +96,7 @@ test('every acknowledged write is there after a kill -9', async () => {
     if (!made && readOnly) continue
     const db = await open(directory, { readOnly })
     expect(await expected.look(db, 'acknowledged', child)).toEqual([])
+    counts.valueFiles += db.stats().values.files
     await db.close()
     if (round % 10 > 0) continue
     expect(await verify(directory)).toMatchObject({ ok: true })
@@ -94,6 +105,7 @@ test('every acknowledged write is there after a kill -9', async () => {
   const seconds = Math.round((performance.now() - startMs) / 1000)
   console.log(`kill -9: ${JSON.stringify({ cycles, ...counts, seconds })}`)
   report('kill -9', { cycles, ...counts, seconds })
+  if (!isInstrumented) expect(counts.valueFiles).toBeGreaterThan(0)
 })
 
 test('the check detects writes that are missing, partial or were never made', async () => {

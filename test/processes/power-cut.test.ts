@@ -8,6 +8,7 @@ import { expect, test } from 'vitest'
 import { verify } from '../../lib/database/inspect.ts'
 import { open } from '../../lib/index.ts'
 import { campaign, isLong, report, seedOf } from '../support/campaign.ts'
+import { layoutAt } from '../support/layouts.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import { skipUnless } from '../support/skip.ts'
 import { Drive, drivesNeed, hasDrives } from './support/drive.ts'
@@ -20,7 +21,7 @@ const seed = seedOf('power cuts')
 const random = randomOf(seed)
 const { below, oneOf } = drawsOf(random)
 
-const newCounts = () => ({ cuts: 0, inRecovery: 0, acknowledged: 0, writersStopped: 0 })
+const newCounts = () => ({ cuts: 0, inRecovery: 0, acknowledged: 0, writersStopped: 0, valueFiles: 0 })
 type Counts = ReturnType<typeof newCounts>
 
 interface Disk {
@@ -42,7 +43,8 @@ function planOf(directory: string, round: number): Plan {
       durability: oneOf(['interval', 'interval', 'sync', 'os'] as const),
       syncIntervalMs: oneOf([1, 10]),
       memtableBytes: oneOf([16 << 10, 64 << 10, 1 << 20]),
-      tableBytes: 64 << 10
+      tableBytes: 64 << 10,
+      ...layoutAt(round)
     }
   }
 }
@@ -86,6 +88,7 @@ async function cutAgainAndAgain(name: string, disk: Disk): Promise<void> {
     }
     await using db = await open(disk.directory)
     expect(await expected.look(db, 'durable', child)).toEqual([])
+    counts.valueFiles += db.stats().values.files
     await db.close()
     expect(await verify(disk.directory)).toMatchObject({ ok: true })
   }
@@ -94,6 +97,7 @@ async function cutAgainAndAgain(name: string, disk: Disk): Promise<void> {
   report(name, figures)
   // Otherwise the cuts had no effect.
   if (isLong) expect(expected.lost).toBeGreaterThan(0)
+  if (isLong) expect(counts.valueFiles).toBeGreaterThan(0)
 }
 
 const what = 'every write acknowledged as synced is there after a power cut'

@@ -9,7 +9,7 @@ import { campaign } from '../support/campaign.ts'
 
 const rounds = campaign('sharing', { short: 60, long: 1500, instrumented: 20 })
 const endless = Number.POSITIVE_INFINITY
-const small = { memtableBytes: 64 << 10, tableBytes: 32 << 10 }
+const small = { memtableBytes: 64 << 10, tableBytes: 32 << 10, largeValueBytes: 1 }
 
 function start(workerData: { directory: string; rounds: number; attach?: boolean }): Worker {
   const worker = new Worker(new URL('support/attached-worker.mjs', import.meta.url), { workerData })
@@ -26,7 +26,7 @@ test('four workers lose no update and keep their snapshots through compactions',
 })
 
 test('the snapshots of a terminated worker keep nothing', async () => {
-  await using db = await open(scratch(), small)
+  await using db = await open(scratch(), { ...small, compression: 'none' })
   await db.space('other').put('a', 'x'.repeat(30_000))
   const worker = start({ directory: db.path, rounds: endless })
   await once(worker, 'message')

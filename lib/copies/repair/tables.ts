@@ -96,7 +96,8 @@ async function verified(
   }
 }
 
-async function salvage(
+/** Writes the readable entries to a new table. With `values`, it leaves out references to values that they lack. */
+export async function salvage(
   context: RepairContext,
   { number, file }: Known,
   source: { readonly path: string; readonly id: Uint8Array; readonly values?: readonly native.Table[] },
@@ -127,7 +128,7 @@ export function newTable(context: RepairContext): NewFile {
   return file
 }
 
-async function withOpened<Result>(
+export async function withOpened<Result>(
   { engine, directory, signal }: RepairContext,
   tables: readonly TableFile[],
   use: (handles: native.Table[]) => Promise<Result>
@@ -142,31 +143,6 @@ async function withOpened<Result>(
   } finally {
     for (const handle of handles) native.release(handle)
   }
-}
-
-/**
- * Removes the references whose values are lost, and reports their keys. In a dry run no values are saved, so all values of
- * a damaged value file count as lost.
- */
-export function dropLostReferences(context: RepairContext, examined: readonly Examined[]): Promise<Examined[]> {
-  const files = examined.flatMap(({ table }) => table ?? []).filter(isValueFile)
-  return withOpened(context, files, async (values) => {
-    const checked: Examined[] = []
-    for (const one of examined) checked.push(await withoutLostReferences(context, one, values))
-    return checked
-  })
-}
-
-async function withoutLostReferences(context: RepairContext, one: Examined, values: native.Table[]): Promise<Examined> {
-  const { number, table: file, damaged, sequenceLast } = one
-  if (file?.referredBytes === undefined) return one
-  const source = { path: join(context.directory, tableName(file.number)), id: file.id, values }
-  const error = damaged?.error ?? 'The table refers to values that are lost.'
-  const found = await salvage({ ...context, isDryRun: true }, { number, file }, source, error)
-  if (found.damaged.lost.length === 0) return one
-  const saved = context.isDryRun ? found : await salvage(context, { number, file }, source, error)
-  const lost = [...(damaged?.lost ?? []), ...saved.damaged.lost]
-  return { ...saved, sequenceLast, damaged: { ...(damaged ?? saved.damaged), lost } }
 }
 
 const outputBytesMax = 32 << 20

@@ -21,8 +21,10 @@ export class TreeActivity {
   constructor(database: TreeDatabase) {
     this.#database = database
     database.on('flush', ({ bytes }) => this.#add({ what: 'Flush', level: 0, bytes }))
-    database.on('compaction', ({ level, bytesWritten }) =>
-      this.#add({ what: 'Compaction', level, bytes: bytesWritten })
+    database.on('compaction', ({ reason, level, bytesWritten }) =>
+      this.#add(
+        reason === 'values' ? { what: 'Value files collected' } : { what: 'Compaction', level, bytes: bytesWritten }
+      )
     )
   }
 

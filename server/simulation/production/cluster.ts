@@ -48,6 +48,7 @@ export class ProductionCluster {
     stops: 0,
     snapshots: 0,
     repairs: 0,
+    collections: 0,
     joins: 0,
     oldCopies: 0,
     recoveries: 0
@@ -201,6 +202,11 @@ export class ProductionCluster {
       applied: (id, applied) => this.#noteApplied(id, applied),
       acknowledged: (receipt) => void this.receipts.add(receipt),
       stopped: (node) => this.#stopped(node),
+      events: {
+        compaction: ({ reason }) => {
+          if (reason === 'values') this.counts.collections++
+        }
+      },
       repaired: () => void this.counts.repairs++,
       broken: (violation) => this.broken(violation),
       chore: (work) => void this.#chores.push(work)

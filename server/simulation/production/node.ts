@@ -31,6 +31,7 @@ export interface NodeContext extends PeersContext {
   readonly scheduler: Scheduler
   readonly trace: Trace
   readonly settings: NodeSettings
+  readonly events: { compaction(detail: { readonly reason: string }): void }
   send(messages: readonly PeerMessage[]): void
   sendPeerMessage(from: NodeId, to: NodeId, message: Buffer): void
   /** Resolves when the peer has the snapshot and is about to install it. */
@@ -280,10 +281,10 @@ export class ProductionNode {
   }
 
   options(): Parameters<typeof openMember>[1] {
-    const { scheduler, settings } = this.#context
-    const { memtableBytes, tableBytes, blockCacheBytes } = settings
+    const { scheduler, settings, events } = this.#context
+    const { memtableBytes, tableBytes, blockCacheBytes, layout } = settings
     const clock = (): number => epochMs + scheduler.nowMs + this.#clockSkewMs + this.clockJumpMs
-    return { memtableBytes, tableBytes, blockCacheBytes, clock }
+    return { memtableBytes, tableBytes, blockCacheBytes, ...layout, clock, events }
   }
 
   #serve(member: Member): void {

@@ -1,5 +1,7 @@
 // The settings of a cluster of production code, drawn from the seed: the speed of disks, links and clocks, and small
 // memtables, so that flushes, compactions, log truncation and snapshots happen within seconds.
+
+import type { MemberOptions } from '../../../lib/replica/member.ts'
 import type { NetworkWeather } from '../network.ts'
 import type { Random } from '../random.ts'
 import type { ClientSettings } from '../settings.ts'
@@ -26,6 +28,7 @@ export interface NodeSettings {
   readonly memtableBytes: number
   readonly tableBytes: number
   readonly blockCacheBytes: number
+  readonly layout: Pick<MemberOptions, 'compression' | 'largeValueBytes'>
   /** Number of applied entries that stay in the log. A follower that lacks more needs a snapshot. */
   readonly keepEntries: number
   /** Maximum padding of a write, in bytes. */
@@ -70,6 +73,10 @@ export function drawSettings(random: Random, tuning: ProductionTuning): Producti
     memtableBytes: tuning.memtableBytes ?? random.oneOf([16 * KiB, 16 * KiB, 64 * KiB]),
     tableBytes: random.oneOf([32 * KiB, 64 * KiB]),
     blockCacheBytes: random.oneOf([0, 64 * KiB]),
+    layout: {
+      compression: random.stream('compression').oneOf(['none', 'lz4', 'zstd'] as const),
+      largeValueBytes: random.stream('large values').oneOf([0, 4, 200])
+    },
     keepEntries: tuning.keepEntries ?? random.oneOf([0, 5, 20, 1_000_000]),
     paddingBytesMax: tuning.paddingBytesMax ?? random.oneOf([10, 400, 2_000]),
     bulkEvery: tuning.bulkEvery ?? random.oneOf([6, 20])

@@ -49,6 +49,8 @@ export interface ProductionTotals {
   readonly snapshots: number
   /** Number of times that a node has replaced damaged tables. */
   readonly repairs: number
+  /** Number of times that a node has rewritten value files. */
+  readonly collections: number
   /** Numbers of nodes that were admitted, of old copies that were recognized, and of recoveries of the cluster. */
   readonly joins: number
   readonly oldCopies: number

@@ -5,6 +5,7 @@ import type { Database } from '../../../lib/database/database.ts'
 import { openIn } from '../../../lib/database/open.ts'
 import { outcome } from '../../../lib/disk/jobs.ts'
 import { type OpenOptions, VarveError } from '../../../lib/index.ts'
+import { layoutAt } from '../../support/layouts.ts'
 import { type Files, filesOf, Machine, machineWith } from './machine.ts'
 
 export const options: OpenOptions = { memtableBytes: 16 << 10, tableBytes: 32 << 10, blockCacheBytes: 0 }
@@ -16,14 +17,17 @@ export function openAt(machine: Machine, path: string, more: OpenOptions = {}): 
   return machine.run(openIn<string, string>(path, { clock, ...options, ...more }, machine.environment))
 }
 
-/** Returns the files and entries of a closed database with a few tables. */
+/** Returns the files and entries of a closed database with a few tables, and a value file of each compression. */
 export async function smallDatabase(seed: number): Promise<{ files: Files; entries: Entries }> {
   const machine = new Machine(seed)
-  const db = await openAt(machine, '/data')
+  let db = await openAt(machine, '/data', layoutAt(0))
   for (let round = 0; round < 3; round++) {
-    for (let i = round; i < 60; i += 1 + round) void db.put(`key${i}`, `${round} ${'v'.repeat(i)}`)
+    for (let i = round; i < 60; i += 1 + round) void db.put(`key${i}`, `${round} ${'v'.repeat(2 * i)}`)
     await machine.run(db.flush())
+    await machine.run(db.close())
+    db = await openAt(machine, '/data', layoutAt(round + 1))
   }
+  expect(db.stats().values.files).toBe(3)
   await machine.run(db.put('last', 'in the log', { sync: true }))
   const entries = await machine.run(db.iterator().all())
   await machine.run(db.close())

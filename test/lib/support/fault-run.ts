@@ -8,6 +8,7 @@ import { expect } from 'vitest'
 import native from '#native'
 import type { Database } from '../../../lib/database/database.ts'
 import { errorCodes, type KeyOperation, type OpenOptions, VarveError } from '../../../lib/index.ts'
+import type { Layout } from '../../support/layouts.ts'
 import { Machine, Waits } from './machine.ts'
 
 export interface Fault {
@@ -15,6 +16,7 @@ export interface Fault {
   readonly errno: number
   readonly shortWrite: boolean
   readonly forever: boolean
+  readonly layout: Layout
 }
 
 type Outcome = 'pending' | 'rejected' | 'refused' | 'written' | 'durable'
@@ -34,6 +36,7 @@ export class FaultRun {
   readonly #fault: Fault
   #isPoisoned = false
   failures = 0
+  collections = 0
 
   constructor(seed: number, order: number, fault: Fault) {
     this.machine = new Machine(seed, order)
@@ -156,9 +159,12 @@ export class FaultRun {
   async work(n: number): Promise<boolean> {
     const { errno, shortWrite, forever } = this.#fault
     native.memoryFaults(this.machine.fs, { atCall: n, errno, shortWrite, forever })
-    const db = await this.#attempt(this.machine.open({ ...options, events: { poisoned: () => this.#poison() } }))
+    const db = await this.#attempt(
+      this.machine.open({ ...options, ...this.#fault.layout, events: { poisoned: () => this.#poison() } })
+    )
     if (db !== undefined) {
       await this.#use(db)
+      this.collections = db.stats().background.collections
       // Closing overlaps with a flush and with pending writes.
       for (let i = 0; i < 6; i++) {
         const begun = this.#begin(db, [{ type: 'put', key: `last${i}`, value: 'x'.repeat(3000) }], i === 0)
@@ -189,7 +195,7 @@ export class FaultRun {
     await this.#read(db)
     const snapshot = db.snapshot()
     for (let round = 1; round < 5; round++) {
-      await put('a', `round ${round}`)
+      await put('a', `round ${round}`.repeat(20))
       await put(`large${round}`, 'v'.repeat(9000), round % 2 === 0)
       await batch(round, round === 3)
       await this.#write(db, [{ type: 'del', key: 'b' }], false)

@@ -6,7 +6,8 @@
 import { expect } from 'vitest'
 import native from '#native'
 import type { HardState, LogEntry, Member } from '../../../lib/replica/member.ts'
-import { Machine, Waits } from './machine.ts'
+import { layoutAt } from '../../support/layouts.ts'
+import { directory, Machine, Waits } from './machine.ts'
 import { at, become, contentOf, enter, newMember, noop, put, puts } from './members.ts'
 
 type Written = { readonly entry: LogEntry } | { readonly hardState: HardState }
@@ -47,11 +48,15 @@ export class MemberRun {
   /** The position of the last successful flush. */
   #flushed = 0
   #value = 0
+  /** Each life has the next layout. */
+  #life: number
   failures = 0
+  valueFiles = 0
 
   constructor(seed: number, order: number, below: (n: number) => number) {
     this.machine = new Machine(seed, order)
     this.#below = below
+    this.#life = order
   }
 
   #run<Result>(work: Promise<Result>): Promise<Result> {
@@ -68,10 +73,11 @@ export class MemberRun {
     let member: Member | undefined
     let isOver = false
     try {
-      member = await enter(this.machine)
+      member = await enter(this.machine, directory, layoutAt(this.#life++))
       // Committed entries that are not in tables are applied again.
       await this.#run(member.apply(this.#entries.slice(member.applied.index, this.#committed)))
       for (let round = 0; round < rounds; round++) await this.#round(member)
+      this.valueFiles += member.database.stats().values.files
       isOver = true
     } catch (error) {
       this.failures++

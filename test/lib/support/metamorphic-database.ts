@@ -15,12 +15,21 @@ export type Opened = Database<Bytes, Bytes>
 export interface Tally {
   flushes: number
   compactions: number
+  collections: number
   moves: number
   reopens: number
   crashes: number
   levelsMost: number
 }
-export const newTally = (): Tally => ({ flushes: 0, compactions: 0, moves: 0, reopens: 0, crashes: 0, levelsMost: 0 })
+export const newTally = (): Tally => ({
+  flushes: 0,
+  compactions: 0,
+  collections: 0,
+  moves: 0,
+  reopens: 0,
+  crashes: 0,
+  levelsMost: 0
+})
 
 /** Runs jobs in every turn of the event loop until the executor is released. */
 class Pump {
@@ -174,7 +183,8 @@ export class World {
   #note(): void {
     const { background } = this.db.stats()
     this.tally.flushes += background.flushes
-    this.tally.compactions += background.compactions
+    this.tally.compactions += background.compactions - background.collections
+    this.tally.collections += background.collections
     this.tally.moves += background.moves
     this.noteLevels()
   }

@@ -1,5 +1,6 @@
 // The sets of options for metamorphic programs. No answer may depend on them.
 import type { OpenOptions } from '../../../lib/index.ts'
+import { layoutAt } from '../../support/layouts.ts'
 
 export interface OptionSet {
   readonly name: string
@@ -14,7 +15,7 @@ const KiB = 1024
 const tiny: OpenOptions = { memtableBytes: 16 * KiB, tableBytes: 32 * KiB, durability: 'os' }
 const bytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
 
-export const optionSets: readonly OptionSet[] = [
+const sets: readonly OptionSet[] = [
   { name: 'tiny', options: tiny },
   { name: 'defaults', options: {} },
   { name: 'tiny, stepped at random', options: tiny, stepped: 1_234_567 },
@@ -23,7 +24,7 @@ export const optionSets: readonly OptionSet[] = [
   { name: 'tiny and synced', options: { ...tiny, tableBytes: 64 * KiB, durability: 'sync' } },
   { name: 'small with little memory', options: { memtableBytes: 32 * KiB, memoryBytes: 1024 * KiB } },
   { name: 'large tables', options: { ...tiny, tableBytes: 1024 * KiB, blockCacheBytes: 64 * KiB } },
-  { name: 'tiny and compressed', options: { ...tiny, compression: 'lz4', blockCacheBytes: 16 * KiB } },
+  { name: 'tiny with a small cache', options: { ...tiny, blockCacheBytes: 16 * KiB } },
   { name: 'tiny, in bytes', options: { ...tiny, ...bytes, blockCacheBytes: 32 * KiB } },
   { name: 'small, stepped in order', options: { ...tiny, memtableBytes: 48 * KiB }, stepped: 0 },
   { name: 'middling', options: { memtableBytes: 256 * KiB, tableBytes: 64 * KiB } },
@@ -51,3 +52,8 @@ export const optionSets: readonly OptionSet[] = [
     stepped: 31
   }
 ]
+
+/** The first two sets keep the default layout. */
+export const optionSets: readonly OptionSet[] = sets.map((set, i) =>
+  i < 2 ? set : { ...set, options: { ...set.options, ...layoutAt(i) } }
+)

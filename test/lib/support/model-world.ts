@@ -5,6 +5,7 @@ import { expect } from 'vitest'
 import native from '#native'
 import type { Database } from '../../../lib/database/database.ts'
 import type { BatchOperation, IteratorOptions, OpenOptions } from '../../../lib/index.ts'
+import { layoutAt } from '../../support/layouts.ts'
 import { randomOf } from '../../support/random.mjs'
 import { openMemory } from './databases.ts'
 
@@ -14,16 +15,17 @@ type Entry = [string, string]
 
 const KiB = 1024
 
-/** Sets of options with which the database is opened in turn. None may change its content. */
-export const optionSets: readonly OpenOptions[] = [
+const sizes: readonly OpenOptions[] = [
   { memtableBytes: 16 * KiB, tableBytes: 32 * KiB, durability: 'os' },
   { memtableBytes: 16 * KiB, tableBytes: 32 * KiB, syncIntervalMs: 1, blockCacheBytes: 0 },
   { memtableBytes: 16 * KiB, tableBytes: 64 * KiB, durability: 'sync' },
   { memtableBytes: 16 * KiB, tableBytes: 1024 * KiB, durability: 'os', blockCacheBytes: 64 * KiB },
   { memtableBytes: 32 * KiB, tableBytes: 32 * KiB, memoryBytes: 1024 * KiB, blockCacheBytes: 16 * KiB },
-  { memtableBytes: 48 * KiB, tableBytes: 128 * KiB, durability: 'os', compression: 'lz4' },
+  { memtableBytes: 48 * KiB, tableBytes: 128 * KiB, durability: 'os' },
   { memtableBytes: 256 * KiB, tableBytes: 64 * KiB }
 ]
+/** Sets of options with which the database is opened in turn. None may change its content. */
+export const optionSets: readonly OpenOptions[] = sizes.map((options, i) => ({ ...options, ...layoutAt(i) }))
 
 /**
  * The number of keys that are written in random order. They are followed by keys that are written only in ascending
@@ -58,7 +60,16 @@ export function expectSame(found: unknown, wanted: unknown, what: string): void 
 export class World {
   readonly fs = native.memoryFileSystem()
   readonly random: () => number
-  readonly tally = { operations: 0, flushes: 0, compactions: 0, moves: 0, reopens: 0, crashes: 0, levelsMost: 0 }
+  readonly tally = {
+    operations: 0,
+    flushes: 0,
+    compactions: 0,
+    collections: 0,
+    moves: 0,
+    reopens: 0,
+    crashes: 0,
+    levelsMost: 0
+  }
   state: State = new Array<string | undefined>(keyCount).fill(undefined)
   #db: Database | undefined
   /** The state that is certainly on disk, and the writes since then. */
@@ -135,7 +146,8 @@ export class World {
   note(): void {
     const { background, levels } = this.db.stats()
     this.tally.flushes += background.flushes
-    this.tally.compactions += background.compactions
+    this.tally.compactions += background.compactions - background.collections
+    this.tally.collections += background.collections
     this.tally.moves += background.moves
     this.noteLevels(levels)
   }

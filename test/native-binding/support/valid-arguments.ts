@@ -234,6 +234,10 @@ export const validArguments: Record<FunctionName, Make> = {
   finishConnection: ({ reactor }) => [reactor, 0],
   closeConnection: ({ reactor }) => [reactor, 0],
   addressesOf: ({ reactor }) => [reactor, 0],
+  collectJob: ({ engine, table }) => {
+    const output = { path: '/d/3.sst', id: idOf(3) }
+    return [engine, { files: [table], runs: [[table]], output, table: tableOptions }]
+  },
   compactJob: ({ engine, table }) => {
     const outputs = [{ path: '/d/3.sst', id: idOf(3) }]
     const rest = { outputBytesMax: 1000, cutAfter: [bytes(2)], table: tableOptions, facts }

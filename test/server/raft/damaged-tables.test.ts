@@ -3,6 +3,7 @@ import { afterEach, expect, test } from 'vitest'
 import type { ClusterMember } from '../../../server/raft/member/member.ts'
 import type { Operation } from '../../../server/store/store.ts'
 import { seedOf } from '../../support/campaign.ts'
+import { noise } from '../../support/layouts.ts'
 import { Members } from './support/members.ts'
 
 const seed = seedOf('damaged tables')
@@ -19,7 +20,7 @@ const put = (key: string, value: string): Operation => ({
   value: Buffer.from(value)
 })
 const keys = Array.from({ length: count }, (_, i) => Buffer.from(keyOf(i)))
-const expected = keys.map((key) => `${key}`.padEnd(200, 'v'))
+const expected = keys.map((key) => noise(`${key}`, 200))
 const valuesOf = async (store: ClusterMember): Promise<string[]> => (await store.getMany(keys)).map(String)
 
 /** Three members with the same entries in tables. */

@@ -100,7 +100,9 @@ test('expired data are removed on all members without further writes', async () 
   const clock = () => Date.now() + skewMs
   // Only the compaction that the engine starts itself removes the data; the time of the cluster advances at intervals.
   useMachineTime()
-  const { members, leader } = await start({ engine: { memtableBytes: 64 << 10, tableBytes: 64 << 10, clock } })
+  const { members, leader } = await start({
+    engine: { memtableBytes: 64 << 10, tableBytes: 64 << 10, compression: 'none', clock }
+  })
   const expiresAt = clock() + 20_000
   const keys = 2_000
   for (let at = 0; at < keys; at += 100) {

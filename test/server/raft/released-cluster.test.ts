@@ -33,6 +33,15 @@ test.runIf(skipUnless('released data', existsSync(archive), `needs ${archive}`))
     await site.put('new', 'value')
     expect(await site.get(3, 'new')).toBe('value')
 
+    const { database } = site.node(1).store
+    const large = 'v'.repeat(5000)
+    const compactWith = async (key: string): Promise<void> => {
+      await site.put(key, large)
+      expect(await site.get(1, key)).toBe(large)
+      await database.compact()
+    }
+    await compactWith('large before')
+    expect(database.describe()).not.toContain('format 2')
     const read = (name: string): string => readFileSync(join(site.directory(1), name), 'utf8')
     expect(read('cluster.json')).toContain('"formatVersion":1')
     expect(read(/MANIFEST-\d+/.exec(read('CURRENT'))?.[0] ?? '')).toContain('"format":1')
@@ -42,5 +51,8 @@ test.runIf(skipUnless('released data', existsSync(archive), `needs ${archive}`))
     await site.start(4, await site.invite(4))
     expect(await site.get(4, 'new')).toBe('value')
     await site.until(() => read('cluster.json').includes('"formatVersion":2'))
+    await compactWith('large after')
+    expect(database.stats().values.files).toBe(1)
+    expect(read(/MANIFEST-\d+/.exec(read('CURRENT'))?.[0] ?? '')).toContain('"format":2')
   }
 )

@@ -13,7 +13,8 @@ import type { SnapshotStore } from '../../../server/raft/snapshots/context.ts'
 import { Snapshots } from '../../../server/raft/snapshots/snapshots.ts'
 import { TransportFault } from '../../../server/raft/transport/fault.ts'
 
-const engine = { memtableBytes: 2 << 20 }
+// Without value files, each flush writes one file.
+const engine = { memtableBytes: 2 << 20, largeValueBytes: 0 }
 const tableBytes = 600_000
 const bytesPerSecond = 1 << 20
 const [leader, follower, receiver] = [1, 2, 3]

@@ -9,6 +9,7 @@ import { faultOf } from '../../../server/cli/cluster/verify.ts'
 import type { MemberDigest, Verification } from '../../../server/cluster/verification.ts'
 import { digestOf } from '../../../server/raft/verification/digest.ts'
 import { campaign, report, seedOf } from '../../support/campaign.ts'
+import { noise } from '../../support/layouts.ts'
 import { temporaryDirectory } from '../../support/varve.ts'
 import { Site } from './support/site.ts'
 
@@ -100,7 +101,7 @@ const kinds = [
 ] as const
 const trials = campaign('flipped bytes in a cluster', { short: 1, long: 100 })
 const seed = seedOf('flipped bytes in a cluster')
-const textOf = (i: number): string => `${i}`.padEnd(20_000, 'v')
+const textOf = (i: number): string => noise(i, 20_000)
 const keys = 15
 let passed = 0
 

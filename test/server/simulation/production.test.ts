@@ -12,7 +12,7 @@ import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 
 const steps = 3_000
 // The long form must have seen each of these events at least `countedMin` times.
-const counted = ['elections', 'powerCuts', 'kills', 'stops', 'snapshots', 'acknowledged'] as const
+const counted = ['elections', 'powerCuts', 'kills', 'stops', 'snapshots', 'collections', 'acknowledged'] as const
 const countedMin = 1_000
 
 type Sum = { -readonly [Name in keyof ProductionTotals]: number }
@@ -46,10 +46,10 @@ describe('simulation of production code', () => {
       sum = add(sum, await checkedRun({ seed, steps }))
       if (isLong && (seed - first) % 50 === 49) console.log(`${seed - first + 1} seeds: ${JSON.stringify(sum)}`)
     }
-    // With few seeds there may be no run that installed a snapshot, so more are tried. Even some seeds of the class
-    // `snapshots` install none.
+    // With few seeds there may be no run that installed a snapshot or collected value files, so more are tried.
+    // Even some seeds of the class `snapshots` install none.
     let runs = seeds
-    for (; sum?.snapshots === 0 && runs < seeds + 30; runs++) {
+    for (; (sum?.snapshots === 0 || sum?.collections === 0) && runs < seeds + 30; runs++) {
       sum = add(sum, await checkedRun({ seed: first + runs, steps, seedClass: 'snapshots' }))
     }
     console.log(`simulation of ${runs} seeds of production code: ${JSON.stringify(sum)}`)
