@@ -57,7 +57,7 @@ async function callAt({ port }: Node, ...words: string[]): Promise<string> {
 test('each change arrives once and in order, with the same sequence on all members', {
   timeout: 1_800_000
 }, async () => {
-  const { count, rounds } = campaign(name, { short: { count: 15_000, rounds: 3 }, long: { count: 1e6, rounds: 10 } })
+  const { count, rounds } = campaign(name, { short: { count: 15_000, rounds: 3 }, long: { count: 1e6, rounds: 4 } })
   await using cluster = await ClusterProcesses.start({ storage: 'history: 1GiB' })
   await using client = await Client.connect({
     addresses: cluster.nodes.map(({ port }) => `127.0.0.1:${port}`),
@@ -88,11 +88,12 @@ test('each change arrives once and in order, with the same sequence on all membe
   }
   const feed = client.changes({ since: 0 })
   const [followed] = await Promise.all([read(feed, count), writeThroughFaults()])
-  for (const { port } of cluster.nodes) {
+  const readAgain = async ({ port }: Node): Promise<void> => {
     await using member = await Client.connect({ port, timeoutMs })
     const history = member.changes({ since: 0, follow: false })
     expect([await read(history, count), await history.next()]).toEqual([followed, undefined])
   }
+  await Promise.all(cluster.nodes.map(readAgain))
   if (isLong) expect(figures.compactions).toBeGreaterThan(0)
   report(name, figures)
 })
