@@ -69,7 +69,13 @@ function planOf(line: string): AtomicPlan {
   const args = words.map((word) => Buffer.from(word, 'latin1'))
   if (command === undefined || !acceptsCount(command, args)) throw new Error(`${line} is no command`)
   const plan = command.plan(args)
-  if (plan.kind === 'slow' || plan.kind === 'run' || plan.kind === 'forward' || plan.kind === 'script')
+  if (
+    plan.kind === 'slow' ||
+    plan.kind === 'run' ||
+    plan.kind === 'forward' ||
+    plan.kind === 'script' ||
+    plan.kind === 'once'
+  )
     throw new Error(`${name} takes many steps`)
   return plan
 }
