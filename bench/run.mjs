@@ -1,8 +1,8 @@
 // usage: node bench/run.mjs [NAME …] [--entries=N] [--seconds=N] [--out=FILE] [--only=NAME,…] [--profile] [--engine=FILE:NAME]
 //
 // NAME is a workload or a group of workloads, a micro suite, amplification, compression, opening, copies, gaps, calls,
-// indexes, threads, raft, range_deletes, server, cluster, join, join_failover, outage, registry, machine, or picture with its
-// files. Default: all workloads.
+// indexes, threads, level, raft, range_deletes, server, cluster, join, join_failover, outage, registry, machine, or
+// picture with its files. Default: all workloads.
 // bench/README.md describes what each of them measures. --out writes the results as JSON. The exit code is 1 if a limit
 // was missed. Nothing else should run on the machine.
 
@@ -24,6 +24,7 @@ const suites = {
   calls: { file: './calls.mjs', names: ['calls'], entries: 2_000_000 },
   indexes: { file: './indexes.mjs', names: ['indexes'], entries: 1_000_000 },
   threads: { file: './threads.mjs', names: ['threads'], entries: 1_000_000 },
+  level: { file: './level.mjs', names: ['level'], entries: 500_000 },
   raft: { file: './raft.mjs', names: ['raft'], entries: 200_000 },
   range_deletes: { file: './range-deletes.mjs', names: ['range_deletes'], entries: 500_000 },
   server: { file: './server.mjs', names: ['server'], entries: 400_000 },

@@ -136,7 +136,10 @@ export class PointReads<Key = string, Value = string> {
       | undefined
   }
 
-  /** Resolves to the values in the order of the keys, with undefined for each missing key. */
+  /**
+   * Resolves to the values in the order of the keys, with undefined for each missing key. Up to 1 000 keys are read at
+   * the state of the call; more need a snapshot for that.
+   */
   async getMany<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     keys: readonly Input<KeyOf<AskedKey, Key>>[],
     options?: ReadOptions<AskedKey, AskedValue>
@@ -172,7 +175,7 @@ export class PointReads<Key = string, Value = string> {
     const { turn, writer } = this.#parts
     const waiting = writer.settle()
     if (waiting !== undefined) await waiting
-    const copied = turn.spend(slices.length)
+    const copied = isLong ? turn.spend(slices.length) : undefined
     if (copied !== undefined) await copied
     const found = reserve<Found>(length)
     let end = 0

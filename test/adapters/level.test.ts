@@ -125,3 +125,11 @@ test('checkpoint and backup wait until the database is open, and copy it', async
     expect(await copy.get('a')).toBe('A')
   }
 })
+
+test.each([1000, 1001])('getMany of %i keys does not see the write after it, also in a long turn', async (length) => {
+  await using db = new VarveLevel(scratch())
+  await db.put('a', '0')
+  const keys = Array.from({ length }, () => 'a')
+  const rounds = Array.from({ length: 30 }, (_, i) => Promise.all([db.getMany(keys), db.put('a', `${i + 1}`)]))
+  expect((await Promise.all(rounds)).map(([values]) => Number(values.at(-1)))).toEqual([...rounds.keys()])
+})

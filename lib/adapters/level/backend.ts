@@ -17,6 +17,7 @@ import {
   scanOptionsOf,
   type VarveLevelOptions
 } from './options.ts'
+import { isPlain, PlainIterator } from './plain-iterator.ts'
 
 const manifest = {
   encodings: { utf8: true, buffer: true, view: true },
@@ -33,11 +34,15 @@ const manifest = {
 
 /** The number of keys that `clear` with a snapshot removes in one batch. */
 const clearedKeysMax = 1000
+/** `getMany` of varve reads so many keys at the state of the call. */
+const oneStepKeysMax = 1000
 
 export class LevelBackend<Key, Value> extends AbstractLevel<Data, Key, Value> {
   /** The directory that was passed to the constructor. */
   readonly location: string
   #database: Database<Data, Data> | undefined
+  #written: Promise<void> | undefined
+  #converted: Promise<void> = Promise.resolve()
 
   constructor(location: string, options?: VarveLevelOptions<Key, Value>) {
     if (typeof location !== 'string' || location === '') {
@@ -80,9 +85,9 @@ export class LevelBackend<Key, Value> extends AbstractLevel<Data, Key, Value> {
   }
 
   /** @internal */
-  _getSync(key: Data, options: CallOptions): Data | undefined {
+  _getSync(key: Data, options?: CallOptions): Data | undefined {
     try {
-      return this.database.getSync(key, readOptionsOf(options))
+      return this.database.getSync(key, options && readOptionsOf(options))
     } catch (error) {
       rethrow(error)
     }
@@ -90,6 +95,8 @@ export class LevelBackend<Key, Value> extends AbstractLevel<Data, Key, Value> {
 
   /** @internal */
   _getMany(keys: Data[], options: CallOptions): Promise<(Data | undefined)[]> {
+    const isOneStep = !options.snapshot && keys.length <= oneStepKeysMax
+    if (isOneStep) return this.database.getMany(keys, readOptionsOf(options)).catch(rethrow)
     return this.#atSnapshot(options, (at) => this.database.getMany(keys, at))
   }
 
@@ -121,12 +128,19 @@ export class LevelBackend<Key, Value> extends AbstractLevel<Data, Key, Value> {
 
   /** @internal */
   _put(key: Data, value: Data, options?: CallOptions): Promise<void> {
-    return this.database.put(key, value, options).catch(rethrow)
+    return this.#convert(this.database.put(key, value, options))
+  }
+
+  // The writes of one turn share a promise, so they can also share the conversion of its error.
+  #convert(written: Promise<void>): Promise<void> {
+    if (written !== this.#written) this.#converted = written.catch(rethrow)
+    this.#written = written
+    return this.#converted
   }
 
   /** @internal */
   _del(key: Data, { keyEncoding, sync }: CallOptions): Promise<void> {
-    return this.database.del(key, { keyEncoding, sync: sync === true }).catch(rethrow)
+    return this.#convert(this.database.del(key, { keyEncoding, sync: sync === true }))
   }
 
   /** @internal */
@@ -162,7 +176,8 @@ export class LevelBackend<Key, Value> extends AbstractLevel<Data, Key, Value> {
 
   /** @internal */
   _iterator(options: ScanOptions): object {
-    return new EntryIterator(this, options, this.database.iterator(scanOptionsOf(options)))
+    const inner = this.database.iterator(scanOptionsOf(options))
+    return isPlain(options) ? new PlainIterator(this, options, inner) : new EntryIterator(this, options, inner)
   }
 
   /** @internal */

@@ -6,6 +6,7 @@ import type {
   AbstractBatchOptions,
   AbstractChainedBatch,
   AbstractDelOptions,
+  AbstractGetManyOptions,
   AbstractGetOptions,
   AbstractPutOptions
 } from 'abstract-level'
@@ -21,7 +22,7 @@ import {
 } from '../../index.ts'
 import { LevelBackend } from './backend.ts'
 import { notOpen, rethrow } from './errors.ts'
-import type { Data, Format, Operation, SyncOption } from './options.ts'
+import type { CallOptions, Data, Format, Operation, SyncOption } from './options.ts'
 
 export type { VarveLevelOptions } from './options.ts'
 
@@ -51,6 +52,22 @@ export class VarveLevel<Key = string, Value = string> extends LevelBackend<Key, 
     return isPlain && this.status === 'open' ? this._get(key) : super.get(key, options as object)
   }
 
+  override getSync(key: Key): Value | undefined
+  override getSync<K = Key, V = Value>(key: K, options: AbstractGetOptions<K, V>): V | undefined
+  override getSync(key: unknown, options?: object): unknown {
+    const isPlain = options === undefined && this.#valueFormat !== undefined && hasFormat(key, this.#keyFormat)
+    return isPlain && this.status === 'open' ? this._getSync(key) : super.getSync(key, options as object)
+  }
+
+  override getMany(keys: Key[]): Promise<(Value | undefined)[]>
+  override getMany<K = Key, V = Value>(keys: K[], options: AbstractGetManyOptions<K, V>): Promise<(V | undefined)[]>
+  override getMany(keys: unknown[], options?: object): Promise<unknown[]> {
+    const [keyEncoding, valueEncoding] = [this.#keyFormat, this.#valueFormat]
+    const isPlain = options === undefined && keyEncoding && valueEncoding && haveFormat(keys, keyEncoding)
+    if (isPlain && this.status === 'open') return this._getMany(keys, { keyEncoding, valueEncoding })
+    return super.getMany(keys, options as object)
+  }
+
   override put(key: Key, value: Value): Promise<void>
   override put<K = Key, V = Value>(
     key: K,
@@ -58,8 +75,9 @@ export class VarveLevel<Key = string, Value = string> extends LevelBackend<Key, 
     options: AbstractPutOptions<K, V> & SyncOption & ExpiryOptions
   ): Promise<void>
   override put(key: unknown, value: unknown, options?: object): Promise<void> {
-    const isPlain = options === undefined && hasFormat(key, this.#keyFormat) && hasFormat(value, this.#valueFormat)
-    return isPlain && this.#isUnobserved ? this._put(key, value) : super.put(key, value, options as object)
+    const isPlain = namesNoEncoding(options) && hasFormat(key, this.#keyFormat) && hasFormat(value, this.#valueFormat)
+    if (isPlain && this.#isUnobserved) return this._put(key, value, options as CallOptions | undefined)
+    return super.put(key, value, options as object)
   }
 
   override del(key: Key): Promise<void>
@@ -153,4 +171,15 @@ function plainFormatOf({ name, format }: { readonly name: string; readonly forma
 
 function hasFormat(data: unknown, format: Format | undefined): data is Data {
   return format === 'utf8' ? typeof data === 'string' : format !== undefined && data instanceof Uint8Array
+}
+
+function haveFormat(all: unknown, format: Format): all is Data[] {
+  if (!Array.isArray(all) || all.length === 0) return false
+  for (const data of all) if (!hasFormat(data, format)) return false
+  return true
+}
+
+function namesNoEncoding(options: unknown): boolean {
+  if (typeof options !== 'object' || options === null) return options === undefined
+  return !('keyEncoding' in options || 'valueEncoding' in options)
 }

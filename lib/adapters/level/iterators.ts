@@ -5,15 +5,19 @@ import { type Iterator, VarveError } from '../../index.ts'
 import { rethrow } from './errors.ts'
 import type { Data, ScanOptions } from './options.ts'
 
-type Inner = Iterator<Data, Data, unknown>
-type Wrapper = new (db: object, options: ScanOptions, inner: Inner) => object
+export type Inner = Iterator<Data, Data, unknown>
+interface General {
+  readonly limit: number
+  seek(target: unknown, options?: object): void
+}
+type Wrapper = new (db: object, options: ScanOptions, inner: Inner) => General & { readonly isOutside: boolean }
 
-function wrapperOf(Base: new (db: object, options: object) => object): Wrapper {
+function wrapperOf(Base: new (db: object, options: object) => General): Wrapper {
   return class extends Base {
     readonly #inner: Inner
     readonly #options: ScanOptions
     /** After a seek to a key outside of its range, an iterator of Level returns nothing until the next seek. */
-    #isOutside = false
+    isOutside = false
 
     constructor(db: object, options: ScanOptions, inner: Inner) {
       super(db, options)
@@ -22,15 +26,15 @@ function wrapperOf(Base: new (db: object, options: object) => object): Wrapper {
     }
 
     _next(): Promise<unknown> {
-      return this.#isOutside ? Promise.resolve() : this.#answer(this.#inner.next())
+      return this.isOutside ? Promise.resolve() : this.#answer(this.#inner.next())
     }
 
     _nextv(count: number): Promise<unknown[]> {
-      return this.#isOutside ? Promise.resolve([]) : this.#answer(this.#inner.nextv(count))
+      return this.isOutside ? Promise.resolve([]) : this.#answer(this.#inner.nextv(count))
     }
 
     _all(): Promise<unknown[]> {
-      return this.#isOutside ? Promise.resolve([]) : this.#answer(this.#inner.all())
+      return this.isOutside ? Promise.resolve([]) : this.#answer(this.#inner.all())
     }
 
     // varve may have the answer at once. Level still expects the call to fail if it is aborted before it resolves.
@@ -47,9 +51,9 @@ function wrapperOf(Base: new (db: object, options: object) => object): Wrapper {
 
     _seek(target: Data): void {
       const bytes = Buffer.from(target)
-      this.#isOutside = !isInside(bytes, this.#options)
+      this.isOutside = !isInside(bytes, this.#options)
       // After an abort, the next read reports it.
-      if (this.#isOutside || this.#options.signal?.aborted === true) return
+      if (this.isOutside || this.#options.signal?.aborted === true) return
       this.#inner.seek(this.#options.keyEncoding === 'utf8' ? bytes.toString() : bytes)
     }
 
