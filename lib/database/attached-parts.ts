@@ -39,6 +39,8 @@ export class AttachedParts extends Parts {
   /** Whether the names of spaces and the records of indexes have to be read again. */
   #isOutdated = true
   #hasOwnerClosed = false
+  /** Why the engine could not move to the state after the last replies. */
+  #lag: unknown
 
   static async open(directory: string, settings: Settings, environment: Environment): Promise<AttachedParts> {
     const outside = new Disk(environment.fs, environment.executor)
@@ -81,7 +83,9 @@ export class AttachedParts extends Parts {
     })
     const ageMsMax = settings.limits.snapshotAgeMaxMs
     this.pins = new SharedPins({ clock: time.local, ageMsMax, emit, onClosed: nothing, onRefreshed: nothing }, port)
-    this.writer = new RemoteWriter(this.writerContext(), this.#link)
+    this.writer = new RemoteWriter(this.writerContext(), this.#link, () => {
+      if (this.#lag !== undefined) throw this.#lag
+    })
     this.spaces = new RemoteSpaces(this.spacesContext(), this.#link)
     this.conditional = new RemoteConditional(this)
     this.transactions = new Transactions({
@@ -120,8 +124,9 @@ export class AttachedParts extends Parts {
   #catchUpQuietly(): void {
     try {
       this.#catchUp()
-    } catch {
-      // The next call meets the error again and reports it.
+      this.#lag = undefined
+    } catch (error) {
+      this.#lag = error
     }
   }
 

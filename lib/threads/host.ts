@@ -3,7 +3,6 @@
 
 import native from '#native'
 import type { IdleMaintenance } from '../compaction/idle-maintenance.ts'
-import type { Time } from '../log/time.ts'
 import type { Pins } from '../read/pins.ts'
 import { Alarm } from '../tree/alarm.ts'
 import type { Sweeper } from '../tree/sweeper.ts'
@@ -13,7 +12,6 @@ import { noBytes, type Replies, type Requests, type Result, type SentError, sent
 export interface HostContext extends HostedCallsContext {
   readonly engine: native.Engine
   readonly pins: Pins
-  readonly time: Time
   readonly sweeper: Sweeper
   readonly idleMaintenance: IdleMaintenance
   position(): { readonly timeMs: number }

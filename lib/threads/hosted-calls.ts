@@ -4,19 +4,21 @@
 import { VarveError } from '../base/errors.ts'
 import { Batch } from '../bytes/batch.ts'
 import { type LoggedOperation, operationsOf } from '../bytes/batch-reader.ts'
+import type { Time } from '../log/time.ts'
 import type { Turn } from '../read/turn.ts'
 import type { Conditional } from '../write/conditional.ts'
 import { type Decisions, Fetch } from '../write/decisions.ts'
 import { never } from '../write/expiry.ts'
 import type { KnownSpace, Spaces } from '../write/spaces.ts'
 import type { Writer } from '../write/writer.ts'
-import { type Call, type Requests, receivedCheck, type SentCheck } from './messages.ts'
+import { type Call, type Requests, receivedCheck } from './messages.ts'
 
 export interface HostedCallsContext {
   readonly writer: Writer
   readonly spaces: Spaces
   readonly conditional: Conditional
   readonly decisions: Decisions
+  readonly time: Time
   readonly turn: Turn
   checkWritable(): void
 }
@@ -51,7 +53,7 @@ export class HostedCalls {
     const { call, sync } = request
     this.#context.checkWritable()
     if (call.type === 'write') return this.#write(request, copied)
-    if (call.type === 'commit') return this.#commit(request, call.checks, copied)
+    if (call.type === 'commit') return this.#commit(request, call, copied)
     if (call.type === 'drop') return spaces.drop(call.name, sync)
     // A write that began before the thread attached does not tell it of new spaces, so it has to end first.
     if (call.type === 'attach') return writer.settle() ?? Promise.resolve()
@@ -91,11 +93,16 @@ export class HostedCalls {
   }
 
   // Resolves to false after a conflict.
-  async #commit(request: Request, sent: readonly SentCheck[], copied: Copied | undefined): Promise<boolean> {
-    const { decisions } = this.#context
+  async #commit(
+    request: Request,
+    call: Extract<Call, { type: 'commit' }>,
+    copied: Copied | undefined
+  ): Promise<boolean> {
+    const { decisions, time } = this.#context
     const written = await decisions.run((tier): Fetch | { readonly done: Promise<void> } | undefined => {
-      const checks = sent.map((check) => receivedCheck(check, this.#spaceOf(check[0], request).id))
-      const failed = decisions.firstFailed(checks, tier)
+      const checks = call.checks.map((check) => receivedCheck(check, this.#spaceOf(check[0], request).id))
+      // An entry that had expired for the sender is no conflict, even if the clock of the owner is behind.
+      const failed = time.preview(call.timeMs, () => decisions.firstFailed(checks, tier))
       if (failed instanceof Fetch) return failed
       return failed === undefined ? { done: this.#write(request, copied) } : undefined
     })

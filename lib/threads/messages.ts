@@ -19,7 +19,7 @@ export type SentCheck =
 export type Call =
   | { readonly type: 'attach' }
   | { readonly type: 'write' }
-  | { readonly type: 'commit'; readonly checks: readonly SentCheck[] }
+  | { readonly type: 'commit'; readonly checks: readonly SentCheck[]; readonly timeMs: number }
   | { readonly type: 'drop'; readonly name: string }
   | { readonly type: 'writeIf'; readonly expected: SentExpected }
   | { readonly type: 'increment'; readonly by: number }

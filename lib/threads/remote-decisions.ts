@@ -33,7 +33,7 @@ export function commitRemotely(
     attempt.writeTo(batch, into, prepared !== undefined)
   }
   return spaces.request(
-    { type: 'commit', checks: Array.from(attempt.readSet.checks(), sentCheck) },
+    { type: 'commit', checks: Array.from(attempt.readSet.checks(), sentCheck), timeMs: attempt.timeMs },
     each,
     sync,
     prepared
@@ -117,7 +117,7 @@ export class RemoteConditional extends Conditional {
           for (const one of keys) into(one.space)
           writeTo(batch, into)
         }
-        if (await spaces.request({ type: 'commit', checks }, each, sync)) return result
+        if (await spaces.request({ type: 'commit', checks, timeMs: nowMs }, each, sync)) return result
       }
     })
     this.#deciding = decided.catch(() => undefined)

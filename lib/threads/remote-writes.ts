@@ -16,9 +16,12 @@ const write: Call = { type: 'write' }
 export class RemoteWriter extends Writer {
   readonly #link: Link
   readonly #engine: native.Engine
+  readonly #checkView: () => void
 
-  constructor(context: WriterContext, link: Link) {
+  /** `checkView` throws if the engine does not show the answered writes. */
+  constructor(context: WriterContext, link: Link, checkView: () => void) {
     super(context)
+    this.#checkView = checkView
     this.#link = link
     this.#engine = context.engine
   }
@@ -33,7 +36,10 @@ export class RemoteWriter extends Writer {
 
   // `settleSync` does not wait for the owner, which may itself be waiting for this thread.
   override settle(): Promise<unknown> | undefined {
-    return this.#link.settle()
+    const settled = this.#link.settle()?.then(this.#checkView)
+    // Some callers only ask whether they would have to wait.
+    settled?.catch(() => undefined)
+    return settled
   }
 
   override lastSequence(): number {

@@ -165,3 +165,19 @@ test('a directory without an owner is refused, even a copy of one that has an ow
   for (const path of [copy, `${copy}/missing`])
     expect(await codeOf(() => open(path, { attach: true }))).toBe('VARVE_NOT_FOUND')
 })
+
+test('a read never misses the write before it when the owner answers and closes at once', async () => {
+  const { owner, db } = await pair()
+  // The function of the index runs inside the write.
+  await owner.index('closing', () => void Promise.resolve().then(() => owner.close())).ready
+  const [, read] = await Promise.all([db.put('a', 'new'), db.get('a').catch(({ code }) => code)])
+  expect(['new', 'VARVE_CLOSED']).toContain(read)
+})
+
+test('an entry that has expired only by the clock of the attached thread is no conflict', async () => {
+  await using owner = await open(scratch(), { clock: () => 1000 })
+  await using db = await open(owner.path, { attach: true, clock: () => 2000 })
+  await owner.put('a', '1', { ttl: 500 })
+  await db.transaction(async (tx) => tx.put('b', String(await tx.has('a'))), { retries: 0 })
+  expect(await owner.getMany(['a', 'b'])).toEqual(['1', 'false'])
+})
