@@ -1,12 +1,28 @@
-// Compares lookups and puts with and without secondary indexes. The best of three rounds of lookups counts.
+// Compares lookups and puts with and without secondary indexes.
 
 import { join } from 'node:path'
 import { open } from '../dist/lib/index.js'
 import { each, keyOf, makeRandom } from './support/data.mjs'
-import { hundredths, limit, printRows } from './support/report.mjs'
+import { hundredths, limit, median, printRows } from './support/report.mjs'
 
 const emailOf = (i) => `user${i}@example.com`
 const userOf = (i) => ({ email: emailOf(i), name: `User ${i}`, born: 1900 + (i % 100), city: `City ${i % 1000}` })
+
+/** Gets and lookups take short turns, so the load of the machine is the same for them. The median turn counts. */
+async function compare(state, { get, ...lookups }, draw) {
+  const msOf = async (read) => {
+    const startMs = performance.now()
+    await each(10_000, 1, () => read(draw()))
+    return performance.now() - startMs
+  }
+  const limits = []
+  for (const [name, lookup] of Object.entries(lookups)) {
+    const ratios = []
+    for (let turn = 0; turn < 21; turn++) ratios.push((await msOf(lookup)) / (await msOf(get)))
+    limits.push(limit(`${name}, ${state}`, hundredths(median(ratios)), 2, 'gets'))
+  }
+  return limits
+}
 
 export async function run({ entries, directory }) {
   const db = await open(join(directory, 'indexes'), { valueEncoding: 'json' })
@@ -15,7 +31,7 @@ export async function run({ entries, directory }) {
   const measure = async (name, count, work) => {
     const startMs = performance.now()
     await work()
-    times[name] = Math.min(times[name] ?? Number.POSITIVE_INFINITY, ((performance.now() - startMs) * 1000) / count)
+    times[name] = ((performance.now() - startMs) * 1000) / count
   }
   await measure('put', entries, () => each(entries, 64, (i) => db.put(keyOf(i), userOf(i))))
   const unique = db.index('unique', (user) => user.email, { unique: true })
@@ -29,16 +45,12 @@ export async function run({ entries, directory }) {
     'lookup, unique': (i) => unique.get(emailOf(i)),
     'lookup, not unique': (i) => plain.get(emailOf(i))
   }
-  for (let round = 0; round < 3; round++) {
-    for (const [name, read] of Object.entries(lookups))
-      await measure(name, calls, () => each(calls, 1, () => read(random(entries))))
-  }
+  const limits = await compare('after the build', lookups, () => random(entries))
+  await db.compact()
+  limits.push(...(await compare('after compact()', lookups, () => random(entries))))
   await measure('put, two indexes', calls, () => each(calls, 64, (i) => db.put(keyOf(i), userOf(entries + i))))
   await db.close()
   const results = Object.entries(times).map(([name, time]) => ({ name, microseconds: hundredths(time) }))
   printRows(results)
-  const limits = ['lookup, unique', 'lookup, not unique'].map((name) =>
-    limit(name, hundredths(times[name] / times.get), 2, 'gets')
-  )
   return { results, limits }
 }

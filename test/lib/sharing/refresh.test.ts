@@ -108,3 +108,17 @@ test('close waits for a running refresh', async () => {
   await db.close()
   await expect(refreshed).resolves.toBeUndefined()
 })
+
+test.each([{ readOnly: true }, { attach: true }])('a snapshot with %j keeps its large values', async (options) => {
+  await using writer = await open(scratch())
+  const [old, latest] = ['o'.repeat(100_000), 'n'.repeat(100_000)]
+  await writer.put('a', old)
+  await writer.compact()
+  expect(writer.stats().values.files).toBe(1)
+  await using db = await open(writer.path, options)
+  using snapshot = db.snapshot()
+  await writer.put('a', latest)
+  await writer.compact()
+  await db.refresh()
+  expect([await db.get('a', { snapshot }), await db.get('a')]).toEqual([old, latest])
+})
