@@ -150,6 +150,7 @@ class ExpiryWatch {
     const nowMs = this.#context.timers.nowMs()
     if (!this.#isScanning) void this.#scanAll()
     this.#reportGaps(nowMs)
+    this.#times.sweep()
     const hasUrgent = await this.scan.readUrgent()
     let hasDue = false
     for (const database of databaseIndexes) {

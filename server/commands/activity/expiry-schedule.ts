@@ -1,28 +1,54 @@
 // ExpirySchedule: keys by the time at which they expire, in slots of a tenth of a second. Keys are latin1 text.
+import { DeletedRanges } from './deleted-ranges.ts'
 
+const sweptAtOnce = 2_000
 export const slotMs = 100
 /** The approximate memory that a key takes in addition to its bytes. */
 const keyOverheadBytes = 256
 
 export class ExpirySchedule {
-  readonly #entries = new Map<string, { readonly atMs: number; readonly slot: number }>()
+  readonly #entries = new Map<string, { readonly atMs: number; readonly slot: number; readonly serial: number }>()
   readonly #keysIn = new Map<number, Set<string>>()
   /** All slots before this one are empty. */
   #first = Number.POSITIVE_INFINITY
   #bytes = 0
+  /** Counts the deleted ranges. A range hides the keys that were added before it, until a sweep has removed them. */
+  #serial = 0
+  #deleted: DeletedRanges | undefined
+  #sweep: { readonly deleted: DeletedRanges; readonly keys: Iterator<string>; left: number } | undefined
 
   get bytes(): number {
     return this.#bytes
   }
 
-  keys(): Iterable<string> {
-    return this.#entries.keys()
+  deleteRange(from: string, to: string | undefined): void {
+    this.#deleted ??= new DeletedRanges()
+    this.#deleted.add(from, to, ++this.#serial)
+  }
+
+  /** Removes some of the keys that deleted ranges hide. */
+  sweep(): void {
+    if (this.#sweep === undefined) {
+      if (this.#deleted === undefined) return
+      this.#sweep = { deleted: this.#deleted, keys: this.#entries.keys(), left: this.#entries.size }
+      this.#deleted = undefined
+    }
+    const sweep = this.#sweep
+    for (let count = 0; count < sweptAtOnce && sweep.left > 0; count++, sweep.left--) {
+      const { done, value: key } = sweep.keys.next()
+      if (!done && this.#isHidden(key, this.#entries.get(key)?.serial ?? 0)) this.take(key)
+    }
+    if (sweep.left === 0) this.#sweep = undefined
+  }
+
+  #isHidden(key: string, serial: number): boolean {
+    return serial < Math.max(this.#deleted?.serialOf(key) ?? 0, this.#sweep?.deleted.serialOf(key) ?? 0)
   }
 
   /** REQUIRES: the key is not in the schedule. */
   add(key: string, atMs: number, dueMs = atMs): void {
     const slot = Math.ceil(dueMs / slotMs)
-    this.#entries.set(key, { atMs, slot })
+    this.#entries.set(key, { atMs, slot, serial: this.#serial })
     this.#keysIn.set(slot, (this.#keysIn.get(slot) ?? new Set<string>()).add(key))
     this.#first = Math.min(this.#first, slot)
     this.#bytes += key.length + keyOverheadBytes
@@ -32,13 +58,13 @@ export class ExpirySchedule {
   take(key: string): number | undefined {
     const entry = this.#entries.get(key)
     if (entry === undefined) return undefined
-    const { slot, atMs } = entry
+    const { slot, atMs, serial } = entry
     const keys = this.#keysIn.get(slot)
     keys?.delete(key)
     if (keys?.size === 0) this.#keysIn.delete(slot)
     this.#bytes -= key.length + keyOverheadBytes
     this.#entries.delete(key)
-    return atMs
+    return this.#isHidden(key, serial) ? undefined : atMs
   }
 
   /** Up to `countMax` keys of the earliest slot that is due. They stay in the schedule. */

@@ -57,9 +57,13 @@ export class ExpiryTimes {
 
   deleteRange(table: number, range: Range): void {
     if (!range.gte?.length && range.lt === undefined) this.#tables.delete(table)
-    const [schedule, includes] = [this.#tables.get(table), testOf(range)]
-    for (const key of schedule?.keys() ?? []) if (includes(key)) schedule?.take(key)
+    this.#tables.get(table)?.deleteRange(range.gte ? textOf(range.gte) : '', range.lt && textOf(range.lt))
     this.#onDisk((spill) => spill.deleteRange(table, range))
+  }
+
+  /** Has to be called several times a second. */
+  sweep(): void {
+    for (const schedule of this.#tables.values()) schedule.sweep()
   }
 
   /** Some keys in memory that are due. They stay in the table. */

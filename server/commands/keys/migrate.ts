@@ -76,10 +76,9 @@ async function run({ host, port, timeoutMs, database, keys, login, words }: Migr
   try {
     for (const key of keys) {
       // A decision fails on a follower, before anything is sent.
-      const { entry, nowMs } = await caller.store.decide({
-        keys: [key],
-        decide: (view) => ({ entry: view.get(key), nowMs: view.nowMs })
-      })
+      const nowMs = await caller.store.decide({ keys: [], decide: (view) => view.nowMs })
+      // A decision could see an entry that is not written yet, and has no sequence of its own.
+      const [entry] = await caller.store.getEntries([key])
       if (entry === undefined) continue
       const payload = await runInTurns(encodeDump(entry.value), caller)
       if (target === undefined) {

@@ -81,8 +81,10 @@ export class Drains implements DrainControl {
   drain(name: string): Promise<void> {
     return this.#change(async (drain) => {
       const { id } = this.#named(name)
-      const [obstacle, run = ''] = await Promise.all([this.#obstacleFor(id, drain), this.#ask(id, 'run')])
+      const [obstacle, run] = await Promise.all([this.#obstacleFor(id, drain), this.#ask(id, 'run')])
       if (obstacle !== undefined) throw new ChangeRefused(obstacle)
+      // Without the run, the return of the same process would look like its restart.
+      if (run === undefined) throw new ChangeRefused(`Member ${name} does not answer. If it is down, just start it.`)
       return { id, run }
     })
   }

@@ -4,7 +4,7 @@ import { isLong } from '../../support/campaign.ts'
 import { ServerProcess, temporaryDirectory } from '../../support/varve.ts'
 import { eventually, start } from '../scripts/support.ts'
 import { connectTo } from '../support/ask.ts'
-import { FakeClock } from '../support/served.ts'
+import { databaseStore, FakeClock } from '../support/served.ts'
 import { usersWith } from '../support/users.ts'
 
 const mebibyte = 'x'.repeat(2 ** 20)
@@ -106,6 +106,20 @@ describe('MIGRATE', () => {
     await target.ask('CLIENT UNPAUSE')
     expect(await moved).toContain('changed during MIGRATE')
     expect(await source.ask('GET a')).toBe('$3 new')
+  })
+
+  test('loses no increment of a key that is written in the same batches', async () => {
+    const store = await databaseStore()
+    const [source, target] = [await start({ store }), await start()]
+    const decide = store.decide.bind(store)
+    const key = Buffer.from('n')
+    let count = 0
+    store.decide = (...asked) => {
+      void decide({ keys: [key], decide: (view) => view.put(key, Buffer.from(String(++count))) })
+      return decide(...asked)
+    }
+    await source.ask(`MIGRATE 127.0.0.1 ${target.server.address.port} n 0 200000`)
+    expect(await source.ask('GET n')).toBe('$1 2')
   })
 
   test('keeps a key if the target is silent', async () => {

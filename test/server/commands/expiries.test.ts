@@ -3,6 +3,7 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Expiries } from '../../../server/commands/activity/expiries.ts'
+import { ExpirySchedule } from '../../../server/commands/activity/expiry-schedule.ts'
 import type { Operation, Store } from '../../../server/store/store.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
@@ -97,6 +98,24 @@ test.each([
   }
   pass(10_000)
   await expect.poll(() => expired.sort(), patiently).toEqual([...expected, ...times.keys()].sort())
+})
+
+test('deleted ranges hide exactly the earlier keys, before, during and after sweeps', () => {
+  const { below } = drawsOf(randomOf(seedOf('expiries')))
+  const [schedule, model] = [new ExpirySchedule(), new Map<string, number>()]
+  const wrong: string[] = []
+  for (let step = 0; step < 50_000; step++) {
+    const number = 10_000 + below(6_000)
+    const [key, end] = [String(number), number > 15_900 ? undefined : String(number - 5 + below(60))]
+    if (schedule.take(key) !== model.get(key)) wrong.push(key)
+    schedule.add(key, step)
+    model.set(key, step)
+    if (below(2_000) === 0) schedule.sweep()
+    if (below(50) > 0) continue
+    schedule.deleteRange(key, end)
+    for (let each = number; each < Number(end ?? 16_000); each++) model.delete(String(each))
+  }
+  expect(wrong).toEqual([])
 })
 
 test('a range that is deleted during the first scan does not expire', async () => {

@@ -32,12 +32,12 @@ test('a drained member does not lead, and holds up other drains until it has res
   await drain(site, 2)
 })
 
-test('a member that the majority needs is not drained', async () => {
+test('a member that the majority needs, or that is down, is not drained', async () => {
   const site = await Site.ofThree()
   await site.stop(3)
   expect(await attempt(site, 2)).toMatch(/no majority. Wait for .*member 3/)
   await advice(site, 2).toContain('no majority')
-  await drain(site, 3)
+  await expect.poll(() => attempt(site, 3), patiently).toContain('Member 3 does not answer.')
 })
 
 test('only the drain of the named member is cancelled', async () => {
