@@ -139,7 +139,7 @@ describe('MIGRATE', () => {
 test('SHUTDOWN ends the server with 0 and without a reply', async () => {
   using directory = temporaryDirectory()
   await using server = await ServerProcess.start(['--port', '0', '--data-dir', directory.path])
-  const ask = await connectTo({ host: '127.0.0.1', port: server.port })
+  const ask = await connectTo({ port: server.port })
   expect(await ask('SHUTDOWN LATER')).toBe('-ERR syntax error')
   await expect(ask('SHUTDOWN NOSAVE')).rejects.toThrow()
   expect(await server.exited).toEqual([0, null])
