@@ -1,4 +1,5 @@
 // The sizes of CONFIG, MIGRATE and SHUTDOWN.
+import { randomBytes } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { isLong } from '../../support/campaign.ts'
 import { ServerProcess, temporaryDirectory } from '../../support/varve.ts'
@@ -7,7 +8,7 @@ import { connectTo } from '../support/ask.ts'
 import { databaseStore, FakeClock } from '../support/served.ts'
 import { usersWith } from '../support/users.ts'
 
-const mebibyte = 'x'.repeat(2 ** 20)
+const mebibyte = randomBytes(2 ** 20).toString('latin1')
 
 describe('above maxmemory', () => {
   test('only the requests that add data are refused', async () => {
