@@ -84,7 +84,7 @@ function pickLevel0InPieces(version: Version, busy: ReadonlySet<number>, base: n
     inputs: [{ level: 0, tables: level0 }],
     outputLevel: base - 1,
     isMove: false,
-    outputBytesMax: Math.ceil(bytesOf(level0) / pieces)
+    outputBytesMax: Math.ceil(level0.reduce((sum, table) => sum + (table.plainBytes ?? table.fileBytes), 0) / pieces)
   }
 }
 

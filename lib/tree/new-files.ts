@@ -19,9 +19,15 @@ export function newFile({ directory, nextNumber, random }: FileSource): NewFile 
   return { number, path: join(directory, tableName(number)), id: random(16) }
 }
 
-/** How many files a merge of these tables can need. Its outputs may be compressed less than its inputs. */
+/** Bounds the uncompressed size of a table whose manifest line does not state it. */
+const lz4RatioMax = 255
+
+const plainBytesMaxOf = ({ fileBytes, compressedBlocks, plainBytes }: TableFile): number =>
+  compressedBlocks === undefined ? fileBytes : fileBytes + (plainBytes ?? fileBytes * lz4RatioMax)
+
+/** How many files a merge of these tables can need. An output ends by the size of its values without compression. */
 export function outputsNeeded(inputs: readonly TableFile[], outputBytes: number, furtherBytes = 0): number {
-  const bytes = inputs.reduce((sum, { fileBytes, plainBytes = 0 }) => sum + fileBytes + plainBytes, furtherBytes)
+  const bytes = inputs.reduce((sum, table) => sum + plainBytesMaxOf(table), furtherBytes)
   return Math.ceil(bytes / outputBytes) * 2 + 8 + inputs.length
 }
 

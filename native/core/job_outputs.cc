@@ -26,7 +26,9 @@ bool JobOutputs::CutsBefore(Slice key, std::string* split) {
     }
   }
   if (!writer_) return false;
-  const uint64_t bytes = writer_->file_bytes_estimate();
+  // Values count without compression, so that it does not increase the work of merging one table.
+  const uint64_t bytes =
+      std::max<uint64_t>(writer_->file_bytes_estimate(), writer_->properties().value_bytes);
   if (passed && bytes >= options_.bytes_max / 2) {
     // The split is directly after the last key of a table in the next level, so that the range
     // tombstones of this output do not overlap the following table of that level either.

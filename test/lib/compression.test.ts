@@ -110,6 +110,12 @@ describe('compression', () => {
     expect(lines.join('\n')).toMatch(/\.sst .* \d+ compressed blocks/)
   })
 
+  test('tableBytes counts values without compression', async () => {
+    await using db = await open(scratch(), { tableBytes: 100_000 })
+    await fill(db)
+    expect(db.stats().levels.at(-1)?.tables).toBe(8)
+  })
+
   test('an unknown name is refused', async () => {
     await expect(open(scratch(), { compression: 'zip' as 'lz4' })).rejects.toThrow(/compression must be/)
   })

@@ -225,7 +225,7 @@ test('a damaged block loses only its own entries', async () => {
   const machine = machineWith(files)
   const [name, bytes] = [...files].find(([one]) => one.endsWith('.sst')) as [string, Buffer]
   const copy = Buffer.from(bytes)
-  copy[2000] = (copy[2000] ?? 0) ^ 1
+  copy[100] = (copy[100] ?? 0) ^ 1
   native.memoryOverwrite(machine.fs, `${directory}/${name}`, copy)
   const result = await repaired(machine)
   expect(result).toMatchObject({ ok: false, isLossy: true, keptIn: `${directory}/lost/1` })

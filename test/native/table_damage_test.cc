@@ -66,7 +66,8 @@ class TableDamageTest : public ::testing::TestWithParam<Compression> {
 };
 
 INSTANTIATE_TEST_SUITE_P(Compression, TableDamageTest,
-                         ::testing::Values(Compression::kNone, Compression::kLz4, Compression::kZstd));
+                         ::testing::Values(Compression::kNone, Compression::kLz4,
+                                           Compression::kZstd));
 
 TEST_P(TableDamageTest, EveryByteMatters) {
   for (const int mask : {0x01, 0x80, 0xff}) {

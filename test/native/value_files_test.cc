@@ -101,7 +101,8 @@ class ValueFilesTest : public testing::TestWithParam<Compression> {
 };
 
 INSTANTIATE_TEST_SUITE_P(Compressions, ValueFilesTest,
-                         testing::Values(Compression::kNone, Compression::kLz4, Compression::kZstd));
+                         testing::Values(Compression::kNone, Compression::kLz4,
+                                         Compression::kZstd));
 
 TEST_P(ValueFilesTest, AFlushSeparatesExactlyTheLargeValues) {
   for (const Entry& entry : Stored().entries) {

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { makeCertificates } from '../../server/support/certificates.ts'
 import { isLong } from '../../support/campaign.ts'
+import { noiseBytes } from '../../support/layouts.ts'
 import { isRoot, skipUnless } from '../../support/skip.ts'
 import { program, tracked } from '../../support/varve.ts'
 import {
@@ -39,7 +40,7 @@ async function disturbSyncs(place: Place, fault: string): Promise<() => void> {
 
 async function write(place: Pick<Place, 'port'>, count: number, bytes = 1): Promise<void> {
   await using wire = await connect(place)
-  for (let i = 0; i < count; i++) await wire.call('SET', `key${i}`, Buffer.alloc(bytes))
+  for (let i = 0; i < count; i++) await wire.call('SET', `key${i}`, noiseBytes(i, bytes))
 }
 
 describe.runIf(skipUnless(...needsPrometheus))('alerts', () => {
