@@ -101,7 +101,8 @@ export class Requests {
     if (request.kind !== 'run') return this.#plan(request)
     const plan = this.#planRun(request)
     if (plan !== undefined) return plan
-    this.#requests.splice(this.#at, 0, ...requestsOf(request))
+    // The run is replaced, because `of` relies on one item for each plan.
+    this.#requests.splice(--this.#at, 1, ...requestsOf(request))
     return this.#take()
   }
 }

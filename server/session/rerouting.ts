@@ -4,6 +4,7 @@ import type { Caller, CommandRequest } from '../commands/caller.ts'
 import { withScriptText } from '../commands/scripts/eval.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { Decoded } from '../protocol/request.ts'
+import { commandOf } from './planner.ts'
 
 /** Whether the request was not executed for want of the leader. */
 export const isRefused = (reply: Reply): boolean =>
@@ -31,8 +32,10 @@ export const needsRerouting = (replies: readonly Reply[], caller: Caller): boole
 export async function reroute(requests: readonly Decoded[], replies: Reply[], caller: Caller): Promise<Reply[]> {
   const { forwarding, scripts, commands } = caller.server
   const requestAt = (at: number): CommandRequest => requests[at] as CommandRequest
-  // Subcommands such as ACL SETUSER are for the leader's own clients.
-  const positions = repeatable(replies).filter((at) => commands.get(requestAt(at).name)?.subcommands === undefined)
+  // Administrative subcommands such as ACL SETUSER are for the leader's own clients.
+  const isForwarded = (request: CommandRequest): boolean =>
+    commands.get(request.name)?.subcommands === undefined || commandOf(request)?.flags.includes('write') === true
+  const positions = repeatable(replies).filter((at) => isForwarded(requestAt(at)))
   if (forwarding === undefined || positions.length === 0) return replies
   const refused = positions.map(requestAt).map(({ name, args }) => withScriptText({ name, args }, scripts.cache))
   return replaced(replies, positions, await forwarding.forward(refused, caller))

@@ -66,8 +66,11 @@ export class Libraries {
       if ('kind' in libraries) return libraries
       if (JSON.stringify(libraries).length > librariesBytesMax) return librariesTooLarge
       const status = store.status()
-      if (status.term !== term || status.role !== 'LEADER')
+      if (status.term !== term || status.role !== 'LEADER') {
+        // This call rejects with the address of the new leader, to which the request is then forwarded or redirected.
+        await store.decide({ keys: [], decide: () => undefined })
         throw new StoreError('NO_LEADER', 'The leader has changed. Try again.')
+      }
       await store.records.put(recordKey, { formatVersion, libraries })
       this.#read = undefined
       return undefined

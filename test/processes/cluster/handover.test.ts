@@ -20,6 +20,9 @@ const connect = ({ port }: Node): Promise<Wire> => Wire.connect({ host: '127.0.0
 const pipelines = [
   ['SET KEY 0', 'SET KEY N', 'GET KEY'],
   ['TTL KEY', 'INCRBY KEY 3', 'DECR KEY', 'STRLEN KEY', 'DECR KEY'],
+  // With tracking, runs of SET and GET are planned one by one.
+  ['HELLO 3', 'CLIENT TRACKING ON OPTIN', 'INCR KEY', 'SET other 1', 'GET KEY'],
+  ['FUNCTION FLUSH', 'INCR KEY'],
   ['MULTI', 'INCR KEY', 'EXEC'],
   ['INCR KEY', 'EVAL return(redis.call("incr",ARGV[1])) 0 KEY', 'DECR KEY'],
   ['INCR KEY', 'WAIT 1 0', 'GET KEY']
