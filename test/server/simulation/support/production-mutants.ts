@@ -60,8 +60,8 @@ export const productionMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'server/raft/member/leadership.ts',
-        find: "if (role !== 'leader') this.#isReady = false",
-        replace: "this.#isReady = role === 'leader'"
+        find: "if (role !== 'leader') this.#isReady = this.#isHolding = false",
+        replace: "this.#isReady = role === 'leader'; if (role !== 'leader') this.#isHolding = false"
       }
     ]
   },
