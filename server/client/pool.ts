@@ -179,7 +179,7 @@ export class Pool {
     this.#checkIdle()
   }
 
-  #late({ state, isRead }: Call, timeoutMs: number): ClientError {
+  #late({ state, isRead, window }: Call, timeoutMs: number): ClientError {
     if (state === 'sent') {
       if (!isRead) return outcomeUnknown(`the server did not answer within ${timeoutMs} ms`)
       return new ClientError('TIMEOUT', `The server did not answer within ${timeoutMs} ms.`)
@@ -187,6 +187,10 @@ export class Pool {
     const error = this.openConnections === 0 ? this.#lastError : undefined
     if (error !== undefined)
       return new ClientError('UNREACHABLE', `${error.message} Nothing was sent.`, { cause: error })
+    // Programs handle a silent server by this code, so the first write of a session has it like all later ones.
+    if (window > 0 && this.#sessions.isOpening) {
+      return new ClientError('OUTCOME_UNKNOWN', `The server did not open a session within ${timeoutMs} ms.`)
+    }
     return new ClientError('TIMEOUT', `It waited ${timeoutMs} ms to be sent. Nothing was sent.`)
   }
 

@@ -32,6 +32,10 @@ export class Sessions {
     this.#context = context
   }
 
+  get isOpening(): boolean {
+    return this.#isOpening
+  }
+
   /** Makes the bytes of a write for this connection. Returns false if the write has to wait. */
   prepare(call: Call, connection: Connection): boolean {
     const session = call.isInDoubt ? call.session : call.window > 0 ? this.#current : undefined

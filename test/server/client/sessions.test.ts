@@ -147,3 +147,10 @@ test('exactlyOnce: false opens no session', async () => {
   await client.put('k', 'v')
   expect(await store.database.system.count(records)).toBe(0)
 })
+
+test('a silent server gives the first write the same code as later ones', async () => {
+  const server = await oldServer()
+  await using client = await Client.connect({ port: server.port, poolSize: 1 })
+  server.answer = () => undefined
+  expect(await codeOf(client.put('k', 'v', { timeoutMs: 20 }))).toBe('OUTCOME_UNKNOWN')
+})
