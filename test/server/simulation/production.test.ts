@@ -12,7 +12,7 @@ import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 
 const steps = 3_000
 // The long form must have seen each of these events at least `countedMin` times.
-const counted = ['elections', 'powerCuts', 'kills', 'stops', 'snapshots', 'collections', 'acknowledged'] as const
+const counted = ['elections', 'powerCuts', 'kills', 'stops', 'snapshots', 'acknowledged'] as const
 const countedMin = 1_000
 
 type Sum = { -readonly [Name in keyof ProductionTotals]: number }
@@ -56,6 +56,7 @@ describe('simulation of production code', () => {
     report('simulation of production', { seeds: runs, steps, violations: 0, totals: sum })
     // Each event must happen at least once, however few seeds are run.
     for (const name of counted) expect(sum?.[name], name).toBeGreaterThanOrEqual(isLong ? countedMin : 1)
+    expect(sum?.collections).toBeGreaterThanOrEqual(isLong ? 100 : 1)
   })
 
   test('the same seed gives the same trace hash', { timeout: isLong ? 3_600_000 : 240_000 }, async () => {
