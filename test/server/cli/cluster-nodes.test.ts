@@ -118,7 +118,7 @@ describe('three nodes', () => {
         '-NOT_FOUND',
         '+OK'
       ])
-      expect(await ask(node, 'SET', 'test2', 'value2')).toBe('+OK\r\n')
+      expect(await ask(node, 'SET', 'forwarded', 'value2')).toBe('+OK\r\n')
     }
   })
 
