@@ -299,7 +299,8 @@ export class DecisionQueue {
           overlay = batch
           blocks = batch.order !== undefined || this.#postponed.length > 0
           this.#isBlocked = blocks
-          if (isLate) this.#schedule()
+          // A full batch runs at once. It must not be written before these operations are.
+          if (isLate) queueMicrotask(() => this.#schedule())
           return { operations: batch.operations.map(withLowerBound), ends: batch.ends, order: batch.order, result }
         },
         { ...options, databases }
