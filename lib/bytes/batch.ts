@@ -9,9 +9,9 @@ import { invalid, VarveError } from '../base/errors.ts'
 import { keyBytesMax } from '../base/keys.ts'
 import { freedBytesMin } from '../base/memory.ts'
 import type { Spans } from '../base/spans.ts'
-import { newBuffer } from './buffer.ts'
 import { isWellFormed } from './codec.ts'
 import { frameEndBytes, frameStartBytes } from './frame.ts'
+import { addSpare, spareOrNew } from './spare-buffers.ts'
 
 const batchHeaderBytes = 8
 const batchBytesMax = 2 ** 30
@@ -86,10 +86,10 @@ export class Batch {
 
   /**
    * Reserves memory for the rest of a long batch, so that it is not copied each time it grows. The reserved size is
-   * `times` multiplied by the size of the operations since `beginBatch`.
+   * `times` multiplied by the size of the operations since `beginBatch`, but at most `bytesMax`.
    */
-  makeRoom(times: number): void {
-    const bytes = (this.#end - this.#batchStart) * times
+  makeRoom(times: number, bytesMax: number = batchBytesMax): void {
+    const bytes = Math.min(bytesMax, Math.ceil((this.#end - this.#batchStart) * times))
     if (this.#end + bytes < batchBytesMax) this.#reserve(bytes)
   }
 
@@ -194,9 +194,10 @@ export class Batch {
     this.#puts = 0
   }
 
-  /** Frees the memory of a long batch without waiting for the garbage collector. The batch cannot be used again. */
+  /** Gives up the memory without waiting for the garbage collector. The batch cannot be used again. */
   free(): void {
     if (this.#bytes.length >= freedBytesMin) native.freeBuffer(this.#bytes.buffer)
+    else addSpare(this.#bytes)
   }
 
   #openBatch(): void {
@@ -226,7 +227,7 @@ export class Batch {
     if (needed > batchBytesMax + (64 << 10)) {
       throw new VarveError('VARVE_TOO_LARGE', 'A batch, or what one turn writes, is limited to 1 GiB.')
     }
-    const grown = newBuffer(Math.max(needed, Math.min(this.#bytes.length * 2, needed + (64 << 20))))
+    const grown = spareOrNew(Math.max(needed, Math.min(this.#bytes.length * 2, needed + (64 << 20))))
     this.#bytes.copy(grown, 0, 0, this.#end)
     this.#bytes = grown
   }

@@ -109,9 +109,9 @@ export class Space<Key = string, Value = string> extends SpaceIndexes<Key, Value
         for (const operation of operations as readonly AnyOperation[]) {
           this.#writeTo(batch, into, operation)
           // Reserves memory for the rest of a long batch. The size of the first operations serves as an estimate.
-          if (--left > 0 && operations.length - left === limits.slicedOperations) {
-            batch.makeRoom(left / limits.slicedOperations)
-          }
+          const done = operations.length - --left
+          if (done === firstSample.operations) batch.makeRoom(left / done, firstSample.bytesMax)
+          else if (done === limits.slicedOperations) batch.makeRoom(left / done)
         }
       }, options?.sync === true)
     } catch (error) {
@@ -340,6 +340,8 @@ export class Space<Key = string, Value = string> extends SpaceIndexes<Key, Value
   }
 }
 
+/** So few operations give only a rough estimate of the size of a batch. */
+const firstSample = { operations: 16, bytesMax: 32 << 20 } as const
 const noBytes = new Uint8Array(0)
 
 // Requires at least one bound, so that a forgotten bound cannot delete everything.

@@ -15,6 +15,8 @@ namespace {
 
 constexpr size_t kSizeBytes = sizeof(uint32_t);
 constexpr int kZstdLevel = 3;
+constexpr int kLz4Thorough = 1, kLz4Quick = 24;  // accelerations
+constexpr uint64_t kBlocksPerTrial = 32;
 // LZ4 cannot shrink data to less than one 255th.
 constexpr uint64_t kLz4RatioMax = 255;
 
@@ -71,11 +73,24 @@ Status Decode(Compression compression, Slice payload, char* to, size_t size) {
 
 void Compressor::FreeContext::operator()(ZSTD_CCtx* context) const { ZSTD_freeCCtx(context); }
 
+// The quick search takes a fraction of the time but finds only long matches. Some blocks are
+// compressed in both ways, and the thorough search is used while it saves another eighth of a block.
+size_t Compressor::EncodeLz4(Slice contents, char* to, size_t room) {
+  const auto encode = [&](int acceleration) {
+    return static_cast<size_t>(LZ4_compress_fast(contents.data(), to,
+                                                 static_cast<int>(contents.size()),
+                                                 static_cast<int>(room), acceleration));
+  };
+  const bool is_trial = ++blocks_ % kBlocksPerTrial == 0;
+  const size_t quick = is_trial || is_quick_ ? encode(kLz4Quick) : 0;
+  if (quick != 0 && !is_trial) return quick;
+  const size_t thorough = encode(kLz4Thorough);
+  is_quick_ = quick != 0 && quick < thorough + contents.size() / 8;
+  return thorough;
+}
+
 size_t Compressor::Encode(Compression compression, Slice contents, char* to, size_t room) {
-  if (compression == Compression::kLz4) {
-    return static_cast<size_t>(LZ4_compress_default(
-        contents.data(), to, static_cast<int>(contents.size()), static_cast<int>(room)));
-  }
+  if (compression == Compression::kLz4) return EncodeLz4(contents, to, room);
   if (!zstd_) zstd_.reset(ZSTD_createCCtx());
   if (!zstd_) return 0;
   const size_t written =

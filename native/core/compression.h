@@ -31,7 +31,10 @@ class Compressor {
 
   // Returns 0 if the result does not fit.
   size_t Encode(Compression compression, Slice contents, char* to, size_t room);
+  size_t EncodeLz4(Slice contents, char* to, size_t room);
 
+  uint64_t blocks_ = 0;
+  bool is_quick_ = false;
   std::string buffer_;
   std::unique_ptr<ZSTD_CCtx_s, FreeContext> zstd_;
 };
