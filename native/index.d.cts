@@ -67,8 +67,6 @@ declare namespace native {
    */
   function about(contract: number): About
   function crc32c(bytes: Uint8Array, start?: number): number
-  /** Prevents structuredClone and postMessage from transferring the buffer, which would detach it here. */
-  function markUntransferable(buffer: ArrayBuffer): void
   /**
    * Asks the system to use huge pages for memory that has not been written yet (huge_pages.h). Does nothing below 1
    * MiB.

@@ -178,7 +178,8 @@ export class SpaceReads<Key = string, Value = string> extends PointReads<Key, Va
       {
         engine: own ?? parts.engine,
         space: this.knownSpace.id,
-        ...encodings,
+        keyEncoding: encodings.keyEncoding,
+        valueEncoding: encodings.valueEncoding,
         clock: time.local,
         view: own === undefined ? () => parts.viewNumber : () => 0,
         turn,

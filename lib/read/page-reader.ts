@@ -234,7 +234,8 @@ export class PageReader<Item> {
   }
 
   #decode(count: number, keys: Buffer, slab: Buffer, start: number, sizes: Uint32Array, info: Uint32Array): void {
-    const [, valuesBytes = 0, flags = 0] = info
+    const valuesBytes = info[1] ?? 0
+    const flags = info[2] ?? 0
     const keysAreAscii = (flags & keysAscii) !== 0
     const valuesAreAscii = (flags & valuesAscii) !== 0
     const { sides, shape } = this.#request

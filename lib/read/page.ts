@@ -37,6 +37,10 @@ export function decodePage(page: Page, sides: Sides, shape: Shape): Decoded {
   const { key: keyEncoding, value: valueEncoding } = sides
   const keys = keyEncoding === undefined ? page.keys : keysOf(page, keyEncoding)
   const items: unknown[] = new Array(count)
+  // A value with memory of its own needs no further view. `slab.buffer` is a call into the runtime.
+  const isAlone = count === 1 && sizes[1] === slab.length
+  const buffer = isAlone ? undefined : slab.buffer
+  const { byteOffset } = slab
   let keyAt = 0
   let valueAt = page.start
   let i = 0
@@ -51,7 +55,7 @@ export function decodePage(page: Page, sides: Sides, shape: Shape): Decoded {
       if (valueEncoding !== undefined) {
         const valueEnd = valueAt + (sizes[2 * i + 1] as number)
         if (valueEncoding.kind === 'buffer')
-          value = new SlabBuffer(slab.buffer, slab.byteOffset + valueAt, valueEnd - valueAt)
+          value = buffer === undefined ? slab : new SlabBuffer(buffer, byteOffset + valueAt, valueEnd - valueAt)
         else value = decodeValue(valueEncoding, slab, valueAt, valueEnd, valuesAreAscii)
         valueAt = valueEnd
       }

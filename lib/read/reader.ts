@@ -12,6 +12,8 @@ export const missing = -1
 export const wouldBlock = -2
 export const needsTime = -3
 const left = -16
+const roomBytesMin = slabValueBytesMax / 8
+const slabsMax = 32
 export const tiers = { cacheOnly: 0, noWait: 1, mayBlock: 2 } as const
 export type Tier = (typeof tiers)[keyof typeof tiers]
 
@@ -42,6 +44,10 @@ export interface Framed {
 export class Reader {
   readonly #context: ReaderContext
   readonly #slabs: Slabs
+  /** The room that the next value probably needs. A value that does not fit is looked up twice. */
+  #roomBytes = roomBytesMin
+  /** The slab bytes that each key took in the last `getMany`. */
+  #bytesPerKey = 0
 
   constructor(context: ReaderContext) {
     this.#context = context
@@ -77,14 +83,15 @@ export class Reader {
   #getBytes(key: Key, asView: boolean, sequence: number, nowMs: number, tier: number, isLongLater: boolean): Bytes {
     const { engine, space, clock } = this.#context
     const slabs = this.#slabs
-    slabs.reserve(slabValueBytesMax / 8)
+    slabs.reserve(this.#roomBytes)
     let size = native.get(engine, space, key, sequence, nowMs, tier, slabs.slab, slabs.offset)
     if (size === needsTime) size = native.get(engine, space, key, sequence, clock(), tier, slabs.slab, slabs.offset)
     if (size >= 0) {
       const start = slabs.offset
       slabs.offset = start + size
-      if (asView) return new Uint8Array(slabs.slab.buffer, start, size)
-      return new SlabBuffer(slabs.slab.buffer, start, size)
+      this.#roomBytes = Math.min(Math.max(size, roomBytesMin), slabValueBytesMax)
+      if (asView) return new Uint8Array(slabs.buffer, start, size)
+      return new SlabBuffer(slabs.buffer, start, size)
     }
     if (size === missing) return undefined
     if (size === wouldBlock) return diskNeeded
@@ -104,7 +111,8 @@ export class Reader {
     if (size === missing) return undefined
     if (size === wouldBlock) return diskNeeded
     if (size < 0) return this.#getLong(key, asView, sequence, nowMs, tier, left - size)
-    return asView ? new Uint8Array(own.buffer, 0, size) : own.subarray(0, size)
+    if (asView) return new Uint8Array(own.buffer, 0, size)
+    return size === bytes ? own : own.subarray(0, size)
   }
 
   /** `get` on a read thread, which may wait for the disk. */
@@ -153,7 +161,7 @@ export class Reader {
     let from = 0
     let nowMs = atMs
     while (from < keys.length) {
-      const slabs = [newSlab(), newSlab()]
+      const slabs = this.#slabsFor(keys.length - from)
       const answer = attempt(() =>
         native.getMany(
           engine,
@@ -182,6 +190,14 @@ export class Reader {
     return values
   }
 
+  // If the slabs are too few, the native call has looked up further keys in vain.
+  #slabsFor(keys: number): Buffer[] {
+    const count = Math.min(slabsMax, Math.ceil((keys * this.#bytesPerKey) / slabBytes))
+    const slabs = [newSlab()]
+    while (slabs.length < count) slabs.push(newSlab())
+    return slabs
+  }
+
   /**
    * Writes the values of several keys to the target as RESP bulk strings (native getFramed). Returns the number of the
    * first unanswered key.
@@ -208,29 +224,30 @@ export class Reader {
     const { kind } = encoding
     let slabAt = 0
     let slab = slabs[0] ?? newSlab()
+    let { buffer } = slab
     let offset = 0
     for (let i = from; i < to; i++) {
       const size = sizes[i] ?? missing
       if (size >= 0) {
         if (offset + size > slab.length) {
           slab = slabs[++slabAt] ?? slab
+          buffer = slab.buffer
           offset = 0
         }
         const end = offset + size
         if (encoding.isText) values[i] = fromText(encoding, decodeText(slab, offset, end, isAscii))
-        else if (kind === 'view') values[i] = new Uint8Array(slab.buffer, offset, size)
+        else if (kind === 'view') values[i] = new Uint8Array(buffer, offset, size)
         else {
-          const bytes = new SlabBuffer(slab.buffer, offset, size)
+          const bytes = new SlabBuffer(buffer, offset, size)
           values[i] = kind === 'buffer' ? bytes : encoding.decode(bytes)
         }
         offset = end
       } else if (size === missing) values[i] = undefined
-      else
-        values[i] =
-          size === wouldBlock
-            ? diskNeeded
-            : this.get(keys[i] as Key, encoding, at.sequence, at.nowMs, at.tier, at.isLongLater)
+      else if (size === wouldBlock) values[i] = diskNeeded
+      else if (at.isLongLater) values[i] = longValue
+      else values[i] = this.get(keys[i] as Key, encoding, at.sequence, at.nowMs, at.tier)
     }
+    this.#bytesPerKey = (slabAt * slabBytes + offset) / Math.max(1, to - from)
   }
 }
 

@@ -1,27 +1,31 @@
 // Slabs: blocks of 8 KiB from which short values get their memory. A slab is written once and never reused. So a value
 // never changes, and keeps at most one slab alive.
 
-import native from '#native'
-
 export const slabBytes = 8192
 /** Longer values have memory of their own. */
 export const slabValueBytesMax = 4096
 
+let markUntransferable: ((buffer: object) => void) | undefined
+
 export function newSlab(bytes = slabBytes): Buffer {
   const slab = Buffer.allocUnsafeSlow(bytes)
-  native.markUntransferable(slab.buffer as ArrayBuffer)
+  markUntransferable ??= process.getBuiltinModule('node:worker_threads').markAsUntransferable
+  markUntransferable(slab.buffer)
   return slab
 }
 
 /** The slab that point reads share, and the offset of its free part. */
 export class Slabs {
   slab = newSlab()
+  /** `slab.buffer`, which is a call into the runtime. */
+  buffer = this.slab.buffer
   offset = 0
 
   /** Starts a new slab if less than `room` bytes are free. */
   reserve(room: number): void {
     if (slabBytes - this.offset >= room) return
     this.slab = newSlab()
+    this.buffer = this.slab.buffer
     this.offset = 0
   }
 }

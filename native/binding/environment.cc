@@ -161,37 +161,6 @@ napi_value PreferHugePagesFor(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
-// process.getBuiltinModule('node:worker_threads').markAsUntransferable: Node-API has no function
-// for it.
-napi_value FindMarker(napi_env env, napi_value* module) {
-  napi_value global = nullptr, process = nullptr, get = nullptr, name = nullptr, marker = nullptr;
-  if (napi_get_global(env, &global) != napi_ok ||
-      napi_get_named_property(env, global, "process", &process) != napi_ok ||
-      napi_get_named_property(env, process, "getBuiltinModule", &get) != napi_ok ||
-      napi_create_string_utf8(env, "node:worker_threads", NAPI_AUTO_LENGTH, &name) != napi_ok ||
-      napi_call_function(env, process, get, 1, &name, module) != napi_ok ||
-      napi_get_named_property(env, *module, "markAsUntransferable", &marker) != napi_ok) {
-    return nullptr;
-  }
-  return marker;
-}
-
-napi_value MarkUntransferable(napi_env env, napi_callback_info info) {
-  Arguments<1> arguments(env, info);
-  bool is_buffer = false;
-  if (napi_is_arraybuffer(env, arguments[0], &is_buffer) != napi_ok || !is_buffer) {
-    return ThrowInvalid(env, "buffer", "must be an ArrayBuffer");
-  }
-  napi_value module = nullptr;
-  napi_value marker = FindMarker(env, &module);
-  if (!marker || napi_call_function(env, module, marker, 1, &arguments[0], nullptr) != napi_ok) {
-    bool pending = false;
-    napi_is_exception_pending(env, &pending);
-    if (!pending) return Throw(env, Status::Unsupported("this Node.js cannot mark buffers"));
-  }
-  return nullptr;
-}
-
 // If the runtime does not detach the buffer, the garbage collector frees its memory later.
 napi_value FreeBuffer(napi_env env, napi_callback_info info) {
   Arguments<1> arguments(env, info);
@@ -211,7 +180,6 @@ constexpr Export kExports[] = {
     {"about", About},
     {"crc32c", Crc32c},
     {"preferHugePages", PreferHugePagesFor},
-    {"markUntransferable", MarkUntransferable},
 };
 
 }  // namespace

@@ -20,7 +20,7 @@ struct LookupScratch {
   // Must be called at the end of a call: unpins the blocks of the results, and frees the memory of
   // an unusually large call.
   void Recycle() {
-    for (LookupResult& result : results) result.pin.Release();
+    for (; used > 0; --used) results[used - 1].pin.Release();
     if (bytes.capacity() > kBytesMax) std::vector<char>().swap(bytes);
   }
 
@@ -35,11 +35,13 @@ struct LookupScratch {
     key.sequence = sequence;
     results[i] = LookupResult();
     blocked[i] = false;
+    if (i >= used) used = i + 1;
     return to + key.key.size();
   }
 
   static constexpr size_t kBytesMax = 1 << 20;  // kept between calls
 
+  size_t used = 0;          // how many results may have a pin
   std::vector<char> bytes;  // stored keys
   std::array<LookupKey, kKeys> keys;
   std::array<LookupResult, kKeys> results;

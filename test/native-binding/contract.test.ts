@@ -1,7 +1,6 @@
 // Checks that the addon exports exactly the functions that native/index.d.cts declares.
 // asan: yes
 import { readFileSync } from 'node:fs'
-import { MessageChannel } from 'node:worker_threads'
 import { expect, test } from 'vitest'
 import native from '#native'
 import { contract } from './support/frames.ts'
@@ -44,18 +43,4 @@ test('freeBuffer detaches a buffer', () => {
   expect(bytes.length).toBe(0)
   native.freeBuffer(bytes.buffer)
   expect(failure(() => native.freeBuffer({} as ArrayBuffer)).code).toBe('INVALID_ARGUMENT')
-})
-
-test('markUntransferable prevents the transfer of a buffer', () => {
-  const bytes = new Uint8Array(new ArrayBuffer(100)).fill(7)
-  native.markUntransferable(bytes.buffer)
-  const { port1 } = new MessageChannel()
-  try {
-    port1.postMessage(bytes, [bytes.buffer])
-  } catch {
-    // Newer versions of Node.js throw, older ones copy the buffer.
-  }
-  port1.close()
-  expect(bytes.length).toBe(100)
-  expect(failure(() => native.markUntransferable({} as ArrayBuffer)).code).toBe('INVALID_ARGUMENT')
 })

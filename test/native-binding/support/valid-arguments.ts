@@ -80,7 +80,6 @@ export const validArguments: Record<FunctionName, Make> = {
   nowMs: () => [],
   crc32c: () => [bytes(10), 0],
   preferHugePages: () => [bytes(10)],
-  markUntransferable: () => [new ArrayBuffer(10)],
   freeBuffer: () => [new ArrayBuffer(10)],
   threadExecutor: () => [1, 1],
   steppedExecutor: () => [1],
