@@ -1,16 +1,16 @@
-// Compares a database with and without the option `compression`. The tables do not fit into the block cache, but into
+// Compares databases with each value of the option `compression`. The tables do not fit into the block cache, but into
 // the page cache of the operating system. So most reads have to verify a block, and decompress it if necessary.
 //
-// For each kind of data, both databases are filled first. They are then read in turn, three times, and the best time of
+// For each kind of data, all databases are filled first. They are then read in turn, three times, and the best time of
 // each counts.
 
 import { join } from 'node:path'
 import { open } from '../dist/lib/index.js'
-import { each, keyOf, makeRandom, shuffled } from './support/data.mjs'
+import { each, keyOf, makeRandom, makeRandomBytes, shuffled } from './support/data.mjs'
 import { fileBytes, hundredths, printRows } from './support/report.mjs'
 
 const rounds = 3
-const choices = ['none', 'lz4']
+const choices = ['none', 'lz4', 'zstd']
 const options = { valueEncoding: 'buffer', blockCacheBytes: 16 << 20 }
 const words = 'amount city country customer email invoice order paid phone price street total'.split(' ')
 
@@ -23,15 +23,6 @@ function makeDocuments(random) {
     const customer = { name: `${word()} ${code()}`, email: `${code()}@example.com`, phone: String(random(1e9)) }
     const items = Array.from({ length: 11 }, item)
     return Buffer.from(JSON.stringify({ id: random(1e9), type: 'order', customer, items }))
-  }
-}
-
-function makeRandomBytes(random) {
-  // The lowest bits of `random` repeat soon, so LZ4 would compress them.
-  const pool = Buffer.from(Array.from({ length: 1 << 20 }, () => random(2 ** 31) >>> 16))
-  return () => {
-    const start = random(pool.length - 100)
-    return pool.subarray(start, start + 100)
   }
 }
 

@@ -1,61 +1,21 @@
 // Reads from a database with realistic keys: the names of 4.5 million npm packages, each with the address of its
 // repository.
-//
-// --engine=FILE:NAME measures another store in place of varve. FILE is a module that exports `engines`, and engines[NAME]
-// takes a path and resolves to an object with the functions of `openVarve` below.
 
-import { resolve } from 'node:path'
-import { pathToFileURL } from 'node:url'
-import { open } from '../dist/lib/index.js'
 import { each, makeRandom, makeZipfian, shuffled } from './support/data.mjs'
 import { readRegistry } from './support/registry.mjs'
 import { printRows } from './support/report.mjs'
+import { fillStore, openStore } from './support/stores.mjs'
 
-const batchEntries = 1000
-
-async function openVarve(path) {
-  const db = await open(path, { valueEncoding: 'buffer' })
-  const scan = async (gte, limit) => {
-    let bytes = 0
-    for (const [key, value] of await db.iterator({ gte, limit }).all()) bytes += key.length + value.length
-    return bytes
-  }
-  return {
-    batch: (entries) => db.batch(entries.map(([key, value]) => ({ type: 'put', key, value }))),
-    get: (key) => db.get(key),
-    getSync: (key) => db.getSync(key),
-    scan,
-    flush: async () => {
-      await db.flush()
-      await db.drain()
-    },
-    close: () => db.close()
-  }
-}
-
-async function openEngine(engine, path, UsageError) {
-  if (engine === undefined) return openVarve(path)
-  const [, file, name] = /^(.+):(.+)$/.exec(engine) ?? []
-  if (file === undefined) throw new UsageError('--engine takes FILE:NAME.')
-  const { engines } = await import(pathToFileURL(resolve(file)).href)
-  if (engines?.[name] === undefined) throw new UsageError(`${file} exports no engine ${name}.`)
-  return engines[name](path)
-}
-
-async function fill(store, { names, repositories }, random) {
+function fill(store, { names, repositories }, random) {
   const order = shuffled(names.length, random)
-  for (let first = 0; first < order.length; first += batchEntries) {
-    const some = Array.from(order.subarray(first, first + batchEntries))
-    await store.batch(some.map((i) => [names.at(i), repositories.bytesAt(i)]))
-  }
-  return order.length
+  return fillStore(store, order.length, (i) => [names.at(order[i]), repositories.bytesAt(order[i])])
 }
 
 function makeWorkloads(store, registry, random) {
   const { names, repositories } = registry
   const popular = makeZipfian(names.length, random)
   const check = (value, i) => {
-    if (value?.length !== repositories.bytesAt(i).length) throw new Error(`${names.at(i)} has a wrong value.`)
+    if (value?.length !== repositories.sizeAt(i)) throw new Error(`${names.at(i)} has a wrong value.`)
   }
   const read = (count, inFlight, choose) => () =>
     each(count, inFlight, async () => {
@@ -90,7 +50,7 @@ async function timed(name, work) {
 }
 
 export async function run({ entries, directory, engine, UsageError }) {
-  const store = await openEngine(engine, `${directory}/db`, UsageError)
+  const store = await openStore({ engine, UsageError }, `${directory}/db`)
   try {
     const registry = readRegistry(entries)
     const random = makeRandom()
@@ -98,7 +58,7 @@ export async function run({ entries, directory, engine, UsageError }) {
     await store.flush()
     const workloads = makeWorkloads(store, registry, random)
     for (const [name, work] of Object.entries(workloads)) {
-      if (store.getSync !== undefined || !name.endsWith('getSync')) results.push(await timed(name, work))
+      if (store.getSync || !name.endsWith('getSync')) results.push(await timed(name, work))
     }
     printRows(results)
     return { engine: engine ?? 'varve', results }

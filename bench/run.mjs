@@ -1,10 +1,7 @@
-// usage: node bench/run.mjs [NAME …] [--entries=N] [--seconds=N] [--out=FILE] [--only=NAME,…] [--profile] [--engine=FILE:NAME]
+// usage: node bench/run.mjs [NAME …] [options]
 //
-// NAME is a workload or a group of workloads, a micro suite, amplification, compression, opening, copies, gaps, calls,
-// indexes, threads, level, raft, range_deletes, server, cluster, join, join_failover, outage, registry, machine, or
-// picture with its files. Default: all workloads.
-// bench/README.md describes what each of them measures. --out writes the results as JSON. The exit code is 1 if a limit
-// was missed. Nothing else should run on the machine.
+// bench/README.md lists the names and options. The exit code is 1 if a limit was missed. Nothing else should run on the
+// machine.
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -32,6 +29,10 @@ const suites = {
   join: { file: './joining.mjs', names: ['join', 'join_failover'], entries: 100_000 },
   outage: { file: './outage.mjs', names: ['outage'], entries: 50_000 },
   registry: { file: './registry.mjs', names: ['registry'], entries: 4_500_000 },
+  sizes: { file: './sizes.mjs', names: ['sizes'], entries: 200_000 },
+  churn: { file: './churn.mjs', names: ['churn'], entries: 250_000 },
+  bulk: { file: './bulk.mjs', names: ['bulk'], entries: 40_000_000 },
+  memory: { file: './memory.mjs', names: ['memory'], entries: 2_000_000 },
   machine: { file: './machine.mjs', names: ['machine'], entries: 500_000 },
   picture: { file: './picture.mjs', names: ['picture'] }
 }
@@ -54,12 +55,19 @@ function entriesOf(text, fallback) {
   throw new UsageError(`--entries takes a whole number from 1000 on, not ${text}.`)
 }
 
+function valueBytesOf(text) {
+  if (text === undefined) return undefined
+  if (/^[1-9]\d{0,7}$/.test(text)) return Number(text)
+  throw new UsageError(`--value-bytes takes a whole number from 1 on, not ${text}.`)
+}
+
 async function main() {
   const { values: flags, positionals: names } = parseArgs({
     allowPositionals: true,
     options: {
       entries: { type: 'string' },
       seconds: { type: 'string' },
+      'value-bytes': { type: 'string' },
       out: { type: 'string' },
       only: { type: 'string' },
       profile: { type: 'boolean', default: false },
@@ -80,6 +88,7 @@ async function main() {
       directory,
       only,
       seconds: flags.seconds === undefined ? undefined : Number(flags.seconds),
+      valueBytes: valueBytesOf(flags['value-bytes']),
       profile: flags.profile,
       engine: flags.engine,
       UsageError

@@ -1,6 +1,8 @@
 // The data of the benchmarks: keys of 16 digits, and values that can be compressed to half their size, as in db_bench.
 // All random numbers come from a fixed seed, so the data is the same in every run and on every machine.
 
+import { createHash } from 'node:crypto'
+
 export const keyBytes = 16
 export const valueBytes = 100
 
@@ -30,13 +32,34 @@ export function makeZipfian(count, random) {
 /**
  * Returns a function that makes values: parts of one buffer, of which half are random bytes and half a repeated letter.
  */
-export function makeValues(random) {
-  const pool = Buffer.alloc(1 << 20)
-  for (let i = 0; i < pool.length; i++) pool[i] = i % valueBytes < valueBytes / 2 ? random(256) : 97
-  return () => {
-    const start = random(pool.length - valueBytes)
-    return pool.subarray(start, start + valueBytes)
-  }
+export function makeValues(random, bytes = valueBytes) {
+  const pool = Buffer.alloc(Math.max(1 << 20, 2 * bytes))
+  for (let i = 0; i < pool.length; i++) pool[i] = i % bytes < bytes / 2 ? random(256) : 97
+  return partsOf(pool, random, bytes)
+}
+
+/** Returns a function that makes values that cannot be compressed. */
+export function makeRandomBytes(random, bytes = valueBytes) {
+  return partsOf(createHash('shake128', { outputLength: Math.max(16 << 20, 2 * bytes) }).digest(), random, bytes)
+}
+
+const partsOf = (pool, random, bytes) => () => {
+  const start = random(pool.length - bytes)
+  return pool.subarray(start, start + bytes)
+}
+
+/** Element `i` of a random order of 0 … count - 1, without an array. Each step maps the numbers up to `mask` one to one. */
+export function scattered(i, count = 2 ** 30) {
+  const bits = 32 - Math.clz32(count - 1)
+  const mask = 2 ** bits - 1
+  let number = i
+  do {
+    for (let round = 0; round < 3; round++) {
+      number = (Math.imul(number, 0x9e3779b1) + 1) & mask
+      number ^= number >>> (bits >> 1)
+    }
+  } while (number >= count)
+  return number
 }
 
 /** 0 … count - 1 in random order. */

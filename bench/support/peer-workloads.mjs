@@ -3,6 +3,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { each, keyBytes, keyOf, makeRandom, makeValues, shuffled, valueBytes } from './data.mjs'
+import { scan } from './stores.mjs'
 
 export const peerOptions = { keyEncoding: 'utf8', valueEncoding: 'buffer', blockCacheBytes: 64 << 20 }
 
@@ -16,19 +17,6 @@ function check(value, key) {
 export function makeData(entries) {
   const random = makeRandom()
   return { entries, random, value: makeValues(random), order: shuffled(entries, random) }
-}
-
-/** Reads at most `limit` entries from a key on, in pages of 1,000, and returns their size in bytes. */
-async function scan(db, gte, limit) {
-  const iterator = db.iterator(limit === undefined ? { gte } : { gte, limit })
-  let bytes = 0
-  for (;;) {
-    const page = await iterator.nextv(1000)
-    if (page.length === 0) break
-    for (const [key, value] of page) bytes += key.length + value.length
-  }
-  await iterator.close()
-  return bytes
 }
 
 /** Workloads of puts, for an empty database. */

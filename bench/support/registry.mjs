@@ -9,6 +9,7 @@ import { inRoot, run } from '../../scripts/support/project.mjs'
 const version = '2.0.3148'
 const directory = inRoot('.cache/registry')
 const source = join(directory, 'node_modules/all-the-package-repos/data/packages.json')
+const columns = ['names.txt', 'repositories.txt'].map((name) => join(directory, name))
 
 function install() {
   if (existsSync(source)) return
@@ -22,45 +23,49 @@ function install() {
   throw new Error('npm could not install all-the-package-repos.')
 }
 
-/** Strings in one buffer, so that millions of them do not slow down the garbage collector. */
-class Strings {
+// The JSON takes over a gigabyte of memory to parse, so it is converted once to two files of lines.
+function convert() {
+  const packages = Object.entries(JSON.parse(readFileSync(source, 'utf8')))
+  for (const [column, path] of columns.entries()) {
+    writeFileSync(path, packages.map((entry) => `${(entry[column] ?? '').replaceAll('\n', ' ')}\n`).join(''))
+  }
+}
+
+/** The first lines of a file in one buffer, so that millions of them do not slow down the garbage collector. */
+class Lines {
   #bytes
-  #ends
+  #starts
+  length = 0
 
-  constructor(strings) {
-    this.#ends = new Float64Array(strings.length)
-    let bytes = 0
-    strings.forEach((text, i) => {
-      bytes += Buffer.byteLength(text)
-      this.#ends[i] = bytes
-    })
-    this.#bytes = Buffer.alloc(bytes)
-    for (let i = 0; i < strings.length; i++) this.#bytes.write(strings[i], this.#start(i))
+  constructor(path, most) {
+    const bytes = readFileSync(path)
+    const starts = new Uint32Array(most + 1)
+    for (; this.length < most && starts[this.length] < bytes.length; this.length++) {
+      starts[this.length + 1] = bytes.indexOf(10, starts[this.length]) + 1
+    }
+    this.#bytes = Buffer.from(bytes.subarray(0, starts[this.length]))
+    this.#starts = starts
   }
 
-  #start(i) {
-    return i === 0 ? 0 : this.#ends[i - 1]
-  }
-
-  get length() {
-    return this.#ends.length
+  sizeAt(i) {
+    return this.#starts[i + 1] - 1 - this.#starts[i]
   }
 
   bytesAt(i) {
-    return this.#bytes.subarray(this.#start(i), this.#ends[i])
+    return this.#bytes.subarray(this.#starts[i], this.#starts[i + 1] - 1)
   }
 
   at(i) {
-    return this.#bytes.toString('utf8', this.#start(i), this.#ends[i])
+    return this.#bytes.toString('utf8', this.#starts[i], this.#starts[i + 1] - 1)
   }
 }
 
 /** Returns the names of the packages, and the repository of each, or '' if it names none. */
-export function readRegistry(most = Number.POSITIVE_INFINITY) {
-  install()
-  const packages = Object.entries(JSON.parse(readFileSync(source, 'utf8'))).slice(0, most)
-  return {
-    names: new Strings(packages.map(([name]) => name)),
-    repositories: new Strings(packages.map(([, repository]) => repository ?? ''))
+export function readRegistry(most) {
+  if (!columns.every(existsSync)) {
+    install()
+    convert()
   }
+  const [names, repositories] = columns.map((path) => new Lines(path, most))
+  return { names, repositories }
 }

@@ -1,0 +1,55 @@
+// Fills a store in random order, then overwrites as many entries at random, without a requested compaction. Measures the
+// bytes of all write calls of the process (Linux only), and the largest size of the directory. The values cannot be
+// compressed, so the figures show only how often the store copies them.
+
+import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { keyBytes, keyOf, makeRandom, makeRandomBytes, scattered } from './support/data.mjs'
+import { hundredths, limit, printRows } from './support/report.mjs'
+import { fillStore, openStore } from './support/stores.mjs'
+
+/** By the size of the values. */
+const goals = { 16000: { filling: 2.2, overwriting: 2.8, space: 1.5 } }
+
+const bytesWritten = () => Number(/^wchar: (\d+)/m.exec(readFileSync('/proc/self/io', 'utf8'))[1])
+
+const bytesIn = (directory) =>
+  readdirSync(directory, { recursive: true }).reduce(
+    (sum, name) => sum + (statSync(join(directory, name), { throwIfNoEntry: false })?.blocks ?? 0) * 512,
+    0
+  )
+
+export async function run(options) {
+  const { entries, valueBytes = 16_000, directory, engine, UsageError } = options
+  if (process.platform !== 'linux') throw new UsageError('churn reads /proc/self/io, which only Linux has.')
+  const random = makeRandom()
+  const value = makeRandomBytes(random, valueBytes)
+  const liveBytes = entries * (keyBytes + valueBytes)
+  const store = await openStore(options, join(directory, 'db'))
+  const phase = async (name, numberOf) => {
+    const [before, start] = [bytesWritten(), performance.now()]
+    let most = 0
+    const entryOf = (i) => {
+      if (i % Math.ceil(entries / 200) === 0) most = Math.max(most, bytesIn(directory))
+      return [keyOf(numberOf(i)), value()]
+    }
+    await fillStore(store, entries, entryOf, Math.ceil(250_000 / valueBytes))
+    await store.flush()
+    const [written, space, peakSpace] = [bytesWritten() - before, bytesIn(directory), most].map((bytes) =>
+      hundredths(bytes / liveBytes)
+    )
+    const row = { name, seconds: Math.round((performance.now() - start) / 1000), written, space, peakSpace }
+    printRows([row])
+    return row
+  }
+  const filling = await phase('filling', (i) => scattered(i, entries))
+  const overwriting = await phase('overwriting', () => Math.floor((random(2 ** 32) / 2 ** 32) * entries))
+  await store.close()
+  const goal = engine === undefined ? goals[valueBytes] : undefined
+  const limits = goal && [
+    limit('write amplification, filling', filling.written, goal.filling, ''),
+    limit('write amplification, overwriting', overwriting.written, goal.overwriting, ''),
+    limit('largest directory per live byte', overwriting.peakSpace, goal.space, '')
+  ]
+  return { results: [filling, overwriting], limits }
+}

@@ -1,0 +1,61 @@
+// Opens varve, or another store behind the same functions.
+//
+// --engine=FILE:NAME selects another store. FILE is a module that exports `engines`, and engines[NAME] takes a path and
+// resolves to an object with the functions of `openVarve`. `putDurable` and `getSync` may be null.
+
+import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+
+async function openVarve(path) {
+  const { open } = await import('../../dist/lib/index.js')
+  const db = await open(path, { valueEncoding: 'buffer' })
+  return {
+    put: (key, value) => db.put(key, value),
+    putDurable: (key, value) => db.put(key, value, { sync: true }),
+    batch: (entries) => db.batch(entries.map(([key, value]) => ({ type: 'put', key, value }))),
+    get: (key) => db.get(key),
+    getSync: (key) => db.getSync(key),
+    getMany: (keys) => db.getMany(keys),
+    scan: (gte, limit) => scan(db, gte, limit),
+    flush: async () => {
+      await db.flush()
+      await db.drain()
+    },
+    close: () => db.close()
+  }
+}
+
+/** Reads at most `limit` entries from a key on, in pages of 1,000, and returns their size in bytes. */
+export async function scan(db, gte, limit = Number.POSITIVE_INFINITY) {
+  const iterator = db.iterator({ gte, limit })
+  let bytes = 0
+  for (;;) {
+    const page = await iterator.nextv(1000)
+    if (page.length === 0) break
+    for (const [key, value] of page) bytes += key.length + value.length
+  }
+  await iterator.close()
+  return bytes
+}
+
+/** The name of the store in results. */
+export const nameOf = (engine) => engine?.slice(engine.lastIndexOf(':') + 1) ?? 'project'
+
+export async function openStore({ engine, UsageError }, path) {
+  if (engine === undefined) return openVarve(path)
+  const [, file, name] = /^(.+):(.+)$/.exec(engine) ?? []
+  if (file === undefined) throw new UsageError('--engine takes FILE:NAME.')
+  const { engines } = await import(pathToFileURL(resolve(file)).href)
+  if (engines?.[name] === undefined) throw new UsageError(`${file} exports no engine ${name}.`)
+  return engines[name](path)
+}
+
+/** Writes the entries 0 … count - 1 in batches. */
+export async function fillStore(store, count, entryOf, batchEntries = 1000) {
+  for (let first = 0; first < count; first += batchEntries) {
+    const entries = []
+    for (let i = first; i < Math.min(count, first + batchEntries); i++) entries.push(entryOf(i))
+    await store.batch(entries)
+  }
+  return count
+}
