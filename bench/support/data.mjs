@@ -51,7 +51,7 @@ const partsOf = (pool, random, bytes) => () => {
 /** Element `i` of a random order of 0 … count - 1, without an array. Each step maps the numbers up to `mask` one to one. */
 export function scattered(i, count = 2 ** 30) {
   const bits = 32 - Math.clz32(count - 1)
-  const mask = 2 ** bits - 1
+  const mask = -1 >>> (32 - bits)
   let number = i
   do {
     for (let round = 0; round < 3; round++) {

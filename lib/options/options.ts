@@ -165,7 +165,7 @@ export const limits = {
   frozenMax: 4,
   level0Trigger: 4,
   level0Slow: 12,
-  level0Stop: 24,
+  level0Stop: 36,
   levelFactor: 10,
   levels: 7,
   diskReserveBytes: 64 * MiB,

@@ -244,10 +244,15 @@ export class Tree {
     }))
   }
 
+  /** The number of tables on level 0 that delay writers. */
+  get backlog(): number {
+    // A damaged table may keep level 0 from shrinking. Writers that waited for it would wait for ever.
+    return this.aside.size > 0 ? 0 : (this.#version.levels[0]?.length ?? 0)
+  }
+
   /** The backpressure on writers: 0 none, 1 slow them down, 2 let them wait. */
   pressure(): 0 | 1 | 2 {
-    // A damaged table may keep level 0 from shrinking. Writers that waited for it would wait for ever.
-    const level0 = this.aside.size > 0 ? 0 : (this.#version.levels[0]?.length ?? 0)
+    const level0 = this.backlog
     if (this.#frozen.length >= limits.frozenMax || level0 >= limits.level0Stop) return 2
     return this.#frozen.length >= limits.frozenMax - 1 || level0 >= limits.level0Slow ? 1 : 0
   }

@@ -4,6 +4,7 @@
 import type { Emit } from '../base/events.ts'
 import { timers } from '../base/timers.ts'
 import type { Scheduler } from '../compaction/scheduler.ts'
+import { limits } from '../options/options.ts'
 import type { Turn } from '../read/turn.ts'
 import type { Tree } from '../tree/tree.ts'
 import type { Group } from './group.ts'
@@ -15,12 +16,21 @@ export interface BackpressureContext {
   readonly emit: Emit
 }
 
+/**
+ * The bytes per millisecond that writers may write while memtables wait for their flush, or while level 0 has too many
+ * tables. The rate falls with each further table, so it settles where compactions keep up, before writers have to stop.
+ */
+const rate = { flush: 400_000, level0: 60_000, perTable: 0.9 } as const
+const delayMsMax = 1000
+
 export class Backpressure {
   readonly #context: BackpressureContext
   /** Makes closing wait for a delayed group. */
   readonly #track: (work: Promise<unknown>) => void
   #isStalled = false
   #stalls = 0
+  /** When the bytes that were written under pressure are within the allowed rate. */
+  #paidUntilMs = 0
 
   constructor(context: BackpressureContext, track: (work: Promise<unknown>) => void) {
     this.#context = context
@@ -36,39 +46,53 @@ export class Backpressure {
     return this.#stalls
   }
 
+  /** Must be called for each written group, before `admit`. */
+  noteWritten(bytes: number): void {
+    const { tree } = this.#context
+    if (tree.pressure() !== 1) return
+    const excess = tree.backlog - limits.level0Slow
+    const bytesPerMs = excess < 0 ? rate.flush : rate.level0 * rate.perTable ** excess
+    const nowMs = timers.nowMs()
+    this.#paidUntilMs = Math.min(Math.max(this.#paidUntilMs, nowMs) + bytes / bytesPerMs, nowMs + delayMsMax)
+  }
+
   /** Resolves the promise of the group's writers, at once or later. */
   admit(group: Group): void {
+    const delay = this.#delay() ?? this.#context.turn.spend(group.weight)
+    if (delay === undefined) group.resolve()
+    else void delay.then(group.resolve)
+  }
+
+  /** The same for the writers that have waited for a sync. */
+  admitDurable(group: Group): void {
+    const delay = this.#delay()
+    if (delay === undefined) group.resolveDurable()
+    else void delay.then(group.resolveDurable)
+  }
+
+  #delay(): Promise<void> | undefined {
     const pressure = this.#context.tree.pressure()
     if (this.#isStalled && pressure < 2) this.#recover()
-    if (pressure === 2) this.#stall(group)
-    else if (pressure === 1) this.#slow(group)
-    else this.#resolve(group)
+    if (pressure === 0) return undefined
+    const delay = pressure === 2 ? this.#stall() : this.#slow()
+    if (delay !== undefined) this.#track(delay)
+    return delay
   }
 
-  #resolve(group: Group): void {
-    const pause = this.#context.turn.spend(group.weight)
-    if (pause === undefined) group.resolve()
-    else void pause.then(group.resolve)
+  #slow(): Promise<void> | undefined {
+    const ms = Math.floor(this.#paidUntilMs - timers.nowMs())
+    return ms < 1 ? undefined : new Promise((resolve) => timers.after(ms, resolve, true))
   }
 
-  // Delays each group by one millisecond. Callers that make many writes concurrently still reach a good rate.
-  #slow(group: Group): void {
-    timers.after(1, group.resolve, true)
-    this.#track(group.written)
-  }
-
-  #stall(group: Group): void {
+  async #stall(): Promise<void> {
     const { tree, scheduler, emit } = this.#context
     if (!this.#isStalled) {
       this.#isStalled = true
       this.#stalls++
       emit('stall', { reason: 'pressure', frozen: tree.frozen.length, level0: tree.version.levels[0]?.length ?? 0 })
     }
-    const over = scheduler.relief().then(() => {
-      if (this.#isStalled && tree.pressure() < 2) this.#recover()
-      group.resolve()
-    })
-    this.#track(over)
+    await scheduler.relief()
+    if (this.#isStalled && tree.pressure() < 2) this.#recover()
   }
 
   #recover(): void {

@@ -96,6 +96,7 @@ export class GroupWriter {
     const { log, tree, scheduler, idleMaintenance, memtableBytes: full, durability } = this.#context
     idleMaintenance.noteWrite()
     scheduler.yieldTo('writes')
+    this.backpressure.noteWritten(payloadBytes)
     this.counts.records++
     this.counts.operations += operations
     this.counts.payloadBytes += payloadBytes
@@ -117,7 +118,7 @@ export class GroupWriter {
       scheduler.yieldTo('syncs')
       const synced = log.sync(this.#writesAlone(group)).then(
         () => {
-          group.resolveDurable()
+          this.backpressure.admitDurable(group)
           if (isHeld) this.backpressure.admit(group)
         },
         (error: Error) => {
