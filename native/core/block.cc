@@ -92,6 +92,7 @@ Block::Found Block::GetTagged(Slice key, uint64_t hash, uint64_t seek_trailer, u
     const void* const hit = std::memchr(tags_ + from, TagOf(hash), tag_count_ - from);
     if (hit == nullptr) break;
     const auto entry = static_cast<uint32_t>(static_cast<const char*>(hit) - tags_);
+    PrefetchUpTo(entry);
     const uint32_t restart = entry / interval_;
     const uint32_t interval_end =
         restart + 1 < restarts_ ? restart_offset(restart + 1) : entries_end_;
@@ -103,16 +104,20 @@ Block::Found Block::GetTagged(Slice key, uint64_t hash, uint64_t seek_trailer, u
 }
 
 void Block::PrefetchEntry(uint64_t hash) const {
-  constexpr size_t kLineBytes = 64;
   if (tag_count_ == 0) return;
   const void* const hit = std::memchr(tags_, TagOf(hash), tag_count_);
-  if (hit == nullptr) return;
-  const auto entry = static_cast<uint32_t>(static_cast<const char*>(hit) - tags_);
-  const uint32_t offset = restart_offset(entry / interval_);
-  if (offset >= entries_end_) return;
-  for (size_t line = 0; line < 4; ++line) {
-    __builtin_prefetch(contents_.get() + std::min<size_t>(offset + line * kLineBytes, size_ - 1));
-  }
+  if (hit != nullptr) PrefetchUpTo(static_cast<uint32_t>(static_cast<const char*>(hit) - tags_));
+}
+
+// A lookup reads the entries from the restart to `entry`, and learns only from each one where the next
+// begins. Their places are estimated here, so that the waits for memory overlap.
+void Block::PrefetchUpTo(uint32_t entry) const {
+  constexpr size_t kLineBytes = 64, kShortEntryBytes = 160;
+  const size_t average = entries_end_ / tag_count_;
+  const size_t start = restart_offset(entry / interval_);
+  const size_t end = std::min(size_, start + (entry % interval_ + 1) * average + kLineBytes);
+  const size_t step = average <= kShortEntryBytes ? kLineBytes : average;
+  for (size_t at = start; at < end; at += step) __builtin_prefetch(contents_.get() + at);
 }
 
 Block::Found Block::Scan(uint32_t restart, uint32_t interval_end, Slice key, uint64_t seek_trailer,

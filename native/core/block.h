@@ -50,6 +50,7 @@ class Block {
   uint32_t entries_end() const { return entries_end_; }
 
  private:
+  void PrefetchUpTo(uint32_t entry) const;
   // Get with the hash index. kNextBlock: the index leads to no version of the key.
   Found GetTagged(Slice key, uint64_t hash, uint64_t seek_trailer, uint64_t* trailer,
                   Slice* value) const;

@@ -18,6 +18,20 @@ size_t CommonBytes(Slice a, Slice b) {
       a.begin());
 }
 
+constexpr uint32_t kLongRun = 16;
+
+// Narrows [*low, *high) to the words that equal `word`, or to the empty range where it belongs.
+void NarrowTo(const uint64_t* words, uint64_t word, uint32_t* low, uint32_t* high) {
+  *low += static_cast<uint32_t>(CountBelow(words + *low, *high - *low, word));
+  uint32_t end = *low;
+  while (end < *high && end - *low < 4 && words[end] == word) ++end;
+  if (end == *high || words[end] != word) {
+    *high = end;
+  } else if (word != ~uint64_t{0}) {
+    *high = end + static_cast<uint32_t>(CountBelow(words + end, *high - end, word + 1));
+  }
+}
+
 }  // namespace
 
 std::string ShortestSeparator(Slice last, Slice next) {
@@ -103,6 +117,7 @@ Status TableIndex::Parse(Slice section, uint64_t data_start, uint64_t data_end, 
     if (to < from || to - from <= kBlockTrailerBytes || to - from > UINT32_MAX) return malformed;
     if (uint64_t{index->ends_[i]} + kWord > index->ends_[i + 1]) return malformed;
   }
+  index->IndexRuns();
   return Status::Ok();
 }
 
@@ -110,15 +125,27 @@ uint64_t TableIndex::separator_trailer(uint32_t block) const {
   return DecodeFixed64(separators_ + ends_[block + 1] - kWord);
 }
 
-uint32_t TableIndex::Find(Slice key, uint64_t trailer) const {
-  const uint64_t prefix = KeyPrefix(key, common_);
-  auto low = static_cast<uint32_t>(CountBelow(prefixes_, blocks_, prefix));
-  if (low == blocks_ || prefixes_[low] != prefix || Compare(low, key, trailer) >= 0) return low;
-  uint32_t high = blocks_;
-  if (prefix != ~uint64_t{0}) {
-    high = static_cast<uint32_t>(CountBelow(prefixes_, blocks_, prefix + 1));
+Slice TableIndex::CommonOf(uint32_t low, uint32_t high) const {
+  const Slice first = separator_key(low);
+  return first.substr(0, CommonBytes(first, separator_key(high - 1)));
+}
+
+void TableIndex::IndexRuns() {
+  for (uint32_t low = 0, high = 0; low < blocks_; low = high) {
+    while (high < blocks_ && prefixes_[high] == prefixes_[low]) ++high;
+    if (high - low < kLongRun) continue;
+    inner_.resize(blocks_);
+    const Slice common = CommonOf(low, high);
+    for (uint32_t i = low; i < high; ++i) inner_[i] = KeyPrefix(separator_key(i), common);
   }
-  ++low;
+}
+
+uint32_t TableIndex::Find(Slice key, uint64_t trailer) const {
+  uint32_t low = 0, high = blocks_;
+  NarrowTo(prefixes_, KeyPrefix(key, common_), &low, &high);
+  if (high - low >= kLongRun && !inner_.empty()) {
+    NarrowTo(inner_.data(), KeyPrefix(key, CommonOf(low, high)), &low, &high);
+  }
   while (low < high) {
     const uint32_t middle = low + (high - low) / 2;
     if (Compare(middle, key, trailer) < 0) {

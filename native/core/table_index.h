@@ -47,8 +47,12 @@ class TableIndex {
   uint32_t Find(Slice key, uint64_t trailer) const;
   // Verifies that the separators ascend and that the prefixes match them. Takes O(n).
   Status Check() const;
+  size_t own_bytes() const { return inner_.size() * sizeof(uint64_t); }  // besides the section
 
  private:
+  void IndexRuns();
+  // What the separators [low, high) begin with.
+  Slice CommonOf(uint32_t low, uint32_t high) const;
   int Compare(uint32_t block, Slice key, uint64_t trailer) const {
     return CompareEntries(separator_key(block), separator_trailer(block), key, trailer);
   }
@@ -59,6 +63,9 @@ class TableIndex {
   const uint64_t* offsets_ = nullptr;
   const uint32_t* ends_ = nullptr;
   const char* separators_ = nullptr;
+  // For long runs of equal prefixes: KeyPrefix of each separator after the common start of its run.
+  // Such runs arise from keys like "user:0000…" in a table that also has other keys.
+  std::vector<uint64_t> inner_;
 };
 
 }  // namespace varve

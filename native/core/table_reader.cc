@@ -214,8 +214,8 @@ Status TableReader::DamagedBlock(uint32_t block) const {
 }
 
 size_t TableReader::pinned_bytes() const {
-  return properties_.index_bytes + properties_.filter_bytes + range_tombstones_.bytes() +
-         (cache_ == nullptr ? 0 : index_.blocks() * sizeof(void*));
+  return properties_.index_bytes + index_.own_bytes() + properties_.filter_bytes +
+         range_tombstones_.bytes() + (cache_ == nullptr ? 0 : index_.blocks() * sizeof(void*));
 }
 
 uint64_t TableReader::ApproximateOffset(Slice key) const {
