@@ -5,7 +5,7 @@
 // once.
 #pragma once
 
-#include <napi.h>
+#include <node_api.h>
 
 #include <memory>
 #include <string>

@@ -8,7 +8,7 @@
 // Thread safety: the environment's thread only.
 #pragma once
 
-#include <napi.h>
+#include <node_api.h>
 
 #include <memory>
 #include <unordered_map>

@@ -2,7 +2,7 @@
 // they are known.
 #pragma once
 
-#include <napi.h>
+#include <node_api.h>
 
 #include <string>
 

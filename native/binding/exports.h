@@ -1,7 +1,7 @@
 // The exported functions, one list for each file of the binding.
 #pragma once
 
-#include <napi.h>
+#include <node_api.h>
 
 #include <span>
 

@@ -10,7 +10,7 @@
 // references that it holds are never released on a lane.
 #pragma once
 
-#include <napi.h>
+#include <node_api.h>
 
 #include <memory>
 #include <utility>

@@ -4,7 +4,7 @@
 // Short keys are stored in the object itself, so a lookup allocates no memory.
 #pragma once
 
-#include <napi.h>
+#include <node_api.h>
 
 #include <memory>
 #include <string>

@@ -3,7 +3,7 @@
 // Thread safety: the environment's thread only.
 #pragma once
 
-#include <napi.h>
+#include <node_api.h>
 
 #include <functional>
 #include <memory>

@@ -4,7 +4,7 @@
 // Reading a property may run JavaScript (a getter), so values are copied instead of borrowed.
 #pragma once
 
-#include <napi.h>
+#include <node_api.h>
 
 #include <memory>
 #include <string>

@@ -4,7 +4,7 @@
 // Thread safety: Push may be called from any thread, everything else on the environment's thread.
 #pragma once
 
-#include <napi.h>
+#include <node_api.h>
 
 #include <memory>
 #include <mutex>

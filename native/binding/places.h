@@ -2,7 +2,7 @@
 // is given by its offset and length, so that JavaScript need not create an object for it.
 #pragma once
 
-#include <napi.h>
+#include <node_api.h>
 
 #include "binding/arguments.h"
 #include "binding/keys.h"

@@ -1,7 +1,7 @@
 // LookupScratch: memory for reads of many keys, which is reused from call to call.
 #pragma once
 
-#include <napi.h>
+#include <node_api.h>
 
 #include <array>
 #include <cstring>

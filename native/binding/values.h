@@ -4,7 +4,7 @@
 // Bytes and typed arrays are borrowed: they are valid until JavaScript runs again.
 #pragma once
 
-#include <napi.h>
+#include <node_api.h>
 
 #include <cmath>
 #include <cstdint>

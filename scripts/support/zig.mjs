@@ -30,7 +30,7 @@ function run(command, args) {
 }
 
 // Parsing these headers takes most of the time of each compilation, so they are precompiled once.
-const commonHeaders = ['algorithm', 'atomic', 'functional', 'map', 'memory', 'mutex', 'string', 'vector', 'napi.h']
+const commonHeaders = ['algorithm', 'atomic', 'functional', 'map', 'memory', 'mutex', 'string', 'vector', 'node_api.h']
 
 /** Precompiles the common headers. Returns the flags that use the result. */
 async function precompile(command, flags, os, folder) {
