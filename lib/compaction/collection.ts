@@ -4,35 +4,15 @@
 // A value becomes garbage when a compaction drops its reference, and that compaction adds its size to `garbageBytes` of
 // the file. These sums only choose the files: the collection itself looks for the reference of each value.
 
-import {
-  bytesOf,
-  keyLevelsOf,
-  liveBytesOf,
-  type TableFile,
-  type Version,
-  valueFilesOf,
-  valueLevel
-} from '../tree/version.ts'
+import { garbageShareOf, shareOf } from '../tree/garbage.ts'
+import { keyLevelsOf, liveBytesOf, type TableFile, type Version, valueFilesOf, valueLevel } from '../tree/version.ts'
 import type { Compaction } from './picker.ts'
 
-/**
- * The garbage that value files may hold, as a share of the rest of the database. Under random overwrites, a smaller
- * share means that more live values are copied. The upper levels hide up to another ninth.
- */
-export const garbageMax = { busy: 0.34, idle: 0.1, diskFull: 0.01 } as const
 /** A file with this share of garbage is so cheap to collect that the other files do not matter. */
 const cheapShare = 0.8
 /** So many small files in a row are merged. A file is small if that many of it fit into an output. */
 const smallFiles = 8
 const filesMax = 64
-
-const shareOf = ({ garbageBytes = 0, valueBytes = 1 }: TableFile): number => Math.min(1, garbageBytes / valueBytes)
-
-/** The garbage of the value files, as a share of the rest of the database. */
-export function garbageShareOf(version: Version): number {
-  const garbage = valueFilesOf(version).reduce((sum, file) => sum + shareOf(file) * file.fileBytes, 0)
-  return garbage === 0 ? 0 : garbage / Math.max(1, bytesOf(version.levels.flat()) - garbage)
-}
 
 export interface CollectionLimits {
   /** One of `garbageMax`. */

@@ -6,17 +6,19 @@
 // consists of level 0 and one other level, which minimises rewriting and space.
 
 import { limits } from '../options/options.ts'
+import { garbageBacklogOf, garbageMax } from '../tree/garbage.ts'
 import {
   bytesOf,
   keyLevelsOf,
   overlaps,
+  referredBytesOf,
   spanOf,
   type TableFile,
   type Version,
   valueLevel,
   weightOf
 } from '../tree/version.ts'
-import { garbageMax, garbageShareOf, pickCollection } from './collection.ts'
+import { pickCollection } from './collection.ts'
 import { type Compaction, outputBytesOf, type Picker, type PickerOptions, valueFileBytesOf } from './picker.ts'
 import { type Garbage, isLevel0Worth, nextExpiryMs, pickGarbage } from './reclaim.ts'
 
@@ -108,12 +110,9 @@ function pickTable(version: Version, busy: ReadonlySet<number>, level: number): 
   }
 }
 
-// Garbage beyond its limit takes precedence over level 0 until that slows the writers down, but never until it stops
-// them. A score of 1 stands for a level at its limit.
-function collectionScoreOf(version: Version): number {
-  const most = (limits.level0Slow + limits.level0Stop) / 2 / limits.level0Trigger
-  return Math.min(most, 1 + 50 * Math.max(0, garbageShareOf(version) - garbageMax.busy))
-}
+// References are cheap to merge, and each one that waits may hide a large value below it. So their values count several
+// times towards the limit of their level.
+const heldBy = (tables: readonly TableFile[]): number => bytesOf(tables) + 3 * referredBytesOf(tables)
 
 export class LeveledPicker implements Picker {
   readonly #options: PickerOptions
@@ -134,11 +133,15 @@ export class LeveledPicker implements Picker {
     const level0 = (version.levels[0]?.length ?? 0) / limits.level0Trigger
     if (level0 >= 1) scores.push({ level: 0, score: level0 })
     for (let level = 1; level < lastLevel; level++) {
-      const held = weightOf(version.levels[level] ?? [])
+      const held = heldBy(version.levels[level] ?? [])
       const score = held / Math.max(1, bytes[level] ?? Number.POSITIVE_INFINITY)
       if (held > 0 && score > 1) scores.push({ level, score })
     }
-    scores.push({ level: valueLevel, score: collectionScoreOf(version) })
+    // Merges come first, because they reveal garbage, unless the garbage already slows the writers down.
+    scores.push({
+      level: valueLevel,
+      score: garbageBacklogOf(version, this.#options.memtableBytes) / limits.level0Slow
+    })
     scores.sort((a, b) => b.score - a.score)
     const fits = (picked: Compaction | undefined): picked is Compaction =>
       picked !== undefined && outputBytesOf(picked) <= spaceBytes

@@ -52,9 +52,9 @@ export class Pacing {
   // A compaction speeds up as the backlog approaches the point at which writers would have to wait for it.
   #pace(rest: number): void {
     this.#granted = rest
-    const { version, frozen } = this.#tree
+    const { frozen } = this.#tree
     const { level0Trigger } = limits
-    const backlog = (version.levels[0]?.length ?? 0) / level0Trigger
+    const backlog = this.#tree.backlog / level0Trigger
     const next = frozen.length > 1 ? 0 : Math.round(rest * Math.min(1, Math.max(0, 2 - backlog)))
     if (this.#job === undefined || next === this.#restUs) return
     if (next > restUs.writes && this.#restUs <= restUs.writes) this.yields++

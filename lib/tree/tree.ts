@@ -14,6 +14,7 @@ import type { VarveError } from '../base/errors.ts'
 import { join, tableName } from '../disk/files.ts'
 import { outcome } from '../disk/jobs.ts'
 import { limits } from '../options/options.ts'
+import { garbageBacklogOf } from './garbage.ts'
 import {
   applyEdit,
   bytesOf,
@@ -67,6 +68,7 @@ export class Tree {
   #memtable: native.Memtable
   #frozen: readonly FrozenMemtable[] = []
   #viewNumber = 0
+  #garbageBacklog = 0
 
   constructor(
     options: TreeOptions,
@@ -208,6 +210,7 @@ export class Tree {
   #publish(): void {
     const { engine, memoryBytes, blockCacheBytes, memtableBytes } = this.#options
     this.#viewNumber++
+    this.#garbageBacklog = garbageBacklogOf(this.#version, memtableBytes)
     this.showTo(engine)
     const taken = this.pinnedBytes() + memtableBytes * (1 + this.#frozen.length)
     native.setCacheBytes(engine, Math.max(1 << 20, Math.min(blockCacheBytes, memoryBytes - taken)))
@@ -244,10 +247,10 @@ export class Tree {
     }))
   }
 
-  /** The number of tables on level 0 that delay writers. */
+  /** The work that compactions are behind with, in tables of level 0. */
   get backlog(): number {
     // A damaged table may keep level 0 from shrinking. Writers that waited for it would wait for ever.
-    return this.aside.size > 0 ? 0 : (this.#version.levels[0]?.length ?? 0)
+    return this.aside.size > 0 ? 0 : Math.max(this.#version.levels[0]?.length ?? 0, this.#garbageBacklog)
   }
 
   /** The backpressure on writers: 0 none, 1 slow them down, 2 let them wait. */

@@ -1,8 +1,10 @@
 // The rules for choosing compactions, checked on random versions.
 import { describe, expect, test } from 'vitest'
-import { garbageMax, pickCollection, pickWanted } from '../../lib/compaction/collection.ts'
+import { pickCollection, pickWanted } from '../../lib/compaction/collection.ts'
 import { LeveledPicker, pickManual } from '../../lib/compaction/leveled.ts'
 import { type Compaction, outputBytesOf } from '../../lib/compaction/picker.ts'
+import { limits as levelLimits } from '../../lib/options/options.ts'
+import { garbageBacklogOf, garbageMax } from '../../lib/tree/garbage.ts'
 import { emptyVersion, overlaps, type TableFile, type Version } from '../../lib/tree/version.ts'
 import { seedOf } from '../support/campaign.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
@@ -280,6 +282,14 @@ describe('a collection', () => {
 
   test('on request takes the first wanted file and its wanted neighbours', () => {
     expect(filesOf(pickWanted(withGarbage([0, 0, 0, 0, 0]), new Set([1, 2, 4]), 9000))).toEqual([1, 2])
+  })
+
+  test('that falls behind slows writers down, but does not stop them or affect a small database', () => {
+    const backlog = (garbage: number, memtableBytes = 1) => garbageBacklogOf(withGarbage([garbage]), memtableBytes)
+    expect(backlog(240)).toBe(0)
+    expect(backlog(300)).toBeGreaterThan(levelLimits.level0Slow)
+    expect(backlog(1000)).toBeLessThan(levelLimits.level0Stop)
+    expect(backlog(1000, 500)).toBeLessThan(levelLimits.level0Slow)
   })
 
   const leveled = new LeveledPicker({ memtableBytes: 2000, tableBytes: 2000 })

@@ -66,5 +66,33 @@ TEST(TableIndexTest, SeparatorsAreShortAndBetween) {
   EXPECT_EQ(ShortestSeparator("", "a"), "");
 }
 
+TEST(TableIndexTest, FindsKeysWithLongCommonStarts) {
+  std::vector<std::string> keys, separators;
+  for (const std::string& start :
+       {std::string("a"), std::string("user:00000000"), std::string("user:0000000000000000000"),
+        std::string(9, '\xff')}) {
+    for (int i = 0; i < 200; ++i) keys.push_back(start + std::to_string(i * 37));
+  }
+  std::sort(keys.begin(), keys.end());
+  TableIndexBuilder builder;
+  for (size_t i = 1; i + 1 < keys.size(); i += 3) {
+    builder.Add(100 * separators.size(), keys[i], kTrailerLast);
+    separators.push_back(keys[i]);
+  }
+  std::string section;
+  ASSERT_OK(builder.Finish(100 * separators.size(), &section));
+  TableIndex index;
+  ASSERT_OK(TableIndex::Parse(section, 0, 100 * separators.size(), &index));
+  EXPECT_GT(index.own_bytes(), 0u);
+  for (const std::string& whole : keys) {
+    for (size_t size = 0; size <= whole.size(); ++size) {
+      const std::string key = whole.substr(0, size);
+      const auto found = std::lower_bound(separators.begin(), separators.end(), key);
+      ASSERT_EQ(index.Find(key, kTrailerFirst), static_cast<uint32_t>(found - separators.begin()))
+          << key;
+    }
+  }
+}
+
 }  // namespace
 }  // namespace varve

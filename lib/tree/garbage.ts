@@ -1,0 +1,34 @@
+// How much garbage the value files hold, and how much they may hold.
+
+import { limits } from '../options/options.ts'
+import { bytesOf, type TableFile, type Version, valueFilesOf } from './version.ts'
+
+/**
+ * The garbage that value files may hold, as a share of the rest of the database. Under random overwrites, a smaller
+ * share means that more live values are copied. Values that newer ones in the upper levels hide are not counted yet.
+ */
+export const garbageMax = { busy: 0.33, idle: 0.1, diskFull: 0.01 } as const
+
+export const shareOf = ({ garbageBytes = 0, valueBytes = 1 }: TableFile): number =>
+  Math.min(1, garbageBytes / valueBytes)
+
+function sizesOf(version: Version): { garbage: number; rest: number } {
+  const garbage = valueFilesOf(version).reduce((sum, file) => sum + shareOf(file) * file.fileBytes, 0)
+  return { garbage, rest: Math.max(1, bytesOf(version.levels.flat()) - garbage) }
+}
+
+/** The garbage of the value files, as a share of the rest of the database. */
+export function garbageShareOf(version: Version): number {
+  const { garbage, rest } = sizesOf(version)
+  return garbage / rest
+}
+
+/**
+ * The garbage beyond the limit, as the number of tables on level 0 that would delay writers as much. They are slowed down
+ * from a twentieth of a large database on, but never stopped.
+ */
+export function garbageBacklogOf(version: Version, memtableBytes: number): number {
+  const { garbage, rest } = sizesOf(version)
+  const unit = Math.max(memtableBytes, rest / 20 / limits.level0Slow)
+  return Math.min(2 * limits.level0Slow, Math.max(0, garbage - garbageMax.busy * rest) / unit)
+}
