@@ -13,6 +13,7 @@ export interface BackpressureContext {
   readonly tree: Tree
   readonly scheduler: Scheduler
   readonly turn: Turn
+  readonly memtableBytes: number
   readonly emit: Emit
 }
 
@@ -21,6 +22,8 @@ export interface BackpressureContext {
  * tables. The rate falls with each further table, so it settles where compactions keep up, before writers have to stop.
  */
 const rate = { flush: 400_000, level0: 60_000, perTable: 0.9 } as const
+/** The time for the syncs of a flush, however small the memtable is. */
+const flushMsMin = 8
 const delayMsMax = 1000
 
 export class Backpressure {
@@ -48,10 +51,11 @@ export class Backpressure {
 
   /** Must be called for each written group, before `admit`. */
   noteWritten(bytes: number): void {
-    const { tree } = this.#context
+    const { tree, memtableBytes } = this.#context
     if (tree.pressure() !== 1) return
     const excess = tree.backlog - limits.level0Slow
-    const bytesPerMs = excess < 0 ? rate.flush : rate.level0 * rate.perTable ** excess
+    const most = Math.min(excess < 0 ? rate.flush : rate.level0, memtableBytes / flushMsMin)
+    const bytesPerMs = most * rate.perTable ** Math.max(0, excess)
     const nowMs = timers.nowMs()
     this.#paidUntilMs = Math.min(Math.max(this.#paidUntilMs, nowMs) + bytes / bytesPerMs, nowMs + delayMsMax)
   }

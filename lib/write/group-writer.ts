@@ -23,7 +23,6 @@ export interface GroupWriterContext extends BackpressureContext {
   readonly idleMaintenance: IdleMaintenance
   readonly health: Health
   readonly durability: Durability
-  readonly memtableBytes: number
   readonly clock: () => number
 }
 

@@ -20,7 +20,7 @@ function msFor(level0: number, groups: number, bytes: number): number {
     return 0 as never
   })
   const tree = { pressure: () => 1, backlog: level0 }
-  const backpressure = new Backpressure({ tree, turn: { spend() {} } } as never, () => {})
+  const backpressure = new Backpressure({ tree, memtableBytes: 16 << 20, turn: { spend() {} } } as never, () => {})
   for (let i = 0; i < groups; i++) {
     backpressure.noteWritten(bytes)
     backpressure.admit(newGroup())
