@@ -62,6 +62,7 @@ class Filling {
       const value = noise(this.counts.puts++, 200 + below(3000))
       if (await this.#refusedFor(this.db.put(key, value))) break
       this.model.set(key, value)
+      await this.letCatchUp()
       if (below(50) === 0) await this.check(2)
     }
     this.counts.refused++
@@ -94,6 +95,11 @@ class Filling {
 
   sleep(ms: number): Promise<void> {
     return this.machine.run(new Promise((resolve) => setTimeout(resolve, ms)))
+  }
+
+  /** The machine runs flushes only while the test waits for something. */
+  async letCatchUp(): Promise<void> {
+    if (this.db.health === 'slowed') await this.sleep(1)
   }
 
   /** Waits up to a minute until puts are accepted again. */
@@ -181,6 +187,7 @@ test('on a full disk, value files are collected within the reserve for little ga
     const [key, value] = [`${i % 14}.${i}`, noise(i, 1000)]
     await machine.run(db.put(key, value))
     model.set(key, value)
+    await filling.letCatchUp()
   }
   const before = db.stats().values.bytes
   await machine.run(db.deleteRange({ prefix: '5.' }))
