@@ -55,14 +55,14 @@ class Filling {
   }
 
   /** Puts until one is refused. */
-  async fill(): Promise<void> {
+  async fill({ isCalm = false } = {}): Promise<void> {
     const { below } = this.#draws
     for (;;) {
       const key = `key${below(2000)}`
       const value = noise(this.counts.puts++, 200 + below(3000))
       if (await this.#refusedFor(this.db.put(key, value))) break
       this.model.set(key, value)
-      await this.letCatchUp()
+      if (isCalm) await this.letCatchUp()
       if (below(50) === 0) await this.check(2)
     }
     this.counts.refused++
@@ -99,7 +99,7 @@ class Filling {
 
   /** The machine runs flushes only while the test waits for something. */
   async letCatchUp(): Promise<void> {
-    if (this.db.health === 'slowed') await this.sleep(1)
+    if (this.db.stats().memory.frozen > 0) await this.sleep(1)
   }
 
   /** Waits up to a minute until puts are accepted again. */
@@ -208,7 +208,7 @@ describe('a database that is stopped by a full disk', () => {
     }
     const options = { limits: { diskReserveBytes: 400 << 10 }, events: { stall: note, recovered: note, health: note } }
     const filling = await Filling.open(2 << 20, options)
-    await filling.fill()
+    await filling.fill({ isCalm: true })
     // The space of the recycled segments is not enough.
     native.memoryCapacity(filling.machine.fs, filling.capacity - (200 << 10))
     return { filling, events, options, machine: filling.machine, db: filling.db }
