@@ -47,10 +47,14 @@ describe('over three members', () => {
     expect((await client.status()).role).toBe('LEADER')
   })
 
-  test('when leaders are lost, only the outcome of sent writes is unknown, and no write is executed twice', async () => {
+  test('without sessions, lost leaders leave only sent writes unknown, and none is executed twice', async () => {
     const group = await servedGroup(seed)
     const random = randomOf(seed)
-    const clients = [await clientOf(addressesOf(group)), await clientOf(addressesOf(group), { poolSize: 1 })]
+    const plain = { exactlyOnce: false }
+    const clients = [
+      await clientOf(addressesOf(group), plain),
+      await clientOf(addressesOf(group), { ...plain, poolSize: 1 })
+    ]
     let acknowledged = 0
     let unknown = 0
     let left = 400
