@@ -2,6 +2,7 @@
 import { Command } from 'commander'
 import type { ClientFlags } from './support/address.ts'
 import { addClientFlags, withClient } from './support/address.ts'
+import { writeDirectly } from './support/direct-write.ts'
 import { examples, print, printJson } from './support/output.ts'
 
 export const delCommand = (): Command =>
@@ -11,7 +12,7 @@ export const delCommand = (): Command =>
     .addHelpText('after', examples('varve del hello', 'varve del hello --json'))
     .action((key: string, flags: ClientFlags) =>
       withClient(flags, async (client) => {
-        await client.call('DEL', key)
+        await writeDirectly(client, 'DEL', key)
         if (flags.json) printJson({ ok: true, key })
         else print('OK')
       })

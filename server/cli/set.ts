@@ -2,6 +2,7 @@
 import { Command } from 'commander'
 import type { ClientFlags } from './support/address.ts'
 import { addClientFlags, withClient } from './support/address.ts'
+import { writeDirectly } from './support/direct-write.ts'
 import { examples, print, printJson } from './support/output.ts'
 
 export const setCommand = (): Command =>
@@ -19,7 +20,7 @@ export const setCommand = (): Command =>
     )
     .action((key: string, value: string, flags: ClientFlags) =>
       withClient(flags, async (client) => {
-        await client.call('SET', key, value)
+        await writeDirectly(client, 'SET', key, value)
         if (flags.json) printJson({ ok: true, key })
         else print('OK')
       })

@@ -1,0 +1,16 @@
+// Writes at the member that the user has named. A follower refuses, unless it has `cluster.writes: forward`.
+import type { RequestPart } from '../../protocol/resp-requests.ts'
+import { isReplyError, type Wire } from './wire.ts'
+
+export async function writeDirectly(wire: Wire, ...request: readonly RequestPart[]): Promise<void> {
+  // If this fails for a reason that matters, the write fails too.
+  wire.call('CLIENT', 'CAPA', 'redirect').catch(() => undefined)
+  try {
+    await wire.call(...request)
+  } catch (error) {
+    if (isReplyError(error) && error.word === 'REDIRECT') {
+      error.message = `READONLY This member is a follower. The leader is ${error.message.split(' ').at(-1)}.`
+    }
+    throw error
+  }
+}
