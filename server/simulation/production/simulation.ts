@@ -67,6 +67,7 @@ export type ProductionOutcome = Outcome<ProductionTotals, ProductionFaultKind>
 const acknowledgedMin = 30
 const faultsMin = 8
 const searchStepsMax = 100_000
+const joinUnderLoadMsMax = 29_000
 // Share of the steps in which faults happen.
 const faultyShare = 0.7
 const phaseMsMax = 30_000
@@ -196,14 +197,19 @@ class Run {
     const cluster = this.#cluster
     const completedThen = clients.completedMin
     const appliedThen = cluster.appliedLast
-    await this.#until(
-      'a cluster that is well again',
-      () =>
-        cluster.leader !== undefined &&
-        !this.#faults.turnover.isBusy &&
-        clients.completedMin > completedThen &&
-        cluster.nodes.every(({ applied }) => applied >= appliedThen)
-    )
+    const isServing = (): boolean =>
+      cluster.leader !== undefined &&
+      clients.completedMin > completedThen &&
+      cluster.nodes.every(({ applied }) => applied >= appliedThen)
+    const isWell = (): boolean => isServing() && !this.#faults.turnover.isBusy
+    const lateMs = this.#scheduler.nowMs + joinUnderLoadMsMax
+    await this.#until('a cluster that is well again', () => isWell() || (isServing() && this.#scheduler.nowMs > lateMs))
+    if (isWell()) return
+    // Some seeds give a learner a link that is slower than the writes, or keep less log than is written during a
+    // snapshot. It must not be promoted then, but it has to be once the writes pause.
+    clients.readsOnly = true
+    await this.#until('a finished change of members without writes', isWell)
+    clients.readsOnly = false
   }
 
   async #darken(): Promise<void> {
