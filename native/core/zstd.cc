@@ -6,6 +6,8 @@
 #define ZSTD_DEPS_NEED_MATH64
 #define FSE_STATIC_LINKING_ONLY
 #define XXH_INLINE_ALL
+// The library declares the functions of AddressSanitizer without C linkage, so they would not link.
+#define ZSTD_ASAN_DONT_POISON_WORKSPACE
 #if defined(__GNUC__)
 #pragma GCC diagnostic ignored "-Wunused-function"
 #pragma GCC diagnostic ignored "-Wunused-parameter"
