@@ -46,12 +46,10 @@ describe('simulation of production code', () => {
       sum = add(sum, await checkedRun({ seed, steps }))
       if (isLong && (seed - first) % 50 === 49) console.log(`${seed - first + 1} seeds: ${JSON.stringify(sum)}`)
     }
-    // With few seeds there may be no run that installed a snapshot or collected value files, so more are tried.
-    // Even some seeds of the class `snapshots` install none.
+    // Few seeds may lack one of the events, so more are tried.
+    const lacksEvent = (): boolean => sum?.collections === 0 || counted.some((name) => sum?.[name] === 0)
     let runs = seeds
-    for (; (sum?.snapshots === 0 || sum?.collections === 0) && runs < seeds + 30; runs++) {
-      sum = add(sum, await checkedRun({ seed: first + runs, steps, seedClass: 'snapshots' }))
-    }
+    for (; lacksEvent() && runs < seeds + 100; runs++) sum = add(sum, await checkedRun({ seed: first + runs, steps }))
     console.log(`simulation of ${runs} seeds of production code: ${JSON.stringify(sum)}`)
     report('simulation of production', { seeds: runs, steps, violations: 0, totals: sum })
     // Each event must happen at least once, however few seeds are run.
