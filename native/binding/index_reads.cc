@@ -102,7 +102,8 @@ napi_value FirstValue(napi_env env, napi_callback_info info) {
   page.values_capacity = sizeof value;
   page.sizes = sizes;
   page.entries_max = 1;
-  const Status status = Scan(engine->view(), std::move(options)).Fill(ReadTier::kNoWait, &page);
+  Scan scan(engine->view(), std::move(options));
+  const Status status = scan.Fill(ReadTier::kNoWait, &page);
   if (!status.ok() && !status.IsWouldBlock()) return Throw(env, status);
   if (page.entries == 0) return MakeInteger(env, page.done ? kMissing : kWouldBlock);
   return MakeKey(env, Slice(value, page.values_bytes));

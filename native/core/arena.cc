@@ -26,7 +26,7 @@ class SpareBlocks {
   char* Take(size_t size) {
     if (size == kBlockBytes) {
       const std::lock_guard lock(mutex_);
-      if (count_ > 0) return blocks_[--count_];
+      if (count_ > 0) return std::exchange(blocks_[--count_], nullptr);
     }
     return static_cast<char*>(::operator new(sizeof(Link) + size, std::nothrow));
   }

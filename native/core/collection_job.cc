@@ -38,11 +38,8 @@ std::vector<Place> ListValues(const Tables& files) {
 // key order read no block twice.
 class References {
  public:
-  explicit References(const Tables& run) : run_(run) {
-    TableReader::CursorOptions options;
-    options.fill_cache = false;
-    cursor_ = NewLevelCursor(run, options);
-  }
+  explicit References(const Tables& run)
+      : run_(run), cursor_(NewLevelCursor(run, {.fill_cache = false})) {}
 
   // REQUIRES: keys come in key order.
   Status Find(const LookupKey& key, bool* is_found) {
