@@ -9,7 +9,7 @@ export async function writeDirectly(wire: Wire, ...request: readonly RequestPart
     await wire.call(...request)
   } catch (error) {
     if (isReplyError(error) && error.word === 'REDIRECT') {
-      error.message = `READONLY This member is a follower. The leader is ${error.message.split(' ').at(-1)}.`
+      error.message = `READONLY You can't write against a read only replica. The leader is ${error.message.split(' ').at(-1)}.`
     }
     throw error
   }
