@@ -17,15 +17,35 @@ export const directory = '/data'
 const idleTurnsMax = 50
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
+/** Each reading advances the clock, so that long work still yields to the event loop. */
+const msPerReading = 1 / 32
+
+/** How many calls of the engine wait for the next turn of the event loop. */
+let yields = 0
+const { nextTurn } = timers
+timers.nextTurn = (call) => {
+  yields++
+  nextTurn(() => {
+    yields--
+    call()
+  })
+}
+
 /** Replaces the timers by fake ones that a Machine advances. Called once per test file; vi.useRealTimers ends it. */
 export function useMachineTime(): void {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
-  // The timers of the engine are replaced by the fake ones too.
+  // The engine yields and delays writers by its clock, so that is replaced together with its timers.
+  let clockMs = Math.ceil(timers.nowMs())
+  const nowMs = (): number => (clockMs += msPerReading)
   const after: Timers['after'] = (ms, call, keepsAlive = false) => {
-    const timer = setTimeout(call, ms)
+    const dueMs = clockMs + ms
+    const timer = setTimeout(() => {
+      clockMs = Math.max(clockMs, dueMs)
+      call()
+    }, ms)
     return keepsAlive ? timer : timer.unref()
   }
-  Object.assign(timers, { after, cancel: (timer: NodeJS.Timeout | undefined) => clearTimeout(timer) })
+  Object.assign(timers, { nowMs, after, cancel: (timer: NodeJS.Timeout | undefined) => clearTimeout(timer) })
 }
 
 /** Thrown by `run` when the work cannot end: there is no job and no timer left, or there were too many timers. */
@@ -80,12 +100,13 @@ export class Machine {
     return worked
   }
 
-  /** Runs one task of each executor and everything that follows from it. Returns false if there was none. */
+  /** Runs one task of each executor and everything that follows from it. Returns false if there was no work. */
   async advance(): Promise<boolean> {
     const worked = this.#step()
     settleJobs()
+    const hasYielded = yields > 0
     await turn()
-    return worked
+    return worked || hasYielded || yields > 0
   }
 
   /** Runs jobs, and timers when there are no jobs, until the work ends. Throws Waits if it never does. */
@@ -97,11 +118,8 @@ export class Machine {
     work.then(note, note)
     let timers = 0
     for (let idle = 0; !over; ) {
-      const worked = this.#step()
-      settleJobs()
-      await turn()
-      if (worked) idle = 0
-      else if (!over && ++idle > 2 && vi.getTimerCount() > 0) {
+      if (await this.advance()) idle = 0
+      else if (!over && ++idle > 2 && vi.isFakeTimers() && vi.getTimerCount() > 0) {
         if (++timers > timersMax) throw new Waits(`It still waits after ${timers} timers.`)
         vi.advanceTimersToNextTimer()
         idle = 0
