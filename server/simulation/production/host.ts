@@ -113,7 +113,8 @@ export class Host {
     }
     work.then(note, note)
     for (let idle = 0; ; idle++) {
-      if (this.step()) idle = 0
+      // No task may be left behind: closing a database releases its executor, and a job on that would never end.
+      while (this.step()) idle = 0
       await this.#context.time.settle()
       if (isOver) return work
       if (idle > idleMax) throw new Violation('liveness', 'A database that is opened or closed waits for ever.')
