@@ -3,12 +3,10 @@
 //
 // A process starts by opening its directory, which takes virtual time, and ends by a power cut, a kill or a disk
 // failure. Events that were scheduled for one process do not reach the next one. A paused process does nothing and
-// handles everything that arrived when it resumes. The file is long because each kind of event has to pass these rules.
+// handles everything that arrived when it resumes.
 import type { FlushedState } from '../../../lib/replica/member.ts'
 import { becomeMember, type Member, openMember } from '../../../lib/replica/member.ts'
-import { emptyMembership } from '../../raft/core/membership.ts'
 import type { InstallSnapshot, LogIndex, NodeId, PeerMessage, SoftState, Status } from '../../raft/core/types.ts'
-import type { StoredMembership } from '../../raft/member/log.ts'
 import { ClusterMember } from '../../raft/member/member.ts'
 import { Excluded } from '../../raft/member/membership/exclusion.ts'
 import { storedOf } from '../../raft/member/membership/roster.ts'
@@ -17,25 +15,22 @@ import type { Command } from '../machine.ts'
 import type { Answer } from '../node.ts'
 import type { Random } from '../random.ts'
 import type { Scheduler } from '../scheduler.ts'
-import type { Trace } from '../trace.ts'
 import { Violation } from '../violation.ts'
 import { leavesReceipt, perform, receiptOf } from './commands.ts'
 import type { Host } from './host.ts'
 import { type PeersContext, SimulatedPeers } from './peers.ts'
 import { Promises } from './promises.ts'
-import type { NodeSettings } from './settings.ts'
-import { receiveTables, type ShippedVersion, shippedOf } from './shipping.ts'
+import { configOf, type NodeSettings } from './settings.ts'
+import type { ShippedVersion } from './shipping.ts'
+import { Transfers, type TransfersContext } from './transfers.ts'
 
 /** Shared by all nodes of a run. */
-export interface NodeContext extends PeersContext {
+export interface NodeContext extends PeersContext, TransfersContext {
   readonly scheduler: Scheduler
-  readonly trace: Trace
   readonly settings: NodeSettings
   readonly events: { compaction(detail: { readonly reason: string }): void }
   send(messages: readonly PeerMessage[]): void
   sendPeerMessage(from: NodeId, to: NodeId, message: Buffer): void
-  /** Resolves when the peer has the snapshot and is about to install it. */
-  ship(message: InstallSnapshot, version: ShippedVersion): Promise<void>
   leads(id: NodeId, status: Status): void
   applied(id: NodeId, applied: FlushedState): void
   acknowledged(receipt: string): void
@@ -76,8 +71,7 @@ export class ProductionNode {
   #opening: Promise<Member> | undefined
   #member: Member | undefined
   #store: ClusterMember | undefined
-  #isReceiving = false
-  #isSendingTables = false
+  #transfers: Transfers | undefined
   #notedIndex = 0
 
   constructor(id: NodeId, host: Host, context: NodeContext, random: Random) {
@@ -155,8 +149,7 @@ export class ProductionNode {
     this.#life++
     this.#isRunning = false
     this.#isPaused = false
-    this.#isReceiving = false
-    this.#isSendingTables = false
+    this.#transfers = undefined
     this.#inbox = []
     this.#opening = undefined
     this.#member = undefined
@@ -224,49 +217,14 @@ export class ProductionNode {
   }
 
   /** Receives the tables of another node. Resolves when the node is about to install them. */
-  async receiveSnapshot(message: InstallSnapshot, shipped: ShippedVersion): Promise<void> {
-    const [life, member, store] = [this.#life, this.#member, this.#store]
-    const isTaken = this.#isReceiving || store?.isInstalling === true
-    if (member === undefined || store === undefined || isTaken) throw new Error('It cannot take a snapshot.')
-    this.#isReceiving = true
-    store.receiving(true)
-    try {
-      this.host.wake()
-      const incoming = await receiveTables(member, this.host, shipped)
-      if (life !== this.#life) throw new Error('Its process is gone.')
-      this.#context.trace.note('snapshot', this.id, incoming.flushed.index)
-      const isTaken = await store.takeTables(incoming)
-      this.#later(0, () => {
-        this.#endReceiving(store)
-        if (!isTaken) store.receive([{ ...message, snapshot: { ...message.snapshot, ref: incoming } }])
-      })
-    } catch (error) {
-      if (life === this.#life) this.#endReceiving(store)
-      throw error
-    }
-  }
-
-  #endReceiving(store: ClusterMember): void {
-    this.#isReceiving = false
-    store.receiving(false)
+  receiveSnapshot(message: InstallSnapshot, shipped: ShippedVersion): Promise<void> {
+    if (this.#transfers === undefined) return Promise.reject(new Error('It cannot take a snapshot.'))
+    return this.#transfers.receive(message, shipped)
   }
 
   /** Sends the tables to a node that has to replace its own. If this fails, the node asks again. */
   sendTables(to: NodeId, index: LogIndex): void {
-    this.#now(() => {
-      const [life, store, member] = [this.#life, this.#store, this.#member]
-      if (store?.leadership.isReady !== true || store.isDamaged || member === undefined || this.#isSendingTables) return
-      this.#isSendingTables = true
-      const { term } = store.raftStatus
-      const snapshot = { index, term, membership: emptyMembership, ref: undefined }
-      const sending = member
-        .flush()
-        .then(() => this.#sendSnapshot(member, { kind: 'snapshot', to, from: this.id, term, snapshot }))
-      const end = (): void => {
-        if (life === this.#life) this.#isSendingTables = false
-      }
-      sending.then(end, end)
-    })
+    this.#now(() => this.#transfers?.sendTables(to, index))
   }
 
   /** Reads all tables, so that the member finds and replaces damaged ones. */
@@ -290,32 +248,17 @@ export class ProductionNode {
   #serve(member: Member): void {
     const { scheduler, settings } = this.#context
     this.promises.check(member)
-    const { tickMs, driftPercent, electionTicks, heartbeatTicks, messageBytesMax, inflightMessagesMax } = settings
+    const { tickMs, driftPercent } = settings
     this.#member = member
     member.keepFrom(1)
     const life = this.#life
-    this.#store = new ClusterMember({
+    const store = new ClusterMember({
       member,
-      config: {
-        electionTicks,
-        heartbeatTicks,
-        messageBytesMax,
-        inflightMessagesMax,
-        catchUpBytesPerTick: settings.catchUpBytesPerTick,
-        electionSeed: this.#random.next(),
-        readIdStart: this.#random.next() * 2 ** 20,
-        checkQuorum: true,
-        preVote: true,
-        reads: 'safe',
-        stepDownOnRemoval: true,
-        forwardProposals: false,
-        validateMembership: true,
-        applyUnstable: false
-      },
+      config: configOf(settings, this.#random),
       send: (messages) => {
         if (life === this.#life) this.#send(messages)
       },
-      sendSnapshot: (message) => this.#sendSnapshot(member, message),
+      sendSnapshot: (message) => transfers.send(message),
       sendPeerMessage: (to, message) => {
         if (life === this.#life) this.#context.sendPeerMessage(this.id, to, message)
       },
@@ -339,6 +282,14 @@ export class ProductionNode {
           )
       }
     })
+    const isAlive = (): boolean => life === this.#life
+    const later = (task: () => void): void => this.#later(0, task)
+    const transfers: Transfers = new Transfers(
+      { id: this.id, host: this.host, member, store, isAlive, later },
+      this.#context
+    )
+    this.#store = store
+    this.#transfers = transfers
     this.#notedIndex = 0
     const drift = Math.round((tickMs * this.#random.between(-driftPercent, driftPercent)) / 100)
     this.#tickAfter(this.#random.between(1, tickMs), Math.max(1, tickMs + drift))
@@ -363,22 +314,6 @@ export class ProductionNode {
   #send(messages: readonly PeerMessage[]): void {
     for (const message of messages) this.promises.note(message)
     this.#context.send(messages)
-  }
-
-  async #sendSnapshot(member: Member, message: InstallSnapshot): Promise<void> {
-    const life = this.#life
-    const pinned = member.pin()
-    try {
-      const { flushed } = pinned.version
-      const { membership } = flushed.membership as StoredMembership
-      const snapshot = { index: flushed.index, term: flushed.term, membership, ref: undefined }
-      for (const table of pinned.version.levels.flat()) await member.verifyTable(member.pathOf(table), table)
-      const shipped = shippedOf(this.host, member, pinned.version, () => life === this.#life)
-      await this.#context.ship({ ...message, snapshot }, shipped)
-    } finally {
-      pinned.unpin()
-      this.host.wake()
-    }
   }
 
   #noteRole({ role, leader }: SoftState): void {

@@ -2,6 +2,7 @@
 // memtables, so that flushes, compactions, log truncation and snapshots happen within seconds.
 
 import type { MemberOptions } from '../../../lib/replica/member.ts'
+import type { ClusterMemberOptions } from '../../raft/member/member-options.ts'
 import type { NetworkWeather } from '../network.ts'
 import type { Random } from '../random.ts'
 import type { ClientSettings } from '../settings.ts'
@@ -112,5 +113,26 @@ export function drawSettings(random: Random, tuning: ProductionTuning): Producti
     client,
     weather,
     faultEveryMs: tuning.faultEveryMs ?? random.oneOf([200, 400, 800])
+  }
+}
+
+/** The configuration of the Raft core for one process of a node. */
+export function configOf(settings: NodeSettings, random: Random): ClusterMemberOptions['config'] {
+  const { electionTicks, heartbeatTicks, messageBytesMax, inflightMessagesMax, catchUpBytesPerTick } = settings
+  return {
+    electionTicks,
+    heartbeatTicks,
+    messageBytesMax,
+    inflightMessagesMax,
+    catchUpBytesPerTick,
+    electionSeed: random.next(),
+    readIdStart: random.next() * 2 ** 20,
+    checkQuorum: true,
+    preVote: true,
+    reads: 'safe',
+    stepDownOnRemoval: true,
+    forwardProposals: false,
+    validateMembership: true,
+    applyUnstable: false
   }
 }
