@@ -5,7 +5,16 @@
 // the file. These sums only choose the files: the collection itself looks for the reference of each value.
 
 import { garbageShareOf, shareOf } from '../tree/garbage.ts'
-import { keyLevelsOf, liveBytesOf, type TableFile, type Version, valueFilesOf, valueLevel } from '../tree/version.ts'
+import type { Tree } from '../tree/tree.ts'
+import {
+  keyLevelsOf,
+  liveBytesOf,
+  overlaps,
+  type TableFile,
+  type Version,
+  valueFilesOf,
+  valueLevel
+} from '../tree/version.ts'
 import type { Compaction } from './picker.ts'
 
 /** A file with this share of garbage is so cheap to collect that the other files do not matter. */
@@ -23,7 +32,22 @@ export interface CollectionLimits {
   readonly spaceBytes: number
 }
 
-/** Returns undefined if no collection is due. */
+/** Decides without reading the table: a reference has the key and the sequence of its value. */
+export const mayReferTo = (table: TableFile, file: TableFile): boolean =>
+  table.referredBytes !== undefined &&
+  table.sequenceFirst <= file.sequenceLast &&
+  file.sequenceFirst <= table.sequenceLast &&
+  overlaps(table, file.keyFirst, file.keyLast)
+
+/** The tables in which a collection searches for references: all but the damaged ones that cannot have any. */
+export function searchedBy({ inputs }: Compaction, { version, aside }: Tree): Compaction['inputs'] {
+  const files = inputs.flatMap(({ tables }) => tables)
+  const isSearched = (table: TableFile): boolean =>
+    !aside.has(table.number) || files.some((file) => mayReferTo(table, file))
+  return keyLevelsOf(version).map((tables, level) => ({ level, tables: tables.filter(isSearched) }))
+}
+
+/** Returns undefined if no collection is due. `busy` has the files that are set aside as damaged. */
 export function pickCollection(
   version: Version,
   busy: ReadonlySet<number>,
@@ -31,14 +55,17 @@ export function pickCollection(
 ): Compaction | undefined {
   const files = valueFilesOf(version)
   if (files.length === 0) return undefined
-  // A table that is set aside as damaged may refer to any value.
-  if (keyLevelsOf(version).some((tables) => tables.some(({ number }) => busy.has(number)))) return undefined
+  const damaged = keyLevelsOf(version).flatMap((tables) => tables.filter(({ number }) => busy.has(number)))
+  const isCollectable = (file: TableFile): boolean =>
+    !busy.has(file.number) && !damaged.some((table) => mayReferTo(table, file))
+  // Garbage that has to stay does not count, or the other files would be rewritten for the least garbage.
+  const collectable = { ...version, levels: version.levels.with(valueLevel, files.filter(isCollectable)) }
   const outputBytes = Math.min(limits.outputBytes, limits.spaceBytes)
-  const isFree = (file: TableFile): boolean => !busy.has(file.number) && liveBytesOf(file) <= limits.spaceBytes
+  const isFree = (file: TableFile): boolean => isCollectable(file) && liveBytesOf(file) <= limits.spaceBytes
   const isSmall = (file: TableFile): boolean => isFree(file) && liveBytesOf(file) * smallFiles <= outputBytes
   const shares = files.map((file) => (isFree(file) ? shareOf(file) : 0))
   const worst = shares.reduce((most, share) => Math.max(most, share), 0)
-  if (worst >= cheapShare || (worst > 0 && garbageShareOf(version) > limits.garbage)) {
+  if (worst >= cheapShare || (worst > 0 && garbageShareOf(collectable) > limits.garbage)) {
     const joins = (file: TableFile): boolean => isSmall(file) || (isFree(file) && shareOf(file) >= 0.8 * worst)
     return withNeighbours(files, shares.indexOf(worst), outputBytes, joins)
   }

@@ -5,6 +5,7 @@ import { outcome } from '../disk/jobs.ts'
 import { type NewFile, newFile, outputsNeeded, writtenTables } from '../tree/new-files.ts'
 import type { Tree } from '../tree/tree.ts'
 import { bytesOf, keyLevelsOf, referredBytesOf, type TableFile, type VersionEdit, valueLevel } from '../tree/version.ts'
+import { searchedBy } from './collection.ts'
 import type { Layout } from './layout.ts'
 import type { Compaction } from './picker.ts'
 
@@ -80,13 +81,12 @@ function startMerge(compaction: Compaction, table: native.TableOptions, context:
   return { job, files }
 }
 
-function startCollection({ inputs }: Compaction, table: native.TableOptions, context: CompactorContext): Started {
+function startCollection(collection: Compaction, table: native.TableOptions, context: CompactorContext): Started {
   const { engine, tree } = context
   const output = newFile(context)
-  const levels = keyLevelsOf(tree.version).map((tables, level) => ({ level, tables }))
   const job = native.collectJob(engine, {
-    files: runsOf(inputs, tree).flat(),
-    runs: runsOf(levels, tree),
+    files: runsOf(collection.inputs, tree).flat(),
+    runs: runsOf(searchedBy(collection, tree), tree),
     output,
     table
   })

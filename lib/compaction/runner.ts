@@ -6,7 +6,8 @@ import type { Emit } from '../base/events.ts'
 import { nameOf, tableName } from '../disk/files.ts'
 import type { Installer } from '../tree/installer.ts'
 import type { Pacing } from '../tree/pacing.ts'
-import { keyLevelsOf, valueLevel } from '../tree/version.ts'
+import { valueLevel } from '../tree/version.ts'
+import { searchedBy } from './collection.ts'
 import { type CompactorContext, moveEdit, startJob } from './compactor.ts'
 import type { Compaction } from './picker.ts'
 
@@ -80,10 +81,10 @@ export class CompactionRunner {
 
   /** The error of a table that the compaction has to read and that was set aside; undefined if there is none. */
   damageIn(compaction: Compaction): VarveError | undefined {
-    const { aside, version } = this.#context.tree
-    if (aside.size === 0) return undefined
-    const tables = compaction.inputs.flatMap((input) => input.tables)
-    if (compaction.outputLevel === valueLevel) tables.push(...keyLevelsOf(version).flat())
-    return tables.map(({ number }) => aside.get(number)).find((error) => error !== undefined)
+    const { tree } = this.#context
+    if (tree.aside.size === 0) return undefined
+    const searched = compaction.outputLevel === valueLevel ? searchedBy(compaction, tree) : []
+    const tables = [...compaction.inputs, ...searched].flatMap((input) => input.tables)
+    return tables.map(({ number }) => tree.aside.get(number)).find((error) => error !== undefined)
   }
 }

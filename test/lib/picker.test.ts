@@ -249,11 +249,11 @@ function afterExpiry({ expiresFirstMs, expiresLastMs, expiring }: TableFile, tim
 
 describe('a collection', () => {
   const limits = { garbage: garbageMax.busy, outputBytes: 2000, spaceBytes: Number.POSITIVE_INFINITY }
-  const keys = table(99, 0, 999, { fileBytes: 10 })
+  const keys = table(99, 0, 999, { fileBytes: 10, referredBytes: 1, sequenceFirst: 0, sequenceLast: 0 })
   /** Value files with these bytes of garbage, numbered from 0. */
   function withGarbage(garbage: readonly number[], valueBytes = 1000): Version {
     const files = garbage.map((garbageBytes, i) =>
-      table(i, 0, 999, { fileBytes: valueBytes, valueBytes, garbageBytes })
+      table(i, 0, 999, { fileBytes: valueBytes, valueBytes, garbageBytes, sequenceFirst: i })
     )
     return versionOf([[], [], [], [], [], [], [keys], files])
   }
@@ -269,9 +269,19 @@ describe('a collection', () => {
     { rule: 'fits into the free space', garbage: [600, 600], spaceBytes: 500, picked: [0] },
     { rule: 'needs no space for a file without live values', garbage: [900, 1000], spaceBytes: 0, picked: [1] },
     { rule: 'leaves out a damaged value file', garbage: [900, 1000, 900], busy: [1], picked: [0] },
-    { rule: 'waits while a table is damaged', garbage: [1000], busy: [keys.number], picked: undefined }
+    { rule: 'leaves out what a damaged table may refer to', garbage: [1000, 900], busy: [keys.number], picked: [1] },
+    { rule: 'is not due for garbage that has to stay', garbage: [1000, 10], busy: [keys.number], picked: undefined }
   ])('$rule', ({ garbage, busy, spaceBytes = limits.spaceBytes, picked }) => {
     expect(filesOf(pickCollection(withGarbage(garbage), new Set(busy), { ...limits, spaceBytes }))).toEqual(picked)
+  })
+
+  test.each([
+    { has: 'no references', damaged: table(99, 0, 999, { sequenceFirst: 0 }) },
+    { has: 'other keys', damaged: { ...keys, keyFirst: Buffer.of(255), keyLast: Buffer.of(255) } },
+    { has: 'later entries', damaged: { ...keys, sequenceFirst: 1, sequenceLast: 1 } }
+  ])('does not wait for a damaged table with $has', ({ damaged }) => {
+    const version = versionOf(withGarbage([1000]).levels.with(6, [damaged]))
+    expect(filesOf(pickCollection(version, new Set([damaged.number]), limits))).toEqual([0])
   })
 
   test('merges small files when there are eight in a row', () => {

@@ -88,6 +88,25 @@ test('a collection that meets a damaged value leaves the other values readable',
   await world.check()
 })
 
+test('a damaged table holds up only the value files that it may refer to', async () => {
+  await using world = await tenValues()
+  const { db, machine } = world
+  const [table = '', held] = db.describe().match(/\d+\.sst/g) ?? []
+  flip(machine, table, 70)
+  const damage = { code: 'VARVE_CORRUPTION', file: `${directory}/${table}` }
+  expect(await failureOf(() => world.run(db.compact()))).toMatchObject(damage)
+  for (let round = 0; round < 8; round++) {
+    world.put(20, 30)
+    await world.flush()
+  }
+  await world.idle()
+  expect(db.stats().values.bytes).toBeLessThan(21 * valueBytes)
+  await world.run(db.compact({ gte: keyOf(20) }))
+  expect(valueFileNames(db)).toContain(held)
+  flip(machine, table, 70)
+  await world.check()
+})
+
 describe('a repair', () => {
   async function repaired(machine: Machine): Promise<Repair> {
     const plan = await machine.run(repairIn(directory, { dryRun: true }, machine.environment))
