@@ -1,9 +1,18 @@
 // `varve compact <dir>`: merges all tables of a data directory that no process has open. Afterwards the directory takes
 // the least space, and reads are fastest.
-import { Command } from 'commander'
-import type { Database, Stats } from '../../lib/index.ts'
+import { Command, Option } from 'commander'
+import type { CopyOptions, Database, Stats } from '../../lib/index.ts'
 import { copyingFrom, type JsonFlag, plural } from './support/copying.ts'
 import { examples, print, printJson } from './support/output.ts'
+import { effectiveConfig } from './support/server-config.ts'
+
+const compressions = ['none', 'lz4', 'zstd'] as const
+type Compression = (typeof compressions)[number]
+
+interface Flags extends JsonFlag {
+  readonly file?: string
+  readonly compression?: Compression
+}
 
 /** Interval of the progress updates. */
 const progressIntervalMs = 100
@@ -12,19 +21,22 @@ export const compactCommand = (): Command =>
   new Command('compact')
     .description('merge all tables of a data directory that no process has open, to save space and speed up reads')
     .argument('<dir>', 'data directory')
+    .addOption(
+      new Option('--compression <name>', 'compression of the new files; overrides storage.compression').choices(
+        compressions
+      )
+    )
+    .option('-f, --file <config.yaml>', 'configuration file from which to take storage.compression')
     .option('--json', 'print the result as one line of JSON')
-    .addHelpText('after', examples('varve compact ./data', 'varve compact ./data --json'))
-    .action(async (dir: string, { json }: JsonFlag) => {
+    .addHelpText('after', examples('varve compact ./data', 'varve compact ./data --compression zstd --json'))
+    .action(async (dir: string, flags: Flags) => {
+      const compression = await compressionOf(flags)
       const start = performance.now()
-      const done = await copyingFrom('compact', dir, async (db, { onProgress, signal }) => {
-        const before = sizeOf(db.stats())
-        await compactWithProgress(db, onProgress, signal)
-        return { before, after: sizeOf(db.stats()) }
-      })
+      const done = await copyingFrom('compact', dir, compact, { compression })
       if (done === undefined) return
       const { before, after } = done
       const seconds = Math.round(performance.now() - start) / 1000
-      if (json) {
+      if (flags.json) {
         const sizes = {
           bytesBefore: before.bytes,
           bytes: after.bytes,
@@ -38,6 +50,24 @@ export const compactCommand = (): Command =>
         )
       }
     })
+
+async function compressionOf({ file, compression }: Flags): Promise<Compression> {
+  // Without their file, the other variables of a server may be no valid configuration.
+  const { VARVE_STORAGE_COMPRESSION } = process.env
+  const env = file === undefined ? { VARVE_STORAGE_COMPRESSION } : process.env
+  const flags = { 'storage.compression': compression }
+  const { config } = await effectiveConfig(file, { flags, env, opensSecrets: false })
+  return config.storage.compression
+}
+
+async function compact(
+  db: Database,
+  { onProgress, signal }: Required<CopyOptions>
+): Promise<{ before: Size; after: Size }> {
+  const before = sizeOf(db.stats())
+  await compactWithProgress(db, onProgress, signal)
+  return { before, after: sizeOf(db.stats()) }
+}
 
 interface Size {
   readonly tables: number

@@ -1,7 +1,7 @@
 // Shared by the commands that copy or rewrite a data directory: opening it, a progress bar in bytes, and Ctrl-C.
 
 import type { Copies } from '../../../lib/database/checkpoint-copies.ts'
-import type { CopyOptions, Database } from '../../../lib/index.ts'
+import type { CopyOptions, Database, OpenOptions } from '../../../lib/index.ts'
 import { RequestError, takesRequests, withRequestedCheckpoint } from '../../backup/checkpoint-requests.ts'
 import { codeOf, databaseExit, exit, exitCodes } from './exit.ts'
 import { say } from './output.ts'
@@ -42,10 +42,11 @@ export async function copying<Result>(
 export function copyingFrom<Result>(
   title: string,
   dir: string,
-  work: (db: Database, options: Required<CopyOptions>) => Promise<Result>
+  work: (db: Database, options: Required<CopyOptions>) => Promise<Result>,
+  layout: Pick<OpenOptions, 'compression'> = {}
 ): Promise<Result | undefined> {
   return copying(title, async ({ open }, options) => {
-    await using db = await open(dir, { createIfMissing: false })
+    await using db = await open(dir, { ...layout, createIfMissing: false })
     return await work(db, options)
   })
 }

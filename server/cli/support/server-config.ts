@@ -5,6 +5,8 @@ import { readTextFile } from './text-file.ts'
 
 export interface ConfigUse {
   readonly flags?: FlagValues
+  /** Left out: the variables of this process. */
+  readonly env?: NodeJS.ProcessEnv
   /**
    * Whether to read the files that contain secrets. Commands that only print or check the configuration may lack the
    * permission.
@@ -14,11 +16,11 @@ export interface ConfigUse {
 
 /** Ends the program with a list of all errors if the configuration is not valid. */
 export async function effectiveConfig(file: string | undefined, use: ConfigUse): Promise<Effective> {
-  const { flags = {}, opensSecrets } = use
+  const { flags = {}, env = process.env, opensSecrets } = use
   const { loadConfig } = await import('../../config/load.ts')
   const readSecret = opensSecrets ? readTextFile : undefined
   const named = file === undefined ? undefined : { name: file, text: textOf(file) }
-  const result = loadConfig({ file: named, env: process.env, flags, readSecret })
+  const result = loadConfig({ file: named, env, flags, readSecret })
   if (!result.ok) throw exit(exitCodes.usage, result.faults.join('\n'))
   return result
 }

@@ -92,6 +92,30 @@ describe('compact', () => {
     expect((await varve(['compact', data])).stdout).toMatch(/^1 table, \d+ bytes → 1 table, \d+ bytes\n$/)
   })
 
+  test('takes the compression from the flag, the environment or the configuration file, in this order', async () => {
+    const file = join(directory.path, 'varve.yaml')
+    writeFileSync(file, 'storage: { compression: none }')
+    const bytesWith = async (flags: string[], env = {}): Promise<number> =>
+      JSON.parse((await varve(['compact', data, '--json', ...flags], { env })).stdout).bytes
+    const zstd = { VARVE_STORAGE_COMPRESSION: 'zstd' }
+    const lz4 = await bytesWith([])
+    expect(await bytesWith(['-f', file])).toBeGreaterThan(2 * lz4)
+    expect(await bytesWith(['-f', file], zstd)).toBeLessThan(lz4)
+    expect(await bytesWith(['-f', file, '--compression', 'lz4'], zstd)).toBe(lz4)
+  })
+
+  test('is not stopped by other variables of a server', async () => {
+    expect((await varve(['compact', data], { env: { VARVE_STORAGE_LOG_EXPIRIES: 'true' } })).code).toBe(0)
+  })
+
+  test.each([
+    [['--compression', 'zip'], {}],
+    [[], { VARVE_STORAGE_COMPRESSION: 'zip' }]
+  ])('refuses an unknown compression (%j, %j)', async (flags, env) => {
+    const { code, stderr } = await varve(['compact', data, ...flags], { env })
+    expect([code, stderr]).toEqual([2, expect.stringContaining('zstd')])
+  })
+
   test('refuses a directory without a database', async () => {
     const { code, stderr } = await varve(['compact', join(directory.path, 'nothing')])
     expect([code, stderr]).toEqual([1, expect.stringContaining('There is no database')])
