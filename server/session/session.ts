@@ -6,8 +6,6 @@
 // the socket is paused while another chunk waits, and replies are sent in slices of about `replyBytesMax`, each after
 // the client has taken the one before. Published messages are sent between replies; a client that does not take them is
 // disconnected.
-//
-// The file is long because every step of serving depends on the same state of the connection: open, closing or closed.
 
 import type { Caller, PlannedCommand } from '../commands/caller.ts'
 import type { Arguments } from '../commands/description.ts'
@@ -29,8 +27,9 @@ import { planRun } from './planner.ts'
 import { type BarrierOutcome, type BarrierWaiter, readBarrier } from './read-barrier.ts'
 import { ReplyWriter, type WritingSession } from './reply-writer.ts'
 import { RequestReader } from './request-reader.ts'
-import { isRefused } from './rerouting.ts'
+import { type Stage, stages } from './stages.ts'
 import { Timeouts } from './timeouts.ts'
+import { cutAtUnsent, dropUnwanted } from './unsent-replies.ts'
 
 export interface SessionContext extends ClientContext {
   readonly limits: Limits
@@ -41,22 +40,6 @@ export interface SessionContext extends ClientContext {
 
 /** The reason why serving has to wait: for replies, for room in the socket, or for a read barrier. */
 type Wait = Promise<Reply[] | undefined> | BarrierNeeded
-
-/** The stages of a session's life. A session only moves to a later stage. */
-const stages = {
-  open: 0,
-  /**
-   * No more input is expected: the client ended its side, or the server stops. The session ends when all input is
-   * answered.
-   */
-  draining: 1,
-  /** This member lost the leadership. The session ends within this turn of the event loop, answered or not. */
-  leaving: 2,
-  /** A command asked for the end. No further request runs, and the session ends when the replies are written. */
-  closing: 3,
-  /** The last reply is written. Further input is dropped, and the client has `lingerMs` to close its side. */
-  ended: 4
-} as const
 
 /** Longer chunks are worth a lookup of their own and do not join the common lookup of a turn. */
 const preparedBytesMax = 512
@@ -76,7 +59,7 @@ export class Session extends ConnectedClient implements Caller, WritingSession, 
   /** Decoded requests, not all of them answered. */
   #requests: Requests | undefined
   #isServing = false
-  #stage: (typeof stages)[keyof typeof stages] = stages.open
+  #stage: Stage = stages.open
   /** Input has arrived since the last sweep. */
   #isActive = false
   #endsWithReply = false
@@ -248,8 +231,7 @@ export class Session extends ConnectedClient implements Caller, WritingSession, 
 
   /** Adds the GETs at the beginning of a short chunk to the turn's common lookup. */
   prepare(): void {
-    // Requests that were decoded earlier come first: they waited for a read barrier, or the last turn ended before this
-    // session.
+    // Requests that were decoded earlier come first: they waited for a read barrier or for this turn.
     if (this.#requests !== undefined) {
       this.#answering.prepare()
       return
@@ -258,13 +240,8 @@ export class Session extends ConnectedClient implements Caller, WritingSession, 
     try {
       this.#requests = this.#reader.nextShort(preparedBytesMax)
       const first = this.#requests?.first
-      if (
-        first?.kind !== 'run' ||
-        first.name !== 'GET' ||
-        this.store.getFramed === undefined ||
-        planRun(first, this) === undefined
-      )
-        return
+      if (first?.kind !== 'run' || first.name !== 'GET') return
+      if (this.store.getFramed === undefined || planRun(first, this) === undefined) return
       this.#answering.usePrefetched(lookahead.add(first, this.store, this.version))
     } catch (error) {
       this.#fail(error)
@@ -360,31 +337,12 @@ export class Session extends ConnectedClient implements Caller, WritingSession, 
 
   #take(replies: Reply[]): void {
     if (this.#stage === stages.ended) return
-    this.#cutAtUnsent(replies)
+    if (this.language === 'resp' && cutAtUnsent(replies, this.#stage)) this.close()
     if (this.repliesToDrop === 0) this.#writer.add(replies, this.#answering.bytes, this.#answering.isLookup)
     else {
-      // The confirmations of subscriptions are messages, which CLIENT REPLY does not drop.
-      const kept = replies.filter(({ kind }, i) => i >= this.repliesToDrop || kind === 'push' || kind === 'many')
-      this.repliesToDrop = Math.max(0, this.repliesToDrop - replies.length)
+      const kept = dropUnwanted(replies, this)
       this.#writer.add(kept, sizeOf(kept), false)
     }
-  }
-
-  /**
-   * RESP clients may repeat a request after any error reply. They therefore get no reply to a write with an unknown
-   * outcome, or to a request that they should send to another member. Such a reply and all that follow it are dropped,
-   * and the connection closes.
-   */
-  #cutAtUnsent(replies: Reply[]): void {
-    const unsent = this.language === 'resp' ? replies.findIndex((reply) => this.#isUnsent(reply)) : -1
-    if (unsent === -1) return
-    replies.length = unsent
-    this.#advance(stages.closing)
-  }
-
-  #isUnsent(reply: Reply): boolean {
-    if (reply.kind === 'unknown-outcome' || reply.kind === 'unanswered') return true
-    return this.#stage === stages.leaving && isRefused(reply)
   }
 
   #served(): void {
@@ -408,7 +366,7 @@ export class Session extends ConnectedClient implements Caller, WritingSession, 
 
   // ── closing ──────────────────────────────────────────────────────────────────────────────────────────────────
 
-  #advance(stage: (typeof stages)[keyof typeof stages]): void {
+  #advance(stage: Stage): void {
     if (stage > this.#stage) this.#stage = stage
   }
 
