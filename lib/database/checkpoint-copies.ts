@@ -5,9 +5,9 @@ import { assert } from '../base/assert.ts'
 import { backup } from '../copies/backup.ts'
 import { checkpoint } from '../copies/checkpoint.ts'
 import type { CopySource } from '../copies/source.ts'
-import { Disk } from '../disk/fs.ts'
 import { realEnvironment } from '../options/options.ts'
 import { closeParts } from './closing.ts'
+import { copySourceOf } from './copying.ts'
 import type { Database } from './database.ts'
 import { openParts } from './open.ts'
 
@@ -17,20 +17,8 @@ export type Copies = Pick<Database, 'backup' | 'checkpoint'>
 export async function withCopiesOf<Result>(path: string, use: (copies: Copies) => Promise<Result>): Promise<Result> {
   const parts = await openParts(path, { readOnly: true, lock: true }, realEnvironment, 'standalone')
   try {
-    const { directory, recovered, engine, tree, environment, settings, closing } = parts
-    assert(parts.now().sequence === tree.version.flushed.sequence, 'a checkpoint has all its entries in tables')
-    const source: CopySource = {
-      directory,
-      disk: recovered.disk,
-      outside: new Disk(environment.fs, environment.executor),
-      engine,
-      tree,
-      random: environment.random,
-      clock: settings.clock,
-      flush: async () => {},
-      sweep: () => {},
-      closing: closing.signal
-    }
+    assert(parts.now().sequence === parts.tree.version.flushed.sequence, 'a checkpoint has all its entries in tables')
+    const source: CopySource = { ...copySourceOf(parts), flush: async () => {}, sweep: () => {} }
     return await use({
       backup: (dest, options) => backup(source, dest, options),
       checkpoint: (target, options) => checkpoint(source, target, options)

@@ -4,6 +4,7 @@
 import native from '#native'
 import { isFull, isNotFound } from '../disk/fs.ts'
 import type { Manifest } from '../tree/manifest.ts'
+import { endCopies } from './copying.ts'
 import type { Parts } from './parts.ts'
 
 /**
@@ -24,7 +25,7 @@ export function closeParts(parts: Parts): Promise<void> {
 async function closeOnce(parts: Parts): Promise<void> {
   const { recovered, environment, writer, scheduler, idleMaintenance, health, engine } = parts
   parts.isClosed = true
-  await parts.endCopies()
+  await endCopies(parts)
   // An earlier failure was already reported by an event and by every later write.
   const wasHealthy = writer.failure === undefined
   idleMaintenance.end()

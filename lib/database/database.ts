@@ -23,6 +23,7 @@ import type { Snapshot } from '../read/snapshot.ts'
 import { Transaction } from '../write/transaction.ts'
 import type { TransactionOptions } from '../write/transactions.ts'
 import { closeParts } from './closing.ts'
+import { runCopy } from './copying.ts'
 import { FollowingParts } from './following-parts.ts'
 import { describeTree } from './inspect.ts'
 import type { Parts } from './parts.ts'
@@ -223,7 +224,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * const { bytes, linkMs } = await db.checkpoint('./checkpoint')
    */
   async checkpoint(directory: string, options: CopyOptions = {}): Promise<Checkpoint> {
-    return this.parts.copy((source) => checkpoint(source, directory, options))
+    return runCopy(this.parts, (source) => checkpoint(source, directory, options))
   }
 
   /**
@@ -236,7 +237,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * const { id, tablesCopied } = await db.backup('./backups')
    */
   async backup(dest: string, options: BackupOptions = {}): Promise<Backup> {
-    return this.parts.copy((source) => backup(source, dest, options))
+    return runCopy(this.parts, (source) => backup(source, dest, options))
   }
 
   /** Statistics of all parts of the database, as plain data. */

@@ -10,8 +10,6 @@ import { Layout } from '../compaction/layout.ts'
 import { LeveledPicker } from '../compaction/leveled.ts'
 import type { Picker } from '../compaction/picker.ts'
 import { Scheduler } from '../compaction/scheduler.ts'
-import type { CopySource } from '../copies/source.ts'
-import { Disk } from '../disk/fs.ts'
 import { Log } from '../log/log.ts'
 import { Time } from '../log/time.ts'
 import { type Environment, limits, type Settings } from '../options/options.ts'
@@ -355,40 +353,6 @@ export class Parts {
     if (entries + rangeTombstones === 0) return
     this.tree.rotate(this.position())
     this.scheduler.wake()
-  }
-
-  /** Like `flush`, but waits only for writes that were made before the call. */
-  async #flushVisible(): Promise<void> {
-    await this.writer.settle()
-    await this.writer.whenFree(() => this.rotate())
-    const [newest] = this.tree.frozen
-    if (newest !== undefined) await this.scheduler.drainFlushes(newest.upTo.index)
-  }
-
-  /** Runs a checkpoint or backup. Closing the database aborts it. */
-  copy<Result>(work: (source: CopySource) => Promise<Result>): Promise<Result> {
-    this.checkOwner()
-    const { directory, recovered, engine, tree, environment, settings, sweeper, closing } = this
-    const running = work({
-      directory,
-      disk: recovered.disk,
-      outside: new Disk(environment.fs, environment.executor),
-      engine,
-      tree,
-      random: environment.random,
-      clock: settings.clock,
-      flush: () => this.#flushVisible(),
-      sweep: () => void sweeper.sweep(),
-      closing: closing.signal
-    }).finally(() => this.copies.delete(running))
-    this.copies.add(running)
-    return running
-  }
-
-  /** Aborts the running checkpoints and backups, and waits for their end. */
-  async endCopies(): Promise<void> {
-    this.closing.abort(new VarveError('VARVE_ABORTED', 'The copy was cancelled by closing its database.'))
-    await Promise.allSettled(this.copies)
   }
 
   readonly emit: Emit = (event, detail) => {

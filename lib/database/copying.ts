@@ -1,0 +1,43 @@
+// Runs the checkpoints and backups of an open database.
+
+import { VarveError } from '../base/errors.ts'
+import type { CopySource } from '../copies/source.ts'
+import { Disk } from '../disk/fs.ts'
+import type { Parts } from './parts.ts'
+
+export function copySourceOf(parts: Parts): CopySource {
+  const { directory, recovered, engine, tree, environment, settings, sweeper, closing } = parts
+  return {
+    directory,
+    disk: recovered.disk,
+    outside: new Disk(environment.fs, environment.executor),
+    engine,
+    tree,
+    random: environment.random,
+    clock: settings.clock,
+    flush: () => flushVisible(parts),
+    sweep: () => void sweeper.sweep(),
+    closing: closing.signal
+  }
+}
+
+/** Like `Parts.flush`, but waits only for writes that were made before the call. */
+async function flushVisible(parts: Parts): Promise<void> {
+  await parts.writer.settle()
+  await parts.writer.whenFree(() => parts.rotate())
+  const [newest] = parts.tree.frozen
+  if (newest !== undefined) await parts.scheduler.drainFlushes(newest.upTo.index)
+}
+
+export function runCopy<Result>(parts: Parts, work: (source: CopySource) => Promise<Result>): Promise<Result> {
+  parts.checkOwner()
+  const running = work(copySourceOf(parts)).finally(() => parts.copies.delete(running))
+  parts.copies.add(running)
+  return running
+}
+
+/** Aborts the running copies, and waits for their end. */
+export async function endCopies({ closing, copies }: Parts): Promise<void> {
+  closing.abort(new VarveError('VARVE_ABORTED', 'The copy was cancelled by closing its database.'))
+  await Promise.allSettled(copies)
+}
