@@ -1,5 +1,6 @@
 // ChangeFeed: the object that `space.changes` returns.
 
+import { closingIterator } from '../base/closing-iterator.ts'
 import { invalid, VarveError } from '../base/errors.ts'
 import { checkOptions } from '../base/known-options.ts'
 import type { Encodings } from '../bytes/encodings.ts'
@@ -135,14 +136,7 @@ export class ChangeFeed<Key = string, Value = string> {
   }
 
   [Symbol.asyncIterator](): AsyncIterator<Change<Key, Value>, undefined> {
-    return {
-      next: () => this.#changes.next(),
-      // A generator would end only after the change for which it is waiting.
-      return: () => {
-        this.close()
-        return this.#changes.return(undefined)
-      }
-    }
+    return closingIterator(this.#changes, () => this.close())
   }
 
   [Symbol.dispose](): void {

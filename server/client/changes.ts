@@ -1,5 +1,6 @@
 // ChangeFeed: the object that `client.changes` returns. It asks for one page of changes at a time (CHANGES), on a
 // connection of its own because the server holds the request until there is a change.
+import { closingIterator } from '../../lib/base/closing-iterator.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import { encodeRequest, type RequestPart } from '../protocol/resp-requests.ts'
 import { bytesOrNone, listOf, numberOf } from './answers.ts'
@@ -181,14 +182,7 @@ export class ChangeFeed<Key = string, Value = string> {
   }
 
   [Symbol.asyncIterator](): AsyncIterator<Change<Key, Value>, undefined> {
-    return {
-      next: () => this.#changes.next(),
-      // A generator would end only after the change for which it is waiting.
-      return: () => {
-        this.close()
-        return this.#changes.return(undefined)
-      }
-    }
+    return closingIterator(this.#changes, () => this.close())
   }
 
   [Symbol.dispose](): void {
