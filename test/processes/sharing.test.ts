@@ -22,6 +22,7 @@ test('four workers lose no update and keep their snapshots through compactions',
   const exits = Array.from({ length: 4 }, () => once(start({ directory: db.path, rounds }), 'exit'))
   expect((await Promise.all(exits)).flat()).toEqual([0, 0, 0, 0])
   expect(await db.getMany(['incremented', 'decided'])).toEqual([`${4 * rounds}`, `${4 * rounds}`])
+  await db.drain()
   expect(db.stats().background.flushes).toBeGreaterThan(0)
 })
 
