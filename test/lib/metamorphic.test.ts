@@ -4,11 +4,11 @@
 import { expect, test } from 'vitest'
 import { campaign, isInstrumented, isLong, report, seedOf } from '../support/campaign.ts'
 import { compare, type Difference, explain, hashOf, shrink } from './support/metamorphic-compare.ts'
-import { newTally } from './support/metamorphic-database.ts'
 import { generate } from './support/metamorphic-generator.ts'
 import { type Mistake, Model } from './support/metamorphic-model.ts'
 import { optionSets } from './support/metamorphic-options.ts'
 import type { Operation } from './support/metamorphic-program.ts'
+import { Tally } from './support/tally.ts'
 
 const size = campaign('metamorphic', {
   short: { programs: 2, operations: 5_600 },
@@ -21,7 +21,7 @@ const shrinkMs = isLong ? 120_000 : 20_000
 test('every set of options gives the history of the model', { timeout: isLong ? 3_600_000 : 300_000 }, async () => {
   const seed = seedOf('metamorphic')
   expect(optionSets.length).toBeGreaterThanOrEqual(16)
-  const tally = newTally()
+  const tally = new Tally()
   const kinds: Record<string, number> = {}
   let executions = 0
   for (let i = 0; i < size.programs; i++) {

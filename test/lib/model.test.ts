@@ -15,6 +15,7 @@ import {
   scattered,
   World
 } from './support/model-world.ts'
+import { Tally } from './support/tally.ts'
 
 const size = campaign('library model', {
   short: { worlds: 8, operations: 25_000 },
@@ -57,7 +58,7 @@ class Run {
   #value(): string {
     const die = this.below(2000)
     const bytes = die === 0 ? 40_000 : die < 20 ? 5000 : this.below(90)
-    return `${this.world.tally.operations}${'v'.repeat(bytes)}`
+    return `${this.world.operations}${'v'.repeat(bytes)}`
   }
 
   #change(): [number, string | undefined] {
@@ -154,9 +155,9 @@ class Run {
   }
 
   async #point(): Promise<void> {
-    const { db, state, tally } = this.world
+    const { db, state } = this.world
     const i = this.below(keyCount)
-    tally.operations++
+    this.world.operations++
     const key = keyOf(i)
     const die = this.below(3)
     if (die === 2) return expect(await db.has(key), key).toBe(state[i] !== undefined)
@@ -167,18 +168,18 @@ class Run {
 
   async #many(): Promise<void> {
     const some = Array.from({ length: 1 + this.below(50) }, () => this.below(keyCount))
-    this.world.tally.operations += some.length
+    this.world.operations += some.length
     const wanted = some.map((i) => this.world.state[i])
     expectSame(await this.world.db.getMany(some.map(keyOf)), wanted, 'getMany')
   }
 
   async #range(state: State, snapshot: Snapshot | undefined): Promise<void> {
-    const { db, tally } = this.world
+    const { db } = this.world
     const { options, wanted } = this.world.range(state, this.below(10) === 0 ? keyCount : 200)
     const limit = this.below(2) === 0 ? -1 : 1 + this.below(100)
     const some = limit < 0 ? wanted : wanted.slice(0, limit)
     const all = { ...options, limit, ...(snapshot === undefined ? {} : { snapshot }) }
-    tally.operations++
+    this.world.operations++
     const die = this.below(4)
     if (die === 0)
       expectSame(
@@ -208,7 +209,7 @@ class Run {
     const { snapshot, state } = held
     if (this.below(4) === 0) return this.#range(state, snapshot)
     const i = this.below(keyCount)
-    this.world.tally.operations++
+    this.world.operations++
     expect(await this.world.db.get(keyOf(i), { snapshot }), `${keyOf(i)} of a snapshot`).toBe(state[i])
   }
 
@@ -223,7 +224,7 @@ class Run {
       return
     }
     if (this.below(8) === 0) this.#seek(walk)
-    this.world.tally.operations++
+    this.world.operations++
     const count = 1 + this.below(60)
     expectSame(await walk.iterator.nextv(count), walk.wanted.slice(walk.at, walk.at + count), 'a page of an iterator')
     walk.at += count
@@ -241,7 +242,7 @@ class Run {
 
   async checkAll(): Promise<void> {
     const { world } = this
-    world.noteLevels(world.db.stats().levels)
+    world.tally.noteLevels(world.db.stats())
     expectSame(await world.db.iterator().all(), entriesOf(world.state, 0, keyCount, false), 'everything')
   }
 
@@ -258,31 +259,21 @@ class Run {
 
 test('agrees with a sorted map', { timeout: isLong ? 3_600_000 : 180_000 }, async () => {
   const seed = seedOf('library model')
-  const total = {
-    operations: 0,
-    flushes: 0,
-    compactions: 0,
-    collections: 0,
-    moves: 0,
-    reopens: 0,
-    crashes: 0,
-    levelsMost: 0
-  }
+  const total = new Tally()
+  let operations = 0
   for (let i = 0; i < size.worlds; i++) {
-    const world = new World((seed + i) % 2 ** 32)
+    const world = new World((seed + i) % 2 ** 32, total)
     await world.open(optionSets[i % optionSets.length] ?? {})
     const run = new Run(world)
-    for (let steps = 0; world.tally.operations < size.operations; steps++) {
+    for (let steps = 0; world.operations < size.operations; steps++) {
       await run.step()
       if (steps % 1000 === 999) await run.checkAll()
     }
     await run.end()
-    const levelsMost = Math.max(total.levelsMost, world.tally.levelsMost)
-    for (const name of Object.keys(total) as (keyof typeof total)[]) total[name] += world.tally[name]
-    total.levelsMost = levelsMost
+    operations += world.operations
   }
-  console.log(`library model: ${JSON.stringify(total)}`)
-  report('library model', total)
+  console.log(`library model: ${JSON.stringify({ operations, ...total })}`)
+  report('library model', { operations, ...total })
   if (isInstrumented) return
   expect(total.flushes).toBeGreaterThanOrEqual(200)
   expect(total.compactions).toBeGreaterThanOrEqual(100)

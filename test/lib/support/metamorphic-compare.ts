@@ -1,11 +1,11 @@
 // Runs a program with one set of options and compares the answers with the model. Reduces a program that reveals a
 // difference, and explains the difference.
 import { createHash } from 'node:crypto'
-import { newTally, type Tally } from './metamorphic-database.ts'
 import { type Mistake, Model } from './metamorphic-model.ts'
 import { optionSets } from './metamorphic-options.ts'
 import { lineOf, type Operation, type Program, touches } from './metamorphic-program.ts'
 import { Run } from './metamorphic-run.ts'
+import { Tally } from './tally.ts'
 
 /** An operation that takes longer than this is considered to hang. */
 const answerMsMax = 30_000
@@ -36,7 +36,7 @@ export async function compare(
   program: Program,
   expected: readonly string[],
   optionSet: number,
-  tally: Tally = newTally()
+  tally: Tally = new Tally()
 ): Promise<Outcome> {
   const history: string[] = []
   const run = new Run(optionSet, program.length + optionSet, tally)

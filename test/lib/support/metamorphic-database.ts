@@ -9,28 +9,10 @@ import { settleJobs } from '../../../lib/disk/jobs.ts'
 import type { Environment, OpenOptions } from '../../../lib/options/options.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { type OptionSet, optionSets } from './metamorphic-options.ts'
+import type { Tally } from './tally.ts'
 
 export type Bytes = string | Uint8Array
 export type Opened = Database<Bytes, Bytes>
-export interface Tally {
-  flushes: number
-  compactions: number
-  collections: number
-  moves: number
-  reopens: number
-  crashes: number
-  levelsMost: number
-}
-export const newTally = (): Tally => ({
-  flushes: 0,
-  compactions: 0,
-  collections: 0,
-  moves: 0,
-  reopens: 0,
-  crashes: 0,
-  levelsMost: 0
-})
-
 /** Runs jobs in every turn of the event loop until the executor is released. */
 class Pump {
   readonly #below: (n: number) => number
@@ -179,23 +161,8 @@ export class World {
     this.#pump?.nudge()
   }
 
-  /** Adds the statistics of the database before it is closed. */
-  #note(): void {
-    const { background } = this.db.stats()
-    this.tally.flushes += background.flushes
-    this.tally.compactions += background.compactions - background.collections
-    this.tally.collections += background.collections
-    this.tally.moves += background.moves
-    this.noteLevels()
-  }
-
-  noteLevels(): void {
-    const levels = this.db.stats().levels.filter(({ tables }) => tables > 0).length
-    this.tally.levelsMost = Math.max(this.tally.levelsMost, levels)
-  }
-
   async close(): Promise<void> {
-    this.#note()
+    this.tally.add(this.db.stats())
     const { db } = this
     this.#db = undefined
     await db.close()
@@ -209,7 +176,7 @@ export class World {
 
   /** Simulates a power failure or the death of the process. */
   async crash(kind: 'power' | 'process', shift: number, seed: number): Promise<void> {
-    this.#note()
+    this.tally.add(this.db.stats())
     this.tally.crashes++
     // From here on, no write of the dead process reaches the disk.
     native.memoryFaults(this.fs, { atCall: 1, forever: true })

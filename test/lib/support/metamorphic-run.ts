@@ -2,12 +2,13 @@
 import { type Snapshot, type Space, VarveError } from '../../../lib/index.ts'
 import { failure, listText } from './metamorphic-answers.ts'
 import { Coding } from './metamorphic-coding.ts'
-import { type Bytes, type Opened, type Tally, World } from './metamorphic-database.ts'
+import { type Bytes, type Opened, World } from './metamorphic-database.ts'
 import { synced } from './metamorphic-keys.ts'
 import { type Operation, startMs, type Upkeep, type Write } from './metamorphic-program.ts'
 import { everything, hold, read, type Walk } from './metamorphic-run-reads.ts'
 import { runTransaction } from './metamorphic-run-transaction.ts'
 import { conditional, write } from './metamorphic-run-writes.ts'
+import type { Tally } from './tally.ts'
 
 export interface Remembered {
   readonly value: string
@@ -170,7 +171,7 @@ export class Run implements RunState {
         break
       case 'flush':
         await this.#upkeep(this.db.flush(), operation.wait)
-        this.world.noteLevels()
+        this.world.tally.noteLevels(this.world.db.stats())
         break
       case 'compact': {
         const space = this.space(operation.space)

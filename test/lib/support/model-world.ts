@@ -8,6 +8,7 @@ import type { BatchOperation, IteratorOptions, OpenOptions } from '../../../lib/
 import { layoutAt } from '../../support/layouts.ts'
 import { randomOf } from '../../support/random.mjs'
 import { openMemory } from './databases.ts'
+import type { Tally } from './tally.ts'
 
 export type State = (string | undefined)[]
 type Change = readonly [key: number, value: string | undefined]
@@ -60,16 +61,8 @@ export function expectSame(found: unknown, wanted: unknown, what: string): void 
 export class World {
   readonly fs = native.memoryFileSystem()
   readonly random: () => number
-  readonly tally = {
-    operations: 0,
-    flushes: 0,
-    compactions: 0,
-    collections: 0,
-    moves: 0,
-    reopens: 0,
-    crashes: 0,
-    levelsMost: 0
-  }
+  readonly tally: Tally
+  operations = 0
   state: State = new Array<string | undefined>(keyCount).fill(undefined)
   #db: Database | undefined
   /** The state that is certainly on disk, and the writes since then. */
@@ -79,7 +72,8 @@ export class World {
   #durable = 0
   #life = 0
 
-  constructor(seed: number) {
+  constructor(seed: number, tally: Tally) {
+    this.tally = tally
     this.random = randomOf(seed)
   }
 
@@ -105,7 +99,7 @@ export class World {
    */
   write(changes: readonly Change[], sync: boolean, asBatch: boolean): Promise<void> {
     const [only] = changes
-    this.tally.operations += changes.length
+    this.operations += changes.length
     const written = asBatch || only === undefined ? this.#batch(changes, sync) : this.#put(only, sync)
     for (const [key, value] of changes) this.state[key] = value
     this.#changes.push(changes)
@@ -142,22 +136,8 @@ export class World {
     written.then(note, () => undefined)
   }
 
-  /** Adds the statistics of the database before it is closed. */
-  note(): void {
-    const { background, levels } = this.db.stats()
-    this.tally.flushes += background.flushes
-    this.tally.compactions += background.compactions - background.collections
-    this.tally.collections += background.collections
-    this.tally.moves += background.moves
-    this.noteLevels(levels)
-  }
-
-  noteLevels(levels: readonly { readonly tables: number }[]): void {
-    this.tally.levelsMost = Math.max(this.tally.levelsMost, levels.filter(({ tables }) => tables > 0).length)
-  }
-
   async close(): Promise<void> {
-    this.note()
+    this.tally.add(this.db.stats())
     await this.db.close()
     this.#settle(this.state)
   }
@@ -170,7 +150,7 @@ export class World {
 
   /** Simulates a power failure or the death of the process, reopens the database, and checks its content. */
   async crash(options: OpenOptions, kind: 'power' | 'process'): Promise<void> {
-    this.note()
+    this.tally.add(this.db.stats())
     this.tally.crashes++
     // From here on, no write of the dead process reaches the disk.
     native.memoryFaults(this.fs, { atCall: 1, forever: true })
