@@ -57,7 +57,8 @@ export class ClusterPorts {
   #changed(): void {
     this.#leader = leaderOf(this.#view)
     for (const id of this.#ports.keys()) if (memberOf(this.#view, id) === undefined) this.#ports.delete(id)
-    if (this.#ports.has(this.#view.ownId)) this.announce()
+    // During an election the messages would only delay the votes.
+    if (this.#leader !== undefined && this.#ports.has(this.#view.ownId)) this.announce()
   }
 
   #send(to: string, asks: boolean): void {

@@ -17,7 +17,8 @@ const peerMessageKinds = [
   'acknowledged',
   'keyspace',
   'cluster-port',
-  'settling'
+  'settling',
+  'handover'
 ] as const
 type PeerMessageKind = (typeof peerMessageKinds)[number]
 

@@ -8,6 +8,7 @@ import type { Broker } from '../commands/pubsub/broker.ts'
 import { Relay } from '../commands/pubsub/relay.ts'
 import type { Session } from '../session/session.ts'
 import { Forwarder, type ForwarderContext } from './forwarding.ts'
+import { SentinelNotices } from './sentinel-notices.ts'
 import { Settling } from './settling.ts'
 
 interface ClusterClientsContext extends ForwarderContext {
@@ -30,24 +31,30 @@ export class ClusterClients {
   readonly served: ServedCluster
   readonly #context: ClusterClientsContext
   readonly #settling: Settling
-  #formerLeader = ''
+  readonly #notices: SentinelNotices
 
   constructor(context: ClusterClientsContext) {
     const { view, broker, masterName, nowMs } = context
     this.#context = context
     this.ports = new ClusterPorts(view)
+    this.#notices = new SentinelNotices({
+      ...context,
+      publish: (change, admits) => publishSwitch(broker, this.served, change, admits)
+    })
     this.watch = new LeaderWatch(view, {
       nowMs,
-      onStepDown: () => this.#disconnect(),
-      onSwitch: (change) => {
-        this.#formerLeader = change.from.id
-        publishSwitch(broker, this.served, change)
-      }
+      onStepDown: () => {
+        if (view.isHandingOver === true && context.forwards !== false) this.#notices.handedOver()
+        this.#disconnect()
+      },
+      onSwitch: (change) => this.#notices.switched(change)
     })
     this.relay = new Relay(view, broker)
     this.forwarder = new Forwarder(context)
     this.#settling = new Settling(context)
-    const settled = () => (this.watch.isSettling ? this.#settling.wait(this.#formerLeader) : undefined)
+    const settled = async (): Promise<void> => {
+      await Promise.all(this.#notices.formerLeaders.map((id) => this.#settling.wait(id)))
+    }
     this.served = { view, settled, watch: this.watch, ports: this.ports, masterName, relayed: this.relay.counts }
   }
 
@@ -71,10 +78,11 @@ export class ClusterClients {
   sweep(): void {
     this.forwarder.sweep()
     this.ports.announce()
+    this.#notices.sweep()
   }
 
   close(): void {
-    for (const part of [this.watch, this.relay, this.forwarder, this.ports, this.#settling]) part.close()
+    for (const part of [this.watch, this.relay, this.forwarder, this.ports, this.#settling, this.#notices]) part.close()
   }
 
   /**

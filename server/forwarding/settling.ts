@@ -56,11 +56,14 @@ export class Settling {
   }
 
   async #served(): Promise<void> {
-    // The first turn reads the requests that have arrived, and the second one sends the replies.
-    await nextTurn()
-    const sessions = [...this.#context.sessions.values()].filter(({ isSentinelClient }) => !isSentinelClient)
-    await Promise.all(sessions.map((session) => session.whenServed()))
-    await nextTurn()
+    // A busy connection is not read, so its last requests are only seen in a second round.
+    for (let round = 0; round < 2; round++) {
+      // The first turn reads the requests that have arrived, and the second one sends the replies.
+      await nextTurn()
+      const sessions = [...this.#context.sessions.values()].filter(({ isSentinelClient }) => !isSentinelClient)
+      await Promise.all(sessions.map((session) => session.whenServed()))
+      await nextTurn()
+    }
   }
 
   #send(to: string, body: object): boolean {

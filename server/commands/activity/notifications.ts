@@ -3,10 +3,10 @@
 //
 // Each member of a cluster has its own setting, but only the leader knows which command made a write. So a member
 // tells the others every second which classes of events it wants, and the leader sends it these events.
-import { type Access, canAccessKey, hasRole } from '../../auth/access.ts'
+import { canAccessKey, hasRole } from '../../auth/access.ts'
 import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from '../../cluster/peer-messages.ts'
 import { type ClusterView, othersOf } from '../../cluster/view.ts'
-import type { Broker } from '../pubsub/broker.ts'
+import type { Broker, Subscriber } from '../pubsub/broker.ts'
 import type { Expiries } from './expiries.ts'
 
 export interface KeyEvent {
@@ -94,7 +94,7 @@ export class Notifications {
   publish(event: KeyEvent): void {
     if (!this.#flags.includes(classOf(event))) return
     const { name, database, key } = event
-    const admits = (access: Access): boolean => hasRole(access, 'read') && canAccessKey(access, key)
+    const admits = ({ access }: Subscriber): boolean => hasRole(access, 'read') && canAccessKey(access, key)
     if (this.#flags.includes('K')) {
       this.#broker.publish(
         Buffer.concat([Buffer.from(`__keyspace@${database}__:`), key]),

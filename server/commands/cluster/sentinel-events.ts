@@ -16,10 +16,16 @@ const channels = ['+switch-master', 'switch-master', '+slave', '+sdown', '-sdown
 )
 
 /** Publishes the new master first and then its replicas, the order of Redis. */
-export function publishSwitch(broker: Broker, cluster: ServedCluster, { from, to }: LeaderSwitch): void {
+export function publishSwitch(
+  broker: Broker,
+  cluster: ServedCluster,
+  { from, to }: LeaderSwitch,
+  admits: (subscriber: Subscriber) => boolean
+): void {
   const words = [cluster.masterName, from.host, from.port, to.host, to.port]
-  broker.publish(switchMaster, Buffer.from(words.join(' ')))
-  for (const replica of replicasOf(cluster)) broker.publish(plusSlave, Buffer.from(slaveWords(cluster, replica, to)))
+  broker.publish(switchMaster, Buffer.from(words.join(' ')), 'channels', admits)
+  for (const replica of replicasOf(cluster))
+    broker.publish(plusSlave, Buffer.from(slaveWords(cluster, replica, to)), 'channels', admits)
 }
 
 const slaveWords = ({ masterName }: ServedCluster, { host, port }: ClusterMember, master: ClusterMember): string =>

@@ -92,8 +92,8 @@ export class Broker {
     }
   }
 
-  /** Delivers a message and returns the number of its subscriptions. `admits` can withhold it from some users. */
-  publish(sentTo: Buffer, sent: Buffer, kind: ChannelKind = 'channels', admits?: (access: Access) => boolean): number {
+  /** Delivers a message and returns the number of its subscriptions. `admits` can withhold it from some subscribers. */
+  publish(sentTo: Buffer, sent: Buffer, kind: ChannelKind = 'channels', admits?: (to: Subscriber) => boolean): number {
     const subscribers = this.#topics[kind].get(nameOf(sentTo))?.subscribers
     if (subscribers === undefined && this.patternCount === 0) return 0
     // A slow subscriber may hold the message for long, so a copy replaces the view into the received chunk.
@@ -101,12 +101,12 @@ export class Broker {
     let count = 0
     if (subscribers !== undefined) {
       const reply = pushOf(`${wordPrefixes[kind]}message`, valueReply(channel), valueReply(message))
-      for (const subscriber of subscribers) if (admits?.(subscriber.access) !== false) subscriber.push(reply)
+      for (const subscriber of subscribers) if (admits?.(subscriber) !== false) subscriber.push(reply)
       count += subscribers.size
     }
     for (const { bytes, subscribers: matching } of this.#patternsMatching(channel, kind)) {
       const reply = pushOf('pmessage', valueReply(bytes), valueReply(channel), valueReply(message))
-      for (const subscriber of matching) if (admits?.(subscriber.access) !== false) subscriber.push(reply)
+      for (const subscriber of matching) if (admits?.(subscriber) !== false) subscriber.push(reply)
       count += matching.size
     }
     return count
