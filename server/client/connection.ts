@@ -124,15 +124,17 @@ export class Connection {
     const { user, password, name } = this.#settings
     const auth = password === undefined ? [] : ['AUTH', user, password]
     const setName = name === '' ? [] : ['SETNAME', name]
-    const hello = await this.#ask(['HELLO', 3, ...auth, ...setName])
+    const [hello] = await Promise.all([
+      this.#ask(['HELLO', 3, ...auth, ...setName]),
+      // With this capability a follower names the leader in its refusals. Servers that do not know it answer with an
+      // error, which is ignored.
+      this.#settings.targets.length > 1 ? this.#ask(['CLIENT', 'CAPA', 'redirect']) : undefined
+    ])
     if (!(hello instanceof ReplyError)) {
       for (const [field, value] of hello instanceof Map ? hello : []) {
         if (String(field) === 'proto') this.isResp3 = value === 3
         if (String(field) === 'role') this.wasLeader = String(value) === 'master'
       }
-      // With this capability a follower names the leader in its refusals. Servers that do not know it answer with an
-      // error, which is ignored.
-      if (this.#settings.targets.length > 1) await this.#ask(['CLIENT', 'CAPA', 'redirect'])
       return
     }
     const isOld = hello.code === 'NOPROTO' || (hello.code === 'ERR' && /unknown command/i.test(hello.message))
