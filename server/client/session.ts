@@ -1,5 +1,5 @@
 // ClientSession: the numbers of the writes that a client sends in one session of the server (docs/client-sessions.md).
-import type { RequestPart } from '../protocol/resp-requests.ts'
+import { type EncodedParts, encodeParts, prefixRequest, type RequestPart } from '../protocol/resp-requests.ts'
 import { sessionWindow } from '../protocol/sessions.ts'
 
 /** The commands that are sent in a session. A test compares them with the server's table. */
@@ -15,45 +15,40 @@ const scriptWindow = 64
 
 /** How many writes of a session may be unanswered together with this command; 0 if it is sent without a session. */
 export function windowOf(command: RequestPart | undefined): number {
+  if (command === 'SET') return sessionWindow
   const name = String(command).toUpperCase()
   if (!sessionCommands.has(name)) return 0
   return name.startsWith('EVAL') ? scriptWindow : sessionWindow
 }
 
-const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`
-
 export class ClientSession {
   readonly id: string
-  readonly #head: string
-  readonly #unsettled = new Set<number>()
+  readonly #head: EncodedParts
+  /** The released numbers above the floor. */
+  readonly #released = new Set<number>()
   #next = 1
   #floor = 1
 
   constructor(id: string) {
     this.id = id
-    this.#head = bulk('VARVE.ONCE') + bulk(id)
+    this.#head = encodeParts(['VARVE.ONCE', id])
   }
 
   /** Returns the next number; undefined if it would be outside of the window. */
   take(window: number): number | undefined {
     if (this.#next - this.#floor >= window) return undefined
-    this.#unsettled.add(this.#next)
     return this.#next++
   }
 
   /** The write with this number is never sent again. */
   release(number: number): void {
-    this.#unsettled.delete(number)
-    while (this.#floor < this.#next && !this.#unsettled.has(this.#floor)) this.#floor++
+    if (number === this.#floor) this.#floor++
+    else if (number > this.#floor) this.#released.add(number)
+    while (this.#released.size > 0 && this.#released.delete(this.#floor)) this.#floor++
   }
 
   /** Wraps an encoded request in VARVE.ONCE. */
   wrap(request: Buffer, number: number): Buffer {
-    const partsAt = request.indexOf(0x0a) + 1
-    const count = Number(request.toString('latin1', 1, partsAt - 2)) + 4
-    const head = `*${count}\r\n${this.#head}${bulk(String(number))}${bulk(String(this.#floor))}`
-    const bytes = Buffer.allocUnsafe(head.length + request.length - partsAt)
-    request.copy(bytes, bytes.latin1Write(head, 0), partsAt)
-    return bytes
+    return prefixRequest(this.#head, [number, this.#floor], request)
   }
 }

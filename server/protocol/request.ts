@@ -79,3 +79,10 @@ export function ownCopies(parts: readonly Buffer[]): Buffer[] {
     return all.subarray(from, end)
   })
 }
+
+/** Whether the bytes are this latin1 text. For a short text, that is faster than making a string of them. */
+export function spells(bytes: Uint8Array, text: string): boolean {
+  if (bytes.length !== text.length) return false
+  for (let i = 0; i < text.length; i++) if (bytes[i] !== text.charCodeAt(i)) return false
+  return true
+}

@@ -71,6 +71,7 @@ interface Aggregate {
 
 const carriageReturn = 0x0d
 const lineFeed = 0x0a
+const zero = 0x30
 const code = (character: string): number => character.charCodeAt(0)
 const types = {
   simple: code('+'),
@@ -164,7 +165,7 @@ export class ReplyParser {
         this.#add(blobOf(this.#blobType, bytes))
         continue
       }
-      const lineEnd = chunk.indexOf(lineFeed, at)
+      const lineEnd = lineFeedIn(chunk, at)
       this.#checkLine((lineEnd === -1 ? chunk.length : lineEnd) - at)
       if (lineEnd === -1) return at
       if (lineEnd === at || chunk[lineEnd - 1] !== carriageReturn) throw this.#break('a line ends with CR and LF')
@@ -192,7 +193,7 @@ export class ReplyParser {
         this.#add(this.#integer(chunk.latin1Slice(from, end)))
         return
       default:
-        this.#add(this.#text(type, chunk.toString('utf8', from, end)))
+        this.#add(this.#text(type, isOk(chunk, from, end) ? 'OK' : chunk.toString('utf8', from, end)))
     }
   }
 
@@ -264,6 +265,8 @@ export class ReplyParser {
   }
 
   #count(chunk: Buffer, from: number, end: number, max: number): number {
+    const digit = (chunk[from] as number) - zero
+    if (end - from === 1 && digit >= 0 && digit <= Math.min(9, max)) return digit
     const text = end - from > 16 ? '' : chunk.latin1Slice(from, end)
     const count = /^(-1|\d+)$/.test(text) ? Number(text) : max + 1
     if (count > max) throw this.#break('a length or count is none, or over its limit')
@@ -294,6 +297,16 @@ export class ReplyParser {
     this.#heldBytes = length
   }
 }
+
+/** Most lines are so short that a loop finds their end faster than a native call. */
+function lineFeedIn(chunk: Buffer, from: number): number {
+  const end = Math.min(from + 8, chunk.length)
+  for (let at = from; at < end; at++) if (chunk[at] === lineFeed) return at
+  return chunk.indexOf(lineFeed, end)
+}
+
+const isOk = (chunk: Buffer, from: number, end: number): boolean =>
+  end - from === 2 && chunk[from] === code('O') && chunk[from + 1] === code('K')
 
 const shown = (byte: number): string =>
   byte > 0x20 && byte < 0x7f ? `'${String.fromCharCode(byte)}'` : `the byte ${byte}`

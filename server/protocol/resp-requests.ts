@@ -2,6 +2,12 @@
 
 export type RequestPart = string | number | Uint8Array
 
+const carriageReturn = 0x0d
+const lineFeed = 0x0a
+const dollar = 0x24
+const star = 0x2a
+const zero = 0x30
+
 /**
  * Encodes strings in UTF-8 and numbers in decimal.
  * @internal
@@ -10,7 +16,7 @@ export function encodeRequest(parts: readonly RequestPart[]): Buffer {
   let bytes = headBytesMax
   for (const part of parts) bytes += headBytesMax + 2 + lengthMaxOf(part)
   const request = Buffer.allocUnsafe(bytes)
-  let at = request.latin1Write(`*${parts.length}\r\n`, 0)
+  let at = writeHead(request, 0, star, parts.length)
   for (const part of parts) at = write(request, at, part)
   return request.subarray(0, at)
 }
@@ -24,12 +30,67 @@ function lengthMaxOf(part: RequestPart): number {
 }
 
 function write(request: Buffer, from: number, part: RequestPart): number {
-  let at = from
   const bytes = typeof part === 'number' ? String(part) : part
   const length = typeof bytes === 'string' ? Buffer.byteLength(bytes) : bytes.length
-  at += request.latin1Write(`$${length}\r\n`, at)
+  const at = writeHead(request, from, dollar, length)
   if (typeof bytes === 'string') request.utf8Write(bytes, at)
   else request.set(bytes, at)
-  at += length
-  return at + request.latin1Write('\r\n', at)
+  return writeEnd(request, at + length)
+}
+
+/**
+ * Puts parts in front of an encoded request: `head.count` encoded ones, and then some whole numbers.
+ * @internal
+ */
+export function prefixRequest(head: EncodedParts, numbers: readonly number[], request: Buffer): Buffer {
+  let count = 0
+  let lineEnd = 1
+  for (; request[lineEnd] !== carriageReturn; lineEnd++) count = count * 10 + (request[lineEnd] as number) - zero
+  count += head.count + numbers.length
+  let added = 1 + digitsOf(count) - lineEnd + head.bytes.length
+  for (const number of numbers) added += digitsOf(digitsOf(number)) + digitsOf(number) + 5
+  const bytes = Buffer.allocUnsafe(added + request.length)
+  // Copying the whole request needs no view of it. The new parts overwrite its first line.
+  bytes.set(request, added)
+  let at = writeHead(bytes, 0, star, count)
+  bytes.set(head.bytes, at)
+  at += head.bytes.length
+  for (const number of numbers) at = writeLine(bytes, writeHead(bytes, at, dollar, digitsOf(number)), number)
+  return bytes
+}
+
+/** @internal */
+export interface EncodedParts {
+  readonly count: number
+  readonly bytes: Buffer
+}
+
+/** @internal */
+export function encodeParts(parts: readonly RequestPart[]): EncodedParts {
+  const request = encodeRequest(parts)
+  return { count: parts.length, bytes: request.subarray(request.indexOf(lineFeed) + 1) }
+}
+
+function digitsOf(number: number): number {
+  let digits = 1
+  for (let limit = 10; number >= limit; limit *= 10) digits++
+  return digits
+}
+
+function writeHead(request: Buffer, at: number, type: number, number: number): number {
+  request[at] = type
+  return writeLine(request, at + 1, number)
+}
+
+/** For so few bytes, a loop is faster than a string and a native call. */
+function writeLine(request: Buffer, from: number, number: number): number {
+  const end = from + digitsOf(number)
+  for (let at = end - 1, rest = number; at >= from; at--, rest = Math.floor(rest / 10)) request[at] = zero + (rest % 10)
+  return writeEnd(request, end)
+}
+
+function writeEnd(request: Buffer, at: number): number {
+  request[at] = carriageReturn
+  request[at + 1] = lineFeed
+  return at + 2
 }

@@ -14,7 +14,7 @@ import { LineSplitter } from './lines.ts'
 import { noteOwnBuffer } from './long-arguments.ts'
 import { piecesOf, respPartsOf } from './pieces.ts'
 import type { Reply } from './reply.ts'
-import { type Codec, type Decoded, ownCopies, type RequestLimits } from './request.ts'
+import { type Codec, type Decoded, ownCopies, type RequestLimits, spells } from './request.ts'
 import { encodeResp } from './resp-encoder.ts'
 import { runAt } from './resp-runs.ts'
 
@@ -49,6 +49,7 @@ export class RespCodec implements Codec {
   readonly #names = new Map<string, string>()
   #held = Buffer.alloc(0)
   #heldBytes = 0
+  #lastSpelt = ''
   /** Arguments of the unfinished request that have not arrived yet; 0 between requests. */
   #missing = 0
   #args: Buffer[] = []
@@ -149,6 +150,8 @@ export class RespCodec implements Codec {
   /** Decodes headers and arguments from `from` on. Returns where the first unfinished one begins. */
   #decode(chunk: Buffer, from: number): number {
     let at = from
+    // The getter of `buffer` is slow, so it is called at most once.
+    let memory: ArrayBufferLike | undefined
     while (at < chunk.length) {
       if (this.#bulk >= 0) {
         const end = at + this.#bulk
@@ -157,7 +160,8 @@ export class RespCodec implements Codec {
           this.#break('Protocol error: an argument is longer than it said')
           return at
         }
-        this.#args.push(new Bytes(chunk.buffer, chunk.byteOffset + at, this.#bulk))
+        memory ??= chunk.buffer
+        this.#args.push(new Bytes(memory, chunk.byteOffset + at, this.#bulk))
         this.#argsBytes += this.#bulk
         this.#bulk = -1
         at = end + 2
@@ -244,7 +248,10 @@ export class RespCodec implements Codec {
     this.#firstInChunk = 0
     const name = args.shift()
     if (name === undefined) return
-    const spelt = name.latin1Slice(0, Math.min(name.length, nameBytesMax))
+    const spelt = spells(name, this.#lastSpelt)
+      ? this.#lastSpelt
+      : name.latin1Slice(0, Math.min(name.length, nameBytesMax))
+    this.#lastSpelt = spelt
     const upper = this.#nameOf(spelt)
     this.#decoded.push({ kind: 'request', name: upper, spelt: spelt === upper ? undefined : spelt, args })
   }

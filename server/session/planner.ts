@@ -114,7 +114,9 @@ function planOnce(args: Arguments, caller: Caller): Plan {
   const inner = innerRequestOf(args)
   const command = commandOf(inner)
   const isRefused = command !== undefined && !takesTicket(command)
-  const plan = isRefused ? refuse(caller, varveOnce, notAWrite) : planResp({ kind: 'request', ...inner }, caller)
+  const plan = isRefused
+    ? refuse(caller, varveOnce, notAWrite)
+    : planResp({ kind: 'request', name: inner.name, spelt: undefined, args: inner.args }, caller)
   if (plan.kind === 'script') return withTicket(plan, ticket)
   return forwarded(varveOnce, { kind: 'request', name: varveOnce.name, args }, caller) ?? withTicket(plan, ticket)
 }

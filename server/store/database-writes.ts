@@ -91,13 +91,19 @@ export class DatabaseWrites implements QueuedDatabase {
     const { databases } = this
     if (operations.every(({ database = 0 }) => databases.slotOf(database) === 0)) return operations
     const filled = new Set<number>()
-    return operations.flatMap((operation) => {
+    const placed: (Operation & { readonly space?: unknown })[] = []
+    for (const operation of operations) {
       const { type, database = 0 } = operation
+      if (databases.slotOf(database) === 0) {
+        placed.push(operation)
+        continue
+      }
       if (type === 'put') filled.add(database)
       // A delete must not create a space: that would be a put, which a full disk refuses.
-      if (!filled.has(database) && !databases.exists(database)) return []
-      return { ...operation, space: databases.spaceOf(database) }
-    })
+      if (filled.has(database) || databases.exists(database))
+        placed.push({ ...operation, space: databases.spaceOf(database) })
+    }
+    return placed
   }
 
   /** A synced write may resolve after a later one, so each report waits for the one before it. */

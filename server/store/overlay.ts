@@ -32,10 +32,14 @@ interface Batch {
   readonly nowMs: number
   readonly entries: Entries[]
   readonly operations: Operation[]
+  /** For each database, the number of operations that its entries reflect. */
+  entered: number[]
   readonly afterWrite: (() => void)[]
   order: readonly number[]
   /** The entries that the running decision has replaced, to be restored if it throws. */
   undo: [Entries, string, Entry | undefined][]
+  /** The position in `operations` where the running decision begins. */
+  undoFrom: number
 }
 
 export class Overlay {
@@ -50,7 +54,16 @@ export class Overlay {
     nowMs: number,
     databases?: readonly number[]
   ) {
-    this.#batch = { nowMs, entries: [], operations: [], afterWrite: [], order: databaseIndexes, undo: [] }
+    this.#batch = {
+      nowMs,
+      entries: [],
+      operations: [],
+      entered: [],
+      afterWrite: [],
+      order: databaseIndexes,
+      undo: [],
+      undoFrom: 0
+    }
     for (const [i, key] of keys.entries()) entriesOf(this.#batch, databases?.[i] ?? 0).set(textOf(key), entries[i])
   }
 
@@ -71,6 +84,7 @@ export class Overlay {
     const operationCount = batch.operations.length
     const callCount = batch.afterWrite.length
     batch.undo = []
+    batch.undoFrom = operationCount
     try {
       const result = decide(new View(batch, database))
       if (putRefusal !== undefined && batch.operations.slice(operationCount).some(isPut)) throw putRefusal
@@ -78,6 +92,7 @@ export class Overlay {
     } catch (error) {
       for (const [entries, text, entry] of batch.undo.reverse()) entries.set(text, entry)
       batch.operations.length = operationCount
+      batch.entered = batch.entered.map((count) => Math.min(count, operationCount))
       batch.afterWrite.length = callCount
       batch.order = order
       return { error }
@@ -92,10 +107,36 @@ export class Overlay {
   }
 }
 
-function entriesOf({ entries, order }: Batch, database: number): Entries {
-  const original = order[database] ?? database
-  entries[original] ??= new Map()
-  return entries[original]
+/** The entries of a database after all operations so far. Writes that no decision reads are never entered. */
+function entriesOf(batch: Batch, database: number): Entries {
+  const { operations, entered } = batch
+  const original = batch.order[database] ?? database
+  batch.entries[original] ??= new Map()
+  const entries = batch.entries[original]
+  for (let at = entered[original] ?? 0; at < operations.length; at++) {
+    const operation = operations[at] as Operation
+    if ((operation.database ?? 0) === original) enter(operation, entries, at >= batch.undoFrom ? batch.undo : undefined)
+  }
+  entered[original] = operations.length
+  return entries
+}
+
+function enter(operation: Operation, entries: Entries, undo: Batch['undo'] | undefined): void {
+  const set = (text: string, entry: Entry | undefined): void => {
+    if (undo !== undefined && entries.has(text)) undo.push([entries, text, entries.get(text)])
+    entries.set(text, entry)
+  }
+  if (operation.type === 'put') {
+    const { key, value, expiresAt } = operation
+    const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength)
+    set(textOf(key), { value: bytes, sequence: unwritten, expiresAt })
+  } else if (operation.type === 'deleteRange') {
+    const { gte, lt } = operation.range
+    const from = gte === undefined ? '' : textOf(gte)
+    const to = lt === undefined ? undefined : textOf(lt)
+    // Latin1 strings have the same order as their bytes.
+    for (const text of entries.keys()) if (text >= from && (to === undefined || text < to)) set(text, undefined)
+  } else if (operation.expiredAt === undefined) set(textOf(operation.key), undefined)
 }
 
 class View implements DecisionView {
@@ -123,14 +164,11 @@ class View implements DecisionView {
       this.del(key)
       return
     }
-    this.#add({ type: 'put', key, value, ...(expiresAt === undefined ? {} : { expiresAt }) })
-    const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength)
-    this.#set(textOf(key), { value: bytes, sequence: unwritten, expiresAt })
+    this.#add(expiresAt === undefined ? { type: 'put', key, value } : { type: 'put', key, value, expiresAt })
   }
 
   del(key: Key): void {
     this.#add({ type: 'del', key })
-    this.#set(textOf(key), undefined)
   }
 
   expire(key: Key, atMs: number): void {
@@ -139,11 +177,6 @@ class View implements DecisionView {
 
   deleteRange(range: Range): void {
     this.#add({ type: 'deleteRange', range })
-    const from = range.gte === undefined ? '' : textOf(range.gte)
-    const to = range.lt === undefined ? undefined : textOf(range.lt)
-    // Latin1 strings have the same order as their bytes.
-    for (const text of entriesOf(this.#batch, this.database).keys())
-      if (text >= from && (to === undefined || text < to)) this.#set(text, undefined)
   }
 
   in(database: number): DecisionView {
@@ -162,12 +195,6 @@ class View implements DecisionView {
   #add(operation: Operation): void {
     const database = this.#batch.order[this.database] ?? this.database
     this.#batch.operations.push(database === 0 ? operation : { ...operation, database })
-  }
-
-  #set(text: string, entry: Entry | undefined): void {
-    const entries = entriesOf(this.#batch, this.database)
-    if (entries.has(text)) this.#batch.undo.push([entries, text, entries.get(text)])
-    entries.set(text, entry)
   }
 }
 

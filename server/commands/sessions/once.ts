@@ -1,6 +1,7 @@
 // VARVE.ONCE id number floor command [argument …]: executes a write unless its session has executed it before
 // (docs/client-sessions.md). The planner plans the inner command like any other, and `withTicket` wraps that plan.
 import { errorReply, type Reply } from '../../protocol/reply.ts'
+import { spells } from '../../protocol/request.ts'
 import type { Decision, WriteOptions } from '../../store/store.ts'
 import type { CommandRequest, OncePlan, Plan } from '../caller.ts'
 import type { Command } from '../command.ts'
@@ -25,11 +26,12 @@ export const notAWrite = errorReply(
 
 /** RESTORE, MIGRATE and FUNCTION take several steps, which one decision cannot hold. */
 export const takesTicket = ({ name, flags }: Command): boolean =>
+  name === 'SET' ||
   ['EVAL', 'EVALSHA', 'FCALL'].includes(name) ||
   (flags.includes('write') && !/^VARVE\.|PUBLISH$|^RESTORE$|^MIGRATE$|^FUNCTION /.test(name))
 
 export const innerRequestOf = (args: Arguments): CommandRequest => ({
-  name: wordOf(argument(args, 3)),
+  name: spells(argument(args, 3), 'SET') ? 'SET' : wordOf(argument(args, 3)),
   args: args.slice(4)
 })
 
@@ -53,7 +55,10 @@ export function sessionDecisionOf(all: readonly OncePlan[]): Decision<Reply[]> &
   const own = other === -1 ? all : all.slice(0, other)
   const plans = own.map(({ plan }) => plan)
   return {
-    ...decisionOf(plans, []),
+    ...decisionOf(
+      plans.filter(({ kind }) => kind !== 'write'),
+      []
+    ),
     systemKeys: [keyOfId(first.id)],
     sync: plans.some((plan) => 'sync' in plan && plan.sync === true),
     decide: (view) => {

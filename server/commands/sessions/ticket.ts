@@ -1,5 +1,6 @@
 // Ticket: the place of a write in its client session. SessionStep decides by it whether the write is executed.
 import { errorReply, type Reply } from '../../protocol/reply.ts'
+import { spells } from '../../protocol/request.ts'
 import { sessionWindow } from '../../protocol/sessions.ts'
 import { type DecisionView, systemDatabase } from '../../store/store.ts'
 import { type Arguments, argument } from '../description.ts'
@@ -27,9 +28,7 @@ const envelope = (reply: Reply): Reply => ({ kind: 'array', items: [reply], isEn
 let lastId = '0-0000000000000000'
 
 export function idOf(bytes: Buffer): string | undefined {
-  let same = 0
-  while (same < lastId.length && bytes[same] === lastId.charCodeAt(same)) same++
-  if (same === lastId.length && same === bytes.length) return lastId
+  if (spells(bytes, lastId)) return lastId
   const id = bytes.toString('latin1', 0, 32)
   if (!/^\d{1,5}-[0-9a-f]{16}$/.test(id) || Number.parseInt(id, 10) >= slotCount) return undefined
   lastId = id
@@ -44,7 +43,11 @@ const digitsMax = 14
 function numberOf(bytes: Buffer): number {
   if (bytes.length > digitsMax) return Number.NaN
   let number = 0
-  for (const byte of bytes) number = byte >= 0x30 && byte <= 0x39 ? number * 10 + byte - 0x30 : Number.NaN
+  for (let i = 0; i < bytes.length; i++) {
+    const digit = (bytes[i] as number) - 0x30
+    if (digit < 0 || digit > 9) return Number.NaN
+    number = number * 10 + digit
+  }
   return number > 0 ? number : Number.NaN
 }
 

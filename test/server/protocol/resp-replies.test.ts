@@ -9,7 +9,7 @@ import {
   ReplyParser,
   type ReplyValue
 } from '../../../server/protocol/resp-replies.ts'
-import { encodeRequest } from '../../../server/protocol/resp-requests.ts'
+import { encodeParts, encodeRequest, prefixRequest } from '../../../server/protocol/resp-requests.ts'
 import { campaign, report, seedOf } from '../../support/campaign.ts'
 import { fragments, type Random, randomOf } from '../support/random.ts'
 
@@ -135,6 +135,14 @@ test('the server decodes the encoded requests', () => {
     '*4\r\n$3\r\nSET\r\n$5\r\ngr\xc3\xbcn\r\n$2\r\n17\r\n$2\r\n\x00\xff\r\n'
   )
   expect(encodeRequest([]).toString()).toBe('*0\r\n')
+})
+
+test.each([1, 5, 6, 96, 1_000])('parts can be put in front of an encoded request of %i parts', (count) => {
+  const parts = Array.from({ length: count }, (_, i) => `part ${i}`)
+  for (const number of [0, 9, 10, 999_999_999, 10 ** 9, 2 ** 48]) {
+    const prefixed = prefixRequest(encodeParts(['A', 'grün']), [number, 1], encodeRequest(parts))
+    expect(String(prefixed)).toBe(String(encodeRequest(['A', 'grün', number, 1, ...parts])))
+  }
 })
 
 function anyReply(random: Random, depth: number): Reply {
