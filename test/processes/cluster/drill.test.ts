@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { Wire } from '../../../server/cli/support/wire.ts'
 import { campaign, isLong, report } from '../../support/campaign.ts'
 import { skipUnless } from '../../support/skip.ts'
-import { libraries, progressOf, startCounters } from './support/counters.ts'
+import { configuredLibraries, libraries, plainLibrary, progressOf, startCounters } from './support/counters.ts'
 import { Drill } from './support/drill.ts'
 import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
 
@@ -40,7 +40,7 @@ test('no call fails during planned events', async () => {
 
 test('every client works again after kill -9 of the leader', async () => {
   await using cluster = await ClusterProcesses.start()
-  const counters = await startCounters(portsOf(cluster))
+  const counters = await startCounters(portsOf(cluster), isLong ? [...libraries, ...configuredLibraries] : libraries)
   const drill = new Drill(cluster, counters)
   // This library looks for another master only after MOVED, so it waits until the killed member is back.
   const searching = counters.filter(({ library }) => library !== 'node-redis 5 Cluster')
@@ -53,21 +53,33 @@ test('every client works again after kill -9 of the leader', async () => {
       await cluster.restart(leader)
     })
   }
-  show('kill -9', await drill.end())
+  const { calls, surplus } = await drill.end()
+  const gapsMs: Record<string, number> = {}
+  for (const { library, gapMs } of counters) gapsMs[library] = Math.max(gapsMs[library] ?? 0, Math.round(gapMs))
+  show('kill -9', { calls, gapsMs, surplus, failures: drill.failures })
 })
 
 test.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED_VARVE'))(
-  'in a rolling upgrade from 817610f, calls fail only when the old leader stops',
+  'in a rolling upgrade from 817610f, only direct calls to the old leader fail, when it stops',
   async () => {
     await using cluster = await ClusterProcesses.start({ program: join(checkout ?? '', 'dist', 'server', 'cli.js') })
     const drill = new Drill(cluster, await startCounters(portsOf(cluster)))
     for (const node of await drill.followers()) await drill.event('a follower upgraded', () => drill.restart(node))
-    await drill.event('the leader upgraded', async () => drill.restart(await cluster.leader()))
+    const plain = (await drill.followers()).map(({ port }) => plainLibrary(port))
+    const forwarded = new Drill(cluster, await startCounters([], plain))
+    await forwarded.event('the leader upgraded', () =>
+      drill.event('the leader upgraded', async () => drill.restart(await cluster.leader()))
+    )
+    show('rolling upgrade, clients of upgraded members', await forwarded.end())
+    expect(forwarded.failures).toEqual({})
     await drill.event('finalize', () => drill.command('upgrade finalize'))
     await drill.event('transfer', () => drill.command('transfer'))
     show('rolling upgrade', await drill.end())
     // That release refuses writes during its transfer and closes its connections, which no other member can prevent.
-    expect({ ...drill.failures, 'the leader upgraded': undefined }).toEqual({})
+    // These libraries pass that on to the program.
+    const exposed = /^(.* Sentinel|node-redis \d Cluster): /
+    const { 'the leader upgraded': failed = [], ...others } = drill.failures
+    expect([failed.filter((failure) => !exposed.test(failure)), others]).toEqual([[], {}])
   }
 )
 

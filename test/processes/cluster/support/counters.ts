@@ -4,13 +4,14 @@ import { spawn, spawnSync } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { createCluster as createCluster6 } from 'redis'
+import { createClient, createCluster as createCluster6 } from 'redis'
 import { createCluster as createCluster5 } from 'redis5'
 import { Client } from '../../../../server/client/index.ts'
 import { clients, type Program } from '../../../server/support/programs.ts'
 import { atEnd } from '../../../server/support/served.ts'
 import { skipUnless } from '../../../support/skip.ts'
 import { tracked } from '../../../support/varve.ts'
+import { startBalancer } from './balancer.ts'
 
 /** Returns the result of the increment, and the value that is read afterwards. */
 type Step = (key: string) => Promise<readonly [number, number]>
@@ -26,8 +27,17 @@ async function varveClient(ports: readonly number[]): Promise<Step> {
   return async (key) => [Number(await client.increment(key)), Number(await client.get(key))]
 }
 
-async function nodeRedisCluster(create: typeof createCluster6, ports: readonly number[]): Promise<Step> {
-  const client = create({ rootNodes: ports.map((port) => ({ socket: { host: '127.0.0.1', port } })) })
+const rootsOf = (ports: readonly number[]) => ({
+  rootNodes: ports.map((port) => ({ socket: { host: '127.0.0.1', port } }))
+})
+
+interface NodeRedis extends Pick<Program, 'incr' | 'get'> {
+  on(event: 'error', listener: () => void): unknown
+  connect(): Promise<unknown>
+  destroy(): void
+}
+
+async function nodeRedis(client: NodeRedis): Promise<Step> {
   client.on('error', () => {})
   await client.connect()
   atEnd(() => client.destroy())
@@ -61,9 +71,41 @@ export const libraries: readonly Library[] = [
   ...clients.map(
     ([name, connect]): Library => [name, async (ports) => stepOf(await connect(ports, { login: {}, tls: undefined }))]
   ),
-  ['node-redis 6 Cluster', (ports) => nodeRedisCluster(createCluster6, ports)],
-  ['node-redis 5 Cluster', (ports) => nodeRedisCluster(createCluster5 as unknown as typeof createCluster6, ports)],
+  ['node-redis 6 Cluster', (ports) => nodeRedis(createCluster6(rootsOf(ports)))],
+  ['node-redis 5 Cluster', (ports) => nodeRedis(createCluster5(rootsOf(ports)))],
   ...(skipUnless('redis-py', hasRedisPy, 'needs redis-py 6 or later: pip install redis') ? ofPython : [])
+]
+
+/** node-redis with each of the settings that docs/cluster-clients.md gives for the loss of the leader. */
+export const configuredLibraries: readonly Library[] = [
+  [
+    'node-redis 6 Cluster, early refresh',
+    (ports) => nodeRedis(createCluster6({ ...rootsOf(ports), topologyRefreshOnReconnectionAttemptStrategy: 100 }))
+  ],
+  [
+    'node-redis 5 Cluster, nodeAddressMap',
+    async (ports) => {
+      const balancer = await startBalancer(ports)
+      return nodeRedis(createCluster5({ ...rootsOf(ports), nodeAddressMap: () => balancer }))
+    }
+  ],
+  [
+    'node-redis 5 Cluster, rediscover',
+    (ports) => {
+      const cluster = createCluster5(rootsOf(ports))
+      cluster.on('node-reconnecting', () => {
+        const lost = cluster.masters[0]?.client
+        if (lost !== undefined) cluster._slots.rediscover(lost).catch(() => {})
+      })
+      return nodeRedis(cluster)
+    }
+  ]
+]
+
+/** A client that stays with one member and repeats no call. */
+export const plainLibrary = (port: number): Library => [
+  `node-redis 6 at port ${port}`,
+  () => nodeRedis(createClient({ socket: { host: '127.0.0.1', port } }))
 ]
 
 export class Counter {
