@@ -1,4 +1,5 @@
 // Opens the store that `varve serve` serves: a database alone, or a member of a cluster if the configuration has peers.
+import { setFlagsFromString } from 'node:v8'
 import type { Database } from '../../../lib/index.ts'
 import type { ClusterEvents } from '../../cluster/events.ts'
 import type { ServerConfig } from '../../config/config.ts'
@@ -56,6 +57,20 @@ async function openAlone(dataDir: string, { storage, server, node }: ServerConfi
   }
 }
 
+/**
+ * V8 compiles a function at its first call. A follower would compile the whole path of a write when it first leads, while
+ * all clients wait for it, as in every rolling restart. These modules are therefore compiled as they are loaded.
+ */
+async function loadMember(): Promise<typeof import('../../raft/member/node.ts')> {
+  setFlagsFromString('--no-lazy')
+  try {
+    await import('../../server.ts')
+    return await import('../../raft/member/node.ts')
+  } finally {
+    setFlagsFromString('--lazy')
+  }
+}
+
 async function openMember(directory: string, { config, settings }: Effective, log: Log): Promise<ServedStore> {
   const { durability } = config.storage
   if (durability !== 'sync' && settings.get('storage.durability')?.origin !== 'default') {
@@ -64,7 +79,7 @@ async function openMember(directory: string, { config, settings }: Effective, lo
       `storage.durability "${durability}" is not for a cluster, which confirms a write only when a majority has it on disk. Leave it out, or use "sync".`
     )
   }
-  const { startNode } = await import('../../raft/member/node.ts')
+  const { startNode } = await loadMember()
   let fail: (error: Error) => void = () => {}
   const failed = new Promise<never>((_, reject) => {
     fail = reject
