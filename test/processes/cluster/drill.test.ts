@@ -76,8 +76,8 @@ test.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED
     await drill.event('transfer', () => drill.command('transfer'))
     show('rolling upgrade', await drill.end())
     // That release refuses writes during its transfer and closes its connections, which no other member can prevent.
-    // These libraries pass that on to the program.
-    const exposed = /^(.* Sentinel|node-redis \d Cluster): /
+    // These libraries pass that on to the program. varve/client reports a lost reply, because that release has no sessions.
+    const exposed = /^(.* Sentinel|node-redis \d Cluster): |^varve\/client: .*may have been executed/
     const { 'the leader upgraded': failed = [], ...others } = drill.failures
     expect([failed.filter((failure) => !exposed.test(failure)), others]).toEqual([[], {}])
   }
