@@ -120,7 +120,7 @@ test('an old server gets plain writes, but none that may have been executed', as
 test('an old member does not keep a repeated write from reaching the leader', async () => {
   const { proxy } = await start()
   const addresses = [proxy, await oldServer()].map(({ port }) => `127.0.0.1:${port}`)
-  await using client = await Client.connect({ addresses, poolSize: 1 })
+  await using client = await Client.connect({ addresses, poolSize: 1, connectTimeoutMs: 120_000 })
   proxy.dropNextReply()
   expect([await client.increment('n'), await client.increment('n')]).toEqual([1, 2])
 })

@@ -11,11 +11,12 @@ const { simulate } =
   form === 'model'
     ? await import(`${simulation}/simulation.js`)
     : { simulate: (await import(`${simulation}/production/simulation.js`)).simulateProduction }
-const endMs = performance.now() + 1000 * Number(seconds)
+// Only processor time counts, so a busy machine tries as many seeds as an idle one.
+const start = process.cpuUsage()
 
 let seed = 0
 let violation
-while (violation === undefined && performance.now() < endMs) {
+while (violation === undefined && process.cpuUsage(start).user < 1e6 * Number(seconds)) {
   seed++
   const outcome = await simulate({ seed, steps: 3_000, seedClass })
   violation = outcome.violation

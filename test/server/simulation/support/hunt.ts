@@ -18,6 +18,7 @@ export interface HuntResult {
 
 export interface HuntOptions {
   readonly seedClass: string
+  /** Of processor time. */
   readonly seconds: number
   /** Which simulation runs: the model or production code. */
   readonly form: 'model' | 'production'
