@@ -4,11 +4,15 @@
 #include <cstring>
 
 #include "core/block_entry.h"
+#include "core/prefetch.h"
 
 namespace varve {
 namespace {
 
 constexpr size_t kFooterBytes = 8;
+
+// An outline is address << 16 | size in units << 4 | entries. A count that does not fit is 0.
+constexpr size_t kOutlineUnit = 16, kOutlineUnitsMax = 4095, kOutlineEntriesMax = 15;
 
 }  // namespace
 
@@ -103,6 +107,24 @@ Block::Found Block::GetTagged(Slice key, uint64_t hash, uint64_t seek_trailer, u
   return Found::kNextBlock;
 }
 
+uint64_t Block::Outline() const {
+  const size_t units = size_ / kOutlineUnit;
+  return uint64_t{reinterpret_cast<uintptr_t>(contents_.get())} << 16 |
+         (units <= kOutlineUnitsMax ? units : 0) << 4 |
+         (tag_count_ <= kOutlineEntriesMax ? tag_count_ : 0);
+}
+
+void Block::Prefetch(uint64_t outline) {
+  const auto start = static_cast<uintptr_t>(outline >> 16);
+  const size_t size = (outline >> 4 & kOutlineUnitsMax) * kOutlineUnit;
+  const size_t entries = outline & kOutlineEntriesMax;
+  PrefetchAddress(start);
+  PrefetchAddress(start + size);
+  PrefetchAddress(start + size - kCacheLineBytes);
+  if (entries == 0) PrefetchAddress(start + size - 2 * kCacheLineBytes);
+  for (size_t i = 1; i < entries; ++i) PrefetchAddress(start + size / entries * i);
+}
+
 void Block::PrefetchEntry(uint64_t hash) const {
   if (tag_count_ == 0) return;
   const void* const hit = std::memchr(tags_, TagOf(hash), tag_count_);
@@ -112,12 +134,13 @@ void Block::PrefetchEntry(uint64_t hash) const {
 // A lookup reads the entries from the restart to `entry`, and learns only from each one where the next
 // begins. Their places are estimated here, so that the waits for memory overlap.
 void Block::PrefetchUpTo(uint32_t entry) const {
-  constexpr size_t kLineBytes = 64, kShortEntryBytes = 160;
+  constexpr size_t kShortEntryBytes = 160, kEntryBytesMax = 1024;
   const size_t average = entries_end_ / tag_count_;
   const size_t start = restart_offset(entry / interval_);
-  const size_t end = std::min(size_, start + (entry % interval_ + 1) * average + kLineBytes);
-  const size_t step = average <= kShortEntryBytes ? kLineBytes : average;
-  for (size_t at = start; at < end; at += step) __builtin_prefetch(contents_.get() + at);
+  const size_t own = std::min(size_, start + entry % interval_ * average);
+  const size_t step = average <= kShortEntryBytes ? kCacheLineBytes : average;
+  for (size_t at = start; at < own; at += step) __builtin_prefetch(contents_.get() + at);
+  PrefetchBytes(contents_.get() + own, std::min(average, kEntryBytesMax) + kCacheLineBytes / 2);
 }
 
 Block::Found Block::Scan(uint32_t restart, uint32_t interval_end, Slice key, uint64_t seek_trailer,

@@ -36,11 +36,11 @@ class Block {
   enum class Found : uint8_t { kFound, kAbsent, kNextBlock, kDamaged };
   Found Get(Slice key, uint64_t hash, uint64_t seek_trailer, uint64_t* trailer, Slice* value) const;
 
-  // Start loading the memory that Get reads: first the index, then the entry.
-  void PrefetchIndex() const {
-    __builtin_prefetch(tags_);
-    __builtin_prefetch(contents_.get() + entries_end_);
-  }
+  // The address and the rough layout of the contents in one word. With it, Prefetch starts loading
+  // what a search reads first, without waiting for this object, which may even be gone.
+  uint64_t Outline() const;
+  static void Prefetch(uint64_t outline);
+  // Starts loading the entry that Get finds. It reads the hash index.
   void PrefetchEntry(uint64_t hash) const;
 
   size_t size() const { return size_; }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/cache_shard.h"
+#include "core/prefetch.h"
 
 namespace varve {
 namespace {
@@ -38,7 +39,7 @@ const Block* BlockPin::get() const { return block_ == nullptr ? nullptr : &block
 
 BlockSlots::BlockSlots(BlockCache* cache, uint64_t table_number, uint32_t blocks)
     : cache_(cache), table_hash_(Mix(table_number + 1)), blocks_(blocks) {
-  if (cache_ != nullptr) slots_ = std::make_unique<std::atomic<CachedBlock*>[]>(blocks);
+  if (cache_ != nullptr) slots_ = std::make_unique<CacheSlot[]>(blocks);
 }
 
 BlockSlots::~BlockSlots() {
@@ -46,7 +47,7 @@ BlockSlots::~BlockSlots() {
   // Neighbouring blocks are in neighbouring shards. So each shard is locked once, to remove all its
   // blocks.
   const uint32_t step = cache_->shard_count_;
-  std::atomic<CachedBlock*>* const end = slots_.get() + blocks_;
+  CacheSlot* const end = slots_.get() + blocks_;
   for (uint32_t i = 0; i < std::min(step, blocks_); ++i) {
     cache_->ShardOf(table_hash_, i)->Drop(slots_.get() + i, end, step);
   }
@@ -57,17 +58,19 @@ BlockPin BlockSlots::Find(uint32_t block) {
   return cache_->ShardOf(table_hash_, block)->Find(&slots_[block]);
 }
 
-void BlockSlots::PrefetchSlot(uint32_t block) const {
-  if (cache_ != nullptr) __builtin_prefetch(&slots_[block]);
+void BlockSlots::PrefetchSlots(uint32_t first, uint32_t count) const {
+  if (cache_ != nullptr) PrefetchBytes(slots_.get() + first, count * sizeof(CacheSlot));
 }
 
 bool BlockSlots::PrefetchBlock(uint32_t block) const {
   if (cache_ == nullptr) return false;
-  const auto* cached = reinterpret_cast<const char*>(slots_[block].load(std::memory_order_relaxed));
+  const auto* cached =
+      reinterpret_cast<const char*>(slots_[block].block.load(std::memory_order_relaxed));
   if (cached == nullptr) return false;
   // The block may have been freed, so only its address is used.
   __builtin_prefetch(cached, 1);
   __builtin_prefetch(cached + sizeof(CachedBlock) - 1, 1);
+  Block::Prefetch(slots_[block].outline.load(std::memory_order_relaxed));
   return true;
 }
 

@@ -22,13 +22,20 @@ enum class CacheFill : uint8_t {
   kAlways,
 };
 
+struct CachedBlock;
+
+struct CacheSlot {
+  std::atomic<CachedBlock*> block{nullptr};
+  std::atomic<uint64_t> outline{0};  // Block::Outline of the block that was cached last
+};
+
 struct CachedBlock {
   Block block;
   std::atomic<uint32_t> references{0};
   // Protected by the shard's mutex while the cache has a reference.
   CachedBlock* previous = nullptr;
   CachedBlock* next = nullptr;
-  std::atomic<CachedBlock*>* slot = nullptr;
+  CacheSlot* slot = nullptr;
   uint64_t fingerprint = 0;
   uint8_t hits = 0;
   bool in_main = false;
@@ -62,8 +69,8 @@ class BlockSlots {
   ~BlockSlots();
   // The cached block, pinned and counted as a hit; empty after a miss.
   BlockPin Find(uint32_t block);
-  // Starts loading the slot, which Find reads first.
-  void PrefetchSlot(uint32_t block) const;
+  // Starts loading the slots of these blocks, which Find reads first.
+  void PrefetchSlots(uint32_t first, uint32_t count) const;
   // Starts loading the cached block. Returns false if there is none.
   bool PrefetchBlock(uint32_t block) const;
   // Passes a block that was just read to the cache and pins it. If another thread has cached this
@@ -76,7 +83,7 @@ class BlockSlots {
   uint32_t blocks_;
   // The cache holds one reference to each block in a slot. Slots are only written and dereferenced
   // under the mutex of the block's shard.
-  std::unique_ptr<std::atomic<CachedBlock*>[]> slots_;
+  std::unique_ptr<CacheSlot[]> slots_;
 };
 
 struct CacheStats {

@@ -78,9 +78,9 @@ void BlockCache::Shard::RemovedBlocks::Add(CachedBlock* block) {
   first_ = block;
 }
 
-BlockPin BlockCache::Shard::Find(std::atomic<CachedBlock*>* slot) {
+BlockPin BlockCache::Shard::Find(CacheSlot* slot) {
   const std::lock_guard lock(mutex_);
-  CachedBlock* const block = slot->load(std::memory_order_relaxed);
+  CachedBlock* const block = slot->block.load(std::memory_order_relaxed);
   if (block == nullptr) {
     ++misses_;
     return BlockPin();
@@ -91,11 +91,11 @@ BlockPin BlockCache::Shard::Find(std::atomic<CachedBlock*>* slot) {
   return BlockPin(block);
 }
 
-BlockPin BlockCache::Shard::Insert(std::atomic<CachedBlock*>* slot, uint64_t fingerprint,
-                                   BlockPin fresh, CachedBlock* block, CacheFill fill) {
+BlockPin BlockCache::Shard::Insert(CacheSlot* slot, uint64_t fingerprint, BlockPin fresh,
+                                   CachedBlock* block, CacheFill fill) {
   RemovedBlocks removed;
   const std::lock_guard lock(mutex_);
-  if (CachedBlock* const faster = slot->load(std::memory_order_relaxed); faster != nullptr) {
+  if (CachedBlock* const faster = slot->block.load(std::memory_order_relaxed); faster != nullptr) {
     faster->references.fetch_add(1, std::memory_order_relaxed);
     return BlockPin(faster);
   }
@@ -107,17 +107,17 @@ BlockPin BlockCache::Shard::Insert(std::atomic<CachedBlock*>* slot, uint64_t fin
   block->slot = slot;
   block->fingerprint = fingerprint;
   block->references.fetch_add(1, std::memory_order_relaxed);
-  slot->store(block, std::memory_order_relaxed);
+  slot->outline.store(block->block.Outline(), std::memory_order_relaxed);
+  slot->block.store(block, std::memory_order_relaxed);
   (block->in_main ? main_ : small_).PushBack(block);
   return fresh;
 }
 
-void BlockCache::Shard::Drop(std::atomic<CachedBlock*>* first, std::atomic<CachedBlock*>* end,
-                             size_t step) {
+void BlockCache::Shard::Drop(CacheSlot* first, CacheSlot* end, size_t step) {
   RemovedBlocks removed;
   const std::lock_guard lock(mutex_);
   for (; first < end; first += std::min<size_t>(step, static_cast<size_t>(end - first))) {
-    CachedBlock* const block = first->exchange(nullptr, std::memory_order_relaxed);
+    CachedBlock* const block = first->block.exchange(nullptr, std::memory_order_relaxed);
     if (block == nullptr) continue;
     (block->in_main ? main_ : small_).Remove(block);
     removed.Add(block);
@@ -177,7 +177,7 @@ void BlockCache::Shard::ShrinkMain(RemovedBlocks* removed) {
 }
 
 void BlockCache::Shard::Evict(CachedBlock* block, RemovedBlocks* removed) {
-  block->slot->store(nullptr, std::memory_order_relaxed);
+  block->slot->block.store(nullptr, std::memory_order_relaxed);
   ++evictions_;
   removed->Add(block);
 }

@@ -61,12 +61,12 @@ class alignas(64) BlockCache::Shard {
  public:
   void SetCapacity(size_t bytes);
   void AddTo(CacheStats* stats) const;
-  BlockPin Find(std::atomic<CachedBlock*>* slot);
+  BlockPin Find(CacheSlot* slot);
   // `fresh` has the only reference to `block`. The result takes it over.
-  BlockPin Insert(std::atomic<CachedBlock*>* slot, uint64_t fingerprint, BlockPin fresh,
-                  CachedBlock* block, CacheFill fill);
+  BlockPin Insert(CacheSlot* slot, uint64_t fingerprint, BlockPin fresh, CachedBlock* block,
+                  CacheFill fill);
   // Removes the blocks of every `step`th slot in [first, end).
-  void Drop(std::atomic<CachedBlock*>* first, std::atomic<CachedBlock*>* end, size_t step);
+  void Drop(CacheSlot* first, CacheSlot* end, size_t step);
 
  private:
   // Blocks that were removed, linked by `next`. The destructor releases the cache's references to

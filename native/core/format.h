@@ -68,18 +68,26 @@ inline int CompareEntries(Slice a, uint64_t a_trailer, Slice b, uint64_t b_trail
 // key that sorts after them to the maximum. So a < b implies KeyPrefix(a) <= KeyPrefix(b) for any
 // `common`. When the numbers are equal, the keys themselves must be compared.
 inline uint64_t KeyPrefix(Slice key, Slice common) {
-  if (!common.empty()) {
-    const size_t shared = key.size() < common.size() ? key.size() : common.size();
-    const int order = shared == 0 ? 0 : std::memcmp(key.data(), common.data(), shared);
-    if (order < 0 || (order == 0 && key.size() < common.size())) return 0;
-    if (order > 0) return ~uint64_t{0};
-    key.remove_prefix(common.size());
+  // `common` is mostly a few bytes long, for which a call of memcmp takes longer than these loops.
+  const size_t shared = key.size() < common.size() ? key.size() : common.size();
+  size_t at = 0;
+  while (at + 8 <= shared && std::memcmp(key.data() + at, common.data() + at, 8) == 0) at += 8;
+  while (at < shared && key[at] == common[at]) ++at;
+  if (at < common.size()) {
+    const bool is_above =
+        at<shared&& static_cast<uint8_t>(key[at])> static_cast<uint8_t>(common[at]);
+    return is_above ? ~uint64_t{0} : 0;
   }
+  const size_t rest = key.size() - at;
+  if (rest == 0) return 0;
   uint64_t word = 0;
-  if (key.size() >= 8) {
-    std::memcpy(&word, key.data(), 8);
-  } else if (!key.empty()) {
-    std::memcpy(&word, key.data(), key.size());
+  if (rest >= 8) {
+    std::memcpy(&word, key.data() + at, 8);
+  } else if (key.size() >= 8) {
+    std::memcpy(&word, key.data() + key.size() - 8, 8);
+    word >>= 8 * (8 - rest);
+  } else {
+    std::memcpy(&word, key.data() + at, rest);
   }
   return __builtin_bswap64(word);
 }

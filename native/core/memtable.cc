@@ -78,6 +78,7 @@ void Memtable::Get(const LookupKey& key, LookupResult* result) const {
   if (!ranges_.empty()) {
     result->covering = std::max(result->covering, ranges_.Covering(key.key, key.sequence));
   }
+  if (entries() == 0) return;
   const EntryTree::Entry* entry = Find(key);
   if (entry != nullptr) result->Decide(entry->trailer, entry->value());
 }

@@ -42,8 +42,12 @@ class Memtable {
 
   // Start loading the memory that Get reads for a key with this hash: first its index slot, and
   // when that has arrived, its entry.
-  void Prefetch(uint64_t hash) const { index_.Prefetch(hash); }
-  void PrefetchEntry(uint64_t hash) const { index_.PrefetchEntry(hash); }
+  void Prefetch(uint64_t hash) const {
+    if (entries() > 0) index_.Prefetch(hash);
+  }
+  void PrefetchEntry(uint64_t hash) const {
+    if (entries() > 0) index_.PrefetchEntry(hash);
+  }
 
   // Iterates over the entries of all sequences, without range tombstones. The memtable must outlive
   // the cursor.

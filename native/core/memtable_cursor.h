@@ -4,8 +4,11 @@
 // above the one up to which its reader may see entries.
 #pragma once
 
+#include <algorithm>
+
 #include "core/cursor.h"
 #include "core/entry_tree.h"
+#include "core/prefetch.h"
 
 namespace varve {
 
@@ -28,6 +31,9 @@ class MemtableCursor final : public Cursor {
   void Next() override {
     if (++at_ == batch_.count) return StartForward(at_);
     CopyEntry();
+    // The next value is probably as long as this one.
+    if (at_ + 1 < batch_.count)
+      PrefetchBytes(batch_.entries[at_ + 1], std::min<size_t>(key_.size() + value_.size(), 1024));
     if (at_ == batch_.count / 2) ReadAhead();
   }
   void Prev() override {

@@ -43,7 +43,7 @@ void TableCursor::SeekToLast() {
 
 void TableCursor::Seek(Slice key, uint64_t trailer) {
   status_ = Status::Ok();
-  const uint32_t block = index().Find(key, trailer);
+  const uint32_t block = table_->FindBlock(key, trailer);
   if (block == index().blocks()) return Clear();
   if (!EnterBlock(block)) return;
   walker_.Seek(key, trailer);
@@ -52,7 +52,7 @@ void TableCursor::Seek(Slice key, uint64_t trailer) {
 
 void TableCursor::SeekBefore(Slice key) {
   status_ = Status::Ok();
-  const uint32_t block = index().Find(key, kTrailerFirst);
+  const uint32_t block = table_->FindBlock(key, kTrailerFirst);
   if (block == index().blocks()) return SeekToLast();
   if (!EnterBlock(block)) return;
   walker_.SeekBefore(key);
@@ -162,6 +162,9 @@ bool TableCursor::ExceedsNoWaitLimit(uint32_t block) {
 }
 
 Status TableCursor::Load(uint32_t block) {
+  // Before the first block the subtraction wraps around.
+  const uint32_t next = options_.reverse ? block - 1 : block + 1;
+  if (next < index().blocks()) table_->slots_->PrefetchBlock(next);
   pin_ = table_->slots_->Find(block);
   if (pin_) return Status::Ok();
   if (ExceedsNoWaitLimit(block)) {

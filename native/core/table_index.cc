@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "core/coding.h"
+#include "core/prefetch.h"
 #include "core/prefix_search.h"
 #include "core/table_format.h"
 
@@ -20,16 +21,14 @@ size_t CommonBytes(Slice a, Slice b) {
 
 constexpr uint32_t kLongRun = 16;
 
-// Narrows [*low, *high) to the words that equal `word`, or to the empty range where it belongs.
-void NarrowTo(const uint64_t* words, uint64_t word, uint32_t* low, uint32_t* high) {
-  *low += static_cast<uint32_t>(CountBelow(words + *low, *high - *low, word));
-  uint32_t end = *low;
-  while (end < *high && end - *low < 4 && words[end] == word) ++end;
-  if (end == *high || words[end] != word) {
-    *high = end;
-  } else if (word != ~uint64_t{0}) {
-    *high = end + static_cast<uint32_t>(CountBelow(words + end, *high - end, word + 1));
-  }
+// The end of the words from `low` on that equal `word`. Most runs are short, so the steps begin small.
+uint32_t RunEnd(const uint64_t* words, uint64_t word, uint32_t low, uint32_t high) {
+  if (word == ~uint64_t{0}) return high;
+  size_t step = 1;
+  for (; step <= high - low && words[low + step - 1] == word; step *= 2)
+    low += static_cast<uint32_t>(step);
+  return low + static_cast<uint32_t>(
+                   CountBelow(words + low, std::min<size_t>(step - 1, high - low), word + 1));
 }
 
 }  // namespace
@@ -117,6 +116,10 @@ Status TableIndex::Parse(Slice section, uint64_t data_start, uint64_t data_end, 
     if (to < from || to - from <= kBlockTrailerBytes || to - from > UINT32_MAX) return malformed;
     if (uint64_t{index->ends_[i]} + kWord > index->ends_[i + 1]) return malformed;
   }
+  index->summary_.resize(blocks / kGroupBlocks);
+  for (size_t i = 0; i < index->summary_.size(); ++i) {
+    index->summary_[i] = index->prefixes_[(i + 1) * kGroupBlocks - 1];
+  }
   index->IndexRuns();
   return Status::Ok();
 }
@@ -140,11 +143,28 @@ void TableIndex::IndexRuns() {
   }
 }
 
-uint32_t TableIndex::Find(Slice key, uint64_t trailer) const {
-  uint32_t low = 0, high = blocks_;
-  NarrowTo(prefixes_, KeyPrefix(key, common_), &low, &high);
+TableIndex::Near TableIndex::Approach(Slice key) const {
+  const uint64_t prefix = KeyPrefix(key, common_);
+  const auto first =
+      static_cast<uint32_t>(CountBelow(summary_.data(), summary_.size(), prefix)) * kGroupBlocks;
+  PrefetchBytes(prefixes_ + first, kGroupBlocks * kWord);
+  PrefetchBytes(ends_ + first, kGroupBlocks * sizeof(uint32_t));
+  return {prefix, first};
+}
+
+uint32_t TableIndex::Find(Near group, Slice key, uint64_t trailer) const {
+  uint32_t low = group.first;
+  low += static_cast<uint32_t>(
+      CountBelow(prefixes_ + low, std::min(kGroupBlocks, blocks_ - low), group.prefix));
+  uint32_t high = RunEnd(prefixes_, group.prefix, low, blocks_);
   if (high - low >= kLongRun && !inner_.empty()) {
-    NarrowTo(inner_.data(), KeyPrefix(key, CommonOf(low, high)), &low, &high);
+    const uint64_t word = KeyPrefix(key, CommonOf(low, high));
+    low += static_cast<uint32_t>(CountBelow(inner_.data() + low, high - low, word));
+    high = RunEnd(inner_.data(), word, low, high);
+  }
+  if (low < high && high - low < kLongRun) {
+    PrefetchBytes(separators_ + ends_[low],
+                  std::min<size_t>(ends_[high] - ends_[low], 8 * kCacheLineBytes));
   }
   while (low < high) {
     const uint32_t middle = low + (high - low) / 2;

@@ -44,10 +44,22 @@ class TableIndex {
   }
   uint64_t separator_trailer(uint32_t block) const;
   // The first block whose separator is >= (key, trailer), or blocks() if there is none.
-  uint32_t Find(Slice key, uint64_t trailer) const;
+  uint32_t Find(Slice key, uint64_t trailer) const { return Find(Approach(key), key, trailer); }
+
+  // Find in two steps, between which the caller can do other work. Approach reads a summary that is
+  // small enough for the processor's cache, and starts loading the part of the index that follows.
+  static constexpr uint32_t kGroupBlocks = 16;
+  struct Near {
+    uint64_t prefix;  // of the key
+    uint32_t first;   // the group from this block on has the first prefix that is not lower
+  };
+  Near Approach(Slice key) const;
+  uint32_t Find(Near group, Slice key, uint64_t trailer) const;
+
   // Verifies that the separators ascend and that the prefixes match them. Takes O(n).
   Status Check() const;
-  size_t own_bytes() const { return inner_.size() * sizeof(uint64_t); }  // besides the section
+  // The memory besides the section.
+  size_t own_bytes() const { return (summary_.size() + inner_.size()) * sizeof(uint64_t); }
 
  private:
   void IndexRuns();
@@ -63,6 +75,7 @@ class TableIndex {
   const uint64_t* offsets_ = nullptr;
   const uint32_t* ends_ = nullptr;
   const char* separators_ = nullptr;
+  std::vector<uint64_t> summary_;  // the last prefix of each complete group
   // For long runs of equal prefixes: KeyPrefix of each separator after the common start of its run.
   // Such runs arise from keys like "user:0000…" in a table that also has other keys.
   std::vector<uint64_t> inner_;

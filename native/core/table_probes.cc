@@ -8,7 +8,7 @@ namespace varve {
 void TableProbes::Add(const TableReader* table, const LookupKey* key, LookupResult* result,
                       bool* blocked) {
   table->Prefetch(key->hash);
-  probes_[count_++] = {table, key, result, blocked, 0, BlockPin()};
+  probes_[count_++] = {table, key, result, blocked, {}, 0, BlockPin()};
 }
 
 // Keeps the lookups whose keys may be in their table according to the filter.
@@ -18,11 +18,16 @@ void TableProbes::FindBlocks() {
     const Probe& probe = probes_[i];
     const TableReader& table = *probe.table;
     if (!table.MayHold(*probe.key, probe.result)) continue;
-    const uint32_t block = table.index_.Find(probe.key->key, SeekTrailer(probe.key->sequence));
-    if (block < table.index_.blocks()) table.slots_->PrefetchSlot(block);
-    probes_[left++] = {probe.table, probe.key, probe.result, probe.blocked, block, BlockPin()};
+    const TableIndex::Near group = table.index_.Approach(probe.key->key);
+    probes_[left++] = {probe.table, probe.key, probe.result, probe.blocked, group, 0, BlockPin()};
   }
   count_ = left;
+  for (size_t i = 0; i < count_; ++i) {
+    Probe& probe = probes_[i];
+    const TableReader& table = *probe.table;
+    probe.block = table.index_.Find(probe.group, probe.key->key, SeekTrailer(probe.key->sequence));
+    table.slots_->PrefetchSlots(probe.block, 1);
+  }
 }
 
 // Pins the blocks that are in the cache.
@@ -36,7 +41,6 @@ void TableProbes::PinBlocks() {
   for (size_t i = 0; i < count_; ++i) {
     Probe& probe = probes_[i];
     if (cached[i]) probe.pin = probe.table->slots_->Find(probe.block);
-    if (probe.pin) probe.pin.get()->PrefetchIndex();
   }
 }
 

@@ -9,7 +9,7 @@
 
 namespace varve {
 
-// A lookup reads a line of the filter, a slot of the cache, the head of a block, its hash index and
+// A lookup reads a line of the filter, a part of the index, a slot of the cache, a block's hash index and
 // an entry. Each access depends on the one before and may have to wait for memory. So all lookups
 // take one step before any of them takes the next.
 class TableProbes {
@@ -29,6 +29,7 @@ class TableProbes {
     const LookupKey* key;
     LookupResult* result;
     bool* blocked;
+    TableIndex::Near group;
     uint32_t block;
     BlockPin pin;
   };

@@ -105,9 +105,17 @@ bool TableReader::MayHold(const LookupKey& key, LookupResult* result) const {
   return false;
 }
 
+uint32_t TableReader::FindBlock(Slice key, uint64_t trailer) const {
+  const TableIndex::Near group = index_.Approach(key);
+  slots_->PrefetchSlots(group.first, TableIndex::kGroupBlocks);
+  const uint32_t block = index_.Find(group, key, trailer);
+  if (block < index_.blocks()) slots_->PrefetchBlock(block);
+  return block;
+}
+
 Status TableReader::Get(const LookupKey& key, ReadTier tier, LookupResult* result) const {
   if (!MayHold(key, result)) return Status::Ok();
-  const uint32_t block = index_.Find(key.key, SeekTrailer(key.sequence));
+  const uint32_t block = FindBlock(key.key, SeekTrailer(key.sequence));
   return GetFrom(block, BlockPin(), key, tier, result);
 }
 
@@ -215,7 +223,7 @@ Status TableReader::DamagedBlock(uint32_t block) const {
 
 size_t TableReader::pinned_bytes() const {
   return properties_.index_bytes + index_.own_bytes() + properties_.filter_bytes +
-         range_tombstones_.bytes() + (cache_ == nullptr ? 0 : index_.blocks() * sizeof(void*));
+         range_tombstones_.bytes() + (cache_ == nullptr ? 0 : index_.blocks() * sizeof(CacheSlot));
 }
 
 uint64_t TableReader::ApproximateOffset(Slice key) const {

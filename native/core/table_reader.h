@@ -55,6 +55,9 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
     if (has_filter_) filter_.Prefetch(hash);
   }
 
+  // index().Find, which also starts loading the block if it is cached.
+  uint32_t FindBlock(Slice key, uint64_t trailer) const;
+
   // False if the table has no reference with this key and exactly this sequence.
   bool MayReferTo(const LookupKey& key) const;
   // Reads the only entry of a block of a value file. *pin keeps *value readable.

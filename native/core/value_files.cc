@@ -23,7 +23,7 @@ ValueFiles::Place ValueFiles::Locate(Slice key, Sequence sequence) const {
                                  first_.begin());
   for (; end > 0 && reach_[end - 1] >= sequence; --end) {
     const TableIndex& index = files_[end - 1]->index();
-    const uint32_t block = index.Find(key, trailer);
+    const uint32_t block = files_[end - 1]->FindBlock(key, trailer);
     if (block < index.blocks() && index.separator_trailer(block) == trailer &&
         index.separator_key(block) == key) {
       return {files_[end - 1].get(), block};

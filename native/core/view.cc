@@ -92,35 +92,31 @@ bool View::IsWithin(size_t table, Slice key) const {
   return !BeginsAfter(0, table, key, prefix) && !EndsBeforeKey(0, table, key, prefix);
 }
 
-Status View::GetFromLevel(size_t level, const LookupKey& key, ReadTier tier,
-                          LookupResult* result) const {
-  const Tables& tables = levels_[level];
-  if (level > 0) {
-    const size_t at = TableFor(level, key.key);
-    if (at == tables.size()) return Status::Ok();
-    VARVE_TRY(tables[at]->Get(key, tier, result));
-    result->Conclude();
-    return Status::Ok();
-  }
-  for (size_t at = 0; at < tables.size(); ++at) {
-    if (!IsWithin(at, key.key)) continue;
-    VARVE_TRY(tables[at]->Get(key, tier, result));
-    if (result->Conclude()) break;
-  }
-  return Status::Ok();
-}
+// The next tables whose bounds contain a key, from new to old, and where the search continues.
+struct View::Candidates {
+  std::array<const TableReader*, 16> tables;
+  size_t count = 0;
+  size_t level0_at = 0, level = 1;
 
-// Starts loading the filter lines that can be located at once, so that the waits for memory
-// overlap.
-void View::Prefetch(const LookupKey& key) const {
-  memtable_->Prefetch(key.hash);
-  for (size_t level = 0; level < levels_.size(); ++level) {
-    const Tables& tables = levels_[level];
-    if (level == 0) {
-      for (const auto& table : tables) table->Prefetch(key.hash);
-    } else if (const size_t at = TableFor(level, key.key); at < tables.size()) {
-      tables[at]->Prefetch(key.hash);
-    }
+  bool is_full() const { return count == tables.size(); }
+};
+
+// Starts loading the filter line of each candidate, so that the waits for memory overlap.
+void View::FindCandidates(const LookupKey& key, Candidates* candidates) const {
+  candidates->count = 0;
+  if (levels_.empty()) return;
+  const auto add = [&](const TableReader& table) {
+    table.Prefetch(key.hash);
+    candidates->tables[candidates->count++] = &table;
+  };
+  for (size_t& at = candidates->level0_at; at < levels_[0].size() && !candidates->is_full(); ++at) {
+    if (IsWithin(at, key.key)) add(*levels_[0][at]);
+  }
+  for (size_t& level = candidates->level; level < levels_.size() && !candidates->is_full();
+       ++level) {
+    if (levels_[level].empty()) continue;
+    if (const size_t at = TableFor(level, key.key); at < levels_[level].size())
+      add(*levels_[level][at]);
   }
 }
 
@@ -128,17 +124,20 @@ Status View::Get(const LookupKey& key, ReadTier tier, LookupResult* result) cons
   // *result may contain the state of an earlier attempt that returned kWouldBlock.
   result->state = LookupResult::State::kMissing;
   result->covering = 0;
-  Prefetch(key);
+  memtable_->Prefetch(key.hash);
+  Candidates candidates;
+  FindCandidates(key, &candidates);
   memtable_->Get(key, result);
   if (result->Conclude()) return Status::Ok();
   for (const auto& memtable : frozen_) {
     memtable->Get(key, result);
     if (result->Conclude()) return Status::Ok();
   }
-  for (size_t level = 0; level < levels_.size(); ++level) {
-    if (levels_[level].empty()) continue;
-    VARVE_TRY(GetFromLevel(level, key, tier, result));
-    if (result->decided()) break;
+  for (; candidates.count > 0; FindCandidates(key, &candidates)) {
+    for (size_t i = 0; i < candidates.count; ++i) {
+      VARVE_TRY(candidates.tables[i]->Get(key, tier, result));
+      if (result->Conclude()) return Status::Ok();
+    }
   }
   return Status::Ok();
 }

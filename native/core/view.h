@@ -57,9 +57,8 @@ class View {
   // Whether the key is within the bounds of a table of level 0.
   bool IsWithin(size_t table, Slice key) const;
   size_t TableFor(size_t level, Slice key) const;
-  void Prefetch(const LookupKey& key) const;
-  Status GetFromLevel(size_t level, const LookupKey& key, ReadTier tier,
-                      LookupResult* result) const;
+  struct Candidates;
+  void FindCandidates(const LookupKey& key, Candidates* candidates) const;
   struct Group;
   static void GetFromMemtable(const Memtable& memtable, Group* group);
   Status GetFromTables(size_t level, ReadTier tier, Group* group) const;

@@ -66,6 +66,27 @@ TEST(TableIndexTest, SeparatorsAreShortAndBetween) {
   EXPECT_EQ(ShortestSeparator("", "a"), "");
 }
 
+TEST(TableIndexTest, PrefixesAreTheBytesAfterTheCommonStart) {
+  const std::string text =
+      "ab\x80"
+      "defghij\xfe"
+      "lmnopqrstuvwxyz";
+  for (size_t size = 0; size <= 18; ++size) {
+    const std::string common = text.substr(0, size);
+    for (size_t length = 0; length <= text.size(); ++length) {
+      uint64_t wanted = 0;
+      for (size_t at = size; at < size + 8; ++at) {
+        wanted = wanted << 8 | (at < length ? static_cast<uint8_t>(text[at]) : 0u);
+      }
+      ASSERT_EQ(KeyPrefix(text.substr(0, length), common), wanted);
+    }
+    for (size_t at = 0; at < size; ++at) {
+      ASSERT_EQ(KeyPrefix(std::string(text).replace(at, 1, "\x01"), common), uint64_t{0});
+      ASSERT_EQ(KeyPrefix(std::string(text).replace(at, 1, "\xff"), common), ~uint64_t{0});
+    }
+  }
+}
+
 TEST(TableIndexTest, FindsKeysWithLongCommonStarts) {
   std::vector<std::string> keys, separators;
   for (const std::string& start :
