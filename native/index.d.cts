@@ -357,6 +357,8 @@ declare namespace native {
    * lone surrogate throws INVALID_ARGUMENT, a key of more than 65,535 bytes TOO_LARGE.
    */
   function get(...args: [...Lookup, slab: Uint8Array, offset: number]): number
+  /** As `get`, but returns a value of more than 4 KiB and at most 256 KiB as a Buffer with memory of its own. */
+  function getBytes(...args: [...Lookup, slab: Uint8Array, offset: number]): Buffer | number
   /** Returns the value, decoded from UTF-8, or an Answer. */
   function getText(...args: Lookup): string | number
   /** Returns 1 if the key exists, or an Answer. */
@@ -445,6 +447,8 @@ declare namespace native {
    * `info` gets five numbers: the total size of the keys, that of the values, flags (1: end of the scan, 2: all keys
    * are ASCII, 4: all values are ASCII, 8: the next entry needs the disk), and, if not even one entry fitted, the sizes
    * of its key and its value.
+   * With `ownBytes` above 0, the values that `getBytes` returns as Buffers become the elements of `own`, and `info`
+   * leaves them out. The page ends when their total size reaches `ownBytes`.
    */
   function scanPage(
     scan: Scan,
@@ -454,7 +458,9 @@ declare namespace native {
     slabOffset: number,
     sizes: Uint32Array,
     entriesMax: number,
-    info: Uint32Array
+    info: Uint32Array,
+    ownBytes?: number,
+    own?: Buffer[]
   ): number
   /**
    * Lane `read`. Reads one page and may wait for the disk. With 0 for `keysBytes` or `valuesBytes`, keys or values are

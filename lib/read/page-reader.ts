@@ -1,4 +1,4 @@
-// PageReader: reads a range page by page, with up to 8 KiB of values per native call. It always reads at the same
+// PageReader: reads a range page by page, with one slab of short values per native call. It always reads at the same
 // sequence and time, and flush and compaction keep the entries that are visible there. When its view becomes old, it
 // continues on the current view. So it keeps unused files and memtables only for a few seconds.
 
@@ -9,7 +9,7 @@ import type { Bounds } from './bounds.ts'
 import { decodePage, type Shape, type Sides } from './page.ts'
 import { viewMsMax } from './pins.ts'
 import { tiers } from './reader.ts'
-import { newSlab, type Slabs, slabBytes } from './slabs.ts'
+import { newSlab, ownBytesMax, type Slabs, slabBytes } from './slabs.ts'
 
 export interface PageContext {
   readonly engine: native.Engine
@@ -54,8 +54,6 @@ export class PageReader<Item> {
   #items: Item[] = []
   /** The cost of the page in point reads. */
   #weight = 0
-  /** The size of the last value if it was longer than a slab; else 0. The next value is probably as long. */
-  #longValueBytes = 0
   /** The index of the next item of the page. */
   #next = 0
   #failure: { readonly error: unknown } | undefined
@@ -155,17 +153,20 @@ export class PageReader<Item> {
     const scan = this.open()
     if (this.#view !== this.#context.view()) this.refresh(this.#context.clock() - viewMsMax)
     const keys = this.#request.sides.key === undefined ? empty : pageKeys
-    // A long value has memory of its own, so it is read alone.
-    const most = this.#longValueBytes > 0 ? 1 : Math.min(this.#left, this.#pageMax, entriesMax)
+    const most = Math.min(this.#left, this.#pageMax, entriesMax)
     let { slab, start, shared } = this.#room(most)
+    const ownBytes = slab === pageTexts ? 0 : this.#ownBytes()
+    const own: Buffer[] = []
     for (;;) {
-      const count = attempt(() => native.scanPage(scan, tier, keys, slab, start, pageSizes, most, pageInfo))
+      const count = attempt(() =>
+        native.scanPage(scan, tier, keys, slab, start, pageSizes, most, pageInfo, ownBytes, own)
+      )
       const flags = pageInfo[2] ?? 0
       if (count > 0 || (flags & done) !== 0) {
         this.#isDone = (flags & done) !== 0
         this.#pageMax = entriesMax
         if (shared?.slab === slab) shared.offset += pageInfo[1] ?? 0
-        this.#decode(count, pageKeys, this.#fitted(slab, pageInfo[1] ?? 0), start, pageSizes, pageInfo)
+        this.#decode(count, pageKeys, slab, start, pageSizes, pageInfo, own)
         return true
       }
       const [nextKeyBytes, nextValueBytes] = [pageInfo[3] ?? 0, pageInfo[4] ?? 0]
@@ -184,9 +185,6 @@ export class PageReader<Item> {
   #room(most: number): { slab: Buffer; start: number; shared: Slabs | undefined } {
     const { value } = this.#request.sides
     if (value === undefined) return { slab: empty, start: 0, shared: undefined }
-    if (this.#longValueBytes > 0) {
-      return { slab: Buffer.allocUnsafeSlow(this.#longValueBytes), start: 0, shared: undefined }
-    }
     if (value.isText) return { slab: pageTexts, start: 0, shared: undefined }
     if (most > shortPageMax) return { slab: newSlab(), start: 0, shared: undefined }
     const shared = this.#context.slabs
@@ -194,17 +192,9 @@ export class PageReader<Item> {
     return { slab: shared.slab, start: shared.offset, shared }
   }
 
-  /**
-   * Remembers the size of a long value, for which the next page will allocate memory. Copies a value to memory of its
-   * own size if the allocated memory is much larger.
-   */
-  #fitted(slab: Buffer, valuesBytes: number): Buffer {
-    if (slab.length === slabBytes || slab === pageTexts || slab === empty) return slab
-    this.#longValueBytes = valuesBytes > slabBytes ? valuesBytes : 0
-    if (valuesBytes * 2 >= slab.length) return slab
-    const fitting = Buffer.allocUnsafeSlow(valuesBytes)
-    slab.copy(fitting, 0, 0, valuesBytes)
-    return fitting
+  /** The room for long values in the next page. The first page of a range without a low limit takes only one. */
+  #ownBytes(): number {
+    return this.#pageMax < Math.min(this.#left, entriesMax) ? 1 : ownBytesMax
   }
 
   /** Reads the next page on a read thread. `check` throws if the iterator was closed or aborted meanwhile. */
@@ -227,19 +217,27 @@ export class PageReader<Item> {
       const flags = page.info[2] ?? 0
       if (page.entries > 0 || (flags & done) !== 0) {
         this.#isDone = (flags & done) !== 0
-        this.#decode(page.entries, page.keys, page.values, 0, page.sizes, page.info)
+        this.#decode(page.entries, page.keys, page.values, 0, page.sizes, page.info, [])
         return
       }
     }
   }
 
-  #decode(count: number, keys: Buffer, slab: Buffer, start: number, sizes: Uint32Array, info: Uint32Array): void {
-    const valuesBytes = info[1] ?? 0
+  #decode(
+    count: number,
+    keys: Buffer,
+    slab: Buffer,
+    start: number,
+    sizes: Uint32Array,
+    info: Uint32Array,
+    own: Buffer[]
+  ): void {
+    const valuesBytes = own.reduce((sum, { length }) => sum + length, info[1] ?? 0)
     const flags = info[2] ?? 0
     const keysAreAscii = (flags & keysAscii) !== 0
     const valuesAreAscii = (flags & valuesAscii) !== 0
     const { sides, shape } = this.#request
-    const page = { count, keys, slab, start, sizes, keysAreAscii, valuesAreAscii }
+    const page = { count, keys, slab, start, own, sizes, keysAreAscii, valuesAreAscii }
     const { items, failure } = decodePage(page, sides, shape)
     this.#items = items as Item[]
     this.#failure = failure

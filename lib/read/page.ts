@@ -12,6 +12,8 @@ export interface Page {
   readonly slab: Buffer
   /** Offset of the first value in the slab. */
   readonly start: number
+  /** The long values that are not in the slab, in their order. No value in the slab has the size of one of them. */
+  readonly own: readonly Buffer[]
   readonly sizes: Uint32Array
   readonly keysAreAscii: boolean
   readonly valuesAreAscii: boolean
@@ -33,7 +35,7 @@ export interface Decoded {
 }
 
 export function decodePage(page: Page, sides: Sides, shape: Shape): Decoded {
-  const { count, slab, sizes, valuesAreAscii } = page
+  const { count, slab, own, sizes, valuesAreAscii } = page
   const { key: keyEncoding, value: valueEncoding } = sides
   const keys = keyEncoding === undefined ? page.keys : keysOf(page, keyEncoding)
   const items: unknown[] = new Array(count)
@@ -43,6 +45,7 @@ export function decodePage(page: Page, sides: Sides, shape: Shape): Decoded {
   const { byteOffset } = slab
   let keyAt = 0
   let valueAt = page.start
+  let ownAt = 0
   let i = 0
   try {
     for (; i < count; i++) {
@@ -52,7 +55,9 @@ export function decodePage(page: Page, sides: Sides, shape: Shape): Decoded {
       else if (keyEncoding !== undefined) key = decodeKey(keyEncoding, keys, keyAt, keyEnd)
       keyAt = keyEnd
       let value: unknown
-      if (valueEncoding !== undefined) {
+      if (valueEncoding !== undefined && ownAt < own.length && own[ownAt]?.length === sizes[2 * i + 1]) {
+        value = decodeBytes(valueEncoding, own[ownAt++] as Buffer)
+      } else if (valueEncoding !== undefined) {
         const valueEnd = valueAt + (sizes[2 * i + 1] as number)
         if (valueEncoding.kind === 'buffer')
           value = buffer === undefined ? slab : new SlabBuffer(buffer, byteOffset + valueAt, valueEnd - valueAt)

@@ -84,8 +84,10 @@ export class Reader {
     const { engine, space, clock } = this.#context
     const slabs = this.#slabs
     slabs.reserve(this.#roomBytes)
-    let size = native.get(engine, space, key, sequence, nowMs, tier, slabs.slab, slabs.offset)
-    if (size === needsTime) size = native.get(engine, space, key, sequence, clock(), tier, slabs.slab, slabs.offset)
+    const get = isLongLater ? native.get : native.getBytes
+    let size = get(engine, space, key, sequence, nowMs, tier, slabs.slab, slabs.offset)
+    if (size === needsTime) size = get(engine, space, key, sequence, clock(), tier, slabs.slab, slabs.offset)
+    if (typeof size !== 'number') return asView ? new Uint8Array(size.buffer, size.byteOffset, size.length) : size
     if (size >= 0) {
       const start = slabs.offset
       slabs.offset = start + size

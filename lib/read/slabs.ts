@@ -4,6 +4,8 @@
 export const slabBytes = 8192
 /** Longer values have memory of their own. */
 export const slabValueBytesMax = 4096
+/** The addon allocates that memory up to this size (native/binding/answers.h). */
+export const ownBytesMax: number = 256 << 10
 
 let markUntransferable: ((buffer: object) => void) | undefined
 

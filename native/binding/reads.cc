@@ -5,11 +5,15 @@
 #include "binding/exports.h"
 #include "binding/look_up.h"
 #include "core/ascii.h"
+#include "core/prefetch.h"
 
 namespace varve::binding {
 
 namespace {
 
+constexpr size_t kPrefetchBytesMax = 1024;
+
+template <bool kCreatesBuffers>
 napi_value Get(napi_env env, napi_callback_info info) {
   Arguments<8> arguments(env, info);
   size_t slab_size = 0;
@@ -18,13 +22,21 @@ napi_value Get(napi_env env, napi_callback_info info) {
   LookupResult result;
   ReadAnswer answer;
   const size_t room = offset < slab_size ? slab_size - offset : 0;
-  if (arguments.failed() || !LookUp(env, &arguments, room, &result, &answer)) return nullptr;
+  const size_t wanted = kCreatesBuffers ? std::max(room, kOwnBytesMax) : room;
+  if (arguments.failed() || !LookUp(env, &arguments, wanted, &result, &answer)) return nullptr;
   if (answer.code != kFound) return MakeInteger(env, answer.code);
+  if (kCreatesBuffers && answer.size >= kOwnBytesMin && answer.size <= kOwnBytesMax) {
+    PrefetchBytes(answer.value.data(), kPrefetchBytesMax);
+    return MakeBuffer(env, answer.value);
+  }
   const int32_t size = static_cast<int32_t>(answer.size);
   if (offset > slab_size || answer.size > room) {
     return MakeInteger(env, kTooLong - size);
   }
   if (size != 0) std::memcpy(slab + offset, answer.value.data(), answer.size);
+  // The next value probably goes there.
+  PrefetchBytes(slab + offset + size,
+                std::min({answer.size, room - answer.size, kPrefetchBytesMax}));
   return MakeInteger(env, size);
 }
 
@@ -66,8 +78,11 @@ napi_value GetJob(napi_env env, napi_callback_info info) {
   return StartLookUp(&arguments.environment(), std::move(work));
 }
 
-constexpr Export kExports[] = {
-    {"get", Get}, {"getText", GetText}, {"has", Has}, {"getJob", GetJob}};
+constexpr Export kExports[] = {{"get", Get<false>},
+                               {"getBytes", Get<true>},
+                               {"getText", GetText},
+                               {"has", Has},
+                               {"getJob", GetJob}};
 
 }  // namespace
 

@@ -1,6 +1,7 @@
 // Reads the entries of a scan in pages: into buffers of the caller, or in a job.
 #include <vector>
 
+#include "binding/answers.h"
 #include "binding/arguments.h"
 #include "binding/convert.h"
 #include "binding/exports.h"
@@ -24,8 +25,19 @@ void FillInfo(const ScanPage& page, bool blocks, uint32_t* info) {
   info[4] = static_cast<uint32_t>(page.next_value_bytes);
 }
 
+// Fills the page, and creates Buffers for long values until they have `room` bytes.
+Status FillWithBuffers(napi_env env, Scan* scan, ReadTier tier, size_t room, ScanPage* page,
+                       std::vector<napi_value>* buffers) {
+  const auto take = [env, buffers](Slice value) { buffers->push_back(MakeBuffer(env, value)); };
+  ValueSink sink{kOwnBytesMin, kOwnBytesMax, room, take};
+  if (room > 0 && page->values_capacity > 0) page->sink = &sink;
+  Status status = scan->Fill(tier, page);
+  page->sink = nullptr;
+  return status;
+}
+
 napi_value Page(napi_env env, napi_callback_info info) {
-  Arguments<8> arguments(env, info);
+  Arguments<10> arguments(env, info);
   ScanHandle* scan = ScanArgument(env, &arguments);
   if (!scan) return nullptr;
   ScanPage page;
@@ -37,6 +49,7 @@ napi_value Page(napi_env env, napi_callback_info info) {
   page.sizes = arguments.Uint32Array(5, "sizes", &sizes);
   page.entries_max = arguments.Integer(6, "entriesMax");
   uint32_t* out = arguments.Uint32Array(7, "info", &info_length);
+  const size_t own_bytes = arguments.IsUndefined(8) ? 0 : arguments.Integer(8, "ownBytes");
   if (arguments.failed()) return nullptr;
   if (page.entries_max > sizes / 2) return ThrowInvalid(env, "sizes", "must have two per entry");
   if (info_length < kInfoLength) return ThrowInvalid(env, "info", "must have five elements");
@@ -49,10 +62,17 @@ napi_value Page(napi_env env, napi_callback_info info) {
     page.values += offset;
     page.values_capacity -= offset;
   }
-  const Status status = scan->scan.Fill(tier, &page);
+  std::vector<napi_value> buffers;
+  const Status status = FillWithBuffers(env, &scan->scan, tier, own_bytes, &page, &buffers);
   CountVisits(*scan->engine, page.visits);
   if (!status.ok() && !status.IsWouldBlock()) return Throw(env, status);
   FillInfo(page, !status.ok(), out);
+  // This comes last, because it may run JavaScript.
+  for (uint32_t i = 0; i < buffers.size(); ++i) {
+    if (napi_set_element(env, arguments[9], i, buffers[i]) != napi_ok) {
+      return ThrowInvalid(env, "own", "must be an array");
+    }
+  }
   return MakeNumber(env, static_cast<uint32_t>(page.entries));
 }
 

@@ -29,7 +29,23 @@ void CopyBytes(Slice bytes, char* to, size_t capacity, size_t* used) {
   *used += bytes.size();
 }
 
+bool IsForSink(const ScanPage& page, size_t size) {
+  return page.sink != nullptr && size >= page.sink->size_min && size <= page.sink->size_max;
+}
+
+void CopyValue(Slice value, ScanPage* page) {
+  if (!IsForSink(*page, value.size())) {
+    return CopyBytes(value, page->values, page->values_capacity, &page->values_bytes);
+  }
+  page->sink->take(value);
+  page->sink->room -= std::min(page->sink->room, value.size());
+}
+
 bool HasRoom(const ScanPage& page, size_t key_bytes, size_t value_bytes) {
+  if (IsForSink(page, value_bytes)) {
+    if (page.sink->room == 0 && page.entries > 0) return false;
+    value_bytes = 0;
+  }
   return page.entries < page.entries_max &&
          (page.keys_capacity == 0 || key_bytes <= page.keys_capacity - page.keys_bytes) &&
          (page.values_capacity == 0 || value_bytes <= page.values_capacity - page.values_bytes);
@@ -54,7 +70,7 @@ Status Scan::Impl::CopyReferred(ReadTier tier, size_t size, ScanPage* page) {
   BlockPin pin;
   Slice value;
   VARVE_TRY(walk.view().values().Read(walk.key(), walk.sequence(), size, tier, fill, &pin, &value));
-  CopyBytes(value, page->values, page->values_capacity, &page->values_bytes);
+  CopyValue(value, page);
   return Status::Ok();
 }
 
@@ -73,7 +89,7 @@ Status Scan::Impl::Fill(ReadTier tier, int64_t* visits, ScanPage* page) {
       return Status::Ok();
     }
     if (!walk.is_reference()) {
-      CopyBytes(walk.value(), page->values, page->values_capacity, &page->values_bytes);
+      CopyValue(walk.value(), page);
     } else if (page->values_capacity != 0) {
       VARVE_TRY(CopyReferred(tier, size, page));
     }

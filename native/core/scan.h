@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -23,6 +24,13 @@ struct ScanOptions {
   uint64_t limit = 0;  // how many entries the caller will read at most; 0: unknown
 };
 
+// Receives the values of some sizes in place of a page.
+struct ValueSink {
+  size_t size_min = 0, size_max = 0;
+  size_t room = 0;  // the page ends when the sink has taken this many bytes
+  std::function<void(Slice)> take;
+};
+
 // Memory for the entries of a page. The sizes of entry i are sizes[2i] (key) and sizes[2i + 1]
 // (value). The keys follow each other in `keys`, the values in `values`. With a capacity of 0 these
 // bytes are not copied, but the sizes are still set.
@@ -33,6 +41,7 @@ struct ScanPage {
   size_t values_capacity = 0;
   uint32_t* sizes = nullptr;
   size_t entries_max = 0;
+  ValueSink* sink = nullptr;
   // Results.
   size_t entries = 0, keys_bytes = 0, values_bytes = 0;
   bool keys_ascii = true, values_ascii = true;

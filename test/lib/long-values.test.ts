@@ -7,7 +7,7 @@ import { drawsOf, randomOf } from '../support/random.mjs'
 import { scratch } from './support/databases.ts'
 
 const { below, oneOf } = drawsOf(randomOf(seedOf('long values')))
-const lengths = [0, 1, 100, 4_096, 4_097, 8_191, 8_192, 8_193, 16_384, 65_536, 65_537, 200_000]
+const lengths = [0, 1, 100, 4_096, 4_097, 8_191, 8_192, 8_193, 16_384, 65_536, 65_537, 200_000, 262_144, 262_145]
 const keyOf = (i: number): string => String(i).padStart(6, '0')
 
 test.each(['buffer', 'utf8', 'json'] as const)("'%s' values of mixed lengths", async (valueEncoding) => {
@@ -31,6 +31,35 @@ test.each(['buffer', 'utf8', 'json'] as const)("'%s' values of mixed lengths", a
       }
     }
   }
+})
+
+test.each(['buffer', 'view'] as const)("each read gives a '%s' over 4 KiB memory of its own", async (valueEncoding) => {
+  await using db = await open(scratch(), { valueEncoding })
+  const values = [...lengths, ...lengths.toReversed()].map((length, i) => Buffer.alloc(length, `${i}.`))
+  const keys = values.map((_, i) => keyOf(i))
+  await db.batch(values.map((value, i) => ({ type: 'put', key: keyOf(i), value })))
+  for (const where of ['memtable', 'table']) {
+    if (where === 'table') await db.flush()
+    for (const found of [keys.map((key) => db.getSync(key)), await db.getMany(keys), [...db.values()]]) {
+      for (const [i, wanted] of values.entries()) {
+        const value = found[i] as Uint8Array
+        expect([wanted.equals(value), Buffer.isBuffer(value)]).toEqual([true, valueEncoding === 'buffer'])
+        if (wanted.length > 4096) expect(value.buffer.byteLength).toBe(wanted.length)
+      }
+    }
+  }
+})
+
+test.each([
+  ['without a limit', -1, 1],
+  ['with a limit', 3, 3]
+])('the first page of a range %s reads no long value in vain', async (_, limit, read) => {
+  await using db = await open(scratch(), { valueEncoding: 'buffer', compression: 'none' })
+  for (let i = 0; i < 20; i++) await db.put(keyOf(i), Buffer.alloc(16_000))
+  await db.flush()
+  const [first] = db.values({ limit })
+  expect(first).toHaveLength(16_000)
+  expect(Math.floor(db.stats().reads.blockBytesRead / 16_000)).toBe(read)
 })
 
 test('a scan of long values lets the event loop go on', async () => {
