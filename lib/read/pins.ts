@@ -37,6 +37,8 @@ export interface Pin {
   isReported: boolean
   /** Number of unanswered calls. The holder is referenced strongly as long as there are any. */
   calls: number
+  /** The place among the open pins. */
+  index: number
 }
 
 /** A state to read: a sequence, and the time against which the expiry of entries is checked. */
@@ -68,7 +70,8 @@ export const viewMsMax = 5_000
 
 export class Pins {
   readonly #options: PinsOptions
-  readonly #live = new Set<Pin>()
+  // A Set would allocate a new table in the old generation every few iterators, which causes major garbage collections.
+  readonly #live: Pin[] = []
   readonly #alarm = new Alarm(() => this.#tick())
   readonly #holders = new FinalizationRegistry<Pin>((pin) => this.#collect(pin))
   readonly #collected = { snapshot: 0, iterator: 0 }
@@ -104,9 +107,10 @@ export class Pins {
       holder,
       isWeak: false,
       isReported: false,
-      calls: 0
+      calls: 0,
+      index: this.#live.length
     }
-    this.#live.add(pin)
+    this.#live.push(pin)
     if (!this.#isTicking) this.#wake()
     return pin
   }
@@ -125,14 +129,17 @@ export class Pins {
   }
 
   delete(pin: Pin): void {
-    if (!this.#live.delete(pin)) return
+    if (this.#live[pin.index] !== pin) return
+    const last = this.#live.pop() as Pin
+    if (last !== pin) this.#live[pin.index] = last
+    last.index = pin.index
     pin.holder = undefined
     if (pin.isWeak) this.#holders.unregister(pin)
     this.#options.onClosed()
   }
 
   #collect(pin: Pin): void {
-    if (!this.#live.has(pin)) return
+    if (this.#live[pin.index] !== pin) return
     this.#collected[pin.kind]++
     pin.pinned.release()
     this.delete(pin)
@@ -181,7 +188,7 @@ export class Pins {
 
   /** The view has changed, so iterators may hold an old one. */
   noteView(): void {
-    if (this.#live.size > 0 && !this.#isTicking) this.#wake()
+    if (this.#live.length > 0 && !this.#isTicking) this.#wake()
   }
 
   #points(): Point[] {
@@ -200,14 +207,14 @@ export class Pins {
 
   stats(kind: Pin['kind']): PinStats {
     const nowMs = this.#options.clock()
-    const pins = [...this.#live].filter((pin) => pin.kind === kind)
+    const pins = this.#live.filter((pin) => pin.kind === kind)
     const oldestAgeMs = pins.reduce((most, pin) => Math.max(most, nowMs - pin.openedMs), 0)
     return { count: pins.length, oldestAgeMs, collected: this.#collected[kind] }
   }
 
   /** All open snapshots and iterators. */
   live(): Pinned[] {
-    return [...this.#live].map((pin) => pin.pinned)
+    return this.#live.map((pin) => pin.pinned)
   }
 
   close(): void {
