@@ -27,13 +27,15 @@ export interface FlusherContext {
   readonly emit: Emit
 }
 
+const longEntryBytes = 400
+
 export class Flusher {
   readonly #context: FlusherContext
   readonly counts = { flushes: 0, flushBytes: 0 }
   #last: TableFile | undefined
   /**
    * Whether the last two tables did not overlap. Such tables move to the last level without a merge, so the flush has to
-   * compress them. Other tables of level 0 are replaced too soon for that to pay.
+   * compress them. Other tables of level 0 are replaced too soon for that to pay, unless the disk is the limit.
    */
   #isInKeyOrder = false
 
@@ -55,15 +57,21 @@ export class Flusher {
       if (isFull(error)) health.noteFullDisk(error, bytes)
       throw error
     }
-    await log.dropBelow(newest.upTo.index)
+    await log.dropBelow(newest.upTo.index, tree.frozen.length > 0)
     health.noteFreedSpace()
+  }
+
+  // Memtables that pile up wait for the processor if their entries are short, and for the disk if they are long.
+  #isDiskBound(batch: readonly FrozenMemtable[]): boolean {
+    const last = this.#last
+    return batch.length > 1 && last !== undefined && (last.plainBytes ?? last.fileBytes) > last.entries * longEntryBytes
   }
 
   async #write(batch: readonly FrozenMemtable[], newest: FrozenMemtable): Promise<void> {
     const { engine, installer, layout, snapshots, emit } = this.#context
     const memtables = batch.map((one) => one.memtable)
     const lasting = layout.lastingOptions()
-    const table = this.#isInKeyOrder ? lasting : tableOptions
+    const table = this.#isInKeyOrder || this.#isDiskBound(batch) ? lasting : tableOptions
     const bytesMin = layout.largeValueBytes
     const separates = bytesMin > 0 && memtables.some((one) => native.memtableStats(one).valueBytesMax >= bytesMin)
     if (separates || table.compression !== undefined) await installer.requireFormat2()

@@ -44,9 +44,6 @@ const noop = 2
 const syncMark = 5
 const recordKindRoom = Buffer.alloc(256)
 const noMembership = new Uint8Array(0)
-// The number of dropped segments whose files are kept for reuse. A segment has half the size of a memtable, so together
-// with the active and the next segment they take twice the size of a memtable.
-const recycledMax = 2
 /** As in native/core/wal_file.cc. */
 const growthBytes = 1 << 20
 /** Room for the header of a segment, which `noteAppend` does not count. */
@@ -75,7 +72,7 @@ export class Log {
 
   constructor(options: LogOptions, activeBytes: number) {
     this.#options = options
-    this.#recycled = new RecycledSegments(options.disk, options.segmentBytes, recycledMax)
+    this.#recycled = new RecycledSegments(options.disk, options.segmentBytes)
     this.#holding = new Holding(options.engine)
     // Switching early leaves room for the group that fills the segment. Longer files could not be reused.
     this.#fullBytes = options.segmentBytes - (options.segmentBytes >>> 4)
@@ -331,17 +328,17 @@ export class Log {
 
   /**
    * Drops segments whose entries are all flushed, up to `index`, and not kept for other members. Their files are reused
-   * or removed.
+   * or removed. `isBurst`: writers have filled another memtable during the flush.
    */
-  async dropBelow(index: number): Promise<void> {
-    if (!this.#retention.isOn) return this.dropAll(index)
+  async dropBelow(index: number, isBurst = false): Promise<void> {
+    if (!this.#retention.isOn) return this.dropAll(index, isBurst)
     const { disk, directory } = this.#options
     const free = await disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY)
     await this.dropAll(Math.min(index, this.#retention.droppable(this.#activeBytes, free)))
   }
 
   /** `dropBelow` without regard to `keepFrom`. */
-  async dropAll(index: number): Promise<void> {
+  async dropAll(index: number, isBurst = false): Promise<void> {
     // A segment may only be dropped when a later segment is on disk. With durability 'os' nothing else syncs the log.
     try {
       await this.sync()
@@ -352,7 +349,7 @@ export class Log {
     const paths = await this.#options.whenFree(() => native.dropSegments(this.#options.engine, index))
     this.#firstIndex = this.state().firstIndex
     this.#retention.noteFirst(this.#firstIndex)
-    for (const path of paths) await this.#recycled.add(path)
+    await this.#recycled.add(paths, isBurst)
   }
 
   /** Replaces an active segment that has grown too long, if all of its entries are flushed. */

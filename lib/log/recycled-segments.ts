@@ -6,33 +6,63 @@
 
 import type { Disk } from '../disk/fs.ts'
 
+interface Kept {
+  readonly path: string
+  readonly bytes: number
+}
+
+/**
+ * The total size of the kept files, the active segment and the next one, in segments. A segment has half the size of a
+ * memtable. In a burst of writes, one flush frees the segments of several memtables.
+ */
+const segmentsMax = { calm: 4, burst: 12 } as const
+
 export class RecycledSegments {
   readonly #disk: Disk
   readonly #segmentBytes: number
-  readonly #most: number
-  #paths: string[] = []
+  #kept: Kept[] = []
+  /** The sizes of the files of the last two segments when they were prepared. */
+  #preparedBytes: readonly [number, number]
   #keeps = true
 
-  /** Keeps up to `most` files of at most `segmentBytes`. */
-  constructor(disk: Disk, segmentBytes: number, most: number) {
+  constructor(disk: Disk, segmentBytes: number) {
     this.#disk = disk
     this.#segmentBytes = segmentBytes
-    this.#most = most
+    this.#preparedBytes = [segmentBytes, segmentBytes]
   }
 
-  /** Keeps the file, or removes it if enough are kept or if a large batch has made it longer than a segment. */
-  async add(path: string): Promise<void> {
-    const { size } = await this.#disk.stat(path)
-    if (this.#keeps && size <= this.#segmentBytes && this.#paths.length < this.#most) this.#paths.push(path)
-    else await this.#disk.unlink(path)
+  /** Adds the files, and removes those beyond the limit. */
+  async add(paths: readonly string[], isBurst: boolean): Promise<void> {
+    // In a burst most segments grow beyond their size, because the next one is not ready in time.
+    const bytesMax = this.#segmentBytes * (isBurst ? 2 : 1)
+    for (const path of paths) {
+      const { size } = await this.#disk.stat(path)
+      if (this.#keeps && size <= bytesMax) this.#kept.push({ path, bytes: Math.max(size, this.#segmentBytes) })
+      else await this.#disk.unlink(path)
+    }
+    await this.#trim(this.#segmentBytes * (isBurst ? segmentsMax.burst : segmentsMax.calm))
+  }
+
+  async #trim(bytesMax: number): Promise<void> {
+    let room = bytesMax - this.#preparedBytes[0] - this.#preparedBytes[1]
+    const count = this.#kept.findIndex(({ bytes }) => {
+      room -= bytes
+      return room < 0
+    })
+    if (count >= 0) for (const { path } of this.#kept.splice(count)) await this.#disk.unlink(path)
   }
 
   /** Renames a kept file to this path; returns false if there is none. */
   async moveTo(path: string): Promise<boolean> {
-    const [spare] = this.#paths
+    const spare = this.#kept.shift()
+    this.#preparedBytes = [this.#preparedBytes[1], spare?.bytes ?? this.#segmentBytes]
     if (spare === undefined) return false
-    await this.#disk.rename(spare, path)
-    this.#paths.shift()
+    try {
+      await this.#disk.rename(spare.path, path)
+    } catch (error) {
+      this.#kept.unshift(spare)
+      throw error
+    }
     return true
   }
 
@@ -42,9 +72,7 @@ export class RecycledSegments {
   }
 
   /** Removes all kept files. */
-  async clear(): Promise<void> {
-    const paths = this.#paths
-    this.#paths = []
-    for (const path of paths) await this.#disk.unlink(path)
+  clear(): Promise<void> {
+    return this.#trim(0)
   }
 }

@@ -26,6 +26,9 @@ const rate = { flush: 400_000, level0: 60_000, perTable: 0.9 } as const
 const flushMsMin = 8
 const delayMsMax = 1000
 
+/** Most work of a merge is done once for each entry, so the bytes of long entries count less. */
+const mergeCostOf = (bytes: number, operations: number): number => Math.min(bytes, bytes / 6 + 100 * operations)
+
 export class Backpressure {
   readonly #context: BackpressureContext
   /** Makes closing wait for a delayed group. */
@@ -50,14 +53,16 @@ export class Backpressure {
   }
 
   /** Must be called for each written group, before `admit`. */
-  noteWritten(bytes: number): void {
+  noteWritten(bytes: number, operations: number): void {
     const { tree, memtableBytes } = this.#context
     if (tree.pressure() !== 1) return
     const excess = tree.backlog - limits.level0Slow
     const most = Math.min(excess < 0 ? rate.flush : rate.level0, memtableBytes / flushMsMin)
     const bytesPerMs = most * rate.perTable ** Math.max(0, excess)
+    const isMergeBehind = excess >= 0 && tree.backlog === tree.version.levels[0]?.length
+    const cost = isMergeBehind ? mergeCostOf(bytes, operations) : bytes
     const nowMs = timers.nowMs()
-    this.#paidUntilMs = Math.min(Math.max(this.#paidUntilMs, nowMs) + bytes / bytesPerMs, nowMs + delayMsMax)
+    this.#paidUntilMs = Math.min(Math.max(this.#paidUntilMs, nowMs) + cost / bytesPerMs, nowMs + delayMsMax)
   }
 
   /** Resolves the promise of the group's writers, at once or later. */

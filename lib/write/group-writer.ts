@@ -95,7 +95,7 @@ export class GroupWriter {
     const { log, tree, scheduler, idleMaintenance, memtableBytes: full, durability } = this.#context
     idleMaintenance.noteWrite()
     scheduler.yieldTo('writes')
-    this.backpressure.noteWritten(payloadBytes)
+    this.backpressure.noteWritten(payloadBytes, operations)
     this.counts.records++
     this.counts.operations += operations
     this.counts.payloadBytes += payloadBytes

@@ -12,17 +12,17 @@ import { scratch } from './support/databases.ts'
 afterEach(() => void vi.restoreAllMocks())
 
 /** How long a writer takes for these groups, one after the other, while level 0 has so many tables. */
-function msFor(level0: number, groups: number, bytes: number): number {
+function msFor(level0: number, groups: number, bytes: number, entryBytes = 100): number {
   let nowMs = 0
   vi.spyOn(timers, 'nowMs').mockImplementation(() => nowMs)
   vi.spyOn(timers, 'after').mockImplementation((ms) => {
     nowMs += ms
     return 0 as never
   })
-  const tree = { pressure: () => 1, backlog: level0 }
+  const tree = { pressure: () => 1, backlog: level0, version: { levels: [{ length: level0 }] } }
   const backpressure = new Backpressure({ tree, memtableBytes: 16 << 20, turn: { spend() {} } } as never, () => {})
   for (let i = 0; i < groups; i++) {
-    backpressure.noteWritten(bytes)
+    backpressure.noteWritten(bytes, bytes / entryBytes)
     backpressure.admit(newGroup())
   }
   return nowMs
@@ -35,6 +35,11 @@ test('many small writes are delayed as long as a few large ones', () => {
 test('the delay grows with each table of level 0', () => {
   for (let tables = limits.level0Slow; tables < limits.level0Stop; tables++)
     expect(msFor(tables, 10, 1_000_000)).toBeGreaterThan(msFor(tables - 1, 10, 1_000_000))
+})
+
+test('long entries are delayed less than the same bytes in short entries', () => {
+  const [short, long] = [100, 1000].map((entryBytes) => msFor(limits.level0Slow, 10, 1_000_000, entryBytes))
+  expect((long as number) / (short as number)).toBeCloseTo(0.27, 1)
 })
 
 test('a huge write waits no longer than a second', () => {
