@@ -4,6 +4,8 @@
 // Writes, edits and closed snapshots wake it. It then checks once a second, and starts when there have been hardly any
 // writes for a few seconds. When nothing more is worth doing it sleeps, if necessary until more entries will have
 // expired. While the disk is full it does not wait for writes to stop.
+//
+// Each table of level 0 slows down all reads. So it also merges level 0 after a quiet second with many reads.
 
 import native from '#native'
 import { toVarveError, VarveError } from '../base/errors.ts'
@@ -13,7 +15,7 @@ import { Alarm } from '../tree/alarm.ts'
 import { entriesPerLive } from '../tree/estimate.ts'
 import type { Health } from '../tree/health.ts'
 import type { Tree } from '../tree/tree.ts'
-import { bytesOf, type Version } from '../tree/version.ts'
+import { bytesOf, type Version, weightOf } from '../tree/version.ts'
 import { type Compaction, outputBytesOf, type Picker } from './picker.ts'
 import type { Scheduler } from './scheduler.ts'
 
@@ -58,6 +60,10 @@ const advanceMsMin = 60_000
 const worthMerging = 1.2
 /** Idle maintenance ignores memtables and databases below this size. The limit is lower if memtables are small. */
 const worthBytes = 1 << 20
+/** Level 0 is merged for reads if they check so many filters, or scan so many entries, in a second. */
+const manyReads = 50_000
+/** A smaller level 0 is not worth rewriting the level below. */
+const level0BytesMin = 4 << 20
 
 export class IdleMaintenance {
   readonly #context: IdleMaintenanceContext
@@ -66,6 +72,7 @@ export class IdleMaintenance {
   #isAwake = false
   #quiet = 0
   #written = 0
+  #reads = 0
   #running: Promise<void> | undefined
   /** Why the last step did nothing: because of open snapshots or iterators, or of the time between empty records. */
   #waitsForPins = false
@@ -107,8 +114,30 @@ export class IdleMaintenance {
     this.#quiet = bytes - this.#written < memtableBytes * quietShare ? this.#quiet + 1 : 0
     this.#written = bytes
     if (health.state === 'poisoned') return
-    if (!this.#isQuiet) this.#alarm.set(tickMs)
-    else this.#running ??= this.#run()
+    if (this.#hasManyReads() && this.#quiet > 0 && this.#pickForReads() !== undefined) {
+      this.#running ??= this.#mergeForReads()
+    } else if (this.#isQuiet) this.#running ??= this.#run()
+    else this.#alarm.set(tickMs)
+  }
+
+  #hasManyReads(): boolean {
+    const { filterChecks, entriesScanned } = native.engineStats(this.#context.engine)
+    const before = this.#reads
+    this.#reads = filterChecks + entriesScanned
+    return this.#reads - before >= manyReads
+  }
+
+  #pickForReads(): Compaction | undefined {
+    const { tree, picker, health } = this.#context
+    if (health.refusal !== undefined || weightOf(tree.version.levels[0] ?? []) < level0BytesMin) return undefined
+    const picked = picker.deepen(tree.version, tree.busy, health.spaceBytes)
+    return picked && { ...picked, reason: 'level0' }
+  }
+
+  async #mergeForReads(): Promise<void> {
+    await this.#context.scheduler.runExclusive(() => this.#pickForReads()).catch((error) => this.#report(error))
+    this.#running = undefined
+    this.#alarm.set(tickMs)
   }
 
   get #isQuiet(): boolean {
@@ -119,13 +148,17 @@ export class IdleMaintenance {
     try {
       while (!this.#isOver && (await this.#step()));
     } catch (error) {
-      // A full disk is already reported, and closing is no error.
-      const code = error instanceof VarveError ? error.code : undefined
-      if (!this.#isOver && code !== 'VARVE_DISK_FULL' && code !== 'VARVE_CLOSED')
-        this.#context.emit('background-error', { what: 'upkeep', error: toVarveError(error) })
+      this.#report(error)
     }
     this.#running = undefined
     this.#sleep()
+  }
+
+  // A full disk is already reported, and closing is no error.
+  #report(error: unknown): void {
+    const code = error instanceof VarveError ? error.code : undefined
+    if (!this.#isOver && code !== 'VARVE_DISK_FULL' && code !== 'VARVE_CLOSED')
+      this.#context.emit('background-error', { what: 'upkeep', error: toVarveError(error) })
   }
 
   // Sleeps until it is woken or more entries will have expired. While the disk is full, it continues after a second.

@@ -187,3 +187,26 @@ test('a flush of expiring entries waits for a large batch on its thread without 
   expect(db.stats().background.flushes).toBe(1)
   await machine.run(db.close())
 })
+
+test.each([
+  { reads: 60_000, tables: 0 },
+  { reads: 1000, tables: 2 }
+])('$reads reads in a quiet second leave $tables tables on level 0', async ({ reads, tables }) => {
+  const { machine, db, sleep } = await running({ durability: 'os' })
+  const value = 'v'.repeat(3000)
+  for (const first of [0, 1]) {
+    const puts = Array.from({ length: keys / 2 }, (_, i) => ({
+      type: 'put' as const,
+      key: keyOf(first + 2 * i),
+      value
+    }))
+    await machine.run(db.batch(puts))
+    await machine.run(db.flush())
+  }
+  await sleep(1500)
+  for (let i = 0; i < reads; i++) db.getSync(`${keyOf(i % keys)}?`)
+  await sleep(10_000)
+  expect(db.stats().levels[0]?.tables).toBe(tables)
+  expect(await machine.run(db.count())).toBe(keys)
+  await machine.run(db.close())
+})
