@@ -43,7 +43,7 @@ export async function run(options) {
     return row
   }
   const filling = await phase('filling', (i) => scattered(i, entries))
-  const overwriting = await phase('overwriting', () => Math.floor((random(2 ** 32) / 2 ** 32) * entries))
+  const overwriting = await phase('overwriting', () => random(entries))
   await store.close()
   const goal = engine === undefined ? goals[valueBytes] : undefined
   const limits = goal && [

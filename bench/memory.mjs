@@ -4,14 +4,14 @@
 
 import { join } from 'node:path'
 import { availableMemoryBytes } from '../dist/lib/base/memory.js'
-import { makeRandom, makeZipfian, scattered } from './support/data.mjs'
-import { readRegistry } from './support/registry.mjs'
+import { scattered } from './support/data.mjs'
+import { readRegistry, readsOf } from './support/registry.mjs'
 import { printRows } from './support/report.mjs'
 import { fillStore, openStore } from './support/stores.mjs'
-import { timed } from './support/timed.mjs'
+import { timedAll } from './support/timed.mjs'
 
 export async function run(options) {
-  const { entries, valueBytes = 1000, seconds = 5, directory, UsageError } = options
+  const { entries, valueBytes = 1000, directory, UsageError } = options
   const { names, repositories } = readRegistry(entries)
   const half = Math.floor((entries * valueBytes) / 2)
   if (availableMemoryBytes() > half) {
@@ -29,19 +29,10 @@ export async function run(options) {
   console.log(`Writing ${entries} documents …`)
   await fillStore(store, entries, (i) => [names.at(i), documentOf(scattered(i, entries))])
   await store.flush()
-  const random = makeRandom()
-  const any = () => random(entries)
-  const get = (choose) => async () => {
-    if (!((await store.get(names.at(choose())))?.length >= valueBytes)) throw new Error('A document is missing.')
-  }
-  const workloads = {
-    '(warming)': { inFlight: 64, calls: 256, work: get(any) },
-    zipfian: { inFlight: 64, calls: 1024, work: get(makeZipfian(entries, random)) },
-    uniform: { inFlight: 64, calls: 1024, work: get(any) },
-    'ranges of 100': { weight: 100, work: () => store.scan(names.at(any()), 100) }
-  }
-  const results = []
-  for (const [name, workload] of Object.entries(workloads)) results.push({ name, ...(await timed(seconds, workload)) })
+  const results = await timedAll(
+    options,
+    readsOf(store, names, (value) => value?.length >= valueBytes)
+  )
   await store.close()
   printRows(results)
   return { results }

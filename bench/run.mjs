@@ -33,6 +33,7 @@ const suites = {
   churn: { file: './churn.mjs', names: ['churn'], entries: 250_000 },
   bulk: { file: './bulk.mjs', names: ['bulk'], entries: 40_000_000 },
   memory: { file: './memory.mjs', names: ['memory'], entries: 2_000_000 },
+  compare: { file: './compare.mjs', names: ['compare'] },
   machine: { file: './machine.mjs', names: ['machine'], entries: 500_000 },
   picture: { file: './picture.mjs', names: ['picture'] }
 }
@@ -42,7 +43,7 @@ class UsageError extends Error {}
 /** The suite of the first name. Names that no suite lists are single workloads, which the suite `workloads` checks. */
 function suiteOf(names) {
   const known = Object.keys(suites).find((suite) => suites[suite].names.includes(names[0])) ?? 'workloads'
-  const others = known === 'picture' ? [] : names
+  const others = known === 'picture' || known === 'compare' ? [] : names
   const stray = others.find((name) => Object.keys(suites).some((s) => s !== known && suites[s].names.includes(name)))
   if (stray !== undefined) throw new UsageError(`${names[0]} and ${stray} are different suites: run one at a time.`)
   return known
@@ -66,6 +67,7 @@ async function main() {
     allowPositionals: true,
     options: {
       entries: { type: 'string' },
+      rounds: { type: 'string' },
       seconds: { type: 'string' },
       'value-bytes': { type: 'string' },
       out: { type: 'string' },
@@ -84,6 +86,7 @@ async function main() {
     const only = flags.only?.split(',')
     const { limits = [], ...outcome } = await run({
       names,
+      flags,
       entries,
       directory,
       only,

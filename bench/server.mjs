@@ -6,6 +6,7 @@
 //   always     varve with durability "sync", Redis with "appendfsync always"
 //   counter    64 clients that INCR the same key, compared with 64 clients that SET random keys
 //   console    latencies with the console open and closed; `--only console` measures nothing else
+//   million    pipelined GETs among a million keys; `--only million` measures nothing else
 //
 // Needs Debian's redis-server and redis-tools.
 
@@ -148,10 +149,24 @@ async function measureConsole(directory, entries) {
   return consoleEffect({ ...server, httpPort }, entries / 4).finally(server.stop)
 }
 
+async function measureMillion(directory) {
+  const own = join(directory, 'million')
+  mkdirSync(own)
+  const servers = { varve: await varve(own, 'interval'), redis: await redis(own, 'everysec') }
+  const gets = { name: 'GET, 1M keys, pipeline 16', test: 'get', pipeline: 16, keys: 1_000_000, floor: 1.1 }
+  // Three million random SETs reach 95 % of the keys.
+  for (const server of [servers.redis, servers.varve])
+    runLoad(server, { ...gets, test: 'set', pipeline: 64 }, 3 * gets.keys)
+  const figures = measure(servers, [gets], gets.keys)
+  for (const server of Object.values(servers)) await server.stop()
+  return { limits: print(figures, [gets]), figures }
+}
+
 export async function run({ directory, entries, only, UsageError }) {
   if (spawnSync('redis-server', ['--version']).status !== 0) {
     throw new UsageError('This bench needs redis-server and redis-tools.')
   }
+  if (only?.includes('million')) return measureMillion(directory)
   const effect = await measureConsole(directory, entries)
   if (only?.includes('console')) return { limits: effect.limits, figures: { console: effect.rows } }
   const quick = {
@@ -178,5 +193,10 @@ export async function run({ directory, entries, only, UsageError }) {
   const synced = measure(safe, durable, entries)
   limits.push(...print(synced, durable), ...effect.limits)
   for (const server of Object.values(safe)) await server.stop()
-  return { limits, figures: { everysec: figures, counted, always: synced, console: effect.rows } }
+  const million = await measureMillion(directory)
+  limits.push(...million.limits)
+  return {
+    limits,
+    figures: { everysec: figures, million: million.figures, counted, always: synced, console: effect.rows }
+  }
 }

@@ -54,10 +54,9 @@ function reads({ entries, valueBytes, random, value }) {
     scanall: (store) => range(store, entries, () => '0', Number.POSITIVE_INFINITY),
     range100: (store) => range(store, 100, near),
     range10: (store) => range(store, 10, near),
-    // The lowest bit of `random` follows a short pattern.
     'ycsbA.c16': (store) => ({
       inFlight: 16,
-      work: () => (random(1001) < 500 ? store.put(any(), value()) : store.get(any()))
+      work: () => (random(2) === 0 ? store.put(any(), value()) : store.get(any()))
     })
   }
 }
@@ -79,9 +78,11 @@ export async function run(options) {
   const random = makeRandom()
   const value = makeValues(random, valueBytes)
   const row = { engine: nameOf(engine), n: entries, val: valueBytes, seconds, node: process.version }
+  const results = []
   const measure = async (name, workload) => {
     if (!workload.work) return
     const { perSecond, gapMs } = await timed(seconds, workload)
+    results.push({ name, perSecond, gapMs })
     Object.assign(row, { [name]: perSecond, [`${name}.gap_max_ms`]: gapMs })
     console.log(`${name.padEnd(16)} ${String(perSecond).padStart(9)} per second, longest gap ${gapMs} ms`)
   }
@@ -94,9 +95,15 @@ export async function run(options) {
       await fillStore(store, entries, (i) => [keyOf(scattered(i, entries)), value()])
       await store.flush()
       await each(entries, 64, (i) => store.get(keyOf(i)))
-      for (const [name, workload] of reading) await measure(name, workload(store))
+      for (const [name, workload] of reading) {
+        await measure(name, workload(store)).catch((error) => {
+          // Some stores throw for an absent key.
+          if (engine === undefined) throw error
+          console.log(`${name} has failed: ${error.message}`)
+        })
+      }
     })
   }
   console.log(JSON.stringify(row))
-  return row
+  return { ...row, results }
 }

@@ -12,8 +12,10 @@ export const keyOf = (number) => String(number).padStart(keyBytes, '0')
 export function makeRandom(seed = 12345) {
   let state = seed
   return (below) => {
-    state = (Math.imul(state, 1103515245) + 12345) & 0x7fffffff
-    return (((state >>> 3) * 2654435761) >>> 0) % below
+    state = (state + 0x9e3779b9) | 0
+    let mixed = Math.imul(state ^ (state >>> 16), 0x85ebca6b)
+    mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35)
+    return Math.floor(((mixed >>> 0) / 2 ** 32) * below)
   }
 }
 

@@ -5,6 +5,7 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { inRoot, run } from '../../scripts/support/project.mjs'
+import { makeRandom, makeZipfian } from './data.mjs'
 
 const version = '2.0.3148'
 const directory = inRoot('.cache/registry')
@@ -68,4 +69,23 @@ export function readRegistry(most) {
   }
   const [names, repositories] = columns.map((path) => new Lines(path, most))
   return { names, repositories }
+}
+
+/** The reads of a store whose keys are these names. `isRight` checks the value of the name with a number. */
+export function readsOf(store, names, isRight) {
+  const random = makeRandom()
+  const any = () => random(names.length)
+  const gets = (choose) => ({
+    inFlight: 64,
+    calls: 1024,
+    work: async () => {
+      const i = choose()
+      if (!isRight(await store.get(names.at(i)), i)) throw new Error(`${names.at(i)} has a wrong value.`)
+    }
+  })
+  return {
+    uniform: gets(any),
+    zipfian: gets(makeZipfian(names.length, random)),
+    range100: { weight: 100, work: () => store.scan(names.at(any()), 100) }
+  }
 }

@@ -23,3 +23,13 @@ export async function timed(seconds, { work, inFlight = 1, calls = 64 * inFlight
     clearInterval(timer)
   }
 }
+
+/** Measures the workloads, or those that `only` names. The first one runs once more beforehand, to fill the caches. */
+export async function timedAll({ seconds = 5, only }, workloads) {
+  await timed(seconds, Object.values(workloads)[0])
+  const results = []
+  for (const [name, workload] of Object.entries(workloads)) {
+    if (only?.includes(name) ?? true) results.push({ name, ...(await timed(seconds, workload)) })
+  }
+  return results
+}
