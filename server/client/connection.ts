@@ -124,13 +124,15 @@ export class Connection {
     const { user, password, name } = this.#settings
     const auth = password === undefined ? [] : ['AUTH', user, password]
     const setName = name === '' ? [] : ['SETNAME', name]
-    const [hello] = await Promise.all([
-      this.#ask(['HELLO', 3, ...auth, ...setName]),
-      // With this capability a follower names the leader in its refusals. Servers that do not know it answer with an
-      // error, which is ignored.
-      this.#settings.targets.length > 1 ? this.#ask(['CLIENT', 'CAPA', 'redirect']) : undefined
-    ])
+    const greeted = this.#ask(['HELLO', 3, ...auth, ...setName])
+    // With this capability a follower names the leader in its refusals. Servers that do not know it answer with an
+    // error, which is ignored.
+    const capable = this.#settings.targets.length > 1 ? this.#ask(['CLIENT', 'CAPA', 'redirect']) : undefined
+    // A server that refuses HELLO may close the connection. Its reply says more than the lost connection does.
+    capable?.catch(() => undefined)
+    const hello = await greeted
     if (!(hello instanceof ReplyError)) {
+      await capable
       for (const [field, value] of hello instanceof Map ? hello : []) {
         if (String(field) === 'proto') this.isResp3 = value === 3
         if (String(field) === 'role') this.wasLeader = String(value) === 'master'
