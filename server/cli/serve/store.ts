@@ -57,17 +57,25 @@ async function openAlone(dataDir: string, { storage, server, node }: ServerConfi
   }
 }
 
+function setV8Flag(flag: string): void {
+  try {
+    setFlagsFromString(flag)
+  } catch {
+    // Bun has no V8, and throws.
+  }
+}
+
 /**
  * V8 compiles a function at its first call. A follower would compile the whole path of a write when it first leads, while
  * all clients wait for it, as in every rolling restart. These modules are therefore compiled as they are loaded.
  */
 async function loadMember(): Promise<typeof import('../../raft/member/node.ts')> {
-  setFlagsFromString('--no-lazy')
+  setV8Flag('--no-lazy')
   try {
     await import('../../server.ts')
     return await import('../../raft/member/node.ts')
   } finally {
-    setFlagsFromString('--lazy')
+    setV8Flag('--lazy')
   }
 }
 
