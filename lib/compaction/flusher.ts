@@ -28,6 +28,8 @@ export interface FlusherContext {
 }
 
 const longEntryBytes = 400
+/** The log keeps more files in a burst only if the disk has so many times the size of the memtables free. */
+const roomyMemtables = 32
 
 export class Flusher {
   readonly #context: FlusherContext
@@ -57,7 +59,8 @@ export class Flusher {
       if (isFull(error)) health.noteFullDisk(error, bytes)
       throw error
     }
-    await log.dropBelow(newest.upTo.index, tree.frozen.length > 0)
+    const isBurst = tree.frozen.length > 0 && health.spaceBytes > roomyMemtables * tree.memtableBytes()
+    await log.dropBelow(newest.upTo.index, isBurst)
     health.noteFreedSpace()
   }
 

@@ -72,7 +72,10 @@ export class IdleMaintenance {
   #isAwake = false
   #quiet = 0
   #written = 0
-  #reads = 0
+  /** The count of reads at the last tick; undefined after a sleep. */
+  #reads: number | undefined
+  /** The version whose level 0 was last merged for reads. A merge that has failed is not repeated. */
+  #mergedForReads: Version | undefined
   #running: Promise<void> | undefined
   /** Why the last step did nothing: because of open snapshots or iterators, or of the time between empty records. */
   #waitsForPins = false
@@ -107,14 +110,19 @@ export class IdleMaintenance {
   }
 
   #tick(): void {
-    const { written, memtableBytes, health } = this.#context
+    const { written, memtableBytes, health, tree } = this.#context
     this.#isAwake = true
     const bytes = written()
     if (bytes !== this.#written) health.check()
     this.#quiet = bytes - this.#written < memtableBytes * quietShare ? this.#quiet + 1 : 0
     this.#written = bytes
     if (health.state === 'poisoned') return
-    if (this.#hasManyReads() && this.#quiet > 0 && this.#pickForReads() !== undefined) {
+    if (
+      this.#hasManyReads() &&
+      this.#quiet > 0 &&
+      tree.version !== this.#mergedForReads &&
+      this.#pickForReads() !== undefined
+    ) {
       this.#running ??= this.#mergeForReads()
     } else if (this.#isQuiet) this.#running ??= this.#run()
     else this.#alarm.set(tickMs)
@@ -124,7 +132,7 @@ export class IdleMaintenance {
     const { filterChecks, entriesScanned } = native.engineStats(this.#context.engine)
     const before = this.#reads
     this.#reads = filterChecks + entriesScanned
-    return this.#reads - before >= manyReads
+    return before !== undefined && this.#reads - before >= manyReads
   }
 
   #pickForReads(): Compaction | undefined {
@@ -135,6 +143,7 @@ export class IdleMaintenance {
   }
 
   async #mergeForReads(): Promise<void> {
+    this.#mergedForReads = this.#context.tree.version
     await this.#context.scheduler.runExclusive(() => this.#pickForReads()).catch((error) => this.#report(error))
     this.#running = undefined
     this.#alarm.set(tickMs)
@@ -165,6 +174,7 @@ export class IdleMaintenance {
   #sleep(): void {
     const { tree, picker, now, health } = this.#context
     this.#isAwake = false
+    this.#reads = undefined
     if (health.refusal !== undefined) {
       this.wake()
       return

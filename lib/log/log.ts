@@ -74,7 +74,7 @@ export class Log {
     this.#options = options
     this.#recycled = new RecycledSegments(options.disk, options.segmentBytes)
     this.#holding = new Holding(options.engine)
-    // Switching early leaves room for the group that fills the segment. Longer files could not be reused.
+    // Switching early leaves room for the group that fills the segment. Longer files are reused only in a burst.
     this.#fullBytes = options.segmentBytes - (options.segmentBytes >>> 4)
     this.#bytes = activeBytes
     this.#firstIndex = this.state().firstIndex
@@ -328,7 +328,8 @@ export class Log {
 
   /**
    * Drops segments whose entries are all flushed, up to `index`, and not kept for other members. Their files are reused
-   * or removed. `isBurst`: writers have filled another memtable during the flush.
+   * or removed. `isBurst`: writers have filled another memtable during the flush. A log that keeps entries for others
+   * has its own limit, and ignores that.
    */
   async dropBelow(index: number, isBurst = false): Promise<void> {
     if (!this.#retention.isOn) return this.dropAll(index, isBurst)
