@@ -74,9 +74,8 @@ inline uint64_t KeyPrefix(Slice key, Slice common) {
   while (at + 8 <= shared && std::memcmp(key.data() + at, common.data() + at, 8) == 0) at += 8;
   while (at < shared && key[at] == common[at]) ++at;
   if (at < common.size()) {
-    const bool is_above =
-        at<shared&& static_cast<uint8_t>(key[at])> static_cast<uint8_t>(common[at]);
-    return is_above ? ~uint64_t{0} : 0;
+    if (at == key.size()) return 0;
+    return static_cast<uint8_t>(key[at]) > static_cast<uint8_t>(common[at]) ? ~uint64_t{0} : 0;
   }
   const size_t rest = key.size() - at;
   if (rest == 0) return 0;

@@ -193,6 +193,7 @@ export const validArguments: Record<FunctionName, Make> = {
   },
   describeSegment: ({ executor, fs }) => [executor, fs, '/d/1.wal'],
   get: (objects) => [...lookup(objects), bytes(100), 0],
+  getBytes: (objects) => [...lookup(objects), bytes(100), 0],
   getText: lookup,
   has: lookup,
   getJob: ({ engine }) => [engine, 0, 'key', -1, 1],
