@@ -8,8 +8,11 @@ import { keyBytes, keyOf, makeRandom, makeRandomBytes, scattered } from './suppo
 import { hundredths, limit, printRows } from './support/report.mjs'
 import { fillStore, openStore } from './support/stores.mjs'
 
-/** By the size of the values. */
-const goals = { 16000: { filling: 2.2, overwriting: 2.8, space: 1.5 } }
+/** By the size of the values. Those for 1 KB are below the figures of RocksDB. */
+const goals = {
+  1000: { filling: 4.5, overwriting: 4.5, space: 2 },
+  16000: { filling: 2.2, overwriting: 2.8, space: 1.5 }
+}
 
 const bytesWritten = () => Number(/^wchar: (\d+)/m.exec(readFileSync('/proc/self/io', 'utf8'))[1])
 

@@ -56,10 +56,11 @@ function entriesOf(text, fallback) {
   throw new UsageError(`--entries takes a whole number from 1000 on, not ${text}.`)
 }
 
-function valueBytesOf(text) {
+function bytesOf(flags, name) {
+  const text = flags[name]
   if (text === undefined) return undefined
   if (/^[1-9]\d{0,7}$/.test(text)) return Number(text)
-  throw new UsageError(`--value-bytes takes a whole number from 1 on, not ${text}.`)
+  throw new UsageError(`--${name} takes a whole number from 1 on, not ${text}.`)
 }
 
 async function main() {
@@ -70,6 +71,7 @@ async function main() {
       rounds: { type: 'string' },
       seconds: { type: 'string' },
       'value-bytes': { type: 'string' },
+      'large-value-bytes': { type: 'string' },
       out: { type: 'string' },
       only: { type: 'string' },
       profile: { type: 'boolean', default: false },
@@ -91,7 +93,8 @@ async function main() {
       directory,
       only,
       seconds: flags.seconds === undefined ? undefined : Number(flags.seconds),
-      valueBytes: valueBytesOf(flags['value-bytes']),
+      valueBytes: bytesOf(flags, 'value-bytes'),
+      largeValueBytes: bytesOf(flags, 'large-value-bytes'),
       profile: flags.profile,
       engine: flags.engine,
       UsageError

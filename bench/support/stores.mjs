@@ -6,9 +6,9 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
-async function openVarve(path) {
+async function openVarve(path, largeValueBytes) {
   const { open } = await import('../../dist/lib/index.js')
-  const db = await open(path, { valueEncoding: 'buffer' })
+  const db = await open(path, { valueEncoding: 'buffer', largeValueBytes })
   return {
     put: (key, value) => db.put(key, value),
     putDurable: (key, value) => db.put(key, value, { sync: true }),
@@ -41,8 +41,8 @@ export async function scan(db, gte, limit = Number.POSITIVE_INFINITY) {
 /** The name of the store in results. */
 export const nameOf = (engine) => engine?.slice(engine.lastIndexOf(':') + 1) ?? 'project'
 
-export async function openStore({ engine, UsageError }, path) {
-  if (engine === undefined) return openVarve(path)
+export async function openStore({ engine, largeValueBytes, UsageError }, path) {
+  if (engine === undefined) return openVarve(path, largeValueBytes)
   const [, file, name] = /^(.+):(.+)$/.exec(engine) ?? []
   if (file === undefined) throw new UsageError('--engine takes FILE:NAME.')
   const { engines } = await import(pathToFileURL(resolve(file)).href)
