@@ -18,14 +18,17 @@ const size = campaign('metamorphic', {
 const spaces = 3
 const shrinkMs = isLong ? 120_000 : 20_000
 
-test('every set of options gives the history of the model', { timeout: isLong ? 3_600_000 : 300_000 }, async () => {
+test('every set of options gives the history of the model', { timeout: isLong ? 3_600_000 : 400_000 }, async () => {
   const seed = seedOf('metamorphic')
   expect(optionSets.length).toBeGreaterThanOrEqual(16)
   const tally = new Tally()
   const kinds: Record<string, number> = {}
   let executions = 0
-  for (let i = 0; i < size.programs; i++) {
-    const programSeed = (seed + i) % 2 ** 32
+  let programs = 0
+  // Some programs hardly move a table, so further ones run until the rare events have happened.
+  const lacksEvents = (): boolean => !isInstrumented && (tally.moves < 10 || tally.levelsMost < 3)
+  for (; programs < size.programs || (lacksEvents() && programs < size.programs + 8); programs++) {
+    const programSeed = (seed + programs) % 2 ** 32
     const program = generate(programSeed, { operations: size.operations, spaces, optionSets: optionSets.length })
     const model = new Model()
     const expected = model.history(program)
@@ -43,7 +46,7 @@ test('every set of options gives the history of the model', { timeout: isLong ? 
     }
     expect([...histories]).toEqual([hashOf(expected)])
   }
-  const figures = { programs: size.programs, optionSets: optionSets.length, executions, ...tally }
+  const figures = { programs, optionSets: optionSets.length, executions, ...tally }
   console.log(`metamorphic: ${JSON.stringify(figures)}\n${JSON.stringify(kinds)}`)
   report('metamorphic', { ...figures, kinds })
   if (isInstrumented) return
