@@ -5,6 +5,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { isNoPeer } from './support/comparison.mjs'
 import { hundredths, median, printRows } from './support/report.mjs'
 
 const runner = fileURLToPath(new URL('run.mjs', import.meta.url))
@@ -14,9 +15,6 @@ const own = 'varve'
 const closeShare = 0.75
 /** A store that needs so much longer than the first run of varve is stopped. */
 const slownessMax = 3
-
-/** This store acknowledges synced puts faster than the disk can sync. */
-const counts = ({ store, name }) => !(store.startsWith('@nxtedition') && name.startsWith('fillsync'))
 
 /** Returns the results of one process; none if it fails. */
 function measure(args, directory, timeout) {
@@ -71,7 +69,7 @@ export function run({
       if (results.length === 0 && store === own) throw new Error('The run of varve has failed.')
       if (results.length === 0) failed.push(store)
       timeoutMs ??= Math.max(60_000, slownessMax * (Date.now() - start))
-      runs.push(...results.map((result) => ({ store, ...result })).filter(counts))
+      runs.push(...results.filter(({ name }) => !isNoPeer(store, name)).map((result) => ({ store, ...result })))
     }
   }
   const results = rowsOf(runs, others)

@@ -21,7 +21,7 @@ const workloadTitles = {
 }
 
 /** This engine acknowledges a sync before the data can be on disk, so its synced writes are not comparable. */
-const isNoPeer = (engine, workload) => workload.startsWith('fillsync') && engine.startsWith('@nxtedition')
+export const isNoPeer = (engine, workload) => workload.startsWith('fillsync') && engine.startsWith('@nxtedition')
 
 /** Converts a result of `gaps` to a row like those of other engines. */
 export function rowOfGaps({ bench, entries, machine, results }) {
