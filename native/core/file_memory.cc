@@ -12,8 +12,19 @@ using memory::NodePointer;
 using memory::Place;
 
 MemoryFileSystem::MemoryFileSystem() : impl_(std::make_shared<Impl>()) {}
-MemoryFileSystem::MemoryFileSystem(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
+MemoryFileSystem::MemoryFileSystem(std::shared_ptr<Impl> impl, uint64_t generation)
+    : impl_(std::move(impl)), generation_(generation) {}
 MemoryFileSystem::~MemoryFileSystem() = default;
+
+Status MemoryFileSystem::CheckOpen(const std::string& path) const {
+  return generation_ == 0 ? Status::Ok() : impl_->CheckOpen(generation_, path);
+}
+
+Status MemoryFileSystem::Begin(uint32_t operation, const char* what,
+                               const std::string& path) const {
+  VARVE_TRY(CheckOpen(path));
+  return impl_->Count(static_cast<memory::Operation>(operation), what, path);
+}
 
 Status MemoryFileSystem::MakeAbsolute(const std::string& path, std::string* absolute) {
   *absolute = path;
@@ -22,9 +33,10 @@ Status MemoryFileSystem::MakeAbsolute(const std::string& path, std::string* abso
 
 Status MemoryFileSystem::Hold(const std::string& directory, std::shared_ptr<FileSystem>* held) {
   const std::lock_guard<std::mutex> guard(impl_->mutex);
+  VARVE_TRY(CheckOpen(directory));
   NodePointer node;
   VARVE_TRY(impl_->FindDirectory("cannot open the directory", directory, &node));
-  *held = std::make_shared<MemoryFileSystem>(impl_);
+  *held = std::make_shared<MemoryFileSystem>(impl_, impl_->generation);
   return Status::Ok();
 }
 
@@ -34,7 +46,7 @@ Status MemoryFileSystem::Open(const std::string& path, OpenMode mode, std::uniqu
   std::unique_ptr<File> opened;
   {
     const std::lock_guard<std::mutex> guard(impl_->mutex);
-    VARVE_TRY(impl_->Count(memory::kOpen, "cannot open", path));
+    VARVE_TRY(Begin(memory::kOpen, "cannot open", path));
     VARVE_TRY(memory::OpenFile(impl_, path, mode, &opened));
   }
   *file = std::move(opened);
@@ -43,7 +55,7 @@ Status MemoryFileSystem::Open(const std::string& path, OpenMode mode, std::uniqu
 
 Status MemoryFileSystem::Stat(const std::string& path, FileStat* stat) {
   const std::lock_guard<std::mutex> guard(impl_->mutex);
-  VARVE_TRY(impl_->Count(memory::kInspect, "cannot stat", path));
+  VARVE_TRY(Begin(memory::kInspect, "cannot stat", path));
   Place place;
   VARVE_TRY(impl_->FindExisting("cannot stat", path, &place));
   constexpr uint64_t kSector = memory::MemoryImage::kSectorBytes;
@@ -59,7 +71,7 @@ Status MemoryFileSystem::Stat(const std::string& path, FileStat* stat) {
 Status MemoryFileSystem::List(const std::string& directory, std::vector<std::string>* names) {
   const std::lock_guard<std::mutex> guard(impl_->mutex);
   names->clear();
-  VARVE_TRY(impl_->Count(memory::kInspect, "cannot list", directory));
+  VARVE_TRY(Begin(memory::kInspect, "cannot list", directory));
   NodePointer node;
   VARVE_TRY(impl_->FindDirectory("cannot list", directory, &node));
   for (const auto& [name, child] : node->names) names->push_back(name);
@@ -69,7 +81,7 @@ Status MemoryFileSystem::List(const std::string& directory, std::vector<std::str
 Status MemoryFileSystem::MakeDirectory(const std::string& path) {
   constexpr const char* kWhat = "cannot make the directory";
   const std::lock_guard<std::mutex> guard(impl_->mutex);
-  VARVE_TRY(impl_->Count(memory::kName, kWhat, path));
+  VARVE_TRY(Begin(memory::kName, kWhat, path));
   Place place;
   VARVE_TRY(impl_->Find(kWhat, path, &place));
   if (place.node != nullptr) {
@@ -103,7 +115,7 @@ bool Contains(const NodePointer& node, const NodePointer& inner) {
 Status MemoryFileSystem::Rename(const std::string& from, const std::string& to) {
   constexpr const char* kWhat = "cannot rename";
   const std::lock_guard<std::mutex> guard(impl_->mutex);
-  VARVE_TRY(impl_->Count(memory::kName, kWhat, from));
+  VARVE_TRY(Begin(memory::kName, kWhat, from));
   Place source, target;
   VARVE_TRY(impl_->FindExisting(kWhat, from, &source));
   VARVE_TRY(impl_->Find(kWhat, to, &target));
@@ -122,7 +134,7 @@ Status MemoryFileSystem::LinkTo(const std::string& from, FileSystem* of, const s
   constexpr const char* kWhat = "cannot link";
   if (of->backend() != backend()) return Status::FromErrno(EXDEV, kWhat, to);
   const std::lock_guard<std::mutex> guard(impl_->mutex);
-  VARVE_TRY(impl_->Count(memory::kName, kWhat, to));
+  VARVE_TRY(Begin(memory::kName, kWhat, to));
   Place source, target;
   VARVE_TRY(impl_->FindExisting(kWhat, from, &source));
   VARVE_TRY(impl_->Find(kWhat, to, &target));
@@ -135,7 +147,7 @@ Status MemoryFileSystem::LinkTo(const std::string& from, FileSystem* of, const s
 Status MemoryFileSystem::Unlink(const std::string& path) {
   constexpr const char* kWhat = "cannot unlink";
   const std::lock_guard<std::mutex> guard(impl_->mutex);
-  VARVE_TRY(impl_->Count(memory::kName, kWhat, path));
+  VARVE_TRY(Begin(memory::kName, kWhat, path));
   Place place;
   VARVE_TRY(impl_->FindExisting(kWhat, path, &place));
   if (place.node->is_directory) return Status::FromErrno(EISDIR, kWhat, path);
@@ -146,7 +158,7 @@ Status MemoryFileSystem::Unlink(const std::string& path) {
 Status MemoryFileSystem::RemoveDirectory(const std::string& path) {
   constexpr const char* kWhat = "cannot remove the directory";
   const std::lock_guard<std::mutex> guard(impl_->mutex);
-  VARVE_TRY(impl_->Count(memory::kName, kWhat, path));
+  VARVE_TRY(Begin(memory::kName, kWhat, path));
   Place place;
   VARVE_TRY(impl_->FindExisting(kWhat, path, &place));
   if (!place.node->is_directory) return Status::FromErrno(ENOTDIR, kWhat, path);
@@ -159,7 +171,7 @@ Status MemoryFileSystem::RemoveDirectory(const std::string& path) {
 Status MemoryFileSystem::SyncDirectory(const std::string& path) {
   constexpr const char* kWhat = "cannot sync the directory";
   const std::lock_guard<std::mutex> guard(impl_->mutex);
-  VARVE_TRY(impl_->Count(memory::kDirectorySync, kWhat, path));
+  VARVE_TRY(Begin(memory::kDirectorySync, kWhat, path));
   NodePointer node;
   VARVE_TRY(impl_->FindDirectory(kWhat, path, &node));
   node->synced_names = node->names;
@@ -173,7 +185,7 @@ Status MemoryFileSystem::Lock(const std::string& path, bool exclusive, Slice own
   std::unique_ptr<FileLock> taken;
   {
     const std::lock_guard<std::mutex> guard(impl_->mutex);
-    VARVE_TRY(impl_->Count(memory::kInspect, "cannot lock", path));
+    VARVE_TRY(Begin(memory::kInspect, "cannot lock", path));
     VARVE_TRY(memory::TakeLock(impl_, path, exclusive, owner, &taken));
   }
   *lock = std::move(taken);
@@ -183,7 +195,7 @@ Status MemoryFileSystem::Lock(const std::string& path, bool exclusive, Slice own
 Status MemoryFileSystem::FreeBytes(const std::string& path, uint64_t* bytes) {
   constexpr uint64_t kUnlimited = uint64_t{1} << 40;
   const std::lock_guard<std::mutex> guard(impl_->mutex);
-  VARVE_TRY(impl_->Count(memory::kInspect, "cannot stat the file system", path));
+  VARVE_TRY(Begin(memory::kInspect, "cannot stat the file system", path));
   Place place;
   VARVE_TRY(impl_->FindExisting("cannot stat the file system", path, &place));
   const uint64_t in_use = impl_->BytesInUse();

@@ -41,11 +41,12 @@ class MemoryFileSystem final : public FileSystem {
   struct Impl;  // in file_memory_impl.h; open files and locks share it
 
   MemoryFileSystem();
-  explicit MemoryFileSystem(std::shared_ptr<Impl> impl);  // another handle of the same disk
+  MemoryFileSystem(std::shared_ptr<Impl> impl, uint64_t generation);  // a held directory
   ~MemoryFileSystem() override;
 
   // All paths are absolute and directories keep their names, so a held directory is simply another
-  // handle of the disk.
+  // handle of the disk. Crash and Kill close it, so that the code of a dead process, which goes on
+  // running in a test, cannot change the disk.
   Status MakeAbsolute(const std::string& path, std::string* absolute) override;
   Status Hold(const std::string& directory, std::shared_ptr<FileSystem>* held) override;
   Status Open(const std::string& path, OpenMode mode, std::unique_ptr<File>* file) override;
@@ -83,7 +84,12 @@ class MemoryFileSystem final : public FileSystem {
   uint64_t Digest() const;
 
  private:
+  // REQUIRES, for both: the mutex is held.
+  Status CheckOpen(const std::string& path) const;
+  Status Begin(uint32_t operation, const char* what, const std::string& path) const;
+
   const std::shared_ptr<Impl> impl_;
+  const uint64_t generation_ = 0;  // 0: the disk itself, which is never closed
 };
 
 }  // namespace varve

@@ -64,10 +64,8 @@ class MemoryFile final : public File {
 };
 
 Status MemoryFile::Begin(Operation operation, const char* what) const {
-  if (generation_ == impl_->generation) return impl_->Count(operation, what, path());
-  Status status(Code::kIoError, "it was open when the system stopped");
-  status.InFile(path());
-  return status;
+  VARVE_TRY(impl_->CheckOpen(generation_, path()));
+  return impl_->Count(operation, what, path());
 }
 
 Status MemoryFile::BeginChange(Operation operation, const char* what) const {

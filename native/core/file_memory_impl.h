@@ -62,6 +62,8 @@ struct Place {
 struct MemoryFileSystem::Impl {
   Impl();
 
+  // Fails when the handle was opened before the last Crash or Kill.
+  Status CheckOpen(uint64_t handle_generation, const std::string& path) const;
   // Counts a call. Returns an error when the fault plan makes it fail.
   Status Count(memory::Operation operation, const char* what, const std::string& path);
   // Fails when a directory on the path is missing or is a file.

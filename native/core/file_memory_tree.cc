@@ -43,6 +43,12 @@ void CollectFiles(const NodePointer& node, std::set<const Node*>* files) {
 
 MemoryFileSystem::Impl::Impl() : device(NewDevice()), root(NewNode(true)) {}
 
+Status MemoryFileSystem::Impl::CheckOpen(uint64_t handle_generation,
+                                         const std::string& path) const {
+  if (handle_generation == generation) return Status::Ok();
+  return Status(Code::kIoError, "it was open when the system stopped").InFile(path);
+}
+
 Status MemoryFileSystem::Impl::Count(memory::Operation operation, const char* what,
                                      const std::string& path) {
   if ((faults.operations & operation) == 0) return Status::Ok();

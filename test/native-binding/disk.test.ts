@@ -90,6 +90,30 @@ describe('memory file systems', () => {
     expect(failure(() => native.memoryDump(fs, '/d/lost')).code).toBe('NOT_FOUND')
   })
 
+  test.each([
+    ['a power failure', (fs: native.FileSystem) => native.memoryCrash(fs, 0)],
+    ['a kill', (fs: native.FileSystem) => native.memoryKill(fs)]
+  ])('after %s, the directory that the dead process held cannot be changed', async (_, end) => {
+    const fs = native.memoryFileSystem()
+    await done(native.writeFile(executor, fs, '/a', Buffer.from('a')))
+    await done(native.syncDirectory(executor, fs, '/'))
+    const held = await done(native.holdDirectory(executor, fs, '/'))
+    end(fs)
+    const calls = [
+      () => native.writeFile(executor, held, '/b', Buffer.from('b')),
+      () => native.rename(executor, held, '/a', '/b'),
+      () => native.link(executor, held, '/a', held, '/b'),
+      () => native.unlink(executor, held, '/a'),
+      () => native.makeDirectory(executor, held, '/b'),
+      () => native.syncDirectory(executor, held, '/'),
+      () => native.lock(executor, held, '/LOCK', true, 'process 42'),
+      () => native.holdDirectory(executor, held, '/')
+    ]
+    for (const call of calls) expect((await rejection(call())).code).toBe('IO_ERROR')
+    const next = await done(native.holdDirectory(executor, fs, '/'))
+    expect(await done(native.list(executor, next, '/'))).toEqual(['a'])
+  })
+
   test('memoryFaults makes calls fail', async () => {
     const fs = native.memoryFileSystem()
     await done(native.makeDirectory(executor, fs, '/d'))
