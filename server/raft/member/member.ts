@@ -55,7 +55,8 @@ export class ClusterMember extends RaftMember implements Store {
 
   override tick(): void {
     super.tick()
-    this.#expiries?.tick()
+    // Members of cluster version 1 do not know the operation that logs an expiry.
+    if (this.cluster?.version !== 1) this.#expiries?.tick()
   }
 
   getMany(keys: readonly Key[], bytesMax?: number, database = 0): Promise<readonly (Uint8Array | undefined)[]> {

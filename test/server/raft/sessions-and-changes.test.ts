@@ -1,6 +1,7 @@
 // Tests client sessions and change feeds on members with real storage, through snapshots and changes of the leader.
 import { expect, test } from 'vitest'
 import { Client } from '../../../server/client/index.ts'
+import type { ClusterView } from '../../../server/cluster/view.ts'
 import { idleMsMax } from '../../../server/commands/sessions/record.ts'
 import type { ClusterMember } from '../../../server/raft/member/member.ts'
 import { seedOf } from '../../support/campaign.ts'
@@ -106,6 +107,22 @@ test('the next leader logs each expiry once, and none of an entry that was delet
     'expire late'
   ])
   expect(await changesAt(leader, 3)).toEqual(await changesAt(other, 3))
+})
+
+test('expiries are logged only at cluster version 2, and then also those that were due before', async () => {
+  const { members, leader, other } = await start({ engine: { historyBytes: 2 ** 26, logExpiries: true } })
+  const view = { version: 1 }
+  for (const { store } of members.nodes) (store as ClusterMember).cluster = view as ClusterView
+  const expiresAt = Date.now() + 300
+  await leader.write(['gone', 'replaced'].map((key) => ({ ...put(key), expiresAt })))
+  await expect.poll(() => leader.getMany([Buffer.from('gone')]), { timeout: 30_000 }).toEqual([undefined])
+  const end = members.ticks + 20
+  await members.until(() => members.ticks > end)
+  await leader.write([put('replaced')])
+  const puts = ['put gone', 'put replaced', 'put replaced']
+  expect(await linesAt(leader)).toEqual(puts)
+  view.version = 2
+  await expect.poll(() => linesAt(other), { timeout: 30_000 }).toEqual([...puts, 'expire gone'])
 })
 
 test('with readFrom follower, a client reads its own writes, and uses the leader when no follower is left', async () => {
