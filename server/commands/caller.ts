@@ -102,7 +102,7 @@ export type Plan =
 export interface OncePlan {
   readonly kind: 'once'
   readonly ticket: Ticket
-  readonly plan: Extract<Plan, { kind: 'write' | 'decide' | 'reply' }>
+  readonly plan: Extract<Plan, { kind: 'write' | 'decide' | 'reply' | 'lookup' | 'entries' }>
 }
 
 export interface ScriptPlan {

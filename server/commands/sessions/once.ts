@@ -41,10 +41,14 @@ export function outerRequestOf(inner: CommandRequest, ticket: Ticket | undefined
   return { name: varveOnce.name, args: [...words, ...inner.args] }
 }
 
-/** A refusal of the inner command is a reply of the session too, so the writes after it need not be sent again. */
+/**
+ * A refusal of the inner command is a reply of the session too, so the writes after it need not be sent again. So is
+ * the reply of a write command that only reads, like GETEX without options.
+ */
 export function withTicket(plan: Plan, ticket: Ticket): Plan {
   if (plan.kind === 'script') return { ...plan, ticket }
-  const isAtomic = plan.kind === 'write' || plan.kind === 'decide' || plan.kind === 'reply'
+  const { kind } = plan
+  const isAtomic = kind === 'write' || kind === 'decide' || kind === 'reply' || kind === 'lookup' || kind === 'entries'
   return { kind: 'once', ticket, plan: isAtomic ? plan : { kind: 'reply', reply: notAWrite } }
 }
 

@@ -43,6 +43,12 @@ test('the client uses a session for every command that the server takes in one',
   expect(sessionCommands).toEqual(new Set([...commands.values()].filter(takesTicket).map(({ name }) => name)))
 })
 
+test('GETEX without options, which only reads, is answered in a session', async () => {
+  const { client } = await start()
+  const calls = [client.call(['GETEX', 'k']), client.put('k', 'v'), client.call(['GETEX', 'k']).then(String)]
+  expect(await Promise.all(calls)).toEqual([null, undefined, 'v'])
+})
+
 test('pipelined writes keep their order and their replies, also between failing ones', async () => {
   const { client, proxy } = await start({ poolSize: 2 })
   const random = randomOf(seedOf('lost replies'))
