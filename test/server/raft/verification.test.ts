@@ -89,29 +89,43 @@ test.each([
   expect(faultOf(members)).toMatchObject({ exitCode: 4, message: expect.stringMatching(message) })
 })
 
-const patterns = { table: /\.sst$/, log: /\.wal$/, manifest: /^MANIFEST/, snapshot: /\.sst$/ }
+type FileTest = (name: string, bytes: Buffer) => boolean
+
+/** Only a value file has the property `values` (native/core/table_format.h). */
+const hasValues = (bytes: Buffer): boolean => bytes.includes('\x06values')
+const patterns = {
+  'key table': (name, bytes) => name.endsWith('.sst') && !hasValues(bytes),
+  'value file': (name, bytes) => name.endsWith('.sst') && hasValues(bytes),
+  log: (name) => name.endsWith('.wal'),
+  manifest: (name) => name.startsWith('MANIFEST'),
+  snapshot: (name) => name.endsWith('.sst')
+} satisfies Record<string, FileTest>
 const kinds = [
-  ['table', 'running'],
-  ['table', 'stopped'],
+  ['key table', 'running'],
+  ['value file', 'running'],
+  ['key table', 'stopped'],
+  ['value file', 'stopped'],
   ['log', 'running'],
   ['log', 'stopped'],
   ['manifest', 'running'],
   ['manifest', 'stopped'],
   ['snapshot', 'running']
 ] as const
-const trials = campaign('flipped bytes in a cluster', { short: 1, long: 100 })
+const trials = campaign('flipped bytes in a cluster', { short: 4, long: 100 })
 const seed = seedOf('flipped bytes in a cluster')
 const textOf = (i: number): string => noise(i, 20_000)
 const keys = 15
 let passed = 0
 
 /** Flips a byte in the fullest file of a kind. Returns false if there is none with any content. */
-function flip(directory: string, pattern: RegExp, pick: number): boolean {
-  const names = existsSync(directory) ? readdirSync(directory).filter((name) => pattern.test(name)) : []
-  const files = names.map((name) => {
+function flip(directory: string, isOfKind: FileTest, pick: number): boolean {
+  const names = existsSync(directory)
+    ? readdirSync(directory).filter((name) => /\.(sst|wal)$|^MANIFEST/.test(name))
+    : []
+  const files = names.flatMap((name) => {
     const path = join(directory, name)
     const bytes = readFileSync(path)
-    return { path, bytes, used: bytes.findLastIndex((byte) => byte !== 0) }
+    return isOfKind(name, bytes) ? { path, bytes, used: bytes.findLastIndex((byte) => byte !== 0) } : []
   })
   const [file] = files.sort((a, b) => b.used - a.used)
   if (file === undefined || file.used <= 0) return false
@@ -158,7 +172,7 @@ for (let trial = 0; trial < trials; trial++) {
     if (!site.nodes.has(n)) await site.start(n)
     for (let i = 0; i <= keys; i++) expect((await site.get(n, `key ${i}`)) === textOf(i)).toBe(true)
     expect((await verifyAll(site)).map(({ entries }) => entries)).toEqual(Array(3).fill(keys + 1))
-    if (file === 'table') expect(site.node(n).view.repairs).toBe(1)
+    if (file === 'key table' || file === 'value file') expect(site.node(n).view.repairs).toBe(1)
     report('flipped bytes in a cluster', { passed: ++passed, trials })
   })
 }
