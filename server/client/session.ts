@@ -12,13 +12,14 @@ export const sessionCommands: ReadonlySet<string> = new Set(
 
 /** Each script stores all unconfirmed replies again, so fewer of them may be unanswered. */
 const scriptWindow = 64
+const scriptCommands: ReadonlySet<string> = new Set(['EVAL', 'EVALSHA', 'FCALL'])
 
 /** How many writes of a session may be unanswered together with this command; 0 if it is sent without a session. */
 export function windowOf(command: RequestPart | undefined): number {
   if (command === 'SET') return sessionWindow
   const name = String(command).toUpperCase()
   if (!sessionCommands.has(name)) return 0
-  return name.startsWith('EVAL') ? scriptWindow : sessionWindow
+  return scriptCommands.has(name) ? scriptWindow : sessionWindow
 }
 
 export class ClientSession {

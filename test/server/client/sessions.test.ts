@@ -1,7 +1,7 @@
 // Tests that varve/client executes each write once when replies are lost, and what it does without a session.
 import { expect, test } from 'vitest'
 import { Client, type ClientOptions } from '../../../server/client/index.ts'
-import { sessionCommands } from '../../../server/client/session.ts'
+import { sessionCommands, windowOf } from '../../../server/client/session.ts'
 import { takesTicket } from '../../../server/commands/sessions/once.ts'
 import { commands } from '../../../server/commands/table.ts'
 import type { DatabaseStore } from '../../../server/store/stand-alone.ts'
@@ -41,6 +41,10 @@ async function oldServer(): Promise<FakeServer> {
 
 test('the client uses a session for every command that the server takes in one', () => {
   expect(sessionCommands).toEqual(new Set([...commands.values()].filter(takesTicket).map(({ name }) => name)))
+})
+
+test('scripts and functions have a smaller window than other writes', () => {
+  expect(['EVAL', 'evalsha', 'FCALL', 'INCR', 'FCALL_RO'].map(windowOf)).toEqual([64, 64, 64, 1_024, 0])
 })
 
 test('GETEX without options, which only reads, is answered in a session', async () => {
