@@ -76,6 +76,8 @@ export type Plan =
       readonly kind: 'decide'
       readonly keys: readonly Key[]
       readonly decide: (view: DecisionView) => Reply
+      /** @see Decision.bytes */
+      readonly bytes?: number
     } & DecisionScope &
       WriteOptions)
   | ScriptPlan

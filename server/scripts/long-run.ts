@@ -74,7 +74,7 @@ export async function runLong(job: Job, context: LongRunContext): Promise<Answer
         throw new StoreError('NO_LEADER', 'The leader changed during the script, send it again.')
       run.draft.commit(view)
     }
-    await caller.store.decide({ keys: [], decide, lock }, { sync: needsSync(job) })
+    await caller.store.decide({ keys: [], bytes: run.draft.bytes, decide, lock }, { sync: needsSync(job) })
     return answers
   } finally {
     lock.release()

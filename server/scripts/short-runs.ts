@@ -3,6 +3,7 @@
 import { performance } from 'node:perf_hooks'
 import { leads } from '../cluster/view.ts'
 import type { Caller, ScriptPlan } from '../commands/caller.ts'
+import { bytesOfPlans } from '../commands/plan-size.ts'
 import type { Script } from '../commands/scripts/cache.ts'
 import { SessionStep } from '../commands/sessions/ticket.ts'
 import { answerOf } from '../commands/transactions/atomic.ts'
@@ -118,7 +119,11 @@ export class ShortRuns {
     const scope = named.databases.length > 1 ? { databases: named.databases } : {}
     const systemKeys = jobs.flatMap(({ plans }) => plans.flatMap(sessionKeysOf))
     const sessions = systemKeys.length > 0 ? { systemKeys } : {}
-    return caller.store.decide({ keys: named.keys, ...scope, ...sessions, decide }, { sync: jobs.some(needsSync) })
+    const bytes = bytesOfPlans(jobs.flatMap(({ plans }) => plans))
+    return caller.store.decide(
+      { keys: named.keys, ...scope, ...sessions, bytes, decide },
+      { sync: jobs.some(needsSync) }
+    )
   }
 
   /** A follower cannot decide, but it can read. */

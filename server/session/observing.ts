@@ -4,6 +4,7 @@ import type { Caller, CommandRequest, Plan, Transaction } from '../commands/call
 import type { Command } from '../commands/command.ts'
 import { type Arguments, keysOf, wordOf } from '../commands/description.ts'
 import type { LineCommand } from '../commands/line.ts'
+import { bytesOfArguments } from '../commands/plan-size.ts'
 import { commands } from '../commands/table.ts'
 
 /** As in Redis, these commands do not count as an access to their keys. */
@@ -36,9 +37,10 @@ function showQueued({ requests, plans }: Transaction, caller: Caller): void {
   }
 }
 
-/** The plan of a command, with its keyspace events if notifications are on. */
+/** The plan of a command, with its keyspace events if notifications are on. A decision gets its size. */
 export function observedPlan(command: Command | LineCommand, args: Arguments, caller: Caller): Plan {
   const plan = ('planFor' in command ? command.planFor?.(args, caller) : undefined) ?? command.plan(args)
   const { notifications } = caller.server.activity
-  return notifications.isOn ? withEvents(plan, command, args, notifications, caller.database) : plan
+  const observed = notifications.isOn ? withEvents(plan, command, args, notifications, caller.database) : plan
+  return observed.kind === 'decide' ? { bytes: bytesOfArguments(args), ...observed } : observed
 }

@@ -15,6 +15,7 @@ import { isLongArgument } from '../protocol/long-arguments.ts'
 import { isPut, type Outcome, Overlay, perform, readsOf } from './overlay.ts'
 import { type Decision, type Entry, type Key, keyBytesMax, type Operation, StoreError } from './store.ts'
 import type { WriteLock } from './write-lock.ts'
+import { bytesOf } from './write-size.ts'
 
 /** The operations that the queue needs of a database. */
 export interface QueuedDatabase {
@@ -92,7 +93,10 @@ export class DecisionQueue {
   #waiting: Waiting[] = []
   /** The decisions for which their batch had no room. They block the queue. */
   #postponed: Waiting[] = []
+  /** The size of the plain writes. */
   #bytes = 0
+  /** The size of the decisions that have not run, and of the calls that wait for the lock. */
+  #heldBytes = 0
   /** The batch has to be on disk before its calls resolve. */
   #sync = false
   /** Decisions wait for their entries, and nothing may overtake them. */
@@ -114,7 +118,7 @@ export class DecisionQueue {
    * once.
    */
   putPlaced(puts: Spans): Promise<void> {
-    if (this.#lock?.isReleased === false) return this.#lock.after(() => this.putPlaced(puts))
+    if (this.#lock?.isReleased === false) return this.#after(this.#lock, bytesOf(puts), () => this.putPlaced(puts))
     const isClear = !this.#isAlwaysSynced && !this.#isBlocked && this.#plain.length + this.#waiting.length === 0
     if (isClear) return this.#database.putPlaced(puts, false)
     if (this.#waiting.length > 0) return this.write(operationsAt(puts), false)
@@ -125,13 +129,27 @@ export class DecisionQueue {
     return this.#whenWritten()
   }
 
-  /** The size of the plain writes that wait for the next batch. */
+  /** The size of all calls that have not been passed to the database. */
   get bytes(): number {
-    return this.#bytes
+    return this.#bytes + this.#heldBytes
+  }
+
+  /** Whether the decision carries the lock that is held. */
+  isLockedBy({ lock }: Decision): boolean {
+    return lock !== undefined && lock === this.#lock && !lock.isReleased
+  }
+
+  #after<Result>(lock: WriteLock, bytes: number, call: () => Promise<Result>): Promise<Result> {
+    this.#heldBytes += bytes
+    return lock.after(() => {
+      this.#heldBytes -= bytes
+      return call()
+    })
   }
 
   write(operations: readonly Operation[], sync: boolean, asDecision = false): Promise<void> {
-    if (this.#lock?.isReleased === false) return this.#lock.after(() => this.write(operations, sync, asDecision))
+    if (this.#lock?.isReleased === false)
+      return this.#after(this.#lock, bytesOf(operations), () => this.write(operations, sync, asDecision))
     const fault = faultOf(operations)
     if (fault !== undefined) return Promise.reject(fault)
     if (asDecision || this.#waiting.length > 0) return this.decide(writeDecision(operations), sync) as Promise<void>
@@ -151,12 +169,13 @@ export class DecisionQueue {
 
   decide<Result>(decision: Decision<Result>, sync: boolean): Promise<Result> {
     if (this.#lock?.isReleased === false && decision.lock !== this.#lock) {
-      return this.#lock.after(() => this.decide(decision, sync))
+      return this.#after(this.#lock, decision.bytes ?? 0, () => this.decide(decision, sync))
     }
     this.#lock = decision.lock
     for (const key of decision.keys) if (key.length > keyBytesMax) return Promise.reject(tooLong())
     this.#separate(sync)
     return new Promise((resolve, reject) => {
+      this.#heldBytes += decision.bytes ?? 0
       this.#waiting.push({ decision, resolve: resolve as (result: unknown) => void, reject })
       this.#schedule()
     })
@@ -164,7 +183,12 @@ export class DecisionQueue {
 
   /** Rejects the decisions that wait for room. They have not run. */
   rejectPostponed(error: Error): void {
+    this.#uncount(this.#postponed)
     for (const { reject } of this.#postponed.splice(0)) reject(error)
+  }
+
+  #uncount(waiting: readonly Waiting[]): void {
+    for (const { decision } of waiting) this.#heldBytes -= decision.bytes ?? 0
   }
 
   /** Synced and unsynced writes go into separate batches, unless the queue is blocked. */
@@ -189,6 +213,7 @@ export class DecisionQueue {
     for (const operation of operations) {
       batch.push(withLowerBound(operation))
       if (operation.type === 'put') this.#bytes += operation.key.length + operation.value.length
+      else if (operation.type === 'del') this.#bytes += operation.key.length
     }
     this.#operations += operations.length
   }
@@ -296,6 +321,7 @@ export class DecisionQueue {
           const roomBytes = this.#database.roomBytes?.() ?? Number.POSITIVE_INFINITY
           const result = runUpTo(batch, decisions, roomBytes, this.#database.putRefusal?.())
           this.#postponed = waiting.splice(result.length)
+          if (overlay === undefined) this.#uncount(waiting)
           overlay = batch
           blocks = batch.order !== undefined || this.#postponed.length > 0
           this.#isBlocked = blocks
@@ -313,6 +339,7 @@ export class DecisionQueue {
         else waiting[i]?.resolve(outcome.result)
       }
     } catch (error) {
+      if (overlay === undefined) this.#uncount(waiting)
       for (const { reject } of waiting) reject(error)
     }
     if (!blocks) return
@@ -347,6 +374,7 @@ function runUpTo(batch: Overlay, decisions: readonly Decision[], bytesMax: numbe
 export function writeDecision(operations: readonly Operation[]): Decision<void> {
   return {
     keys: [],
+    bytes: bytesOf(operations),
     decide: (view) => {
       for (const operation of operations) perform(operation, view)
     }

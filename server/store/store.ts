@@ -96,6 +96,8 @@ export interface DecisionScope {
 export interface Decision<Result = unknown> extends InDatabase, DecisionScope {
   /** Takes this lock, or passes it if it is held. @internal */
   readonly lock?: WriteLock
+  /** The size of the arguments that it holds until it has run. @internal */
+  readonly bytes?: number
   /** All keys that `decide` reads. */
   readonly keys: readonly Key[]
   /**

@@ -47,7 +47,8 @@ function planRestore(args: Arguments, isAtOnce: boolean): Plan {
   if (isAtOnce) return restoring(args, options, () => runAtOnce(decodeDump(argument(args, 2))))
   const run = async (caller: Caller): Promise<Reply> => {
     const value = await runInTurns(decodeDump(argument(args, 2)), caller)
-    const plan = restoring(args, options, () => value)
+    const bytes = argument(args, 2).length + ('kind' in value ? 0 : value.length)
+    const plan = { ...restoring(args, options, () => value), bytes }
     return caller.store.decide(notifying(plan, restore, args, caller.server.activity.notifications))
   }
   return { kind: 'slow', run }

@@ -6,6 +6,7 @@ import type { Decision, WriteOptions } from '../../store/store.ts'
 import type { CommandRequest, OncePlan, Plan } from '../caller.ts'
 import type { Command } from '../command.ts'
 import { type Arguments, argument, wordOf } from '../description.ts'
+import { bytesOfPlans } from '../plan-size.ts'
 import { answerOf, decisionOf } from '../transactions/atomic.ts'
 import { notNested } from './session.ts'
 import { keyOfId, SessionStep, type Ticket } from './ticket.ts'
@@ -63,6 +64,7 @@ export function sessionDecisionOf(all: readonly OncePlan[]): Decision<Reply[]> &
       plans.filter(({ kind }) => kind !== 'write'),
       []
     ),
+    bytes: bytesOfPlans(plans),
     systemKeys: [keyOfId(first.id)],
     sync: plans.some((plan) => 'sync' in plan && plan.sync === true),
     decide: (view) => {

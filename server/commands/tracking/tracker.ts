@@ -7,6 +7,7 @@ import { arrayReply, integerReply, missing, type Reply, textValue, valueReply } 
 import type { DecisionView, Key } from '../../store/store.ts'
 import type { Caller, MutationPlan, Plan, Tracking, TrackingOptions } from '../caller.ts'
 import { type Arguments, argument, type CommandDescription, keysOf, wordOf } from '../description.ts'
+import { bytesOfPlan } from '../plan-size.ts'
 import { subscriptionsOf } from '../pubsub/broker.ts'
 import { answerOf } from '../transactions/atomic.ts'
 import { type Tracked, textOf } from './table.ts'
@@ -104,7 +105,13 @@ export class Tracker implements Tracking, Tracked {
   /** Changes do not name their writer, so the connection counts its own writes when they are decided. */
   #counted(plan: Plan): Plan {
     if (!this.options.isNoLoop || (plan.kind !== 'write' && plan.kind !== 'decide')) return plan
-    return { keys: [], ...plan, kind: 'decide', decide: (view) => this.#decideCounting(plan, view) }
+    return {
+      keys: [],
+      ...plan,
+      kind: 'decide',
+      bytes: bytesOfPlan(plan),
+      decide: (view) => this.#decideCounting(plan, view)
+    }
   }
 
   #decideCounting(plan: MutationPlan, view: DecisionView): Reply {

@@ -4,6 +4,7 @@ import type { Reply } from '../../protocol/reply.ts'
 import { perform } from '../../store/overlay.ts'
 import type { Decision, DecisionScope, DecisionView, Key } from '../../store/store.ts'
 import { type Caller, type Plan, sequenceOf, type Watched } from '../caller.ts'
+import { bytesOfPlans } from '../plan-size.ts'
 
 /**
  * The reply of a plan. A `session` plan is returned itself and runs after the decision has succeeded, because it may
@@ -38,6 +39,7 @@ export function decisionOf(
   return {
     keys: [...watched.map(({ key }) => key), ...plans.flatMap(keysOf)],
     ...scopeOf(plans, watched),
+    bytes: bytesOfPlans(plans),
     decide: (view) => {
       if (watched.some(({ database, key, sequence }) => sequenceOf(view.in(database).get(key)) !== sequence))
         return undefined

@@ -1,8 +1,10 @@
 // Backlog: bounds the size of log entries, and the bytes that a leader has accepted and not applied yet. Above that
-// bound further writes wait in their order, and the server does not read from their connections. The size of a
-// decision is known only once it has run, so the queue postpones the decisions that follow when the bound is reached.
-import { isPlaced, type Write } from '../../store/queue.ts'
+// bound further writes wait in their order, and the server does not read from their connections. A decision counts
+// with the size of its arguments until it has run. It may write more, so the queue postpones the decisions that follow
+// when the bound is reached.
+import type { Write } from '../../store/queue.ts'
 import { StoreError } from '../../store/store.ts'
+import { bytesOf } from '../../store/write-size.ts'
 import type { LogIndex } from '../core/types.ts'
 
 interface Waiting {
@@ -20,8 +22,6 @@ export interface BacklogQueue {
 const groupBytesMax = 8 << 20
 const backlogBytesMax = 64 << 20
 const waitMsMax = 2_000
-/** The most that the encoding adds to an operation: its kind, lengths, space and expiry. */
-const operationBytes = 32
 
 export class Backlog {
   readonly #nowMs: () => number
@@ -103,22 +103,6 @@ export function groupsOf(writes: readonly Write[]): (readonly Write[])[] {
     }
   }
   return groups.length > 1 ? groups : [writes]
-}
-
-/** An upper bound for the size of a write in the log. */
-export function bytesOf(write: Write): number {
-  let bytes = 0
-  if (isPlaced(write)) {
-    const { spans, from, count } = write
-    for (let i = from; i < count; i++) bytes += operationBytes + (spans[4 * i + 1] ?? 0) + (spans[4 * i + 3] ?? 0)
-    return bytes
-  }
-  for (const operation of write) {
-    if (operation.type === 'deleteRange')
-      bytes += (operation.range.gte?.length ?? 0) + (operation.range.lt?.length ?? 0)
-    else bytes += operation.key.length + (operation.type === 'put' ? operation.value.length : 0)
-  }
-  return bytes + write.length * operationBytes
 }
 
 const busy = 'Writes arrive faster than the cluster commits them. Nothing was written; try again.'

@@ -21,10 +21,11 @@ import {
   type Write
 } from '../../store/queue.ts'
 import { type Decision, type Key, type Operation, StoreError } from '../../store/store.ts'
+import { bytesOf } from '../../store/write-size.ts'
 import type { LogIndex, Entry as RaftEntry, Role } from '../core/types.ts'
 import { expiresBy, shiftExpiries } from '../time/conversion.ts'
 import type { LogTime } from '../time/log-time.ts'
-import { Backlog, bytesOf, groupsOf } from './backlog.ts'
+import { Backlog, groupsOf } from './backlog.ts'
 import { addOperation, type MemberDatabases, systemSpace } from './databases.ts'
 import type { DiskSpace } from './disk-space.ts'
 import type { Driver } from './driver.ts'
@@ -100,6 +101,9 @@ export class LeaderWrites {
   }
 
   decide<Result>(decision: Decision<Result>): Promise<Result> {
+    // The writes that wait for a lock may fill the backlog, and only the owner of the lock can let them go on.
+    if (this.#queue.isLockedBy(decision) && !this.#isClosing && this.#leadership.isReady)
+      return this.#queue.decide(decision, false)
     return this.#whenReady(() => this.#queue.decide(decision, false))
   }
 

@@ -6,7 +6,10 @@ import type { Member } from '../../../lib/replica/member.ts'
 import type { ClusterMember } from '../../../server/raft/member/member.ts'
 import { writeDecision } from '../../../server/store/queue.ts'
 import type { Operation } from '../../../server/store/store.ts'
+import { WriteLock } from '../../../server/store/write-lock.ts'
 import { seedOf } from '../../support/campaign.ts'
+import { connectTo } from '../support/ask.ts'
+import { served } from '../support/served.ts'
 import { Members, type MembersOptions } from './support/members.ts'
 
 const MiB = 1 << 20
@@ -89,6 +92,62 @@ test.each([
   resume()
   expect([proposed, ...(await Promise.all(writes))]).toEqual([2, 'done', 'done', outcome, 'done'])
   expect(String(await leader.getMany([key]))).toBe('last')
+})
+
+const large = Buffer.alloc(32 * MiB)
+
+test.each<[string, (leader: ClusterMember) => Promise<unknown>]>([
+  [
+    'writes with an expiry',
+    (leader) => leader.write([{ type: 'put', key: large.subarray(0, 1), value: large, expiresAt: 2 ** 50 }])
+  ],
+  ['decisions', (leader) => leader.decide(writeDecision(put('key', large)))],
+  ['writes behind a decision', (leader) => leader.write(put('key', large))]
+])('%s count toward the 64 MiB while they wait for an earlier batch', async (_, write) => {
+  let nowMs = 0
+  const leader = await start(1, { nowMs: () => nowMs })
+  const resume = holdSyncs()
+  const append = vi.spyOn(memberOf(1).log, 'append')
+  const small = [leader.write(put('small', Buffer.from('v')))]
+  await members.until(() => append.mock.calls.length > 0)
+  small.push(leader.decide({ keys: [], decide: () => undefined }))
+  const writes = [1, 2, 3].map(() => outcomeOf(write(leader)))
+  nowMs = 2_000
+  members.tick()
+  resume()
+  await Promise.all(small)
+  expect([...(await Promise.all(writes)), await outcomeOf(write(leader))]).toEqual(['done', 'done', 'BUSY', 'done'])
+})
+
+test('writes that wait for a lock count toward the 64 MiB, and do not hold back its owner', async () => {
+  let nowMs = 0
+  const leader = await start(1, { nowMs: () => nowMs })
+  const lock = new WriteLock()
+  await leader.decide({ keys: [], decide: () => undefined, lock })
+  const writes = [1, 2, 3].map(() => outcomeOf(leader.write(put('key', large))))
+  await leader.decide({ ...writeDecision(put('owner', Buffer.from('v'))), lock })
+  nowMs = 2_000
+  members.tick()
+  lock.release()
+  expect(await Promise.all(writes)).toEqual(['done', 'done', 'BUSY'])
+})
+
+test.each([
+  ['SET k VALUE EX 60'],
+  ['SET k VALUE NX'],
+  ['APPEND k VALUE'],
+  ['MULTI', 'SET k VALUE', 'EXEC'],
+  ['EVAL return(1) 0 VALUE'],
+  ['VARVE.ONCE SESSION 1 1 SET k VALUE'],
+  ['CONFIG SET notify-keyspace-events KA', 'SET k VALUE'],
+  ['HELLO 3', 'CLIENT TRACKING ON NOLOOP', 'SET k VALUE']
+])('the decision of a command has the size of its arguments: %s', async (...lines) => {
+  const leader = await start(1)
+  const ask = await connectTo((await served({ store: leader })).address)
+  const session = (await ask('VARVE.SESSION OPEN')).split(' ')[1] as string
+  const decide = vi.spyOn(leader, 'decide')
+  for (const line of lines) await ask(line.replace('SESSION', session).replace('VALUE', 'v'.repeat(10_000)))
+  expect(decide.mock.lastCall?.[0].bytes).toBeGreaterThanOrEqual(10_000)
 })
 
 describe('full disks', { timeout: 60_000 }, () => {
