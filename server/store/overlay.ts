@@ -13,6 +13,7 @@ import {
   type Range,
   systemDatabase
 } from './store.ts'
+import type { DiskRoom } from './write-size.ts'
 
 /**
  * The sequence of an entry that an earlier decision of the batch wrote. It has no sequence until the batch is stored.
@@ -77,8 +78,8 @@ export class Overlay {
     return this.#batch.order === databaseIndexes ? undefined : this.#batch.order
   }
 
-  /** With `putRefusal`, a decision that puts an entry fails with this error. */
-  run({ decide, database = 0 }: Decision, putRefusal?: Error): Outcome {
+  /** With `putRefusal`, a decision that puts an entry fails with this error. So does one that `room` refuses. */
+  run({ decide, database = 0 }: Decision, putRefusal?: Error, room?: DiskRoom): Outcome {
     const batch = this.#batch
     const { order } = batch
     const operationCount = batch.operations.length
@@ -88,6 +89,8 @@ export class Overlay {
     try {
       const result = decide(new View(batch, database))
       if (putRefusal !== undefined && batch.operations.slice(operationCount).some(isPut)) throw putRefusal
+      const refusal = room?.take(batch.operations.slice(operationCount))
+      if (refusal !== undefined) throw refusal
       return { result }
     } catch (error) {
       for (const [entries, text, entry] of batch.undo.reverse()) entries.set(text, entry)

@@ -15,7 +15,7 @@ import { isLongArgument } from '../protocol/long-arguments.ts'
 import { isPut, type Outcome, Overlay, perform, readsOf } from './overlay.ts'
 import { type Decision, type Entry, type Key, keyBytesMax, type Operation, StoreError } from './store.ts'
 import type { WriteLock } from './write-lock.ts'
-import { bytesOf } from './write-size.ts'
+import { bytesOf, DiskRoom, operationBytes, type SizeRefusal } from './write-size.ts'
 
 /** The operations that the queue needs of a database. */
 export interface QueuedDatabase {
@@ -25,6 +25,8 @@ export interface QueuedDatabase {
    * calls with puts by itself, so that the deletes of the batch succeed.
    */
   putRefusal?(): Error | undefined
+  /** Lets the queue reject the calls of a batch for which the disk has no room, and only those. Needs `together`. */
+  readonly sizeRefusal?: SizeRefusal
   /** Once the decisions of a batch have put this many bytes, the others are postponed until these are written. */
   roomBytes?(): number
   /** Frees a buffer. A database with this method copies the values of a batch within the call. */
@@ -249,7 +251,7 @@ export class DecisionQueue {
     this.#plain = []
     this.#plainRejects = []
     this.#bytes = 0
-    if (plain.length > 0) {
+    if (writes.length > 0) {
       this.#track(
         this.#countSyncing(this.#writeAll(writes, this.#sync), isSynced).then(
           () => {
@@ -268,9 +270,26 @@ export class DecisionQueue {
   #acceptedWrites(): (Operation[] | Spans)[] {
     const deletes = this.#deletes
     const refusal = deletes && this.#database.putRefusal?.()
-    if (deletes === undefined || refusal === undefined) return this.#plainWrites
+    if (deletes === undefined || refusal === undefined) return this.#fittingWrites()
     for (const [i, reject] of this.#plainRejects.entries()) if (!deletes.has(i)) reject(refusal)
     return [[...deletes.values()].flat().map(withLowerBound)]
+  }
+
+  /** Rejects the plain writes for which the disk has no room, and returns the others. Short ones get room first. */
+  #fittingWrites(): (Operation[] | Spans)[] {
+    const writes = this.#plainWrites
+    const { sizeRefusal } = this.#database
+    if (writes.length < 2 || sizeRefusal?.(this.#bytes + this.#operations * operationBytes) === undefined) return writes
+    const room = new DiskRoom(sizeRefusal)
+    const refused = new Set<number>()
+    const sized = writes.map((write, i) => ({ write, i, rank: this.#deletes?.has(i) === true ? 0 : bytesOf(write) }))
+    for (const { write, i } of sized.sort((a, b) => a.rank - b.rank)) {
+      const refusal = room.take(write)
+      if (refusal === undefined) continue
+      refused.add(i)
+      this.#plainRejects[i]?.(refusal)
+    }
+    return writes.filter((_, i) => !refused.has(i))
   }
 
   /** Makes all calls at once, so that the database writes them as one record. */
@@ -318,8 +337,7 @@ export class DecisionQueue {
         keys,
         (entries, nowMs) => {
           const batch = new Overlay(keys, entries, nowMs, databases)
-          const roomBytes = this.#database.roomBytes?.() ?? Number.POSITIVE_INFINITY
-          const result = runUpTo(batch, decisions, roomBytes, this.#database.putRefusal?.())
+          const result = runUpTo(batch, decisions, this.#database)
           this.#postponed = waiting.splice(result.length)
           if (overlay === undefined) this.#uncount(waiting)
           overlay = batch
@@ -354,18 +372,21 @@ export class DecisionQueue {
   }
 }
 
-/** Runs decisions until their puts have reached `bytesMax`, but at least one. */
-function runUpTo(batch: Overlay, decisions: readonly Decision[], bytesMax: number, putRefusal?: Error): Outcome[] {
+/** Runs decisions until their puts have reached the `roomBytes` of the database, but at least one. */
+function runUpTo(batch: Overlay, decisions: readonly Decision[], database: QueuedDatabase): Outcome[] {
+  const roomBytes = database.roomBytes?.() ?? Number.POSITIVE_INFINITY
+  const putRefusal = database.putRefusal?.()
+  const room = database.sizeRefusal && new DiskRoom(database.sizeRefusal)
   const outcomes: Outcome[] = []
   let bytes = 0
   for (const decision of decisions) {
     const from = batch.operations.length
-    outcomes.push(batch.run(decision, putRefusal))
+    outcomes.push(batch.run(decision, putRefusal, room))
     for (let i = from; i < batch.operations.length; i++) {
       const operation = batch.operations[i]
       if (operation?.type === 'put') bytes += operation.key.length + operation.value.length
     }
-    if (bytes >= bytesMax) break
+    if (bytes >= roomBytes) break
   }
   return outcomes
 }

@@ -78,8 +78,14 @@ export class DiskSpace {
     )
   }
 
+  /** The error for an entry of this size; undefined if it fits. */
+  refusalOf(bytes: number): Error | undefined {
+    return this.fits(bytes) ? undefined : (this.refusal ?? new VarveError('VARVE_DISK_FULL', tooLong(bytes)))
+  }
+
   checkFits(bytes: number): void {
-    if (!this.fits(bytes)) throw this.refusal ?? new VarveError('VARVE_DISK_FULL', tooLong(bytes))
+    const refusal = this.refusalOf(bytes)
+    if (refusal !== undefined) throw refusal
   }
 
   /** Returns the messages without the appends for which there is no room. */

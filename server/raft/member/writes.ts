@@ -76,6 +76,7 @@ export class LeaderWrites {
       batch: (operations) => this.#propose([operations]),
       putPlaced: (puts) => this.#propose([puts]),
       putRefusal: () => disks.refusal,
+      sizeRefusal: (bytes) => disks.refusalOf(bytes),
       roomBytes: () => this.#backlog.roomBytes,
       together: (writes) => this.#propose(writes),
       decide: (keys, decide, options) => this.#decide(keys, decide, options)

@@ -207,6 +207,20 @@ describe('full disks', { timeout: 60_000 }, () => {
     expect([await write(long), await write()]).toEqual(['VARVE_DISK_FULL', 'done'])
   })
 
+  test.each(['writes', 'decisions'])('of the %s of one batch, only those without room are refused', async (kind) => {
+    await startWithSmall(() => [1, 2, 3])
+    const leader = await members.elected()
+    await leader.write(put('old', Buffer.from('v')))
+    const del: Operation[] = [{ type: 'del', key: Buffer.from('old') }]
+    const writes = [put('before', Buffer.from('v')), long, del, put('long', large), put('after', Buffer.from('v'))]
+    const outcomes = writes.map((one) =>
+      outcomeOf(kind === 'writes' ? leader.write(one) : leader.decide(writeDecision(one)))
+    )
+    expect(await Promise.all(outcomes)).toEqual(['done', 'VARVE_DISK_FULL', 'done', 'VARVE_DISK_FULL', 'done'])
+    const values = await leader.getMany(['before', 'long', 'old', 'after'].map((key) => Buffer.from(key)))
+    expect(values.map((value) => value?.length)).toEqual([1, undefined, undefined, 1])
+  })
+
   test('the leader refuses a record for which no follower has room', async () => {
     await startWithSmall((leader) => [1, 2, 3].filter((id) => id !== leader))
     const reportedAt = members.ticks + 30
