@@ -1,6 +1,7 @@
 // The history of `varve shell`: a file that only its owner can read. Lines that may contain passwords are not saved.
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { commands } from '../../commands/table.ts'
 import { stateHome } from '../support/homes.ts'
 import { wordsOf } from './words.ts'
 
@@ -46,11 +47,24 @@ export function keepHistory(path: string | undefined, lines: readonly string[]):
   } catch {}
 }
 
-/** Commands that may contain a password: AUTH, HELLO … AUTH, ACL SETUSER, CONFIG SET. */
-const secretCommand = /^\W*(auth|hello|acl|config)\b/i
+/** The commands whose arguments the server does not log, such as AUTH, MIGRATE, and CONFIG because of CONFIG SET. */
+const secretCommands: ReadonlySet<string> = new Set(
+  [...commands.values()]
+    .filter((command) =>
+      [command, ...(command.subcommands?.values() ?? [])].some(({ flags }) => flags.includes('secret'))
+    )
+    .map(({ name }) => name)
+)
 
-/** The name of the command may be quoted or escaped in any way, and a quote may be left open. */
+/**
+ * The name of the command may be quoted or escaped in any way, and a quote may be left open. The options AUTH and AUTH2
+ * count in any command, because its name may be misspelt.
+ */
 export function isSecret(line: string): boolean {
   const parsed = wordsOf(line)
-  return secretCommand.test(parsed.ok ? String(parsed.words[0] ?? '') : line.replace(/["']/g, ''))
+  const words = parsed.ok ? parsed.words.map(String) : line.replace(/["']/g, '').trim().split(/\s+/)
+  const [name = ''] = /\w+(\.\w+)?/.exec(words[0] ?? '') ?? []
+  const names = [name, name.replace(/\..*/, '')]
+  if (names.some((each) => secretCommands.has(each.toUpperCase()))) return true
+  return words.slice(2, -1).some((word) => /^auth2?$/i.test(word))
 }

@@ -28,3 +28,20 @@ test('a misspelt command gets a suggestion', async () => {
 test.each(['"AUTH" a b', "a'ut'h b", '"\\x41UTH" b', '"AUTH a b"', '"auth" "open'])('%s is not saved', (line) => {
   expect(isSecret(line)).toBe(true)
 })
+
+test.each([
+  'MIGRATE h 6379 k 0 1000 AUTH2 root secret',
+  '"migrate" h 6379 k 0 1000 AUTH "secret',
+  'MIGRAT h 6379 k 0 1000 auth2 root secret',
+  'HELO 3 AUTH root secret',
+  'COMMAND GETKEYS MIGRATE h 6379 k 0 1000 AUTH secret',
+  'VARVE.ONCE 1-0123456789abcdef 1 1 INCR n',
+  'config set requirepass secret',
+  'AUTH:secret'
+])('%s is not saved, because it may have a password', (line) => {
+  expect(isSecret(line)).toBe(true)
+})
+
+test.each(['GET auth', 'SET author ada', 'SET auth:1 a', 'CLIENT LIST', ''])('%j is saved', (line) => {
+  expect(isSecret(line)).toBe(false)
+})

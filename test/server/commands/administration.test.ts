@@ -90,6 +90,19 @@ describe('MIGRATE', () => {
     expect(await target.ask('TTL a')).toMatch(/^:9\d{3}$/)
   })
 
+  test('shows its password neither to monitors nor in the slow log', async () => {
+    const { source, migrate } = await twoServers()
+    const monitor = await connectTo(source.server.address)
+    await source.ask('CONFIG SET slowlog-log-slower-than 0')
+    await monitor('MONITOR')
+    expect(await migrate('a')).toBe('+OK')
+    await source.ask('PING')
+    expect(await monitor.next()).toMatch(/"PING"$/)
+    const slow = await source.ask('SLOWLOG GET')
+    expect(slow).toContain('migrate $10 (redacted)')
+    expect(slow).not.toContain('pw')
+  })
+
   test('keeps a key that is copied or refused', async () => {
     const { source, address, migrate } = await twoServers()
     expect(await source.ask(`MIGRATE ${address} a 0 200000`)).toContain('replied with error: NOAUTH')
