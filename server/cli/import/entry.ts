@@ -10,6 +10,9 @@ export interface FileEntry {
   readonly expiresAt?: number
 }
 
+export const timeUnits = ['seconds', 'milliseconds', 'microseconds'] as const
+export type TimeUnit = (typeof timeUnits)[number]
+
 /** How the fields of a record become an entry: the options of `varve import`. */
 export interface Mapping {
   /** The name of the field with the key. */
@@ -18,6 +21,8 @@ export interface Mapping {
   readonly value?: string | undefined
   /** The unit of fields called `ttl`. */
   readonly ttlUnit?: 'seconds' | 'milliseconds' | undefined
+  /** The unit of the numbers in fields such as `expiresAt`. */
+  readonly timeUnit?: TimeUnit | undefined
 }
 
 /** What all readers of files need. */

@@ -1,8 +1,12 @@
 // Reads when an entry expires: from a field `expiresAt` with a time, or `ttl` with a duration.
-import type { Reading } from './entry.ts'
+import type { Reading, TimeUnit } from './entry.ts'
 
 /** What a field says about the expiry of its entry. */
 export type ExpiryField = 'time' | 'ttl' | 'ttl-seconds' | 'ttl-milliseconds'
+
+interface Wrong {
+  readonly wrong: string
+}
 
 const names: Readonly<Record<string, ExpiryField>> = {
   expiresat: 'time',
@@ -24,8 +28,6 @@ export const expiryFieldOf = (name: string): ExpiryField | undefined => {
   return Object.hasOwn(names, plain) ? names[plain] : undefined
 }
 
-// Milliseconds since 1970 have at least twelve digits from 1973 on, seconds have at most eleven until the year 5138.
-const millisecondsFrom = 1e11
 const iso = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?\s?(Z|[+-]\d\d:?\d\d)$/i
 
 /**
@@ -36,8 +38,9 @@ export function expiryOf(
   field: ExpiryField,
   name: string,
   given: string,
-  { ttlUnit, nowMs, report }: Pick<Reading, 'ttlUnit' | 'nowMs' | 'report'>
-): number | undefined | { readonly wrong: string } {
+  reading: Pick<Reading, 'ttlUnit' | 'timeUnit' | 'nowMs' | 'report'>
+): number | undefined | Wrong {
+  const { ttlUnit, nowMs } = reading
   const text = plainDigits(given)
   if (scientific.test(text))
     return { wrong: `"${name}" is the rounded number ${text}: save the column with all its digits` }
@@ -51,10 +54,7 @@ export function expiryOf(
         wrong: `"${name}" must be whole milliseconds since 1970. Times like 2030-01-31T12:00:00Z are read, too`
       }
     }
-    const time = Number(text)
-    if (time >= millisecondsFrom) return time
-    report.assume(`The times in "${name}" are seconds since 1970.`)
-    return time * 1000
+    return timeOf(name, Number(text), reading)
   }
   if (!isWhole(text)) return { wrong: `"${name}" must be a whole number` }
   const unit = field === 'ttl' ? ttlUnit : field === 'ttl-seconds' ? 'seconds' : 'milliseconds'
@@ -63,8 +63,49 @@ export function expiryOf(
       wrong: `"${name}" may be in seconds or milliseconds: choose with --ttl-unit seconds or --ttl-unit milliseconds`
     }
   }
-  return nowMs + Number(text) * (unit === 'seconds' ? 1000 : 1)
+  return storable(name, nowMs + inMilliseconds(Number(text), unit))
 }
+
+const dayMs = 86_400_000
+
+/**
+ * Reads a number as a time since 1970. A wrong guess gives a time in the past, which deletes the key. So the unit is
+ * recognised only for the years 2001 to 2286, which have 10 digits in seconds and 13 in milliseconds.
+ */
+function timeOf(
+  name: string,
+  number: number,
+  { timeUnit, report }: Pick<Reading, 'timeUnit' | 'report'>
+): number | Wrong {
+  if (timeUnit !== undefined) return storable(name, inMilliseconds(number, timeUnit))
+  const digits = String(number).length
+  if (digits === 13) return number
+  // Durations of 12 to 115 days have 10 digits in milliseconds.
+  if (digits === 10 && number % dayMs !== 0) {
+    report.assume(`The times in "${name}" are seconds since 1970.`)
+    return number * 1000
+  }
+  // An export writes milliseconds up to 2^53 - 1 under this name.
+  if (digits > 13 && name === 'expiresAt') {
+    report.assume(
+      `Times in "${name}" are read as milliseconds, which puts some after the year 2286; --time-unit names another unit.`
+    )
+    return number
+  }
+  return {
+    wrong:
+      `"${name}" is ${number}, whose meaning is not clear: for a time since 1970, choose with --time-unit seconds, ` +
+      'milliseconds or microseconds; call a duration ttl; write a date like 2030-01-31T12:00:00Z'
+  }
+}
+
+function inMilliseconds(number: number, unit: TimeUnit): number {
+  if (unit === 'microseconds') return Math.ceil(number / 1000)
+  return unit === 'seconds' ? number * 1000 : number
+}
+
+const storable = (name: string, time: number): number | Wrong =>
+  Number.isSafeInteger(time) ? time : { wrong: `"${name}" gives a time after the year 287396: check its unit` }
 
 const scientific = /^(\d)(?:[.,](\d+))?E\+?(\d\d?)$/i
 

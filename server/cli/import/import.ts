@@ -9,14 +9,14 @@ import { spaceNeedsDirectory, spaceOf, withDirectory } from '../support/director
 import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from '../support/exit.ts'
 import { examples, print, printJson, say } from '../support/output.ts'
 import { Progress, perSecond } from '../support/progress.ts'
-import { bad, type Mapping } from './entry.ts'
+import { bad, type Mapping, timeUnits } from './entry.ts'
 import { Preview } from './preview.ts'
 import { type Item, isCommand, type ReadOptions, readItems } from './read.ts'
 import { Report } from './report.ts'
 import { type ImportFormat, importFormats, type Source, sourceOf } from './source.ts'
 import { type Failure, ServerTarget, SpaceTarget, type Target } from './targets.ts'
 
-interface ImportFlags extends ClientFlags, Pick<Mapping, 'value' | 'ttlUnit'> {
+interface ImportFlags extends ClientFlags, Pick<Mapping, 'value' | 'ttlUnit' | 'timeUnit'> {
   readonly format?: ImportFormat
   readonly encoding?: string
   readonly separator?: string
@@ -73,6 +73,10 @@ const importOptions = (): Option[] => [
     'separator of the cells in CSV; "tab" is a tab (default: recognised)'
   ).argParser(parseSeparator),
   new Option('--ttl-unit <unit>', 'unit of a column or field called ttl').choices(['seconds', 'milliseconds']),
+  new Option(
+    '--time-unit <unit>',
+    'unit of the times since 1970 in expiresAt, expires or expiry (default: recognised)'
+  ).choices(timeUnits),
   new Option('--dir <dir>', 'write into this data directory, which no process may have open, instead of to a server'),
   new Option('--space <name>', 'with --dir: write into this space'),
   databaseOption()
