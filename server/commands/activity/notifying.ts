@@ -2,7 +2,7 @@
 // writes, so commands need no code for them, and they cost nothing while notifications are off.
 import type { Reply } from '../../protocol/reply.ts'
 import { perform } from '../../store/overlay.ts'
-import type { DecisionView, Key } from '../../store/store.ts'
+import { type DecisionView, type Key, systemDatabase } from '../../store/store.ts'
 import type { MutationPlan, Plan } from '../caller.ts'
 import { type Arguments, type CommandDescription, keysOf, wordOf } from '../description.ts'
 import type { KeyEvent, Notifications } from './notifications.ts'
@@ -95,7 +95,8 @@ function recording(view: DecisionView, into: Recording): DecisionView {
       note(deleteEvents.get(into.name) ?? 'del', key)
     },
     deleteRange: (range) => view.deleteRange(range),
-    in: (other) => recording(view.in(other), into),
+    // The keys of the system database belong to the server, not to its clients.
+    in: (other) => (other === systemDatabase ? view.in(other) : recording(view.in(other), into)),
     swap: (other) => view.swap(other),
     afterWrite: (call) => view.afterWrite(call)
   }

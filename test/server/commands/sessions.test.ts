@@ -83,3 +83,17 @@ test('statistics count the inner command and its errors', async () => {
   await once('2 2 INCR n')
   expect(await ask('INFO commandstats')).toMatch(/cmdstat_incr:calls=1,\S*failed_calls=1/)
 })
+
+test('the records of sessions have no keyspace events', async () => {
+  const { server, ask } = await start()
+  const subscriber = await connectTo(server.address)
+  await ask('CONFIG SET notify-keyspace-events EAn')
+  await subscriber('PSUBSCRIBE *')
+  const id = (await ask('VARVE.SESSION OPEN')).split(' ')[1]
+  await ask(`VARVE.ONCE ${id} 1 1 SET k v`)
+  expect(await ask(`VARVE.SESSION CLOSE ${id}`)).toBe('+OK')
+  await ask('PUBLISH end end')
+  for (const channel of ['__keyevent@0__:new', '__keyevent@0__:set', 'end']) {
+    expect(await subscriber.next()).toContain(channel)
+  }
+})
