@@ -99,6 +99,8 @@ export type Plan =
       readonly inTransaction?: (caller: Caller) => Reply
       /** EXEC calls `run` after its writes, in place of `inTransaction`. */
       readonly runsAfterExec?: boolean
+      /** Set by a command with the flag `local`. The key determines the slot in MOVED. */
+      readonly local?: { readonly key: Buffer | undefined }
     }
 
 export interface OncePlan {

@@ -32,7 +32,8 @@ export interface CommandDescription {
 
 /**
  * `secret`: the arguments are never logged. `subscribed`: an RESP2 connection may send the command while it has
- * subscriptions. `script`: the command compiles or runs Lua, for which the role read is enough.
+ * subscriptions. `script`: the command compiles or runs Lua, for which the role read is enough. `local`: a write that a
+ * follower never forwards to the leader.
  */
 export type Flag =
   | 'read'
@@ -45,6 +46,7 @@ export type Flag =
   | 'dangerous'
   | 'secret'
   | 'script'
+  | 'local'
   | 'subscribed'
 
 export type Group =

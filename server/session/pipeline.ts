@@ -10,7 +10,7 @@ import type { Decoded, Single } from '../protocol/request.ts'
 import { type Run, requestsOf } from '../protocol/resp-runs.ts'
 import { isPut } from '../store/overlay.ts'
 import { type Entry, type Key, type Store, StoreError } from '../store/store.ts'
-import { isDiskFull, sessionErrorReply, storeErrorReply } from './store-errors.ts'
+import { isDiskFull, localErrorReply, sessionErrorReply, storeErrorReply } from './store-errors.ts'
 
 export interface GroupSizes {
   readonly readsMax: number
@@ -144,7 +144,7 @@ export async function runGroup({ plans }: Group, caller: Caller, limits = withou
     case 'session':
       return [first.run(caller)]
     case 'slow':
-      return [await first.run(caller).catch((error) => storeErrorReply(error, caller))]
+      return [await runSlow(first, caller)]
     case 'script':
       return caller.server.scripts
         .run(plans as Of<'script'>[], caller)
@@ -164,6 +164,11 @@ export async function runGroup({ plans }: Group, caller: Caller, limits = withou
       return runMutations(plans as MutationPlan[], caller)
   }
 }
+
+const runSlow = ({ run, local }: Of<'slow'>, caller: Caller): Promise<Reply> =>
+  run(caller).catch((error) =>
+    local === undefined ? storeErrorReply(error, caller) : localErrorReply(error, caller, local.key)
+  )
 
 /**
  * Runs a group within the call if all its data is in memory. Returns undefined, without an effect, if it is not, and no

@@ -47,7 +47,7 @@ export function planLine(decoded: Single, caller: Caller): Plan {
 /** The plan of a write that the leader of the cluster has to execute; undefined if this member executes it. */
 function forwarded({ flags }: Command | LineCommand, { name, args }: Request, caller: Caller): Plan | undefined {
   if (caller.server.forwarding?.isNeededFor(caller) !== true || !flags.includes('write')) return undefined
-  return { kind: 'forward', request: { name, args } }
+  return flags.includes('local') ? undefined : { kind: 'forward', request: { name, args } }
 }
 
 function lineRefusal(

@@ -33,8 +33,12 @@ export async function reroute(requests: readonly Decoded[], replies: Reply[], ca
   const { forwarding, scripts, commands } = caller.server
   const requestAt = (at: number): CommandRequest => requests[at] as CommandRequest
   // Administrative subcommands such as ACL SETUSER are for the leader's own clients.
-  const isForwarded = (request: CommandRequest): boolean =>
-    commands.get(request.name)?.subcommands === undefined || commandOf(request)?.flags.includes('write') === true
+  const isForwarded = (request: CommandRequest): boolean => {
+    const { flags = [] } = commandOf(request) ?? {}
+    return (
+      !flags.includes('local') && (commands.get(request.name)?.subcommands === undefined || flags.includes('write'))
+    )
+  }
   const positions = repeatable(replies).filter((at) => isForwarded(requestAt(at)))
   if (forwarding === undefined || positions.length === 0) return replies
   const refused = positions.map(requestAt).map(({ name, args }) => withScriptText({ name, args }, scripts.cache))

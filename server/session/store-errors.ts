@@ -42,11 +42,22 @@ export function storeErrorReply(error: unknown, asker: Asker, key?: Key): Reply 
 export const sessionErrorReply = (error: unknown, asker: Asker): Reply =>
   isDiskFull(error) ? errorReply('the disk has no room for the session', 'NOSESSION') : storeErrorReply(error, asker)
 
+/** For a write that is never forwarded: a follower refuses it as with `cluster.writes: reject`. */
+export function localErrorReply(error: unknown, asker: Asker, key?: Key): Reply {
+  const leader = error instanceof StoreError && error.code === 'NOT_LEADER' ? error.leader : undefined
+  return leader === undefined ? storeErrorReply(error, asker, key) : rejection(leader, asker, key)
+}
+
 function notLeader(leader: string | undefined, asker: Asker, key?: Key): Reply {
-  const { language, isClusterClient, isOnClusterPort, knowsRedirect, server } = asker
+  const { language, server } = asker
   if (leader === undefined) return errorReply('the leader is not known', 'NO_LEADER')
   // rerouting.ts recognizes the writes to forward by this code.
   if (language === 'line' || server.forwarding?.isNeededFor(asker) === true) return errorReply(leader, 'NOT_LEADER')
+  return rejection(leader, asker, key)
+}
+
+function rejection(leader: string, asker: Asker, key?: Key): Reply {
+  const { isClusterClient, isOnClusterPort, knowsRedirect, server } = asker
   if (isClusterClient || isOnClusterPort === true) return movedReply(server.cluster?.ports.movedTo ?? leader, key)
   if (knowsRedirect) return errorReply(leader, 'REDIRECT')
   return server.cluster?.watch.isSettling === true ? unanswered : errorReply(leader, 'NOT_LEADER')

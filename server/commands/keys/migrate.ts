@@ -1,6 +1,7 @@
 // MIGRATE: moves keys to another varve or Redis server by RESTORE. Other clients are served meanwhile, so a key is
 // deleted only if it still has the entry that was sent. The server connects to an address that the client names, so the
-// command is for administrators.
+// command is for administrators. It is not forwarded: the address may mean another machine at the leader, and the
+// command may take longer than a follower waits.
 import { errorReply, ok, type Reply } from '../../protocol/reply.ts'
 import { StoreError } from '../../store/store.ts'
 import { notifying } from '../activity/notifying.ts'
@@ -29,7 +30,7 @@ interface Migration extends Options {
 export const migrate: Command = {
   name: 'MIGRATE',
   arity: -6,
-  flags: ['write', 'admin', 'dangerous', 'secret'],
+  flags: ['write', 'admin', 'dangerous', 'secret', 'local'],
   keysIn: (args) => {
     const options = optionsOf(args)
     return 'kind' in options ? [] : options.keys
@@ -39,7 +40,8 @@ export const migrate: Command = {
   usage: 'host port key database timeout [COPY] [REPLACE] [AUTH password | AUTH2 username password] [KEYS key ...]',
   plan: (args) => {
     const migration = parse(args)
-    return 'kind' in migration ? replyPlan(migration) : { kind: 'slow', run: (caller) => run(migration, caller) }
+    if ('kind' in migration) return replyPlan(migration)
+    return { kind: 'slow', local: { key: migration.keys[0] }, run: (caller) => run(migration, caller) }
   }
 }
 

@@ -3,6 +3,7 @@ import { describe, expect, test, vi } from 'vitest'
 import type { Users } from '../../../server/auth/users.ts'
 import type { ServerOptions } from '../../../server/server.ts'
 import { seedOf } from '../../support/campaign.ts'
+import { connectTo } from '../support/ask.ts'
 import { randomOf } from '../support/random.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { clientOf, FakeClock, respOf } from '../support/served.ts'
@@ -88,6 +89,24 @@ describe('a write on a follower', () => {
     const client = await connect(follower)
     client.send(respOf('SET', 'a', '1'))
     expect((await client.bytes(9)).toString()).toBe('-READONLY')
+  })
+
+  test.each([
+    ['PING', /^-READONLY/],
+    ['ASKING', /^-MOVED 15495 /],
+    ['CLIENT CAPA REDIRECT', /^-REDIRECT/]
+  ])('is refused if it is MIGRATE, after %s', async (first, refusal) => {
+    const { clock, group, leader, follower } = await start()
+    await pass(clock, 3)
+    const [client, atLeader] = [
+      await connectTo(group.serverAt(follower).address),
+      await connectTo(group.serverAt(leader).address)
+    ]
+    await client(first)
+    const migrate = `MIGRATE 127.0.0.1 ${group.serverAt(leader).address.port} a 1 1000`
+    expect(await client(migrate)).toMatch(refusal)
+    expect(await client('SET b 1')).toBe('+OK')
+    expect(await atLeader(migrate)).toBe('+NOKEY')
   })
 
   test('can be a transaction, whose connection commands run on the follower', async () => {
