@@ -2,7 +2,7 @@
 import type { Row } from './csv.ts'
 import { bad, type FileEntry, isFence, type Mapping, type Reading } from './entry.ts'
 import { type ExpiryField, expiryFieldOf } from './expiry.ts'
-import { expiryIn } from './records.ts'
+import { earlier, expiryIn } from './records.ts'
 
 interface Columns {
   readonly key: number
@@ -71,7 +71,7 @@ export class Table {
     if (/^(grand )?(total|sum)s?:?$/i.test(name.trim())) report.note('rows that look like totals', line)
     let expiresAt: number | undefined
     for (const { at, name, field } of expiries) {
-      expiresAt = expiryIn(field, name, cells[at] ?? '', line, this.#reading) ?? expiresAt
+      expiresAt = earlier(expiresAt, expiryIn(field, name, cells[at] ?? '', line, this.#reading), this.#reading)
     }
     const entry = { line, key: name, value: value === undefined ? this.#rowAsJson(cells) : (cells[value] ?? '') }
     return expiresAt === undefined ? entry : { ...entry, expiresAt }

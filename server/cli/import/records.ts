@@ -81,13 +81,17 @@ function expiryOfFields(
   for (const [name, value] of Object.entries(fields)) {
     const field = name === reading.key || name === reading.value ? undefined : expiryFieldOf(name)
     if (field === undefined || value === null) continue
-    found = earlier(found, expiryIn(field, name, json.textOf(value), line, reading))
+    found = earlier(found, expiryIn(field, name, json.textOf(value), line, reading), reading)
   }
   return found
 }
 
-const earlier = (a: number | undefined, b: number | undefined): number | undefined =>
-  a === undefined || b === undefined ? (a ?? b) : Math.min(a, b)
+/** Chooses between two times of expiry of one entry. */
+export function earlier(a: number | undefined, b: number | undefined, { report }: Reading): number | undefined {
+  if (a === undefined || b === undefined) return a ?? b
+  if (a !== b) report.assume('An entry with several times of expiry gets the earliest.')
+  return Math.min(a, b)
+}
 
 /** Reads a field that says when its entry expires. */
 export function expiryIn(

@@ -43,3 +43,10 @@ test('a time that cannot be stored is refused', async () => {
   expect(await expiryOf({ expires: 1e15 }, { timeUnit: 'seconds' })).toMatch(/^file:2: .* after the year 287396/)
   expect(await expiryOf({ ttl_seconds: 1e15 })).toMatch(/^file:2: .* after the year 287396/)
 })
+
+test('of several times the earliest counts, whatever their order', async () => {
+  const earliest = [nowMs + 5, 'An entry with several times of expiry gets the earliest.']
+  expect(await expiryOf({ pttl: 5, expiresAt: nowMs + 9 })).toEqual(earliest)
+  expect(await expiryOf({ expiresAt: nowMs + 9, pttl: 5 })).toEqual(earliest)
+  expect(await expiryOf({ expiresAt: nowMs + 9, pttl: -1 })).toEqual([nowMs + 9])
+})
