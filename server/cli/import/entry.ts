@@ -32,6 +32,7 @@ export interface Reading extends Mapping {
   /** The name of the file for messages. */
   readonly file: string
   readonly report: Report
+  readonly isJsonLines?: boolean
   /** The time against which `ttl` fields count. */
   readonly nowMs: number
 }

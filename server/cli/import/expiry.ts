@@ -38,7 +38,7 @@ export function expiryOf(
   field: ExpiryField,
   name: string,
   given: string,
-  reading: Pick<Reading, 'ttlUnit' | 'timeUnit' | 'nowMs' | 'report'>
+  reading: Pick<Reading, 'ttlUnit' | 'timeUnit' | 'isJsonLines' | 'nowMs' | 'report'>
 ): number | undefined | Wrong {
   const { ttlUnit, nowMs } = reading
   const text = plainDigits(given)
@@ -75,7 +75,7 @@ const dayMs = 86_400_000
 function timeOf(
   name: string,
   number: number,
-  { timeUnit, report }: Pick<Reading, 'timeUnit' | 'report'>
+  { timeUnit, isJsonLines, report }: Pick<Reading, 'timeUnit' | 'isJsonLines' | 'report'>
 ): number | Wrong {
   if (timeUnit !== undefined) return storable(name, inMilliseconds(number, timeUnit))
   const digits = String(number).length
@@ -84,6 +84,11 @@ function timeOf(
   if (digits === 10 && number % dayMs !== 0) {
     report.assume(`The times in "${name}" are seconds since 1970.`)
     return number * 1000
+  }
+  // JSON lines define this field as milliseconds, so programs write a small number for an entry that has expired.
+  if (digits < 8 && name === 'expiresAt' && isJsonLines === true) {
+    report.assume(`Small numbers in "${name}" are milliseconds since 1970 and remove their keys; call a duration ttl.`)
+    return number
   }
   // An export writes milliseconds up to 2^53 - 1 under this name.
   if (digits > 13 && name === 'expiresAt') {

@@ -43,7 +43,7 @@ async function* entriesOf(
   text: AsyncIterable<string>,
   options: ReadOptions
 ): AsyncGenerator<Iterable<FileEntry>> {
-  if (format === 'jsonl') yield* readJsonLines(text, options)
+  if (format === 'jsonl') yield* readJsonLines(text, { ...options, isJsonLines: true })
   else if (format === 'csv') yield* readCsv(text, options.separator, options)
   else {
     const whole = await wholeOf(text, options)

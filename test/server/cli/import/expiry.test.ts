@@ -17,7 +17,7 @@ async function expiryOf(fields: Record<string, number>, options: Partial<ReadOpt
 
 const refusal = /^file:2: .* --time-unit .* ttl/
 
-test.each([3600, 20301231, 86_400_000, 1_209_600_000, 31_536_000_000, 203012311200, 253402300799])(
+test.each([20301231, 86_400_000, 1_209_600_000, 31_536_000_000, 203012311200, 253402300799])(
   '%d may be a duration, a date or a time in another unit, and is refused',
   async (number) => {
     expect(await expiryOf({ expires: number })).toMatch(refusal)
@@ -49,4 +49,13 @@ test('of several times the earliest counts, whatever their order', async () => {
   expect(await expiryOf({ pttl: 5, expiresAt: nowMs + 9 })).toEqual(earliest)
   expect(await expiryOf({ expiresAt: nowMs + 9, pttl: 5 })).toEqual(earliest)
   expect(await expiryOf({ expiresAt: nowMs + 9, pttl: -1 })).toEqual([nowMs + 9])
+})
+
+test('a small number is a time only in the field expiresAt of JSON lines', async () => {
+  expect(await expiryOf({ expires: 3600 })).toMatch(refusal)
+  expect((await read('csv', 'key,value,expiresAt\na,b,3600\n')).fault).toMatch(refusal)
+  expect(await read('jsonl', '{"key":"a","value":"b","expiresAt":1000}')).toMatchObject({
+    entries: [{ expiresAt: 1000 }],
+    report: [expect.stringContaining('remove their keys')]
+  })
 })
