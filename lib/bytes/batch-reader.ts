@@ -10,23 +10,38 @@ export type LoggedOperation = { readonly space: number } & (
 const batchHeaderBytes = 8
 const kinds = { putExpiring: 2, tombstone: 3, rangeTombstone: 4, expire: 5 } as const
 
-/** Keys and values are views of `payload`. REQUIRES: the engine has accepted the payload. */
-export function* operationsOf(payload: Uint8Array, withValues = false): Generator<LoggedOperation, void> {
+/**
+ * Keys and values are views of `payload`. The first `skipped` operations are passed without being decoded.
+ * REQUIRES: the engine has accepted the payload.
+ */
+export function* operationsOf(payload: Uint8Array, withValues = false, skipped = 0): Generator<LoggedOperation, void> {
   const numbers = new DataView(payload.buffer, payload.byteOffset, payload.length)
   let at = 0
-  const field = (): Uint8Array => {
+  let toSkip = skipped
+  const passField = (): number => {
     let length = 0
     for (let factor = 1, byte = 128; byte >= 128; factor *= 128) {
       byte = numbers.getUint8(at++)
       length += (byte & 127) * factor
     }
     at += length
+    return length
+  }
+  const field = (): Uint8Array => {
+    const length = passField()
     return payload.subarray(at - length, at)
   }
   while (at < payload.length) {
     const batchEnd = at + batchHeaderBytes + numbers.getUint32(at, true)
     for (at += batchHeaderBytes; at < batchEnd; ) {
       const kind = payload[at++]
+      if (toSkip > 0) {
+        toSkip--
+        passField()
+        if (kind === kinds.expire || kind === kinds.putExpiring) at += 8
+        if (kind !== kinds.expire && kind !== kinds.tombstone) passField()
+        continue
+      }
       const { space, key } = splitKey(field())
       if (kind === kinds.tombstone) yield { type: 'del', space, key }
       else if (kind === kinds.expire) {

@@ -9,17 +9,24 @@ export interface Logged {
   readonly record: LogRecord
 }
 
+interface Pending {
+  readonly records: readonly LogRecord[]
+  /** Decoded ahead, so that the records are freed as soon as their last operation is returned. */
+  next: Logged
+  readonly rest: Generator<Logged, void>
+}
+
 const readBytes = 64 << 10
 const sliceOperations = 256
 
 export class Cursor {
-  /** The operations that were decoded so far, including skipped ones, and the size of their keys and values. */
+  /** The records that were read and the operations that were returned, and the size of their keys and values. */
   readonly work = { operations: 0, bytes: 0 }
   readonly #history: History
   #sequence: number
   #nextIndex: number
   /** The records that were read, and the rest of their operations. */
-  #pending: { readonly records: readonly LogRecord[]; readonly rest: Generator<Logged, void> } | undefined
+  #pending: Pending | undefined
 
   /** Throws VARVE_HISTORY_GONE if the log lacks an operation after `since`. */
   constructor(history: History, since: number) {
@@ -54,10 +61,12 @@ export class Cursor {
     const [operationsEnd, bytesEnd] = [work.operations + sliceOperations, work.bytes + readBytes]
     const slice: Logged[] = []
     while (this.#pending !== undefined && slice.length < countMax) {
-      const { done, value } = this.#pending.rest.next()
+      const { next, rest } = this.#pending
+      slice.push(next)
+      work.bytes += bytesOf(next.operation)
+      const { done, value } = rest.next()
       if (done) this.#pending = undefined
-      else if (value.sequence > this.#sequence) slice.push(value)
-      work.bytes += done ? 0 : bytesOf(value.operation)
+      else this.#pending.next = value
       if (++work.operations >= operationsEnd || work.bytes >= bytesEnd) break
     }
     this.#sequence = slice.at(-1)?.sequence ?? this.#sequence
@@ -73,7 +82,9 @@ export class Cursor {
     history.keep(this, this.#nextIndex)
     this.#nextIndex += records.length
     this.work.operations += records.length
-    this.#pending = { records, rest: operationsIn(records) }
+    const rest = operationsIn(records, this.#sequence)
+    const { done, value } = rest.next()
+    if (!done) this.#pending = { records, next: value, rest }
   }
 
   /** Frees the records that were read. `take` reads them again. */
@@ -93,10 +104,14 @@ function bytesOf(operation: LoggedOperation): number {
   return operation.key.length + (operation.type === 'put' ? (operation.value?.length ?? 0) : 0)
 }
 
-function* operationsIn(records: readonly LogRecord[]): Generator<Logged, void> {
+// The operations up to `since` do not count as work. Otherwise a cursor that has to read its records again for each
+// page might never get past them.
+function* operationsIn(records: readonly LogRecord[], since: number): Generator<Logged, void> {
   for (const record of records) {
     if (record.kind !== 'batches') continue
-    let { sequence } = record
-    for (const operation of operationsOf(record.payload, true)) yield { operation, sequence: sequence++, record }
+    let sequence = Math.max(record.sequence, since + 1)
+    for (const operation of operationsOf(record.payload, true, sequence - record.sequence)) {
+      yield { operation, sequence: sequence++, record }
+    }
   }
 }

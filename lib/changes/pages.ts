@@ -47,7 +47,8 @@ export class ChangePages {
   async read(request: PageRequest): Promise<ChangePage> {
     const { index, ...page } = await this.#history.context.writer.whenFree(() => {
       this.#history.context.checkOpen()
-      const parked = [...this.#parked.keys()].find(({ sequence }) => sequence === request.since)
+      // The newest cursor is the last one to lose its records.
+      const parked = [...this.#parked.keys()].findLast(({ sequence }) => sequence === request.since)
       const cursor = parked === undefined ? new Cursor(this.#history, request.since) : this.#unpark(parked)
       try {
         const changes = changesOf(cursor, request)
