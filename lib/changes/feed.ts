@@ -92,13 +92,13 @@ export class ChangeFeed<Key = string, Value = string> {
 
   // Resolves to operations that are applied and on disk, or to undefined at the end of the feed.
   async #nextSlice(): Promise<Logged[] | undefined> {
-    const { history, space, isReadOnly } = this.#source
+    const { history, space } = this.#source
     const { writer, turn } = history.context
     while (this.#goesOn() && this.#position < this.#lastSequence) {
       const waiting = writer.settle()
       if (!this.#cursor.isAtEnd) {
         const slice = await writer.whenFree(() => (this.#goesOn() ? this.#cursor.take() : []))
-        if (!isReadOnly && this.#goesOn()) await history.sync(slice.at(-1)?.record.index ?? 0)
+        if (this.#goesOn()) await history.sync(slice.at(-1)?.record.index ?? 0)
         return turn.answer(slice, 16)
       }
       if (waiting === undefined) {

@@ -5,7 +5,8 @@ import native from '#native'
 import { VarveError } from '../base/errors.ts'
 import type { Emit } from '../base/events.ts'
 import { timers } from '../base/timers.ts'
-import { attempt, isFull } from '../disk/fs.ts'
+import { join, parseName } from '../disk/files.ts'
+import { attempt, type Disk, isFull, isNotFound, isWriteDenied } from '../disk/fs.ts'
 import { entriesOf, firstSequenceOf, type LogEntry } from '../log/entry.ts'
 import type { Log } from '../log/log.ts'
 import type { Turn } from '../read/turn.ts'
@@ -13,6 +14,9 @@ import type { Writer } from '../write/writer.ts'
 
 export interface HistoryContext {
   readonly engine: native.Engine
+  readonly directory: string
+  readonly settings: { readonly readOnly: boolean }
+  readonly recovered: { readonly disk: Disk }
   readonly log: Log
   readonly writer: Writer
   readonly turn: Turn
@@ -39,6 +43,8 @@ export class History {
   /** For each cursor, the index of the next record that it reads. */
   readonly #needed = new Map<object, number>()
   readonly #sleepers = new Set<() => void>()
+  /** In a read-only database: the last record that `#syncReplayed` has covered. */
+  #syncedIndex = 0
 
   constructor(context: HistoryContext) {
     this.context = context
@@ -104,9 +110,32 @@ export class History {
     this.context.checkOpen()
     // A majority of the members has an applied entry on disk.
     if (applier !== undefined || log.state().syncedIndex >= index) return
+    if (this.context.settings.readOnly) return this.#syncReplayed(index)
     await log.sync().catch((error: Error) => {
       throw isFull(error) ? error : writer.poison(error)
     })
+  }
+
+  // The writer, running or not, may have left the replayed records in the page cache.
+  async #syncReplayed(index: number): Promise<void> {
+    if (this.#syncedIndex >= index) return
+    const { directory, recovered } = this.context
+    const replayed = this.end.index
+    try {
+      for (const name of await recovered.disk.list(directory)) {
+        if (parseName(name).kind !== 'wal') continue
+        // The writer removes or renames a segment only when its records are on disk elsewhere. Without the right to
+        // write there is no way to sync; docs/changes.md states that exception.
+        await recovered.disk.syncFile(join(directory, name)).catch((error: unknown) => {
+          if (!isNotFound(error) && !isWriteDenied(error)) throw error
+        })
+      }
+    } catch (error) {
+      // Closing does not wait for a feed, and releases the directory.
+      this.context.checkOpen()
+      throw error
+    }
+    this.#syncedIndex = Math.max(this.#syncedIndex, replayed)
   }
 
   /** Resolves after the next write, after `wake`, or after `ms`. The process stays alive meanwhile. */

@@ -139,6 +139,16 @@ export class Disk {
     return new AppendFile(this.executor, file)
   }
 
+  /** Syncs the data of a file, whichever process has written it. Changes nothing, but needs the right to write. */
+  async syncFile(path: string): Promise<void> {
+    const file = await this.openAppend(path, true)
+    try {
+      await file.append(new Uint8Array(0))
+    } finally {
+      file.close()
+    }
+  }
+
   describeSegment(path: string): Promise<string> {
     return outcome(native.describeSegment(this.executor, this.fs, path))
   }
@@ -162,6 +172,13 @@ export function isPermanent(error: unknown): boolean {
   if (nativeCode(error) === 'NOT_FOUND') return true
   const cause = error instanceof VarveError ? error.cause : error
   return lasting.has((cause as { readonly errno?: unknown } | undefined)?.errno)
+}
+
+/** Whether this process may not write a file, or the file system is read-only. */
+export function isWriteDenied(error: unknown): boolean {
+  const cause = error instanceof VarveError ? error.cause : error
+  const errno = (cause as { readonly errno?: unknown } | undefined)?.errno
+  return errno === EACCES || errno === EPERM || errno === EROFS
 }
 
 /** Whether the disk is full. */

@@ -1,9 +1,12 @@
 // A read-only database beside a writer. test/processes/sharing.test.ts has a writer that never pauses.
 import { readdirSync, rmSync } from 'node:fs'
+import { constants } from 'node:os'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
-import { open } from '../../../lib/index.ts'
-import { closedDatabase, failureOf, scratch } from '../support/databases.ts'
+import { expect, test, vi } from 'vitest'
+import native from '#native'
+import { Disk } from '../../../lib/disk/fs.ts'
+import { open, VarveError } from '../../../lib/index.ts'
+import { closedDatabase, failureOf, openMemory, scratch } from '../support/databases.ts'
 
 const whole = (value: string): string => value
 
@@ -83,6 +86,35 @@ test('a feed continues after a refresh', async () => {
   const changes: unknown[] = []
   for await (const change of db.changes({ since: 1 })) changes.push(change)
   expect(changes).toMatchObject([{ key: 'b', sequence: 2 }])
+})
+
+test('a power cut does not take back a change that a feed has yielded, also after a refresh', async () => {
+  const fs = native.memoryFileSystem()
+  const writer = await openMemory(fs, { durability: 'os' })
+  const db = await openMemory(fs, { readOnly: true })
+  for (const [since, key] of ['a', 'b'].entries()) {
+    await writer.put(key, '')
+    await db.refresh()
+    expect(await db.changes({ since }).next()).toMatchObject({ key })
+  }
+  native.memoryCrash(fs, 0)
+  await Promise.allSettled([writer.close(), db.close()])
+  await using again = await openMemory(fs)
+  expect(await again.keys().all()).toEqual(['a', 'b'])
+})
+
+test.each([
+  ['EROFS', 'put'],
+  ['EACCES', 'put'],
+  ['EIO', 'VARVE_IO_ERROR']
+] as const)('if opening the log for a sync fails with %s, a feed gives %s', async (name, expected) => {
+  await using writer = await open(scratch(), { durability: 'os' })
+  await writer.put('a', '1')
+  await using db = await open(writer.path, { readOnly: true })
+  const error = new VarveError('VARVE_IO_ERROR', name, { cause: { errno: constants.errno[name] } })
+  using _ = vi.spyOn(Disk.prototype, 'openAppend').mockRejectedValue(error)
+  const first = db.changes({ since: 0 }).next()
+  expect(await first.then((change) => change?.type).catch(({ code }) => code)).toBe(expected)
 })
 
 test('a feed reports that the writer has reused its log', async () => {
