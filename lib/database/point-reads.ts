@@ -88,9 +88,9 @@ export class PointReads<Key = string, Value = string> {
       const snapshot = options?.snapshot
       const sequence = snapshot === undefined ? -1 : snapshot.check()
       const nowMs = snapshot === undefined ? 0 : snapshot.timeMs
-      const waiting = this.#parts.writer.settle()
-      if (waiting !== undefined) {
-        return waiting.then(() => this.#getSettled(this.#readerAt(snapshot), keyed, valueEncoding, sequence, nowMs))
+      const { writer } = this.#parts
+      if (writer.settle() !== undefined) {
+        return writer.inOrder(() => this.#getSettled(this.#readerAt(snapshot), keyed, valueEncoding, sequence, nowMs))
       }
       return this.#getSettled(this.#readerAt(snapshot), keyed, valueEncoding, sequence, nowMs)
     } catch (error) {
@@ -162,7 +162,7 @@ export class PointReads<Key = string, Value = string> {
     method: string,
     keys: readonly unknown[],
     options: ReadOptions<KeyEncoding, ValueEncoding> | undefined,
-    read: (reader: Reader, slice: readonly (Uint8Array | string)[], at: typeof latest) => Promise<Found[]>
+    read: SliceRead<Found>
   ): Promise<Found[]> {
     this.checkReadable()
     if (!Array.isArray(keys)) throw invalid(`${method} takes an array of keys, not ${nameOf(keys)}.`)
@@ -174,7 +174,10 @@ export class PointReads<Key = string, Value = string> {
     const at = pointOf(options)
     const { turn, writer } = this.#parts
     const waiting = writer.settle()
-    if (waiting !== undefined) await waiting
+    if (waiting !== undefined) {
+      if (!isLong) return this.#sliceInOrder(slices[0] as (string | Uint8Array)[], options?.snapshot, at, read)
+      await waiting
+    }
     const copied = isLong ? turn.spend(slices.length) : undefined
     if (copied !== undefined) await copied
     const found = reserve<Found>(length)
@@ -190,6 +193,20 @@ export class PointReads<Key = string, Value = string> {
       if (pause !== undefined) await pause
     }
     return found
+  }
+
+  async #sliceInOrder<Found>(
+    slice: readonly (Uint8Array | string)[],
+    snapshot: Snapshot | undefined,
+    at: typeof latest,
+    read: SliceRead<Found>
+  ): Promise<Found[]> {
+    const { writer, turn, settings } = this.#parts
+    const found = await writer.inOrder(() => {
+      if (settings.attach) this.checkReadable()
+      return read(this.#readerAt(snapshot), slice, at)
+    })
+    return turn.answer(found, slice.length)
   }
 
   /**
@@ -283,11 +300,13 @@ export class PointReads<Key = string, Value = string> {
     this.checkReadable()
     const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
     const { sequence, nowMs } = pointOf(options)
-    const waiting = this.#parts.writer.settle()
-    if (waiting !== undefined) await waiting
-    const reader = this.#readerAt(options?.snapshot)
-    const answer = reader.has(keyed, sequence, nowMs, tiers.noWait)
-    return answer === diskNeeded ? reader.hasOnDisk(keyed, sequence, nowMs) : this.#parts.turn.answer(answer)
+    const { writer, turn } = this.#parts
+    const read = (): Promise<boolean> => {
+      const reader = this.#readerAt(options?.snapshot)
+      const answer = reader.has(keyed, sequence, nowMs, tiers.noWait)
+      return answer === diskNeeded ? reader.hasOnDisk(keyed, sequence, nowMs) : turn.answer(answer)
+    }
+    return writer.settle() === undefined ? read() : writer.inOrder(read)
   }
 
   /** Resolves to an array that tells for each key whether it exists. */
@@ -338,16 +357,19 @@ export class PointReads<Key = string, Value = string> {
     const { writer, time, turn } = this.#parts
     this.checkReadable()
     const sequence = snapshot === undefined ? -1 : snapshot.check()
-    const waiting = writer.settle()
-    if (waiting !== undefined) await waiting
-    const { id } = this.#space
-    const nowMs = snapshot === undefined ? time.now() : snapshot.timeMs
-    const own = snapshot?.engine
-    const entries = own === undefined ? this.#parts.entries : new EntryReader(own)
-    const entry = entries.get(id, key, sequence, nowMs, tiers.noWait, wantsValue)
-    return entry === diskNeeded ? entries.getFromDisk(id, key, sequence, nowMs) : turn.answer(entry)
+    const read = (): Promise<StoredEntry | undefined> => {
+      const { id } = this.#space
+      const nowMs = snapshot === undefined ? time.now() : snapshot.timeMs
+      const own = snapshot?.engine
+      const entries = own === undefined ? this.#parts.entries : new EntryReader(own)
+      const entry = entries.get(id, key, sequence, nowMs, tiers.noWait, wantsValue)
+      return entry === diskNeeded ? entries.getFromDisk(id, key, sequence, nowMs) : turn.answer(entry)
+    }
+    return writer.settle() === undefined ? read() : writer.inOrder(read)
   }
 }
+
+type SliceRead<Found> = (reader: Reader, slice: readonly (Uint8Array | string)[], at: typeof latest) => Promise<Found[]>
 
 const encodeKeys = (encoding: Encoding, keys: readonly unknown[]): (string | Uint8Array)[] =>
   keys.map((key) => encodeKey(encoding, key))

@@ -38,19 +38,20 @@ export class SpaceReads<Key = string, Value = string> extends PointReads<Key, Va
     this.checkReadable()
     const bounds = boundsOf(options, encodingsOf(options, this.encodings).keyEncoding)
     const { sequence, nowMs } = pointOf(options)
-    const waiting = writer.settle()
-    if (waiting !== undefined) await waiting
-    const atMs = nowMs === 0 ? time.now() : nowMs
-    const engine = options.snapshot?.engine ?? this.parts.engine
-    return countEntries({
-      engine,
-      space: this.knownSpace.id,
-      bounds,
-      sequence,
-      nowMs: atMs,
-      turn,
-      signal: options.signal
-    })
+    const read = (): Promise<number> => {
+      const atMs = nowMs === 0 ? time.now() : nowMs
+      const engine = options.snapshot?.engine ?? this.parts.engine
+      return countEntries({
+        engine,
+        space: this.knownSpace.id,
+        bounds,
+        sequence,
+        nowMs: atMs,
+        turn,
+        signal: options.signal
+      })
+    }
+    return writer.settle() === undefined ? read() : writer.inOrder(read)
   }
 
   /**

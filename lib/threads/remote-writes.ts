@@ -42,6 +42,12 @@ export class RemoteWriter extends Writer {
     return settled
   }
 
+  // The owner applies writes while this thread runs, so the read may also see later ones.
+  override async inOrder<Result>(read: () => Result | Promise<Result>): Promise<Result> {
+    await this.settle()
+    return read()
+  }
+
   override lastSequence(): number {
     return native.visibleSequence(this.#engine)
   }

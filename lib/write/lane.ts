@@ -18,6 +18,8 @@ export interface LaneGroup {
 interface Queued {
   readonly group: LaneGroup
   readonly resolve: () => void
+  /** The reads that were called after this group and before the next one. */
+  readonly reads: (() => void)[]
 }
 
 export class WriteLane {
@@ -27,7 +29,8 @@ export class WriteLane {
   #left = 0
   #last: Promise<void> = Promise.resolve()
   #isDraining = false
-  #isWriting = false
+  /** The group that a thread is writing. */
+  #onThread: Queued | undefined
   #between: (() => void)[] = []
 
   constructor(turn: Turn) {
@@ -41,14 +44,14 @@ export class WriteLane {
 
   /** Whether a thread is using the log and the memtable. */
   get isWriting(): boolean {
-    return this.#isWriting
+    return this.#onThread !== undefined
   }
 
   /** Resolves when the group has been written or has failed. */
   add(group: LaneGroup): Promise<void> {
     this.#left++
     this.#last = new Promise((resolve) => {
-      this.#queue.push({ group, resolve })
+      this.#queue.push({ group, resolve, reads: [] })
     })
     if (!this.#isDraining) void this.#drain()
     return this.#last
@@ -66,43 +69,63 @@ export class WriteLane {
       }
       this.#queue.shift()
       if (group.start !== undefined) {
-        this.#isWriting = true
+        this.#onThread = next
         const end = await group.start()
-        this.#isWriting = false
+        this.#onThread = undefined
         this.#end(next, end)
         for (const work of this.#between.splice(0)) work()
       } else this.#end(next, () => group.writeNow())
-      // Even without a pause, the reads that have waited for this group run before the next one is written.
+      // Even without a pause, those who have waited for this group continue before the next one is written.
       await this.#turn.spend(group.start === undefined ? group.weight : 1)
     }
     this.#isDraining = false
   }
 
-  #end({ resolve }: Queued, end: () => void): void {
+  #end({ resolve, reads }: Queued, end: () => void): void {
     this.#left--
     end()
+    runAll(reads)
     resolve()
   }
 
   /** Writes all waiting groups on the event loop. REQUIRES: no thread is writing. */
   writeNow(): void {
-    for (const next of this.#queue.splice(0)) this.#end(next, () => next.group.writeNow())
+    // The group of the thread is applied, although the event loop has not heard of that yet.
+    if (this.#onThread !== undefined) runAll(this.#onThread.reads)
+    while (this.#queue.length > 0) {
+      const next = this.#queue.shift() as Queued
+      this.#end(next, () => next.group.writeNow())
+    }
     // Only the group on the thread is left. A loop that waited for a resolved promise would never let it end.
-    if (this.#isWriting) this.#last = this.whenFree(() => undefined)
+    if (this.isWriting) this.#last = this.whenFree(() => undefined)
   }
 
   /** Runs `work` while no thread is writing: at once, or after the current group. */
   whenFree<Result>(work: () => Result): Promise<Result> {
-    return new Promise((resolve, reject) => {
-      const run = (): void => {
-        try {
-          resolve(work())
-        } catch (error) {
-          reject(error)
-        }
-      }
-      if (this.#isWriting) this.#between.push(run)
-      else run()
-    })
+    return runFrom(this.isWriting ? this.#between : undefined, work)
   }
+
+  /** Runs `read` when the groups that were added so far are written, and before any later one is. */
+  inOrder<Result>(read: () => Result | Promise<Result>): Promise<Result> {
+    return runFrom((this.#queue.at(-1) ?? this.#onThread)?.reads, read)
+  }
+}
+
+/** Adds `work` to a list, or runs it at once if there is none. Resolves to its result. */
+function runFrom<Result>(list: (() => void)[] | undefined, work: () => Result | Promise<Result>): Promise<Result> {
+  return new Promise((resolve, reject) => {
+    const run = (): void => {
+      try {
+        resolve(work())
+      } catch (error) {
+        reject(error)
+      }
+    }
+    if (list === undefined) run()
+    else list.push(run)
+  })
+}
+
+function runAll(list: (() => void)[]): void {
+  for (const run of list.splice(0)) run()
 }

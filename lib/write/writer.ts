@@ -190,6 +190,14 @@ export class Writer {
     return this.#lane.last
   }
 
+  /**
+   * For a read to which `settle` has just returned a promise: runs it after the earlier writes and before all later
+   * ones. A reaction to that promise could come too late, because a synchronous read applies all writes at once.
+   */
+  inOrder<Result>(read: () => Result | Promise<Result>): Promise<Result> {
+    return this.#lane.inOrder(read)
+  }
+
   /** `settle` for synchronous reads: blocks until all earlier writes are applied. */
   settleSync(): void {
     this.#groups.hasRead = true
