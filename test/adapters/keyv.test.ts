@@ -1,4 +1,4 @@
-// varve/keyv: the test suite of Keyv 5, and the same promises under Keyv 5 and 6.
+// varve/keyv: the test suite of Keyv and further promises, under Keyv 5 and 6.
 import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite'
 import { Keyv, type KeyvStoreAdapter } from 'keyv'
 import { Keyv as Keyv6 } from 'keyv6'
@@ -18,6 +18,29 @@ describe('the suite of Keyv', async () => {
 
   test('has passed with 42 tests', ({ task }) => {
     expect(task.suite?.tasks.filter(({ result }) => result?.state === 'pass')).toHaveLength(42)
+  })
+})
+
+describe('the suite of Keyv under Keyv 6', async () => {
+  const db = await open(scratch())
+  afterAll(() => db.close())
+  const adapter = (): KeyvStoreAdapter => new KeyvVarve({ db })
+  // The suite is written for Keyv 5. This test expects one boolean, where Keyv 6 returns one for each key.
+  const onlyKeyv5 = '.deleteMany([keys]) with nonexistent keys resolves to false'
+  const it = (name: string, run: vitest.TestFunction): void => (name === onlyKeyv5 ? test.fails : test)(name, run)
+  const runner = { ...vitest, it } as typeof vitest
+  keyvTestSuite(runner, Keyv6 as unknown as typeof Keyv, adapter)
+  keyvIteratorTests(runner, Keyv6 as unknown as typeof Keyv, adapter)
+
+  test('has passed with 41 tests', ({ task }) => {
+    const passed = task.suite?.tasks.filter(({ name, result }) => name !== onlyKeyv5 && result?.state === 'pass')
+    expect(passed).toHaveLength(41)
+  })
+
+  test('the other test gets the same result as with the store that Keyv 6 has built in', async () => {
+    for (const keyv of [new Keyv6(), new Keyv6(new KeyvVarve({ db }))]) {
+      expect(await keyv.delete(['foo', 'foo1', 'foo2'])).toEqual([false, false, false])
+    }
   })
 })
 
