@@ -55,7 +55,7 @@ export class ClusterMember extends RaftMember implements Store {
 
   override tick(): void {
     super.tick()
-    // Members of cluster version 1 do not know the operation that logs an expiry.
+    // The operation that logs an expiry is new in cluster version 2.
     if (this.cluster?.version !== 1) this.#expiries?.tick()
   }
 
