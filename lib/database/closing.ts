@@ -38,6 +38,7 @@ async function closeOnce(parts: Parts): Promise<void> {
   await Promise.all(parts.pins.live().map((pinned) => pinned.release()))
   parts.pins.close()
   let failure = recovered.manifest === undefined ? undefined : await closeFiles(parts, recovered.manifest)
+  parts.cacheSize.end()
   parts.tree.close()
   native.release(engine)
   if (recovered.lock !== undefined) native.release(recovered.lock)

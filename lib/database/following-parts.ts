@@ -73,7 +73,7 @@ export class FollowingParts extends Parts {
   }
 
   async #refresh(): Promise<void> {
-    const { engine, directory, settings, tree } = this
+    const { engine, directory, settings, tree, cacheSize } = this
     this.checkOpen()
     const tables = tree.openFiles().map((file) => [file, tree.table(file.number)] as const)
     const state = await new LiveRecovery(this.#context, tables).run()
@@ -83,7 +83,7 @@ export class FollowingParts extends Parts {
     }
     this.#keepForReaders()
     adoptLog(engine, state)
-    this.tree = new Tree({ ...settings, engine, directory }, state.version, state.tables, state.memtable)
+    this.tree = new Tree({ ...settings, engine, directory, cacheSize }, state.version, state.tables, state.memtable)
     native.release(tree.memtable)
     for (const [{ number }, table] of tables) if (state.tables.get(number) !== table) native.release(table.handle)
     this.time.reach(this.log.state().timeMs)

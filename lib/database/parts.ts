@@ -18,6 +18,7 @@ import { Pins } from '../read/pins.ts'
 import { Slabs } from '../read/slabs.ts'
 import { Snapshot } from '../read/snapshot.ts'
 import { Turn } from '../read/turn.ts'
+import { CacheSize } from '../tree/cache-size.ts'
 import { Health } from '../tree/health.ts'
 import { Installer } from '../tree/installer.ts'
 import type { Manifest } from '../tree/manifest.ts'
@@ -40,6 +41,7 @@ export class Parts {
   readonly recovered: Recovered
   readonly engine: native.Engine
   readonly tree: Tree
+  readonly cacheSize: CacheSize
   readonly layout: Layout
   readonly log: Log
   readonly health: Health
@@ -79,9 +81,10 @@ export class Parts {
     this.engine = recovered.engine
     this.#nextNumber = recovered.nextNumber
     for (const [name, listener] of Object.entries(settings.events)) this.events.on(name, listener)
-    const { memtableBytes, memoryBytes, blockCacheBytes } = settings
+    const { memtableBytes } = settings
+    this.cacheSize = new CacheSize(this.engine, settings)
     this.tree = new Tree(
-      { engine: this.engine, directory, memtableBytes, memoryBytes, blockCacheBytes },
+      { engine: this.engine, directory, memtableBytes, cacheSize: this.cacheSize },
       recovered.version,
       recovered.tables,
       recovered.memtable,

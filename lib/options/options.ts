@@ -82,7 +82,8 @@ export interface OpenOptions<
   readonly memtableBytes?: number
   /**
    * Maximum size in bytes of the block cache, which grows as data is read. Default: an eighth of the memory of the
-   * machine or container, but at least 64 MiB and at most 4 GiB.
+   * machine or container, but at least 64 MiB and at most 4 GiB. If the files take more than half of that memory, a
+   * cache of the default size grows only while few reads need the disk.
    */
   readonly blockCacheBytes?: number
   /** Size in bytes at which a compaction completes a table file and starts the next one. Default 32 MiB. */
@@ -140,6 +141,8 @@ export interface Settings extends Encodings {
   readonly memoryBytes: number
   readonly memtableBytes: number
   readonly blockCacheBytes: number
+  /** Beside files of more than this size, the block cache leaves memory to the page cache. */
+  readonly scarceFromBytes: number
   readonly tableBytes: number
   readonly compression: CompressionName
   readonly largeValueBytes: number
@@ -265,6 +268,7 @@ export function settingsOf(options: OpenOptions = {}): Settings {
     ),
     memtableBytes,
     blockCacheBytes,
+    scarceFromBytes: options.blockCacheBytes === undefined ? availableMemoryBytes() / 2 : Number.POSITIVE_INFINITY,
     tableBytes: bytesOption('tableBytes', options.tableBytes, 32 * MiB, 32 * KiB, 1024 * MiB),
     compression: compressionOf(options.compression),
     largeValueBytes: bytesOption('largeValueBytes', options.largeValueBytes, 4 * KiB, 0, 1024 * MiB),

@@ -14,6 +14,7 @@ import type { VarveError } from '../base/errors.ts'
 import { join, tableName } from '../disk/files.ts'
 import { outcome } from '../disk/jobs.ts'
 import { limits } from '../options/options.ts'
+import type { CacheSize } from './cache-size.ts'
 import { garbageBacklogOf } from './garbage.ts'
 import {
   applyEdit,
@@ -49,8 +50,7 @@ export interface TreeOptions {
   readonly engine: native.Engine
   readonly directory: string
   readonly memtableBytes: number
-  readonly memoryBytes: number
-  readonly blockCacheBytes: number
+  readonly cacheSize: CacheSize
 }
 
 export class Tree {
@@ -208,12 +208,12 @@ export class Tree {
   }
 
   #publish(): void {
-    const { engine, memoryBytes, blockCacheBytes, memtableBytes } = this.#options
+    const { engine, cacheSize, memtableBytes } = this.#options
     this.#viewNumber++
     this.#garbageBacklog = garbageBacklogOf(this.#version, memtableBytes)
     this.showTo(engine)
     const taken = this.pinnedBytes() + memtableBytes * (1 + this.#frozen.length)
-    native.setCacheBytes(engine, Math.max(1 << 20, Math.min(blockCacheBytes, memoryBytes - taken)))
+    cacheSize.update(taken, bytesOf(this.#version.levels.flat()))
   }
 
   /** Memory for the indexes and filters of all tables. */

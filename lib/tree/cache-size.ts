@@ -1,0 +1,76 @@
+// CacheSize: sets the capacity of the block cache.
+//
+// The block cache and the page cache of the operating system compete for the same memory. The page cache holds more
+// entries in it, because its blocks are compressed, and a read from it is much faster than one from the disk. So beside
+// files that may not fit into memory, a block cache of the default size grows only while few reads need the disk.
+// It is not shrunk again, because the allocator would keep most of the freed memory.
+
+import native from '#native'
+import type { Settings } from '../options/options.ts'
+import { Alarm } from './alarm.ts'
+
+type CacheSettings = Pick<Settings, 'blockCacheBytes' | 'memoryBytes' | 'scarceFromBytes'>
+
+const capacityBytesMin = 1 << 20
+const checkMs = 250
+/** The cache grows in steps of this share of its maximum, and may always take two of them. */
+const stepShare = 1 / 16
+/** About this many reads from the page cache take as long as one from the disk. */
+const readsPerDiskRead = 64
+
+export class CacheSize {
+  readonly #engine: native.Engine
+  readonly #settings: CacheSettings
+  readonly #alarm = new Alarm(() => this.#check())
+  /** What `memoryBytes` leaves for the cache. */
+  #roomBytes = 0
+  /** The size to which the cache may grow, and the counters at the last check; undefined while the files are small. */
+  #growth: { readonly limitBytes: number; readonly stats: native.EngineStats } | undefined
+
+  constructor(engine: native.Engine, settings: CacheSettings) {
+    this.#engine = engine
+    this.#settings = settings
+  }
+
+  /** `takenBytes`: the memory of memtables, indexes and filters. `fileBytes`: the size of all tables and value files. */
+  update(takenBytes: number, fileBytes: number): void {
+    this.#roomBytes = this.#settings.memoryBytes - takenBytes
+    if (fileBytes <= this.#settings.scarceFromBytes) this.#growth = undefined
+    else if (this.#growth === undefined) {
+      const stats = native.engineStats(this.#engine)
+      this.#growth = { limitBytes: Math.max(2 * this.#stepBytes, stats.cacheBytes), stats }
+    }
+    this.#apply()
+  }
+
+  end(): void {
+    this.#alarm.end()
+  }
+
+  get #stepBytes(): number {
+    return Math.ceil(this.#settings.blockCacheBytes * stepShare)
+  }
+
+  #check(): void {
+    if (this.#growth === undefined) return
+    const stats = native.engineStats(this.#engine)
+    const addedBytes = shouldGrow(this.#growth.stats, stats) ? this.#stepBytes : 0
+    this.#growth = { limitBytes: this.#growth.limitBytes + addedBytes, stats }
+    this.#apply()
+  }
+
+  #apply(): void {
+    const { blockCacheBytes } = this.#settings
+    const limitBytes = Math.min(blockCacheBytes, this.#growth?.limitBytes ?? blockCacheBytes)
+    native.setCacheBytes(this.#engine, Math.max(capacityBytesMin, Math.min(limitBytes, this.#roomBytes)))
+    if (limitBytes < blockCacheBytes) this.#alarm.set(checkMs)
+  }
+}
+
+function shouldGrow(before: native.EngineStats, after: native.EngineStats): boolean {
+  const added = (counter: keyof native.EngineStats): number => after[counter] - before[counter]
+  if (added('cacheEvictions') === 0) return false
+  // Where the system cannot read without waiting, every miss goes to a thread, and none is known to need the disk.
+  if (after.blocksFromPageCache === 0) return true
+  return added('wouldBlock') * readsPerDiskRead < added('cacheHits') + added('cacheMisses')
+}

@@ -1,0 +1,71 @@
+// Tests how the block cache grows beside files that take more than half of the memory.
+import { afterEach, beforeAll, expect, test, vi } from 'vitest'
+import native from '#native'
+import type { OpenOptions } from '../../lib/options/options.ts'
+import { Machine, useMachineTime } from './support/machine.ts'
+
+beforeAll(useMachineTime)
+afterEach(() => void vi.restoreAllMocks())
+
+const MiB = 2 ** 20
+const entries = 2000
+
+/** A database with files of 20 MB. Its block cache has the default size of 64 MiB. */
+async function filled(memoryBytes: number, options: OpenOptions = {}) {
+  vi.spyOn(process, 'constrainedMemory').mockReturnValue(memoryBytes)
+  const machine = new Machine(1)
+  const db = await machine.run(machine.open({ compression: 'none', ...options }))
+  for (let i = 0; i < entries; i++) void db.put(`${i}`, 'v'.repeat(10_000))
+  await machine.run(db.flush())
+  const readAll = async (isCold: boolean) => {
+    native.memoryCold(machine.fs, isCold)
+    await machine.run(db.getMany(Array.from({ length: entries }, (_, i) => `${i}`)))
+  }
+  const capacityAfter = (ms: number) => {
+    vi.advanceTimersByTime(ms)
+    return db.stats().reads.cacheCapacityBytes / MiB
+  }
+  const close = async () => {
+    await machine.run(db.close())
+    machine.release()
+  }
+  return { readAll, capacityAfter, [Symbol.asyncDispose]: close }
+}
+
+test('the cache does not grow while reads need the disk, and grows once they do not', async () => {
+  await using db = await filled(32 * MiB)
+  await db.readAll(false)
+  await db.readAll(true)
+  expect(db.capacityAfter(250)).toBe(8)
+  await db.readAll(false)
+  expect(db.capacityAfter(250)).toBe(12)
+})
+
+test('the cache stops growing when it holds what is read', async () => {
+  await using db = await filled(32 * MiB)
+  for (let i = 0; i < 20; i++) {
+    await db.readAll(false)
+    db.capacityAfter(250)
+  }
+  expect(db.capacityAfter(10_000)).toBeGreaterThanOrEqual(20)
+  expect(db.capacityAfter(0)).toBeLessThanOrEqual(32)
+})
+
+test('the cache grows on a system that cannot read without waiting', async () => {
+  await using db = await filled(32 * MiB)
+  await db.readAll(true)
+  expect(db.capacityAfter(250)).toBe(12)
+})
+
+test.each([
+  ['the files are small', 64 * MiB, {}],
+  ['the size is given', 32 * MiB, { blockCacheBytes: 64 * MiB }]
+])('the cache has its full size from the start if %s', async (_, memoryBytes, options) => {
+  await using db = await filled(memoryBytes, options)
+  expect(db.capacityAfter(0)).toBe(64)
+})
+
+test('a closed database leaves no timer behind', async () => {
+  await (await filled(32 * MiB))[Symbol.asyncDispose]()
+  expect(vi.getTimerCount()).toBe(0)
+})
