@@ -74,6 +74,8 @@ function checkReceipts(entries: readonly Found[]): void {
 
 /** Returns a hash of all files on the disk of a host, except LOCK, which contains a process id. */
 export async function digestOf({ host }: ProductionNode): Promise<number> {
+  // Queued jobs may still remove files, such as the tables that a repair has just replaced.
+  await host.finishJobs()
   const { executor, fs } = host.environment()
   const names = await host.drain(new Disk(fs, executor).list(directory))
   native.release(executor)

@@ -121,6 +121,12 @@ export class Host {
     }
   }
 
+  /** Executes all jobs and those that follow from them, without virtual time passing. */
+  async finishJobs(): Promise<void> {
+    do await this.#context.time.settle()
+    while (this.step())
+  }
+
   cutPower(): void {
     const { random } = this.#context
     // With seed 0 all unsynced data is lost.

@@ -71,6 +71,10 @@ describe('simulation of production code', () => {
     report('simulation of production reruns', { reruns, identical: reruns })
   })
 
+  test.each([52, 1153])('the final checks wait until replaced tables are removed: seed %i', async (seed) => {
+    expect((await simulateProduction({ seed, steps })).violation).toBeUndefined()
+  })
+
   test('entries expire by log time while clocks jump', async () => {
     const { expired } = await checkedRun({ seed: 1, steps, seedClass: 'clocks' })
     expect(expired).toBeGreaterThan(20)
