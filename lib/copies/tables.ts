@@ -59,6 +59,11 @@ export async function copyTable(
   return crc
 }
 
+/** Verifies the parts of a table file without which it cannot be opened: all but its data blocks. */
+export async function checkTableOpens(engine: native.Engine, path: string, { number, id }: TableFile): Promise<void> {
+  native.release((await outcome(native.openTable(engine, path, number, id))).table)
+}
+
 /** Verifies every byte of a table file. */
 export async function verifyTableFile(
   engine: native.Engine,

@@ -18,7 +18,7 @@
 import { assert } from '../base/assert.ts'
 import { invalid, VarveError } from '../base/errors.ts'
 import { Batch } from '../bytes/batch.ts'
-import { verifyTableFile } from '../copies/tables.ts'
+import { checkTableOpens, verifyTableFile } from '../copies/tables.ts'
 import { closeParts } from '../database/closing.ts'
 import { Database } from '../database/database.ts'
 import { openParts } from '../database/open.ts'
@@ -326,6 +326,11 @@ export class Member {
   /** Verifies every byte of a received table file. Rejects if it is not the expected table. */
   verifyTable(path: string, table: TableFile): Promise<void> {
     return verifyTableFile(this.#parts.engine, path, table, {})
+  }
+
+  /** Rejects if a received table file cannot be opened. It reads no data block. */
+  checkTableOpens(path: string, table: TableFile): Promise<void> {
+    return checkTableOpens(this.#parts.engine, path, table)
   }
 
   /** The path of a table of a pinned version. */

@@ -62,19 +62,22 @@ export class Staging {
       for (const table of files) {
         const path = join(this.#path, nameOf(table))
         await append(path, offsets[tables.length] ?? 0, table.fileBytes, bytes)
-        await this.#verify(path, table)
+        await this.#removeUnless(this.#member.verifyTable(path, table), path)
         tables.push({ level, table, path })
       }
     }
     if (!(await bytes.isAtEnd())) throw badBytes('a snapshot is longer than announced')
     await this.#member.syncDirectory(this.#path)
+    // The first tables were verified long ago. One that cannot be opened would fail the installation, which stops the
+    // member. A damaged data block is repaired later, like that of any table.
+    for (const { path, table } of tables) await this.#removeUnless(this.#member.checkTableOpens(path, table), path)
     this.#reusesTables = true
     return { flushed: version.flushed, tables }
   }
 
-  async #verify(path: string, table: TableFile): Promise<void> {
+  async #removeUnless(verified: Promise<void>, path: string): Promise<void> {
     try {
-      await this.#member.verifyTable(path, table)
+      await verified
     } catch (error) {
       this.#reusesTables = false
       await rm(path, { force: true })
