@@ -7,8 +7,8 @@
 // Overlay shows each decision the writes of the earlier ones.
 import type { RequestPart } from '../protocol/resp-requests.ts'
 import { type Outcome, Overlay } from '../store/overlay.ts'
-import { writeDecision } from '../store/queue.ts'
 import { type Decision, type Key, keyBytesMax, type Operation } from '../store/store.ts'
+import { writeDecision } from '../store/write-forms.ts'
 import { appliedOf } from './answers.ts'
 import { type Deciding, decide } from './decide.ts'
 import { ClientError } from './errors.ts'

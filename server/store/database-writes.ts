@@ -4,8 +4,9 @@ import type { Spans } from '../../lib/base/spans.ts'
 import type { Database } from '../../lib/index.ts'
 import { type Change, Changes } from './changes.ts'
 import { Databases, slotsKey, swapKeysOf } from './databases.ts'
-import { type DecideBatch, type DecideOptions, operationsAt, type QueuedDatabase } from './queue.ts'
+import type { DecideBatch, DecideOptions, QueuedDatabase } from './queue.ts'
 import { type Key, type Operation, systemDatabase, type WriteOptions } from './store.ts'
+import { operationsAt } from './write-forms.ts'
 
 export class DatabaseWrites implements QueuedDatabase {
   readonly databases: Databases

@@ -12,8 +12,9 @@
 
 import type { Spans } from '../../lib/base/spans.ts'
 import { isLongArgument } from '../protocol/long-arguments.ts'
-import { isPut, type Outcome, Overlay, perform, readsOf } from './overlay.ts'
-import { type Decision, type Entry, type Key, keyBytesMax, type Operation, StoreError } from './store.ts'
+import { isPut, type Outcome, Overlay, readsOf } from './overlay.ts'
+import { type Decision, type Entry, type Key, keyBytesMax, type Operation } from './store.ts'
+import { faultOf, operationsAt, tooLong, type Write, withLowerBound, writeDecision } from './write-forms.ts'
 import type { WriteLock } from './write-lock.ts'
 import { bytesOf, DiskRoom, operationBytes, type SizeRefusal } from './write-size.ts'
 
@@ -70,10 +71,6 @@ export interface QueueOptions {
   /** The database resolves writes only after they are synced to disk. */
   readonly isAlwaysSynced?: boolean
 }
-
-export type Write = readonly Operation[] | Spans
-
-export const isPlaced = (write: Write): write is Spans => 'spans' in write
 
 /** A batch of this size is executed without waiting for the end of the turn. */
 const operationsMax = 1_000
@@ -390,46 +387,3 @@ function runUpTo(batch: Overlay, decisions: readonly Decision[], database: Queue
   }
   return outcomes
 }
-
-/** A write in the form of a decision, for writes that come after decisions. */
-export function writeDecision(operations: readonly Operation[]): Decision<void> {
-  return {
-    keys: [],
-    bytes: bytesOf(operations),
-    decide: (view) => {
-      for (const operation of operations) perform(operation, view)
-    }
-  }
-}
-
-/** The puts as operations whose keys and values are views of `source`. */
-export function operationsAt({ source, spans, from, count }: Spans): Operation[] {
-  const operations: Operation[] = []
-  const field = (at: number) => {
-    const start = spans[at] as number
-    return source.subarray(start, start + (spans[at + 1] as number))
-  }
-  for (let i = from; i < count; i++) operations.push({ type: 'put', key: field(4 * i), value: field(4 * i + 2) })
-  return operations
-}
-
-/**
- * The database requires a lower bound, as a safeguard against a forgotten one. Here a missing lower bound means the
- * first key.
- */
-function withLowerBound(operation: Operation): Operation {
-  if (operation.type !== 'deleteRange' || operation.range.gte !== undefined) return operation
-  return { ...operation, range: { ...operation.range, gte: beginning } }
-}
-
-const beginning = Buffer.alloc(0)
-
-/** Checks for keys that the database refuses, because it would refuse the other writes of the batch, too. */
-function faultOf(operations: readonly Operation[]): StoreError | undefined {
-  for (const operation of operations) {
-    if (operation.type !== 'deleteRange' && operation.key.length > keyBytesMax) return tooLong()
-  }
-  return undefined
-}
-
-const tooLong = (): StoreError => new StoreError('TOO_LARGE', `A key has at most ${keyBytesMax} bytes.`)

@@ -2,8 +2,9 @@
 // bound further writes wait in their order, and the server does not read from their connections. A decision counts
 // with the size of its arguments until it has run. It may write more, so the queue postpones the decisions that follow
 // when the bound is reached.
-import type { Write } from '../../store/queue.ts'
+
 import { StoreError } from '../../store/store.ts'
+import type { Write } from '../../store/write-forms.ts'
 import { bytesOf } from '../../store/write-size.ts'
 import type { LogIndex } from '../core/types.ts'
 

@@ -5,8 +5,8 @@
 // that are applied in the meantime.
 
 import { unwritten } from '../../store/overlay.ts'
-import { isPlaced, operationsAt, type Write } from '../../store/queue.ts'
 import type { Entry, Key, Operation, Range } from '../../store/store.ts'
+import { isPlaced, operationsAt, type Write } from '../../store/write-forms.ts'
 import type { LogIndex } from '../core/types.ts'
 
 /** A key with its database as the first character. */

@@ -12,15 +12,9 @@
 //    that this member still led when it decided. If it saw an entry as expired, an empty record commits that first.
 import type { Spans } from '../../../lib/base/spans.ts'
 import { type Batch, batchesOf, emptyBody } from '../../../lib/replica/member.ts'
-import {
-  type DecideBatch,
-  type DecideOptions,
-  DecisionQueue,
-  isPlaced,
-  type QueuedDatabase,
-  type Write
-} from '../../store/queue.ts'
+import { type DecideBatch, type DecideOptions, DecisionQueue, type QueuedDatabase } from '../../store/queue.ts'
 import { type Decision, type Key, type Operation, StoreError } from '../../store/store.ts'
+import { isPlaced, type Write } from '../../store/write-forms.ts'
 import { bytesOf } from '../../store/write-size.ts'
 import type { LogIndex, Entry as RaftEntry, Role } from '../core/types.ts'
 import { expiresBy, shiftExpiries } from '../time/conversion.ts'

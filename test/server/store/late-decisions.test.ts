@@ -1,6 +1,7 @@
 // Tests the order of writes that arrive while decisions wait for their entries.
 import { expect, test } from 'vitest'
-import { DecisionQueue, type QueuedDatabase, writeDecision } from '../../../server/store/queue.ts'
+import { DecisionQueue, type QueuedDatabase } from '../../../server/store/queue.ts'
+import { writeDecision } from '../../../server/store/write-forms.ts'
 
 test('a full batch does not overtake the decisions for which it has waited', async () => {
   const written: string[] = []
