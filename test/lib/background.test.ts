@@ -40,6 +40,7 @@ test('a write succeeds even if the next log segment cannot be started', async ()
       await machine.run(written.catch(() => refused.push(`key${i}`)))
     }
     native.memoryKill(machine.fs)
+    native.memoryFaults(machine.fs, null)
     await machine.run(db.close().catch(() => undefined))
     const again = await machine.run(machine.open(options))
     const there = await machine.run(again.keys().all())
