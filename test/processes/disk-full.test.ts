@@ -144,7 +144,9 @@ test.runIf(skipUnless('disk full on a disk of its own', hasFileSystems, fileSyst
     const { compression } = layoutAt(diskKinds.indexOf(kind))
     await using db = await open(directory, { ...options, compression })
     const model: Model = new Map()
-    for (let cycle = 1; cycle <= cycles; cycle++) {
+    // A few cycles may pass without a collection, for instance if each deletes all values. Then more are run.
+    const goesOn = (cycle: number) => cycle <= cycles + (db.stats().background.collections === 0 ? 20 : 0)
+    for (let cycle = 1; goesOn(cycle); cycle++) {
       await fill(db, model, cycle % 2 === 0)
       await checkAll(db, model)
       // btrfs is copy-on-write, so a compaction may lack the space that it would free. Another file must then be
