@@ -48,7 +48,8 @@ void ScanWalk::MoveToPosition(ReadTier tier) {
     is_positioned_ = false;
   }
   sources_.cursor()->set_tier(tier);
-  if (is_positioned_) return;
+  // The last call may have ended before Find saw that the cursor needs the disk.
+  if (is_positioned_ && sources_.cursor()->status().ok()) return;
   const bool is_between_keys = trailer_ == kTrailerFirst || trailer_ == kTrailerLast;
   if (spans_ && !spans_->empty() && is_between_keys && !is_pending_ && SkipSpan(Position())) return;
   SeekPosition();

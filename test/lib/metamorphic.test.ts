@@ -61,6 +61,12 @@ test('every set of options gives the history of the model', { timeout: isLong ? 
   expect(tally.crashes).toBeGreaterThan(0)
 })
 
+test('a reverse iterator goes on when a large value and the next block both need the disk', async () => {
+  const program = generate(1221407894, { operations: 5_600, spaces, optionSets: optionSets.length }).slice(0, 2_100)
+  const cold = optionSets.findIndex(({ name }) => name === 'tiny and cold, stepped at random')
+  expect((await compare(program, new Model().history(program), cold)).difference).toBeUndefined()
+})
+
 // A model with a deliberate mistake must be detected, by a program that is short enough to be read.
 const mistakes: readonly Mistake[] = ['range-end', 'expiry', 'snapshot', 'phantom', 'sequence', 'seek']
 test.each(mistakes)('detects a wrong model: %s', { timeout: 600_000 }, async (mistake) => {
