@@ -106,7 +106,8 @@ test('deleted ranges hide exactly the earlier keys, before, during and after swe
   const wrong: string[] = []
   for (let step = 0; step < 50_000; step++) {
     const number = 10_000 + below(6_000)
-    const [key, end] = [String(number), number > 15_900 ? undefined : String(number - 5 + below(60))]
+    // All bounds have five digits, so that they sort as text like the numbers of the model.
+    const [key, end] = [String(number), number > 15_900 ? undefined : String(Math.max(10_000, number - 5 + below(60)))]
     if (schedule.take(key) !== model.get(key)) wrong.push(key)
     schedule.add(key, step)
     model.set(key, step)
