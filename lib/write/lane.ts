@@ -75,7 +75,7 @@ export class WriteLane {
         this.#end(next, end)
         for (const work of this.#between.splice(0)) work()
       } else this.#end(next, () => group.writeNow())
-      // Even without a pause, those who have waited for this group continue before the next one is written.
+      // Even without a pause, the calls that have waited for this group continue before the next one is written.
       await this.#turn.spend(group.start === undefined ? group.weight : 1)
     }
     this.#isDraining = false
