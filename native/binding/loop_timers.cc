@@ -58,9 +58,17 @@ uint32_t LoopTimers::Set(uint32_t ms, bool keeps_alive, napi_value callback) {
   do {
     ++last_;
   } while (last_ == 0 || timers_.contains(last_));
-  auto timer = std::make_unique<Timer>(Timer{{}, this, last_, reference});
+  const auto due = std::chrono::steady_clock::now() + std::chrono::milliseconds(ms);
+  auto timer = std::make_unique<Timer>(Timer{{}, this, last_, reference, due});
   uv_timer_init(loop_, &timer->handle);
   timer->handle.data = timer.get();
+  Start(timer.get(), ms);
+  if (!keeps_alive) uv_unref(reinterpret_cast<uv_handle_t*>(&timer->handle));
+  timers_.emplace(last_, timer.release());
+  return last_;
+}
+
+void LoopTimers::Start(Timer* timer, uint32_t ms) {
   // Otherwise the timer would start at the time when the current iteration of the loop began.
   uv_update_time(loop_);
   const auto fire = [](uv_timer_t* handle) {
@@ -68,12 +76,11 @@ uint32_t LoopTimers::Set(uint32_t ms, bool keeps_alive, napi_value callback) {
     fired->owner->Fire(fired);
   };
   uv_timer_start(&timer->handle, fire, ms, 0);
-  if (!keeps_alive) uv_unref(reinterpret_cast<uv_handle_t*>(&timer->handle));
-  timers_.emplace(last_, timer.release());
-  return last_;
 }
 
 void LoopTimers::Fire(Timer* timer) {
+  // The clock of libuv counts whole milliseconds, so its timers can be early.
+  if (std::chrono::steady_clock::now() < timer->due) return Start(timer, 1);
   caller_.Run([this, timer] {
     const napi_ref callback = std::exchange(timer->callback, nullptr);
     End(timer);

@@ -6,6 +6,7 @@
 
 #include <node_api.h>
 
+#include <chrono>
 #include <cstdint>
 #include <unordered_map>
 #include <vector>
@@ -38,7 +39,9 @@ class LoopTimers {
     LoopTimers* owner;
     uint32_t id;
     napi_ref callback;
+    std::chrono::steady_clock::time_point due;
   };
+  void Start(Timer* timer, uint32_t ms);
   void Fire(Timer* timer);
   void End(Timer* timer);
   void RunImmediates();

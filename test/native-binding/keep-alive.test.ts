@@ -104,6 +104,24 @@ test('timers keep the process alive only if requested, and can be cancelled', as
   expect(await run(script)).toEqual({ code: 0, output: 'rang true\ntick\nreaction\n' })
 })
 
+test('a timer is never early, even in an event loop that does not sleep', async () => {
+  const script = `
+    let [left, early] = [100, 0]
+    const turn = () => left > 0 ? setImmediate(turn) : console.log(early, 'early')
+    const set = () => {
+      // The timers start at different fractions of a millisecond.
+      for (const until = native.nowMs() + (left % 10) / 10; native.nowMs() < until; );
+      const started = native.nowMs()
+      native.setTimer(2, true, () => {
+        if (native.nowMs() - started < 2) early++
+        if (--left > 0) set()
+      })
+    }
+    set()
+    turn()`
+  expect(await run(script)).toEqual({ code: 0, output: '0 early\n' })
+})
+
 test('a receiver that does not wait is garbage-collected', async () => {
   const script = `
     require('node:v8').setFlagsFromString('--expose-gc')
