@@ -1,9 +1,9 @@
 // Campaigns: tests with a short form (`npm test`) and a long form (`npm run test:long`, VARVE_LONG=1).
 //
 //   const cycles = campaign('kill -9 loop', { short: 20, long: 1_000 })
-//   const seed = seedOf('model')                      // VARVE_SEED or a random seed, always printed
+//   const seed = seedOf('model')                      // VARVE_SEED or a new seed, always printed
 //   report('model', { operations, flushes })          // test:long stores it in .setup/long/model.json
-import { randomInt } from 'node:crypto'
+import { createHash, randomInt } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { commit } from '../../scripts/support/commit.mjs'
 
@@ -34,12 +34,18 @@ export function campaign<T>(name: string, sizes: Sizes<T>): T {
   return size
 }
 
-/** Returns the seed of a random test, an integer below 2^32: VARVE_SEED if it is set, else a random one per name. */
+/** `.ci/run` sets VARVE_SEED_SOURCE to a hash of the code: each change gets other seeds, and a run can be repeated. */
+function newSeed(name: string): number {
+  const source = process.env['VARVE_SEED_SOURCE']
+  return source ? createHash('sha256').update(`${source} ${name}`).digest().readUInt32LE() : randomInt(2 ** 32)
+}
+
+/** Returns the seed of a random test, an integer below 2^32: VARVE_SEED if it is set, else a new one per name. */
 export function seedOf(name: string): number {
   const known = seeds.get(name)
   if (known !== undefined) return known
   const given = process.env['VARVE_SEED']
-  const seed = given ? Number(given) : randomInt(2 ** 32)
+  const seed = given ? Number(given) : newSeed(name)
   if (!Number.isSafeInteger(seed) || seed < 0) throw new Error(`VARVE_SEED must be a whole number, not "${given}"`)
   seeds.set(name, seed)
   console.log(`seed of ${name}: ${seed} (rerun with VARVE_SEED=${seed})`)
