@@ -2,8 +2,9 @@
 //
 // The block cache and the page cache of the operating system compete for the same memory. The page cache holds more
 // entries in it, because its blocks are compressed, and a read from it is much faster than one from the disk. So beside
-// files that may not fit into memory, a block cache of the default size grows only while few reads need the disk.
-// It is not shrunk again, because the allocator would keep most of the freed memory.
+// files that may not fit into memory, a block cache of the default size grows only while few reads need the disk,
+// and only while it is hit often enough. It is not shrunk again, because the allocator would keep most of the freed
+// memory.
 
 import native from '#native'
 import type { Settings } from '../options/options.ts'
@@ -13,10 +14,10 @@ type CacheSettings = Pick<Settings, 'blockCacheBytes' | 'memoryBytes' | 'scarceF
 
 const capacityBytesMin = 1 << 20
 const checkMs = 250
-/** The cache grows in steps of this share of its maximum, and may always take two of them. */
-const stepShare = 1 / 16
-/** About this many reads from the page cache take as long as one from the disk. */
-const readsPerDiskRead = 64
+/** The shares of its maximum with which the cache starts, and by which it grows. */
+const share = { start: 1 / 8, step: 1 / 64 } as const
+/** A read from the disk takes as long as about 64 from the page cache. At this rate, the disk adds a sixteenth. */
+const readsPerDiskRead = 1024
 
 export class CacheSize {
   readonly #engine: native.Engine
@@ -38,7 +39,7 @@ export class CacheSize {
     if (fileBytes <= this.#settings.scarceFromBytes) this.#growth = undefined
     else if (this.#growth === undefined) {
       const stats = native.engineStats(this.#engine)
-      this.#growth = { limitBytes: Math.max(2 * this.#stepBytes, stats.cacheBytes), stats }
+      this.#growth = { limitBytes: Math.max(this.#bytesOf('start'), stats.cacheBytes), stats }
     }
     this.#apply()
   }
@@ -47,14 +48,15 @@ export class CacheSize {
     this.#alarm.end()
   }
 
-  get #stepBytes(): number {
-    return Math.ceil(this.#settings.blockCacheBytes * stepShare)
+  #bytesOf(part: keyof typeof share): number {
+    return Math.ceil(this.#settings.blockCacheBytes * share[part])
   }
 
   #check(): void {
     if (this.#growth === undefined) return
     const stats = native.engineStats(this.#engine)
-    const addedBytes = shouldGrow(this.#growth.stats, stats) ? this.#stepBytes : 0
+    const grown = this.#growth.limitBytes / this.#settings.blockCacheBytes
+    const addedBytes = shouldGrow(this.#growth.stats, stats, grown) ? this.#bytesOf('step') : 0
     this.#growth = { limitBytes: this.#growth.limitBytes + addedBytes, stats }
     this.#apply()
   }
@@ -67,10 +69,14 @@ export class CacheSize {
   }
 }
 
-function shouldGrow(before: native.EngineStats, after: native.EngineStats): boolean {
+/** `grown`: the size of the cache as a share of its maximum. */
+function shouldGrow(before: native.EngineStats, after: native.EngineStats, grown: number): boolean {
   const added = (counter: keyof native.EngineStats): number => after[counter] - before[counter]
   if (added('cacheEvictions') === 0) return false
   // Where the system cannot read without waiting, every miss goes to a thread, and none is known to need the disk.
   if (after.blocksFromPageCache === 0) return true
-  return added('wouldBlock') * readsPerDiskRead < added('cacheHits') + added('cacheMisses')
+  const reads = added('cacheHits') + added('cacheMisses')
+  // The hits rise at most in proportion to the size. With fewer than this, even the largest cache would miss often.
+  const isPromising = added('cacheHits') >= reads * grown
+  return isPromising && added('wouldBlock') * readsPerDiskRead < reads
 }

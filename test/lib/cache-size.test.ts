@@ -2,24 +2,25 @@
 import { afterEach, beforeAll, expect, test, vi } from 'vitest'
 import native from '#native'
 import type { OpenOptions } from '../../lib/options/options.ts'
+import { drawsOf, randomOf } from '../support/random.mjs'
 import { Machine, useMachineTime } from './support/machine.ts'
 
 beforeAll(useMachineTime)
 afterEach(() => void vi.restoreAllMocks())
 
 const MiB = 2 ** 20
-const entries = 2000
 
-/** A database with files of 20 MB. Its block cache has the default size of 64 MiB. */
-async function filled(memoryBytes: number, options: OpenOptions = {}) {
+/** A database with files of 20 MB by default. Its block cache has the default size of 64 MiB. */
+async function filled(memoryBytes: number, options: OpenOptions = {}, entries = 2000) {
   vi.spyOn(process, 'constrainedMemory').mockReturnValue(memoryBytes)
   const machine = new Machine(1)
   const db = await machine.run(machine.open({ compression: 'none', ...options }))
   for (let i = 0; i < entries; i++) void db.put(`${i}`, 'v'.repeat(10_000))
   await machine.run(db.flush())
-  const readAll = async (isCold: boolean) => {
+  const { below } = drawsOf(randomOf(1))
+  const read = async (isCold: boolean) => {
     native.memoryCold(machine.fs, isCold)
-    await machine.run(db.getMany(Array.from({ length: entries }, (_, i) => `${i}`)))
+    await machine.run(db.getMany(Array.from({ length: entries }, () => `${below(entries)}`)))
   }
   const capacityAfter = (ms: number) => {
     vi.advanceTimersByTime(ms)
@@ -29,32 +30,38 @@ async function filled(memoryBytes: number, options: OpenOptions = {}) {
     await machine.run(db.close())
     machine.release()
   }
-  return { readAll, capacityAfter, [Symbol.asyncDispose]: close }
+  return { read, capacityAfter, [Symbol.asyncDispose]: close }
 }
 
 test('the cache does not grow while reads need the disk, and grows once they do not', async () => {
   await using db = await filled(32 * MiB)
-  await db.readAll(false)
-  await db.readAll(true)
+  await db.read(false)
+  await db.read(true)
   expect(db.capacityAfter(250)).toBe(8)
-  await db.readAll(false)
-  expect(db.capacityAfter(250)).toBe(12)
+  await db.read(false)
+  expect(db.capacityAfter(250)).toBe(9)
 })
 
 test('the cache stops growing when it holds what is read', async () => {
   await using db = await filled(32 * MiB)
-  for (let i = 0; i < 20; i++) {
-    await db.readAll(false)
+  for (let i = 0; i < 40; i++) {
+    await db.read(false)
     db.capacityAfter(250)
   }
-  expect(db.capacityAfter(10_000)).toBeGreaterThanOrEqual(20)
+  expect(db.capacityAfter(10_000)).toBeGreaterThanOrEqual(19)
   expect(db.capacityAfter(0)).toBeLessThanOrEqual(32)
+})
+
+test('the cache does not grow if even its maximum would hold only a part of what is read', async () => {
+  await using db = await filled(32 * MiB, { largeValueBytes: 0 }, 10_000)
+  await db.read(false)
+  expect(db.capacityAfter(250)).toBe(8)
 })
 
 test('the cache grows on a system that cannot read without waiting', async () => {
   await using db = await filled(32 * MiB)
-  await db.readAll(true)
-  expect(db.capacityAfter(250)).toBe(12)
+  await db.read(true)
+  expect(db.capacityAfter(250)).toBe(9)
 })
 
 test.each([
