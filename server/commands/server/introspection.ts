@@ -117,6 +117,8 @@ type KeysReply = (command: CommandDescription, args: Arguments) => Reply[]
 
 const keysCommand = (name: string, summary: string, reply: KeysReply): Command => ({
   ...common,
+  // The request in the arguments may contain a password.
+  flags: [...common.flags, 'secret'],
   name,
   arity: -4,
   usage: '<full-command>',

@@ -237,6 +237,15 @@ describe('information about the server', () => {
     expect(text).toContain(`${'v'.repeat(128)}... (72 more bytes)\r\n`)
   })
 
+  test.each(['GETKEYS', 'GETKEYSANDFLAGS'])('the slow log hides the request in COMMAND %s', async (name) => {
+    const peer = await peerOf(await served())
+    await ask(peer, 'CONFIG SET slowlog-log-slower-than 0')
+    await ask(peer, `COMMAND ${name} MIGRATE host 1 key 0 100 AUTH s3cret`)
+    const text = await ask(peer, 'SLOWLOG GET 1')
+    expect(text).not.toContain('s3cret')
+    expect(text).toContain('(redacted)')
+  })
+
   test('the slow log keeps only the configured number of entries', async () => {
     const peer = await peerOf(await served())
     await ask(peer, 'CONFIG SET slowlog-log-slower-than 0')
