@@ -167,8 +167,8 @@ const MiB = 1024 * KiB
 export const limits = {
   frozenMax: 4,
   level0Trigger: 4,
-  level0Slow: 12,
-  level0Stop: 36,
+  level0Slow: 20,
+  level0Stop: 44,
   levelFactor: 10,
   levels: 7,
   diskReserveBytes: 64 * MiB,

@@ -7,7 +7,10 @@ import { bytesOf, type TableFile, type Version, valueFilesOf } from './version.t
  * The garbage that value files may hold, as a share of the rest of the database. Under random overwrites, a smaller
  * share means that more live values are copied. Values that newer ones in the upper levels hide are not counted yet.
  */
-export const garbageMax = { busy: 0.33, idle: 0.1, diskFull: 0.01 } as const
+export const garbageMax = { busy: 0.32, idle: 0.1, diskFull: 0.01 } as const
+
+/** In a small database, garbage beyond the limit slows writers down from the size of this many memtables on. */
+const slowFromMemtables = 12
 
 export const shareOf = ({ garbageBytes = 0, valueBytes = 1 }: TableFile): number =>
   Math.min(1, garbageBytes / valueBytes)
@@ -29,6 +32,6 @@ export function garbageShareOf(version: Version): number {
  */
 export function garbageBacklogOf(version: Version, memtableBytes: number): number {
   const { garbage, rest } = sizesOf(version)
-  const unit = Math.max(memtableBytes, rest / 20 / limits.level0Slow)
-  return Math.min(2 * limits.level0Slow, Math.max(0, garbage - garbageMax.busy * rest) / unit)
+  const unit = Math.max(slowFromMemtables * memtableBytes, rest / 20) / limits.level0Slow
+  return Math.min((limits.level0Slow + limits.level0Stop) / 2, Math.max(0, garbage - garbageMax.busy * rest) / unit)
 }
