@@ -118,14 +118,17 @@ test('expired data are removed on all members without further writes', async () 
   for (const { member } of members.nodes) await member?.flush()
   for (const bytes of tableBytes()) expect(bytes).toBeGreaterThan(keys * 100)
   const { lastIndex } = leader.raftStatus
-  for (let second = 0; second < 200 && tableBytes().some((bytes) => bytes > 10_000); second++) {
-    skewMs += 1_000
+  const passSecond = async () => {
     vi.advanceTimersByTime(1_000)
     const untilMs = performance.now() + 25
     while (performance.now() < untilMs) await turn()
   }
+  for (let second = 0; second < 200 && tableBytes().some((bytes) => bytes > 10_000); second++) {
+    skewMs += 1_000
+    await passSecond()
+  }
   // Flushes and compactions run in threads of their own, which a busy machine may delay.
-  while (tableBytes().some((bytes) => bytes > 10_000)) await turn()
+  while (tableBytes().some((bytes) => bytes > 10_000)) await passSecond()
   for (const bytes of tableBytes()) expect(bytes).toBeLessThan(10_000)
   expect(leader.raftStatus.lastIndex - lastIndex).toBeGreaterThan(0)
   expect(leader.raftStatus.lastIndex - lastIndex).toBeLessThanOrEqual(4)

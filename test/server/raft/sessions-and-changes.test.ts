@@ -113,8 +113,13 @@ test('expiries are logged only at cluster version 2, and then also those that we
   const { members, leader, other } = await start({ engine: { historyBytes: 2 ** 26, logExpiries: true } })
   const view = { version: 1 }
   for (const { store } of members.nodes) (store as ClusterMember).cluster = view as ClusterView
-  const expiresAt = Date.now() + 300
-  await leader.write(['gone', 'replaced'].map((key) => ({ ...put(key), expiresAt })))
+  const keys = ['gone', 'replaced'].map((key) => Buffer.from(key))
+  await leader.decide({
+    keys,
+    decide: (batch) => {
+      for (const key of keys) batch.put(key, key, batch.nowMs + 1)
+    }
+  })
   await expect.poll(() => leader.getMany([Buffer.from('gone')]), { timeout: 30_000 }).toEqual([undefined])
   const end = members.ticks + 20
   await members.until(() => members.ticks > end)
