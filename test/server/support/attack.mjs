@@ -47,15 +47,20 @@ const deaf = () =>
     socket.write(request('GET', 'long').repeat(500))
   })
 
-/** Requests short values first, so that the server expects short values, and then long ones. */
-const sly = () =>
-  openAll((socket) => {
-    socket.write(request('GET', 'short').repeat(128))
-    socket.once('data', () => {
-      socket.pause()
-      socket.write(request('GET', 'long').repeat(500))
-    })
+/**
+ * Requests short values first, so that the server expects short values, and then long ones. The server may execute the
+ * short requests of a connection together, so the attack starts when they are all answered.
+ */
+async function sly() {
+  const [shorts, replyBytes] = [128, '$1\r\nv\r\n'.length]
+  const answered = []
+  await openAll((socket) => {
+    socket.write(request('GET', 'short').repeat(shorts))
+    const isDone = () => socket.bytesRead >= shorts * replyBytes
+    answered.push(new Promise((resolve) => socket.on('data', () => isDone() && resolve(socket))))
   })
+  for (const socket of await Promise.all(answered)) socket.pause().write(request('GET', 'long').repeat(500))
+}
 
 /** Sends one byte from time to time. */
 async function loris() {
