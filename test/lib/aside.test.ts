@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import native from '#native'
 import type { Database } from '../../lib/index.ts'
+import { limits } from '../../lib/options/options.ts'
 import { failureOf, openMemory } from './support/databases.ts'
 
 const small = { memtableBytes: 16 << 10, tableBytes: 32 << 10, blockCacheBytes: 0 } as const
@@ -25,7 +26,8 @@ test('a compaction sets the damaged table aside, while writes and other reads co
   await db.put('z', 'every table overlaps every other')
   await db.flush()
   const file = await damage(fs, db)
-  for (let round = 0; round < 40; round++) {
+  const rounds = limits.level0Stop + 4
+  for (let round = 0; round < rounds; round++) {
     await db.put(`b${round}`, 'v'.repeat(1000))
     await db.put('z', `${round}`)
     await db.flush()
@@ -34,9 +36,9 @@ test('a compaction sets the damaged table aside, while writes and other reads co
   expect(told.map(({ what, error }) => [what, error.code, error.file])).toEqual([
     ['compaction', 'VARVE_CORRUPTION', file]
   ])
-  expect(db.stats().levels[0]?.tables).toBe(41)
-  expect(await db.get('z')).toBe('39')
-  expect(await db.get('b39')).toBe('v'.repeat(1000))
+  expect(db.stats().levels[0]?.tables).toBe(rounds + 1)
+  expect(await db.get('z')).toBe(`${rounds - 1}`)
+  expect(await db.get(`b${rounds - 1}`)).toBe('v'.repeat(1000))
   expect(await failureOf(() => db.get('a'))).toMatchObject({ code: 'VARVE_CORRUPTION', file })
   expect(await failureOf(() => db.compact())).toMatchObject({ code: 'VARVE_CORRUPTION', file })
   await db.close()

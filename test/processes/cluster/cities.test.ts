@@ -10,7 +10,7 @@ import { report } from '../../support/campaign.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { temporaryDirectory, varve } from '../../support/varve.ts'
 import { contentsOf } from './support/contents.ts'
-import { ClusterProcesses, type Node } from './support/nodes.ts'
+import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
 
 const entries: readonly { readonly key: string; readonly value: string }[] = cityEntries()
 const cities: ReadonlyMap<string, string> = new Map(entries.map(({ key, value }) => [key, value]))
@@ -25,7 +25,7 @@ beforeAll(async () => {
     await db.batch(entries.slice(i, i + 1000).map(({ key, value }) => ({ type: 'put', key, value })))
   await db.close()
   const startMs = performance.now()
-  cluster = await ClusterProcesses.start({ directoryOf })
+  cluster = await ClusterProcesses.start({ ...withoutElections, directoryOf })
   await cluster.applied()
   receivedSeconds = (performance.now() - startMs) / 1000
   console.log(`three members with ${entries.length} cities after ${receivedSeconds.toFixed(1)} s`)

@@ -3,7 +3,6 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
@@ -11,6 +10,7 @@ import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { program, tracked } from '../../support/varve.ts'
 import { Counting } from './support/noisy.ts'
+import { steadyPorts } from './support/ports.ts'
 
 const { keys, seconds } = campaign('noise', {
   short: { keys: 2_000, seconds: 1 },
@@ -33,17 +33,8 @@ interface Node {
   readonly http: number
 }
 
-/** All ports are reserved at the same time, so that they differ. */
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map((server) => once(server, 'listening')))
-  const ports = servers.map((server) => (server.address() as { port: number }).port)
-  await Promise.all(servers.map((server) => once(server.close(), 'close')))
-  return ports
-}
-
 async function start(): Promise<Node[]> {
-  const ports = await freePorts(9)
+  const ports = await steadyPorts(9)
   return [0, 1, 2].map((i) => {
     const peers = [3, 4, 5].filter((at) => at !== i + 3).map((at) => ({ host: '127.0.0.1', port: ports[at] }))
     const content = {

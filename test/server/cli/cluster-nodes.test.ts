@@ -3,10 +3,11 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { connect, createServer } from 'node:net'
+import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { steadyPorts } from '../../processes/cluster/support/ports.ts'
 import { program } from '../../support/varve.ts'
 import { RespPeer, requestOf } from '../support/resp-peer.ts'
 
@@ -18,15 +19,6 @@ interface Node {
 
 const directory = mkdtempSync(join(tmpdir(), 'varve-three-'))
 let nodes: Node[] = []
-
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map((server) => once(server, 'listening')))
-  const ports = servers.map((server) => (server.address() as { port: number }).port)
-  for (const server of servers) server.close()
-  await Promise.all(servers.map((server) => once(server, 'close')))
-  return ports
-}
 
 const configOf = (id: number): string => join(directory, `node${id}.yaml`)
 
@@ -50,7 +42,7 @@ function serves(child: ChildProcess): Promise<void> {
 }
 
 beforeAll(async () => {
-  const [a, b, c, d, e, f] = (await freePorts(6)) as [number, number, number, number, number, number]
+  const [a, b, c, d, e, f] = (await steadyPorts(6)) as [number, number, number, number, number, number]
   const client = [a, b, c]
   const peer = [d, e, f]
   for (const [i, port] of client.entries()) {

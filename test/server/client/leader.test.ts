@@ -59,7 +59,7 @@ describe('over three members', () => {
     let unknown = 0
     let left = 400
     const writing = async (client: Client): Promise<void> => {
-      while (left-- > 0) {
+      while (left-- > 0 || unknown === 0) {
         const outcome = await client.increment('n').then(() => 'done', codeOf)
         expect(['done', 'OUTCOME_UNKNOWN']).toContain(outcome)
         if (outcome === 'done') acknowledged++

@@ -166,7 +166,9 @@ test('all members report a lock that is taken again as soon as it expires', asyn
   const heard = [1, 2, 3].map((n) => listen(site.node(n).store).expired)
   const key = Buffer.from('lock')
   // The time is taken in the decision, because a put that is already due would be written as a delete.
-  await site.atLeader(({ store }) => store.decide({ keys: [key], decide: (view) => view.put(key, key, view.nowMs + 50) }))
+  await site.atLeader(({ store }) =>
+    store.decide({ keys: [key], decide: (view) => view.put(key, key, view.nowMs + 50) })
+  )
   for (let isTaken = false; !isTaken; ) {
     isTaken = await site.atLeader(({ store }) =>
       store.decide({

@@ -5,7 +5,7 @@ import type { Server } from '../../../server/server.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { type RedisServer, startRedis } from '../support/redis-server.ts'
 import { RespPeer, requestOf } from '../support/resp-peer.ts'
-import { atEnd, clientOf, databaseStore, served } from '../support/served.ts'
+import { atEnd, clientOf, databaseStore, FakeClock, served } from '../support/served.ts'
 
 /** Requests whose reply does not depend on the server. */
 const same = `
@@ -146,7 +146,7 @@ const alike = (pattern: RegExp) => ({ theirs: pattern, ours: pattern })
 const otherwise: Readonly<Record<string, { readonly theirs: RegExp; readonly ours: RegExp }>> = {
   role: alike(/^\*3\r\n\$6\r\nmaster\r\n:\d+\r\n\*0\r\n$/),
   'latency foo': alike(/^-ERR unknown subcommand 'foo'/),
-  // varve always replies 0. Redis counts whole seconds, and one may end between SET and OBJECT IDLETIME.
+  // The clock of varve stands still here. Redis counts whole seconds, and one may end between SET and OBJECT IDLETIME.
   'object idletime foo': { theirs: /^:[01]\r\n$/, ours: /^:0\r\n$/ }
 }
 
@@ -160,7 +160,7 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
     afterAll(() => redis.stop())
 
     test.each([[undefined], ['2'], ['3']])('request by request, HELLO %s', async (version) => {
-      const server = await served({ store: await databaseStore() })
+      const server = await served({ store: await databaseStore(), clock: new FakeClock() })
       const ours = await RespPeer.connect({ port: server.address.port })
       const theirs = await RespPeer.connect({ path: redis.path })
       atEnd(() => {
