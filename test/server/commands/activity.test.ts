@@ -95,7 +95,8 @@ test('grants apply to every database and to the commands that show other keys', 
     'GET secret;MOVE secret 2;COPY secret app:a;COPY app:a b;LCS app:a secret;DUMP secret;RESTORE b 0 x;SWAPDB 0 1;MONITOR'
   for (const line of lines.split(';')) expect(await other(line), line).toMatch(/^-NOPERM/)
   expect(await other('KEYS *')).toBe('*0')
-  expect(await other('INFO')).not.toContain('db0')
+  expect(await admin('INFO keyspace')).toContain('db0:keys=')
+  expect(await other('INFO')).not.toContain('db0:keys=')
 })
 
 test('a monitor that loses its rights is disconnected before the next line', async () => {
