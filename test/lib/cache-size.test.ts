@@ -48,7 +48,7 @@ test('the cache stops growing when it holds what is read', async () => {
     await db.read(false)
     db.capacityAfter(250)
   }
-  expect(db.capacityAfter(10_000)).toBeGreaterThanOrEqual(19)
+  expect(db.capacityAfter(10_000)).toBeGreaterThanOrEqual(20)
   expect(db.capacityAfter(0)).toBeLessThanOrEqual(32)
 })
 
