@@ -24,6 +24,10 @@ import { type Garbage, isLevel0Worth, nextExpiryMs, pickGarbage } from './reclai
 
 const lastLevel = limits.levels - 1
 const baseMemtables = 16
+/** A merge of level 0 goes on to the next level if it would fill its level so many times. */
+const overLimitFactor = 2
+/** The most that this may add from one level, as a multiple of level 0. */
+const furtherFactor = 2
 /** A table is compacted even while the database is busy if at least half of its entries have expired. */
 const alwaysWorth: Garbage = { oneIn: 2, withTombstones: false }
 /** While the database is idle, an eighth of the entries is enough, and tombstones count as garbage too. */
@@ -72,6 +76,26 @@ function pickLevel0(version: Version, busy: ReadonlySet<number>, base: number): 
   }
 }
 
+/**
+ * After a burst of writes, level 0 may be larger than the limit of the base level, so the output would have to be merged
+ * again at once. This merges it with the following levels in one pass, unless they are much larger than level 0.
+ */
+function mergedFurther(picked: Compaction, version: Version, busy: ReadonlySet<number>, targets: Targets): Compaction {
+  const { inputs, outputLevel, isMove } = picked
+  const tables = inputs.flatMap((input) => input.tables)
+  if (isMove || heldBy(tables) <= overLimitFactor * (targets.bytes[outputLevel] ?? Number.POSITIVE_INFINITY))
+    return picked
+  const below = overlapping(version.levels[outputLevel + 1] ?? [], tables)
+  const isSmall = bytesOf(below) <= furtherFactor * bytesOf(version.levels[0] ?? [])
+  if (below.length === 0 || !isSmall || below.some((table) => busy.has(table.number))) return picked
+  const further = {
+    ...picked,
+    inputs: [...inputs, { level: outputLevel + 1, tables: below }],
+    outputLevel: outputLevel + 1
+  }
+  return mergedFurther(further, version, busy, targets)
+}
+
 /** The most outputs when level 0 is compacted in pieces. */
 const piecesMax = 64
 
@@ -88,6 +112,22 @@ function pickLevel0InPieces(version: Version, busy: ReadonlySet<number>, base: n
     isMove: false,
     outputBytesMax: Math.ceil(level0.reduce((sum, table) => sum + (table.plainBytes ?? table.fileBytes), 0) / pieces)
   }
+}
+
+const fits = (picked: Compaction | undefined, spaceBytes: number): boolean =>
+  picked !== undefined && outputBytesOf(picked) <= spaceBytes
+
+/** Of the ways to compact level 0, returns the one that writes least in the end and fits into the space. */
+function pickLevel0Within(
+  version: Version,
+  busy: ReadonlySet<number>,
+  targets: Targets,
+  spaceBytes: number
+): Compaction | undefined {
+  const picked = pickLevel0(version, busy, targets.base)
+  if (picked === undefined) return undefined
+  const ways = [mergedFurther(picked, version, busy, targets), picked, pickLevel0InPieces(version, busy, targets.base)]
+  return ways.find((way) => fits(way, spaceBytes))
 }
 
 function pickTable(version: Version, busy: ReadonlySet<number>, level: number): Compaction | undefined {
@@ -128,7 +168,8 @@ export class LeveledPicker implements Picker {
     oldestSnapshot: number,
     spaceBytes = Number.POSITIVE_INFINITY
   ): Compaction | undefined {
-    const { base, bytes } = targetsOf(version, this.#options)
+    const targets = targetsOf(version, this.#options)
+    const { bytes } = targets
     const scores: { level: number; score: number }[] = []
     const level0 = (version.levels[0]?.length ?? 0) / limits.level0Trigger
     if (level0 >= 1) scores.push({ level: 0, score: level0 })
@@ -143,22 +184,17 @@ export class LeveledPicker implements Picker {
       score: garbageBacklogOf(version, this.#options.memtableBytes) / limits.level0Slow
     })
     scores.sort((a, b) => b.score - a.score)
-    const fits = (picked: Compaction | undefined): picked is Compaction =>
-      picked !== undefined && outputBytesOf(picked) <= spaceBytes
     for (const { level } of scores) {
       const picked =
         level === valueLevel
           ? this.#collect(version, busy, garbageMax.busy, spaceBytes)
           : level === 0
-            ? pickLevel0(version, busy, base)
+            ? pickLevel0Within(version, busy, targets, spaceBytes)
             : pickTable(version, busy, level)
-      if (fits(picked)) return picked
-      if (picked === undefined || level > 0) continue
-      const pieces = pickLevel0InPieces(version, busy, base)
-      if (fits(pieces)) return pieces
+      if (fits(picked, spaceBytes)) return picked
     }
     const expired = pickGarbage(version, busy, timeMs, oldestSnapshot, alwaysWorth)
-    return fits(expired) ? expired : undefined
+    return fits(expired, spaceBytes) ? expired : undefined
   }
 
   #collect(version: Version, busy: ReadonlySet<number>, garbage: number, spaceBytes: number): Compaction | undefined {
@@ -175,7 +211,7 @@ export class LeveledPicker implements Picker {
   ): Compaction | undefined {
     // Tables come first, because their compaction reveals more garbage in the value files.
     const picked = this.#reclaimTables(version, busy, timeMs, oldestSnapshot)
-    if (picked !== undefined && outputBytesOf(picked) <= spaceBytes) return picked
+    if (fits(picked, spaceBytes)) return picked
     return this.#collect(version, busy, isDiskFull ? garbageMax.diskFull : garbageMax.idle, spaceBytes) ?? picked
   }
 
@@ -203,7 +239,7 @@ export class LeveledPicker implements Picker {
       highest === 0
         ? [pickLevel0(version, busy, base), pickLevel0InPieces(version, busy, base)]
         : [pickTable(version, busy, highest)]
-    const picked = choices.find((choice) => choice !== undefined && outputBytesOf(choice) <= spaceBytes)
+    const picked = choices.find((choice) => fits(choice, spaceBytes))
     return picked === undefined ? undefined : { ...picked, reason: 'garbage' }
   }
 }

@@ -181,6 +181,66 @@ test('if disk space is short, level 0 is compacted in pieces', () => {
   expect(outputBytesOf(picker.pick(versionOf([deleted]), none, 0, noSnapshot, 0) as Compaction)).toBe(0)
 })
 
+describe('a level 0 that is too large for the base level', () => {
+  const MB = 1e6
+  /** The limits of levels 4 and 5 are 40 and 400 MB. Level 0 has tables of `level0Bytes`. */
+  function burst(level0Bytes: number): Version {
+    const level0 = Array.from({ length: 8 }, (_, i) => table(i, 100, 200, { fileBytes: level0Bytes }))
+    const level5 = [table(20, 0, 99), table(21, 100, 299), table(22, 300, 399), table(23, 400, 900)]
+    const [level4, level6] = [table(10, 150, 300, { fileBytes: 30 * MB }), table(30, 0, 900, { fileBytes: 4000 * MB })]
+    return versionOf([level0, [], [], [], [level4], level5.map((one) => ({ ...one, fileBytes: 90 * MB })), [level6]])
+  }
+  const outputLevelOf = (version: Version, busy = none, spaceBytes?: number) =>
+    picker.pick(version, busy, 0, noSnapshot, spaceBytes)?.outputLevel
+
+  test('is merged with the next level too, and with all tables below those that move', () => {
+    expect(summary(picker.pick(burst(100 * MB), none, 0, noSnapshot))).toEqual({
+      reason: 'level0',
+      inputs: [
+        [0, [0, 1, 2, 3, 4, 5, 6, 7]],
+        [4, [10]],
+        [5, [21, 22]]
+      ],
+      outputLevel: 5,
+      isMove: false
+    })
+  })
+
+  test('goes on only while the next level is not much larger', () => {
+    expect([1, 10, 12, 240, 260].map((size) => outputLevelOf(burst(size * MB)))).toEqual([4, 4, 5, 5, 6])
+  })
+
+  test('stops at the base level if a table of the next one is busy, or if disk space is short', () => {
+    expect(outputLevelOf(burst(100 * MB), new Set([22]))).toBe(4)
+    expect(outputLevelOf(burst(100 * MB), none, 900 * MB)).toBe(4)
+  })
+
+  test('leaves out no table that shares keys with its inputs', () => {
+    const { below } = drawsOf(randomOf(seedOf('merges of several levels')))
+    let severalLevels = 0
+    for (let round = 0; round < 500; round++) {
+      let number = 0
+      const level = (fileBytes: number): TableFile[] => {
+        const tables: TableFile[] = []
+        for (let key = below(100); key < 900; key += 1 + below(100)) {
+          const first = key
+          key += below(100)
+          tables.push(table(++number, first, key, { fileBytes }))
+        }
+        return tables
+      }
+      const anywhere = (first: number): TableFile =>
+        table(++number, first, first + below(200), { fileBytes: below(200) * MB })
+      const level0 = Array.from({ length: 12 }, () => anywhere(300 + below(200)))
+      const version = versionOf([level0, [], [], [], level(3 * MB), level(30 * MB), level(500 * MB)])
+      const picked = picker.pick(version, none, 0, noSnapshot) as Compaction
+      if (picked.inputs.length > 2) severalLevels++
+      expect(leftBehind(version, picked)).toEqual([])
+    }
+    expect(severalLevels).toBeGreaterThan(300)
+  })
+})
+
 test('reclaiming garbage always ends: no table is compacted twice for the same garbage', () => {
   const { below, oneOf } = drawsOf(randomOf(seedOf('reclaims')))
   let picks = 0
