@@ -4,6 +4,7 @@
 
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { keyBytes, keyOf, makeRandom, makeRandomBytes, scattered } from './support/data.mjs'
 import { hundredths, limit, printRows } from './support/report.mjs'
 import { fillStore, openStore } from './support/stores.mjs'
@@ -22,6 +23,14 @@ const bytesIn = (directory) =>
     0
   )
 
+/** Waits until the store has made up for the compactions that it has put off: a `flush` of RocksDB does not wait for them. */
+async function settle() {
+  for (let before = Number.NEGATIVE_INFINITY; bytesWritten() - before > 100_000; ) {
+    before = bytesWritten()
+    await sleep(2000)
+  }
+}
+
 export async function run(options) {
   const { entries, valueBytes = 16_000, directory, engine, UsageError } = options
   if (process.platform !== 'linux') throw new UsageError('churn reads /proc/self/io, which only Linux has.')
@@ -38,6 +47,7 @@ export async function run(options) {
     }
     await fillStore(store, entries, entryOf, Math.ceil(250_000 / valueBytes))
     await store.flush()
+    await settle()
     const [written, space, peakSpace] = [bytesWritten() - before, bytesIn(directory), most].map((bytes) =>
       hundredths(bytes / liveBytes)
     )
