@@ -59,7 +59,8 @@ export class Flusher {
       if (isFull(error)) health.noteFullDisk(error, bytes)
       throw error
     }
-    const isBurst = tree.frozen.length > 0 && health.spaceBytes > roomyMemtables * tree.memtableBytes()
+    const isBusy = tree.frozen.length > 0 || tree.memtableSize.isGrown
+    const isBurst = isBusy && health.spaceBytes > roomyMemtables * tree.memtableBytes()
     await log.dropBelow(newest.upTo.index, isBurst)
     health.noteFreedSpace()
   }

@@ -11,6 +11,7 @@ import { IndexedSpace } from '../indexes/indexed-space.ts'
 import type { Environment, Settings } from '../options/options.ts'
 import { KeptView } from '../read/kept-view.ts'
 import { ManifestTail } from '../tree/manifest-tail.ts'
+import { MemtableSize } from '../tree/memtable-size.ts'
 import { Tree } from '../tree/tree.ts'
 import { type LiveContext, LiveRecovery, type LiveState, unlocked } from './live-recovery.ts'
 import { Parts } from './parts.ts'
@@ -83,7 +84,13 @@ export class FollowingParts extends Parts {
     }
     this.#keepForReaders()
     adoptLog(engine, state)
-    this.tree = new Tree({ ...settings, engine, directory, cacheSize }, state.version, state.tables, state.memtable)
+    const memtableSize = new MemtableSize(settings, () => undefined)
+    this.tree = new Tree(
+      { ...settings, engine, directory, cacheSize, memtableSize },
+      state.version,
+      state.tables,
+      state.memtable
+    )
     native.release(tree.memtable)
     for (const [{ number }, table] of tables) if (state.tables.get(number) !== table) native.release(table.handle)
     this.time.reach(this.log.state().timeMs)

@@ -22,6 +22,7 @@ import { CacheSize } from '../tree/cache-size.ts'
 import { Health } from '../tree/health.ts'
 import { Installer } from '../tree/installer.ts'
 import type { Manifest } from '../tree/manifest.ts'
+import { MemtableSize } from '../tree/memtable-size.ts'
 import { Sweeper } from '../tree/sweeper.ts'
 import { Tree } from '../tree/tree.ts'
 import { type FlushedState, withoutMembership } from '../tree/version.ts'
@@ -83,8 +84,9 @@ export class Parts {
     for (const [name, listener] of Object.entries(settings.events)) this.events.on(name, listener)
     const { memtableBytes } = settings
     this.cacheSize = new CacheSize(this.engine, settings)
+    const memtableSize = new MemtableSize(settings, () => this.health.freeBytes)
     this.tree = new Tree(
-      { engine: this.engine, directory, memtableBytes, cacheSize: this.cacheSize },
+      { engine: this.engine, directory, memtableBytes, memtableSize, cacheSize: this.cacheSize },
       recovered.version,
       recovered.tables,
       recovered.memtable,
@@ -261,7 +263,7 @@ export class Parts {
 
   #makeApplier(): Applier | undefined {
     if (!this.#isMember) return undefined
-    const { engine, tree, scheduler, idleMaintenance, turn, time, settings, recovered } = this
+    const { engine, tree, scheduler, idleMaintenance, turn, time, recovered } = this
     return new Applier(
       {
         engine,
@@ -270,7 +272,6 @@ export class Parts {
         idleMaintenance,
         turn,
         time,
-        memtableBytes: settings.memtableBytes,
         failure: () => this.writer.failure,
         onPoison: this.#onPoison
       },

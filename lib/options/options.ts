@@ -78,7 +78,10 @@ export interface OpenOptions<
    * shrinks if the others need more. Default: `blockCacheBytes` plus five times `memtableBytes`, at least 256 MiB.
    */
   readonly memoryBytes?: number
-  /** Size in bytes at which a memtable (the latest writes, in memory) is flushed to a table file. Default 16 MiB. */
+  /**
+   * Size in bytes at which a memtable (the latest writes, in memory) is flushed to a table file. Default: 16 MiB, and up
+   * to 64 MiB while compactions do not keep up, if memory and disk space allow it.
+   */
   readonly memtableBytes?: number
   /**
    * Maximum size in bytes of the block cache, which grows as data is read. Default: an eighth of the memory of the
@@ -140,6 +143,8 @@ export interface Settings extends Encodings {
   readonly syncIntervalMs: number
   readonly memoryBytes: number
   readonly memtableBytes: number
+  /** The size to which memtables may grow (tree/memtable-size.ts). */
+  readonly memtableBytesMax: number
   readonly blockCacheBytes: number
   /** Beside files of more than this size, the block cache leaves memory to the page cache. */
   readonly scarceFromBytes: number
@@ -256,17 +261,14 @@ export function settingsOf(options: OpenOptions = {}): Settings {
   }
   const memtableBytes = bytesOption('memtableBytes', options.memtableBytes, 16 * MiB, 16 * KiB, 1024 * MiB)
   const blockCacheBytes = bytesOption('blockCacheBytes', options.blockCacheBytes, cacheBytesByDefault(), 0, 2 ** 40)
+  const memoryByDefault = Math.max(256 * MiB, blockCacheBytes + memtableBytes * 5)
+  const memoryBytes = bytesOption('memoryBytes', options.memoryBytes, memoryByDefault, MiB, 2 ** 42)
   return Object.freeze({
     durability: choice('durability', options.durability, ['interval', 'sync', 'os'] as const, 'interval'),
     syncIntervalMs: bytesOption('syncIntervalMs', options.syncIntervalMs, 10, 1, 60_000),
-    memoryBytes: bytesOption(
-      'memoryBytes',
-      options.memoryBytes,
-      Math.max(256 * MiB, blockCacheBytes + memtableBytes * 5),
-      MiB,
-      2 ** 42
-    ),
+    memoryBytes,
     memtableBytes,
+    memtableBytesMax: options.memtableBytes ?? Math.max(memtableBytes, Math.min(64 * MiB, memoryBytes / 16)),
     blockCacheBytes,
     scarceFromBytes: options.blockCacheBytes === undefined ? availableMemoryBytes() / 2 : Number.POSITIVE_INFINITY,
     tableBytes: bytesOption('tableBytes', options.tableBytes, 32 * MiB, 32 * KiB, 1024 * MiB),

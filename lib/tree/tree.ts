@@ -16,6 +16,7 @@ import { outcome } from '../disk/jobs.ts'
 import { limits } from '../options/options.ts'
 import type { CacheSize } from './cache-size.ts'
 import { garbageBacklogOf } from './garbage.ts'
+import type { MemtableSize } from './memtable-size.ts'
 import {
   applyEdit,
   bytesOf,
@@ -32,6 +33,8 @@ export interface FrozenMemtable {
   readonly memtable: native.Memtable
   /** The position of the log when the memtable was frozen. Everything up to it is in this memtable or in older data. */
   readonly upTo: FlushedState
+  /** The size that the memtable was made for. */
+  readonly fullBytes: number
 }
 
 export interface OpenedTable {
@@ -50,6 +53,7 @@ export interface TreeOptions {
   readonly engine: native.Engine
   readonly directory: string
   readonly memtableBytes: number
+  readonly memtableSize: MemtableSize
   readonly cacheSize: CacheSize
 }
 
@@ -98,6 +102,10 @@ export class Tree {
 
   get memtable(): native.Memtable {
     return this.#memtable
+  }
+
+  get memtableSize(): MemtableSize {
+    return this.#options.memtableSize
   }
 
   /** The number of the current view, which increases with each new one. */
@@ -169,8 +177,10 @@ export class Tree {
 
   /** Freezes the memtable and replaces it by an empty one. */
   rotate(upTo: FlushedState): void {
-    this.#frozen = [{ memtable: this.#memtable, upTo }, ...this.#frozen]
-    this.#memtable = native.createMemtable(this.#options.engine, this.#options.memtableBytes)
+    const { engine, memtableSize } = this.#options
+    this.#frozen = [{ memtable: this.#memtable, upTo, fullBytes: memtableSize.bytes }, ...this.#frozen]
+    memtableSize.advance(this.#version.levels[0]?.length ?? 0)
+    this.#memtable = native.createMemtable(engine, memtableSize.bytes)
     this.#publish()
   }
 
@@ -208,11 +218,11 @@ export class Tree {
   }
 
   #publish(): void {
-    const { engine, cacheSize, memtableBytes } = this.#options
+    const { engine, cacheSize, memtableBytes, memtableSize } = this.#options
     this.#viewNumber++
     this.#garbageBacklog = garbageBacklogOf(this.#version, memtableBytes)
     this.showTo(engine)
-    const taken = this.pinnedBytes() + memtableBytes * (1 + this.#frozen.length)
+    const taken = this.#frozen.reduce((sum, one) => sum + one.fullBytes, this.pinnedBytes() + memtableSize.bytes)
     cacheSize.update(taken, bytesOf(this.#version.levels.flat()))
   }
 
@@ -232,9 +242,11 @@ export class Tree {
   /** The approximate size of the tables that flushes would write. */
   unflushedBytes(): number {
     // A memtable contains its index from the start, which is not written to tables.
-    const indexBytes = this.#options.memtableBytes / 7
-    const memtables = [this.#memtable, ...this.#frozen.map((one) => one.memtable)]
-    return memtables.reduce((sum, one) => sum + Math.max(0, native.memtableStats(one).bytes - indexBytes), 0)
+    const memtables = [{ memtable: this.#memtable, fullBytes: this.memtableSize.bytes }, ...this.#frozen]
+    return memtables.reduce(
+      (sum, one) => sum + Math.max(0, native.memtableStats(one.memtable).bytes - one.fullBytes / 7),
+      0
+    )
   }
 
   /** The size of the value files is divided among the levels, in proportion to what they refer to. */

@@ -26,7 +26,6 @@ export interface ApplierContext {
   readonly idleMaintenance: IdleMaintenance
   readonly turn: Turn
   readonly time: Time
-  readonly memtableBytes: number
   /** The error after which nothing is applied any more; undefined if there was none. */
   readonly failure: () => Error | undefined
   /** An entry may have been applied in part, so nothing after it may be applied. */
@@ -169,8 +168,8 @@ export class Applier {
   }
 
   #rotateIfFull(memtableBytes: number): void {
-    const { tree, scheduler, memtableBytes: full } = this.#context
-    if (memtableBytes < full) return
+    const { tree, scheduler } = this.#context
+    if (memtableBytes < tree.memtableSize.bytes) return
     tree.rotate(this.#position)
     scheduler.wake()
   }

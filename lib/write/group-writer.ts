@@ -92,7 +92,7 @@ export class GroupWriter {
   }
 
   #noteWritten({ durable }: Group, { payloadBytes, operations }: Batch, memtableBytes: number): void {
-    const { log, tree, scheduler, idleMaintenance, memtableBytes: full, durability } = this.#context
+    const { log, tree, scheduler, idleMaintenance, durability } = this.#context
     idleMaintenance.noteWrite()
     scheduler.yieldTo('writes')
     this.backpressure.noteWritten(payloadBytes, operations)
@@ -101,7 +101,7 @@ export class GroupWriter {
     this.counts.payloadBytes += payloadBytes
     log.noteAppend(frameStartBytes + payloadBytes + frameEndBytes)
     if (durability === 'interval' && durable === undefined) log.syncSoon()
-    if (memtableBytes < full || this.#isThreadWriting()) return
+    if (memtableBytes < tree.memtableSize.bytes || this.#isThreadWriting()) return
     const { index, term, timeMs, sequence } = log.state()
     tree.rotate({ index, term, timeMs, sequence })
     scheduler.wake()

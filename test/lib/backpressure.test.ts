@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, expect, test, vi } from 'vitest'
 import { timers } from '../../lib/base/timers.ts'
 import { Flusher } from '../../lib/compaction/flusher.ts'
+import { LeveledPicker } from '../../lib/compaction/leveled.ts'
 import { open } from '../../lib/index.ts'
 import { limits } from '../../lib/options/options.ts'
 import { Backpressure } from '../../lib/write/backpressure.ts'
@@ -65,4 +66,22 @@ test('synced writes wait for a flush too, so that memtables do not pile up', asy
   release()
   await writing
   expect(frozen).toBe(limits.frozenMax)
+})
+
+test('level 0 slows writers down and then stops them, until it is merged', async () => {
+  const picking = vi.spyOn(LeveledPicker.prototype, 'pick').mockReturnValue(undefined)
+  await using db = await open(scratch(), { durability: 'os' })
+  const states = []
+  while (states.length < limits.level0Stop) {
+    await db.put('key', `${states.length}`)
+    await db.flush()
+    states.push(db.stats().health)
+  }
+  expect(states.indexOf('slowed') + 1).toBe(limits.level0Slow)
+  expect(db.stats().writes.stalls).toBe(0)
+  const writing = db.put('key', 'last')
+  await expect.poll(() => db.stats().writes.isStalled).toBe(true)
+  picking.mockRestore()
+  await Promise.all([db.drain(), writing])
+  expect(db.stats().health).toBe('ok')
 })
