@@ -61,20 +61,23 @@ describe('users', () => {
   const root = (args: readonly string[], input?: string) => as('root', 'hunter2', args, input)
 
   test('are added with a password from stdin, listed and removed', async () => {
-    const made = await root(['user', 'add', 'ada', '--role', 'write', '--prefix', 'app:', '--prefix', 'all:'], 'pw\n')
+    // The list contains random salts and hashes, in which a short password could occur by chance.
+    const password = 'analytical-engine'
+    const rights = ['--role', 'write', '--prefix', 'app:', '--prefix', 'all:']
+    const made = await root(['user', 'add', 'ada', ...rights], `${password}\n`)
     expect(made).toEqual({ code: 0, stdout: 'ada may write from now on\n', stderr: '' })
-    expect((await as('ada', 'pw', ['set', 'app:1', 'x'])).code).toBe(0)
-    const refused = await as('ada', 'pw', ['set', 'other', 'x'])
+    expect((await as('ada', password, ['set', 'app:1', 'x'])).code).toBe(0)
+    const refused = await as('ada', password, ['set', 'other', 'x'])
     expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('answered: ')])
     const listed = await root(['user', 'list', '--json'])
-    expect(listed.stdout).not.toContain('pw')
+    expect(listed.stdout).not.toContain(password)
     const users = JSON.parse(listed.stdout) as { name: string; rules: string[] }[]
     expect(users.find(({ name }) => name === 'ada')?.rules).toEqual(expect.arrayContaining(['on', '~app:*', '~all:*']))
     expect((await root(['user', 'list'])).stdout).toMatch(/^ada on .*~app:\*/m)
     expect((await root(['user', 'del', 'ada'])).stdout).toBe('ada is removed\n')
     const again = await root(['user', 'del', 'ada'])
     expect([again.code, again.stderr]).toEqual([1, 'There is no user ada.\n'])
-    expect((await as('ada', 'pw', ['ping'])).code).toBe(3)
+    expect((await as('ada', password, ['ping'])).code).toBe(3)
   })
 
   test('need a password and a plain prefix', async () => {

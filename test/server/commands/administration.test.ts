@@ -73,13 +73,18 @@ test.each(['PEXPIREAT k 9223372036854770000', 'EXPIRE k 9007199254740991', 'SET 
 )
 
 describe('MIGRATE', () => {
+  const password = 'open-sesame'
+
   async function twoServers() {
-    const [source, target] = [await start(), await start({ users: await usersWith('root', 'on >pw +@all ~* &*') })]
-    await target.ask('AUTH root pw')
+    const [source, target] = [
+      await start(),
+      await start({ users: await usersWith('root', `on >${password} +@all ~* &*`) })
+    ]
+    await target.ask(`AUTH root ${password}`)
     for (const line of ['SET a 1 EX 9999', 'SET b 2']) await source.ask(line)
     const address = `127.0.0.1 ${target.server.address.port}`
     const migrate = (key: string, ...more: string[]) =>
-      source.other(`MIGRATE ${address} ${key} 0 200000 AUTH2 root pw`, ...more)
+      source.other(`MIGRATE ${address} ${key} 0 200000 AUTH2 root ${password}`, ...more)
     return { source, target, address, migrate }
   }
 
@@ -100,7 +105,7 @@ describe('MIGRATE', () => {
     expect(await monitor.next()).toMatch(/"PING"$/)
     const slow = await source.ask('SLOWLOG GET')
     expect(slow).toContain('migrate $10 (redacted)')
-    expect(slow).not.toContain('pw')
+    expect(slow).not.toContain(password)
   })
 
   test('keeps a key that is copied or refused', async () => {
@@ -139,7 +144,7 @@ describe('MIGRATE', () => {
   test('keeps a key if the target is silent', async () => {
     const { source, target, address } = await twoServers()
     await target.ask('CLIENT PAUSE 9999999')
-    expect(await source.ask(`MIGRATE ${address} a 0 20 AUTH2 root pw`)).toMatch(/^-IOERR .* 20 ms/)
+    expect(await source.ask(`MIGRATE ${address} a 0 20 AUTH2 root ${password}`)).toMatch(/^-IOERR .* 20 ms/)
     expect(await source.ask('GET a')).toBe('$1 1')
   })
 
