@@ -6,8 +6,11 @@ import * as vitest from 'vitest'
 import { KeyvVarve } from '../../lib/adapters/keyv.ts'
 import { open } from '../../lib/index.ts'
 import { scratch } from '../lib/support/databases.ts'
+import { stopClockInKeyvSuite } from '../support/clock.ts'
 
 const { afterAll, describe, expect, test } = vitest
+
+stopClockInKeyvSuite()
 
 describe('the suite of Keyv', async () => {
   const db = await open(scratch())

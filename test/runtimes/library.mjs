@@ -81,8 +81,16 @@ const parts = {
     await db.dropSpace('users')
   },
   async expiry() {
-    await db.put('brief', 'v', { ttl: 30 })
-    assert.equal(await db.get('brief'), 'v')
+    // The clock stands still until the entry has been read, so that a pause of the machine does not let it expire.
+    const { now } = Date
+    const stoppedMs = now()
+    Date.now = () => stoppedMs
+    try {
+      await db.put('brief', 'v', { ttl: 30 })
+      assert.equal(await db.get('brief'), 'v')
+    } finally {
+      Date.now = now
+    }
     await later(60)
     assert.equal(await db.get('brief'), undefined)
   },

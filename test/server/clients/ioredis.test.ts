@@ -4,6 +4,7 @@ import { Redis as Redis6 } from 'ioredis'
 import { Redis as Redis5 } from 'ioredis5'
 import { describe, expect, test } from 'vitest'
 import type { ServerOptions } from '../../../server/server.ts'
+import { stopClock } from '../../support/clock.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { makeCertificates } from '../support/certificates.ts'
 import { atEnd, databaseStore, served, temporaryDirectory } from '../support/served.ts'
@@ -27,6 +28,7 @@ describe.each(versions)('%s', (_, Redis) => {
   }
 
   test('connects, stores, reads, deletes', async () => {
+    stopClock()
     const { client } = await connect()
     expect(await client.ping()).toBe('PONG')
     expect(await client.set('a', '1')).toBe('OK')
@@ -34,7 +36,7 @@ describe.each(versions)('%s', (_, Redis) => {
     expect(await client.get('b')).toBeNull()
     expect(await client.set('a', '2', 'EX', 100, 'NX')).toBeNull()
     expect(await client.set('a', '2', 'EX', 100, 'XX')).toBe('OK')
-    expect(await client.ttl('a')).toBeGreaterThan(98)
+    expect(await client.ttl('a')).toBe(100)
     expect(await client.mset({ b: '2', c: '3' })).toBe('OK')
     expect(await client.mget('a', 'b', 'x', 'c')).toEqual(['2', '2', null, '3'])
     expect(await client.incrby('n', 5)).toBe(5)

@@ -8,6 +8,7 @@ import { Keyv } from 'keyv'
 import * as vitest from 'vitest'
 import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
+import { stopClockInKeyvSuite } from '../../support/clock.ts'
 
 // The suite creates its stores while its tests are being defined, so the server must already be running.
 const directory = mkdtempSync(join(tmpdir(), 'varve-keyv-'))
@@ -25,5 +26,6 @@ vitest.afterAll(async () => {
   rmSync(directory, { recursive: true })
 })
 
+stopClockInKeyvSuite()
 keyvTestSuite(vitest, Keyv, adapter)
 keyvIteratorTests(vitest, Keyv, adapter)

@@ -4,6 +4,7 @@ import { createClient as createClient6, RESP_TYPES } from 'redis'
 import { createClient as createClient5 } from 'redis5'
 import { describe, expect, test } from 'vitest'
 import type { ServerOptions } from '../../../server/server.ts'
+import { stopClock } from '../../support/clock.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { makeCertificates } from '../support/certificates.ts'
 import { atEnd, databaseStore, served, temporaryDirectory } from '../support/served.ts'
@@ -32,6 +33,7 @@ describe.each(versions)('%s', (_, createClient, RESP) => {
   }
 
   test('connects, stores, reads, deletes', async () => {
+    stopClock()
     const { client } = await connect()
     expect(await client.ping()).toBe('PONG')
     expect(await client.set('a', '1')).toBe('OK')
@@ -39,7 +41,7 @@ describe.each(versions)('%s', (_, createClient, RESP) => {
     expect(await client.get('b')).toBeNull()
     expect(await client.set('a', '2', { expiration: { type: 'EX', value: 100 }, condition: 'NX' })).toBeNull()
     expect(await client.set('a', '2', { expiration: { type: 'EX', value: 100 }, condition: 'XX' })).toBe('OK')
-    expect(await client.ttl('a')).toBeGreaterThan(98)
+    expect(await client.ttl('a')).toBe(100)
     expect(await client.mSet({ b: '2', c: '3' })).toBe('OK')
     expect(await client.mGet(['a', 'b', 'x', 'c'])).toEqual(['2', '2', null, '3'])
     expect(await client.incrBy('n', 5)).toBe(5)

@@ -1,11 +1,12 @@
 // Every key that reaches its expiry time is reported once. The tests set the clock of the process.
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { Expiries } from '../../../server/commands/activity/expiries.ts'
 import { ExpirySchedule } from '../../../server/commands/activity/expiry-schedule.ts'
 import type { Operation, Store } from '../../../server/store/store.ts'
 import { seedOf } from '../../support/campaign.ts'
+import { stopClock } from '../../support/clock.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { Site } from '../raft/support/site.ts'
 import { connectTo } from '../support/ask.ts'
@@ -19,19 +20,6 @@ const put = (key: string, ms?: number): Operation => ({
   value: Buffer.of(),
   ...(ms === undefined ? {} : { expiresAt: Date.now() + ms })
 })
-
-/** Stops the clock, and returns a function that advances it. */
-function stopClock(): (ms: number) => void {
-  const { now } = Date
-  let nowMs = now()
-  Date.now = () => nowMs
-  onTestFinished(() => {
-    Date.now = now
-  })
-  return (ms) => {
-    nowMs += ms
-  }
-}
 
 /** Holds up the scans of the store until the returned function is called, as a large database would. */
 function holdScans(store: Store): () => void {

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { TrackingTable } from '../../../server/commands/tracking/table.ts'
 import type { ServerOptions } from '../../../server/server.ts'
+import { stopClock } from '../../support/clock.ts'
 import { connectTo } from '../support/ask.ts'
 import { requestOf } from '../support/resp-peer.ts'
 import { databaseStore, served } from '../support/served.ts'
@@ -30,10 +31,13 @@ test.each([
 })
 
 test('a key is invalidated when it expires', async () => {
+  const pass = stopClock()
   const { reader, writer } = await start()
   await reader('CLIENT TRACKING on BCAST')
   await writer('SET k v PX 50')
-  expect([await reader.next(), await reader.next()]).toEqual([invalidation('k'), invalidation('k')])
+  expect(await reader.next()).toBe(invalidation('k'))
+  pass(50)
+  expect(await reader.next()).toBe(invalidation('k'))
 })
 
 test('an invalidation never precedes the reply that it concerns', async () => {
