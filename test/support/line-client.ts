@@ -14,7 +14,7 @@ import { LineSplitter } from '../../server/protocol/lines.ts'
 export interface LineClientOptions {
   readonly host: string
   readonly port: number
-  /** Time limit for connecting, and for a connection with unanswered requests but no traffic. */
+  /** Time limit for a connection with unanswered requests but no traffic. */
   readonly timeoutMs?: number
   /** `room()` waits while this many bytes are unanswered. */
   readonly windowBytes?: number
@@ -31,6 +31,7 @@ interface Waiting {
   readonly reject: (error: Error) => void
 }
 
+const connectMs = 30_000
 /** The longest reply line that the client accepts. */
 const replyBytesMax = 2 ** 28
 const missingLine = Buffer.from('-NOT_FOUND')
@@ -62,11 +63,11 @@ export class LineClient {
 
   /** Rejects with the error of the system, for example ECONNREFUSED. */
   static connect(options: LineClientOptions): Promise<LineClient> {
-    const { host, port, timeoutMs = 30_000 } = options
+    const { host, port } = options
     return new Promise((resolve, reject) => {
       const socket = connect({ host, port })
-      const onTimeout = () => socket.destroy(clientError('ERR_TIMEOUT', `no connection within ${timeoutMs} ms`))
-      socket.setTimeout(timeoutMs, onTimeout)
+      const onTimeout = () => socket.destroy(clientError('ERR_TIMEOUT', `no connection within ${connectMs} ms`))
+      socket.setTimeout(connectMs, onTimeout)
       socket.once('error', reject)
       socket.once('connect', () => {
         socket.off('error', reject)

@@ -192,7 +192,9 @@ describe('time limits over sockets', () => {
     client.socket.pause()
     await client.sent(respOf('GET', 'k'))
     const other = await clientOf(server)
-    while (server.activeConnections > 1) await other.ask(ping, pong)
+    // Only the first reply shows that the server counts the second connection.
+    do await other.ask(ping, pong)
+    while (server.activeConnections > 1)
     expect(server.memory.outputBytes).toBe(0)
   })
 })
