@@ -1,21 +1,13 @@
 // The shell scripts of a clone, and the commands that build.sh writes, as a newcomer calls them. The slow ones run in
 // scripts/check-scripts.mjs.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
-import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { steadyPorts } from './processes/cluster/support/ports.ts'
 import { root, temporaryDirectory, tracked } from './support/varve.ts'
 
 const directory = temporaryDirectory()
 let port = 0
-
-async function freePort(): Promise<number> {
-  const server = createServer()
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const { port: free } = server.address() as { port: number }
-  await new Promise((resolve) => server.close(resolve))
-  return free
-}
 
 /** Runs a command line in the clone, as a shell does. */
 function sh(line: string, env: Readonly<Record<string, string>> = {}) {
@@ -44,7 +36,7 @@ async function start(line: string, env: Readonly<Record<string, string>>, ready:
 }
 
 beforeAll(async () => {
-  port = await freePort()
+  port = (await steadyPorts(1))[0] as number
 })
 
 afterAll(() => directory[Symbol.dispose]())

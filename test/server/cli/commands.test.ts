@@ -2,6 +2,7 @@
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { steadyPorts } from '../../processes/cluster/support/ports.ts'
 import { run as varve } from './support/in-process.ts'
 import { type LocalServer, startServer } from './support/local-server.ts'
 
@@ -94,11 +95,7 @@ test('status', async () => {
 
 describe('without a server', () => {
   test('the error says how to start a server', async () => {
-    // Finds a port on which nothing listens.
-    const probe = createServer()
-    await new Promise<void>((resolve) => probe.listen(0, '127.0.0.1', resolve))
-    const { port } = probe.address() as { port: number }
-    await new Promise((resolve) => probe.close(resolve))
+    const [port] = await steadyPorts(1)
     for (const args of [['get', 'a'], ['set', 'a', 'b'], ['del', 'a'], ['ping'], ['status']]) {
       const { code, stdout, stderr } = await varve([...args, '--port', String(port)], { env })
       expect([code, stdout]).toEqual([3, ''])

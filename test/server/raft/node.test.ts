@@ -1,15 +1,14 @@
 // Tests nodes with real sockets and disks: they form a cluster, elect a leader, and continue after its loss.
 
-import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import { systemClock } from '../../../server/net/clock.ts'
-import { type ClusterNode, startNode } from '../../../server/raft/member/node.ts'
+import { type ClusterNode, type NodeOptions, startNode } from '../../../server/raft/member/node.ts'
 import type { Operation, Store } from '../../../server/store/store.ts'
+import { steadyPorts } from '../../processes/cluster/support/ports.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'varve-nodes-'))
 let running: ClusterNode[] = []
@@ -18,16 +17,10 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map((server) => once(server, 'listening')))
-  const ports = servers.map((server) => (server.address() as { port: number }).port)
-  for (const server of servers) server.close()
-  return ports
-}
-
 const failures: Error[] = []
-const start = async (ports: readonly number[], i: number): Promise<ClusterNode> => {
+/** With this timeout a busy machine causes no election while a test writes at the leader that it has found. */
+const calm = { electionTimeoutMs: 2_500 }
+const start = async (ports: readonly number[], i: number, options: Partial<NodeOptions> = {}): Promise<ClusterNode> => {
   const node = await startNode({
     directory: join(directory, `node${i + 1}`),
     name: String(i + 1),
@@ -41,7 +34,8 @@ const start = async (ports: readonly number[], i: number): Promise<ClusterNode> 
     insecure: false,
     onWaiting: () => {},
     onNotice: () => {},
-    onFailure: (error) => failures.push(error)
+    onFailure: (error) => failures.push(error),
+    ...options
   })
   running.push(node)
   return node
@@ -83,8 +77,8 @@ async function sayNotes(nodes: readonly ClusterNode[]): Promise<void> {
 }
 
 test('three nodes form a cluster, serve, lose their leader and restart', { timeout: 60_000 }, async () => {
-  const ports = await freePorts(3)
-  const nodes = await Promise.all([0, 1, 2].map((i) => start(ports, i)))
+  const ports = await steadyPorts(3)
+  const nodes = await Promise.all([0, 1, 2].map((i) => start(ports, i, calm)))
   const leader = await leaderOf(nodes)
   expect(leader.view.members.map(({ name }) => name)).toEqual(['1', '2', '3'])
   await leader.store.write([put('k', 'first')])
@@ -121,8 +115,8 @@ test('a stand-alone database becomes a member with its data, and the others rece
   }
   await before.del(names[7] as string)
   await before.close()
-  const ports = await freePorts(3)
-  const nodes = await Promise.all([0, 1, 2].map((i) => start(ports, i)))
+  const ports = await steadyPorts(3)
+  const nodes = await Promise.all([0, 1, 2].map((i) => start(ports, i, calm)))
   const leader = await leaderOf(nodes)
   expect(nodes.indexOf(leader)).toBe(2)
   await leader.store.write([put('new', 'value')])

@@ -3,10 +3,10 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { steadyPorts } from '../../processes/cluster/support/ports.ts'
 
 export interface RedisServer {
   readonly path: string
@@ -19,15 +19,15 @@ export async function startRedis(): Promise<RedisServer> {
 
 export type RedisOnPort = RedisServer & { readonly port: number }
 
-/** Also listens on a port that the system chooses. */
+/** Also listens on a free port. */
 export async function startRedisOnPort(...options: readonly string[]): Promise<RedisOnPort> {
-  const [port] = await freePorts(1)
+  const [port] = await steadyPorts(1)
   return { ...(await start(['--port', String(port), '--bind', '127.0.0.1', ...options])), port: port as number }
 }
 
 /** In cluster mode, without hash slots yet. */
 export async function startRedisCluster(): Promise<RedisOnPort> {
-  const [bus] = await freePorts(1)
+  const [bus] = await steadyPorts(1)
   return startRedisOnPort('--cluster-enabled', 'yes', '--cluster-port', String(bus))
 }
 
@@ -66,20 +66,4 @@ async function start(own: readonly string[], common = withoutPersistence): Promi
       await rm(directory, { recursive: true, force: true })
     }
   }
-}
-
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer())
-  const ports: number[] = []
-  for (const server of servers) {
-    server.listen(0, '127.0.0.1')
-    await once(server, 'listening')
-    const address = server.address()
-    ports.push(typeof address === 'object' && address !== null ? address.port : 0)
-  }
-  for (const server of servers) {
-    server.close()
-    await once(server, 'close')
-  }
-  return ports
 }

@@ -1,6 +1,7 @@
 // Three servers on three members in memory.
 import type { ServerOptions } from '../../../server/server.ts'
 import { Server } from '../../../server/server.ts'
+import { steadyPorts } from '../../processes/cluster/support/ports.ts'
 import { type Group, type MemberClock, MemberStore } from './member-store.ts'
 import { atEnd } from './served.ts'
 import { ThreeMembers } from './three-members.ts'
@@ -29,6 +30,7 @@ export async function serveGroup(
   optionsOf: OptionsOf = () => ({}),
   clock?: MemberClock
 ): Promise<ServedGroup> {
+  const ports = await steadyPorts(3)
   const members = new ThreeMembers(seed, clock?.nowMs)
   const group: Group = { members, endpoints: [], messageListeners: new Map(), cutMessages: new Set() }
   // All names have to exist before the first server starts, because members know each other from the beginning.
@@ -44,8 +46,7 @@ export async function serveGroup(
     servers[at] = server
     group.endpoints[at] = { host: '127.0.0.1', port: server.address.port, tls: options.tls !== undefined }
   }
-  for (let at = 0; at < 3; at++) await listen(at, 0)
-  const ports = group.endpoints.map(({ port }) => port)
+  for (const [at, port] of ports.entries()) await listen(at, port)
   await members.quiet()
   return {
     members,
