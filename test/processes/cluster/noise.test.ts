@@ -9,6 +9,7 @@ import { afterAll, expect, test } from 'vitest'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { program, tracked } from '../../support/varve.ts'
+import { calmElectionMs } from './support/nodes.ts'
 import { Counting } from './support/noisy.ts'
 import { steadyPorts } from './support/ports.ts'
 
@@ -43,6 +44,9 @@ async function start(): Promise<Node[]> {
       replication: { port: ports[i + 3] },
       http: { port: ports[i + 6] },
       peers,
+      // A leader hands over when a write of its log takes an election timeout. In the short form other tests use the
+      // same disk, and can delay a write for longer than the default.
+      ...(isLong ? {} : { cluster: { election_timeout_ms: calmElectionMs } }),
       storage: { data_dir: join(directory, `node${i}`) },
       logging: { level: 'error' }
     }
@@ -124,14 +128,14 @@ async function fill(leader: Node): Promise<void> {
   connection.close()
 }
 
-/** Repeats `work` until the time is over and returns how often it ran. */
+/** Runs `work` once, repeats it until the time is over, and returns how often it ran. */
 async function again(port: number, untilMs: number, work: (connection: Counting) => Promise<void>): Promise<number> {
   const connection = await Counting.open(port)
   let times = 0
-  while (performance.now() < untilMs && connection.errors.length === 0) {
+  do {
     await work(connection)
     times++
-  }
+  } while (performance.now() < untilMs && connection.errors.length === 0)
   expect(connection.errors).toEqual([])
   connection.close()
   return times

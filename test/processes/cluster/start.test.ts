@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { isLong, report } from '../../support/campaign.ts'
 import { root, runNode, temporaryDirectory, tracked, varve } from '../../support/varve.ts'
+import { calmElectionMs } from './support/nodes.ts'
 import { steadyPorts } from './support/ports.ts'
 
 const script = join(root, 'scripts', 'cluster.mjs')
@@ -14,11 +15,12 @@ afterAll(() => directory[Symbol.dispose]())
 
 /** In the short form other tests run at the same time. */
 const secondsMax = isLong ? 5 : 30
+const env = isLong ? process.env : { ...process.env, VARVE_CLUSTER_ELECTION_TIMEOUT_MS: String(calmElectionMs) }
 
 test('three nodes are ready soon, and stop after SIGTERM', async () => {
   const ports = await steadyPorts(6)
   const args = [script, `--dir=${join(directory.path, 'nodes')}`, `--ports=${ports}`]
-  const child = tracked(spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] }))
+  const child = tracked(spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], env }))
   const closed = once(child, 'close')
   let said = ''
   await new Promise<void>((resolve) => {
@@ -32,8 +34,9 @@ test('three nodes are ready soon, and stop after SIGTERM', async () => {
   expect(seconds, said).toBeLessThanOrEqual(secondsMax)
   report('npm run cluster', { seconds })
 
-  const status = await varve(['cluster', 'status', '--json', '--port', String(ports[1])])
-  expect(JSON.parse(status.stdout).leader).toBe('1')
+  // A node may serve before it has heard of the first leader.
+  const status = () => varve(['cluster', 'status', '--json', '--port', String(ports[1])])
+  await expect.poll(async () => JSON.parse((await status()).stdout).leader, { timeout: 60_000 }).toBe('1')
   child.kill('SIGTERM')
   expect(await closed).toEqual([0, null])
 })

@@ -7,6 +7,7 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { calmElectionMs } from '../../processes/cluster/support/nodes.ts'
 import { steadyPorts } from '../../processes/cluster/support/ports.ts'
 import { program } from '../../support/varve.ts'
 import { RespPeer, requestOf } from '../support/resp-peer.ts'
@@ -54,12 +55,13 @@ server: { port: ${port} }
 replication: { port: ${peer[i]} }
 peers: [${others.join(', ')}]
 storage: { data_dir: ${join(directory, `data${i + 1}`)} }
+cluster: { election_timeout_ms: ${calmElectionMs} }
 `
     )
   }
   nodes = client.map((port, i) => ({ id: i + 1, port, child: start(i + 1) }))
   await Promise.all(nodes.map(({ child }) => serves(child)))
-}, 30_000)
+})
 
 afterAll(async () => {
   const running = nodes.filter(({ child }) => child.exitCode === null && child.signalCode === null)

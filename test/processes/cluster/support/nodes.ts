@@ -38,8 +38,9 @@ export interface ClusterOptions extends Access {
   readonly directoryOf?: (id: number) => string
 }
 
-/** A busy machine causes no election in such a cluster. */
-export const withoutElections: ClusterOptions = { yaml: 'cluster: { election_timeout_ms: 2500 }' }
+/** A busy machine causes no election in a cluster with this election timeout. */
+export const calmElectionMs = 2_500
+export const withoutElections: ClusterOptions = { yaml: `cluster: { election_timeout_ms: ${calmElectionMs} }` }
 
 const saidMax = 8_000
 
