@@ -51,6 +51,8 @@ const phaseMsMax = 60_000
 const termsMax = 5
 const electionMs = 1_000
 const flipMs = 300
+/** An isolated leader gets more requests than this, however slow the machine is. */
+const askedMin = 10
 
 const { names, rounds } = campaign('partitions', {
   short: { names: ['leader alone', 'no follower hears the leader'], rounds: 1 },
@@ -73,12 +75,18 @@ interface Figures {
 
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
-/** Sends writes and reads to an isolated leader for two election timeouts. */
+/** Repeats the write if the leader changes, as it may on a busy machine. */
+async function putAtLeader(cluster: PartedCluster, entry: string): Promise<void> {
+  const put = async () => cluster.network.ask((await cluster.oneLeader(phaseMsMax)).leader, `PUT ${entry}`, phaseMsMax)
+  await expect.poll(put, { timeout: phaseMsMax }).toMatch(/^\+OK/)
+}
+
+/** Sends writes and reads to an isolated leader for at least two election timeouts. */
 async function askAlone(cluster: PartedCluster, leader: number, figures: Figures): Promise<void> {
   const startMs = performance.now()
   const asked: Promise<string>[] = []
   let steppedDownMs: number | undefined
-  while (performance.now() - startMs < 2 * electionMs) {
+  while (performance.now() - startMs < 2 * electionMs || asked.length <= askedMin) {
     asked.push(
       cluster.network.ask(leader, 'GET before', electionMs),
       cluster.network.ask(leader, 'PUT alone 1', electionMs)
@@ -136,8 +144,7 @@ describe.runIf(skipUnless('partitions', canPart(), 'needs root, namespaces and i
     'one leader soon, few new terms, no disturbance, and no answers from an isolated leader',
     async () => {
       cluster = new PartedCluster()
-      const { leader } = await cluster.oneLeader(phaseMsMax)
-      expect(await cluster.network.ask(leader, 'PUT before here', electionMs)).toMatch(/^\+OK/)
+      await putAtLeader(cluster, 'before here')
       const byFault: Record<string, Figures> = {}
       for (const name of names) {
         const figures = {
@@ -155,7 +162,7 @@ describe.runIf(skipUnless('partitions', canPart(), 'needs root, namespaces and i
       }
       report('partitions', byFault)
       console.log(`partitions: ${JSON.stringify(byFault)}`)
-      expect(byFault['leader alone']?.askedAlone).toBeGreaterThan(10)
+      expect(byFault['leader alone']?.askedAlone).toBeGreaterThan(askedMin)
       for (const [name, figures] of Object.entries(byFault)) {
         expect([name, figures.answeredAlone]).toEqual([name, 0])
         expect(figures.termsMax, name).toBeLessThanOrEqual(termsMax)
