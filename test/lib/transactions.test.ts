@@ -1,6 +1,7 @@
 // Concurrent transactions are serializable, all of them take effect, and none starves.
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import native from '#native'
+import { timers } from '../../lib/base/timers.ts'
 import type { Database } from '../../lib/database/database.ts'
 import type { OpenOptions } from '../../lib/index.ts'
 import { campaign, report, seedOf } from '../support/campaign.ts'
@@ -17,14 +18,23 @@ const counting = campaign('transaction increments', {
   instrumented: { increments: 2_000 }
 })
 
-// After three conflicts a transaction runs exclusively, for up to a second. So the fourth attempt succeeds unless the
-// machine was suspended meanwhile.
+// After three conflicts a transaction runs exclusively, so the fourth attempt succeeds.
 const attemptsMax = 4
-const aloneMs = 900
+const aloneMs = 1_000
+
+/** Extends the time limit of exclusive transactions for this test, so that a pause of the machine does not end one. */
+function extendTimeAlone(): void {
+  const { after } = timers
+  timers.after = (ms, call, keepsAlive) => after(keepsAlive && ms === aloneMs ? 3_600_000 : ms, call, keepsAlive)
+  onTestFinished(() => {
+    timers.after = after
+  })
+}
 
 test('64 concurrent transactions that increment 10 keys lose no update, and none starves', {
   timeout: 300_000
 }, async () => {
+  extendTimeAlone()
   const workers = 64
   const { below } = drawsOf(randomOf(seedOf('transaction increments')))
   const db = await openMemory(native.memoryFileSystem(), tiny)
@@ -34,11 +44,10 @@ test('64 concurrent transactions that increment 10 keys lose no update, and none
   let tooOften = 0
   const began = performance.now()
   const increment = async (): Promise<void> => {
-    let [attempts, aloneSince] = [0, 0]
+    let attempts = 0
     const key = `counter${below(10)}`
     await db.transaction(async (tx) => {
-      if (++attempts === attemptsMax) aloneSince = performance.now()
-      if (attempts > attemptsMax && performance.now() - aloneSince < aloneMs) tooOften++
+      if (++attempts > attemptsMax) tooOften++
       const count = Number((await tx.get(key)) ?? 0)
       if (below(4) === 0) await turn()
       tx.put(key, String(count + 1))
