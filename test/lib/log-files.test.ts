@@ -1,30 +1,56 @@
 // The files of the log: segments are recycled, and their number stays small.
-import { readdirSync, statSync } from 'node:fs'
+import { closeSync, fstatSync, openSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import native from '#native'
+import { Flusher } from '../../lib/compaction/flusher.ts'
 import { open } from '../../lib/index.ts'
+import { Log } from '../../lib/log/log.ts'
 import { seedOf } from '../support/campaign.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import { openMemory, scratch } from './support/databases.ts'
 
 const small = { memtableBytes: 128 << 10, tableBytes: 64 << 10 } as const
 
-const segmentsIn = (path: string): { bytes: number; file: number }[] =>
+const segmentsIn = (path: string): { bytes: number }[] =>
   readdirSync(path)
     .filter((name) => name.endsWith('.wal'))
     // A segment may be removed between the two calls.
     .map((name) => statSync(join(path, name), { throwIfNoEntry: false }))
     .filter((stat) => stat !== undefined)
-    .map(({ size, ino }) => ({ bytes: size, file: ino }))
+    .map(({ size }) => ({ bytes: size }))
+
+/** Returns a function that waits until no flush runs and no segment is being prepared. */
+function watchBackground(): () => Promise<void> {
+  const spies = [vi.spyOn(Flusher.prototype, 'run'), vi.spyOn(Log.prototype, 'prepare')]
+  onTestFinished(() => void vi.restoreAllMocks())
+  const running = () => spies.some(({ mock }) => mock.settledResults.some(({ type }) => type === 'incomplete'))
+  return async () => {
+    while (running()) await Promise.all(spies.flatMap(({ mock }) => mock.results.map(({ value }) => value)))
+  }
+}
+
+/** The inodes of the segments. The files stay open, so that the file system gives their numbers to no other files. */
+function inodesIn(path: string): number[] {
+  return readdirSync(path)
+    .filter((name) => name.endsWith('.wal'))
+    .map((name) => {
+      const file = openSync(join(path, name), 'r')
+      onTestFinished(() => closeSync(file))
+      return fstatSync(file).ino
+    })
+}
 
 test('dropped segments are reused, and the log takes at most the size of two memtables', async () => {
   const path = scratch()
+  const quiet = watchBackground()
   const db = await open(path, small)
   const files = new Set<number>()
   let most = 0
   for (let i = 0; i < 12_000; i++) {
     await db.put(`key${i}`, 'v'.repeat(100))
+    // A writer that is ahead of a slow disk makes segments too long for reuse, or needs more of them than are kept.
+    await quiet()
     if (i % 500 !== 0) continue
     if (i % 4000 === 0) {
       await db.compact()
@@ -33,7 +59,8 @@ test('dropped segments are reused, and the log takes at most the size of two mem
         segmentsIn(path).reduce((sum, { bytes }) => sum + bytes, 0)
       )
     }
-    for (const { file } of segmentsIn(path)) files.add(file)
+    await quiet()
+    for (const file of inodesIn(path)) files.add(file)
   }
   expect(most).toBeLessThanOrEqual(2 * small.memtableBytes)
   // 12 000 records fill more than 30 segments.
