@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { campaign, report, seedOf } from '../../support/campaign.ts'
+import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { program, tracked } from '../../support/varve.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { atEnd, respOf, temporaryDirectory } from '../support/served.ts'
@@ -79,7 +79,12 @@ async function executedBy(client: RawClient): Promise<number> {
   return Number(/total_commands_processed:(\d+)/.exec(info)?.[1])
 }
 
-const longValueBytes = 2 ** 20
+/**
+ * While the normal client waits for a processor, even a fair server answers the others until their sockets are full.
+ * Linux buffers about 4 MiB for a socket, which has to be fewer replies than `shareMax` when other tests run at the
+ * same time.
+ */
+const longValueBytes = (isLong ? 1 : 1.5) * 2 ** 20
 const memoryGrowthMax = 256 * 1_024
 /**
  * The number of requests of each hostile connection that may be executed between two replies to the normal client. A

@@ -65,9 +65,9 @@ const measuredServer = `
   })`
 
 test('a long value is in memory at most twice on its way from the socket to a table', async () => {
-  const child = spawn(process.execPath, ['--input-type=module', '-e', measuredServer, temporaryDirectory()], {
-    stdio: ['ignore', 'inherit', 'inherit', 'ipc']
-  })
+  // Otherwise dead buffers are freed by a background thread, which a busy machine may delay.
+  const args = ['--single-threaded-gc', '--input-type=module', '-e', measuredServer, temporaryDirectory()]
+  const child = spawn(process.execPath, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   atEnd(async () => {
     if (child.kill('SIGKILL')) await once(child, 'exit')
   })
