@@ -5,6 +5,7 @@
 // only while the merges of level 0 do not keep up, and shrink again afterwards.
 
 import { limits, type Settings } from '../options/options.ts'
+import { bytesOf, referredBytesOf, type TableFile } from './version.ts'
 
 type MemtableSettings = Pick<Settings, 'memtableBytes' | 'memtableBytesMax'>
 
@@ -31,10 +32,12 @@ export class MemtableSize {
    * Chooses the size of the next memtable. It changes by factors of two, because the index of a memtable is rounded up to
    * a power of two.
    */
-  advance(level0Tables: number): void {
+  advance(level0: readonly TableFile[]): void {
     const { memtableBytes, memtableBytesMax } = this.#settings
     const most = Math.min(memtableBytesMax, (this.#freeDiskBytes() ?? 0) * diskShare)
-    let bytes = level0Tables >= limits.level0Trigger ? 2 * this.bytes : this.bytes / 2
+    // Merges do not copy large values, so these gain nothing. A larger level 0 would only hide more of their garbage.
+    const isBehind = level0.length >= limits.level0Trigger && bytesOf(level0) > referredBytesOf(level0)
+    let bytes = isBehind ? 2 * this.bytes : this.bytes / 2
     while (bytes > Math.max(most, memtableBytes)) bytes /= 2
     this.bytes = Math.max(bytes, memtableBytes)
   }

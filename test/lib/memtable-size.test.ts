@@ -17,7 +17,7 @@ const [behind, calm] = [limits.level0Trigger, limits.level0Trigger - 1]
 function sizesFor(level0: readonly number[], options: OpenOptions, freeDiskBytes: () => number | undefined) {
   const size = new MemtableSize(settingsOf(options), freeDiskBytes)
   return level0.map((tables) => {
-    size.advance(tables)
+    size.advance(new Array(tables).fill({ fileBytes: MiB }))
     return size.bytes / MiB
   })
 }
@@ -40,6 +40,12 @@ test.each([
     most,
     most
   ])
+})
+
+test('memtables do not grow for large values', () => {
+  const size = new MemtableSize(settingsOf({ memoryBytes: 8 * GiB }), () => 100 * GiB)
+  size.advance(new Array(behind).fill({ fileBytes: MiB, referredBytes: 13 * MiB }))
+  expect(size.bytes).toBe(16 * MiB)
 })
 
 test('grown memtables shrink at once when the disk fills up', () => {
