@@ -179,7 +179,7 @@ export class Tree {
   rotate(upTo: FlushedState): void {
     const { engine, memtableSize } = this.#options
     this.#frozen = [{ memtable: this.#memtable, upTo, fullBytes: memtableSize.bytes }, ...this.#frozen]
-    memtableSize.advance(this.#version.levels[0] ?? [])
+    memtableSize.advance(native.memtableStats(this.#memtable).bytes, this.#version.levels[0] ?? [])
     this.#memtable = native.createMemtable(engine, memtableSize.bytes)
     this.#publish()
   }

@@ -17,7 +17,7 @@ const [behind, calm] = [limits.level0Trigger, limits.level0Trigger - 1]
 function sizesFor(level0: readonly number[], options: OpenOptions, freeDiskBytes: () => number | undefined) {
   const size = new MemtableSize(settingsOf(options), freeDiskBytes)
   return level0.map((tables) => {
-    size.advance(new Array(tables).fill({ fileBytes: MiB }))
+    size.advance(size.bytes, new Array(tables).fill({ fileBytes: MiB }))
     return size.bytes / MiB
   })
 }
@@ -44,7 +44,7 @@ test.each([
 
 test('memtables do not grow for large values', () => {
   const size = new MemtableSize(settingsOf({ memoryBytes: 8 * GiB }), () => 100 * GiB)
-  size.advance(new Array(behind).fill({ fileBytes: MiB, referredBytes: 13 * MiB }))
+  size.advance(size.bytes, new Array(behind).fill({ fileBytes: MiB, referredBytes: 13 * MiB }))
   expect(size.bytes).toBe(16 * MiB)
 })
 
@@ -53,22 +53,25 @@ test('grown memtables shrink at once when the disk fills up', () => {
   expect(sizesFor([behind, behind, behind], { memoryBytes: 8 * GiB }, () => free.shift())).toEqual([32, 64, 16])
 })
 
-test('a database fills a grown memtable, takes its memory from the cache, and replays it', async () => {
+test('a database grows only full memtables, takes their memory from the cache, and replays them', async () => {
   vi.spyOn(Disk.prototype, 'freeBytes').mockResolvedValue(100 * GiB)
   vi.spyOn(LeveledPicker.prototype, 'pick').mockReturnValue(undefined)
   const path = scratch()
-  await using db = await open(path, { memoryBytes: GiB, blockCacheBytes: GiB })
+  await using db = await open(path, { memoryBytes: GiB, blockCacheBytes: GiB, largeValueBytes: 0 })
+  const takenMiB = () => 1024 - Math.ceil(db.stats().reads.cacheCapacityBytes / MiB)
   for (let i = 0; i < behind + 2; i++) {
     await db.put(`small ${i}`, 'v')
     await db.flush()
   }
-  expect(Math.ceil(db.stats().reads.cacheCapacityBytes / MiB)).toBe(1024 - 64)
+  expect(takenMiB()).toBe(16)
   const value = 'v'.repeat(MiB)
-  for (let i = 0; i < 40; i++) await db.put(`large ${i}`, value)
-  expect(db.stats().memory.frozen).toBe(0)
-  expect(db.stats().levels[0]?.tables).toBe(behind + 2)
+  // Of these, 14 fill the first memtable.
+  for (let i = 0; i < 38; i++) await db.put(`large ${i}`, value)
+  await db.drain()
+  expect(takenMiB()).toBe(32)
+  expect(db.stats().levels[0]?.tables).toBe(behind + 3)
   // A reader replays the log like a recovery, into a memtable of the default size.
   await using reader = await open(path, { readOnly: true })
-  expect(await reader.count()).toBe(behind + 2 + 40)
-  expect(await reader.get('large 39')).toBe(value)
+  expect(await reader.count()).toBe(behind + 2 + 38)
+  expect(await reader.get('large 37')).toBe(value)
 })
