@@ -9,7 +9,6 @@ import { afterAll, expect, test } from 'vitest'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { program, tracked } from '../../support/varve.ts'
-import { calmElectionMs } from './support/nodes.ts'
 import { Counting } from './support/noisy.ts'
 import { steadyPorts } from './support/ports.ts'
 
@@ -44,9 +43,6 @@ async function start(): Promise<Node[]> {
       replication: { port: ports[i + 3] },
       http: { port: ports[i + 6] },
       peers,
-      // A leader hands over when a write of its log takes an election timeout. In the short form other tests use the
-      // same disk, and can delay a write for longer than the default.
-      ...(isLong ? {} : { cluster: { election_timeout_ms: calmElectionMs } }),
       storage: { data_dir: join(directory, `node${i}`) },
       logging: { level: 'error' }
     }
