@@ -7,7 +7,19 @@ export interface Entry {
   readonly sequence: number
   /** Milliseconds since 1970. Undefined: the entry does not expire. */
   readonly expiresAt: number | undefined
+  /** The entry is the head of a collection, and its value is no string. @internal */
+  readonly isTyped?: true | undefined
 }
+
+/** The properties of a put, as bits. */
+export const putFlags = {
+  /** It stores the head of a collection. */
+  typed: 1,
+  /** It may be left out of the log if the same atomic batch writes its key again. */
+  merged: 2,
+  /** It belongs to a removal, so a full disk accepts it like a delete. */
+  shrinking: 4
+} as const
 
 /** The keys from `gte` on and below `lt`. A missing bound means no limit. */
 export interface Range {
@@ -19,6 +31,8 @@ export interface PageRange extends Range {
   readonly reverse?: boolean
   /** If false, the values of a page may be empty. */
   readonly values?: boolean
+  /** If true, a page includes the heads of collections. */
+  readonly collections?: boolean
 }
 
 export interface PageLimits {
@@ -58,6 +72,9 @@ export class Fetch {
     this.isLong = isLong
   }
 }
+
+/** Long work as a generator. It yields nothing between two slices, or what it has to wait for. */
+export type Steps<Result> = Generator<Fetch | Promise<unknown> | undefined, Result, void>
 
 /** The next possible key after `key`. */
 export const keyAfter = (key: Uint8Array): Buffer => Buffer.concat([key], key.length + 1)

@@ -8,6 +8,7 @@ import native from '#native'
 import { invalid, VarveError } from '../base/errors.ts'
 import { keyBytesMax } from '../base/keys.ts'
 import { freedBytesMin } from '../base/memory.ts'
+import { putFlags } from '../base/source.ts'
 import type { Spans } from '../base/spans.ts'
 import { isWellFormed } from './codec.ts'
 import { frameEndBytes, frameStartBytes } from './frame.ts'
@@ -30,6 +31,8 @@ const kindPutExpiring = 2
 const kindTombstone = 3
 const kindRangeTombstone = 4
 const kindExpire = 5
+const kindPutTyped = 9
+const kindPutTypedExpiring = 10
 
 export interface Mark {
   readonly end: number
@@ -94,18 +97,19 @@ export class Batch {
   }
 
   /** `expiresAtMs`: milliseconds since 1970; 0 if the entry does not expire. */
-  put(space: number, key: string | Uint8Array, value: string | Uint8Array, expiresAtMs = 0): void {
+  put(space: number, key: string | Uint8Array, value: string | Uint8Array, expiresAtMs = 0, flags = 0): void {
     if (this.#batchStart < 0) this.#openBatch()
     const start = this.#end
     try {
-      this.#key(expiresAtMs === 0 ? kindPut : kindPutExpiring, space, key)
+      if ((flags & putFlags.typed) === 0) this.#key(expiresAtMs === 0 ? kindPut : kindPutExpiring, space, key)
+      else this.#key(expiresAtMs === 0 ? kindPutTyped : kindPutTypedExpiring, space, key)
       if (expiresAtMs !== 0) this.#fixed64(expiresAtMs)
       this.#value(value)
     } catch (error) {
       this.#end = start
       throw error
     }
-    this.#puts++
+    if ((flags & putFlags.shrinking) === 0) this.#puts++
     this.#batchOperations++
     this.#operations++
   }

@@ -12,11 +12,12 @@ import {
   type PageLimits,
   type PageRange,
   type Pair,
+  putFlags,
   type Range,
   rangeAfter,
   type Source
 } from '../base/source.ts'
-import { type Write, WriteSet } from './write-set.ts'
+import { isHead, type Write, WriteSet } from './write-set.ts'
 
 /** The sequence of an entry that is not stored yet. */
 export const unwritten = -1
@@ -79,7 +80,12 @@ export class Workspace implements Source {
     const write = this.#set.find(this.#inSource(space), key)
     if (write === undefined) return this.#source.get(this.#inSource(space), key, wantsValue)
     if (write.type !== 'put') return undefined
-    return { value: bufferOf(write.value), sequence: unwritten, expiresAt: write.expiresAt }
+    return {
+      value: bufferOf(write.value),
+      sequence: unwritten,
+      expiresAt: write.expiresAt,
+      isTyped: isHead(write) || undefined
+    }
   }
 
   page(space: number, range: PageRange, limits: PageLimits): Page {
@@ -89,8 +95,10 @@ export class Workspace implements Source {
     if (this.writes.length === 0) return stored
     const merged = stored.entries.filter(([key]) => this.#set.find(own, key) === undefined)
     const countMax = merged.length + limits.entriesMax
-    for (const { key, value, expiresAt } of this.#set.putsIn(own, coveredBy(stored, range))) {
+    for (const put of this.#set.putsIn(own, coveredBy(stored, range))) {
+      const { key, value, expiresAt } = put
       if (expiresAt !== undefined && expiresAt <= this.nowMs) continue
+      if (isHead(put) && range.collections !== true) continue
       if (merged.push([bufferOf(key), range.values === false ? noBytes : bufferOf(value)]) === countMax) break
     }
     merged.sort(([a], [b]) => (range.reverse === true ? Buffer.compare(b, a) : Buffer.compare(a, b)))
@@ -113,15 +121,15 @@ export class Workspace implements Source {
   }
 
   /** An expiry time that has passed deletes the entry. */
-  put(space: number, key: Uint8Array, value: Uint8Array, expiresAt?: number): void {
+  put(space: number, key: Uint8Array, value: Uint8Array, expiresAt?: number, flags = 0): void {
     if (expiresAt !== undefined && expiresAt <= this.nowMs) {
       this.del(space, key)
       return
     }
     const bytes = this.#bytes + key.length + value.length + writeBytes
-    this.#checkRoom?.(bytes)
+    if ((flags & putFlags.shrinking) === 0) this.#checkRoom?.(bytes)
     this.#bytes = bytes
-    this.#set.writes.push({ type: 'put', space: this.#inSource(space), key, value, expiresAt })
+    this.#set.writes.push({ type: 'put', space: this.#inSource(space), key, value, expiresAt, flags })
   }
 
   del(space: number, key: Uint8Array): void {

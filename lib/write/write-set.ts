@@ -1,6 +1,6 @@
 // WriteSet: writes in their order, which can be found by key and taken back from the end. The indexes are brought up to
 // date by the reads that need them, so writes that nothing reads cost one element of an array.
-import { contains, type PageRange, type Range } from '../base/source.ts'
+import { contains, type PageRange, putFlags, type Range } from '../base/source.ts'
 
 export interface Put {
   readonly type: 'put'
@@ -8,6 +8,8 @@ export interface Put {
   readonly key: Uint8Array
   readonly value: Uint8Array
   readonly expiresAt: number | undefined
+  /** @see putFlags */
+  readonly flags?: number
 }
 
 export type Write =
@@ -15,6 +17,8 @@ export type Write =
   /** `expiredAt`: the write records that the entry has expired at this time, and changes nothing. */
   | { readonly type: 'del'; readonly space: number; readonly key: Uint8Array; readonly expiredAt?: number }
   | { readonly type: 'deleteRange'; readonly space: number; readonly range: Range }
+
+export const isHead = ({ flags = 0 }: Put): boolean => (flags & putFlags.typed) !== 0
 
 const none = -1
 /** More new puts than this are sorted together with the others, fewer are inserted one by one. */

@@ -180,7 +180,7 @@ export class Databases {
 /** Does nothing without a space. */
 export function addWrite(batch: Batch, space: number | undefined, write: Write): void {
   if (space === undefined) return
-  if (write.type === 'put') batch.put(space, write.key, write.value, write.expiresAt ?? 0)
+  if (write.type === 'put') batch.put(space, write.key, write.value, write.expiresAt ?? 0, write.flags)
   else if (write.type === 'deleteRange') batch.deleteRange(space, write.range.gte ?? noBytes, write.range.lt ?? null)
   else if (write.expiredAt === undefined) batch.del(space, write.key)
   else batch.expire(space, write.key, write.expiredAt)

@@ -2,15 +2,14 @@
 // those that are not stored yet. It checks the grants of the user and informs the observers.
 //
 // A command that may take long is a generator. It yields whenever `isSliceOver`, and the helpers below do that for it.
-import { Fetch, type Page, type PageLimits, type PageRange, type Pair } from '../../../lib/base/source.ts'
+import { Fetch, type Page, type PageLimits, type PageRange, type Pair, type Steps } from '../../../lib/base/source.ts'
 import type { Workspace } from '../../../lib/write/workspace.ts'
 import type { Invocation } from '../../lua/host.ts'
 import type { Reply } from '../../protocol/reply.ts'
 import type { Entry, Key, Range } from '../../store/store.ts'
 import type { Caller } from './caller.ts'
 
-/** Yields nothing between two slices of work, or what it has to wait for. */
-export type Steps<Result> = Generator<Fetch | Promise<unknown> | undefined, Result, void>
+export type { Steps }
 
 export type Outcome = Reply | Steps<Reply>
 

@@ -1,0 +1,93 @@
+// CollectionStore: what collections need of their host, which is a command of the server or a call of the library. All of
+// it is synchronous. A read that would have to wait throws a Fetch.
+import {
+  type Entry,
+  Fetch,
+  type Page,
+  type PageLimits,
+  type PageRange,
+  type Range,
+  type Steps
+} from '../base/source.ts'
+
+/** The sizes up to which Redis keeps a collection in a compact encoding. */
+export interface Thresholds {
+  readonly hashEntries: number
+  readonly hashValueBytes: number
+  readonly setEntries: number
+  readonly sortedSetEntries: number
+  readonly sortedSetValueBytes: number
+}
+
+export const defaultThresholds: Thresholds = {
+  hashEntries: 512,
+  hashValueBytes: 64,
+  setEntries: 512,
+  sortedSetEntries: 128,
+  sortedSetValueBytes: 64
+}
+
+/** One key space for the heads, and the system space for the parts. `flags` are `putFlags`. */
+export interface CollectionStore {
+  /** The name of the key space; '' for the default space. */
+  readonly spaceName: string
+  readonly thresholds: Thresholds
+  /** About a millisecond of work is done since the last yield. */
+  readonly isSliceOver: boolean
+  /** Counts work other than reads and writes, in units of about a microsecond. */
+  spend(units: number): void
+  /** A number from 0 to below 1. */
+  random(): number
+  /** Bytes that no other call returns, in any database. */
+  randomBytes(count: number): Uint8Array
+  get(key: Uint8Array, wantsValue?: boolean): Entry | undefined
+  putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void
+  delHead(key: Uint8Array): void
+  getPart(key: Uint8Array, wantsValue: boolean): Buffer | undefined
+  pageParts(range: PageRange, limits: PageLimits): Page
+  putPart(key: Uint8Array, value: Uint8Array, flags: number): void
+  delPart(key: Uint8Array): void
+  deleteParts(range: Range): void
+  /** Frees what fetches have kept for the reads that have succeeded since. */
+  forget(): void
+  /** May store the writes so far. No other write comes between them and the following ones. */
+  flush(): Steps<void>
+}
+
+/** Calls `step` until it returns false. A step is repeated after a Fetch, so it has to read before it has any effect. */
+export function* repeat(store: CollectionStore, step: () => boolean): Steps<void> {
+  for (let goesOn = true; goesOn; ) {
+    try {
+      goesOn = step()
+      store.forget()
+    } catch (error) {
+      if (!(error instanceof Fetch)) throw error
+      yield error
+    }
+    if (goesOn && store.isSliceOver) yield
+  }
+}
+
+/** Visits the items in order. @see repeat */
+export function each<Item>(
+  store: CollectionStore,
+  items: readonly Item[],
+  visit: (item: Item, index: number) => unknown
+): Steps<void> {
+  let index = 0
+  return repeat(store, () => {
+    if (index < items.length) visit(items[index] as Item, index)
+    store.spend(1)
+    return ++index < items.length
+  })
+}
+
+/** Resolves the Fetches of one read. */
+export function* fetched<Result>(store: CollectionStore, read: () => Result): Steps<Result> {
+  let result: Result | undefined
+  yield* repeat(store, () => {
+    result = read()
+    return false
+  })
+  return result as Result
+}
