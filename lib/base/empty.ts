@@ -1,2 +1,2 @@
 export const noop = (): undefined => undefined
-export const noBytes: Uint8Array = new Uint8Array(0)
+export const noBytes: Buffer = Buffer.alloc(0)

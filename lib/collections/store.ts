@@ -40,6 +40,8 @@ export interface CollectionStore {
   random(): number
   /** Bytes that no other call returns, in any database. */
   randomBytes(count: number): Uint8Array
+  /** Is called before a collection is created. It throws a Fetch until the directory has the format for that. */
+  checkCreatable(): void
   get(key: Uint8Array, wantsValue?: boolean): Entry | undefined
   putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void
   delHead(key: Uint8Array): void
@@ -90,4 +92,29 @@ export function* fetched<Result>(store: CollectionStore, read: () => Result): St
     return false
   })
   return result as Result
+}
+
+export interface Scanned<Element> {
+  readonly elements: readonly Element[]
+  /** Where the scan goes on; 0 at its end. */
+  readonly cursor: number
+}
+
+/** Each call returns the next elements, which may be none; undefined at the end. It waits for the disk by itself. */
+export type Reader<Element> = () => Steps<readonly Element[] | undefined>
+
+/** `read` returns the next elements. It may throw a Fetch before it has moved on. */
+export const readerOf = <Element>(
+  store: CollectionStore,
+  read: () => readonly Element[] | undefined
+): Reader<Element> =>
+  function* () {
+    if (store.isSliceOver) yield
+    return yield* fetched(store, read)
+  }
+
+/** Visits all elements of a reader, until a visit returns false. A visit must not read the store. */
+export function* drain<Element>(reader: Reader<Element>, visit: (element: Element) => unknown): Steps<void> {
+  for (let elements = yield* reader(); elements !== undefined; elements = yield* reader())
+    for (const element of elements) if (visit(element) === false) return
 }

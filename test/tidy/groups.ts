@@ -20,7 +20,7 @@ const forCommands = ['lib', 'lib/base', ...server('protocol store auth topology 
 const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/base': [],
   'lib/bytes': ['lib/base'],
-  'lib/collections': ['lib/base'],
+  'lib/collections': ['lib/base', 'lib/bytes'],
   'lib/disk': ['lib/base'],
   'lib/options': ['lib/base', 'lib/bytes'],
   'lib/log': ['lib/base', 'lib/bytes', 'lib/disk'],

@@ -1,0 +1,221 @@
+// Collection: one collection during one command. It is opened on the entry of its key, read and changed, and then saved.
+//
+// 1. A method that is no generator is one step: if it throws a Fetch, it has changed nothing and can be called again.
+// 2. After a change, the store is consistent only once `save` was called. A host that gives up has to undo the writes.
+// 3. A missing key is an empty collection, and an empty collection is not stored.
+// 4. Bytes are not copied: those given must not change until they are stored, and those returned must never change.
+import { noBytes } from '../base/empty.ts'
+import { VarveError } from '../base/errors.ts'
+import { type Entry, putFlags, type Steps } from '../base/source.ts'
+import {
+  type CollectionType,
+  collectionTypes,
+  headFlags,
+  idAt,
+  idBytes,
+  idOf,
+  isLarge,
+  largeHeaderBytes,
+  memberBytesMax,
+  nextPageAt,
+  packedHeaderBytes,
+  sizeAt,
+  sizeMax,
+  typeOf,
+  wrongType
+} from './head.ts'
+import { copy, uint32At, uint48At, writeUint32, writeUint48 } from './items.ts'
+import { Members } from './members.ts'
+import { type Pages, pageKey } from './pages.ts'
+import { deleteAllParts, ownerKey, putOwner } from './parts.ts'
+import { type CollectionStore, each, fetched, type Reader, readerOf, repeat, type Scanned } from './store.ts'
+import type { TreeState } from './tree.ts'
+
+/** Up to this number, parts are deleted one by one, because many deleted ranges slow down reads. */
+const fewPartsMax = 32
+/** A build stores its parts after this many elements or bytes. */
+const batchMax = { elements: 2_000, bytes: 2 ** 20 } as const
+const pagesPerStep = 256
+const elementsPerRead = 256
+
+export abstract class Collection<Element> {
+  readonly store: CollectionStore
+  readonly key: Uint8Array
+  readonly type: CollectionType
+  expiresAt: number | undefined
+  /** @see headFlags.compact */
+  isCompact: boolean
+  /** Undefined while the collection is packed. */
+  id: Uint8Array | undefined
+  isChanged = false
+  /** As it was opened. */
+  protected readonly opened: TreeState
+  #isStored: boolean
+  #hasOwner: boolean
+  #hasGrown = false
+  #members: Members | undefined
+
+  /** @throws VarveError: VARVE_WRONG_TYPE */
+  constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined, type: CollectionType) {
+    if (entry !== undefined && typeOf(entry) !== type) throw wrongType(key, entry, type)
+    const head = entry?.value
+    this.store = store
+    this.key = key
+    this.type = type
+    this.expiresAt = entry?.expiresAt
+    this.isCompact = head === undefined || ((head[1] as number) & headFlags.compact) !== 0
+    this.id = head && idOf(head)
+    this.opened = head === undefined ? empty : stateOf(head)
+    this.#isStored = head !== undefined
+    this.#hasOwner = this.id !== undefined
+  }
+
+  abstract get size(): number
+  /** About `count` elements, beginning with the cursor 0. An element that exists during the whole scan is returned. */
+  abstract scan(cursor: number, count: number): Scanned<Element>
+  /** Adds an element, to a list at its end. */
+  abstract insert(element: Element): unknown
+  /** The number of bytes in an element. */
+  abstract bytesOf(element: Element): number
+  protected abstract get content(): Buffer
+  protected abstract get pages(): Pages | undefined
+
+  /** All elements; those of a list or sorted set in their order. The collection must not change meanwhile. */
+  reader(): Reader<Element> {
+    let cursor: number | undefined = 0
+    return readerOf(this.store, () => {
+      if (cursor === undefined) return undefined
+      const scanned: Scanned<Element> = this.scan(cursor, elementsPerRead)
+      cursor = scanned.cursor === 0 ? undefined : scanned.cursor
+      return scanned.elements
+    })
+  }
+
+  /** Writes the changes, if there are any. After more than a few steps, use `saveInSlices`. */
+  save(): void {
+    if (!this.isChanged) return
+    const { store, key, id, size } = this
+    this.pages?.write(this.flags)
+    if (size > 0 && id !== undefined && !this.#hasOwner) putOwner(store, id, key, this.flags)
+    if (size === 0 && id !== undefined && this.#hasOwner) store.delPart(ownerKey(id))
+    if (size > 0) store.putHead(key, this.#head(), this.expiresAt, this.flags | putFlags.typed)
+    else if (this.#isStored) store.delHead(key)
+    this.#isStored = size > 0
+    this.#hasOwner = size > 0 && id !== undefined
+    this.isChanged = false
+  }
+
+  *saveInSlices(): Steps<void> {
+    if (this.pages?.isLong === true) yield* this.#writePages()
+    this.save()
+  }
+
+  /** Deletes the collection, in a time that does not depend on its size. REQUIRES: no change before or afterwards. */
+  delete(): void {
+    this.deleteParts()
+    if (this.#isStored) this.store.delHead(this.key)
+  }
+
+  /** Like `delete`, for a caller that overwrites or deletes the head itself. */
+  deleteParts(): void {
+    const { store, id } = this
+    if (id === undefined) return
+    const { size, nextPage } = this.opened
+    const isSmall = nextPage <= fewPartsMax && (this.type === 'list' || size <= fewPartsMax)
+    const keys = !isSmall ? undefined : this.type === 'list' ? [] : this.members.fewKeys(fewPartsMax)
+    if (keys === undefined) {
+      deleteAllParts(store, id)
+      return
+    }
+    for (let number = 0; number < nextPage; number++) keys.push(pageKey(id, number))
+    for (const key of [...keys, ownerKey(id)]) store.delPart(key)
+  }
+
+  /**
+   * Adds all elements of a reader, and stores the parts in several batches. They are invisible until `save` writes the head.
+   * REQUIRES: the collection was opened without an entry.
+   */
+  *fill<Given>(reader: Reader<Given>, add: (given: Given) => Element): Steps<void> {
+    let [count, bytes] = [0, 0]
+    for (let all = yield* reader(); all !== undefined; all = yield* reader()) {
+      yield* each(this.store, all, (given) => {
+        bytes += this.bytesOf(add(given))
+      })
+      count += all.length
+      if (this.id === undefined || (count < batchMax.elements && bytes < batchMax.bytes)) continue
+      yield* this.#writePages()
+      putOwner(this.store, this.id, this.key, this.flags)
+      yield* this.store.flush()
+      count = bytes = 0
+    }
+  }
+
+  /** `fill` with the elements as they are. */
+  addAll(reader: Reader<Element>): Steps<void> {
+    return this.fill(reader, (element) => {
+      this.insert(element)
+      return element
+    })
+  }
+
+  /** The size of the elements in bytes, estimated from the first of them. */
+  *estimateBytes(): Steps<number> {
+    const { elements } = yield* fetched(this.store, () => this.scan(0, fewPartsMax))
+    const bytes = elements.reduce((sum, element) => sum + this.bytesOf(element), 0)
+    return Math.round((bytes * this.size) / Math.max(1, elements.length))
+  }
+
+  protected get flags(): number {
+    return this.#hasGrown ? putFlags.merged : putFlags.merged | putFlags.shrinking
+  }
+
+  /** REQUIRES: the collection is large. */
+  protected get members(): Members {
+    this.#members ??= new Members(this.store, this.id as Uint8Array)
+    return this.#members
+  }
+
+  /** Has to be called before an element is added or replaced. */
+  protected grow(member?: Uint8Array): void {
+    if (this.size >= sizeMax) throw new VarveError('VARVE_TOO_LARGE', `A collection holds at most ${sizeMax} members.`)
+    if (member !== undefined && member.length > memberBytesMax) {
+      const text = `A field or member is limited to ${memberBytesMax >>> 20} MiB; this one has ${member.length} bytes.`
+      throw new VarveError('VARVE_TOO_LARGE', text)
+    }
+    if (!this.#isStored && !this.#hasGrown) this.store.checkCreatable()
+    this.#hasGrown = true
+  }
+
+  protected becomeLarge(): void {
+    this.id = this.store.randomBytes(idBytes)
+  }
+
+  #writePages(): Steps<void> {
+    return repeat(this.store, () => this.pages?.write(this.flags, pagesPerStep) === true)
+  }
+
+  #head(): Buffer {
+    const { id, content } = this
+    const headerBytes = id === undefined ? packedHeaderBytes : largeHeaderBytes
+    const head = Buffer.allocUnsafe(headerBytes + content.length)
+    head[0] = collectionTypes.indexOf(this.type) + 1
+    head[1] = (id === undefined ? 0 : headFlags.large) | (this.isCompact ? headFlags.compact : 0)
+    writeUint32(head, sizeAt, this.size)
+    if (id !== undefined) writeUint48(head, copy(id, 0, idBytes, head, idAt), this.pages?.next ?? 0)
+    copy(content, 0, content.length, head, headerBytes)
+    return head
+  }
+}
+
+const empty: TreeState = { isPacked: true, content: noBytes, size: 0, nextPage: 0 }
+
+function stateOf(head: Buffer): TreeState {
+  const isPacked = !isLarge(head)
+  const headerBytes = isPacked ? packedHeaderBytes : largeHeaderBytes
+  return {
+    isPacked,
+    content: head.length === headerBytes ? noBytes : head.subarray(headerBytes),
+    size: uint32At(head, sizeAt),
+    nextPage: isPacked ? 0 : uint48At(head, nextPageAt)
+  }
+}

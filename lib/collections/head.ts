@@ -1,0 +1,66 @@
+// The head of a collection: the entry under its key. Numbers are big-endian.
+//
+//   packed   type u8 · flags u8 · size u32 · content
+//   large    type u8 · flags u8 · size u32 · id (12 bytes) · next number of a page u48 · content
+//
+// A packed collection has all its members in the content. A large one keeps them in parts (parts.ts).
+import { VarveError } from '../base/errors.ts'
+import type { Entry } from '../base/source.ts'
+import { shownKey } from '../bytes/explained.ts'
+import { numberBytes } from './items.ts'
+
+/** Stored heads contain the position in this list plus one. */
+export const collectionTypes = ['hash', 'list', 'set', 'sortedSet'] as const
+export type CollectionType = (typeof collectionTypes)[number]
+
+export const headFlags = {
+  large: 1,
+  /** Redis would keep it as a listpack or an intset. */
+  compact: 2
+} as const
+
+export const idBytes = 12
+export const sizeAt = 2
+export const idAt = 6
+export const nextPageAt = idAt + idBytes
+export const packedHeaderBytes = idAt
+export const largeHeaderBytes = nextPageAt + numberBytes
+
+export const sizeMax = 2 ** 32 - 1
+/** The limit for the fields of hashes, and for the members of sets and sorted sets. */
+export const memberBytesMax = 64 * 2 ** 20
+
+export const isLarge = (head: Uint8Array): boolean => ((head[1] as number) & headFlags.large) !== 0
+
+export const idOf = (head: Buffer): Buffer | undefined => (isLarge(head) ? head.subarray(idAt, nextPageAt) : undefined)
+
+/** REQUIRES: the entry was read with its value. */
+export function typeOf({ value, isTyped }: Pick<Entry, 'value' | 'isTyped'>): CollectionType | 'string' {
+  if (isTyped !== true) return 'string'
+  const type = collectionTypes[(value[0] as number) - 1]
+  if (type !== undefined && value.length >= (isLarge(value) ? largeHeaderBytes : packedHeaderBytes)) return type
+  throw new VarveError('VARVE_UNSUPPORTED', `A collection has the unknown type ${value[0]}. Use a later varve.`)
+}
+
+export const typeNames = {
+  string: 'string',
+  hash: 'hash',
+  list: 'list',
+  set: 'set',
+  sortedSet: 'sorted set'
+} as const
+
+export function wrongType(key: Uint8Array, entry: Entry, wanted: CollectionType | 'string'): VarveError {
+  const found = typeOf(entry)
+  const call = found === 'string' ? 'get(key)' : `${found}(key)`
+  return new VarveError(
+    'VARVE_WRONG_TYPE',
+    `The key ${shownKey(key)} holds a ${typeNames[found]}, not a ${typeNames[wanted]}. Use ${call}, or delete the key.`
+  )
+}
+
+export const damaged = (key: Uint8Array, fault: string): VarveError =>
+  new VarveError(
+    'VARVE_CORRUPTION',
+    `The collection at the key ${shownKey(key)} is damaged: ${fault}. Restore it from a backup, or delete the key.`
+  )

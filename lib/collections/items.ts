@@ -1,0 +1,108 @@
+// Items: byte strings that follow each other in a packed collection or in a page.
+//
+//   item   varint (2 × length + 1 if it is a reference) · bytes
+//
+// A reference stands for a long item, which has an entry of its own: [the item's first bytes] · number of the entry u48.
+import { noBytes } from '../base/empty.ts'
+
+export const numberBytes = 6
+/** Up to this length a loop copies faster than a call into the runtime. */
+const loopBytesMax = 48
+
+/** The position of the bytes of the item at `at`. */
+export function startOf(bytes: Buffer, at: number): number {
+  let next = at
+  while ((bytes[next++] as number) >= 128);
+  return next
+}
+
+/** The position after the item at `at`. */
+export function endOf(bytes: Buffer, at: number): number {
+  let byte = bytes[at] as number
+  if (byte < 128) return at + 1 + (byte >>> 1)
+  let [header, next] = [byte & 127, at + 1]
+  for (let shift = 7; byte >= 128; shift += 7) {
+    byte = bytes[next++] as number
+    header |= (byte & 127) << shift
+  }
+  return next + (header >>> 1)
+}
+
+export const isReference = (bytes: Buffer, at: number): boolean => ((bytes[at] as number) & 1) === 1
+
+export const bytesAt = (bytes: Buffer, at: number): Buffer => bytes.subarray(startOf(bytes, at), endOf(bytes, at))
+
+/** Whether the item at `at` has these bytes. */
+export function isAt(bytes: Buffer, at: number, end: number, wanted: Uint8Array): boolean {
+  const start = startOf(bytes, at)
+  if (end - start !== wanted.length) return false
+  for (let i = wanted.length - 1; i >= 0; i--) if (bytes[start + i] !== wanted[i]) return false
+  return true
+}
+
+/** The size of an item with this many bytes. */
+export function sizeOfItem(length: number): number {
+  let size = length + 1
+  for (let rest = length >>> 6; rest > 0; rest >>>= 7) size++
+  return size
+}
+
+/** Returns the position after the item. */
+export function writeItem(target: Buffer, at: number, item: Uint8Array, isLong = false): number {
+  let next = at
+  let header = 2 * item.length + (isLong ? 1 : 0)
+  for (; header >= 128; header >>>= 7) target[next++] = (header & 127) | 128
+  target[next++] = header
+  return copy(item, 0, item.length, target, next)
+}
+
+/** Returns the position after the copy. */
+export function copy(source: Uint8Array, start: number, end: number, target: Buffer, at: number): number {
+  if (end - start <= loopBytesMax) for (let i = start; i < end; i++) target[at + i - start] = source[i] as number
+  else if (end - start === source.length) target.set(source, at)
+  else target.set(new Uint8Array(source.buffer, source.byteOffset + start, end - start), at)
+  return at + end - start
+}
+
+/** A copy in which the bytes from `start` to `end` are replaced by `length` bytes that the caller has to fill. */
+export function withGap(bytes: Buffer, start: number, end: number, length: number): Buffer {
+  const size = bytes.length - (end - start) + length
+  if (size === 0) return noBytes
+  const result = Buffer.allocUnsafe(size)
+  if (size >= bytes.length) {
+    copy(bytes, 0, bytes.length, result, 0)
+    if (size > bytes.length && end < bytes.length) result.copyWithin(start + length, end, bytes.length)
+  } else {
+    copy(bytes, 0, start, result, 0)
+    copy(bytes, end, bytes.length, result, start + length)
+  }
+  return result
+}
+
+export function spliced(bytes: Buffer, start: number, end: number, inserted: Uint8Array): Buffer {
+  const result = withGap(bytes, start, end, inserted.length)
+  copy(inserted, 0, inserted.length, result, start)
+  return result
+}
+
+export function uint32At(bytes: Uint8Array, at: number): number {
+  const low = ((bytes[at + 1] as number) << 16) | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number)
+  return (bytes[at] as number) * 2 ** 24 + low
+}
+
+export function writeUint32(target: Uint8Array, at: number, number: number): void {
+  target[at] = number >>> 24
+  target[at + 1] = number >>> 16
+  target[at + 2] = number >>> 8
+  target[at + 3] = number
+}
+
+export const uint48At = (bytes: Uint8Array, at: number): number =>
+  (((bytes[at] as number) << 8) | (bytes[at + 1] as number)) * 2 ** 32 + uint32At(bytes, at + 2)
+
+export function writeUint48(target: Uint8Array, at: number, number: number): void {
+  const high = Math.floor(number / 2 ** 32)
+  target[at] = high >>> 8
+  target[at + 1] = high
+  writeUint32(target, at + 2, number >>> 0)
+}

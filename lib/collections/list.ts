@@ -1,0 +1,87 @@
+// List: values in the order in which they were pushed or inserted.
+import type { Entry, Steps } from '../base/source.ts'
+import { Sequence } from './sequence.ts'
+import { type CollectionStore, drain, repeat, type Scanned } from './store.ts'
+
+export class List extends Sequence<Buffer> {
+  constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined) {
+    super(store, key, entry, 'list')
+  }
+
+  insert(value: Uint8Array): void {
+    this.insertAt(this.size, value)
+  }
+
+  push(value: Uint8Array, isLast: boolean): void {
+    this.insertAt(isLast ? this.size : 0, value)
+  }
+
+  /** REQUIRES: the index is from 0 to the size. */
+  insertAt(index: number, value: Uint8Array): void {
+    this.grow()
+    this.step(() => this.tree.insert(index, value))
+  }
+
+  /** A negative index counts from the end. Returns whether it exists. */
+  set(index: number, value: Uint8Array): boolean {
+    const rank = index < 0 ? this.size + index : index
+    if (rank < 0 || rank >= this.size) return false
+    this.grow()
+    this.step(() => {
+      this.tree.insert(rank, value)
+      this.tree.remove(rank + 1, 1)
+    })
+    return true
+  }
+
+  /** Visits the indexes of a value among the first or last `countMax` values, until a visit returns false. */
+  find(value: Uint8Array, isReverse: boolean, countMax: number, visit: (index: number) => unknown): Steps<void> {
+    const { size } = this
+    const count = Math.min(size, countMax)
+    let index = isReverse ? size : -1
+    return drain(
+      this.reader(isReverse ? { start: size - count, end: size } : { start: 0, end: count }, isReverse),
+      (item) => {
+        index += isReverse ? -1 : 1
+        return !item.equals(value) || visit(index)
+      }
+    )
+  }
+
+  /** Removes the first or last `countMax` occurrences of a value. Returns their number. */
+  *remove(value: Uint8Array, isReverse: boolean, countMax: number): Steps<number> {
+    const { tree, size } = this
+    let kept = 0
+    yield* repeat(this.store, () => {
+      const left = countMax - (size - this.size)
+      if (left <= 0 || kept >= this.size) return false
+      const first = isReverse ? this.size - 1 - kept : kept
+      const items = tree.read(first, this.size, isReverse)
+      const found = items.flatMap((item, i) => (item.equals(value) ? [isReverse ? first - i : first + i] : []))
+      // The highest rank goes first, so that the others stay valid.
+      const ranks = found.slice(0, left).sort((a, b) => b - a)
+      if (ranks.length > 0) this.step(() => ranks.map((rank) => tree.remove(rank, 1)))
+      kept += items.length - ranks.length
+      return true
+    })
+    return size - this.size
+  }
+
+  scan(cursor: number, count: number): Scanned<Buffer> {
+    const elements = cursor < this.size ? this.tree.read(cursor, count) : []
+    return { elements, cursor: cursor + elements.length < this.size ? cursor + elements.length : 0 }
+  }
+
+  bytesOf(value: Buffer): number {
+    return value.length
+  }
+
+  protected elementOf(item: Buffer): Buffer {
+    return item
+  }
+
+  /** Long values are not read. */
+  protected override removeSome(rank: number, countMax: number): number {
+    return this.step(() => this.tree.remove(rank, countMax))
+  }
+}

@@ -1,0 +1,60 @@
+// The pages of a tree. A leaf, which has level 0, is a sequence of items (items.ts). An inner page is a sequence of
+//
+//   child   number of items below it u32 · number of its page u48 · item
+//
+// In an ordered tree, that item is a copy of the first one below the child. In others it is empty.
+import { copy, endOf, numberBytes, uint32At, uint48At, writeUint32, writeUint48 } from './items.ts'
+
+/** The position of the item in a child. */
+export const firstItemAt = 4 + numberBytes
+
+export const countAt = uint32At
+export const pageAt = (bytes: Buffer, at: number): number => uint48At(bytes, at + 4)
+export const childEnd = (bytes: Buffer, at: number): number => endOf(bytes, at + firstItemAt)
+export const childAt = (bytes: Buffer, at: number): Buffer => bytes.subarray(at, childEnd(bytes, at))
+
+export const isOneChild = (bytes: Buffer): boolean => bytes.length > 0 && childEnd(bytes, 0) === bytes.length
+
+export function childrenOf(bytes: Buffer): Buffer[] {
+  const children: Buffer[] = []
+  for (let at = 0; at < bytes.length; at = childEnd(bytes, at)) children.push(childAt(bytes, at))
+  return children
+}
+
+/** The child that refers to a page with these bytes. */
+export function childOf(page: number, count: number, bytes: Buffer, level: number, isOrdered: boolean): Buffer {
+  const start = level === 0 ? 0 : firstItemAt
+  const end = isOrdered ? endOf(bytes, start) : start
+  const child = Buffer.allocUnsafe(firstItemAt + (isOrdered ? end - start : 1))
+  writeUint32(child, 0, count)
+  writeUint48(child, 4, page)
+  if (isOrdered) copy(bytes, start, end, child, firstItemAt)
+  else child[firstItemAt] = 0
+  return child
+}
+
+/** The number of items in or below a page. */
+export function countIn(bytes: Buffer, level: number): number {
+  let count = 0
+  if (level === 0) for (let at = 0; at < bytes.length; at = endOf(bytes, at)) count++
+  else for (let at = 0; at < bytes.length; at = childEnd(bytes, at)) count += countAt(bytes, at)
+  return count
+}
+
+/** The end of a tree at which an item is added. */
+export type Edge = 'front' | 'back' | undefined
+
+/**
+ * The position at which a page is split; 0 if it has too few records. At an edge only the outermost record moves, so
+ * that pushes leave full pages behind.
+ */
+export function splitOf(bytes: Buffer, level: number, edge: Edge): number {
+  const starts: number[] = []
+  for (let at = 0; at < bytes.length; at = level === 0 ? endOf(bytes, at) : childEnd(bytes, at)) starts.push(at)
+  const least = level === 0 ? 1 : 2
+  if (starts.length < 2 * least) return 0
+  if (edge !== undefined) return starts.at(edge === 'front' ? 1 : -1) as number
+  let index = least
+  while (index < starts.length - least && (starts[index] as number) < bytes.length / 2) index++
+  return starts[index] as number
+}

@@ -1,0 +1,112 @@
+// Pages: the numbered parts of one collection, during one command. Changes stay here until `write`, so a page that many
+// steps change is written once. Bytes are never changed in place, so views of them stay valid.
+import { damaged } from './head.ts'
+import { numberBytes, writeUint48 } from './items.ts'
+import { partKey, partKinds, partPrefixBytes } from './parts.ts'
+import type { CollectionStore } from './store.ts'
+
+export interface PageOwner {
+  readonly store: CollectionStore
+  readonly key: Uint8Array
+  /** Undefined only while no page is stored. */
+  readonly id: Uint8Array | undefined
+}
+
+interface Page {
+  readonly number: number
+  /** Undefined: the page is deleted. */
+  readonly bytes: Buffer | undefined
+}
+
+const keptMax = 16
+
+export function pageKey(id: Uint8Array, number: number): Buffer {
+  const key = partKey(id, partKinds.page, numberBytes)
+  writeUint48(key, partPrefixBytes, number)
+  return key
+}
+
+export class Pages {
+  /** Numbers are never used twice. */
+  next: number
+  readonly #owner: PageOwner
+  /** The pages from this number on are not stored. */
+  #firstNew: number
+  /** The changes of the last step, in order. Most commands have one step, and so need no map. */
+  #step: Page[] = []
+  #changed: Map<number, Buffer | undefined> | undefined
+  /** The stored pages that were read last. */
+  #kept: Page[] = []
+
+  constructor(owner: PageOwner, next: number) {
+    this.#owner = owner
+    this.next = this.#firstNew = next
+  }
+
+  /** Whether more than one step has changed pages. */
+  get isLong(): boolean {
+    return this.#changed !== undefined
+  }
+
+  /** `isKept`: it will probably be read again. */
+  get(number: number, isKept = true): Buffer {
+    const found = find(this.#step, number) ?? this.#changed?.get(number) ?? find(this.#kept, number)
+    if (found !== undefined) return found
+    const { store, key, id } = this.#owner
+    const bytes = id && store.getPart(pageKey(id, number), true)
+    if (bytes === undefined) throw damaged(key, `its page ${number} is missing`)
+    if (isKept && this.#kept.push({ number, bytes }) > keptMax) this.#kept.shift()
+    return bytes
+  }
+
+  set(number: number, bytes: Buffer | undefined): void {
+    this.#step.push({ number, bytes })
+    this.#owner.store.spend(1)
+  }
+
+  /** Keeps the changes so far, whatever becomes of the following ones. */
+  beginStep(): void {
+    if (this.#step.length === 0) return
+    this.#changed ??= new Map()
+    for (const { number, bytes } of this.#step) {
+      if (bytes === undefined && number >= this.#firstNew) this.#changed.delete(number)
+      else this.#changed.set(number, bytes)
+    }
+    this.#step = []
+  }
+
+  undoStep(): void {
+    this.#step = []
+  }
+
+  /** Passes up to `countMax` changes to the store. Returns whether there are more. */
+  write(flags: number, countMax = Number.POSITIVE_INFINITY): boolean {
+    if (this.#changed === undefined) for (const { number, bytes } of this.#step) this.#put(number, bytes, flags)
+    else {
+      this.beginStep()
+      let count = 0
+      for (const [number, bytes] of this.#changed) {
+        if (count++ === countMax) return true
+        this.#put(number, bytes, flags)
+        this.#changed.delete(number)
+      }
+    }
+    this.#step = []
+    this.#kept = []
+    this.#changed = undefined
+    this.#firstNew = this.next
+    return false
+  }
+
+  #put(number: number, bytes: Buffer | undefined, flags: number): void {
+    const { store, id } = this.#owner
+    const key = pageKey(id as Uint8Array, number)
+    if (bytes === undefined) store.delPart(key)
+    else store.putPart(key, bytes, flags)
+  }
+}
+
+function find(pages: readonly Page[], number: number): Buffer | undefined {
+  for (let i = pages.length - 1; i >= 0; i--) if ((pages[i] as Page).number === number) return (pages[i] as Page).bytes
+  return undefined
+}

@@ -1,0 +1,58 @@
+// The parts of large collections. They lie in the system space, under the id of their collection:
+//
+//   0x01 · id · 0x00 · number u48        a page, or a long item (pages.ts)
+//   0x01 · id · 0x01 · hash · member     a field or member (members.ts)
+//   0x02 · id                            the owner: length of the space's name u8 · that name · the key of the head
+//
+// An id is random, so it is unique across databases and restores. Parts know neither key nor space, so a collection
+// changes both by a new head and a new owner. Every batch that writes parts also writes the head or the owner.
+import type { Range } from '../base/source.ts'
+import { idBytes } from './head.ts'
+import { copy } from './items.ts'
+import type { CollectionStore } from './store.ts'
+
+const [partPrefix, ownerPrefix] = [1, 2]
+export const partKinds = { page: 0, member: 1 } as const
+export const partPrefixBytes = 2 + idBytes
+
+/** Whether a key of the system space belongs to a collection. */
+export const isPartKey = (key: Uint8Array): boolean => key[0] === partPrefix || key[0] === ownerPrefix
+
+/** A key whose last `restBytes` bytes the caller has to fill. */
+export function partKey(id: Uint8Array, kind: number, restBytes: number): Buffer {
+  const key = Buffer.allocUnsafe(partPrefixBytes + restBytes)
+  key[0] = partPrefix
+  key[copy(id, 0, idBytes, key, 1)] = kind
+  return key
+}
+
+export const partsOfKind = (id: Uint8Array, kind: number): Required<Range> => ({
+  gte: partKey(id, kind, 0),
+  lt: partKey(id, kind + 1, 0)
+})
+
+export interface Owner {
+  readonly id: Buffer
+  readonly spaceName: string
+  readonly key: Buffer
+}
+
+export const allOwners: Required<Range> = { gte: Buffer.of(ownerPrefix), lt: Buffer.of(ownerPrefix + 1) }
+
+export const ownerKey = (id: Uint8Array): Buffer => Buffer.concat([allOwners.gte, id])
+
+export function putOwner(store: CollectionStore, id: Uint8Array, key: Uint8Array, flags: number): void {
+  const name = Buffer.from(store.spaceName)
+  store.putPart(ownerKey(id), Buffer.concat([Buffer.of(name.length), name, key]), flags)
+}
+
+export function ownerOf(key: Buffer, value: Buffer): Owner {
+  const end = 1 + (value[0] ?? 0)
+  return { id: key.subarray(1), spaceName: value.toString('utf8', 1, end), key: value.subarray(end) }
+}
+
+/** One range and the owner, however large the collection is. */
+export function deleteAllParts(store: Pick<CollectionStore, 'deleteParts' | 'delPart'>, id: Uint8Array): void {
+  store.deleteParts({ gte: partKey(id, 0, 0), lt: partKey(id, 0xff, 0) })
+  store.delPart(ownerKey(id))
+}

@@ -1,0 +1,57 @@
+// Random elements of hashes, sets and sorted sets. Each element has the same chance.
+import type { Collection } from './collection.ts'
+import { damaged } from './head.ts'
+import { type Reader, readerOf } from './store.ts'
+
+export interface Sampled<Element> extends Collection<Element> {
+  /** One attempt to choose an element by two random numbers; undefined if it has failed. */
+  pick(where: number, which: number): Element | undefined
+  memberOf(element: Element): Buffer
+}
+
+/** About every second attempt succeeds. */
+const failuresMax = 1_000
+/** To pick an element takes about as long as to read this many in a row. */
+const pickCost = 32
+/** The most picks that are remembered in order to avoid repetitions. */
+const rememberedMax = 50_000
+
+/** `count` elements; if they are distinct, at most all. The collection must not change meanwhile. */
+export function sample<Element>(from: Sampled<Element>, count: number, isDistinct: boolean): Reader<Element> {
+  const isScanned = isDistinct && count > 1 && (count * pickCost >= from.size || count > rememberedMax)
+  return isScanned ? selected(from, count) : picked(from, from.size === 0 ? 0 : count, isDistinct && count > 1)
+}
+
+function picked<Element>(from: Sampled<Element>, count: number, isDistinct: boolean): Reader<Element> {
+  const { store } = from
+  const seen = isDistinct ? new Set<string>() : undefined
+  let [left, failures] = [count, 0]
+  // The numbers stay until their attempt has read what it needs, so that a fetch is not in vain.
+  let numbers: [number, number] | undefined
+  return readerOf(store, () => {
+    if (left === 0) return undefined
+    numbers ??= [store.random(), store.random()]
+    const element = from.pick(...numbers)
+    numbers = undefined
+    store.spend(1)
+    const name = element === undefined || seen === undefined ? '' : from.memberOf(element).toString('latin1')
+    if (element === undefined || seen?.has(name) === true) {
+      if (++failures === failuresMax) throw damaged(from.key, 'it has fewer members than its head counts')
+      return []
+    }
+    seen?.add(name)
+    failures = 0
+    left--
+    return [element]
+  })
+}
+
+/** Selection sampling: one pass, in which each element is taken with the chance that is left for it. */
+function selected<Element>(from: Sampled<Element>, count: number): Reader<Element> {
+  const all = from.reader()
+  let [wanted, left] = [count, from.size]
+  const isTaken = (): boolean => from.store.random() * left-- < wanted && wanted-- > 0
+  return function* () {
+    return wanted === 0 ? undefined : (yield* all())?.filter(isTaken)
+  }
+}

@@ -1,0 +1,108 @@
+// Sequence: what lists and sorted sets share: elements in a tree, which are read and removed by their ranks.
+import type { Entry, Steps } from '../base/source.ts'
+import { Collection } from './collection.ts'
+import type { Pages } from './pages.ts'
+import { type CollectionStore, type Reader, readerOf, repeat } from './store.ts'
+import { Tree } from './tree.ts'
+
+/** The ranks from `start` up to, but not including, `end`. */
+export interface Ranks {
+  readonly start: number
+  readonly end: number
+}
+
+export abstract class Sequence<Element> extends Collection<Element> {
+  protected readonly tree: Tree
+
+  constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined, type: 'list' | 'sortedSet') {
+    super(store, key, entry, type)
+    this.tree = new Tree(this, this.opened, type === 'sortedSet')
+  }
+
+  get size(): number {
+    return this.tree.size
+  }
+
+  /** The ranks from `first` to `last`, which count from the end if they are negative. */
+  ranksBetween(first: number, last: number): Ranks {
+    const { size } = this
+    const start = Math.min(size, Math.max(0, first < 0 ? size + first : first))
+    return { start, end: Math.max(start, Math.min(size, (last < 0 ? size + last : last) + 1)) }
+  }
+
+  /** A negative rank counts from the end. */
+  at(rank: number): Element | undefined {
+    const index = rank < 0 ? this.size + rank : rank
+    return index >= 0 && index < this.size ? this.elementOf(this.tree.read(index, 1)[0] as Buffer) : undefined
+  }
+
+  /** REQUIRES: the ranks exist. */
+  override reader({ start, end }: Ranks = { start: 0, end: this.size }, isReverse = false): Reader<Element> {
+    let count = 0
+    return readerOf(this.store, () => {
+      if (count >= end - start) return undefined
+      const items = this.tree.read(isReverse ? end - 1 - count : start + count, end - start - count, isReverse)
+      count += items.length
+      return items.map((item) => this.elementOf(item))
+    })
+  }
+
+  /** Removes and returns the first or last element. */
+  pop(isLast: boolean): Element | undefined {
+    return this.size === 0 ? undefined : this.#take(isLast ? this.size - 1 : 0, 1, false)[0]
+  }
+
+  /** Removes up to `count` elements at one end, and visits them from that end on. */
+  popMany(count: number, isLast: boolean, visit: (element: Element) => void): Steps<void> {
+    let left = Math.min(count, this.size)
+    return repeat(this.store, () => {
+      const elements = left === 0 ? [] : this.#take(isLast ? this.size - 1 : 0, left, isLast)
+      for (const element of elements) visit(element)
+      left -= elements.length
+      return left > 0
+    })
+  }
+
+  /** REQUIRES: the ranks exist. To remove all elements, `delete` is faster. */
+  removeRanks({ start, end }: Ranks): Steps<void> {
+    let left = end - start
+    return repeat(this.store, () => {
+      if (left > 0) left -= this.removeSome(start, left)
+      return left > 0
+    })
+  }
+
+  protected abstract elementOf(item: Buffer): Element
+
+  /** The elements are no longer in the tree. */
+  protected removed(_: readonly Element[]): void {}
+
+  /** @see Tree.remove */
+  protected removeSome(rank: number, countMax: number): number {
+    return this.#take(rank, countMax, false).length
+  }
+
+  protected get content(): Buffer {
+    return this.tree.content
+  }
+
+  protected get pages(): Pages {
+    return this.tree.pages
+  }
+
+  /** @see Tree.step */
+  protected step<Result>(change: () => Result): Result {
+    const result = this.tree.step(change)
+    this.isChanged = true
+    if (this.id === undefined && !this.tree.isPacked) this.becomeLarge()
+    return result
+  }
+
+  #take(rank: number, countMax: number, isReverse: boolean): Element[] {
+    const items = this.tree.read(rank, countMax, isReverse)
+    this.step(() => this.tree.remove(isReverse ? rank - items.length + 1 : rank, items.length))
+    const elements = items.map((item) => this.elementOf(item))
+    this.removed(elements)
+    return elements
+  }
+}

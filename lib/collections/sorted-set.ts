@@ -1,0 +1,174 @@
+// SortedSet: members with scores, in the order of the scores and then of the members' bytes. A large one has a tree for
+// the order, and an entry for each member with its score.
+import { noBytes } from '../base/empty.ts'
+import type { Entry, Pair } from '../base/source.ts'
+import { damaged } from './head.ts'
+import { endOf, startOf } from './items.ts'
+import { sample } from './random.ts'
+import { itemOf, Position, type Scored, scoreAt, scoreBytes, scoredOf } from './scores.ts'
+import { type Ranks, Sequence } from './sequence.ts'
+import type { CollectionStore, Reader, Scanned } from './store.ts'
+
+export interface Bound<Value> {
+  readonly value: Value
+  readonly isExclusive: boolean
+}
+
+/** A bound of members; the words are the ends of the set. */
+export type MemberBound = Bound<Uint8Array> | 'start' | 'end'
+
+export interface AddOptions {
+  readonly only?: 'new' | 'existing' | undefined
+  /** The score of an existing member changes only in this direction. */
+  readonly direction?: 'up' | 'down' | undefined
+  /** The score is added to that of the member. */
+  readonly isIncrement?: boolean | undefined
+}
+
+export interface Added {
+  /** `skipped`: the options forbid the change. `invalid`: the sum of two infinities is not a number. */
+  readonly outcome: 'added' | 'changed' | 'same' | 'skipped' | 'invalid'
+  readonly score: number
+}
+
+const noOptions: AddOptions = {}
+
+export class SortedSet extends Sequence<Scored> {
+  constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined) {
+    super(store, key, entry, 'sortedSet')
+  }
+
+  scoreOf(member: Uint8Array): number | undefined {
+    return this.#scoreOf(member, this.id && this.members.keyOf(member))
+  }
+
+  rankOf(member: Uint8Array): number | undefined {
+    const score = this.scoreOf(member)
+    return score === undefined ? undefined : this.#rankOf(member, score)
+  }
+
+  insert({ member, score }: Scored): void {
+    this.add(member, score)
+  }
+
+  /** REQUIRES: the score is not NaN. */
+  add(member: Uint8Array, given: number, { only, direction, isIncrement }: AddOptions = noOptions): Added {
+    const key = this.id && this.members.keyOf(member)
+    const before = this.#scoreOf(member, key)
+    if (only === (before === undefined ? 'existing' : 'new')) return { outcome: 'skipped', score: given }
+    const score = isIncrement === true && before !== undefined ? before + given : given
+    if (Number.isNaN(score)) return { outcome: 'invalid', score }
+    if (before !== undefined && direction !== undefined && (direction === 'up' ? score <= before : score >= before))
+      return { outcome: 'skipped', score }
+    if (score === before) return { outcome: 'same', score }
+    this.grow(member)
+    const item = itemOf(score, member)
+    const { tree, store } = this
+    this.step(() => {
+      if (before !== undefined) tree.remove(this.#rankOf(member, before), 1)
+      tree.insert(tree.rankOf(new Position(item, 'both', false)), item)
+    })
+    if (key !== undefined) this.members.put(key, member, item.subarray(0, scoreBytes), this.flags)
+    else if (this.id !== undefined) this.#putAllMembers()
+    if (this.isCompact && before === undefined) {
+      const { sortedSetEntries, sortedSetValueBytes } = store.thresholds
+      this.isCompact = this.size <= sortedSetEntries && member.length <= sortedSetValueBytes
+    }
+    return { outcome: before === undefined ? 'added' : 'changed', score }
+  }
+
+  /** Returns whether the member existed. */
+  remove(member: Uint8Array): boolean {
+    const key = this.id && this.members.keyOf(member)
+    const score = this.#scoreOf(member, key)
+    if (score === undefined) return false
+    this.step(() => this.tree.remove(this.#rankOf(member, score), 1))
+    if (key !== undefined) this.store.delPart(key)
+    return true
+  }
+
+  ranksByScore(min: Bound<number>, max: Bound<number>): Ranks {
+    const rankAt = ({ value }: Bound<number>, isAfterEqual: boolean): number =>
+      this.tree.rankOf(new Position(itemOf(value, noBytes), 'score', isAfterEqual))
+    const start = rankAt(min, min.isExclusive)
+    return { start, end: Math.max(start, rankAt(max, !max.isExclusive)) }
+  }
+
+  /** The result has a meaning only if all members have the same score. */
+  ranksByMember(min: MemberBound, max: MemberBound): Ranks {
+    const rankAt = (bound: MemberBound, isMax: boolean): number => {
+      if (typeof bound === 'string') return bound === 'start' ? 0 : this.size
+      return this.tree.rankOf(new Position(itemOf(0, bound.value), 'member', bound.isExclusive !== isMax))
+    }
+    const start = rankAt(min, false)
+    return { start, end: Math.max(start, rankAt(max, true)) }
+  }
+
+  scan(cursor: number, count: number): Scanned<Scored> {
+    if (this.id === undefined)
+      return { elements: this.size === 0 ? [] : this.tree.read(0, this.size).map(scoredOf), cursor: 0 }
+    const scanned = this.members.scan(cursor, count)
+    return { elements: scanned.elements.map(scoredOfPair), cursor: scanned.cursor }
+  }
+
+  /** @see sample */
+  sample(count: number, isDistinct: boolean): Reader<Scored> {
+    return sample(this, count, isDistinct)
+  }
+
+  /** @see Sampled */
+  pick(where: number): Scored | undefined {
+    return this.at(Math.floor(where * this.size))
+  }
+
+  memberOf({ member }: Scored): Buffer {
+    return member
+  }
+
+  bytesOf({ member }: Scored): number {
+    return member.length + scoreBytes
+  }
+
+  protected elementOf(item: Buffer): Scored {
+    return scoredOf(item)
+  }
+
+  protected override removed(elements: readonly Scored[]): void {
+    if (this.id !== undefined) for (const { member } of elements) this.store.delPart(this.members.keyOf(member))
+  }
+
+  #scoreOf(member: Uint8Array, key: Buffer | undefined): number | undefined {
+    if (key !== undefined) {
+      const stored = this.members.get(key)
+      return stored && scoreAt(stored, 0)
+    }
+    const { content } = this
+    for (let at = 0, end = 0; at < content.length; at = end) {
+      end = endOf(content, at)
+      const start = startOf(content, at) + scoreBytes
+      let i = end - start === member.length ? member.length : -1
+      while (i > 0 && content[start + i - 1] === member[i - 1]) i--
+      if (i === 0) return scoreAt(content, start - scoreBytes)
+    }
+    return undefined
+  }
+
+  #rankOf(member: Uint8Array, score: number): number {
+    const rank = this.tree.rankOf(new Position(itemOf(score, member), 'both', true)) - 1
+    if (rank < 0) throw damaged(this.key, 'a member is missing in the order of the scores')
+    return rank
+  }
+
+  /** All pages of a tree that has just become large are in memory. */
+  #putAllMembers(): void {
+    for (let rank = 0; rank < this.size; ) {
+      for (const item of this.tree.read(rank, this.size)) {
+        const member = item.subarray(scoreBytes)
+        this.members.put(this.members.keyOf(member), member, item.subarray(0, scoreBytes), this.flags)
+        rank++
+      }
+    }
+  }
+}
+
+const scoredOfPair = ([member, score]: Pair): Scored => ({ member, score: scoreAt(score, 0) })

@@ -1,0 +1,42 @@
+// Finds and deletes orphans: parts whose head was overwritten, was deleted without being read, has expired or was never
+// written. An orphan stays one, because an id is never used again.
+import type { Entry } from '../base/source.ts'
+import { idOf } from './head.ts'
+import { allOwners, deleteAllParts, ownerOf } from './parts.ts'
+import type { CollectionStore } from './store.ts'
+
+export interface SweptStore extends Pick<CollectionStore, 'pageParts' | 'deleteParts' | 'delPart'> {
+  /** The entry of a key in the named space; 'unknown' if the caller cannot read that space. */
+  entryIn(spaceName: string, key: Buffer, wantsValue: boolean): Entry | undefined | 'unknown'
+}
+
+export interface Swept {
+  /** The position of the next step; undefined at the end of the pass. */
+  readonly next: Uint8Array | undefined
+  readonly owners: number
+  readonly orphans: number
+  /** When the first of the visited collections expires; Infinity if none does. */
+  readonly expiresAt: number
+}
+
+/**
+ * Visits up to `ownersMax` large collections. It reads before it deletes, so it may be repeated after a Fetch.
+ * REQUIRES: no collection is being built in several batches, and no write comes between the reads and the deletes.
+ */
+export function sweepStep(store: SweptStore, from: Uint8Array | undefined, ownersMax: number): Swept {
+  const range = { gte: from ?? allOwners.gte, lt: allOwners.lt }
+  const { entries, rest } = store.pageParts(range, { entriesMax: ownersMax, bytesMax: 256 * 2 ** 10 })
+  const orphans: Buffer[] = []
+  let expiresAt = Number.POSITIVE_INFINITY
+  for (const [key, value] of entries) {
+    const owner = ownerOf(key, value)
+    let entry = store.entryIn(owner.spaceName, owner.key, false)
+    if (entry !== 'unknown' && entry?.isTyped === true) entry = store.entryIn(owner.spaceName, owner.key, true)
+    if (entry === 'unknown') continue
+    if (entry?.isTyped === true && idOf(entry.value)?.equals(owner.id) === true)
+      expiresAt = Math.min(expiresAt, entry.expiresAt ?? expiresAt)
+    else orphans.push(owner.id)
+  }
+  for (const id of orphans) deleteAllParts(store, id)
+  return { next: rest?.gte, owners: entries.length, orphans: orphans.length, expiresAt }
+}

@@ -1,0 +1,128 @@
+// A CollectionStore in memory, whose reads can fail at random as if they needed the disk.
+import { contains, type Entry, Fetch, putFlags, rangeAfter, type Steps } from '../../../../lib/base/source.ts'
+import { type CollectionStore, defaultThresholds } from '../../../../lib/collections/store.ts'
+import { randomOf } from '../../../support/random.mjs'
+
+const textOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1')
+const cold = new Fetch(async () => {})
+
+export class MemoryStore implements CollectionStore {
+  readonly heads = new Map<string, Entry>()
+  readonly parts = new Map<string, Buffer>()
+  readonly random: () => number
+  spaceName = ''
+  thresholds = defaultThresholds
+  isSliceOver = false
+  /** The share of reads that throw a Fetch. */
+  coldShare = 0
+  counts = { reads: 0, writes: 0, ranges: 0, flushes: 0, growing: 0 }
+  #sorted: string[] | undefined
+
+  constructor(seed = 1) {
+    this.random = randomOf(seed)
+  }
+
+  spend(): void {}
+  forget(): void {}
+  checkCreatable(): void {}
+
+  randomBytes(count: number): Uint8Array {
+    return Uint8Array.from({ length: count }, () => this.random() * 256)
+  }
+
+  get(key: Uint8Array): Entry | undefined {
+    return this.heads.get(textOf(key))
+  }
+
+  putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void {
+    this.#written(flags)
+    this.heads.set(textOf(key), { value: Buffer.from(value), sequence: 1, expiresAt, isTyped: true })
+  }
+
+  delHead(key: Uint8Array): void {
+    this.heads.delete(textOf(key))
+  }
+
+  getPart(key: Uint8Array): Buffer | undefined {
+    this.#read()
+    return this.parts.get(textOf(key))
+  }
+
+  pageParts(...[range, { entriesMax }]: Parameters<CollectionStore['pageParts']>) {
+    this.#read()
+    this.#sorted ??= [...this.parts.keys()].sort()
+    const [from, to] = [textOf(range.gte as Uint8Array), textOf(range.lt as Uint8Array)]
+    let [low, high] = [0, this.#sorted.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((this.#sorted[middle] as string) < from) low = middle + 1
+      else high = middle
+    }
+    // A real page may end early.
+    const count = this.coldShare > 0 ? 1 + Math.floor(this.random() * entriesMax) : entriesMax
+    const entries = this.#sorted
+      .slice(low, low + count)
+      .filter((key) => key < to)
+      .map(
+        (key) =>
+          [Buffer.from(key, 'latin1'), range.values === false ? Buffer.alloc(0) : this.parts.get(key)] as [
+            Buffer,
+            Buffer
+          ]
+      )
+    return { entries, rest: entries.length < count ? undefined : rangeAfter(range, entries.at(-1)?.[0] as Buffer) }
+  }
+
+  putPart(key: Uint8Array, value: Uint8Array, flags: number): void {
+    this.#written(flags)
+    if (!this.parts.has(textOf(key))) this.#sorted = undefined
+    this.parts.set(textOf(key), Buffer.from(value))
+  }
+
+  delPart(key: Uint8Array): void {
+    this.parts.delete(textOf(key))
+    this.#sorted = undefined
+  }
+
+  deleteParts(...[range]: Parameters<CollectionStore['deleteParts']>): void {
+    this.counts.ranges++
+    for (const key of this.parts.keys()) if (contains(range, Buffer.from(key, 'latin1'))) this.parts.delete(key)
+    this.#sorted = undefined
+  }
+
+  *flush(): Steps<void> {
+    this.counts.flushes++
+    yield
+  }
+
+  #read(): void {
+    if (this.coldShare > 0 && this.random() < this.coldShare) throw cold
+    this.counts.reads++
+  }
+
+  #written(flags: number): void {
+    this.counts.writes++
+    if ((flags & putFlags.shrinking) === 0) this.counts.growing++
+  }
+}
+
+export function finish<Result>(steps: Steps<Result>): Result {
+  for (let step = steps.next(); ; step = steps.next()) if (step.done === true) return step.value
+}
+
+/** Repeats one step after each Fetch. */
+export function retried<Result>(step: () => Result): Result {
+  for (;;) {
+    try {
+      return step()
+    } catch (error) {
+      if (!(error instanceof Fetch)) throw error
+    }
+  }
+}
+
+export function all<Element>(reader: () => Steps<readonly Element[] | undefined>): Element[] {
+  const elements: Element[] = []
+  for (let some = finish(reader()); some !== undefined; some = finish(reader())) elements.push(...some)
+  return elements
+}
