@@ -107,7 +107,7 @@ export function differencesOf(
 }
 
 /** The items of an array reply with all their bytes; empty if the reply is not an array. */
-function itemsOf(reply: string): string[] {
+export function itemsOf(reply: string): string[] {
   const bytes = Buffer.from(reply, 'latin1')
   const items: string[] = []
   if (!reply.startsWith('*')) return items

@@ -9,21 +9,18 @@ import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { differences, differencesOf } from '../../server/commands/differences.ts'
 import { neverBusy, patient } from '../../server/scripts/support.ts'
 import { type Random, randomOf } from '../../server/support/random.ts'
+import { Round, type Shape, shapes } from '../../server/support/random-collections.ts'
 import { oneWrite, someRequests, transactionOf, watchOf } from '../../server/support/random-commands.ts'
 import { type RedisServer, startRedis } from '../../server/support/redis-server.ts'
 import { type Request, RespPeer, requestOf } from '../../server/support/resp-peer.ts'
 import { campaign, report, seedOf } from '../../support/campaign.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
+import { type Pair, Rounds } from './collection-rounds.ts'
 
 const seed = seedOf('differential')
 const commandsMin = campaign('differential', { short: 40_000, long: 5_000_000, instrumented: 10_000 })
+const collectionCommandsMin = campaign('differential collections', { short: 0, long: 1_000_000 })
 const batchMin = 400
-
-/** A connection to each of the two servers. */
-interface Pair {
-  readonly redis: RespPeer
-  readonly varve: RespPeer
-}
 
 const wordsOf = (request: Request): string[] => request.map((word) => word.toString('latin1'))
 
@@ -141,6 +138,31 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
         expect(await compare(pair, requests, new Map()), `seed ${seed}, after ${count} commands`).toEqual([])
       }
       for (const peer of [pair.redis, pair.varve]) peer[Symbol.dispose]()
+    })
+
+    test('answer random commands for collections alike, in RESP2 and RESP3', async () => {
+      const random = randomOf(seed)
+      const [pair, listeners] = [await connectBoth(), await connectBoth()]
+      await askBoth(listeners, [requestOf('PSUBSCRIBE', '*')])
+      const rounds = new Rounds(pair, listeners)
+      // Even the short form plays each shape. Afterwards, small shapes come more often, because they take less time.
+      const small = shapes.filter(({ sizes }) => Math.max(...sizes) < 100)
+      for (let i = 0; i < shapes.length || rounds.count < collectionCommandsMin; i++) {
+        const shape: Shape = shapes[i] ?? random.pick(random.below(2) === 0 ? small : shapes)
+        await askBoth(pair, [requestOf('HELLO', String(2 + (i % 2)))])
+        await rounds.play(new Round(random, shape), seed)
+      }
+      const named = async (category: string): Promise<string[]> =>
+        itemsOf((await pair.redis.ask([requestOf('ACL', 'CAT', category)]))[0] as string)
+      const blocking = await named('blocking')
+      for (const type of ['hash', 'list', 'set', 'sortedset']) {
+        const names = (await named(type)).filter((name) => !blocking.includes(name))
+        expect(names.length).toBeGreaterThan(15)
+        expect(names.filter((name) => !rounds.succeeded.has(name.toUpperCase()))).toEqual([])
+      }
+      report('differential collections', { commands: rounds.count })
+      await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '')])
+      for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
     })
 
     test('every difference in differences.ts still exists', async () => {

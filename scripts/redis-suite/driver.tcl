@@ -1,0 +1,211 @@
+# Runs one unit of Redis' tests against a server that is already running, with the helpers of those tests.
+#
+#   tclsh driver.tcl <port> <unit> <varve or redis> [<command that the server lacks> ...]
+#
+# The working directory holds Redis' folder `tests`. Each event is a line on the standard output: "@", its kind, and its
+# fields in hexadecimal. After the event `restart`, a line on the standard input says that the server is ready again.
+
+namespace eval suite {
+  variable lacking [lassign $::argv port unit server]
+  # The number of tests that are running; a test may contain others.
+  variable depth 0
+  # Why the running test was cut short: its outcome and the name of a command.
+  variable cut {}
+  variable outcome {}
+}
+
+proc suite::emit {kind args} {
+  puts "@$kind [lmap field $args {binary encode hex [encoding convertto utf-8 [string range $field 0 1999]]}]"
+  flush stdout
+}
+
+# Defines the helpers, without the main program at the end of their file.
+set argv [list --host 127.0.0.1 --port $suite::port --durable --tags -needs:repl]
+set file [open tests/test_helper.tcl]
+set text [read $file]
+close $file
+eval [string range $text 0 [string last "\nif \{\$::client\}" $text]]
+unset file text
+set ::test_server_fd {}
+
+proc send_data_packet {fd status data {elapsed 0}} {
+  if {$status in {ok err ignore}} { set suite::outcome [list $status $data] }
+}
+
+# Calls `body` with the variable `client`, a connection of its own.
+proc suite::connected {body} {
+  upvar 1 client client
+  set client [redis 127.0.0.1 $suite::port]
+  try { uplevel 1 $body } finally { $client close }
+}
+
+# The parameters and the keys. A server that is busy with a script tells neither.
+proc suite::state {} {
+  set state {}
+  catch {
+    connected {
+      $client select 9
+      set state [dict create config [$client config get *] keys [$client keys *]]
+    }
+  }
+  return $state
+}
+
+proc suite::restoreConfig {state} {
+  if {$state eq {}} return
+  connected {
+    set config [$client config get *]
+    dict for {name value} [dict get $state config] {
+      if {[dict get $config $name] ne $value} { catch {$client config set $name $value} }
+    }
+  }
+}
+
+proc suite::restart {} {
+  emit restart
+  gets stdin
+}
+
+# Gives the clients of the enclosing blocks new sockets, which are in no transaction and subscribed to nothing.
+proc suite::renewClients {} {
+  foreach server $::servers {
+    set client [dict get $server client]
+    regexp {\d+$} $client id
+    if {![info exists ::redis::fd($id)]} {
+      reconnect
+      continue
+    }
+    catch {close $::redis::fd($id)}
+    set ::redis::fd($id) {}
+    $client deferred 0
+    $client readraw 0
+    $client select 9
+  }
+}
+
+# Removes what a test that has ended early would have removed at its end: connections, scripts, parameters and keys.
+proc suite::recover {before lastId} {
+  set kept [lmap server $::servers {dict get $server client}]
+  foreach id [array names ::redis::fd] {
+    if {$id > $lastId && "::redis::redisHandle$id" ni $kept} { ::redis::redisHandle$id close }
+  }
+  catch {connected { foreach kind {script function} { catch {$client $kind kill} } }}
+  for {set tries 0} {[set now [state]] eq {} && $tries < 20} {incr tries} { after 100 }
+  if {$now eq {}} restart
+  restoreConfig $before
+  renewClients
+  if {$before eq {} || $now eq {}} return
+  foreach key [dict get $before keys] { set existed($key) 1 }
+  foreach key [dict get $now keys] { if {![info exists existed($key)]} { r del $key } }
+}
+
+rename test suite::test
+proc test {name code {pattern undefined} {tags {}}} {
+  if {[string match *get_child_pid* $code]} { return [suite::emit skipped $name "needs a child process of Redis"] }
+  suite::emit begin $name
+  incr suite::depth
+  set before [suite::state]
+  set lastId $::redis::id
+  set suite::cut {}
+  uplevel 1 [list suite::test $name $code $pattern $tags]
+  lassign $suite::outcome status text
+  if {$suite::cut ne {}} {
+    suite::emit [lindex $suite::cut 0] $name [lindex $suite::cut 1]
+  } else {
+    switch $status {
+      ok { suite::emit passed $name }
+      ignore { suite::emit skipped $name [string range $text [string length "$name: "] end] }
+      err { suite::emit failed $name [suite::messageOf $text] }
+    }
+  }
+  if {$status eq "err" || $suite::cut ne {}} { suite::recover $before $lastId }
+  set suite::cut {}
+  incr suite::depth -1
+  return
+}
+
+# The helpers give the test's name, then the message without its first ten characters, then the trace of an error.
+proc suite::messageOf {text} {
+  set lines [split $text \n]
+  set trace [lsearch -regexp $lines {^    (while executing|invoked from within)}]
+  if {$trace > 2} { return [string trim [join [lrange $lines $trace-1 $trace+1]]] }
+  regsub { ?\(context: .*} [join [lrange $lines 1 end]] {}
+}
+
+# Reports the tests of a block that is left out, and an error that ends a block.
+proc suite::block {command options code} {
+  set suite::outcome {}
+  set tests [list $::num_tests [expr {$::num_aborted + 1}]]
+  set failed [llength $::tests_failed]
+  uplevel 2 [list $command $options $code]
+  lassign $suite::outcome status text
+  if {$status eq "ignore" && $tests eq [list $::num_tests $::num_aborted] && ![string match "*: Tag: *" $text]} {
+    foreach {- name} [regexp -all -inline -line {^\s*test\s+(.*)$} $code] { emit skipped $name $text }
+  } elseif {[llength $::tests_failed] > $failed && ![regexp { in tests/\S+\.tcl$} [lindex $::tests_failed end 0]]} {
+    emit failed "(the rest of a block)" [lindex [lpop ::tests_failed] 1]
+  }
+}
+
+rename start_server suite::start_server
+proc start_server {options code} { suite::block suite::start_server $options $code }
+rename tags suite::tags
+proc tags {options code} { suite::block suite::tags $options $code }
+
+proc suite::cutShort {outcome command} {
+  if {$suite::cut eq {}} { set suite::cut [list $outcome $command] }
+  error "the server has no $command"
+}
+
+# The content of a key, in an order that does not depend on how it is stored.
+proc suite::contentOf {client key} {
+  switch [set type [$client type $key]] {
+    string { set content [$client get $key] }
+    list { set content [$client lrange $key 0 -1] }
+    set { set content [lsort [$client smembers $key]] }
+    hash { set content [lsort -stride 2 [$client hgetall $key]] }
+    zset { set content [$client zrange $key 0 -1 withscores] }
+    default { set content {} }
+  }
+  list $type $content [expr {[$client pexpiretime $key] > 0}]
+}
+
+# varve has no DEBUG. Where a subcommand has a counterpart outside of the server, this does it.
+proc suite::debug {client subcommand args} {
+  switch [string tolower $subcommand] {
+    log - quicklist-packed-threshold { return OK }
+    digest-value { return [lmap key $args {contentOf $client $key}] }
+    digest { return [lmap key [lsort [$client keys *]] {list $key [contentOf $client $key]}] }
+    reload - loadaof {
+      set before [state]
+      restart
+      restoreConfig $before
+      renewClients
+      return OK
+    }
+  }
+  cutShort skipped "DEBUG [string toupper $subcommand]"
+}
+
+# A test ends at its first command that the server lacks, instead of waiting for the effect. Between tests, an error
+# would end the whole block, so it is only reported.
+rename ::redis::__dispatch__ ::redis::dispatch
+proc ::redis::__dispatch__ {id method args} {
+  set name [string toupper $method]
+  set code [catch {
+    if {$name in $suite::lacking} { suite::cutShort lacking $name }
+    # These would make the server connect to an address that the test has made up.
+    if {$name in {REPLICAOF SLAVEOF}} { suite::cutShort skipped $name }
+    if {$name eq "DEBUG" && $suite::server eq "varve"} {
+      suite::debug ::redis::redisHandle$id {*}$args
+    } else {
+      ::redis::dispatch $id $method {*}$args
+    }
+  } reply]
+  if {$code != 1 || $suite::depth > 0} { return -code $code $reply }
+  if {$suite::cut eq {}} { suite::emit failed "(between tests) $method [lrange $args 0 1]" $reply }
+  set suite::cut {}
+}
+
+set ::curfile tests/unit/$suite::unit.tcl
+source $::curfile
+suite::emit end

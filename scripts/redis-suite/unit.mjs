@@ -1,0 +1,88 @@
+// Runs one unit of Redis' tests, with a server and a directory of its own.
+import { spawn } from 'node:child_process'
+import { cpSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { steadyPorts } from '../support/ports.mjs'
+import { inRoot } from '../support/project.mjs'
+import { TestedServer } from './server.mjs'
+
+/**
+ * @typedef {object} Result
+ * @property {string} name
+ * @property {'passed' | 'failed' | 'lacking' | 'skipped'} outcome `lacking`: it failed at a command that the server lacks.
+ * @property {string} [detail] The error, the command, or the reason for the skip.
+ */
+
+/**
+ * @param {string} unit
+ * @param {{ checkout: string, kind: 'varve' | 'redis', lacking: string[], timeoutMs: number }} options
+ * @returns {Promise<Result[]>}
+ */
+export async function runUnit(unit, { checkout, kind, lacking, timeoutMs }) {
+  const directory = mkdtempSync(join(tmpdir(), 'varve-redis-suite-'))
+  const [port] = await steadyPorts(1)
+  const server = new TestedServer(kind, port, directory)
+  let driver
+  const cleanUp = () => {
+    killGroup(driver)
+    server.kill()
+    rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
+  }
+  process.once('exit', cleanUp)
+  try {
+    // Tests write below their own folder.
+    cpSync(join(checkout, 'tests'), join(directory, 'tests'), { recursive: true })
+    await server.start()
+    const unknown = []
+    for (const name of lacking) if (/^\*1\r\n[$*]-1$/.test(await server.ask('COMMAND', 'INFO', name))) unknown.push(name)
+    const args = [inRoot('scripts', 'redis-suite', 'driver.tcl'), String(port), unit, kind, ...unknown]
+    driver = spawn('tclsh', args, { cwd: directory, detached: true })
+    return await follow(driver, server, timeoutMs)
+  } finally {
+    process.off('exit', cleanUp)
+    await server.stop()
+    cleanUp()
+  }
+}
+
+/** Tests start processes of their own, which belong to the driver's group. */
+function killGroup(driver) {
+  try {
+    if (driver !== undefined) process.kill(-driver.pid, 'SIGKILL')
+  } catch (error) {
+    if (error.code !== 'ESRCH') throw error
+  }
+}
+
+/** Collects the driver's events. A test that hangs is ended by killing the server, which the driver then has restarted. */
+async function follow(driver, server, timeoutMs) {
+  const results = []
+  let [errors, running, isLate] = ['', '', false]
+  driver.stderr.on('data', (bytes) => {
+    errors += bytes
+  })
+  const watchdog = setInterval(() => {
+    if (isLate) killGroup(driver)
+    isLate = true
+    server.kill()
+  }, timeoutMs)
+  try {
+    for await (const line of createInterface({ input: driver.stdout })) {
+      if (!line.startsWith('@')) continue
+      const [event, ...fields] = line.slice(1).split(' ')
+      const [name, detail] = fields.map((field) => Buffer.from(field, 'hex').toString())
+      if (event === 'end') return results
+      if (event === 'begin') running = name
+      else if (event === 'restart') await server.start().then(() => driver.stdin.write('\n'))
+      else if (isLate) results.push({ name, outcome: 'failed', detail: `no result after ${timeoutMs / 1000} s` })
+      else results.push({ name, outcome: event, detail })
+      isLate = false
+      watchdog.refresh()
+    }
+  } finally {
+    clearInterval(watchdog)
+  }
+  return [...results, { name: '(the rest of the unit)', outcome: 'failed', detail: `after "${running}": ${errors}` }]
+}
