@@ -35,6 +35,13 @@ export function combine({ operation, operands, aggregate }: Combination): Reader
   return filtered(first, others, undefined, (_, score, found) => (found === undefined ? score : undefined))
 }
 
+/** The size of the result, but at most `limit` unless that is 0. */
+export function* countOf(combination: Combination, limit = 0): Steps<number> {
+  let count = 0
+  yield* drain(combine(combination), () => ++count !== limit)
+  return count
+}
+
 /** Adds the result to an empty collection. @see Collection.fill */
 export function* combineInto(target: MemberSet | SortedSet, combination: Combination): Steps<void> {
   const { operation, operands, aggregate } = combination

@@ -73,7 +73,7 @@ export function* repeat(store: CollectionStore, step: () => boolean): Steps<void
 /** Visits the items in order. @see repeat */
 export function each<Item>(
   store: CollectionStore,
-  items: readonly Item[],
+  items: ArrayLike<Item>,
   visit: (item: Item, index: number) => unknown
 ): Steps<void> {
   let index = 0

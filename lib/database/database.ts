@@ -111,6 +111,11 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     this.parts.spaces.parked.unguard()
   }
 
+  /** @internal */
+  randomBytes(count: number): Uint8Array {
+    return this.parts.environment.random(count)
+  }
+
   /** The entries for synchronous reads. @internal */
   source(options: SourceOptions): StoredSource {
     return new StoredSource(this.parts, options)

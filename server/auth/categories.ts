@@ -17,6 +17,10 @@ export function roleFor({ flags }: CommandDescription): Role {
 const groupCategories: Readonly<Record<Group, Category | undefined>> = {
   generic: 'keyspace',
   string: 'string',
+  hash: 'hash',
+  list: 'list',
+  set: 'set',
+  'sorted-set': 'sortedset',
   connection: 'connection',
   transactions: 'transaction',
   scripting: 'scripting',

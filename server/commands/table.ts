@@ -9,6 +9,7 @@ import { auth, quit, reset } from './connection/authentication.ts'
 import { client } from './connection/client.ts'
 import { hello } from './connection/hello.ts'
 import { echo, ping } from './connection/ping.ts'
+import { hashCommands } from './hashes/hash.ts'
 import { changes } from './keys/changes.ts'
 import { copy, move, select, swapdb } from './keys/databases.ts'
 import { del, flushall, flushdb, unlink } from './keys/delete.ts'
@@ -24,6 +25,8 @@ import { delrange, range } from './keys/range.ts'
 import { rename, renamenx } from './keys/rename.ts'
 import { scan } from './keys/scan.ts'
 import { expiretime, pexpiretime, pttl, ttl } from './keys/ttl.ts'
+import { listEnds } from './lists/ends.ts'
+import { listPositions } from './lists/positions.ts'
 import {
   psubscribe,
   publish,
@@ -49,6 +52,12 @@ import { debug, lolwut, moduleCommand, role, time } from './server/node.ts'
 import { shutdown } from './server/shutdown.ts'
 import { status } from './server/status.ts'
 import { varveOnce, varveSession } from './sessions/session.ts'
+import { setAlgebra } from './sets/algebra.ts'
+import { setMembers } from './sets/members.ts'
+import { sortedSetAlgebra } from './sorted-sets/algebra.ts'
+import { sortedSetMembers } from './sorted-sets/members.ts'
+import { sortedSetPops } from './sorted-sets/pops.ts'
+import { sortedSetRanges } from './sorted-sets/ranges.ts'
 import { cas } from './strings/cas.ts'
 import { get, mget } from './strings/get.ts'
 import { getdel, getex, getset } from './strings/get-change.ts'
@@ -64,6 +73,9 @@ import { discard, exec, multi, unwatch, watch } from './transactions/transaction
 const strings = [get, mget, set, setnx, setex, psetex, mset, msetnx, getset, getdel, getex]
 const numbers = [incr, decr, incrby, decrby, incrbyfloat]
 const slices = [strlen, getrange, substr, append, setrange, lcs]
+const lists = [...listEnds, ...listPositions]
+const sets = [...setMembers, ...setAlgebra]
+const sortedSets = [...sortedSetMembers, ...sortedSetPops, ...sortedSetRanges, ...sortedSetAlgebra]
 const generic = [del, unlink, exists, touch, type, rename, renamenx, scan, keys, randomkey, dbsize, flushdb, flushall]
 const transfers = [copy, move, swapdb, dump, restore, migrate]
 const expiry = [expire, pexpire, expireat, pexpireat, persist, ttl, pttl, expiretime, pexpiretime]
@@ -80,6 +92,10 @@ const all: readonly Command[] = [
   ...strings,
   ...numbers,
   ...slices,
+  ...hashCommands,
+  ...lists,
+  ...sets,
+  ...sortedSets,
   ...generic,
   ...transfers,
   ...expiry,

@@ -5,16 +5,26 @@
 // after a few slices of work, and the request is then run as a *long* one (long-run.ts). Work is counted in units of
 // about a microsecond, so the choice does not depend on the speed of the machine.
 import { Fetch, type Page, type PageLimits, type PageRange } from '../../lib/base/source.ts'
+import type { CollectionStore } from '../../lib/collections/store.ts'
 import type { Workspace } from '../../lib/write/workspace.ts'
 import { canAccessKey, canAccessRange, grantedPart, NotGranted, needs } from '../auth/access.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { Request } from '../commands/base/command.ts'
-import type { ArrayReply, Keyspace, Outcome, Steps } from '../commands/base/keyspace.ts'
+import {
+  type ArrayReply,
+  isSteps,
+  type Keyspace,
+  type Outcome,
+  Refusal,
+  type Steps,
+  wrongType
+} from '../commands/base/keyspace.ts'
 import type { Invocation } from '../lua/host.ts'
-import { headOf } from '../protocol/pieces.ts'
+import { headOf, type Shape } from '../protocol/pieces.ts'
 import { arrayReply, type Reply, sizeOf } from '../protocol/reply.ts'
 import type { Executed, ObservedKeyspace } from '../services/observers.ts'
 import { type Entry, type Key, type Range, StoreError } from '../store/store.ts'
+import { CommandCollections } from './collections.ts'
 
 /** `snapshot` and `streaming` attempts only read. A `locked` one holds the write lock. */
 export type Mode = 'short' | 'snapshot' | 'streaming' | 'locked'
@@ -48,7 +58,25 @@ export interface Runner {
 export function execute(db: DatabaseView, request: Request): Outcome {
   for (const observer of db.caller.server.observers.executing) observer.executing(request, db)
   const { run, inScript = run } = request.command
-  return ((db.isInScript ? inScript : run) as NonNullable<typeof run>)(db, request.args)
+  try {
+    const outcome = ((db.isInScript ? inScript : run) as NonNullable<typeof run>)(db, request.args)
+    return isSteps(outcome) ? answering(outcome) : outcome
+  } catch (error) {
+    return replyOf(error)
+  }
+}
+
+function* answering(steps: Steps<Reply>): Steps<Reply> {
+  try {
+    return yield* steps
+  } catch (error) {
+    return replyOf(error)
+  }
+}
+
+function replyOf(error: unknown): Reply {
+  if (error instanceof Refusal) return error.reply
+  throw error
 }
 
 /** Runs a command, and again after each Fetch. A short attempt does not go on then; it ends with the Fetch. */
@@ -148,12 +176,20 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   /** What the command runs in; undefined for a request by itself. */
   readonly within: 'transaction' | 'script' | 'session' | undefined
   database: number
+  version: 2 | 3
+  #collections: CollectionStore | undefined
 
   constructor(execution: Execution, database: number, within: DatabaseView['within']) {
     this.execution = execution
     this.caller = execution.runner.caller
     this.database = database
     this.within = within
+    this.version = this.caller.link.version
+  }
+
+  get collections(): CollectionStore {
+    this.#collections ??= new CommandCollections(this)
+    return this.#collections
   }
 
   get workspace(): Workspace {
@@ -177,7 +213,15 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   read(key: Key, wantsValue = true): Entry | undefined {
-    const entry = this.get(key, wantsValue)
+    return stringOf(this.readAny(key, wantsValue), wantsValue)
+  }
+
+  get(key: Key, wantsValue = true): Entry | undefined {
+    return stringOf(this.getAny(key, wantsValue), wantsValue)
+  }
+
+  readAny(key: Key, wantsValue = true): Entry | undefined {
+    const entry = this.getAny(key, wantsValue)
     if (entry !== undefined) this.execution.hits++
     else {
       this.execution.misses++
@@ -186,7 +230,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     return entry
   }
 
-  get(key: Key, wantsValue = true): Entry | undefined {
+  getAny(key: Key, wantsValue = true): Entry | undefined {
     if (!canAccessKey(this.caller.access, key, needs.any)) throw new NotGranted()
     const entry = this.workspace.get(this.database, key, wantsValue)
     this.execution.units += 1 + (entry === undefined || !wantsValue ? 0 : entry.value.length >>> 10)
@@ -203,20 +247,28 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   put(key: Key, value: Uint8Array, expiresAt?: number, event = 'set'): void {
-    this.#write(canAccessKey(this.caller.access, key, needs.write), key.length + value.length)
-    for (const observer of this.caller.server.observers.putting) observer.putting(key, this)
-    this.workspace.put(this.database, key, value, expiresAt)
+    this.putSilently(key, value, expiresAt, 0)
     this.notify(event, key)
+  }
+
+  putSilently(key: Key, value: Uint8Array, expiresAt: number | undefined, flags: number): void {
+    this.countWrite(canAccessKey(this.caller.access, key, needs.write), key.length + value.length)
+    for (const observer of this.caller.server.observers.putting) observer.putting(key, this)
+    this.workspace.put(this.database, key, value, expiresAt, flags)
   }
 
   del(key: Key, event = 'del'): void {
-    this.#write(canAccessKey(this.caller.access, key, needs.write), key.length)
-    this.workspace.del(this.database, key)
+    this.delSilently(key)
     this.notify(event, key)
   }
 
+  delSilently(key: Key): void {
+    this.countWrite(canAccessKey(this.caller.access, key, needs.write), key.length)
+    this.workspace.del(this.database, key)
+  }
+
   deleteRange(range: Range): void {
-    this.#write(
+    this.countWrite(
       canAccessRange(this.caller.access, range, needs.write),
       (range.gte?.length ?? 0) + (range.lt?.length ?? 0)
     )
@@ -224,7 +276,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   swap(database: number): void {
-    this.#write(canAccessRange(this.caller.access, {}, needs.write), 0)
+    this.countWrite(canAccessRange(this.caller.access, {}, needs.write), 0)
     this.workspace.swap(this.database, database)
   }
 
@@ -253,16 +305,17 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     })
   }
 
-  array(count: number): ArrayReply {
+  array(count: number, asked: Shape = 'array'): ArrayReply {
     const { execution } = this
+    const shape = this.version === 2 ? 'array' : asked
     if (execution.mode === 'streaming') {
-      execution.pieces.push(headOf(count))
+      execution.pieces.push(headOf(count, shape))
       const end = (): Reply => ({ kind: 'many', replies: execution.pieces.splice(0) })
       return { add: (item) => void execution.pieces.push(item), end }
     }
     const mayStream = this.within === undefined && execution.mode === 'snapshot' && execution.runner.canStream
     const bytesMax = this.within === 'transaction' ? transactionBytesMax(this.caller) : heldBytesMax
-    const items: Reply[] = []
+    const items: Reply[] = shape === 'array' ? [] : [headOf(count, shape)]
     let bytes = 0
     const add = (item: Reply): void => {
       if (mayStream && bytes > streamedBytesMin) throw needsStreaming
@@ -271,7 +324,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       items.push(item)
       bytes += sizeOf([item])
     }
-    return { add, end: () => arrayReply(items) }
+    return { add, end: () => (shape === 'array' ? arrayReply(items) : { kind: 'many', replies: items }) }
   }
 
   *flush(): Steps<void> {
@@ -293,11 +346,17 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     return this.execution.runner.runScript(this, invocation, isReadOnly)
   }
 
-  #write(isGranted: boolean, bytes: number): void {
+  /** Has to precede each write to the workspace. */
+  countWrite(isGranted: boolean, bytes: number): void {
     const { execution } = this
     if (!isGranted) throw new NotGranted()
     if (execution.mode === 'snapshot') throw needsLock
     execution.units += 1 + (bytes >>> 10)
     execution.bytes += bytes + effectBytes
   }
+}
+
+function stringOf(entry: Entry | undefined, wantsValue: boolean): Entry | undefined {
+  if (wantsValue && entry?.isTyped === true) throw new Refusal(wrongType)
+  return entry
 }

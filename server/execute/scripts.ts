@@ -111,6 +111,7 @@ class Calls implements ScriptOrigin {
       // The script may start again, and its refusal must count once.
       if (isRefusal(reply))
         this.db.afterWrite(() => recordDenial(caller, reply.denial, 'lua'), reply.denial.object.length)
+      this.db.version = request.version
       return reply ?? execute(this.db, admitted)
     }
     const command = commandOf(name, args, caller)

@@ -6,30 +6,6 @@ export const int64Of = (value: number): bigint => (Math.abs(value) < 2 ** 63 ? B
 export const uint64Of = (value: number): bigint =>
   value >= 2 ** 64 ? 0n : BigInt.asUintN(64, value > 0 ? BigInt(Math.trunc(value)) : int64Of(value))
 
-/** `printf('%.*g', precision, value)` */
-export function numberText(value: number, precision: number): string {
-  const size = Math.abs(value)
-  if (Number.isSafeInteger(value) && value !== 0 && size < (precision === 17 ? 1e17 : precision === 14 ? 1e14 : 10)) {
-    // V8 is several times faster for integers of 31 bits.
-    const high = Math.trunc(value / 1e9)
-    return size < 1e9 || size > 1e15
-      ? String(value)
-      : (high | 0) + String((size - Math.abs(high) * 1e9) | 0).padStart(9, '0')
-  }
-  const sign = (size > 0 ? value < 0 : floatBytes(value, 8) >= '\x80') ? '-' : ''
-  if (!Number.isFinite(value)) return sign + (Number.isNaN(value) ? 'nan' : 'inf')
-  // JavaScript rounds a tie up, and C to the even digit.
-  const longer = size.toExponential(precision)
-  const isTie = /[02468]\.?5e/.test(longer) && /^0*e/.test(size.toExponential(100).slice(precision + 2))
-  const [mantissa = '', power] = (isTie ? longer.replace('5e', 'e') : size.toExponential(precision - 1)).split('e')
-  const exponent = Number(power)
-  const isFixed = exponent >= -4 && exponent < precision
-  const digits = '0'.repeat(isFixed ? Math.max(0, -exponent) : 0) + mantissa.replace('.', '')
-  const point = isFixed ? Math.max(0, exponent) + 1 : 1
-  const text = `${sign}${digits.slice(0, point)}.${digits.slice(point)}`.replace(/\.?0*$/, '')
-  return isFixed ? text : `${text}e${exponent < 0 ? '-' : '+'}${String(Math.abs(exponent)).padStart(2, '0')}`
-}
-
 export function integerBytes(value: number, size: number): string {
   const whole = size <= 4 && Math.abs(value) < 2 ** 53 ? undefined : uint64Of(value)
   let bytes = ''

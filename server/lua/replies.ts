@@ -1,8 +1,10 @@
 // Redis's conversions between replies and Lua values.
+
+import { numberText } from '../protocol/number-text.ts'
 import { type ErrorCode, integerReply, missing, ok, type Reply, sizeOf, valueReply } from '../protocol/reply.ts'
 import { encodeResp } from '../protocol/resp-encoder.ts'
 import type { Version } from './host.ts'
-import { int64Of, numberText } from './numbers.ts'
+import { int64Of } from './numbers.ts'
 import { isTable, places, type Reference, type Stack, types, type Value } from './stack.ts'
 
 const depthMax = 1_000

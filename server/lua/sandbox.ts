@@ -7,8 +7,8 @@
 //   static data | C stack | heap up to heapBytes | one byte for each card | scratch | the committed image
 import { readFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
+import { numberText } from '../protocol/number-text.ts'
 import { Exhausted } from './host.ts'
-import { numberText } from './numbers.ts'
 
 /** TypeScript has these types only in its library for browsers. */
 declare const WebAssembly: {

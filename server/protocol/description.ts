@@ -102,6 +102,10 @@ export type Flag =
 export type Group =
   | 'generic'
   | 'string'
+  | 'hash'
+  | 'list'
+  | 'set'
+  | 'sorted-set'
   | 'connection'
   | 'server'
   | 'transactions'

@@ -63,4 +63,10 @@ export function* consume<T>(items: readonly T[]): Generator<T, void> {
   }
 }
 
-export const headOf = (items: number): Reply => ({ kind: 'encoded', bytes: Buffer.from(`*${items}\r\n`), count: 0 })
+/** The items of a map are its keys and values in turn. RESP2 has only arrays. */
+export type Shape = 'array' | 'set' | 'map'
+
+export function headOf(items: number, shape: Shape = 'array'): Reply {
+  const head = shape === 'map' ? `%${items / 2}` : `${shape === 'set' ? '~' : '*'}${items}`
+  return { kind: 'encoded', bytes: Buffer.from(`${head}\r\n`), count: 0 }
+}

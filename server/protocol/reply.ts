@@ -106,6 +106,7 @@ export const valueOrMissing = (value: Uint8Array | undefined): Reply =>
   value === undefined ? missing : valueReply(value)
 export const linesReply = (lines: readonly string[]): Reply => ({ kind: 'lines', lines })
 export const integerReply = (value: number | bigint): Reply => ({ kind: 'integer', value })
+export const doubleReply = (value: number): Reply => ({ kind: 'double', value })
 export const mapReply = (fields: Readonly<Record<string, Reply>>): Reply => ({
   kind: 'map',
   pairs: Object.entries(fields).map(([name, value]) => [textValue(name), value])

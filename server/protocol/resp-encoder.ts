@@ -1,6 +1,7 @@
 // Encodes replies as RESP2 or RESP3. Types that RESP2 lacks are represented by others: maps as flat arrays, texts as
 // bulk strings, booleans as integers.
 import type { BulkStrings } from './bulk-strings.ts'
+import { numberText } from './number-text.ts'
 import { type ErrorCode, type Reply, textValue } from './reply.ts'
 
 const carriageReturn = 0x0d
@@ -101,8 +102,11 @@ function writeBoolean(value: boolean, version: 2 | 3): void {
 }
 
 function writeDouble(value: number, version: 2 | 3): void {
-  if (version === 3) writeText(`,${value}\r\n`)
-  else writeBulk(Buffer.from(String(value)))
+  const text = value === 0 && 1 / value > 0 ? '0' : numberText(value, 17)
+  if (version === 3) writeText(',')
+  else writeNumber(0x24, text.length)
+  writeText(text)
+  writeEnd()
 }
 
 function writeInteger(value: number | bigint): void {

@@ -1,4 +1,5 @@
 // Activity: the parts of a server that observe or delay the requests of all its clients.
+import { defaultThresholds, type Thresholds } from '../../lib/collections/store.ts'
 import type { DatabaseSummary, Store } from '../store/store.ts'
 import type { Deliveries } from '../topology/deliveries.ts'
 import { KeyUsage } from './key-usage.ts'
@@ -19,6 +20,8 @@ export class Activity {
   readonly notifications: Notifications
   /** Whether CLIENT REPLY OFF is accepted. */
   allowsReplyOff = true
+  /** They decide what OBJECT ENCODING reports. */
+  thresholds: Thresholds = defaultThresholds
   readonly #store: Store
   #summaries: readonly DatabaseSummary[] = []
 

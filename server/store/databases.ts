@@ -76,6 +76,23 @@ export class Databases {
     return this.#engine.path
   }
 
+  get allowsCollections(): boolean {
+    return this.#engine.allowsCollections
+  }
+
+  prepareCollections(): Promise<void> {
+    return this.#engine.prepareCollections()
+  }
+
+  nameOf(database: number): string {
+    const slot = this.slotOf(database)
+    return slot === 0 ? '' : spaceNameOf(slot)
+  }
+
+  randomBytes(count: number): Uint8Array {
+    return this.#engine.randomBytes(count)
+  }
+
   flush(): Promise<void> {
     return this.#engine.flush()
   }
@@ -188,9 +205,9 @@ export function addWrite(batch: Batch, space: number | undefined, write: Write):
 
 async function summaryOf(space: KeySpace, estimate: number): Promise<Omit<DatabaseSummary, 'database'>> {
   const limit = estimate <= countedKeysMax ? countedKeysMax + 1 : sampledKeys
-  const sample = await space.keys({ limit }).all()
+  const sample = await space.keys({ limit, collections: true }).all()
   const isWhole = sample.length < limit
-  if (!isWhole) sample.push(...(await space.keys({ limit: sampledKeys, reverse: true }).all()))
+  if (!isWhole) sample.push(...(await space.keys({ limit: sampledKeys, reverse: true, collections: true }).all()))
   const ttls = (await Promise.all(sample.map((key) => space.ttl(key)))).filter(Number.isFinite) as number[]
   const meanTtlMs = Math.round(ttls.reduce((sum, ttl) => sum + ttl, 0) / Math.max(ttls.length, 1))
   if (isWhole) return { keys: sample.length, expiring: ttls.length, meanTtlMs }

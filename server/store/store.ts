@@ -205,6 +205,19 @@ export interface BasicStore {
   close(): Promise<void>
 }
 
+/** @see Databases @internal */
+export interface StoredDatabases {
+  readonly directory: string
+  /** Whether the directory has the format for collections. `prepareCollections` gives it that format. */
+  readonly allowsCollections: boolean
+  prepareCollections(): Promise<void>
+  /** The name of a database's key space in the library. */
+  nameOf(database: number): string
+  randomBytes(count: number): Uint8Array
+  summaries(): Promise<DatabaseSummary[]>
+  flush(): Promise<void>
+}
+
 /** @see LibraryWrites @internal */
 export interface Library {
   readonly changes: Changes
@@ -214,7 +227,7 @@ export interface Library {
 
 /** @internal */
 export interface Store extends BasicStore {
-  readonly databases: { readonly directory: string; summaries(): Promise<DatabaseSummary[]>; flush(): Promise<void> }
+  readonly databases: StoredDatabases
   readonly changes: Changes
   readonly changeLog: ChangeLog
   readonly watches: Watches

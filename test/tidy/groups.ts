@@ -14,7 +14,12 @@ const server = (folders: string): string[] => folders.split(' ').map((folder) =>
 const commands = (folders: string): string[] => server(folders.replace(/\S+/g, 'commands/$&'))
 
 /** What every definition of a command may use. */
-const forCommands = ['lib', 'lib/base', ...server('protocol store auth topology services commands/base')]
+const forCommands = [
+  'lib',
+  'lib/base',
+  'lib/collections',
+  ...server('protocol store auth topology services commands/base')
+]
 
 /** For each folder, the other folders that its files may import. */
 const layers: Readonly<Record<string, readonly string[]>> = {
@@ -111,14 +116,19 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/auth': ['lib/base', ...server('net protocol store')],
   'server/client': ['lib/base', 'lib/write', ...server('net protocol store')],
   'server/lua': server('protocol store'),
-  'server/services': ['lib', 'lib/base', 'lib/write', ...server('auth protocol store topology')],
+  'server/services': ['lib', 'lib/base', 'lib/collections', 'lib/write', ...server('auth protocol store topology')],
   'server/commands/base': [
     'lib',
     'lib/base',
+    'lib/collections',
     'lib/write',
     ...server('auth backup lua protocol services store topology')
   ],
   'server/commands/strings': forCommands,
+  'server/commands/hashes': forCommands,
+  'server/commands/lists': forCommands,
+  'server/commands/sets': forCommands,
+  'server/commands/sorted-sets': forCommands,
   'server/commands/keys': [...forCommands, 'server/net'],
   'server/commands/sessions': forCommands,
   'server/commands/pubsub': forCommands,
@@ -130,7 +140,9 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   // The tables of all commands.
   'server/commands': [
     ...forCommands,
-    ...commands('strings keys sessions pubsub cluster transactions scripting server connection')
+    ...commands(
+      'strings hashes lists sets sorted-sets keys sessions pubsub cluster transactions scripting server connection'
+    )
   ],
   'server/execute': [...forCommands, 'lib/write', ...server('lua commands commands/sessions commands/connection')],
   'server/connection': server('net protocol store services commands commands/base execute'),

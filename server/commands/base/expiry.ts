@@ -1,8 +1,10 @@
 // Expiry times in the arguments of SET, GETEX, EXPIRE and similar commands, with the checks and error texts of Redis.
 
+import { putFlags } from '../../../lib/base/source.ts'
+import { deletePartsAt } from '../../../lib/collections/any.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
-import type { Key } from '../../store/store.ts'
+import type { Entry, Key } from '../../store/store.ts'
 import type { Keyspace } from './keyspace.ts'
 import { isInt64, smallNumberOf, wholeNumberOf } from './number.ts'
 
@@ -79,10 +81,16 @@ export const noExpiryOptions = (): ExpiryOptions => ({ word: undefined, argument
 export const expiryOfOptions = ({ word, argument }: ExpiryOptions, command: string): Expiry | Reply | undefined =>
   word === undefined || argument === undefined ? undefined : expiryOf(word, argument, command)
 
-/** Gives an entry an expiry time, or deletes it if that has passed. */
-export function expireAt(db: Keyspace, key: Key, value: Uint8Array, atMs: number): void {
-  if (atMs <= db.nowMs) db.del(key)
-  else db.put(key, value, atMs, 'expire')
+/** Changes the expiry time of an entry of any type, or deletes it if that time has passed. */
+export function expireAt(db: Keyspace, key: Key, { value, isTyped }: Entry, atMs: number | undefined): void {
+  const event = atMs === undefined ? 'persist' : 'expire'
+  if (atMs !== undefined && atMs <= db.nowMs) {
+    if (isTyped === true) deletePartsAt(db.collections, key)
+    db.del(key)
+  } else if (isTyped === true) {
+    db.collections.putHead(key, value, atMs, putFlags.typed)
+    db.notify(event, key)
+  } else db.put(key, value, atMs, event)
 }
 
 /** Stores a value with a new expiry time, with the notifications of SET. */

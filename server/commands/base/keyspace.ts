@@ -3,9 +3,11 @@
 //
 // A command that may take long is a generator. It yields whenever `isSliceOver`, and the helpers below do that for it.
 import { Fetch, type Page, type PageLimits, type PageRange, type Pair, type Steps } from '../../../lib/base/source.ts'
+import type { CollectionStore } from '../../../lib/collections/store.ts'
 import type { Workspace } from '../../../lib/write/workspace.ts'
 import type { Invocation } from '../../lua/host.ts'
-import type { Reply } from '../../protocol/reply.ts'
+import type { Shape } from '../../protocol/pieces.ts'
+import { errorReply, type Reply } from '../../protocol/reply.ts'
 import type { Entry, Key, Range } from '../../store/store.ts'
 import type { Caller } from './caller.ts'
 
@@ -14,6 +16,17 @@ export type { Steps }
 export type Outcome = Reply | Steps<Reply>
 
 export const isSteps = (outcome: Outcome): outcome is Steps<Reply> => !('kind' in outcome)
+
+/** A command that throws this gets its reply. It must not have written anything. */
+export class Refusal {
+  readonly reply: Reply
+
+  constructor(reply: Reply) {
+    this.reply = reply
+  }
+}
+
+export const wrongType = errorReply('Operation against a key holding the wrong kind of value', 'WRONGTYPE')
 
 export interface Keyspace {
   readonly caller: Caller
@@ -24,10 +37,17 @@ export interface Keyspace {
   readonly nowMs: number
   /** About a millisecond of work is done since the last yield. */
   readonly isSliceOver: boolean
-  /** The entry of a key that the client asks for. It counts as a hit or a miss. */
+  /** The version of RESP in which the client or script gets the reply. */
+  readonly version: 2 | 3
+  /** The store of collections in this database. It checks grants, but sends no notifications. */
+  readonly collections: CollectionStore
+  /** The entry of a key that the client asks for. It counts as a hit or a miss. With a value, it has to be a string. */
   read(key: Key, wantsValue?: boolean): Entry | undefined
-  /** The entry of a key that the command is going to write. */
+  /** The entry of a key that the command is going to write. With a value, it has to be a string. */
   get(key: Key, wantsValue?: boolean): Entry | undefined
+  /** `read` and `get` for any type. The value of a collection is its head. */
+  readAny(key: Key, wantsValue?: boolean): Entry | undefined
+  getAny(key: Key, wantsValue?: boolean): Entry | undefined
   /** The entries that the user may read. */
   page(range: PageRange, limits: PageLimits): Page
   /** `event` is the name of the keyspace notification; `set` and `del` by default. */
@@ -43,7 +63,7 @@ export interface Keyspace {
   /** Delays an effect until the command has succeeded and its writes are stored. */
   afterWrite(call: () => void, bytes?: number): void
   /** Begins an array as the reply. A long one is sent in pieces while the command runs. */
-  array(count: number): ArrayReply
+  array(count: number, shape?: Shape): ArrayReply
   /**
    * Stores the writes so far, so that a large result need not fit into one batch. No other write comes between the
    * batches. In a transaction or script it does nothing. The command cannot run again afterwards, so it has to read

@@ -1,7 +1,9 @@
 // SELECT, SWAPDB, MOVE and COPY: the commands that name one of the numbered databases, as in Redis.
 
+import { collectionOf, copyTo } from '../../../lib/collections/any.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply } from '../../protocol/reply.ts'
+import { putMovedEntry } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { databaseOf, noSuchDatabase } from '../base/database.ts'
 import { syntaxError } from '../base/expiry.ts'
@@ -62,10 +64,10 @@ export const move: Command = {
     const database = databaseOf(argument(args, 1))
     if (typeof database !== 'number') return database
     if (database === db.database) return sameObject
-    const entry = db.get(key)
+    const entry = db.getAny(key)
     if (entry === undefined || db.in(database).get(key, false) !== undefined) return integerReply(0)
     db.del(key, 'move_from')
-    db.in(database).put(key, entry.value, entry.expiresAt, 'move_to')
+    putMovedEntry(db.in(database), key, entry, 'move_to')
     return integerReply(1)
   }
 }
@@ -79,15 +81,21 @@ export const copy: Command = {
   group: 'generic',
   summary: 'Copies a value with its expiry time to another key.',
   usage: 'key newkey [DB db] [REPLACE]',
-  run: (db, args) => {
+  *run(db, args) {
     const options = copyOptionsOf(args)
     if ('kind' in options) return options
     const [from, to] = [argument(args, 0), argument(args, 1)]
     const target = db.in(options.database ?? db.database)
     if (target === db && from.equals(to)) return sameObject
-    const entry = db.read(from)
+    const entry = db.readAny(from)
     if (entry === undefined || (!options.replaces && target.get(to, false) !== undefined)) return integerReply(0)
-    target.put(to, entry.value, entry.expiresAt, 'copy_to')
+    const collection = collectionOf(db.collections, from, entry)
+    // The head of a packed collection is all of it.
+    if (collection?.id === undefined) putMovedEntry(target, to, entry, 'copy_to')
+    else {
+      yield* copyTo(collection, target.collections, to)
+      target.notify('copy_to', to)
+    }
     return integerReply(1)
   }
 }

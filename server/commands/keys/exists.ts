@@ -1,7 +1,8 @@
 // EXISTS and TOUCH key … return how many of the keys exist, TYPE key returns the type of a key, as in Redis.
 import type { Flag } from '../../protocol/description.ts'
 import { allKeys, argument, oneKey } from '../../protocol/description.ts'
-import { integerReply, type Reply } from '../../protocol/reply.ts'
+import { integerReply } from '../../protocol/reply.ts'
+import { typeNameOf } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { eachKey } from '../base/keyspace.ts'
 
@@ -30,9 +31,6 @@ export const exists = countCommand('EXISTS', 'How many of these keys there are; 
 ])
 export const touch = countCommand('TOUCH', 'As EXISTS, and resets the idle time of the keys.', [])
 
-const string: Reply = { kind: 'simple', text: 'string' }
-const none: Reply = { kind: 'simple', text: 'none' }
-
 export const type: Command = {
   name: 'TYPE',
   arity: 2,
@@ -40,7 +38,10 @@ export const type: Command = {
   keyFlags: ['RO'],
   keys: oneKey,
   group: 'generic',
-  summary: 'The type of a key: string, or none where there is no such key.',
+  summary: 'The type of a key: string, hash, list, set or zset, or none where there is no such key.',
   usage: 'key',
-  run: (db, args) => (db.read(argument(args, 0), false) === undefined ? none : string)
+  run: (db, args) => {
+    const key = argument(args, 0)
+    return { kind: 'simple', text: typeNameOf(db, key, db.read(key, false)) }
+  }
 }

@@ -61,16 +61,16 @@ function conditionsOf(args: Arguments): ReadonlySet<Condition> | Reply {
 
 /** As in Redis, GT and LT treat an entry without an expiry time as one that expires last. */
 function expireIf(db: Keyspace, key: Buffer, at: number, conditions: ReadonlySet<Condition>): Reply {
-  const entry = db.get(key)
+  const entry = db.getAny(key)
   if (entry === undefined) return integerReply(0)
-  const { value, expiresAt } = entry
+  const { expiresAt } = entry
   const isRefused =
     (conditions.has('NX') && expiresAt !== undefined) ||
     (conditions.has('XX') && expiresAt === undefined) ||
     (conditions.has('GT') && (expiresAt === undefined || at <= expiresAt)) ||
     (conditions.has('LT') && expiresAt !== undefined && at >= expiresAt)
   if (isRefused) return integerReply(0)
-  expireAt(db, key, value, at)
+  expireAt(db, key, entry, at)
   return integerReply(1)
 }
 
@@ -113,9 +113,9 @@ export const persist: Command = {
   summary: 'Removes the expiry time of a key.',
   usage: 'key',
   run: (db, args) => {
-    const entry = db.get(argument(args, 0))
+    const entry = db.getAny(argument(args, 0))
     if (entry?.expiresAt === undefined) return integerReply(0)
-    db.put(argument(args, 0), entry.value, undefined, 'persist')
+    expireAt(db, argument(args, 0), entry, undefined)
     return integerReply(1)
   }
 }

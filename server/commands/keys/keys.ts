@@ -7,7 +7,8 @@ import { errorReply, integerReply, type Reply, valueOrMissing } from '../../prot
 import type { Command } from '../base/command.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { eachPage } from '../base/keyspace.ts'
-import { isAll, rangeOfPrefix, someKeys } from './scan.ts'
+import { isAll } from '../base/scan-options.ts'
+import { rangeOfPrefix, someKeys } from './scan.ts'
 
 /** The limit for replies that are collected in memory before they are sent, in bytes. */
 export const gatheredBytesMax = 64 * 2 ** 20
@@ -22,10 +23,14 @@ export const keys: Command = {
   *run(db, args) {
     const glob = isAll(argument(args, 0)) ? undefined : globOf(argument(args, 0))
     const found = new BulkStrings()
-    const isWhole = yield* eachPage(db, { ...rangeOfPrefix(glob?.prefix ?? none), values: false }, (entries) => {
-      for (const [key] of entries) if (glob === undefined || glob.matches(key)) found.add(key)
-      return found.bytes <= gatheredBytesMax
-    })
+    const isWhole = yield* eachPage(
+      db,
+      { ...rangeOfPrefix(glob?.prefix ?? none), values: false, collections: true },
+      (entries) => {
+        for (const [key] of entries) if (glob === undefined || glob.matches(key)) found.add(key)
+        return found.bytes <= gatheredBytesMax
+      }
+    )
     if (!isWhole) return errorReply('there are too many such keys for one reply, use SCAN', 'TOO_LARGE')
     return { kind: 'bulk-strings', values: found }
   }
@@ -42,7 +47,7 @@ export const dbsize: Command = {
   summary: 'Counts the keys of the database.',
   *run(db) {
     let count = 0
-    yield* eachPage(db, { values: false }, ({ length }) => (count += length))
+    yield* eachPage(db, { values: false, collections: true }, ({ length }) => (count += length))
     return integerReply(count)
   }
 }

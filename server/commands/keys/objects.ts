@@ -1,12 +1,15 @@
 // MEMORY USAGE key [SAMPLES n] and OBJECT ENCODING | REFCOUNT | IDLETIME | FREQ key: properties of one entry in the
 // terms of Redis.
 
+import { collectionOf } from '../../../lib/collections/any.ts'
 import { argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, missing, ok, type Reply, textValue } from '../../protocol/reply.ts'
-import { embeddedBytesMax, type KeyUsage } from '../../services/key-usage.ts'
+import { embeddedBytesMax } from '../../services/key-usage.ts'
+import type { Entry } from '../../store/store.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { notANumber, syntaxError } from '../base/expiry.ts'
+import type { Keyspace } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 
 const keyAfterWord = { first: 2, last: 2, step: 1 } as const
@@ -22,12 +25,16 @@ const usage: Command = {
   group: 'server',
   usage: '<key> [SAMPLES <count>]',
   summary: 'Returns the approximate size of an entry in bytes.',
-  run: (db, args) => {
+  *run(db, args) {
     if (args.length !== 1 && !(args.length === 3 && wordOf(argument(args, 1)) === 'SAMPLES')) return syntaxError
     if (args.length === 3 && wholeNumberOf(argument(args, 2)) === undefined) return notANumber
     const key = argument(args, 0)
-    const entry = db.get(key)
-    return entry === undefined ? missing : integerReply(key.length + entry.value.length + entryOverheadBytes)
+    const entry = db.getAny(key)
+    if (entry === undefined) return missing
+    const collection = collectionOf(db.collections, key, entry)
+    const partBytes =
+      collection?.id === undefined ? 0 : (yield* collection.estimateBytes()) + collection.size * entryOverheadBytes
+    return integerReply(key.length + entry.value.length + entryOverheadBytes + partBytes)
   }
 }
 
@@ -43,11 +50,7 @@ const purge: Command = {
 export const memory = container({ name: 'MEMORY', group: 'server', summary: 'The sizes of entries.' }, [usage, purge])
 
 /** A subcommand that replies with a property of the key's entry, or with nil if the key is missing. */
-const object = (
-  word: string,
-  summary: string,
-  reply: (value: Buffer, key: Buffer, usage: KeyUsage) => Reply
-): Command => ({
+const object = (word: string, summary: string, reply: (entry: Entry, key: Buffer, db: Keyspace) => Reply): Command => ({
   name: `OBJECT ${word}`,
   arity: 3,
   flags: ['read', 'no_touch'],
@@ -57,16 +60,27 @@ const object = (
   usage: '<key>',
   summary,
   run: (db, args) => {
-    const entry = db.read(argument(args, 0))
-    return entry === undefined ? missing : reply(entry.value, argument(args, 0), db.caller.server.activity.usage)
+    const entry = db.readAny(argument(args, 0))
+    return entry === undefined ? missing : reply(entry, argument(args, 0), db)
   }
 })
 
 /** The encoding that Redis would report. Tools use it to tell numbers from texts. */
-function encodingOf(value: Uint8Array): string {
-  if (wholeNumberOf(value) !== undefined) return 'int'
-  return value.length <= embeddedBytesMax ? 'embstr' : 'raw'
+function encodingOf(entry: Entry, key: Buffer, db: Keyspace): string {
+  const collection = collectionOf(db.collections, key, entry)
+  if (collection !== undefined) return encodings[collection.type][Number(collection.isCompact)] as string
+  if (db.caller.server.activity.usage.isEdited(key, entry.value)) return 'raw'
+  if (wholeNumberOf(entry.value) !== undefined) return 'int'
+  return entry.value.length <= embeddedBytesMax ? 'embstr' : 'raw'
 }
+
+/** For each type, the usual encoding and the compact one. */
+const encodings = {
+  hash: ['hashtable', 'listpack'],
+  list: ['quicklist', 'quicklist'],
+  set: ['hashtable', 'intset'],
+  sortedSet: ['skiplist', 'listpack']
+} as const
 
 const untracked = errorReply(
   'An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between ' +
@@ -74,12 +88,12 @@ const untracked = errorReply(
 )
 
 export const objectCommand = container({ name: 'OBJECT', group: 'generic', summary: 'Describes an entry.' }, [
-  object('ENCODING', 'How Redis would keep the value: int, embstr or raw.', (value, key, usage) =>
-    textValue(usage.isEdited(key, value) ? 'raw' : encodingOf(value))
+  object('ENCODING', 'How Redis would keep the value, such as int, listpack or skiplist.', (...found) =>
+    textValue(encodingOf(...found))
   ),
   object('REFCOUNT', 'Always 1.', () => integerReply(1)),
-  object('IDLETIME', 'A lower bound of the seconds since the last access on this server.', (_, key, usage) =>
-    integerReply(usage.idleSeconds(key))
+  object('IDLETIME', 'A lower bound of the seconds since the last access on this server.', (_, key, db) =>
+    integerReply(db.caller.server.activity.usage.idleSeconds(key))
   ),
   object('FREQ', 'Refused: reads are not counted.', () => untracked)
 ])

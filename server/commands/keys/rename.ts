@@ -3,6 +3,7 @@
 
 import { argument } from '../../protocol/description.ts'
 import { errorReply, integerReply, ok } from '../../protocol/reply.ts'
+import { putMovedEntry } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 
 const bothKeys = { first: 1, last: 2, step: 1 } as const
@@ -20,12 +21,12 @@ function renameCommand(name: string, summary: string, onlyToFree: boolean): Comm
     usage: 'key newkey',
     run: (db, args) => {
       const [from, to] = [argument(args, 0), argument(args, 1)]
-      const entry = db.get(from)
+      const entry = db.getAny(from)
       if (entry === undefined) return noSuchKey
       if (onlyToFree && db.get(to, false) !== undefined) return integerReply(0)
       if (!from.equals(to)) {
         db.del(from, 'rename_from')
-        db.put(to, entry.value, entry.expiresAt, 'rename_to')
+        putMovedEntry(db, to, entry, 'rename_to')
       }
       return onlyToFree ? integerReply(1) : ok
     }

@@ -1,6 +1,7 @@
 // CONFIG: varve's parameters under their names in Redis. Parameters without an effect are left out, except for a few
 // that tools read to learn that a feature is off.
 
+import type { Thresholds } from '../../../lib/collections/store.ts'
 import { type Arguments, argument } from '../../protocol/description.ts'
 import { globMatches } from '../../protocol/glob.ts'
 import { errorReply, ok, type Reply, textValue } from '../../protocol/reply.ts'
@@ -60,6 +61,18 @@ const scriptTime = (name: 'timeoutMs' | 'busyAfterMs'): Parameter => ({
   }
 })
 
+/** Under its name in Redis 7, and under the former one. */
+function threshold(name: string, field: keyof Thresholds): [string, Parameter][] {
+  const assign = ({ activity }: ServerView, value: number): void => {
+    activity.thresholds = { ...activity.thresholds, [field]: value }
+  }
+  const parameter: Parameter = {
+    get: ({ activity }) => activity.thresholds[field],
+    set: { min: 0, max: Number.MAX_SAFE_INTEGER, assign }
+  }
+  return [name, name.replace('listpack', 'ziplist')].map((each) => [each, parameter])
+}
+
 const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
   ['appendonly', fixed('yes')],
   ['bind', { get: ({ host }) => host }],
@@ -69,6 +82,8 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
   ['cluster-enabled', fixed('no')],
   ['daemonize', fixed('no')],
   ['databases', fixed(databaseIndexes.length)],
+  ...threshold('hash-max-listpack-entries', 'hashEntries'),
+  ...threshold('hash-max-listpack-value', 'hashValueBytes'),
   ['latency-monitor-threshold', fixed(0)],
   ['lua-time-limit', scriptTime('busyAfterMs')],
   [
@@ -86,6 +101,7 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
   ['proto-max-bulk-len', { get: ({ limits }) => limits.bulkBytesMax }],
   ['save', fixed('')],
   ['script-timeout', scriptTime('timeoutMs')],
+  ...threshold('set-max-intset-entries', 'setEntries'),
   [
     'slowlog-log-slower-than',
     {
@@ -126,7 +142,9 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
     }
   ],
   ['unixsocket', { get: ({ socket }) => socket?.path ?? '' }],
-  ['unixsocketperm', { get: ({ socket }) => (socket?.mode ?? 0).toString(8) }]
+  ['unixsocketperm', { get: ({ socket }) => (socket?.mode ?? 0).toString(8) }],
+  ...threshold('zset-max-listpack-entries', 'sortedSetEntries'),
+  ...threshold('zset-max-listpack-value', 'sortedSetValueBytes')
 ])
 
 const forAdmins = { flags: ['admin', 'dangerous'], group: 'server' } as const

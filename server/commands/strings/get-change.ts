@@ -57,7 +57,7 @@ export const getex: Command = {
     const entry = db.read(key)
     if (entry === undefined) return missing
     if (expiry !== undefined && 'kind' in expiry) return expiry
-    if (expiry !== undefined) expireAt(db, key, entry.value, timeOf(expiry, db.nowMs))
+    if (expiry !== undefined) expireAt(db, key, entry, timeOf(expiry, db.nowMs))
     else if (options.hasKeyword && entry.expiresAt !== undefined) db.put(key, entry.value, undefined, 'persist')
     return valueReply(entry.value)
   }

@@ -25,7 +25,10 @@ export const mget: Command = {
   usage: 'key [key ...]',
   *run(db, keys) {
     const values = db.array(keys.length)
-    yield* eachKey(db, keys, (key) => values.add(valueOrMissing(db.read(key)?.value)))
+    yield* eachKey(db, keys, (key) => {
+      const entry = db.readAny(key)
+      values.add(valueOrMissing(entry?.isTyped === true ? undefined : entry?.value))
+    })
     return values.end()
   }
 }

@@ -3,7 +3,7 @@
 import { argument, oneKey } from '../../protocol/description.ts'
 import { errorReply, valueReply } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
-import { longDoubleOf, sumOf, textOf } from './long-double.ts'
+import { longDoubleOf, sumOf, textOf } from '../base/long-double.ts'
 
 const notAFloat = errorReply('value is not a valid float')
 const endless = errorReply('increment would produce NaN or Infinity')

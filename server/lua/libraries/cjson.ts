@@ -1,6 +1,6 @@
 // The library `cjson` (Lua CJSON 2.1). JavaScript's JSON cannot serve here: strings are bytes, and scripts depend on
 // the order of keys and on the format of numbers.
-import { numberText } from '../numbers.ts'
+import { numberText } from '../../protocol/number-text.ts'
 import { isTable, type Library, type LibraryFunction, type Reference, type Stack, type Value } from '../stack.ts'
 import { depthMax, JsonParser } from './json-parser.ts'
 

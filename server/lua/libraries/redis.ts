@@ -1,8 +1,9 @@
 // The library `redis`, through which a script reaches the server.
+
+import { numberText } from '../../protocol/number-text.ts'
 import { ok } from '../../protocol/reply.ts'
 import { sha1Of } from '../cache.ts'
 import type { Host, Version } from '../host.ts'
-import { numberText } from '../numbers.ts'
 import { pushReply, withoutLineEnd } from '../replies.ts'
 import { type Library, places, type Stack, types } from '../stack.ts'
 

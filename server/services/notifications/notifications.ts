@@ -23,13 +23,19 @@ export interface KeyEvent {
 
 /** The classes that `A` stands for. */
 const allClasses = 'g$lshzxetd'
-const stringEvents = ['set', 'setrange', 'append', 'incrby', 'incrbyfloat']
-const classes: ReadonlyMap<string, string> = new Map([
-  ...stringEvents.map((name) => [name, '$'] as const),
-  ['expired', 'x'],
-  ['keymiss', 'm'],
-  ['new', 'n']
-])
+const eventsByClass: Readonly<Record<string, string>> = {
+  $: 'set setrange append incrby incrbyfloat',
+  l: 'lpush rpush lpop rpop linsert lset lrem ltrim',
+  s: 'sadd srem spop sinterstore sunionstore sdiffstore',
+  h: 'hset hdel hincrby hincrbyfloat',
+  z: 'zadd zincr zrem zpopmin zpopmax zremrangebyrank zremrangebyscore zremrangebylex zrangestore zinterstore zunionstore zdiffstore',
+  x: 'expired',
+  m: 'keymiss',
+  n: 'new'
+}
+const classes: ReadonlyMap<string, string> = new Map(
+  Object.entries(eventsByClass).flatMap(([flag, names]) => names.split(' ').map((name) => [name, flag] as const))
+)
 const classOf = (name: string): string => classes.get(name) ?? 'g'
 
 export const isNotificationSetting = (text: string): boolean => /^[Ag$lshzxeKEtmdn]*$/.test(text)

@@ -1,6 +1,6 @@
 // Tests decimal numbers with Redis's precision. differential.test.ts compares random numbers with Redis itself.
 import { expect, test } from 'vitest'
-import { longDoubleOf, sumOf, textOf } from '../../../server/commands/strings/long-double.ts'
+import { longDoubleOf, sumOf, textOf } from '../../../server/commands/base/long-double.ts'
 
 function add(a: string, b: string): string | undefined {
   const [first, second] = [longDoubleOf(Buffer.from(a)), longDoubleOf(Buffer.from(b))]

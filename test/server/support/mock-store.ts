@@ -1,4 +1,5 @@
 // MockStore: the parts that the stores in memory share. They have no log of changes and no engine.
+import { randomBytes } from 'node:crypto'
 import type { Spans } from '../../../lib/base/spans.ts'
 import type { ChangeLog } from '../../../server/store/change-log.ts'
 import { Changes } from '../../../server/store/changes.ts'
@@ -23,7 +24,15 @@ export abstract class MockStore implements Store {
   readonly changes = new Changes()
   readonly watches = new Watches()
   readonly writeObservers = new Set<WriteObserver>()
-  readonly databases = { directory: '', summaries: async () => [], flush: async () => {} }
+  readonly databases = {
+    directory: '',
+    allowsCollections: true,
+    prepareCollections: async () => {},
+    nameOf: String,
+    randomBytes,
+    summaries: async () => [],
+    flush: async () => {}
+  }
   readonly #records = new Map<string, unknown>()
 
   readonly records: SystemRecords = {

@@ -1,0 +1,145 @@
+// What the commands of hashes, lists, sets and sorted sets share: opening a collection, changing it and notifying.
+import { type AnyCollection, classes, deletePartsAt, putMoved, saveOver } from '../../../lib/collections/any.ts'
+import type { Collection } from '../../../lib/collections/collection.ts'
+import { type CollectionType, typeOf } from '../../../lib/collections/head.ts'
+import { each } from '../../../lib/collections/store.ts'
+import { type Flag, type Group, oneKey } from '../../protocol/description.ts'
+import { integerReply, type Reply } from '../../protocol/reply.ts'
+import type { Entry, Key } from '../../store/store.ts'
+import { refuse } from './arguments.ts'
+import type { Command } from './command.ts'
+import { eachKey, type Keyspace, type Outcome, type Steps, wrongType } from './keyspace.ts'
+
+type Of<Type extends CollectionType> = InstanceType<(typeof classes)[Type]>
+
+export interface Opener<Kind> {
+  /** For a command that reads. It counts as a hit or a miss. */
+  read(db: Keyspace, key: Key): Kind
+  /** For a command that writes. */
+  get(db: Keyspace, key: Key): Kind
+  /** An empty collection, for `store`. */
+  create(db: Keyspace, key: Key): Kind
+}
+
+export function openerOf<Type extends CollectionType>(type: Type): Opener<Of<Type>> {
+  const Kind = classes[type]
+  const open = (db: Keyspace, key: Key, entry: Entry | undefined): Of<Type> =>
+    entry === undefined || typeOf(entry) === type
+      ? (new Kind(db.collections, key, entry) as Of<Type>)
+      : refuse(wrongType)
+  return {
+    read: (db, key) => open(db, key, db.readAny(key)),
+    get: (db, key) => open(db, key, db.getAny(key)),
+    create: (db, key) => open(db, key, undefined)
+  }
+}
+
+/** The name of a key's type in Redis. The entry was read without its value, which may be a long string. */
+export function typeNameOf(db: Keyspace, key: Key, entry: Entry | undefined): string {
+  if (entry === undefined) return 'none'
+  const type = typeOf(entry.isTyped === true ? (db.getAny(key) as Entry) : entry)
+  return type === 'sortedSet' ? 'zset' : type
+}
+
+/** Stores an entry of any type under another key, in place of what that holds. The caller deletes the old key. */
+export function putMovedEntry(db: Keyspace, key: Key, entry: Entry, event: string): void {
+  deletePartsAt(db.collections, key)
+  if (entry.isTyped !== true) db.put(key, entry.value, entry.expiresAt, event)
+  else {
+    putMoved(db.collections, key, entry)
+    db.notify(event, key)
+  }
+}
+
+type Basics = Pick<Command, 'flags' | 'keyFlags' | 'keys' | 'group'>
+
+/** The common members of commands with one key. `use` are its key flags. */
+export function basicsOf(group: Group): Record<'reads' | 'adds' | 'removes', (use: string, speed?: 'fast') => Basics> {
+  const of = (flags: readonly Flag[]) => (use: string, speed?: 'fast') => ({
+    flags: speed === undefined ? flags : [...flags, speed],
+    keyFlags: [use],
+    keys: oneKey,
+    group
+  })
+  return { reads: of(['read']), adds: of(['write']), removes: of(['write', 'allow_oom']) }
+}
+
+/** Saves the changes of a few steps, if there are any, and notifies of them. */
+export function save(db: Keyspace, collection: Collection<unknown>, event: string): void {
+  if (!collection.isChanged) return
+  collection.save()
+  notify(db, collection, event)
+}
+
+export function* saveInSlices(db: Keyspace, collection: Collection<unknown>, event: string): Steps<void> {
+  if (!collection.isChanged) return
+  yield* collection.saveInSlices()
+  notify(db, collection, event)
+}
+
+/** Deletes a collection of which a command removes all elements. */
+export function deleteAll(db: Keyspace, collection: Collection<unknown>, event: string): void {
+  collection.delete()
+  db.notify(event, collection.key)
+  db.notify('del', collection.key)
+}
+
+function notify(db: Keyspace, { key, size }: Collection<unknown>, event: string): void {
+  db.notify(event, key)
+  if (size === 0) db.notify('del', key)
+}
+
+/** Up to this number of steps a command is no generator, which is faster. After a Fetch it runs again as a whole. */
+const fewStepsMax = 4
+
+/** Makes `count` steps, saves, and replies with what `reply` makes of the number of steps that returned true. */
+export function change(
+  db: Keyspace,
+  collection: Collection<unknown>,
+  { count, event, reply = integerReply }: { count: number; event: string; reply?: (counted: number) => Reply },
+  step: (index: number) => boolean
+): Outcome {
+  let counted = 0
+  if (count <= fewStepsMax) {
+    for (let i = 0; i < count; i++) if (step(i)) counted++
+    save(db, collection, event)
+    return reply(counted)
+  }
+  return (function* () {
+    yield* each(db.collections, { length: count }, (_, i) => step(i) && counted++)
+    yield* saveInSlices(db, collection, event)
+    return reply(counted)
+  })()
+}
+
+/** Saves the result of a STORE command in place of what its key holds, and replies with its size. */
+export function* store(db: Keyspace, result: Collection<unknown>, event: string): Steps<Reply> {
+  const existed = yield* saveOver(result)
+  if (result.size > 0 || existed) db.notify(result.size > 0 ? event : 'del', result.key)
+  return integerReply(result.size)
+}
+
+/** Opens the collections of many keys. */
+export function* openAll<Kind extends AnyCollection>(
+  db: Keyspace,
+  keys: readonly Buffer[],
+  open: (db: Keyspace, key: Buffer) => Kind
+): Steps<Kind[]> {
+  const all: Kind[] = []
+  yield* eachKey(db, keys, (key) => all.push(open(db, key)))
+  return all
+}
+
+/** The first collection that is not empty. The keys after it may have any type. */
+export function* firstFilled<Kind extends AnyCollection>(
+  db: Keyspace,
+  keys: readonly Buffer[],
+  { get }: Opener<Kind>
+): Steps<Kind | undefined> {
+  let found: Kind | undefined
+  yield* eachKey(db, keys, (key) => {
+    const collection = found ?? get(db, key)
+    if (collection.size > 0) found = collection
+  })
+  return found
+}

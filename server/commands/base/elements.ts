@@ -1,0 +1,149 @@
+// Replies with the elements of collections. Long ones are sent in pieces.
+import type { Collection } from '../../../lib/collections/collection.ts'
+import type { Sampled } from '../../../lib/collections/random.ts'
+import { sample } from '../../../lib/collections/random.ts'
+import { drain, each, fetched, type Reader, repeat } from '../../../lib/collections/store.ts'
+import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import type { Shape } from '../../protocol/pieces.ts'
+import { arrayReply, missing, type Reply, sizeOf, textValue, valueReply } from '../../protocol/reply.ts'
+import { refuse, signedAt } from './arguments.ts'
+import type { Opener } from './collections.ts'
+import { syntaxError } from './expiry.ts'
+import type { ArrayReply, Keyspace, Steps } from './keyspace.ts'
+import { wholeNumberOf } from './number.ts'
+import { cursorOf, invalidCursor, scanOptionsOf } from './scan-options.ts'
+
+/** How elements appear in a reply. */
+export interface Form<Element> {
+  readonly shape: Shape
+  /** The number of items for each element. */
+  readonly width: number
+  add(array: Pick<ArrayReply, 'add'>, element: Element): void
+}
+
+export const singles = <Element>(replyOf: (element: Element) => Reply, shape: Shape = 'array'): Form<Element> => ({
+  shape,
+  width: 1,
+  add: (array, element) => array.add(replyOf(element))
+})
+
+export const values: Form<Buffer> = singles(valueReply)
+
+type Two<Element> = (element: Element) => readonly [Reply, Reply]
+
+export const flatPairs = <Element>(two: Two<Element>, shape: Shape = 'array'): Form<Element> => ({
+  shape,
+  width: 2,
+  add: (array, element) => {
+    for (const item of two(element)) array.add(item)
+  }
+})
+
+/** In RESP3 each pair is an array. */
+export const pairs = <Element>({ version }: Keyspace, two: Two<Element>): Form<Element> =>
+  version === 2 ? flatPairs(two) : singles((element) => arrayReply(two(element)))
+
+/** REQUIRES: the reader has `count` elements. */
+export function* replyWith<Element>(
+  db: Keyspace,
+  form: Form<Element>,
+  count: number,
+  reader: Reader<Element>
+): Steps<Reply> {
+  const array = db.array(count * form.width, form.shape)
+  yield* drain(reader, (element) => form.add(array, element))
+  return array.end()
+}
+
+/** So much of a reply is kept while its length is not known. */
+const keptBytesMax = 2 ** 20
+
+/**
+ * For a reply whose length is known only at its end. `produce` visits the elements. If they are too many to keep, it is
+ * called a second time, and has to visit as many.
+ */
+export function* replyWithAll<Element>(
+  db: Keyspace,
+  form: Form<Element>,
+  produce: (visit: (element: Element) => void) => Steps<void>
+): Steps<Reply> {
+  const kept: Reply[] = []
+  let [count, bytes] = [0, 0]
+  const add = (item: Reply): void => {
+    kept.push(item)
+    bytes += sizeOf([item])
+  }
+  yield* produce((element) => {
+    count++
+    if (bytes <= keptBytesMax) form.add({ add }, element)
+  })
+  const array = db.array(count * form.width, form.shape)
+  if (kept.length === count * form.width) for (const item of kept) array.add(item)
+  else yield* produce((element) => form.add(array, element))
+  return array.end()
+}
+
+/** One item for each argument after the key. */
+export function* replyForEach(db: Keyspace, args: Arguments, replyOf: (member: Buffer) => Reply): Steps<Reply> {
+  const array = db.array(args.length - 1)
+  yield* each(db.collections, args.slice(1), (member) => array.add(replyOf(member)))
+  return array.end()
+}
+
+/** HRANDFIELD, SRANDMEMBER and ZRANDMEMBER. With the option `word`, the reply has pairs. */
+export function* randomReply<Element>(
+  db: Keyspace,
+  args: Arguments,
+  opener: Opener<Sampled<Element>>,
+  option?: { readonly word: string; readonly two: Two<Element> }
+): Steps<Reply> {
+  const hasOption = args.length === 3 && wordOf(argument(args, 2)) === option?.word
+  if (args.length > 2 && option === undefined) return syntaxError
+  const asked = args.length === 1 ? 1 : signedAt(args, 1)
+  if (args.length > 2 && !hasOption) return syntaxError
+  const twice = hasOption ? 2n * (wholeNumberOf(argument(args, 1)) as bigint) : 0n
+  if (twice >= 2n ** 63n || twice <= -(2n ** 63n)) refuse('value is out of range')
+  const from = opener.read(db, argument(args, 0))
+  const memberReply = (element: Element): Reply => valueReply(from.memberOf(element))
+  const count = asked < 0 && from.size > 0 ? -asked : Math.min(Math.abs(asked), from.size)
+  const reader = sample(from, count, asked > 0)
+  if (args.length > 1)
+    return yield* replyWith(db, hasOption && option ? pairs(db, option.two) : singles(memberReply), count, reader)
+  let reply = missing
+  yield* drain(reader, (element) => {
+    reply = memberReply(element)
+  })
+  return reply
+}
+
+const scannedAtOnce = 256
+/** A scan ends early once it has examined this much. */
+const scannedBytesMax = 2 ** 20
+
+/** HSCAN, SSCAN and ZSCAN. */
+export function* scanReply<Element>(
+  db: Keyspace,
+  args: Arguments,
+  opener: Opener<Collection<Element> & Pick<Sampled<Element>, 'memberOf'>>,
+  form: Form<Element>
+): Steps<Reply> {
+  let cursor = Math.abs(Number(cursorOf(argument(args, 1)) ?? refuse(invalidCursor)))
+  const from = yield* fetched(db.collections, () => opener.read(db, argument(args, 0)))
+  if (from.size === 0) return arrayReply([textValue('0'), arrayReply([])])
+  const options = scanOptionsOf(args, 2, false)
+  if ('kind' in options) return options
+  const items: Reply[] = []
+  const array = { add: (item: Reply): void => void items.push(item) }
+  let [left, bytes] = [options.count, 0]
+  yield* repeat(db.collections, () => {
+    const scanned = from.scan(cursor, Math.min(left, scannedAtOnce))
+    for (const element of scanned.elements) {
+      bytes += from.bytesOf(element)
+      if (options.glob?.matches(from.memberOf(element)) !== false) form.add(array, element)
+    }
+    left -= Math.max(1, scanned.elements.length)
+    cursor = scanned.cursor
+    return cursor !== 0 && left > 0 && bytes < scannedBytesMax
+  })
+  return arrayReply([textValue(String(cursor)), arrayReply(items)])
+}

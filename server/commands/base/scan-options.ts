@@ -1,0 +1,53 @@
+// The cursor and the options of SCAN, HSCAN, SSCAN and ZSCAN.
+import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { type Glob, globOf } from '../../protocol/glob.ts'
+import { errorReply, type Reply } from '../../protocol/reply.ts'
+import { notANumber, syntaxError } from './expiry.ts'
+import { wholeNumberOf } from './number.ts'
+
+export interface ScanOptions {
+  count: number
+  glob: Glob | undefined
+  /** In lower case. */
+  type: string | undefined
+}
+
+/** The maximum number of keys or members that one call examines, whatever COUNT says. */
+const countMax = 10_000
+const countByDefault = 10
+
+export const invalidCursor = errorReply('invalid cursor')
+
+const greatest = 2n ** 64n - 1n
+
+/** Parses a cursor like C's strtoul, as Redis does; undefined if it is invalid. */
+export function cursorOf(bytes: Buffer): string | undefined {
+  const text = bytes.toString('latin1', 0, 64)
+  if (text === '') return '0'
+  if (!/^[+-]?\d+$/.test(text)) return undefined
+  const number = BigInt(text.replace(/^\+/, ''))
+  return number > greatest || number < -greatest ? undefined : String(number)
+}
+
+/** The options begin at `from`. Only SCAN itself has TYPE. */
+export function scanOptionsOf(args: Arguments, from: number, hasType: boolean): ScanOptions | Reply {
+  const options: ScanOptions = { count: countByDefault, glob: undefined, type: undefined }
+  for (let i = from; i < args.length; i += 2) {
+    const word = wordOf(argument(args, i))
+    const value = args[i + 1]
+    if (value === undefined) return syntaxError
+    if (word === 'COUNT') {
+      const count = wholeNumberOf(value)
+      if (count === undefined) return notANumber
+      if (count < 1n) return syntaxError
+      options.count = count > BigInt(countMax) ? countMax : Number(count)
+    } else if (word === 'MATCH') options.glob = isAll(value) ? undefined : globOf(value)
+    else if (word === 'TYPE' && hasType) options.type = wordOf(value).toLowerCase()
+    else return syntaxError
+  }
+  return options
+}
+
+const star = 0x2a
+/** Whether the pattern is a single star. As in Redis, this pattern also matches the empty key. */
+export const isAll = (pattern: Buffer): boolean => pattern.length === 1 && pattern[0] === star

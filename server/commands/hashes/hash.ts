@@ -1,0 +1,187 @@
+// The commands of hashes, as in Redis.
+import type { Pair } from '../../../lib/base/source.ts'
+import { type Arguments, argument } from '../../protocol/description.ts'
+import { errorReply, integerReply, ok, type Reply, valueOrMissing, valueReply } from '../../protocol/reply.ts'
+import { basicsOf, change, openerOf, save } from '../base/collections.ts'
+import type { Command } from '../base/command.ts'
+import { type Form, flatPairs, randomReply, replyForEach, replyWith, scanReply, singles } from '../base/elements.ts'
+import { notANumber } from '../base/expiry.ts'
+import type { Keyspace, Outcome } from '../base/keyspace.ts'
+import { longDoubleOf, sumOf, textOf } from '../base/long-double.ts'
+import { bytesOfNumber, isInt64, wholeNumberOf } from '../base/number.ts'
+
+const hashes = openerOf('hash')
+const { reads, adds, removes } = basicsOf('hash')
+const two = ([field, value]: Pair) => [valueReply(field), valueReply(value)] as const
+const zero = Buffer.from('0')
+
+function setCommand(name: string, summary: string, reply: (added: number) => Reply): Command {
+  const run = (db: Keyspace, args: Arguments): Outcome => {
+    if (args.length % 2 === 0) return errorReply(`wrong number of arguments for '${name.toLowerCase()}' command`)
+    const hash = hashes.get(db, argument(args, 0))
+    return change(db, hash, { count: args.length >>> 1, event: 'hset', reply }, (i) =>
+      hash.set(argument(args, 2 * i + 1), argument(args, 2 * i + 2))
+    )
+  }
+  return { ...adds('RW update', 'fast'), name, arity: -4, summary, usage: 'key field value [field value ...]', run }
+}
+
+const hsetnx: Command = {
+  ...adds('RW insert', 'fast'),
+  name: 'HSETNX',
+  arity: 4,
+  summary: 'Sets a field of a hash if it is missing.',
+  usage: 'key field value',
+  run: (db, args) => {
+    const [hash, field] = [hashes.get(db, argument(args, 0)), argument(args, 1)]
+    return change(db, hash, { count: 1, event: 'hset' }, () => !hash.has(field) && hash.set(field, argument(args, 2)))
+  }
+}
+
+const hdel: Command = {
+  ...removes('RW delete', 'fast'),
+  name: 'HDEL',
+  arity: -3,
+  summary: 'Removes fields of a hash, and returns how many existed.',
+  usage: 'key field [field ...]',
+  run: (db, args) => {
+    const hash = hashes.get(db, argument(args, 0))
+    return change(db, hash, { count: args.length - 1, event: 'hdel' }, (i) => hash.remove(argument(args, i + 1)))
+  }
+}
+
+const hincrby: Command = {
+  ...adds('RW access update', 'fast'),
+  name: 'HINCRBY',
+  arity: 4,
+  summary: 'Adds to the whole number in a field of a hash.',
+  usage: 'key field increment',
+  run: (db, args) => {
+    const by = wholeNumberOf(argument(args, 2))
+    if (by === undefined) return notANumber
+    const hash = hashes.get(db, argument(args, 0))
+    const before = wholeNumberOf(hash.get(argument(args, 1)) ?? zero)
+    if (before === undefined) return errorReply('hash value is not an integer')
+    if (!isInt64(before + by)) return errorReply('increment or decrement would overflow')
+    hash.set(argument(args, 1), bytesOfNumber(before + by))
+    save(db, hash, 'hincrby')
+    return integerReply(before + by)
+  }
+}
+
+const hincrbyfloat: Command = {
+  ...adds('RW access update', 'fast'),
+  name: 'HINCRBYFLOAT',
+  arity: 4,
+  summary: 'Adds to the number in a field of a hash, which may have a fraction.',
+  usage: 'key field increment',
+  run: (db, args) => {
+    const by = longDoubleOf(argument(args, 2))
+    if (by === undefined) return errorReply('value is not a valid float')
+    if (sumOf(by, longDoubleOf(zero) ?? by) === undefined) return errorReply('value is NaN or Infinity')
+    const hash = hashes.get(db, argument(args, 0))
+    const before = longDoubleOf(hash.get(argument(args, 1)) ?? zero)
+    if (before === undefined) return errorReply('hash value is not a float')
+    const sum = sumOf(before, by)
+    if (sum === undefined) return errorReply('increment would produce NaN or Infinity')
+    const text = Buffer.from(textOf(sum))
+    hash.set(argument(args, 1), text)
+    save(db, hash, 'hincrbyfloat')
+    return valueReply(text)
+  }
+}
+
+const hget: Command = {
+  ...reads('RO access', 'fast'),
+  name: 'HGET',
+  arity: 3,
+  summary: 'The value of a field of a hash.',
+  usage: 'key field',
+  run: (db, args) => valueOrMissing(hashes.read(db, argument(args, 0)).get(argument(args, 1)))
+}
+
+const hmget: Command = {
+  ...reads('RO access', 'fast'),
+  name: 'HMGET',
+  arity: -3,
+  summary: 'The values of several fields of a hash.',
+  usage: 'key field [field ...]',
+  run: (db, args) => {
+    const hash = hashes.read(db, argument(args, 0))
+    return replyForEach(db, args, (field) => valueOrMissing(hash.get(field)))
+  }
+}
+
+const hexists: Command = {
+  ...reads('RO', 'fast'),
+  name: 'HEXISTS',
+  arity: 3,
+  summary: 'Whether a hash has a field.',
+  usage: 'key field',
+  run: (db, args) => integerReply(Number(hashes.read(db, argument(args, 0)).has(argument(args, 1))))
+}
+
+const hstrlen: Command = {
+  ...reads('RO', 'fast'),
+  name: 'HSTRLEN',
+  arity: 3,
+  summary: 'The length of the value of a field of a hash.',
+  usage: 'key field',
+  run: (db, args) => integerReply(hashes.read(db, argument(args, 0)).get(argument(args, 1))?.length ?? 0)
+}
+
+const hlen: Command = {
+  ...reads('RO', 'fast'),
+  name: 'HLEN',
+  arity: 2,
+  summary: 'The number of fields of a hash.',
+  usage: 'key',
+  run: (db, args) => integerReply(hashes.read(db, argument(args, 0)).size)
+}
+
+const whole = (name: string, summary: string, form: Form<Pair>): Command => ({
+  ...reads('RO access'),
+  name,
+  arity: 2,
+  summary,
+  usage: 'key',
+  run: (db, args) => {
+    const hash = hashes.read(db, argument(args, 0))
+    return replyWith(db, form, hash.size, hash.reader())
+  }
+})
+
+const hrandfield: Command = {
+  ...reads('RO access'),
+  name: 'HRANDFIELD',
+  arity: -2,
+  summary: 'Random fields of a hash. With a negative count they may repeat.',
+  usage: 'key [count [WITHVALUES]]',
+  run: (db, args) => randomReply(db, args, hashes, { word: 'WITHVALUES', two })
+}
+
+const hscan: Command = {
+  ...reads('RO access'),
+  name: 'HSCAN',
+  arity: -3,
+  summary: 'The next fields and values of a hash, and the cursor at which to continue.',
+  usage: 'key cursor [MATCH pattern] [COUNT count]',
+  run: (db, args) => scanReply(db, args, hashes, flatPairs(two))
+}
+
+export const hashCommands: readonly Command[] = [
+  setCommand('HSET', 'Sets fields of a hash, and returns how many are new.', integerReply),
+  setCommand('HMSET', 'Sets fields of a hash.', () => ok),
+  ...[hsetnx, hdel, hincrby, hincrbyfloat, hget, hmget, hexists, hstrlen, hlen, hrandfield, hscan],
+  whole('HGETALL', 'All fields and values of a hash.', flatPairs(two, 'map')),
+  whole(
+    'HKEYS',
+    'All fields of a hash.',
+    singles(([field]) => valueReply(field))
+  ),
+  whole(
+    'HVALS',
+    'All values of a hash.',
+    singles(([, value]) => valueReply(value))
+  )
+]

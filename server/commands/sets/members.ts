@@ -1,0 +1,156 @@
+// The commands that add, remove and read the members of a set, as in Redis.
+import { drain, each, fetched } from '../../../lib/collections/store.ts'
+import { argument } from '../../protocol/description.ts'
+import { integerReply, valueOrMissing, valueReply } from '../../protocol/reply.ts'
+import { countAt } from '../base/arguments.ts'
+import { basicsOf, change, deleteAll, openerOf, save } from '../base/collections.ts'
+import type { Command } from '../base/command.ts'
+import { randomReply, replyForEach, replyWith, scanReply, singles, values } from '../base/elements.ts'
+import { syntaxError } from '../base/expiry.ts'
+
+const sets = openerOf('set')
+const { reads, adds, removes } = basicsOf('set')
+
+const sadd: Command = {
+  ...adds('RW insert', 'fast'),
+  name: 'SADD',
+  arity: -3,
+  summary: 'Adds members to a set, and returns how many are new.',
+  usage: 'key member [member ...]',
+  run: (db, args) => {
+    const set = sets.get(db, argument(args, 0))
+    return change(db, set, { count: args.length - 1, event: 'sadd' }, (i) => set.insert(argument(args, i + 1)))
+  }
+}
+
+const srem: Command = {
+  ...removes('RW delete', 'fast'),
+  name: 'SREM',
+  arity: -3,
+  summary: 'Removes members of a set, and returns how many existed.',
+  usage: 'key member [member ...]',
+  run: (db, args) => {
+    const set = sets.get(db, argument(args, 0))
+    return change(db, set, { count: args.length - 1, event: 'srem' }, (i) => set.remove(argument(args, i + 1)))
+  }
+}
+
+const smove: Command = {
+  ...removes('', 'fast'),
+  name: 'SMOVE',
+  arity: 4,
+  keyFlags: ['RW access delete', 'RW insert'],
+  keys: { first: 1, last: 2, step: 1 },
+  summary: 'Moves a member from one set to another, and returns whether it existed.',
+  usage: 'source destination member',
+  run: (db, args) => {
+    const [source, member] = [sets.get(db, argument(args, 0)), argument(args, 2)]
+    if (source.size === 0) return integerReply(0)
+    if (argument(args, 0).equals(argument(args, 1))) return integerReply(Number(source.has(member)))
+    const target = sets.get(db, argument(args, 1))
+    if (!source.remove(member)) return integerReply(0)
+    target.insert(member)
+    save(db, source, 'srem')
+    save(db, target, 'sadd')
+    return integerReply(1)
+  }
+}
+
+const spop: Command = {
+  ...removes('RW access delete', 'fast'),
+  name: 'SPOP',
+  arity: -2,
+  summary: 'Removes and returns random members of a set.',
+  usage: 'key [count]',
+  *run(db, args) {
+    if (args.length > 2) return syntaxError
+    const asked = args.length === 2 ? countAt(args, 1) : 1
+    const set = sets.get(db, argument(args, 0))
+    const count = Math.min(asked, set.size)
+    const array = db.array(count, 'set')
+    const popped: Buffer[] = []
+    yield* drain(set.sample(count, true), (member) => {
+      array.add(valueReply(member))
+      popped.push(member)
+    })
+    if (count > 1 && count === set.size) yield* fetched(db.collections, () => deleteAll(db, set, 'spop'))
+    else {
+      yield* each(db.collections, popped, (member) => set.remove(member))
+      save(db, set, 'spop')
+    }
+    return args.length === 2 ? array.end() : valueOrMissing(popped[0])
+  }
+}
+
+const scard: Command = {
+  ...reads('RO', 'fast'),
+  name: 'SCARD',
+  arity: 2,
+  summary: 'The number of members of a set.',
+  usage: 'key',
+  run: (db, args) => integerReply(sets.read(db, argument(args, 0)).size)
+}
+
+const sismember: Command = {
+  ...reads('RO', 'fast'),
+  name: 'SISMEMBER',
+  arity: 3,
+  summary: 'Whether a set has a member.',
+  usage: 'key member',
+  run: (db, args) => integerReply(Number(sets.read(db, argument(args, 0)).has(argument(args, 1))))
+}
+
+const smismember: Command = {
+  ...reads('RO access', 'fast'),
+  name: 'SMISMEMBER',
+  arity: -3,
+  summary: 'Whether a set has each of several members.',
+  usage: 'key member [member ...]',
+  run: (db, args) => {
+    const set = sets.read(db, argument(args, 0))
+    return replyForEach(db, args, (member) => integerReply(Number(set.has(member))))
+  }
+}
+
+const smembers: Command = {
+  ...reads('RO access'),
+  name: 'SMEMBERS',
+  arity: 2,
+  summary: 'All members of a set.',
+  usage: 'key',
+  run: (db, args) => {
+    const set = sets.read(db, argument(args, 0))
+    return replyWith(db, singles<Buffer>(valueReply, 'set'), set.size, set.reader())
+  }
+}
+
+const srandmember: Command = {
+  ...reads('RO access'),
+  name: 'SRANDMEMBER',
+  arity: -2,
+  summary: 'Random members of a set. With a negative count they may repeat.',
+  usage: 'key [count]',
+  run: (db, args) => randomReply(db, args, sets)
+}
+
+const sscan: Command = {
+  ...reads('RO access'),
+  name: 'SSCAN',
+  arity: -3,
+  summary: 'The next members of a set, and the cursor at which to continue.',
+  usage: 'key cursor [MATCH pattern] [COUNT count]',
+  run: (db, args) => scanReply(db, args, sets, values)
+}
+
+export const setMembers: readonly Command[] = [
+  sadd,
+  srem,
+  smove,
+  spop,
+  scard,
+  sismember,
+  smismember,
+  smembers,
+  srandmember,
+  sscan
+]

@@ -1,0 +1,118 @@
+// Unions, intersections and differences of sorted sets, as in Redis. A set counts as a sorted set with the scores 1.
+import {
+  type Aggregate,
+  type Combination,
+  combine,
+  combineInto,
+  countOf,
+  inOrder,
+  type Operation
+} from '../../../lib/collections/algebra.ts'
+import { collectionOf } from '../../../lib/collections/any.ts'
+import { MemberSet } from '../../../lib/collections/set.ts'
+import { SortedSet } from '../../../lib/collections/sorted-set.ts'
+import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
+import { integerReply } from '../../protocol/reply.ts'
+import { atLeast, integerAt, keysAfterCount, refuse } from '../base/arguments.ts'
+import { openAll, openerOf, store } from '../base/collections.ts'
+import type { Command } from '../base/command.ts'
+import { replyWith } from '../base/elements.ts'
+import { syntaxError } from '../base/expiry.ts'
+import { type Keyspace, type Steps, wrongType } from '../base/keyspace.ts'
+import { formOf, scoreOf } from './scores.ts'
+
+const sortedSets = openerOf('sortedSet')
+const aggregates: readonly Aggregate[] = ['sum', 'min', 'max']
+
+type Result = 'reply' | 'store' | 'count'
+
+interface Parsed extends Combination {
+  readonly withScores: boolean
+  readonly limit: number
+}
+
+function operandAt(db: Keyspace, key: Buffer): MemberSet | SortedSet {
+  const entry = db.readAny(key)
+  const found = entry === undefined ? sortedSets.create(db, key) : collectionOf(db.collections, key, entry)
+  return found instanceof MemberSet || found instanceof SortedSet ? found : refuse(wrongType)
+}
+
+function* parse(db: Keyspace, args: Arguments, name: string, operation: Operation, result: Result): Steps<Parsed> {
+  const from = result === 'store' ? 2 : 1
+  const count = integerAt(args, from - 1)
+  if (count < 1) refuse(`at least 1 input key is needed for '${name.toLowerCase()}' command`)
+  if (from + count > args.length) refuse(syntaxError)
+  const collections = yield* openAll(db, args.slice(from, from + count), operandAt)
+  const operands = collections.map((collection) => ({ collection, weight: 1 }))
+  const hasScores = operation !== 'difference' && result !== 'count'
+  let [aggregate, withScores, limit] = ['sum' as Aggregate, false, 0]
+  for (let i = from + count; i < args.length; i++) {
+    const [word, left] = [wordOf(argument(args, i)), args.length - i - 1]
+    if (word === 'WEIGHTS' && hasScores && left >= count)
+      for (const operand of operands) operand.weight = scoreOf(argument(args, ++i), 'weight value is not a float')
+    else if (word === 'AGGREGATE' && hasScores && left > 0) {
+      const asked = wordOf(argument(args, ++i)).toLowerCase()
+      aggregate = aggregates.find((each) => each === asked) ?? refuse(syntaxError)
+    } else if (word === 'WITHSCORES' && result === 'reply') withScores = true
+    else if (word === 'LIMIT' && result === 'count' && left > 0)
+      limit = atLeast(0, args, ++i, "LIMIT can't be negative")
+    else refuse(syntaxError)
+  }
+  return { operation, operands, aggregate, withScores, limit }
+}
+
+function commandsOf(name: string, operation: Operation): Command[] {
+  const options = operation === 'difference' ? '' : ' [WEIGHTS weight [weight ...]] [AGGREGATE (SUM | MIN | MAX)]'
+  const replying: Command = {
+    name,
+    arity: -3,
+    flags: ['read'],
+    keysIn: keysAfterCount(0),
+    group: 'sorted-set',
+    summary: `The ${operation} of sorted sets.`,
+    usage: `numkeys key [key ...]${options} [WITHSCORES]`,
+    *run(db, args) {
+      const parsed = yield* parse(db, args, name, operation, 'reply')
+      const sorted = inOrder(db.collections, () => combine(parsed))
+      return yield* replyWith(db, formOf(db, parsed.withScores), yield* countOf(parsed), sorted)
+    }
+  }
+  const storing: Command = {
+    name: `${name}STORE`,
+    arity: -4,
+    flags: ['write'],
+    keyFlags: ['OW update', 'RO access'],
+    keys: oneKey,
+    keysIn: keysAfterCount(1),
+    group: 'sorted-set',
+    summary: `Stores the ${operation} of sorted sets, and returns its size.`,
+    usage: `destination numkeys key [key ...]${options}`,
+    *run(db, args) {
+      const result = sortedSets.create(db, argument(args, 0))
+      yield* combineInto(result, yield* parse(db, args, storing.name, operation, 'store'))
+      return yield* store(db, result, storing.name.toLowerCase())
+    }
+  }
+  return [replying, storing]
+}
+
+const zintercard: Command = {
+  name: 'ZINTERCARD',
+  arity: -3,
+  flags: ['read'],
+  keysIn: keysAfterCount(0),
+  group: 'sorted-set',
+  summary: 'The size of the intersection of sorted sets.',
+  usage: 'numkeys key [key ...] [LIMIT limit]',
+  *run(db, args) {
+    const parsed = yield* parse(db, args, 'ZINTERCARD', 'intersection', 'count')
+    return integerReply(yield* countOf(parsed, parsed.limit))
+  }
+}
+
+export const sortedSetAlgebra: readonly Command[] = [
+  ...commandsOf('ZUNION', 'union'),
+  ...commandsOf('ZINTER', 'intersection'),
+  ...commandsOf('ZDIFF', 'difference'),
+  zintercard
+]

@@ -1,0 +1,187 @@
+// The commands that add, remove and read single members of a sorted set, as in Redis.
+import type { Scored } from '../../../lib/collections/scores.ts'
+import type { AddOptions } from '../../../lib/collections/sorted-set.ts'
+import { each } from '../../../lib/collections/store.ts'
+import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { numberText } from '../../protocol/number-text.ts'
+import {
+  doubleReply,
+  errorReply,
+  integerReply,
+  missing,
+  type Reply,
+  textValue,
+  valueReply
+} from '../../protocol/reply.ts'
+import { refuse } from '../base/arguments.ts'
+import { basicsOf, change, openerOf, save } from '../base/collections.ts'
+import type { Command } from '../base/command.ts'
+import { flatPairs, randomReply, replyForEach, scanReply } from '../base/elements.ts'
+import { syntaxError } from '../base/expiry.ts'
+import { isSteps, type Keyspace, type Outcome, type Steps } from '../base/keyspace.ts'
+import { scoreOf, two } from './scores.ts'
+
+const sortedSets = openerOf('sortedSet')
+const { reads, adds, removes } = basicsOf('sorted-set')
+const scoreReply = (score: number | undefined): Reply => (score === undefined ? missing : doubleReply(score))
+
+interface Adding extends AddOptions {
+  /** The index of the first score. */
+  readonly from: number
+  readonly countsChanged: boolean
+}
+
+const optionWords = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR']
+/** Longer arguments are checked in slices. */
+const checkedAtOnceMax = 1_000
+
+function addingOf(args: Arguments, isIncrby: boolean): Adding {
+  const given = isIncrby ? ['INCR'] : []
+  let from = 1
+  // Most scores begin with a digit.
+  for (; (args[from]?.[0] ?? 0) > 0x39 && optionWords.includes(wordOf(argument(args, from))); from++)
+    given.push(wordOf(argument(args, from)))
+  if (from === args.length || (args.length - from) % 2 !== 0) refuse(syntaxError)
+  const has = (word: string): boolean => given.length > 0 && given.includes(word)
+  if (has('NX') && has('XX')) refuse('XX and NX options at the same time are not compatible')
+  if (Number(has('NX')) + Number(has('GT')) + Number(has('LT')) > 1)
+    refuse('GT, LT, and/or NX options at the same time are not compatible')
+  if (has('INCR') && args.length - from > 2) refuse('INCR option supports a single increment-element pair')
+  return {
+    from,
+    countsChanged: has('CH'),
+    only: has('NX') ? 'new' : has('XX') ? 'existing' : undefined,
+    direction: has('GT') ? 'up' : has('LT') ? 'down' : undefined,
+    isIncrement: has('INCR')
+  }
+}
+
+function add(db: Keyspace, args: Arguments, adding: Adding): Outcome {
+  if (args.length > checkedAtOnceMax) return addMany(db, args, adding)
+  const scores: number[] = []
+  for (let i = adding.from; i < args.length; i += 2) scores.push(scoreOf(argument(args, i)))
+  return addChecked(db, args, adding, scores)
+}
+
+function* addMany(db: Keyspace, args: Arguments, adding: Adding): Steps<Reply> {
+  const scores = new Float64Array((args.length - adding.from) / 2)
+  yield* each(db.collections, scores, (_, i) => {
+    scores[i] = scoreOf(argument(args, adding.from + 2 * i))
+  })
+  const outcome = addChecked(db, args, adding, scores)
+  return isSteps(outcome) ? yield* outcome : outcome
+}
+
+function addChecked(db: Keyspace, args: Arguments, adding: Adding, scores: ArrayLike<number>): Outcome {
+  const set = sortedSets.get(db, argument(args, 0))
+  if (adding.isIncrement === true) {
+    const { outcome, score } = set.add(argument(args, adding.from + 1), scores[0] as number, adding)
+    if (outcome === 'invalid') return errorReply('resulting score is not a number (NaN)')
+    save(db, set, 'zincr')
+    return outcome === 'skipped' ? missing : doubleReply(score)
+  }
+  return change(db, set, { count: scores.length, event: 'zadd' }, (i) => {
+    const { outcome } = set.add(argument(args, adding.from + 2 * i + 1), scores[i] as number, adding)
+    return outcome === 'added' || (adding.countsChanged && outcome === 'changed')
+  })
+}
+
+const zadd: Command = {
+  ...adds('RW update', 'fast'),
+  name: 'ZADD',
+  arity: -4,
+  summary: 'Adds members to a sorted set or changes their scores, and returns how many are new.',
+  usage: 'key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]',
+  run: (db, args) => add(db, args, addingOf(args, false))
+}
+
+const zincrby: Command = {
+  ...adds('RW access update', 'fast'),
+  name: 'ZINCRBY',
+  arity: 4,
+  summary: 'Adds to the score of a member of a sorted set.',
+  usage: 'key increment member',
+  run: (db, args) => add(db, args, addingOf(args, true))
+}
+
+const zrem: Command = {
+  ...removes('RW delete', 'fast'),
+  name: 'ZREM',
+  arity: -3,
+  summary: 'Removes members of a sorted set, and returns how many existed.',
+  usage: 'key member [member ...]',
+  run: (db, args) => {
+    const set = sortedSets.get(db, argument(args, 0))
+    return change(db, set, { count: args.length - 1, event: 'zrem' }, (i) => set.remove(argument(args, i + 1)))
+  }
+}
+
+const zcard: Command = {
+  ...reads('RO', 'fast'),
+  name: 'ZCARD',
+  arity: 2,
+  summary: 'The number of members of a sorted set.',
+  usage: 'key',
+  run: (db, args) => integerReply(sortedSets.read(db, argument(args, 0)).size)
+}
+
+const zscore: Command = {
+  ...reads('RO access', 'fast'),
+  name: 'ZSCORE',
+  arity: 3,
+  summary: 'The score of a member of a sorted set.',
+  usage: 'key member',
+  run: (db, args) => scoreReply(sortedSets.read(db, argument(args, 0)).scoreOf(argument(args, 1)))
+}
+
+const zmscore: Command = {
+  ...reads('RO access', 'fast'),
+  name: 'ZMSCORE',
+  arity: -3,
+  summary: 'The scores of several members of a sorted set.',
+  usage: 'key member [member ...]',
+  run: (db, args) => {
+    const set = sortedSets.read(db, argument(args, 0))
+    return replyForEach(db, args, (member) => scoreReply(set.scoreOf(member)))
+  }
+}
+
+const rankCommand = (name: string, isReverse: boolean): Command => ({
+  ...reads('RO access', 'fast'),
+  name,
+  arity: 3,
+  summary: `The rank of a member of a sorted set, counted from the ${isReverse ? 'highest' : 'lowest'} score.`,
+  usage: 'key member',
+  run: (db, args) => {
+    const set = sortedSets.read(db, argument(args, 0))
+    const rank = set.rankOf(argument(args, 1))
+    return rank === undefined ? missing : integerReply(isReverse ? set.size - 1 - rank : rank)
+  }
+})
+
+const zrandmember: Command = {
+  ...reads('RO access'),
+  name: 'ZRANDMEMBER',
+  arity: -2,
+  summary: 'Random members of a sorted set. With a negative count they may repeat.',
+  usage: 'key [count [WITHSCORES]]',
+  run: (db, args) => randomReply(db, args, sortedSets, { word: 'WITHSCORES', two })
+}
+
+/** The scores of a scan are texts also in RESP3. */
+const scanned = flatPairs<Scored>(({ member, score }) => [valueReply(member), textValue(numberText(score, 17))])
+
+const zscan: Command = {
+  ...reads('RO access'),
+  name: 'ZSCAN',
+  arity: -3,
+  summary: 'The next members and scores of a sorted set, and the cursor at which to continue.',
+  usage: 'key cursor [MATCH pattern] [COUNT count]',
+  run: (db, args) => scanReply(db, args, sortedSets, scanned)
+}
+
+export const sortedSetMembers: readonly Command[] = [
+  ...[zadd, zincrby, zrem, zcard, zscore, zmscore, zrandmember, zscan],
+  rankCommand('ZRANK', false),
+  rankCommand('ZREVRANK', true)
+]

@@ -1,0 +1,60 @@
+// The commands that pop the members with the lowest or highest scores, as in Redis.
+import type { Scored } from '../../../lib/collections/scores.ts'
+import type { SortedSet } from '../../../lib/collections/sorted-set.ts'
+import { argument } from '../../protocol/description.ts'
+import { arrayReply, emptyArray, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
+import { countAt, keysAfterCount, multiPopOf } from '../base/arguments.ts'
+import { basicsOf, firstFilled, openerOf, save, saveInSlices } from '../base/collections.ts'
+import type { Command } from '../base/command.ts'
+import { type Form, singles } from '../base/elements.ts'
+import { syntaxError } from '../base/expiry.ts'
+import type { Keyspace, Steps } from '../base/keyspace.ts'
+import { formOf, two } from './scores.ts'
+
+const sortedSets = openerOf('sortedSet')
+const { removes } = basicsOf('sorted-set')
+const eventOf = (isLast: boolean): string => (isLast ? 'zpopmax' : 'zpopmin')
+const nested = singles<Scored>((element) => arrayReply(two(element)))
+
+function* popMany(db: Keyspace, set: SortedSet, count: number, isLast: boolean, form: Form<Scored>): Steps<Reply> {
+  const array = db.array(Math.min(count, set.size) * form.width)
+  yield* set.popMany(count, isLast, (element) => form.add(array, element))
+  yield* saveInSlices(db, set, eventOf(isLast))
+  return array.end()
+}
+
+const popCommand = (name: string, isLast: boolean): Command => ({
+  ...removes('RW access delete', 'fast'),
+  name,
+  arity: -2,
+  summary: `Removes and returns the members of a sorted set with the ${isLast ? 'highest' : 'lowest'} scores.`,
+  usage: 'key [count]',
+  run: (db, args) => {
+    if (args.length > 2) return syntaxError
+    const count = args.length === 2 ? countAt(args, 1) : undefined
+    const set = sortedSets.get(db, argument(args, 0))
+    if (count !== undefined) return popMany(db, set, count, isLast, formOf(db, true))
+    const element = set.pop(isLast)
+    save(db, set, eventOf(isLast))
+    return element === undefined ? emptyArray : arrayReply(two(element))
+  }
+})
+
+const zmpop: Command = {
+  name: 'ZMPOP',
+  arity: -4,
+  flags: ['write', 'allow_oom'],
+  keyFlags: ['RW access delete'],
+  keysIn: keysAfterCount(0),
+  group: 'sorted-set',
+  summary: 'Removes and returns members at one end of the first sorted set that has any.',
+  usage: 'numkeys key [key ...] (MIN | MAX) [COUNT count]',
+  *run(db, args) {
+    const { keys, isLast, count } = multiPopOf(args, ['MIN', 'MAX'])
+    const set = yield* firstFilled(db, keys, sortedSets)
+    if (set === undefined) return missingArray
+    return arrayReply([valueReply(set.key), yield* popMany(db, set, count, isLast, nested)])
+  }
+}
+
+export const sortedSetPops: readonly Command[] = [popCommand('ZPOPMIN', false), popCommand('ZPOPMAX', true), zmpop]

@@ -1,0 +1,167 @@
+// The commands that read, count, store and remove ranges of a sorted set, by rank, score or member, as in Redis.
+import type { Ranks } from '../../../lib/collections/sequence.ts'
+import type { SortedSet } from '../../../lib/collections/sorted-set.ts'
+import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { integerReply } from '../../protocol/reply.ts'
+import { integerAt, refuse } from '../base/arguments.ts'
+import { basicsOf, deleteAll, openerOf, saveInSlices, store } from '../base/collections.ts'
+import type { Command } from '../base/command.ts'
+import { replyWith } from '../base/elements.ts'
+import { syntaxError } from '../base/expiry.ts'
+import { formOf, memberBoundOf, scoreBoundOf } from './scores.ts'
+
+const sortedSets = openerOf('sortedSet')
+const { reads, adds, removes } = basicsOf('sorted-set')
+
+type By = 'rank' | 'score' | 'member'
+
+/** Parses the two bounds at `at`. In reverse, ranks count from the end, and other bounds come in the opposite order. */
+function rangeAt(args: Arguments, at: number, by: By, isReverse = false): (set: SortedSet) => Ranks {
+  if (by === 'rank') {
+    const [first, last] = [integerAt(args, at), integerAt(args, at + 1)]
+    return (set) => {
+      const { start, end } = set.ranksBetween(first, last)
+      return isReverse ? { start: set.size - end, end: set.size - start } : { start, end }
+    }
+  }
+  const bounds = [argument(args, isReverse ? at + 1 : at), argument(args, isReverse ? at : at + 1)] as const
+  if (by === 'score') {
+    const [min, max] = [scoreBoundOf(bounds[0]), scoreBoundOf(bounds[1])]
+    return (set) => set.ranksByScore(min, max)
+  }
+  const [min, max] = [memberBoundOf(bounds[0]), memberBoundOf(bounds[1])]
+  return (set) => set.ranksByMember(min, max)
+}
+
+/** What the name of a command says. Options may choose the rest. */
+interface Named {
+  readonly by?: By
+  readonly isReverse?: boolean
+  readonly stores?: boolean
+}
+
+interface Selection {
+  readonly isReverse: boolean
+  readonly withScores: boolean
+  ranksIn(set: SortedSet): Ranks
+}
+
+/** `at` is the index of the first bound. */
+function selectionOf(args: Arguments, at: number, named: Named): Selection {
+  let { by, isReverse } = named
+  let [withScores, offset, limit] = [false, 0, -1]
+  for (let i = at + 2; i < args.length; i++) {
+    const word = wordOf(argument(args, i))
+    if (word === 'WITHSCORES' && named.stores !== true) withScores = true
+    else if (word === 'LIMIT' && i + 2 < args.length) [offset, limit] = [integerAt(args, ++i), integerAt(args, ++i)]
+    else if (word === 'REV' && isReverse === undefined) isReverse = true
+    else if ((word === 'BYLEX' || word === 'BYSCORE') && by === undefined) by = word === 'BYLEX' ? 'member' : 'score'
+    else refuse(syntaxError)
+  }
+  const isByRank = by === undefined || by === 'rank'
+  if (isByRank && limit !== -1)
+    refuse('syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX')
+  if (withScores && by === 'member') refuse('syntax error, WITHSCORES not supported in combination with BYLEX')
+  const range = rangeAt(args, at, by ?? 'rank', isReverse)
+  const ranksIn = (set: SortedSet): Ranks => {
+    const { start, end } = range(set)
+    if (isByRank) return { start, end }
+    const skipped = offset < 0 ? end - start : Math.min(offset, end - start)
+    const count = Math.min(end - start - skipped, limit < 0 ? end : limit)
+    const first = isReverse === true ? end - skipped - count : start + skipped
+    return { start: first, end: first + count }
+  }
+  return { isReverse: isReverse === true, withScores, ranksIn }
+}
+
+const rangeCommand = (name: string, named: Named, usage: string, summary: string): Command => ({
+  ...reads('RO access'),
+  name,
+  arity: -4,
+  summary: `The members of a sorted set ${summary}.`,
+  usage,
+  run: (db, args) => {
+    const { isReverse, withScores, ranksIn } = selectionOf(args, 1, named)
+    const set = sortedSets.read(db, argument(args, 0))
+    const ranks = ranksIn(set)
+    return replyWith(db, formOf(db, withScores), ranks.end - ranks.start, set.reader(ranks, isReverse))
+  }
+})
+
+const limit = '[LIMIT offset count]'
+
+const zrangestore: Command = {
+  ...adds(''),
+  name: 'ZRANGESTORE',
+  arity: -5,
+  keyFlags: ['OW update', 'RO access'],
+  keys: { first: 1, last: 2, step: 1 },
+  summary: 'Stores a range of a sorted set, and returns its size.',
+  usage: `dst src min max [BYSCORE | BYLEX] [REV] ${limit}`,
+  *run(db, args) {
+    const { ranksIn } = selectionOf(args, 2, { stores: true })
+    const source = sortedSets.read(db, argument(args, 1))
+    const result = sortedSets.create(db, argument(args, 0))
+    yield* result.addAll(source.reader(ranksIn(source)))
+    return yield* store(db, result, 'zrangestore')
+  }
+}
+
+const countCommand = (name: string, by: By): Command => ({
+  ...reads('RO access', 'fast'),
+  name,
+  arity: 4,
+  summary: `The number of members of a sorted set between two ${by}s.`,
+  usage: 'key min max',
+  run: (db, args) => {
+    const range = rangeAt(args, 1, by)
+    const { start, end } = range(sortedSets.read(db, argument(args, 0)))
+    return integerReply(end - start)
+  }
+})
+
+const removeCommand = (name: string, by: By): Command => ({
+  ...removes('RW delete'),
+  name,
+  arity: 4,
+  summary: `Removes the members of a sorted set between two ${by}s, and returns their number.`,
+  usage: by === 'rank' ? 'key start stop' : 'key min max',
+  *run(db, args) {
+    const range = rangeAt(args, 1, by)
+    const set = sortedSets.get(db, argument(args, 0))
+    const ranks = range(set)
+    const count = ranks.end - ranks.start
+    if (count > 0 && count === set.size) deleteAll(db, set, name.toLowerCase())
+    else {
+      yield* set.removeRanks(ranks)
+      yield* saveInSlices(db, set, name.toLowerCase())
+    }
+    return integerReply(count)
+  }
+})
+
+/** A command for one kind of range, and its twin for the reverse order. */
+function bothWays(suffix: string, by: By, options: string): Command[] {
+  const bounds = by === 'rank' ? ['start stop', 'start stop'] : ['min max', 'max min']
+  return [false, true].map((isReverse) =>
+    rangeCommand(
+      `Z${isReverse ? 'REV' : ''}RANGE${suffix}`,
+      { by, isReverse },
+      `key ${bounds[Number(isReverse)]} ${options}`,
+      `between two ${by}s${isReverse ? ', from the highest on' : ''}`
+    )
+  )
+}
+
+export const sortedSetRanges: readonly Command[] = [
+  rangeCommand('ZRANGE', {}, `key start stop [BYSCORE | BYLEX] [REV] ${limit} [WITHSCORES]`, 'in a range'),
+  ...bothWays('', 'rank', '[WITHSCORES]').slice(1),
+  ...bothWays('BYSCORE', 'score', `[WITHSCORES] ${limit}`),
+  ...bothWays('BYLEX', 'member', limit),
+  zrangestore,
+  countCommand('ZCOUNT', 'score'),
+  countCommand('ZLEXCOUNT', 'member'),
+  removeCommand('ZREMRANGEBYRANK', 'rank'),
+  removeCommand('ZREMRANGEBYSCORE', 'score'),
+  removeCommand('ZREMRANGEBYLEX', 'member')
+]

@@ -1,0 +1,117 @@
+// CommandCollections: the store of the collections in one database, for the commands of one client. Grants and observers
+// concern only heads. Parts can be reached only through a head, and each change of them writes it.
+import {
+  type Entry,
+  Fetch,
+  type Page,
+  type PageLimits,
+  type PageRange,
+  type Range,
+  type Steps
+} from '../../lib/base/source.ts'
+import type { CollectionStore, Thresholds } from '../../lib/collections/store.ts'
+import type { Workspace } from '../../lib/write/workspace.ts'
+import { type Keyspace, Refusal } from '../commands/base/keyspace.ts'
+import { errorReply } from '../protocol/reply.ts'
+import { type Key, systemDatabase } from '../store/store.ts'
+
+/** @see DatabaseView */
+interface View extends Omit<Keyspace, 'collections'> {
+  readonly execution: { readonly workspace: Workspace; units: number }
+  putSilently(key: Key, value: Uint8Array, expiresAt: number | undefined, flags: number): void
+  delSilently(key: Key): void
+  countWrite(isGranted: boolean, bytes: number): void
+}
+
+const notFinalized = errorReply(
+  'hashes, lists, sets and sorted sets need cluster version 3: upgrade all members, then run `varve cluster upgrade finalize`'
+)
+
+export class CommandCollections implements CollectionStore {
+  readonly #db: View
+  readonly #execution: View['execution']
+
+  constructor(db: View) {
+    this.#db = db
+    this.#execution = db.execution
+  }
+
+  get spaceName(): string {
+    const { caller, workspace, database } = this.#db
+    return caller.server.store.databases.nameOf(workspace.order?.[database] ?? database)
+  }
+
+  get thresholds(): Thresholds {
+    return this.#db.caller.server.activity.thresholds
+  }
+
+  get isSliceOver(): boolean {
+    return this.#db.isSliceOver
+  }
+
+  spend(units: number): void {
+    this.#execution.units += units
+  }
+
+  random(): number {
+    return this.#db.caller.server.random()
+  }
+
+  randomBytes(count: number): Uint8Array {
+    return this.#db.caller.server.store.databases.randomBytes(count)
+  }
+
+  checkCreatable(): void {
+    const { databases, cluster } = this.#db.caller.server.store
+    if (databases.allowsCollections) return
+    if ((cluster?.version ?? 3) < 3) throw new Refusal(notFinalized)
+    throw new Fetch(() => databases.prepareCollections())
+  }
+
+  get(key: Key, wantsValue?: boolean): Entry | undefined {
+    return this.#db.getAny(key, wantsValue)
+  }
+
+  putHead(key: Key, value: Uint8Array, expiresAt: number | undefined, flags: number): void {
+    this.#db.putSilently(key, value, expiresAt, flags)
+  }
+
+  delHead(key: Key): void {
+    this.#db.delSilently(key)
+  }
+
+  getPart(key: Key, wantsValue: boolean): Buffer | undefined {
+    const value = this.#execution.workspace.get(systemDatabase, key, wantsValue)?.value
+    this.#execution.units += value === undefined ? 1 : 1 + (value.length >>> 10)
+    return value
+  }
+
+  pageParts(range: PageRange, limits: PageLimits): Page {
+    const page = this.#execution.workspace.page(systemDatabase, range, limits)
+    this.#execution.units += 10 + page.entries.length
+    return page
+  }
+
+  putPart(key: Key, value: Uint8Array, flags: number): void {
+    this.#db.countWrite(true, key.length + value.length)
+    this.#execution.workspace.put(systemDatabase, key, value, undefined, flags)
+  }
+
+  delPart(key: Key): void {
+    this.#db.countWrite(true, key.length)
+    this.#execution.workspace.del(systemDatabase, key)
+  }
+
+  deleteParts(range: Range): void {
+    this.#db.countWrite(true, 0)
+    this.#execution.workspace.deleteRange(systemDatabase, range)
+  }
+
+  forget(): void {
+    this.#execution.workspace.forget()
+  }
+
+  flush(): Steps<void> {
+    return this.#db.flush()
+  }
+}

@@ -1,0 +1,33 @@
+// Floating-point numbers as Redis prints them.
+
+/** `printf('%.*g', precision, value)` */
+export function numberText(value: number, precision: number): string {
+  const size = Math.abs(value)
+  if (Number.isSafeInteger(value) && value !== 0 && size < (precision === 17 ? 1e17 : precision === 14 ? 1e14 : 10)) {
+    // V8 is several times faster for integers of 31 bits.
+    const high = Math.trunc(value / 1e9)
+    return size < 1e9 || size > 1e15
+      ? String(value)
+      : (high | 0) + String((size - Math.abs(high) * 1e9) | 0).padStart(9, '0')
+  }
+  const sign = (size > 0 ? value < 0 : hasSignBit(value)) ? '-' : ''
+  if (!Number.isFinite(value)) return sign + (Number.isNaN(value) ? 'nan' : 'inf')
+  // JavaScript rounds a tie up, and C to the even digit.
+  const longer = size.toExponential(precision)
+  const isTie = /[02468]\.?5e/.test(longer) && /^0*e/.test(size.toExponential(100).slice(precision + 2))
+  const [mantissa = '', power] = (isTie ? longer.replace('5e', 'e') : size.toExponential(precision - 1)).split('e')
+  const exponent = Number(power)
+  const isFixed = exponent >= -4 && exponent < precision
+  const digits = '0'.repeat(isFixed ? Math.max(0, -exponent) : 0) + mantissa.replace('.', '')
+  const point = isFixed ? Math.max(0, exponent) + 1 : 1
+  const text = `${sign}${digits.slice(0, point)}.${digits.slice(point)}`.replace(/\.?0*$/, '')
+  return isFixed ? text : `${text}e${exponent < 0 ? '-' : '+'}${String(Math.abs(exponent)).padStart(2, '0')}`
+}
+
+const scratch = new DataView(new ArrayBuffer(8))
+
+/** Zero and NaN have a sign, too. */
+function hasSignBit(value: number): boolean {
+  scratch.setFloat64(0, value)
+  return scratch.getInt8(0) < 0
+}
