@@ -294,6 +294,8 @@ declare namespace native {
     payloadBytes: number,
     firstSequence?: number
   ): void
+  /** Whether the batches put the head of a collection. */
+  function holdsHeads(payload: Uint8Array): boolean
   /**
    * Applies the entries with indexes `from` to `to`, and makes them visible. Returns the size of the memtable. For a
    * single entry, `payload` saves reading it back from the log.
@@ -342,7 +344,9 @@ declare namespace native {
   enum Answer {
     Missing = -1,
     WouldBlock = -2,
-    NeedsTime = -3
+    NeedsTime = -3,
+    /** The entry is the head of a collection. Only `getEntry` and scans read its value. */
+    Typed = -4
   }
   enum Tier {
     CacheOnly = 0,
@@ -364,7 +368,8 @@ declare namespace native {
   /** Returns 1 if the key exists, or an Answer. */
   function has(...args: Lookup): number
   /**
-   * Lane `read`. `nowMs` must be the current time. The outcome is the value, or undefined if the key does not exist.
+   * Lane `read`. `nowMs` must be the current time. The outcome is the value, Answer.Typed, or undefined if the key does
+   * not exist.
    */
   function getJob(
     engine: Engine,
@@ -372,10 +377,11 @@ declare namespace native {
     key: string | Uint8Array,
     sequence: number,
     nowMs: number
-  ): Job<Buffer | undefined>
+  ): Job<Buffer | number | undefined>
   /**
-   * Like `get`. If the key exists, it also sets facts[0] to the entry's sequence and facts[1] to its expiresAt (0:
-   * never), even if the value does not fit. With an empty slab only the length of the value is returned.
+   * Like `get`. If the key exists, it also sets facts[0] to the entry's sequence, facts[1] to its expiresAt (0:
+   * never) and facts[2] to 1 for a head and 0 otherwise, even if the value does not fit. With an empty slab only the
+   * length of the value is returned.
    */
   function getEntry(...args: [...Lookup, facts: Float64Array, slab: Uint8Array, offset: number]): number
   /** Lane `read`. `nowMs` must be the current time. The outcome has a `value` only if `wantsValue`. */
@@ -386,7 +392,7 @@ declare namespace native {
     sequence: number,
     nowMs: number,
     wantsValue: boolean
-  ): Job<{ value?: Buffer; sequence: number; expiresAt: number } | undefined>
+  ): Job<{ value?: Buffer; sequence: number; expiresAt: number; isTyped?: true } | undefined>
   /**
    * Looks up the keys with numbers `from` to `count - 1`. `keys` has all keys one after another, `keySizes` their
    * sizes. Values are copied into the slabs in order. Each value is in one slab: the first one, from the current one
@@ -416,8 +422,8 @@ declare namespace native {
    * Looks up keys that are parts of `source`: places[2 i] and places[2 i + 1] are the offset and length of key i. The
    * answers for the keys from number `from` on are written to `target` as the Redis protocol sends them: a value as
    * "$" length CR LF value CR LF, a missing key as `missing`. ends[i] is the offset where the answer for key `from + i`
-   * ends. Stops at the first key that needs the disk, or whose answer does not fit. `nowMs` must be the current time.
-   * Returns the number of the first key without an answer, or `count`.
+   * ends. Stops at the first key that needs the disk, has a head, or whose answer does not fit. `nowMs` must be the
+   * current time. Returns the number of the first key without an answer, or `count`.
    */
   function getFramed(...args: [...Read, ...Placed, target: Uint8Array, missing: Uint8Array, ends: Uint32Array]): number
   /**
@@ -427,8 +433,9 @@ declare namespace native {
    */
   function encodePuts(frame: Uint8Array, at: number, space: number, ...placed: Placed): number
   /**
-   * `flags`: 1 for reverse order, 2 to leave the block cache unchanged. `start` is inclusive, `end` exclusive; both are
-   * user keys. null: the first or last key of the space. The scan reads no further ahead than for `limit` entries.
+   * `flags`: 1 for reverse order, 2 to leave the block cache unchanged, 4 to include the heads of collections, to the
+   * size of whose keys a page adds 2 ** 30. `start` is inclusive, `end` exclusive; both are user keys. null: the first
+   * or last key of the space. The scan reads no further ahead than for `limit` entries.
    */
   function openScan(
     engine: Engine,
@@ -500,7 +507,8 @@ declare namespace native {
     nowMs: number,
     tier: number,
     countMax: number,
-    facts: Float64Array
+    facts: Float64Array,
+    withHeads?: boolean
   ): number
   /** Lane `read`. Like `checkRange`, but may wait for the disk. */
   function checkRangeJob(
@@ -510,7 +518,8 @@ declare namespace native {
     end: Uint8Array | null,
     sequence: number,
     nowMs: number,
-    countMax: number
+    countMax: number,
+    withHeads?: boolean
   ): Job<{ entries: number; sequenceLast: number }>
   function scanSeek(scan: Scan, key: Uint8Array): void
   /** Continues on the engine's current view. The scan keeps its sequence. */

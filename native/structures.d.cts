@@ -82,6 +82,7 @@ declare namespace structures {
     compressedBlocks: number
     values: number
     referredBytes: number
+    heads: number
     keyFirst: Buffer
     keyLast: Buffer
     boundIsRangeEnd: boolean

@@ -41,7 +41,8 @@ export interface PageLimits {
   readonly bytesMax: number
 }
 
-export type Pair = readonly [key: Buffer, value: Buffer]
+/** `isTyped`: the entry is the head of a collection. */
+export type Pair = readonly [key: Buffer, value: Buffer] & { readonly isTyped?: true }
 
 /** A page takes a bounded time to read, so it may be short or empty although the range goes on. */
 export interface Page {

@@ -1,14 +1,23 @@
 // Decodes the batches of a log record. batch.ts describes the layout.
 import { splitKey } from './codec.ts'
 
+interface LoggedPut {
+  readonly type: 'put'
+  readonly key: Uint8Array
+  readonly expiresAt?: number
+  readonly value?: Uint8Array
+  /** The value is the head of a collection. */
+  readonly isTyped?: true
+}
+
 export type LoggedOperation = { readonly space: number } & (
-  | { readonly type: 'put'; readonly key: Uint8Array; readonly expiresAt?: number; readonly value?: Uint8Array }
+  | LoggedPut
   | { readonly type: 'del'; readonly key: Uint8Array; readonly hasExpired?: true }
   | { readonly type: 'deleteRange'; readonly range: { readonly gte: Uint8Array; readonly lt?: Uint8Array } }
 )
 
 const batchHeaderBytes = 8
-const kinds = { putExpiring: 2, tombstone: 3, rangeTombstone: 4, expire: 5 } as const
+const kinds = { putExpiring: 2, tombstone: 3, rangeTombstone: 4, expire: 5, typed: 9, typedExpiring: 10 } as const
 
 /**
  * Keys and values are views of `payload`. The first `skipped` operations are passed without being decoded.
@@ -38,7 +47,7 @@ export function* operationsOf(payload: Uint8Array, withValues = false, skipped =
       if (toSkip > 0) {
         toSkip--
         passField()
-        if (kind === kinds.expire || kind === kinds.putExpiring) at += 8
+        if (kind === kinds.expire || kind === kinds.putExpiring || kind === kinds.typedExpiring) at += 8
         if (kind !== kinds.expire && kind !== kinds.tombstone) passField()
         continue
       }
@@ -50,6 +59,11 @@ export function* operationsOf(payload: Uint8Array, withValues = false, skipped =
       } else if (kind === kinds.rangeTombstone) {
         const end = splitKey(field())
         yield { type: 'deleteRange', space, range: end.space === space ? { gte: key, lt: end.key } : { gte: key } }
+      } else if (kind === kinds.typed || kind === kinds.typedExpiring) {
+        const expiry = kind === kinds.typed ? undefined : { expiresAt: Number(numbers.getBigUint64(at, true)) }
+        if (expiry !== undefined) at += 8
+        const value = field()
+        yield { type: 'put', space, key, ...expiry, ...(withValues && { value }), isTyped: true }
       } else if (kind === kinds.putExpiring) {
         const expiresAt = Number(numbers.getBigUint64(at, true))
         at += 8

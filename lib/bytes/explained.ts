@@ -61,3 +61,11 @@ export function decodeValueAt(key: string | Uint8Array, encoding: Encoding, byte
     throw withKey(error, key)
   }
 }
+
+/** The error of a call for strings that has met the head of a collection. */
+export function holdsCollection(key: string | Uint8Array): VarveError {
+  return new VarveError(
+    'VARVE_WRONG_TYPE',
+    `The key ${shownKey(key)} holds a collection, not a value. Use it with hash(), list(), set() or sortedSet(), or replace it with put().`
+  )
+}

@@ -22,9 +22,16 @@ import { type TableFile, type Version, withoutMembership } from '../tree/version
  * record above the flushed ones can be missing.
  */
 export function versionOfCopy(version: Version): Version {
-  const { levels, flushed, options } = version
+  const { levels, flushed, options, allowsCollections } = version
   const lineage = lineageOfCopy(version)
-  return { levels, flushed: withoutMembership(flushed), syncedIndex: flushed.index, options, lineage }
+  return {
+    levels,
+    flushed: withoutMembership(flushed),
+    syncedIndex: flushed.index,
+    options,
+    lineage,
+    allowsCollections
+  }
 }
 
 export class Target {

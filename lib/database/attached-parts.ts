@@ -42,6 +42,8 @@ export class AttachedParts extends Parts {
   /** Whether the names of spaces and the records of indexes have to be read again. */
   #isOutdated = true
   #hasOwnerClosed = false
+  /** What the owner has answered last. */
+  #allowsCollections = false
   /** Why the engine could not move to the state after the last replies. */
   #lag: unknown
 
@@ -107,7 +109,8 @@ export class AttachedParts extends Parts {
 
   /** Resolves when the owner has answered. */
   async greet(): Promise<void> {
-    await Promise.all([this.#link.request({ type: 'attach' }, false), this.#source.greet()])
+    const [allows] = await Promise.all([this.#link.request<boolean>({ type: 'attach' }, false), this.#source.greet()])
+    this.#allowsCollections = allows
     this.#isOutdated = true
     this.checkOpen()
   }
@@ -147,6 +150,17 @@ export class AttachedParts extends Parts {
 
   override get viewNumber(): number {
     return this.#viewNumber
+  }
+
+  override get allowsCollections(): boolean {
+    return this.#allowsCollections
+  }
+
+  override async prepareCollections(): Promise<void> {
+    if (this.#allowsCollections) return
+    this.checkWritable()
+    await this.#link.request({ type: 'prepareCollections' }, false)
+    this.#allowsCollections = true
   }
 
   override checkOpen(): void {

@@ -134,6 +134,16 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     }, sync)
   }
 
+  /** Whether the manifest durably states format 3, which the first head of a collection needs. @internal */
+  get allowsCollections(): boolean {
+    return this.parts.allowsCollections
+  }
+
+  /** Resolves when `allowsCollections` is true. Older versions refuse the directory from then on. @internal */
+  prepareCollections(): Promise<void> {
+    return this.parts.prepareCollections()
+  }
+
   /** The system space, in which varve keeps its own entries. @internal */
   get system(): Space<string, unknown> {
     this.parts.checkOpen()

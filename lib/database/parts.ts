@@ -70,7 +70,7 @@ export class Parts {
   readonly slabs = new Slabs()
   readonly pins: Pins
   readonly events = new EventEmitter()
-  /** Running checkpoints and backups. Closing the database aborts them. */
+  /** Running checkpoints, backups and changes of the format. Closing the database aborts or awaits them. */
   readonly copies = new Set<Promise<unknown>>()
   /** Running sweeps of indexes. Closing the database waits for them. */
   readonly sweeps = new Set<Promise<void>>()
@@ -341,6 +341,20 @@ export class Parts {
 
   get viewNumber(): number {
     return this.tree.viewNumber
+  }
+
+  get allowsCollections(): boolean {
+    return this.tree.version.allowsCollections === true
+  }
+
+  async prepareCollections(): Promise<void> {
+    if (this.allowsCollections) return
+    this.checkOwner()
+    if (this.writer.failure !== undefined) throw this.writer.failure
+    // Closing waits for it, so that no manifest is written after the lock is released.
+    const raising = this.installer.requireFormat3()
+    this.copies.add(raising)
+    await raising.finally(() => this.copies.delete(raising))
   }
 
   /** Throws if the tables and the log belong to another thread. */

@@ -4,7 +4,7 @@ import { invalid } from '../base/errors.ts'
 import type { Spans } from '../base/spans.ts'
 import { type Encoding, encodeKey, nameOf } from '../bytes/codec.ts'
 import { type Encodings, encodingsOf, type KeyEncoding, type ValueEncoding } from '../bytes/encodings.ts'
-import { decodeValueAt } from '../bytes/explained.ts'
+import { decodeValueAt, holdsCollection } from '../bytes/explained.ts'
 import { limits } from '../options/options.ts'
 import { EntryReader, type StoredEntry } from '../read/entry.ts'
 import { reserve } from '../read/long-answer.ts'
@@ -262,9 +262,10 @@ export function pointOf(options: { readonly snapshot?: Snapshot } | undefined): 
  */
 export function toEntry<Value>(
   key: string | Uint8Array,
-  { value, sequence, expiresAt }: StoredEntry,
+  { value, sequence, expiresAt, isTyped }: StoredEntry,
   encoding: Encoding
 ): Entry<Value> {
+  if (isTyped) throw holdsCollection(key)
   const decoded = decodeValueAt(key, encoding, value) as Value
   return { value: decoded, sequence, expiresAt: expiresAt === never ? undefined : expiresAt }
 }

@@ -155,6 +155,7 @@ export class StoredSource implements Source {
         bounds: { start: range.gte ?? null, end: range.lt ?? null },
         isReverse: range.reverse === true,
         fillsCache: true,
+        heads: range.collections === true ? 'marked' : undefined,
         limit: entriesMax,
         encodings: range.values === false ? { ...encodings, value: undefined } : encodings,
         shape: 'entry',
@@ -196,11 +197,21 @@ export class StoredSource implements Source {
 
 const nameOf = (id: number, key: Uint8Array, wantsValue: boolean): string => `${id} ${wantsValue} ${textOf(key)}`
 
-const pageNameOf = (id: number, { gte, lt, reverse, values }: PageRange, limits: PageLimits): string =>
-  JSON.stringify([id, gte && textOf(gte), lt && textOf(lt), reverse, values, limits.entriesMax, limits.bytesMax])
+const pageNameOf = (id: number, { gte, lt, reverse, values, collections }: PageRange, limits: PageLimits): string =>
+  JSON.stringify([
+    id,
+    gte && textOf(gte),
+    lt && textOf(lt),
+    reverse,
+    values,
+    collections,
+    limits.entriesMax,
+    limits.bytesMax
+  ])
 
-const entryOf = ({ value, sequence, expiresAt }: StoredEntry): Entry => ({
+const entryOf = ({ value, sequence, expiresAt, isTyped }: StoredEntry): Entry => ({
   value,
   sequence,
-  expiresAt: expiresAt === never ? undefined : expiresAt
+  expiresAt: expiresAt === never ? undefined : expiresAt,
+  isTyped
 })

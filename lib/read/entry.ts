@@ -13,6 +13,8 @@ export interface StoredEntry {
   readonly sequence: number
   /** Milliseconds since 1970; 0 if the entry does not expire. */
   readonly expiresAt: number
+  /** The entry is the head of a collection, and its value is no string. */
+  readonly isTyped?: true | undefined
 }
 
 /** The value is too long for a slab. */
@@ -23,7 +25,7 @@ type Request = [space: number, key: string | Uint8Array, sequence: number, nowMs
 
 const left = -16
 const none = Buffer.alloc(0)
-const facts = new Float64Array(2)
+const facts = new Float64Array(3)
 let slabs: Slabs | undefined
 
 export class EntryReader {
@@ -59,7 +61,12 @@ export class EntryReader {
         const isInSlab = room === slabs.slab
         if (isInSlab) slabs.offset += size
         const value = isInSlab ? new SlabBuffer(slabs.buffer, offset, size) : wantsValue ? room.subarray(0, size) : none
-        return { value, sequence: facts[0] as number, expiresAt: facts[1] as number }
+        return {
+          value,
+          sequence: facts[0] as number,
+          expiresAt: facts[1] as number,
+          isTyped: facts[2] === 1 || undefined
+        }
       }
       const isShort = left - size <= slabValueBytesMax
       if (!isShort && isShortOnly) return longValue

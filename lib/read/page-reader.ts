@@ -24,6 +24,8 @@ export interface PageRequest {
   readonly bounds: Bounds
   readonly isReverse: boolean
   readonly fillsCache: boolean
+  /** The heads of collections are left out unless this is set. 'marked': their entries get the property `isTyped`. */
+  readonly heads?: 'included' | 'marked' | undefined
   /** The maximum number of entries. */
   readonly limit: number
   readonly encodings: PageEncodings
@@ -39,6 +41,8 @@ const done = 1
 const keysAscii = 2
 const valuesAscii = 4
 const blocked = 8
+/** Added to the size of the key of a head. */
+const headMark = 2 ** 30
 
 // Each page is decoded before the next native call, so all readers share these buffers.
 const pageKeys = Buffer.allocUnsafeSlow(keysBytes)
@@ -84,8 +88,8 @@ export class PageReader<Item> {
   open(): native.Scan {
     if (this.#scan !== undefined) return this.#scan
     const { engine, space, view } = this.#context
-    const { bounds, isReverse, fillsCache, at, limit } = this.#request
-    const flags = (isReverse ? 1 : 0) | (fillsCache ? 0 : 2)
+    const { bounds, isReverse, fillsCache, heads, at, limit } = this.#request
+    const flags = (isReverse ? 1 : 0) | (fillsCache ? 0 : 2) | (heads === undefined ? 0 : 4)
     const wanted = Number.isSafeInteger(limit) ? limit : 0
     this.#scan = attempt(() =>
       native.openScan(engine, space, flags, bounds.start, bounds.end, at.sequence, at.timeMs, wanted)
@@ -236,9 +240,11 @@ export class PageReader<Item> {
     const flags = info[2] ?? 0
     const keysAreAscii = (flags & keysAscii) !== 0
     const valuesAreAscii = (flags & valuesAscii) !== 0
-    const { encodings, shape } = this.#request
+    const { encodings, shape, heads } = this.#request
+    const marked = heads === undefined ? undefined : takeMarks(sizes, count)
     const page = { count, keys, slab, start, own, sizes, keysAreAscii, valuesAreAscii }
     const { items, failure } = decodePage(page, encodings, shape)
+    if (heads === 'marked') for (const i of marked ?? []) Object.assign(items[i] ?? {}, { isTyped: true })
     this.#items = items as Item[]
     this.#failure = failure
     this.#next = 0
@@ -269,6 +275,18 @@ export class PageReader<Item> {
       this.#job.then(release, release)
     }
   }
+}
+
+/** Removes the marks from the sizes of a page, and returns the numbers of the entries that had one. */
+function takeMarks(sizes: Uint32Array, count: number): number[] {
+  const marked: number[] = []
+  for (let i = 0; i < count; i++) {
+    const size = sizes[2 * i] as number
+    if (size < headMark) continue
+    sizes[2 * i] = size - headMark
+    marked.push(i)
+  }
+  return marked
 }
 
 const empty = Buffer.alloc(0)

@@ -4,7 +4,7 @@
 import native from '#native'
 import type { Spans } from '../base/spans.ts'
 import { decodeText, type Encoding, fromText, SlabBuffer } from '../bytes/codec.ts'
-import { decodeValueAt, withKey } from '../bytes/explained.ts'
+import { decodeValueAt, holdsCollection, withKey } from '../bytes/explained.ts'
 import { attempt } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'
 import { newSlab, type Slabs, slabBytes, slabValueBytesMax } from './slabs.ts'
@@ -12,6 +12,7 @@ import { newSlab, type Slabs, slabBytes, slabValueBytesMax } from './slabs.ts'
 export const missing = -1
 export const wouldBlock = -2
 export const needsTime = -3
+const typed = -4
 const left = -16
 const roomBytesMin = slabValueBytesMax / 8
 const slabsMax = 32
@@ -78,6 +79,7 @@ export class Reader {
     let answer = native.getText(engine, space, key, sequence, nowMs, tier)
     if (answer === needsTime) answer = native.getText(engine, space, key, sequence, clock(), tier)
     if (typeof answer === 'string') return answer
+    if (answer === typed) throw holdsCollection(key)
     return answer === missing ? undefined : diskNeeded
   }
 
@@ -98,6 +100,7 @@ export class Reader {
     }
     if (size === missing) return undefined
     if (size === wouldBlock) return diskNeeded
+    if (size === typed) throw holdsCollection(key)
     return this.#getLong(key, asView, sequence, nowMs, tier, left - size)
   }
 
@@ -112,6 +115,7 @@ export class Reader {
     const size = native.get(engine, space, key, sequence, nowMs === 0 ? clock() : nowMs, tier, own, 0)
     if (size === missing) return undefined
     if (size === wouldBlock) return diskNeeded
+    if (size === typed) throw holdsCollection(key)
     if (size < 0) return this.#getLong(key, asView, sequence, nowMs, tier, left - size)
     if (asView) return new Uint8Array(own.buffer, 0, size)
     return size === bytes ? own : own.subarray(0, size)
@@ -123,6 +127,7 @@ export class Reader {
     const bytes = await outcome(
       attempt(() => native.getJob(engine, space, key, sequence, nowMs === 0 ? clock() : nowMs))
     )
+    if (typeof bytes === 'number') throw holdsCollection(key)
     return bytes === undefined ? undefined : decodeValueAt(key, encoding, bytes)
   }
 
@@ -236,6 +241,7 @@ export class Reader {
         offset = end
       } else if (size === missing) values[i] = undefined
       else if (size === wouldBlock) values[i] = diskNeeded
+      else if (size === typed) throw holdsCollection(keys[i] as Key)
       else values[i] = this.get(keys[i] as Key, encoding, at.sequence, at.nowMs, at.tier)
     }
     this.#bytesPerKey = (slabAt * slabBytes + offset) / Math.max(1, to - from)

@@ -80,8 +80,8 @@ export class Host {
   async #start(from: number, { id, calls, names }: Requests, bytes: Buffer): Promise<void> {
     const results: (Promise<Result | SentError> | SentError)[] = []
     let start = 0
-    for (const [call, sync, end] of calls) {
-      const request = { call, sync, names, payload: bytes.subarray(start, end) }
+    for (const [call, sync, end, isShrinking] of calls) {
+      const request = { call, sync, isShrinking, names, payload: bytes.subarray(start, end) }
       try {
         const isLong = end - start > shortBatchBytesMax && (call.type === 'write' || call.type === 'commit')
         const copied = isLong ? await this.#calls.copy(request) : undefined

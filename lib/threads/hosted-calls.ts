@@ -2,7 +2,7 @@
 // indexes as it does for the owner's own writes.
 
 import { VarveError } from '../base/errors.ts'
-import { Fetch } from '../base/source.ts'
+import { Fetch, putFlags } from '../base/source.ts'
 import { Batch } from '../bytes/batch.ts'
 import { type LoggedOperation, operationsOf } from '../bytes/batch-reader.ts'
 import type { Time } from '../log/time.ts'
@@ -21,12 +21,15 @@ export interface HostedCallsContext {
   readonly decisions: Decisions
   readonly time: Time
   readonly turn: Turn
+  readonly allowsCollections: boolean
   checkWritable(): void
+  prepareCollections(): Promise<void>
 }
 
 interface Request {
   readonly call: Call
   readonly sync: boolean
+  readonly isShrinking: boolean
   readonly names: Requests['names']
   readonly payload: Uint8Array
 }
@@ -57,7 +60,8 @@ export class HostedCalls {
     if (call.type === 'commit') return this.#commit(request, call, copied)
     if (call.type === 'drop') return spaces.drop(call.name, sync)
     // A write that began before the thread attached does not tell it of new spaces, so it has to end first.
-    if (call.type === 'attach') return writer.settle() ?? Promise.resolve()
+    if (call.type === 'attach') return Promise.resolve(writer.settle()).then(() => this.#context.allowsCollections)
+    if (call.type === 'prepareCollections') return this.#context.prepareCollections()
     const [first, second] = [...operationsOf(request.payload, true)] as [Put | Del, Put]
     const place = { space: this.#spaceOf(first.space, request), key: first.key }
     if (call.type === 'increment') return conditional.increment(place, call.by, sync)
@@ -74,7 +78,7 @@ export class HostedCalls {
     for (const operation of operationsOf(request.payload, true)) {
       const space = this.#spaceOf(operation.space, request)
       copied.spaces.add(space)
-      addOperation(copied.batch, space.id, operation)
+      addOperation(copied.batch, space.id, operation, request.isShrinking)
       const pause = this.#context.turn.spend(1)
       if (pause !== undefined) await pause
     }
@@ -88,7 +92,7 @@ export class HostedCalls {
       for (const operation of operationsOf(request.payload, true)) {
         const space = this.#spaceOf(operation.space, request)
         into(space)
-        addOperation(batch, space.id, operation)
+        addOperation(batch, space.id, operation, request.isShrinking)
       }
     }, request.sync)
   }
@@ -119,6 +123,7 @@ export class HostedCalls {
   #spaceOf(id: number, { names }: Request): KnownSpace {
     const { spaces } = this.#context
     if (id === spaces.default.id) return spaces.default
+    if (id === spaces.system.id) return spaces.system
     const name = names[id]
     if (name !== undefined) return spaces.of(name)
     if (!this.#spacesById.has(id)) this.#spacesById = new Map(spaces.some(spaces.count).map((one) => [one.id, one]))
@@ -128,8 +133,11 @@ export class HostedCalls {
   }
 }
 
-export function addOperation(batch: Batch, space: number, operation: LoggedOperation): void {
-  if (operation.type === 'put') batch.put(space, operation.key, operation.value as Uint8Array, operation.expiresAt)
+export function addOperation(batch: Batch, space: number, operation: LoggedOperation, isShrinking = false): void {
+  if (operation.type === 'put') {
+    const flags = (operation.isTyped ? putFlags.typed : 0) | (isShrinking ? putFlags.shrinking : 0)
+    batch.put(space, operation.key, operation.value as Uint8Array, operation.expiresAt, flags)
+  }
   // Only feeds get an expiry in this way, and they do not read its time.
   else if (operation.type === 'del' && operation.hasExpired) batch.expire(space, operation.key, 1)
   else if (operation.type === 'del') batch.del(space, operation.key)

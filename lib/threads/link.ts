@@ -73,7 +73,8 @@ export class Link {
       batch.endBatch()
     }
     this.#batch = batch
-    const count = this.#open.calls.push([call, sync || this.#options.isDurable, batch.payloadBytes])
+    const isShrinking = batch.puts === (begun === undefined ? mark.puts : 0)
+    const count = this.#open.calls.push([call, sync || this.#options.isDurable, batch.payloadBytes, isShrinking])
     const answer = new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }))
     if (count >= limits.slicedOperations || batch.payloadBytes >= limits.slicedBytes) this.#send()
     else if (count === 1) void Promise.resolve().then(() => this.#send())

@@ -19,6 +19,7 @@ export type SentCheck =
 /** The calls from `writeIf` on concern the key of the first operation of their batch. */
 export type Call =
   | { readonly type: 'attach' }
+  | { readonly type: 'prepareCollections' }
   | { readonly type: 'write' }
   | { readonly type: 'commit'; readonly checks: readonly SentCheck[]; readonly timeMs: number }
   | { readonly type: 'drop'; readonly name: string }
@@ -27,8 +28,8 @@ export type Call =
   | { readonly type: 'expireAt'; readonly timeMs: number }
 
 export interface Requests {
-  /** `end`: the offset at which the batch of the call ends. */
-  readonly calls: [call: Call, sync: boolean, end: number][]
+  /** `end`: the offset at which the batch of the call ends. `isShrinking`: a full disk accepts all of its puts. */
+  readonly calls: [call: Call, sync: boolean, end: number, isShrinking: boolean][]
   /** The names of the spaces for which the sender has used provisional ids. */
   readonly names: Record<number, string>
   readonly id: number

@@ -33,6 +33,7 @@ export interface AroundInstall {
 export class Installer {
   readonly #context: InstallerContext
   #failure: VarveError | undefined
+  #raising: Promise<void> | undefined
 
   constructor(context: InstallerContext) {
     this.#context = context
@@ -58,7 +59,7 @@ export class Installer {
       if (tables.length > 0) await disk.syncDirectory(directory)
       for (const table of tables) await tree.open(table)
       // The manifest must state the format before it names such a table.
-      await this.resumeAfterFullDisk(formatOf(tables))
+      await this.resumeAfterFullDisk(formatOf(tables, edit.allowsCollections))
     } catch (error) {
       if (this.#failure === undefined) await this.#discard(tables)
       throw error
@@ -99,6 +100,15 @@ export class Installer {
   /** Must precede a job that may write a file of format 2, so that an older version never sees such a file. */
   async requireFormat2(): Promise<void> {
     if (this.#context.manifest.format < 2) await this.resumeAfterFullDisk(2)
+  }
+
+  /** Must precede the first head of a collection in the log, so that an older version never sees one. */
+  requireFormat3(): Promise<void> {
+    if (this.#context.tree.version.allowsCollections) return Promise.resolve()
+    this.#raising ??= this.install({ add: [], remove: [], allowsCollections: true }, [], []).finally(() => {
+      this.#raising = undefined
+    })
+    return this.#raising
   }
 
   /** Makes the manifest writable again after a full disk. Rejects if there is still no space. */

@@ -21,6 +21,7 @@ import {
   applyEdit,
   emptyVersion,
   type FlushedState,
+  hasHeads,
   isValueFile,
   type MemberIdentity,
   type TableFile,
@@ -28,16 +29,23 @@ import {
   type VersionEdit
 } from './version.ts'
 
-export type Format = 1 | 2
+export type Format = 1 | 2 | 3
 
 /**
- * The format of a database with these tables. Format 2 adds compressed blocks and value files. Versions that cannot
- * read them refuse the directory by the number.
+ * The format of a database with these tables. Format 2 adds compressed blocks and value files, and format 3
+ * collections. Versions that cannot read them refuse the directory by the number.
  */
-export const formatOf = (tables: readonly TableFile[]): Format =>
-  tables.some((table) => (table.compressedBlocks ?? table.referredBytes) !== undefined || isValueFile(table)) ? 2 : 1
+export function formatOf(tables: readonly TableFile[], allowsCollections = false): Format {
+  if (allowsCollections || tables.some(hasHeads)) return 3
+  return tables.some((table) => (table.compressedBlocks ?? table.referredBytes) !== undefined || isValueFile(table))
+    ? 2
+    : 1
+}
 
-export const isKnownFormat = (format: unknown): boolean => format === 1 || format === 2
+export const formatOfVersion = ({ levels, allowsCollections }: Version): Format =>
+  formatOf(levels.flat(), allowsCollections)
+
+export const isKnownFormat = (format: unknown): boolean => format === 1 || format === 2 || format === 3
 
 /** A table as it is written in the JSON. */
 export interface TableLine extends Omit<TableFile, 'id' | 'keyFirst' | 'keyLast'> {
@@ -114,7 +122,8 @@ function editOf(line: EditLine): VersionEdit {
     ...(line.nextNumber === undefined ? {} : { nextNumber: line.nextNumber }),
     ...(line.member === undefined ? {} : { member: line.member }),
     options: line.options,
-    lineage: line.lineage
+    lineage: line.lineage,
+    allowsCollections: line.format === 3 || undefined
   }
 }
 
@@ -147,7 +156,7 @@ export function readManifest(path: string, bytes: Buffer): ManifestContents {
     if (edits === 0 && !isKnownFormat(line.format)) {
       throw new VarveError(
         'VARVE_UNSUPPORTED',
-        `The manifest has format ${line.format}; this varve reads 1 and 2 (${path}).`,
+        `The manifest has format ${line.format}; this varve reads 1 to 3 (${path}).`,
         { file: path, offset: 0 }
       )
     }
@@ -189,11 +198,8 @@ export async function currentManifest(disk: Disk, directory: string): Promise<st
 }
 
 /** The first line of a manifest: the complete state. */
-export function encodeState(
-  { levels, flushed, syncedIndex, member, options, lineage }: Version,
-  nextNumber: number,
-  format: Format = formatOf(levels.flat())
-): Buffer {
+export function encodeState(version: Version, nextNumber: number, format: Format = formatOfVersion(version)): Buffer {
+  const { levels, flushed, syncedIndex, member, options, lineage } = version
   const add = levels.flatMap((tables, level) => tables.map((table) => ({ level, table })))
   const of = member === undefined ? {} : { member }
   return encodeEdit({ add, remove: [], flushed, syncedIndex, nextNumber, ...of, options, lineage }, format)
@@ -273,7 +279,7 @@ export class Manifest {
     const place = { disk, directory }
     const name = await writeFirst(place, number, encodeState(version, nextNumber))
     await renameCurrent(place)
-    return new Manifest(place, name, version, formatOf(version.levels.flat()))
+    return new Manifest(place, name, version, formatOfVersion(version))
   }
 
   get format(): Format {
@@ -309,7 +315,7 @@ export class Manifest {
     return this.#queued(async () => {
       const isLong = this.#editBytes > this.#editBytesMax
       if (!isFull(this.#failure) && (await this.#isInForce()) && format <= this.#format && !isLong) return
-      const stated = format === 2 ? format : this.#format
+      const stated = format > this.#format ? format : this.#format
       const number = nextNumber()
       const name = await writeFirst(this.#place, number, encodeState(this.#version, number + 1, stated))
       const { disk, directory } = this.#place

@@ -34,6 +34,8 @@ export interface TableFile {
   readonly plainBytes?: number
   /** The uncompressed size of the values in value files that the table refers to. Missing if there are none. */
   readonly referredBytes?: number
+  /** The number of heads of collections, which need format 3. Missing if there are none. */
+  readonly heads?: number
   /** Only in a value file: the stored size of its values. */
   readonly valueBytes?: number
   /** The part of `valueBytes` that no table refers to. Missing if there is none. */
@@ -88,6 +90,7 @@ export interface VersionEdit {
   /** The options that change. */
   readonly options?: StoredOptions | undefined
   readonly lineage?: Lineage | undefined
+  readonly allowsCollections?: true | undefined
 }
 
 export interface Version {
@@ -97,6 +100,8 @@ export interface Version {
   readonly member?: MemberIdentity
   readonly options?: StoredOptions | undefined
   readonly lineage?: Lineage | undefined
+  /** The database has format 3, so its log and tables may have heads of collections. This is never taken back. */
+  readonly allowsCollections?: true | undefined
 }
 
 export const valueLevel: number = limits.levels
@@ -104,6 +109,7 @@ export const valueLevel: number = limits.levels
 export const keyLevelsOf = ({ levels }: Version): Levels => levels.slice(0, valueLevel)
 export const valueFilesOf = ({ levels }: Version): readonly TableFile[] => levels[valueLevel] ?? []
 export const isValueFile = (file: TableFile): boolean => file.valueBytes !== undefined
+export const hasHeads = (file: TableFile): boolean => file.heads !== undefined
 export const liveBytesOf = ({ valueBytes = 0, garbageBytes = 0 }: TableFile): number =>
   Math.max(0, valueBytes - garbageBytes)
 
@@ -138,6 +144,7 @@ export function tableFileOf(number: number, id: Uint8Array, properties: native.T
     snapshotSequenceLast,
     ...(compressedBlocks > 0 ? { compressedBlocks, plainBytes } : {}),
     ...(properties.referredBytes > 0 ? { referredBytes: properties.referredBytes } : {}),
+    ...(properties.heads > 0 ? { heads: properties.heads } : {}),
     ...(properties.values > 0 ? { valueBytes: properties.dataBytes } : {})
   }
 }
@@ -163,7 +170,11 @@ export function applyEdit(version: Version, edit: VersionEdit): Version {
     syncedIndex: edit.syncedIndex ?? version.syncedIndex,
     ...(member === undefined ? {} : { member }),
     options: edit.options === undefined ? version.options : changedOptions(version.options, edit.options),
-    lineage: edit.lineage ?? version.lineage
+    lineage: edit.lineage ?? version.lineage,
+    allowsCollections:
+      version.allowsCollections ??
+      edit.allowsCollections ??
+      (edit.add.some(({ table }) => hasHeads(table)) || undefined)
   }
 }
 

@@ -3,6 +3,7 @@
 // entry.
 
 import type native from '#native'
+import { holdsCollection } from '../bytes/explained.ts'
 import type { Time } from '../log/time.ts'
 import { countIn, countInFromDisk } from '../read/counting.ts'
 import type { EntryReader } from '../read/entry.ts'
@@ -56,6 +57,7 @@ export class Checker {
     if (expected === 'absent') return found === undefined
     if (expected === 'present') return found !== undefined
     if (found === undefined) return false
+    if (wantsValue && found.isTyped) throw holdsCollection(check.key)
     return 'value' in expected ? found.value.equals(expected.value) : found.sequence === expected.sequence
   }
 

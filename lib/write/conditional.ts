@@ -2,9 +2,9 @@
 // several (decide). Each decision and its write are one atomic step. Only the resulting puts and deletes are logged.
 
 import { invalid } from '../base/errors.ts'
-import { Fetch } from '../base/source.ts'
+import { Fetch, putFlags } from '../base/source.ts'
 import type { Batch } from '../bytes/batch.ts'
-import { shownKey } from '../bytes/explained.ts'
+import { holdsCollection, shownKey } from '../bytes/explained.ts'
 import type { Time } from '../log/time.ts'
 import type { EntryReader, StoredEntry } from '../read/entry.ts'
 import { diskNeeded, type Tier } from '../read/reader.ts'
@@ -87,6 +87,7 @@ export class Conditional {
     checkAddend(by)
     return settled(
       await this.#onEntry(place, (entry): Decided<number> => {
+        if (entry?.isTyped) throw holdsCollection(place.key)
         const sum = (entry === undefined ? 0 : wholeNumber(place.key, entry.value)) + by
         if (!Number.isSafeInteger(sum)) throw invalid(`The sum ${sum} is not a safe integer.`)
         return { result: sum, done: this.#put(place, String(sum), entry?.expiresAt ?? never, sync) }
@@ -100,7 +101,10 @@ export class Conditional {
       await this.#onEntry(place, (entry): Decided<boolean> => {
         if (entry === undefined) return { result: false }
         if (entry.expiresAt === expiresAtMs) return { result: true }
-        return { result: true, done: this.#put(place, entry.value, expiresAtMs, sync) }
+        return {
+          result: true,
+          done: this.#put(place, entry.value, expiresAtMs, sync, entry.isTyped ? putFlags.typed : 0)
+        }
       })
     )
   }
@@ -140,10 +144,16 @@ export class Conditional {
     return new Fetch(() => Promise.all(absent.map(({ space, key }) => entries.getFromDisk(space.id, key, -1, nowMs))))
   }
 
-  #put({ space, key }: SpaceKey, value: string | Uint8Array, expiresAtMs: number, sync: boolean): Promise<void> {
+  #put(
+    { space, key }: SpaceKey,
+    value: string | Uint8Array,
+    expiresAtMs: number,
+    sync: boolean,
+    flags = 0
+  ): Promise<void> {
     return this.#context.spaces.write((batch, into) => {
       into(space)
-      batch.put(space.id, key, value, expiresAtMs)
+      batch.put(space.id, key, value, expiresAtMs, flags)
     }, sync)
   }
 

@@ -17,6 +17,7 @@ namespace varve::binding {
 inline constexpr int32_t kMissing = -1;
 inline constexpr int32_t kWouldBlock = -2;
 inline constexpr int32_t kNeedsTime = -3;
+inline constexpr int32_t kTyped = -4;
 // kTooLong - n: the value has n bytes and does not fit into the caller's buffer.
 inline constexpr int32_t kTooLong = -16;
 inline constexpr int32_t kFound = 0;

@@ -104,6 +104,7 @@ napi_value MakeProperties(napi_env env, const TableProperties& properties) {
   object.Number("compressedBlocks", properties.compressed_blocks);
   object.Number("values", properties.values);
   object.Number("referredBytes", properties.referred_bytes);
+  object.Number("heads", properties.heads);
   object.Bytes("keyFirst", properties.key_first);
   object.Bytes("keyLast", properties.key_last);
   object.Boolean("boundIsRangeEnd", properties.bound_is_range_end != 0);

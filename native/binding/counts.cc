@@ -67,13 +67,14 @@ std::shared_ptr<Engine> ReadRange(napi_env env, Arguments<kCount>* arguments,
 }
 
 napi_value CheckRange(napi_env env, napi_callback_info info) {
-  Arguments<9> arguments(env, info);
+  Arguments<10> arguments(env, info);
   ScanOptions options;
   const std::shared_ptr<Engine> engine = ReadRange(env, &arguments, &options);
   if (!engine) return nullptr;
   const ReadTier tier = static_cast<ReadTier>(arguments.Integer(6, "tier", 2));
   const uint64_t count_max = arguments.Integer(7, "countMax");
   double* facts = arguments.Facts(8, kCountFacts);
+  options.with_heads = !arguments.IsUndefined(9) && arguments.Boolean(9, "withHeads");
   if (arguments.failed()) return nullptr;
   Scan scan(engine->view(), std::move(options));
   ScanCount count;
@@ -107,11 +108,12 @@ struct CheckRangeWork {
 };
 
 napi_value CheckRangeJob(napi_env env, napi_callback_info info) {
-  Arguments<7> arguments(env, info);
+  Arguments<8> arguments(env, info);
   CheckRangeWork work;
   work.engine = ReadRange(env, &arguments, &work.options);
   if (!work.engine) return nullptr;
   work.entries_max = arguments.Integer(6, "countMax") + 1;
+  work.options.with_heads = !arguments.IsUndefined(7) && arguments.Boolean(7, "withHeads");
   if (arguments.failed()) return nullptr;
   work.view = work.engine->view();
   const std::shared_ptr<Executor> executor = work.engine->executor();

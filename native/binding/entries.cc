@@ -9,7 +9,7 @@ namespace varve::binding {
 
 namespace {
 
-constexpr size_t kEntryFacts = 2;  // sequence, expiresAt
+constexpr size_t kEntryFacts = 3;  // sequence, expiresAt, isTyped
 
 napi_value GetEntry(napi_env env, napi_callback_info info) {
   Arguments<9> arguments(env, info);
@@ -24,6 +24,7 @@ napi_value GetEntry(napi_env env, napi_callback_info info) {
   if (answer.code != kFound) return MakeInteger(env, answer.code);
   facts[0] = static_cast<double>(result.sequence);
   facts[1] = static_cast<double>(answer.expires_at);
+  facts[2] = IsTyped(result.kind) ? 1 : 0;
   const int32_t size = static_cast<int32_t>(answer.size);
   if (slab_size == 0 || size == 0) return MakeInteger(env, size);
   if (offset > slab_size || answer.size > room) {
@@ -42,6 +43,7 @@ struct GetEntryWork : LookUpWork {
     if (wants_value) entry.Bytes("value", answer.value);
     entry.Number("sequence", result.sequence);
     entry.Number("expiresAt", answer.expires_at);
+    if (IsTyped(result.kind)) entry.Boolean("isTyped", true);
     return entry.value();
   }
 };

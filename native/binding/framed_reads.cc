@@ -71,7 +71,7 @@ void GatherKeys(const Places& places, Slice prefix, Sequence sequence, size_t fr
 }
 
 // Answers the next keys, as many as are looked up together, and advances *next. *stopped: key *next
-// needs the disk or more room.
+// needs the disk or more room, or has the head of a collection.
 Status AnswerSlice(const View& view, const ReadContext& context, const Places& places, Slice prefix,
                    Slice missing, Target* target, uint32_t* ends, LookupScratch* scratch,
                    size_t* next, bool* stopped) {
@@ -91,6 +91,7 @@ Status AnswerSlice(const View& view, const ReadContext& context, const Places& p
     }
     const bool found = answer.code == kFound;
     if (scratch->blocked[i] || is_long || answer.code == kWouldBlock ||
+        (found && IsTyped(scratch->results[i].kind)) ||
         !(found ? target->AddBulkString(answer.value) : target->Add(missing))) {
       *stopped = true;
       return Status::Ok();

@@ -81,6 +81,8 @@ Status AnswerKey(ManyRequest* request, size_t i, const LookupScratch& scratch, b
     *size = answer.code;
   } else if (scratch.slabs.empty()) {
     *size = 0;
+  } else if (IsTyped(scratch.results[i].kind)) {
+    *size = kTyped;
   } else if (answer.size > request->value_bytes_max) {
     *size = kTooLong - static_cast<int32_t>(answer.size);
   } else if (CopyToSlab(request, value, scratch)) {

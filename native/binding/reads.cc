@@ -25,6 +25,7 @@ napi_value Get(napi_env env, napi_callback_info info) {
   const size_t wanted = kCreatesBuffers ? std::max(room, kOwnBytesMax) : room;
   if (arguments.failed() || !LookUp(env, &arguments, wanted, &result, &answer)) return nullptr;
   if (answer.code != kFound) return MakeInteger(env, answer.code);
+  if (IsTyped(result.kind)) return MakeInteger(env, kTyped);
   if (kCreatesBuffers && answer.size >= kOwnBytesMin && answer.size <= kOwnBytesMax) {
     PrefetchBytes(answer.value.data(), kPrefetchBytesMax);
     return MakeBuffer(env, answer.value);
@@ -46,6 +47,7 @@ napi_value GetText(napi_env env, napi_callback_info info) {
   ReadAnswer answer;
   if (!LookUp(env, &arguments, SIZE_MAX, &result, &answer)) return nullptr;
   if (answer.code != kFound) return MakeInteger(env, answer.code);
+  if (IsTyped(result.kind)) return MakeInteger(env, kTyped);
   const Slice value = answer.value;
   napi_value text = nullptr;
   const napi_status made = IsAscii(value)
@@ -67,6 +69,7 @@ struct GetWork : LookUpWork {
   napi_value Result(Environment* environment) {
     if (!CheckTime(environment->env())) return nullptr;
     if (answer.code != kFound) return Undefined(environment);
+    if (IsTyped(result.kind)) return MakeInteger(environment->env(), kTyped);
     return MakeBuffer(environment->env(), answer.value);
   }
 };

@@ -5,6 +5,7 @@
 #include "binding/exports.h"
 #include "binding/frame.h"
 #include "binding/log_state.h"
+#include "core/memtable/operations.h"
 
 namespace varve::binding {
 
@@ -79,10 +80,18 @@ napi_value RecordTerm(napi_env env, napi_callback_info info) {
   return status.ok() ? MakeNumber(env, term) : Throw(env, status);
 }
 
+napi_value PayloadHoldsHeads(napi_env env, napi_callback_info info) {
+  Arguments<1> arguments(env, info);
+  const Slice payload = arguments.Bytes(0, "payload");
+  if (arguments.failed()) return nullptr;
+  napi_value result = nullptr;
+  napi_get_boolean(env, HoldsHeads(payload), &result);
+  return result;
+}
+
 constexpr Export kRecordExports[] = {
-    {"appendRecord", AppendRecord},
-    {"applyRecords", ApplyRecords},
-    {"readRecords", ReadRecords},
+    {"holdsHeads", PayloadHoldsHeads}, {"appendRecord", AppendRecord},
+    {"applyRecords", ApplyRecords},    {"readRecords", ReadRecords},
     {"recordTerm", RecordTerm},
 };
 

@@ -11,19 +11,20 @@ namespace varve::binding {
 
 namespace {
 
-constexpr uint64_t kReverse = 1, kDoNotFill = 2;
+constexpr uint64_t kReverse = 1, kDoNotFill = 2, kWithHeads = 4;
 
 napi_value OpenScan(napi_env env, napi_callback_info info) {
   Arguments<8> arguments(env, info);
   auto engine = arguments.Share<Engine>(0, "engine");
   const uint64_t space = arguments.Integer(1, "space", kSpaceMax);
-  const uint64_t flags = arguments.Integer(2, "flags", kReverse | kDoNotFill);
+  const uint64_t flags = arguments.Integer(2, "flags", kReverse | kDoNotFill | kWithHeads);
   if (arguments.failed()) return nullptr;
   const std::string prefix = SpacePrefix(space);
   ScanOptions options;
   ReadBounds(&arguments, 3, space, &options);
   options.reverse = (flags & kReverse) != 0;
   options.fill_cache = (flags & kDoNotFill) == 0;
+  options.with_heads = (flags & kWithHeads) != 0;
   options.sequence = SequenceArgument(*engine, &arguments, 5);
   options.now_ms = arguments.Integer(6, "nowMs");
   if (!arguments.IsUndefined(7)) options.limit = arguments.Integer(7, "limit");

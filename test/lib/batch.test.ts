@@ -67,9 +67,9 @@ test('puts with an expiry are visible until then', async () => {
     expect(scan(database, 1, 0)).toHaveLength(5)
     expect(scan(database, 1, 1)).toEqual(['forever=x', 'later=y', 'never=x', `${'ü'.repeat(100)}=long key`])
     expect(scan(database, 1, 1_900_000_000_000)).toEqual(['forever=x', 'later=y', 'never=x'])
-    const facts = new Float64Array(2)
+    const facts = new Float64Array(3)
     expect(native.getEntry(database.engine, 1, 'later', -1, 5, 2, facts, new Uint8Array(0), 0)).toBe(1)
-    expect([...facts]).toEqual([4, Number.MAX_SAFE_INTEGER])
+    expect([...facts]).toEqual([4, Number.MAX_SAFE_INTEGER, 0])
   })
 })
 

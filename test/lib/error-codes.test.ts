@@ -9,6 +9,7 @@ import { type ErrorCode, errorCodes, open, VarveError } from '../../lib/index.ts
 import { becomeMember } from '../../lib/replica/member.ts'
 import { root } from '../support/varve.ts'
 import { lineOf, openMemory, scratch } from './support/databases.ts'
+import { putHead } from './support/heads.ts'
 
 /** Creates a closed database, and returns the path of its first file whose name matches. */
 async function closedDatabase(pattern: RegExp): Promise<{ path: string; file: string }> {
@@ -79,6 +80,11 @@ const provocations: Readonly<Record<ErrorCode, () => Promise<unknown>>> = {
     await using db = await open(scratch())
     db.index('value', (value) => value, { unique: true })
     return await Promise.all([db.put('a', 'same'), db.put('b', 'same')])
+  },
+  async VARVE_WRONG_TYPE() {
+    await using db = await open(scratch())
+    await putHead(db, 'a')
+    return await db.get('a')
   },
   async VARVE_HISTORY_GONE() {
     await using db = await open((await closedDatabase(/^CURRENT$/)).path)

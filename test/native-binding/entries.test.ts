@@ -21,9 +21,9 @@ async function open(): Promise<Database> {
 }
 
 function entry(database: Database, key: string, { sequence = -1, nowMs = 0, tier = 2, slab = Buffer.alloc(20) } = {}) {
-  const facts = new Float64Array(2)
+  const facts = new Float64Array(3)
   const size = native.getEntry(database.engine, 0, key, sequence, nowMs, tier, facts, slab, 0)
-  return { size, facts: [...facts], text: slab.toString('utf8', 0, Math.max(0, size)) }
+  return { size, facts: [...facts.subarray(0, 2)], text: slab.toString('utf8', 0, Math.max(0, size)) }
 }
 
 test('getEntry returns sequence and expiry, but the value only if there is a slab', async () => {
@@ -62,7 +62,7 @@ test('getEntryJob reads an entry from disk', async () => {
   expect((await rejection(native.getEntryJob(engine, 0, 'b', -1, 0, true))).code).toBe('INVALID_ARGUMENT')
   const facts = new Float64Array(1)
   const slab = Buffer.alloc(1)
-  expect(failure(() => native.getEntry(engine, 0, 'a', -1, 1, 2, facts, slab, 0)).message).toMatch(/2 elements/)
+  expect(failure(() => native.getEntry(engine, 0, 'a', -1, 1, 2, facts, slab, 0)).message).toMatch(/3 elements/)
 })
 
 async function openCounted(): Promise<Database> {
@@ -78,11 +78,11 @@ async function openCounted(): Promise<Database> {
 test('checkRange counts up to a maximum, and returns the highest sequence', async () => {
   const database = await openCounted()
   const { engine } = database
-  const facts = new Float64Array(2)
+  const facts = new Float64Array(3)
   const bound = (i: number): Uint8Array => Buffer.from(nameOf(i))
   const check = (from: Uint8Array | null, to: Uint8Array | null, countMax: number, sequence = -1, nowMs = 1) => {
     const answer = native.checkRange(engine, 0, from, to, sequence, nowMs, 2, countMax, facts)
-    return [answer, ...facts]
+    return [answer, ...facts.subarray(0, 2)]
   }
   expect(check(bound(0), bound(100), 1000)).toEqual([0, 100, 100])
   expect(check(bound(0), bound(100), 1000, -1, 500)).toEqual([0, 90, 100])

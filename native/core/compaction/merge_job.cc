@@ -75,7 +75,7 @@ class Merge {
 
   bool IsLarge(const Entry& entry) const {
     const uint64_t bytes_min = input_.separated.bytes_min;
-    return bytes_min != 0 && !IsTombstone(entry.kind) &&
+    return bytes_min != 0 && !IsTombstone(entry.kind) && !IsTyped(entry.kind) &&
            entry.value.size() >= bytes_min + entry.expiry().size();
   }
 

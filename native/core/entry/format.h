@@ -4,7 +4,8 @@
 // Entries are ordered by key bytes, ascending, then by trailer, descending, so that the newest
 // version of a key comes first. trailer = sequence << 8 | kind.
 //
-// An entry of kind kPutExpiring stores its value in memtables, tables and cursors alike as
+// An entry of kind kPutExpiring or kPutTypedExpiring stores its value in memtables, tables and
+// cursors alike as
 //   expiresAt u64 (milliseconds since 1970, little-endian) · value bytes
 #pragma once
 
@@ -37,9 +38,18 @@ enum class Kind : uint8_t {
   kReference = 6,
   kReferenceExpiring = 7,
   kValue = 8,
+  // The head of a collection (lib/collections), only in databases of format version 3. Its value is
+  // no string, and never goes to a value file.
+  kPutTyped = 9,
+  kPutTypedExpiring = 10,
 };
+inline constexpr bool IsTyped(Kind kind) {
+  return kind == Kind::kPutTyped || kind == Kind::kPutTypedExpiring;
+}
 // Whether the log may contain the kind.
-inline constexpr bool IsKnownKind(uint8_t kind) { return kind >= 1 && kind <= 5; }
+inline constexpr bool IsKnownKind(uint8_t kind) {
+  return (kind >= 1 && kind <= 5) || IsTyped(static_cast<Kind>(kind));
+}
 inline constexpr bool IsTombstone(Kind kind) {
   return kind == Kind::kTombstone || kind == Kind::kExpire;
 }
@@ -47,7 +57,8 @@ inline constexpr bool IsReference(Kind kind) {
   return kind == Kind::kReference || kind == Kind::kReferenceExpiring;
 }
 inline constexpr bool HasExpiry(Kind kind) {
-  return kind == Kind::kPutExpiring || kind == Kind::kReferenceExpiring;
+  return kind == Kind::kPutExpiring || kind == Kind::kReferenceExpiring ||
+         kind == Kind::kPutTypedExpiring;
 }
 inline constexpr size_t kExpiryBytes = sizeof(uint64_t);
 

@@ -113,7 +113,7 @@ void EmptySpans::NotePuts(Slice payload) {
   OperationReader reader(payload);
   Operation operation;
   while (reader.Next(&operation)) {
-    if (operation.kind != Kind::kPut && operation.kind != Kind::kPutExpiring) continue;
+    if (IsTombstone(operation.kind) || operation.kind == Kind::kRangeTombstone) continue;
     for (Watch* watch : watches_) {
       if (operation.key < Slice(watch->start) || operation.key >= Slice(watch->end)) continue;
       if (watch->reverse) {

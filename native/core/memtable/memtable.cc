@@ -40,7 +40,7 @@ Status Memtable::Add(Sequence sequence, Kind kind, Slice key, Slice value, uint6
   if (value.size() > kValueBytesMax) return Status(Code::kTooLarge, "the value is too large");
   char expiry[8];
   EncodeFixed64(expiry, expires_at);
-  const Slice head = kind == Kind::kPutExpiring ? Slice(expiry, sizeof(expiry)) : Slice();
+  const Slice head = HasExpiry(kind) ? Slice(expiry, sizeof(expiry)) : Slice();
   const EntryTree::Entry* entry = tree_.Insert(key, PackTrailer(sequence, kind), head, value);
   if (entry == nullptr) return Status(Code::kIoError, "the system has no memory for the entry");
   index_.Put(hash, entry);
@@ -50,7 +50,7 @@ Status Memtable::Add(Sequence sequence, Kind kind, Slice key, Slice value, uint6
   if (value.size() > value_bytes_max())
     value_bytes_max_.store(value.size(), std::memory_order_relaxed);
   if (IsTombstone(kind)) IncrementByWriter(&tombstones_);
-  if (kind == Kind::kPutExpiring) IncrementByWriter(&expiring_);
+  if (HasExpiry(kind)) IncrementByWriter(&expiring_);
   return Status::Ok();
 }
 

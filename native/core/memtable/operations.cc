@@ -38,6 +38,14 @@ Status CheckBatches(Slice payload, uint64_t* operations) {
   return reader.status();
 }
 
+bool HoldsHeads(Slice payload) {
+  OperationReader reader(payload);
+  for (Operation operation; reader.Next(&operation);) {
+    if (IsTyped(operation.kind)) return true;
+  }
+  return false;
+}
+
 Status ApplyOperations(OperationReader* reader, Sequence first_sequence, uint64_t operations_max,
                        Memtable* memtable) {
   Operation operation;

@@ -14,7 +14,7 @@ namespace varve {
 struct Operation {
   Kind kind = Kind::kPut;
   Slice key, value;         // value of a put, or end of a range tombstone
-  uint64_t expires_at = 0;  // of kPutExpiring and kExpire
+  uint64_t expires_at = 0;  // of an expiring put and of kExpire
 };
 
 class OperationReader {
@@ -45,6 +45,9 @@ class OperationReader {
 // `count` for Append.
 Status CheckBatches(Slice payload, uint64_t* operations);
 
+// Whether the payload puts the head of a collection, before its end or its first invalid byte.
+bool HoldsHeads(Slice payload);
+
 // Applies up to operations_max more operations. Operation i of the payload gets the sequence
 // first_sequence + i.
 Status ApplyOperations(OperationReader* reader, Sequence first_sequence, uint64_t operations_max,
@@ -74,7 +77,7 @@ inline bool OperationReader::Next(Operation* operation) {
   operation->key = Slice(at, size);
   operation->value = Slice();
   at += size;
-  if (operation->kind == Kind::kPutExpiring || operation->kind == Kind::kExpire) {
+  if (HasExpiry(operation->kind) || operation->kind == Kind::kExpire) {
     if (batch_end_ - at < 8) return Fail(Code::kCorruption, "an expiry goes beyond its batch");
     operation->expires_at = DecodeFixed64(at);
     at += 8;

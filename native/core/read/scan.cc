@@ -57,6 +57,13 @@ struct Scan::Impl {
   Impl(std::shared_ptr<const View> view, ScanOptions scan_options)
       : walk(std::move(view), std::move(scan_options)) {}
 
+  // Heads are passed here and not by the walk, which would record them as empty spans for all scans.
+  Found Find(int64_t* visits) {
+    for (;; walk.Pass()) {
+      const Found found = walk.Find(visits);
+      if (found != Found::kEntry || !walk.is_typed() || walk.options().with_heads) return found;
+    }
+  }
   Status Fill(ReadTier tier, int64_t* visits, ScanPage* page);
   Status CopyReferred(ReadTier tier, size_t size, ScanPage* page);
 
@@ -76,7 +83,7 @@ Status Scan::Impl::CopyReferred(ReadTier tier, size_t size, ScanPage* page) {
 
 Status Scan::Impl::Fill(ReadTier tier, int64_t* visits, ScanPage* page) {
   for (;;) {
-    const Found found = walk.Find(visits);
+    const Found found = Find(visits);
     if (found == Found::kFailed) return walk.TakeStatus();
     page->done = found == Found::kEnd;
     if (found != Found::kEntry) return Status::Ok();
@@ -94,7 +101,8 @@ Status Scan::Impl::Fill(ReadTier tier, int64_t* visits, ScanPage* page) {
       VARVE_TRY(CopyReferred(tier, size, page));
     }
     CopyBytes(key, page->keys, page->keys_capacity, &page->keys_bytes);
-    page->sizes[2 * page->entries] = static_cast<uint32_t>(key.size());
+    page->sizes[2 * page->entries] =
+        static_cast<uint32_t>(key.size()) + (walk.is_typed() ? kHeadMark : 0);
     page->sizes[2 * page->entries + 1] = static_cast<uint32_t>(size);
     page->entries += 1;
     walk.Pass();
@@ -140,7 +148,7 @@ Status Scan::Count(ReadTier tier, uint64_t entries_max, ScanCount* count) {
   walk.MoveToPosition(tier);
   const int64_t visits_max = VisitsMax(tier);
   for (int64_t visits = visits_max; count->entries < entries_max;) {
-    const Found found = walk.Find(&visits);
+    const Found found = impl_->Find(&visits);
     count->visits = static_cast<uint64_t>(visits_max - visits);
     if (found == Found::kFailed) return walk.TakeStatus();
     count->done = found == Found::kEnd;

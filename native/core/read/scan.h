@@ -18,6 +18,7 @@ struct ScanOptions {
   std::string end;    // exclusive
   bool reverse = false;
   bool fill_cache = true;
+  bool with_heads = false;           // whether the heads of collections are among the entries
   Sequence sequence = kSequenceMax;  // the newest sequence that is visible
   uint64_t now_ms = 0;               // entries with expiresAt <= now_ms have expired
   size_t strip = 0;    // leading bytes of stored keys (the space id) that pages leave out
@@ -30,6 +31,9 @@ struct ValueSink {
   size_t room = 0;  // the page ends when the sink has taken this many bytes
   std::function<void(Slice)> take;
 };
+
+// Added to the size of a key in a page if its entry is the head of a collection.
+inline constexpr uint32_t kHeadMark = uint32_t{1} << 30;
 
 // Memory for the entries of a page. The sizes of entry i are sizes[2i] (key) and sizes[2i + 1]
 // (value). The keys follow each other in `keys`, the values in `values`. With a capacity of 0 these

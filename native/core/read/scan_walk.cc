@@ -97,6 +97,7 @@ bool ScanWalk::IsVisible(Slice key, uint64_t trailer, Slice* value) {
   if (IsTombstone(kind)) return false;
   if (sources_.covering()->At(key) > TrailerSequence(trailer)) return false;
   is_reference_ = IsReference(kind);
+  is_typed_ = IsTyped(kind);
   if (kind == Kind::kPut) return true;
   if (!IsWellFormed(kind, *value)) {
     damage_ = Status::Corruption("an entry lacks its expiry or the size of its value");

@@ -46,6 +46,7 @@ class ScanWalk {
   Slice key() const { return options_.reverse ? Slice(key_) : sources_.cursor()->key(); }
   Slice value() const { return value_; }  // without the expiry
   bool is_reference() const { return is_reference_; }
+  bool is_typed() const { return is_typed_; }
   Sequence sequence() const {
     return options_.reverse ? TrailerSequence(newest_trailer_) : sources_.cursor()->sequence();
   }
@@ -89,6 +90,7 @@ class ScanWalk {
   uint64_t trailer_ = kTrailerFirst;
   Slice value_;
   bool is_reference_ = false;
+  bool is_typed_ = false;
   bool is_positioned_ = false;  // the cursor is at the position
   int versions_ = 0;            // forward: how many versions of one key were passed in a row
   // Forward: key_ has a put that is newer than the scan. Reverse: the key in group_key_ has one.

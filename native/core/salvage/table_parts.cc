@@ -277,7 +277,8 @@ Status TableParts::ScanBlocks(uint64_t limit, bool stops_at_sections, uint64_t* 
   return Status::Ok();
 }
 
-// Finds the sections without a directory: index, filter (if there are blocks), maybe refers and ranges, props.
+// Finds the sections without a directory: index, filter (if there are blocks), maybe refers, heads
+// and ranges, props.
 void TableParts::ScanSections(uint64_t offset) {
   ranges_lost_ = true;
   if (offset == 0) return;

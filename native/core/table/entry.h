@@ -15,7 +15,7 @@ namespace varve {
 inline constexpr size_t kReferenceBytes = sizeof(uint32_t);
 
 inline constexpr bool IsTableKind(Kind kind) {
-  return kind >= Kind::kPut && kind <= Kind::kValue && kind != Kind::kRangeTombstone;
+  return kind >= Kind::kPut && kind <= Kind::kPutTypedExpiring && kind != Kind::kRangeTombstone;
 }
 
 inline bool IsWellFormed(Kind kind, Slice value) {
@@ -45,6 +45,7 @@ inline void CountEntry(Slice key, uint64_t trailer, Slice value, TableProperties
   if (kind == Kind::kPut) return;
   if (IsTombstone(kind)) ++counts->tombstones;
   if (kind == Kind::kValue) ++counts->values;
+  if (IsTyped(kind)) ++counts->heads;
   if (IsReference(kind)) counts->referred_bytes += ReferredBytes(value);
   if (!HasExpiry(kind)) return;
   const uint64_t expires = DecodeFixed64(value.data());

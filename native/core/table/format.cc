@@ -37,6 +37,7 @@ constexpr Number kOptionalNumbers[] = {
     {"compressed_blocks", &P::compressed_blocks},
     {"values", &P::values},
     {"referred_bytes", &P::referred_bytes},
+    {"heads", &P::heads},
 };
 constexpr Bytes kStrings[] = {
     {"key_first", &P::key_first},

@@ -21,6 +21,7 @@
 //   "index"   required               see below
 //   "filter"  optional               filter.h
 //   "refers"  required when present  one byte, 1: the table has references (table/entry.h)
+//   "heads"   required when present  one byte, 1: the table has heads of collections
 //   "ranges"  required when present  range_tombstones.h
 //   "props"   required               TableProperties
 //
@@ -79,6 +80,8 @@ struct TableProperties {
   uint64_t compressed_blocks = 0;
   uint64_t values = 0;          // entries of kind kValue; not 0 in a value file
   uint64_t referred_bytes = 0;  // uncompressed size of the values that references stand for
+  // Only in databases of format version 3:
+  uint64_t heads = 0;  // entries of kind kPutTyped or kPutTypedExpiring
   // Bounds of all keys, with those of range tombstones. key_last is inclusive, unless it is the end
   // of a range tombstone (bound_is_range_end = 1). That key is not in the table, so tables that
   // touch there do not overlap.

@@ -20,8 +20,8 @@ void Increment(std::atomic<uint64_t>* counter, uint64_t by = 1) {
 }
 
 bool IsKnownSection(Slice name) {
-  return name == "index" || name == "filter" || name == "refers" || name == "ranges" ||
-         name == "props";
+  return name == "index" || name == "filter" || name == "refers" || name == "heads" ||
+         name == "ranges" || name == "props";
 }
 
 }  // namespace

@@ -175,6 +175,7 @@ Status TableWriter::Finish() {
   properties_.filter_bytes = filter.size();
   if (!filter.empty()) AddSection("filter", 0, std::move(filter));
   if (properties_.referred_bytes > 0) AddSection("refers", kSectionRequired, "\x01");
+  if (properties_.heads > 0) AddSection("heads", kSectionRequired, "\x01");
   if (!ranges_.empty()) {
     std::string ranges;
     ranges_.EncodeTo(&ranges);

@@ -53,6 +53,11 @@ std::string DescribeOperation(const Operation& operation) {
     case Kind::kPutExpiring:
       return "put " + key + " " + std::to_string(operation.value.size()) + " B expires " +
              std::to_string(operation.expires_at);
+    case Kind::kPutTyped:
+      return "head " + key + " " + std::to_string(operation.value.size()) + " B";
+    case Kind::kPutTypedExpiring:
+      return "head " + key + " " + std::to_string(operation.value.size()) + " B expires " +
+             std::to_string(operation.expires_at);
     case Kind::kTombstone:
       return "tombstone " + key;
     case Kind::kRangeTombstone:

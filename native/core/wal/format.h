@@ -19,8 +19,8 @@
 //          kMembership: opaque bytes
 //          kNoop, kSyncMark: empty
 // batch    fixed32 bytes of all operations · fixed32 number of operations · operation*
-// operation  u8 kind · varint32 key bytes · key · [kPutExpiring, kExpire: fixed64 expiresAt] ·
-//          [kPut, kPutExpiring, kRangeTombstone: varint32 value bytes · value]
+// operation  u8 kind · varint32 key bytes · key · [expiring puts, kExpire: fixed64 expiresAt] ·
+//          [all puts, kRangeTombstone: varint32 value bytes · value]
 //
 // Example: the batch {put "a" = "1", tombstone "b"} is
 //   08 00 00 00 · 02 00 00 00 · 01 01 'a' 01 '1' · 03 01 'b'

@@ -188,6 +188,7 @@ export const validArguments: Record<FunctionName, Make> = {
   write,
   writeJob: write,
   waitForWrites: ({ engine }) => [engine],
+  holdsHeads: () => [bytes(0)],
   appendRecord: ({ engine }) => {
     const frame = frameOf([{ put: 'key', value: 'other' }])
     return [engine, 1, 1, 0, 2, frame.operations, frame.bytes, frame.payloadBytes, 0]
@@ -221,7 +222,7 @@ export const validArguments: Record<FunctionName, Make> = {
   getText: lookup,
   has: lookup,
   getJob: ({ engine }) => [engine, 0, 'key', -1, 1],
-  getEntry: (objects) => [...lookup(objects), new Float64Array(2), bytes(100), 0],
+  getEntry: (objects) => [...lookup(objects), new Float64Array(3), bytes(100), 0],
   getEntryJob: ({ engine }) => [engine, 0, 'key', -1, 1, true],
   getMany: ({ engine }) => {
     const keys = Buffer.from('keykeykey')
