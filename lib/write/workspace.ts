@@ -1,7 +1,8 @@
 // Workspace: writes that are not stored yet, on top of a source. Its reads see both. It is a source itself, so the
 // workspace of a batch can lie on the writes that a leader has proposed, and those on the stored entries.
 //
-// 1. Writes keep their order, and each of them is logged, because change feeds show every write.
+// 1. Writes keep their order, and each of them is logged, because change feeds show every write. Only a merged put
+//    (`putFlags`) is left out if a later write of the same atomic unit replaces it.
 // 2. `rollback` takes back everything since a savepoint: writes, swaps and calls for `afterWrite`.
 // 3. Keys and values are not copied. They must not change until the writes are stored.
 // 4. Writes carry the number that their space has in the source. A swap only changes `order`.
@@ -17,12 +18,11 @@ import {
   rangeAfter,
   type Source
 } from '../base/source.ts'
-import { isHead, type Write, WriteSet } from './write-set.ts'
+import { compareKeys } from './key-index.ts'
+import { isHead, type Write, WriteSet, writeBytes } from './write-set.ts'
 
 /** The sequence of an entry that is not stored yet. */
 export const unwritten = -1
-/** The most that the log adds to a write: its kind, lengths, space and expiry. */
-export const writeBytes = 32
 
 export interface Savepoint {
   readonly writes: number
@@ -44,7 +44,8 @@ export class Workspace implements Source {
   readonly #checkRoom: WorkspaceOptions['checkRoom']
   readonly #calls: (() => void)[] = []
   #bytes = 0
-  #hasAbsorbedReads = false
+  #isRead = false
+  #merges = true
   #order: readonly number[] | undefined
 
   constructor(source: Source, options?: WorkspaceOptions) {
@@ -61,14 +62,24 @@ export class Workspace implements Source {
     return this.#set.writes
   }
 
-  /** @see WriteSet.isRead */
+  /** Whether a read has returned the value of a write. */
   get isRead(): boolean {
-    return this.#set.isRead || this.#hasAbsorbedReads
+    return this.#isRead
   }
 
-  /** An upper bound for the size of the writes in the log. */
+  /** An upper bound for the size of the writes in the log, if they are one atomic unit. */
   get bytes(): number {
-    return this.#bytes
+    return this.#merges ? this.#bytes - this.#set.replacedBytes : this.#bytes
+  }
+
+  /** What the log gets of the writes from `start` up to `end`, if they are stored atomically with those up to `unitEnd`. */
+  logged(start = 0, end: number = this.writes.length, unitEnd: number = end): readonly Write[] {
+    return this.#set.logged(start, end, this.#merges ? unitEnd : 0)
+  }
+
+  /** No merged put is left out, neither an earlier nor a later one. */
+  logEachWrite(): void {
+    this.#merges = false
   }
 
   /** After the writes, space `i` gets the content of space `order[i] ?? i`. Undefined if there was no swap. */
@@ -77,9 +88,11 @@ export class Workspace implements Source {
   }
 
   get(space: number, key: Uint8Array, wantsValue = true): Entry | undefined {
-    const write = this.#set.find(this.#inSource(space), key)
-    if (write === undefined) return this.#source.get(this.#inSource(space), key, wantsValue)
+    const own = this.#inSource(space)
+    const write = this.#set.find(own, key)
+    if (write === undefined) return this.#source.get(own, key, wantsValue)
     if (write.type !== 'put') return undefined
+    this.#isRead = true
     return {
       value: bufferOf(write.value),
       sequence: unwritten,
@@ -90,18 +103,21 @@ export class Workspace implements Source {
 
   page(space: number, range: PageRange, limits: PageLimits): Page {
     const own = this.#inSource(space)
-    if (!this.#set.sort()) throw unsorted
+    if (this.writes.length === 0) return this.#source.page(own, range, limits)
+    if (!this.#set.sort(own)) throw unsorted
     const stored = this.#source.page(own, range, limits)
-    if (this.writes.length === 0) return stored
     const merged = stored.entries.filter(([key]) => this.#set.find(own, key) === undefined)
-    const countMax = merged.length + limits.entriesMax
-    for (const put of this.#set.putsIn(own, coveredBy(stored, range))) {
+    const storedCount = merged.length
+    this.#set.visitPuts(own, coveredBy(stored, range), (put) => {
       const { key, value, expiresAt } = put
-      if (expiresAt !== undefined && expiresAt <= this.nowMs) continue
-      if (isHead(put) && range.collections !== true) continue
-      if (merged.push([bufferOf(key), range.values === false ? noBytes : bufferOf(value)]) === countMax) break
-    }
-    merged.sort(([a], [b]) => (range.reverse === true ? Buffer.compare(b, a) : Buffer.compare(a, b)))
+      if ((expiresAt !== undefined && expiresAt <= this.nowMs) || (isHead(put) && range.collections !== true))
+        return true
+      this.#isRead = true
+      merged.push([bufferOf(key), range.values === false ? noBytes : bufferOf(value)])
+      return merged.length < storedCount + limits.entriesMax
+    })
+    if (merged.length > storedCount)
+      merged.sort(([a], [b]) => (range.reverse === true ? compareKeys(b, a) : compareKeys(a, b)))
     const entries: Pair[] = []
     let bytes = 0
     for (const entry of merged) {
@@ -126,26 +142,26 @@ export class Workspace implements Source {
       this.del(space, key)
       return
     }
-    const bytes = this.#bytes + key.length + value.length + writeBytes
-    if ((flags & putFlags.shrinking) === 0) this.#checkRoom?.(bytes)
-    this.#bytes = bytes
-    this.#set.writes.push({ type: 'put', space: this.#inSource(space), key, value, expiresAt, flags })
+    const bytes = key.length + value.length + writeBytes
+    if ((flags & putFlags.shrinking) === 0) this.#checkRoom?.(this.bytes + bytes)
+    this.#bytes += bytes
+    this.#set.add({ type: 'put', space: this.#inSource(space), key, value, expiresAt, flags })
   }
 
   del(space: number, key: Uint8Array): void {
     this.#bytes += key.length + writeBytes
-    this.#set.writes.push({ type: 'del', space: this.#inSource(space), key })
+    this.#set.add({ type: 'del', space: this.#inSource(space), key })
   }
 
   /** Logs that an entry has expired at this time. */
   expire(space: number, key: Uint8Array, expiredAt: number): void {
     this.#bytes += key.length + writeBytes
-    this.#set.writes.push({ type: 'del', space: this.#inSource(space), key, expiredAt })
+    this.#set.add({ type: 'del', space: this.#inSource(space), key, expiredAt })
   }
 
   deleteRange(space: number, range: Range): void {
     this.#bytes += (range.gte?.length ?? 0) + (range.lt?.length ?? 0) + writeBytes
-    this.#set.writes.push({ type: 'deleteRange', space: this.#inSource(space), range })
+    this.#set.add({ type: 'deleteRange', space: this.#inSource(space), range })
   }
 
   /** Exchanges all entries of two spaces. */
@@ -171,7 +187,7 @@ export class Workspace implements Source {
 
   rollback({ writes, calls, bytes, order }: Savepoint): void {
     this.#set.truncate(writes)
-    this.#calls.length = calls
+    if (this.#calls.length > calls) this.#calls.length = calls
     this.#bytes = bytes
     this.#order = order
   }
@@ -181,12 +197,13 @@ export class Workspace implements Source {
    * no swap.
    */
   absorb(other: Workspace): void {
-    if (other.writes.some(({ type }) => type === 'put')) this.#checkRoom?.(this.#bytes + other.#bytes)
-    for (const write of other.writes) this.#set.writes.push(write)
+    if (other.writes.some(({ type }) => type === 'put')) this.#checkRoom?.(this.bytes + other.bytes)
+    for (const write of other.writes) this.#set.add(write)
     for (const call of other.#calls) this.#calls.push(call)
     this.#bytes += other.#bytes
     this.#order = other.#order
-    this.#hasAbsorbedReads ||= other.isRead
+    this.#isRead ||= other.#isRead
+    this.#merges &&= other.#merges
   }
 
   #inSource(space: number): number {

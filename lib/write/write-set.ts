@@ -1,6 +1,8 @@
 // WriteSet: writes in their order, which can be found by key and taken back from the end. The indexes are brought up to
-// date by the reads that need them, so writes that nothing reads cost one element of an array.
+// date by the reads that need them, so a few writes that nothing reads cost one element of an array each.
 import { contains, type PageRange, putFlags, type Range } from '../base/source.ts'
+import { KeyIndex, none } from './key-index.ts'
+import { SortedKeys } from './sorted-keys.ts'
 
 export interface Put {
   readonly type: 'put'
@@ -18,154 +20,134 @@ export type Write =
   | { readonly type: 'del'; readonly space: number; readonly key: Uint8Array; readonly expiredAt?: number }
   | { readonly type: 'deleteRange'; readonly space: number; readonly range: Range }
 
+/** The most that the log adds to a write: its kind, lengths, space and expiry. */
+export const writeBytes = 32
+
 export const isHead = ({ flags = 0 }: Put): boolean => (flags & putFlags.typed) !== 0
 
-const none = -1
-/** More new puts than this are sorted together with the others, fewer are inserted one by one. */
-const insertedMax = 64
-/** So many writes are sorted in a few milliseconds. */
-const sortedAtOnceMax = 1_000
+const isMerged = (write: Write): write is Put => write.type === 'put' && ((write.flags ?? 0) & putFlags.merged) !== 0
+
+/** So many writes are indexed in less than a millisecond. */
+const unindexedMax = 4_096
+/** So many keys are sorted, and so many writes are examined for that, in a few milliseconds. */
+const sortedAtOnceMax = { keys: 2_000, writes: 50_000 } as const
+
+/** The keys of the puts of one space below the position `end`. Some may be of puts that were taken back. */
+interface Sorted {
+  readonly keys: SortedKeys
+  end: number
+}
 
 export class WriteSet {
-  readonly writes: Write[]
-  // A hash table of positions. Each chain begins with its newest write, so the last write is always first in its chain.
-  #buckets: number[] = []
-  readonly #hashes: number[] = []
-  readonly #older: number[] = []
+  readonly writes: Write[] = []
+  /** The writes below this position are not found any more. */
+  first = 0
+  /** The size of the merged puts that later writes have replaced. */
+  replacedBytes = 0
+  #index: KeyIndex | undefined
+  /** `add` updates the index once there are this many writes. */
+  #indexAt = unindexedMax
+  #hasMerged = false
   /** The positions of the deleted ranges. */
-  readonly #ranges: number[] = []
-  /** The positions of the puts below `#sortedEnd`, by space and key. */
-  #sorted: number[] = []
-  #sortedEnd = 0
+  #ranges: number[] = []
+  #sorted: Map<number, Sorted> | undefined
 
-  constructor(writes: Write[] = []) {
-    this.writes = writes
-  }
-
-  /** Whether a read may have returned the value of a write. */
-  get isRead(): boolean {
-    return this.#buckets.length > 0
+  add(write: Write): void {
+    this.#hasMerged ||= isMerged(write)
+    if (this.writes.push(write) >= this.#indexAt || this.#hasMerged) this.#indexed()
   }
 
   /** The newest write that covers the key. */
   find(space: number, key: Uint8Array): Write | undefined {
     const { writes } = this
     if (writes.length === 0) return undefined
-    this.#index()
-    const hash = hashOf(space, key)
-    let at = this.#buckets[hash & (this.#buckets.length - 1)] as number
-    while (at !== none && !(this.#hashes[at] === hash && isOf(writes[at] as Put, space, key)))
-      at = this.#older[at] as number
-    for (let i = this.#ranges.length - 1; i >= 0 && (this.#ranges[i] as number) > at; i--) {
-      const write = writes[this.#ranges[i] as number] as Extract<Write, { type: 'deleteRange' }>
+    const at = Math.max(this.#indexed().find(space, key), this.first - 1)
+    const ranges = this.#ranges
+    for (let i = ranges.length - 1; i >= 0 && (ranges[i] as number) > at; i--) {
+      const write = writes[ranges[i] as number] as Extract<Write, { type: 'deleteRange' }>
       if (write.space === space && contains(write.range, key)) return write
     }
-    return at === none ? undefined : writes[at]
+    return at < this.first ? undefined : writes[at]
   }
 
-  /** The puts in a range that no later write has replaced, in the direction of the range. REQUIRES: `sort` is complete. */
-  *putsIn(space: number, range: PageRange): Generator<Put, void> {
-    const step = range.reverse === true ? -1 : 1
-    const bound = step === 1 ? range.gte : range.lt
-    const first = bound === undefined ? this.#rank(step === 1 ? space : space + 1, noBytes) : this.#rank(space, bound)
-    for (let i = step === 1 ? first : first - 1; i >= 0 && i < this.#sorted.length; i += step) {
-      const put = this.#putAt(i)
-      if (put.space !== space || !contains(range, put.key)) return
-      if (this.find(space, put.key) === put) yield put
+  /** The writes from `start` up to `end`, without the merged puts that a write below `unitEnd` replaces. */
+  logged(start: number, end: number, unitEnd: number): readonly Write[] {
+    const { writes } = this
+    if (this.replacedBytes === 0) return start === 0 && end === writes.length ? writes : writes.slice(start, end)
+    const index = this.#indexed()
+    const logged: Write[] = []
+    for (let at = start; at < end; at++) {
+      const newer = index.newerOf(at)
+      if (newer === none || newer >= unitEnd || !isMerged(writes[at] as Write)) logged.push(writes[at] as Write)
     }
+    return logged
+  }
+
+  /**
+   * Visits the puts in a range that no later write has replaced, in the direction of the range, until a visit returns
+   * false. REQUIRES: `sort` is complete.
+   */
+  visitPuts(space: number, range: PageRange, visit: (put: Put) => boolean): void {
+    const isReverse = range.reverse === true
+    this.#sorted?.get(space)?.keys.visit(isReverse ? range.lt : range.gte, isReverse, (key) => {
+      if (!contains(range, key)) return false
+      const write = this.find(space, key)
+      return write?.type !== 'put' || visit(write)
+    })
+  }
+
+  /** Sorts the next puts of a space. Returns whether all are sorted. */
+  sort(space: number): boolean {
+    const { writes } = this
+    const index = this.#indexed()
+    this.#sorted ??= new Map()
+    const sorted = this.#sorted.get(space) ?? { keys: new SortedKeys(), end: 0 }
+    this.#sorted.set(space, sorted)
+    const end = Math.min(writes.length, sorted.end + sortedAtOnceMax.writes)
+    for (let left = sortedAtOnceMax.keys; sorted.end < end && left > 0; sorted.end++) {
+      const write = writes[sorted.end] as Write
+      if (write.space !== space || write.type !== 'put') continue
+      const older = index.olderOf(sorted.end)
+      if (older !== none && writes[older]?.type === 'put') continue
+      sorted.keys.add(write.key)
+      left--
+    }
+    return sorted.end === writes.length
   }
 
   /** Takes back all writes but the first `count`. */
   truncate(count: number): void {
-    while (this.#hashes.length > count) {
-      const [hash, older] = [this.#hashes.pop() as number, this.#older.pop() as number]
-      if (hash !== none) this.#buckets[hash & (this.#buckets.length - 1)] = older
-      else if (this.#ranges.at(-1) === this.#hashes.length) this.#ranges.pop()
+    if (count === this.writes.length) return
+    if (count === 0) {
+      this.#index = this.#sorted = undefined
+      this.#ranges = []
+      this.replacedBytes = 0
     }
-    if (this.#sortedEnd > count) {
-      this.#sorted = this.#sorted.filter((at) => at < count)
-      this.#sortedEnd = count
-    }
+    for (const index = this.#index; index !== undefined && index.count > count; )
+      this.replacedBytes -= this.#mergedBytesAt(index.pop())
+    while ((this.#ranges.at(-1) ?? none) >= count) this.#ranges.pop()
+    for (const sorted of this.#sorted?.values() ?? []) sorted.end = Math.min(sorted.end, count)
+    this.#indexAt = (this.#index?.count ?? 0) + unindexedMax
     this.writes.length = count
   }
 
-  #index(): void {
+  #indexed(): KeyIndex {
     const { writes } = this
-    const hashes = this.#hashes
-    if (writes.length > this.#buckets.length) {
-      this.#buckets = new Array<number>(2 ** Math.ceil(Math.log2(4 * writes.length + 60))).fill(none)
-      for (let at = 0; at < hashes.length; at++) this.#link(at)
-    }
-    for (let at = hashes.length; at < writes.length; at++) {
+    this.#index ??= new KeyIndex(writes)
+    const index = this.#index
+    for (let at = index.count; at < writes.length; at++) {
       const write = writes[at] as Write
       if (write.type === 'deleteRange') this.#ranges.push(at)
       const hasKey = write.type === 'put' || (write.type === 'del' && write.expiredAt === undefined)
-      hashes.push(hasKey ? hashOf(write.space, write.key) : none)
-      this.#older.push(none)
-      this.#link(at)
+      this.replacedBytes += this.#mergedBytesAt(index.push(hasKey ? write : undefined))
+      this.#indexAt = at + unindexedMax
     }
+    return index
   }
 
-  #link(at: number): void {
-    const hash = this.#hashes[at] as number
-    if (hash === none) return
-    const bucket = hash & (this.#buckets.length - 1)
-    this.#older[at] = this.#buckets[bucket] as number
-    this.#buckets[bucket] = at
+  #mergedBytesAt(at: number): number {
+    if (at === none) return 0
+    const write = this.writes[at] as Write
+    return isMerged(write) ? write.key.length + write.value.length + writeBytes : 0
   }
-
-  /** Sorts the next writes. Returns whether all are sorted. */
-  sort(): boolean {
-    const { writes } = this
-    const end = Math.min(writes.length, this.#sortedEnd + sortedAtOnceMax)
-    const added: number[] = []
-    for (let at = this.#sortedEnd; at < end; at++) if (writes[at]?.type === 'put') added.push(at)
-    const rankOf = (at: number): number => this.#rank((writes[at] as Put).space, (writes[at] as Put).key)
-    if (added.length <= insertedMax) for (const at of added) this.#sorted.splice(rankOf(at), 0, at)
-    else {
-      added.sort((a, b) => compare(writes[a] as Put, (writes[b] as Put).space, (writes[b] as Put).key))
-      const merged: number[] = []
-      let taken = 0
-      for (const at of [...added, none]) {
-        for (const rank = at === none ? this.#sorted.length : rankOf(at); taken < rank; )
-          merged.push(this.#sorted[taken++] as number)
-        if (at !== none) merged.push(at)
-      }
-      this.#sorted = merged
-    }
-    this.#sortedEnd = end
-    return end === writes.length
-  }
-
-  /** The number of sorted puts below the key. */
-  #rank(space: number, key: Uint8Array): number {
-    let [low, high] = [0, this.#sorted.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (compare(this.#putAt(middle), space, key) < 0) low = middle + 1
-      else high = middle
-    }
-    return low
-  }
-
-  #putAt(rank: number): Put {
-    return this.writes[this.#sorted[rank] as number] as Put
-  }
-}
-
-const noBytes = new Uint8Array(0)
-
-const compare = (put: Put, space: number, key: Uint8Array): number => put.space - space || Buffer.compare(put.key, key)
-
-function isOf(write: Put, space: number, key: Uint8Array): boolean {
-  if (write.space !== space || write.key.length !== key.length) return false
-  for (let i = 0; i < key.length; i++) if (write.key[i] !== key[i]) return false
-  return true
-}
-
-/** A number from 0 to below 2^30. */
-function hashOf(space: number, key: Uint8Array): number {
-  let hash = space ^ 0x811c9dc5
-  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ (key[i] as number), 0x01000193)
-  return (hash ^ (hash >>> 15)) & 0x3fffffff
 }

@@ -38,7 +38,7 @@ export interface Executed {
   readonly hits: number
   readonly misses: number
   /** Its own writes begin at `firstWrite`. */
-  readonly workspace: { readonly writes: readonly Write[] }
+  readonly workspace: { readonly writes: readonly Write[]; logEachWrite(): void }
   readonly firstWrite: number
 }
 

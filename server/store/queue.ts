@@ -16,7 +16,14 @@ import { Workspace } from '../../lib/write/workspace.ts'
 import type { Write } from '../../lib/write/write-set.ts'
 import { writesAt } from './databases.ts'
 import { bytesOf, type Outcome, runDecision, writeDecision } from './decisions.ts'
-import { type Decision, databaseIndexes, type Operation, StoreError, type WriteObserver } from './store.ts'
+import {
+  type Decision,
+  databaseIndexes,
+  type Operation,
+  StoreError,
+  systemDatabase,
+  type WriteObserver
+} from './store.ts'
 import type { WriteLock } from './write-lock.ts'
 
 /** The operations that the queue needs of a database. */
@@ -38,9 +45,12 @@ export interface QueuedDatabase {
 }
 
 export interface DecidedBatch {
+  /** What the log gets if the batch is stored atomically. */
   readonly writes: readonly Write[]
-  /** For each decision that has written, the position in `writes` where its writes end. */
-  readonly ends: readonly number[]
+  /** An upper bound for the size of `writes` in the log. */
+  readonly bytes: number
+  /** What the log gets of each decision if they are not stored together. */
+  byDecision(): (readonly Write[])[]
   /** After the writes, database `i` gets the content of database `order[i]`. Undefined if there was no swap. */
   readonly order: readonly number[] | undefined
   /** False if all decisions failed or were postponed, so that no client depends on what they read. */
@@ -295,19 +305,26 @@ export class DecisionQueue {
       outcomes.push(outcome)
       if (workspace.writes.length > from) {
         ends.push(workspace.writes.length)
-        const writes = workspace.writes.slice(from)
-        for (const observer of this.#observers) observer.written(writes)
+        this.#show(workspace.writes, from, workspace.writes.length)
       }
       if (workspace.order !== undefined || workspace.bytes >= roomBytes) break
       unitsLeft -= decision.units ?? decision.count ?? 1
       isSpent = unitsLeft <= 0
       if (isSpent) break
     }
-    const { writes, isRead } = workspace
+    const { bytes, isRead } = workspace
+    const byDecision = () => ends.map((end, i) => workspace.logged(ends[i - 1] ?? 0, end))
     const order = workspace.order && databaseIndexes.map((database) => workspace.order?.[database] ?? database)
     if (order !== undefined) for (const observer of this.#observers) observer.reordered?.(order)
     const hasResults = outcomes.some((outcome) => 'result' in outcome)
-    return { workspace, outcomes, fetched, isSpent, batch: { writes, ends, order, hasResults, isRead } }
+    const batch = { writes: workspace.logged(), bytes, byDecision, order, hasResults, isRead }
+    return { workspace, outcomes, fetched, isSpent, batch }
+  }
+
+  #show(writes: readonly Write[], start: number, end: number): void {
+    const shown: Write[] = []
+    for (let at = start; at < end; at++) if (writes[at]?.space !== systemDatabase) shown.push(writes[at] as Write)
+    if (shown.length > 0) for (const observer of this.#observers) observer.written(shown)
   }
 
   /**

@@ -181,8 +181,8 @@ export interface Reads {
 }
 
 /**
- * Sees writes as they get their place in the order, before the next decision runs. They may still fail. It must not
- * throw, and has to copy the keys that it keeps.
+ * Sees the writes of the numbered databases as they get their place in the order, before the next decision runs. They may
+ * still fail, or be merged. It must not throw, and has to copy the keys that it keeps.
  * @internal
  */
 export interface WriteObserver {

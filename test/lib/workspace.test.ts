@@ -1,8 +1,18 @@
 // Compares workspaces, and the write sets below them, with a plain model in random runs.
 import { expect, test } from 'vitest'
-import { type PageRange, type Pair, type Range, rangeAfter, type Source } from '../../lib/base/source.ts'
+import {
+  Fetch,
+  type PageRange,
+  type Pair,
+  putFlags,
+  type Range,
+  rangeAfter,
+  type Source
+} from '../../lib/base/source.ts'
 import { type Savepoint, Workspace } from '../../lib/write/workspace.ts'
 import { type Write, WriteSet } from '../../lib/write/write-set.ts'
+import { ProposedWrites } from '../../server/cluster/member/proposed-writes.ts'
+import { bytesOf as sizeOf } from '../../server/store/decisions.ts'
 import { type Random, randomOf } from '../server/support/random.ts'
 import { seedOf } from '../support/campaign.ts'
 
@@ -78,7 +88,8 @@ class Run {
   /** The state after the writes and the swap are stored. */
   stored(): Model {
     const model = copyOf(this.#below)
-    for (const write of this.workspace.writes) apply(model, write)
+    for (const write of this.workspace.logged()) apply(model, write)
+    same(this.workspace.bytes, sizeOf(this.workspace.logged()))
     return spaces.map((space) => model[this.workspace.order?.[space] ?? space] as Model[number])
   }
 
@@ -94,7 +105,7 @@ class Run {
     if (kind < 27) {
       const value = Uint8Array.from(bytesOf(String(random.below(10_000))))
       const expiresAt = random.pick([undefined, undefined, nowMs, nowMs + 1])
-      workspace.put(space, key, value, expiresAt)
+      workspace.put(space, key, value, expiresAt, random.pick([0, putFlags.merged]))
       apply(model, { type: expiresAt === nowMs ? 'del' : 'put', space, key, value, expiresAt })
     } else if (kind < 33) {
       workspace.del(space, key)
@@ -148,7 +159,7 @@ class Run {
     const [saved] = this.#savepoints.splice(-1 - this.#random.below(2))
     if (saved === undefined) return
     this.workspace.rollback(saved.savepoint)
-    same(this.workspace.bytes, saved.savepoint.bytes)
+    same(this.workspace.bytes, sizeOf(this.workspace.logged()))
     this.model = saved.model
     this.due = saved.due
   }
@@ -157,9 +168,8 @@ class Run {
     const upper = new Run(this.workspace, this.model, this.#random, this.called)
     upper.steps(15, depth)
     if (this.workspace.order !== undefined || this.#random.below(3) === 0) return
-    const bytes = this.workspace.bytes + upper.workspace.bytes
     this.workspace.absorb(upper.workspace)
-    same(this.workspace.bytes, bytes)
+    same(this.workspace.bytes, sizeOf(this.workspace.logged()))
     this.model = upper.model
     this.due.push(...upper.due)
   }
@@ -186,22 +196,26 @@ test('reads, savepoints, stacked workspaces and the stored result agree with a m
   }
 })
 
-test('the write sets of a leader show all proposed writes, however many of them are applied', () => {
+test('the proposed writes of a leader are all shown, however many of them are applied', () => {
   const random = randomOf(seed)
   const applied: Model = spaces.map(() => new Map())
-  const unapplied: WriteSet[] = []
+  const unapplied: { readonly index: number; readonly writes: readonly Write[] }[] = []
+  const proposedWrites = new ProposedWrites()
   let proposed = copyOf(applied)
-  for (let batch = 0; batch < 300; batch++) {
-    const below = unapplied.reduce((source, writes) => new Workspace(source, { writes }), sourceOf(applied, random))
-    const run = new Run(below, proposed, random)
+  for (let index = 0; index < 600; index++) {
+    const run = new Run(proposedWrites.over(sourceOf(applied, random)), proposed, random)
     run.steps(10, 0)
     if (run.workspace.order !== undefined) continue
     proposed = run.model
-    unapplied.push(new WriteSet([...run.workspace.writes]))
+    const writes = run.workspace.logged()
+    unapplied.push({ index, writes })
+    proposedWrites.add(index, [writes])
     // The applied state may be ahead of what the leader knows.
     for (const write of unapplied[0]?.writes ?? []) apply(applied, write)
-    if (random.below(3) === 0)
-      for (const set of unapplied.splice(0, 3)) for (const write of set.writes) apply(applied, write)
+    for (const entry of unapplied.splice(0, random.pick([0, 0, 1, 3]))) {
+      for (const write of entry.writes) apply(applied, write)
+      proposedWrites.release(entry.index)
+    }
   }
 })
 
@@ -211,7 +225,8 @@ const empty = sourceOf([], randomOf(seed))
 test('a put that has expired since it was proposed is left out of pages, and hides the older entry', () => {
   const below = new Workspace(empty)
   below.put(0, key, value)
-  const writes = new WriteSet([{ type: 'put', space: 0, key, value, expiresAt: nowMs }])
+  const writes = new WriteSet()
+  writes.add({ type: 'put', space: 0, key, value, expiresAt: nowMs })
   const workspace = new Workspace(below, { writes })
   expect(workspace.page(0, {}, { entriesMax: 5, bytesMax: 100 }).entries).toEqual([])
   expect(workspace.get(0, key)?.expiresAt).toBe(nowMs)
@@ -237,4 +252,62 @@ test('a value that was read before its workspace was absorbed still counts as re
   draft.get(0, key)
   batch.absorb(draft)
   expect(batch.isRead).toBe(true)
+})
+
+test('a merged put is left out only if a write of the same unit replaces it', () => {
+  const workspace = new Workspace(empty)
+  const put = (text: string, flags: number) => workspace.put(0, key, bytesOf(text), undefined, flags)
+  const logged = (...bounds: number[]) =>
+    workspace.logged(...bounds).map((write) => (write.type === 'put' ? textOf(write.value) : write.type))
+  put('a', putFlags.merged)
+  put('b', 0)
+  put('c', putFlags.merged)
+  workspace.expire(0, key, nowMs)
+  const savepoint = workspace.savepoint()
+  workspace.del(0, key)
+  expect([logged(), logged(0, 1), logged(0, 1, 2), logged(1, 4)]).toEqual([
+    ['b', 'del', 'del'],
+    ['a'],
+    [],
+    ['b', 'c', 'del']
+  ])
+  workspace.rollback(savepoint)
+  expect(logged()).toEqual(['b', 'c', 'del'])
+  workspace.logEachWrite()
+  expect([logged(), workspace.bytes]).toEqual([['a', 'b', 'c', 'del'], sizeOf(workspace.writes)])
+})
+
+test('many keys are found and sorted, also after a part of them was taken back', () => {
+  const workspace = new Workspace(empty)
+  const keyOf = (i: number) => bytesOf(String((i * 7_919) % 40_000).padStart(5, '0'))
+  const fill = (start: number, end: number) => {
+    for (let i = start; i < end; i++) workspace.put(0, keyOf(i), bytesOf(String(i)))
+  }
+  const sorted = (range: PageRange): string[] => {
+    try {
+      return workspace.page(0, range, { entriesMax: 1e6, bytesMax: 1e9 }).entries.map(([name]) => textOf(name))
+    } catch (error) {
+      if (error instanceof Fetch) return sorted(range)
+      throw error
+    }
+  }
+  fill(0, 20_000)
+  const savepoint = workspace.savepoint()
+  fill(20_000, 50_000)
+  expect(sorted({})).toHaveLength(40_000)
+  workspace.rollback(savepoint)
+  const all = Array.from({ length: 40_000 }, (_, i) => i)
+  same(
+    all.map((i) => workspace.get(0, keyOf(i))?.value.toString()),
+    all.map((i) => (i < 20_000 ? String(i) : undefined))
+  )
+  const names = all
+    .slice(0, 20_000)
+    .map((i) => textOf(keyOf(i)))
+    .sort()
+  same(
+    sorted({ gte: bytesOf('1') }),
+    names.filter((name) => name >= '1')
+  )
+  same(sorted({ lt: bytesOf('3'), reverse: true }), names.filter((name) => name < '3').reverse())
 })

@@ -20,7 +20,7 @@ export interface BacklogQueue {
   rejectPostponed(error: Error): void
 }
 
-const groupBytesMax = 8 << 20
+export const groupBytesMax: number = 8 << 20
 const backlogBytesMax = 64 << 20
 const waitMsMax = 2_000
 

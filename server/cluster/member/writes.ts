@@ -12,30 +12,23 @@
 import { Fetch, type Source } from '../../../lib/base/source.ts'
 import type { Spans } from '../../../lib/base/spans.ts'
 import { type Batch, batchesOf, emptyBody, type Member } from '../../../lib/replica/member.ts'
-import { Workspace } from '../../../lib/write/workspace.ts'
-import { type Write, WriteSet } from '../../../lib/write/write-set.ts'
-import { addWrite, isPlaced, systemSpace, type Writes, writesAt } from '../../store/databases.ts'
+import type { Write } from '../../../lib/write/write-set.ts'
+import { addWrite, systemSpace, type Writes } from '../../store/databases.ts'
 import { bytesOf } from '../../store/decisions.ts'
 import { type DecidedBatch, DecisionQueue, type QueuedDatabase } from '../../store/queue.ts'
 import { type Decision, StoreError, type WriteObserver } from '../../store/store.ts'
 import type { LogIndex, Entry as RaftEntry, Role } from '../raft/types.ts'
-import { Backlog, groupsOf } from './backlog.ts'
+import { Backlog, groupBytesMax, groupsOf } from './backlog.ts'
 import type { MemberDatabases } from './databases.ts'
 import type { DiskSpace } from './disk-space.ts'
 import type { Driver } from './driver.ts'
 import type { Leadership } from './leadership.ts'
 import { Proposals } from './proposals.ts'
+import { ProposedWrites } from './proposed-writes.ts'
 import type { ReadIndex } from './read-index.ts'
 import { shiftExpiries } from './time/conversion.ts'
 import type { LogTime } from './time/log-time.ts'
 import { TimedSource } from './time/timed-source.ts'
-
-/** The writes of an entry that is proposed and not applied. Most are applied before a decision needs their set. */
-interface Unapplied {
-  readonly index: LogIndex
-  readonly group: readonly Writes[]
-  set?: WriteSet
-}
 
 export interface LeaderWritesContext {
   readonly member: Member
@@ -63,8 +56,7 @@ export class LeaderWrites {
   readonly #leadership: Leadership
   readonly #reads: ReadIndex
   readonly #proposals = new Proposals()
-  /** In log order. */
-  #unapplied: Unapplied[] = []
+  readonly #unapplied = new ProposedWrites()
   readonly #queue: DecisionQueue
   #applied: LogIndex
   /** The last entry that this leader has proposed in its term. */
@@ -112,7 +104,7 @@ export class LeaderWrites {
   roleChanged(role: Role): void {
     this.#databases.roleChanged()
     if (role !== 'leader') {
-      this.#unapplied = []
+      this.#unapplied.release(Number.POSITIVE_INFINITY)
       this.#proposals.leadershipLost()
       this.#backlog.release(Number.POSITIVE_INFINITY)
     } else this.#proposed = 0
@@ -126,7 +118,7 @@ export class LeaderWrites {
   /** The database holds every entry up to `index`, applied one by one or installed with a snapshot. */
   appliedUpTo(index: LogIndex): void {
     this.#applied = index
-    while ((this.#unapplied[0]?.index ?? Number.POSITIVE_INFINITY) <= index) this.#unapplied.shift()
+    this.#unapplied.release(index)
     this.#backlog.release(index)
   }
 
@@ -161,7 +153,7 @@ export class LeaderWrites {
    * that they read had expired.
    */
   async #propose(writes: readonly Writes[], order?: readonly number[], decidedMs?: number): Promise<void> {
-    const groups = order === undefined ? groupsOf(writes) : [writes]
+    const groups = writes.length > 1 ? groupsOf(writes) : [writes]
     // A refusal after the first group would leave the outcome unknown.
     if (groups.length > 1) this.#disks.checkFits(writes.reduce((sum, write) => sum + bytesOf(write), 0))
     let index = 0
@@ -171,7 +163,7 @@ export class LeaderWrites {
           (batch) => this.#databases.encodeEntry(batch, group, order),
           index === 0 ? decidedMs : undefined
         )
-        this.#unapplied.push({ index, group })
+        this.#unapplied.add(index, group)
       }
     } catch (error) {
       throw index === 0 ? error : new StoreError('OUTCOME_UNKNOWN', 'Only some of the writes of a batch were proposed.')
@@ -212,35 +204,27 @@ export class LeaderWrites {
     this.#checkLeads(term)
     const [dueMs, { leadMs }] = [time.dueMs(), time]
     let hasExpired = false
-    const source = new TimedSource(() => this.#proposedSource(mayBlock, dueMs), time, {
+    const open = () => this.#unapplied.over(this.#databases.source(false, mayBlock ? 'blocking' : undefined, dueMs))
+    const source = new TimedSource(open, time, {
       dueMs,
-      mayBeDue: () => this.#unapplied.length > 0 || this.#member.mayExpireBy(dueMs),
+      mayBeDue: () => !this.#unapplied.isEmpty || this.#member.mayExpireBy(dueMs),
       onDue: () => {
         if (!time.isSet) throw new Fetch(() => time.reach(0))
         hasExpired = true
       }
     })
-    const { writes, ends, order, hasResults } = run(source)
+    const { writes, bytes, byDecision, order, hasResults } = run(source)
     if (!hasResults) return
     if (writes.length > 0 || order !== undefined || hasExpired) {
-      const logged = shiftExpiries(writes, leadMs)
-      const atomic = ends.map((end, i) => logged.slice(ends[i - 1] ?? 0, end))
-      return this.#propose(atomic, order, time.isSet ? dueMs : undefined)
+      // A later entry may be lost, so its writes must not replace the merged puts of an earlier one.
+      const atomic = bytes <= groupBytesMax || order !== undefined ? [writes] : byDecision()
+      const logged = atomic.map((unit) => shiftExpiries(unit, leadMs))
+      return this.#propose(logged, order, time.isSet ? dueMs : undefined)
     }
     // Without a write, the result is valid only if the entries read are committed and this member still led.
     const seen = this.#proposed > this.#applied ? this.#proposals.wait(this.#proposed) : undefined
     await Promise.all([seen, this.#reads.wait()])
     this.#checkLeads(term)
-  }
-
-  /** The entries as they will be once all proposed writes are applied, with their expiry times in log time. */
-  #proposedSource(mayBlock: boolean, dueMs: number): Source {
-    let source: Source = this.#databases.source(false, mayBlock ? 'blocking' : undefined, dueMs)
-    for (const unapplied of this.#unapplied) {
-      unapplied.set ??= new WriteSet(unapplied.group.flatMap((one) => (isPlaced(one) ? writesAt(one) : one)))
-      source = new Workspace(source, { writes: unapplied.set })
-    }
-    return source
   }
 
   #checkLeads(term: number): void {

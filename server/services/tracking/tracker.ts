@@ -95,6 +95,8 @@ export class Tracker implements Tracked {
     if (!this.options.isNoLoop) return
     for (const write of workspace.writes.slice(firstWrite)) {
       if (write.type === 'deleteRange' || write.space === systemDatabase) continue
+      // If puts were merged, the change of another client could be taken for one of these.
+      workspace.logEachWrite()
       const key = textOf(write.key)
       this.#ownChanges.set(key, (this.#ownChanges.get(key) ?? 0) + 1)
     }

@@ -67,7 +67,13 @@ export const productionMutants: readonly SimulatedMutant[] = [
   {
     name: 'keeps its proposals after losing leadership, and bases decisions on them when it leads again',
     seedClass: 'leaders',
-    edits: [{ file: 'server/cluster/member/writes.ts', find: '      this.#unapplied = []\n', replace: '' }]
+    edits: [
+      {
+        file: 'server/cluster/member/writes.ts',
+        find: '      this.#unapplied.release(Number.POSITIVE_INFINITY)\n',
+        replace: ''
+      }
+    ]
   },
   {
     name: 'serves local reads without a read barrier',
@@ -215,7 +221,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
   {
     name: 'hides proposed writes from the next decision',
     seedClass: 'leaders',
-    edits: [{ file: 'server/cluster/member/writes.ts', find: 'this.#unapplied.push({ index, group })', replace: '' }]
+    edits: [{ file: 'server/cluster/member/writes.ts', find: 'this.#unapplied.add(index, group)', replace: '' }]
   },
   {
     name: 'reads keys of a range whose deletion is not stored yet',
