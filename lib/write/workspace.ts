@@ -24,6 +24,8 @@ import { isHead, type Write, WriteSet, writeBytes } from './write-set.ts'
 /** The sequence of an entry that is not stored yet. */
 export const unwritten = -1
 
+const never = 2 ** 30 - 1
+
 export interface Savepoint {
   readonly writes: number
   readonly calls: number
@@ -34,7 +36,7 @@ export interface Savepoint {
 export interface WorkspaceOptions {
   /** Writes that were made before. */
   readonly writes?: WriteSet
-  /** Is called before each put with the size that all writes have with it. It throws to refuse the put. */
+  /** Is called before each put that is not shrinking, with the size that all writes have with it. It throws to refuse it. */
   readonly checkRoom?: (bytes: number) => void
 }
 
@@ -46,6 +48,8 @@ export class Workspace implements Source {
   #bytes = 0
   #isRead = false
   #merges = true
+  /** The position of the first put that is not shrinking. */
+  #growsAt = never
   #order: readonly number[] | undefined
 
   constructor(source: Source, options?: WorkspaceOptions) {
@@ -62,9 +66,18 @@ export class Workspace implements Source {
     return this.#set.writes
   }
 
-  /** Whether a read has returned the value of a write. */
+  /** Whether the value of a write may be used after it is stored: a read has returned one, or `keepValues` was called. */
   get isRead(): boolean {
     return this.#isRead
+  }
+
+  keepValues(): void {
+    this.#isRead = true
+  }
+
+  /** Whether it has a put that a full disk refuses. */
+  get grows(): boolean {
+    return this.#growsAt !== never
   }
 
   /** An upper bound for the size of the writes in the log, if they are one atomic unit. */
@@ -143,7 +156,10 @@ export class Workspace implements Source {
       return
     }
     const bytes = key.length + value.length + writeBytes
-    if ((flags & putFlags.shrinking) === 0) this.#checkRoom?.(this.bytes + bytes)
+    if ((flags & putFlags.shrinking) === 0) {
+      this.#checkRoom?.(this.bytes + bytes)
+      this.#growsAt = Math.min(this.#growsAt, this.writes.length)
+    }
     this.#bytes += bytes
     this.#set.add({ type: 'put', space: this.#inSource(space), key, value, expiresAt, flags })
   }
@@ -187,6 +203,7 @@ export class Workspace implements Source {
 
   rollback({ writes, calls, bytes, order }: Savepoint): void {
     this.#set.truncate(writes)
+    if (this.#growsAt >= writes) this.#growsAt = never
     if (this.#calls.length > calls) this.#calls.length = calls
     this.#bytes = bytes
     this.#order = order
@@ -197,7 +214,8 @@ export class Workspace implements Source {
    * no swap.
    */
   absorb(other: Workspace): void {
-    if (other.writes.some(({ type }) => type === 'put')) this.#checkRoom?.(this.bytes + other.bytes)
+    if (other.grows) this.#checkRoom?.(this.bytes + other.bytes)
+    if (other.grows) this.#growsAt = Math.min(this.#growsAt, this.writes.length + other.#growsAt)
     for (const write of other.writes) this.#set.add(write)
     for (const call of other.#calls) this.#calls.push(call)
     this.#bytes += other.#bytes

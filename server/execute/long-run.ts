@@ -132,6 +132,8 @@ class LongRun {
       return await onSnapshot(store.reads, async (source) => {
         const execution = new Execution(this.#job, workspaceOn(source), 'locked')
         execution.flush = async () => {
+          // The request goes on, and may need its arguments again.
+          execution.workspace.keepValues()
           await commit(execution)
           this.#isPartlyStored = true
           flushed?.close()

@@ -73,11 +73,14 @@ export class Isolation implements Source {
   readonly nowMs: number
   readonly end: () => void
   readonly #snapshot: Source
+  readonly #ignored: number
   readonly #read = new Map<number, Footprint>()
   readonly #written = new Map<number, Footprint>()
 
-  constructor(snapshot: Source, end: () => void) {
+  /** The reads of the database `ignored` do not count. */
+  constructor(snapshot: Source, ignored: number, end: () => void) {
     this.#snapshot = snapshot
+    this.#ignored = ignored
     this.nowMs = snapshot.nowMs
     this.end = end
   }
@@ -94,12 +97,12 @@ export class Isolation implements Source {
   }
 
   get(database: number, key: Uint8Array, wantsValue: boolean): Entry | undefined {
-    footprintAt(this.#read, database).addKey(textOf(key))
+    if (database !== this.#ignored) footprintAt(this.#read, database).addKey(textOf(key))
     return this.#snapshot.get(database, key, wantsValue)
   }
 
   page(database: number, range: PageRange, limits: PageLimits): Page {
-    footprintAt(this.#read, database).addRange(range)
+    if (database !== this.#ignored) footprintAt(this.#read, database).addRange(range)
     return this.#snapshot.page(database, range, limits)
   }
 

@@ -10,7 +10,7 @@ import type { TapListener } from '../../lib/write/tap.ts'
 import { type Change, Changes } from './changes.ts'
 import { spaceNameOf, systemSpace } from './databases.ts'
 import { Isolation } from './isolation.ts'
-import { databaseIndexes } from './store.ts'
+import { databaseIndexes, systemDatabase } from './store.ts'
 import { Watches } from './watches.ts'
 
 const spaceNames = databaseIndexes.map((slot) => (slot === 0 ? '' : spaceNameOf(slot)))
@@ -40,7 +40,8 @@ export class LibraryWrites implements TapListener {
 
   /** REQUIRES: the snapshot was made in this turn of the event loop. The isolation has to be ended. */
   isolate(snapshot: Source): Isolation {
-    const isolation: Isolation = new Isolation(snapshot, () => this.#isolations.delete(isolation))
+    // A program that changes the parts of a collection also writes its head.
+    const isolation: Isolation = new Isolation(snapshot, systemDatabase, () => this.#isolations.delete(isolation))
     this.#isolations.add(isolation)
     return isolation
   }

@@ -38,7 +38,7 @@ export interface QueuedDatabase {
     run: (source: Source) => DecidedBatch,
     options: { readonly sync: boolean; readonly mayBlock: boolean }
   ): Promise<unknown>
-  /** The error for puts of this total size; undefined if the disk has room for them. Deletes are never refused. */
+  /** The error for puts of this total size; undefined if the disk has room for them. Removals are never refused. */
   refusalOf(bytes: number): Error | undefined
   /** Once a batch has this size, further decisions are postponed. */
   roomBytes(): number

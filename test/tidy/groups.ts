@@ -157,6 +157,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib',
     'lib/base',
     'lib/changes',
+    'lib/collections',
     'lib/write',
     'lib/replica',
     'server/topology',

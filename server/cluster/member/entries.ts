@@ -5,6 +5,7 @@
 //
 // The optional `payload` is the proposer's own data, for example addresses, encoded as base64url.
 
+import { isPartKey } from '../../../lib/collections/parts.ts'
 import { type EntryBody, emptyBody, type LogEntry } from '../../../lib/replica/member.ts'
 import type { Entry, MembershipChange, Payload } from '../raft/types.ts'
 
@@ -65,8 +66,8 @@ const batchHeaderBytes = 8
 const bookkeeping = ['client:', 'expiry-'].map((prefix) => Buffer.from(prefix))
 
 /**
- * Tells whether an entry writes records of the system space other than bookkeeping. Those come first in their batch,
- * so the first key decides.
+ * Tells whether an entry writes records of the system space other than bookkeeping and the parts of collections. Those
+ * records come first in their batch, so the first key decides.
  */
 export function isOfSystem(entry: Entry): boolean {
   if (entry.kind !== 'normal' || entry.payload.ref === undefined) return false
@@ -75,5 +76,6 @@ export function isOfSystem(entry: Entry): boolean {
   // the system space.
   let at = batchHeaderBytes + 1
   while (at < payload.length && ((payload[at] as number) & 0x80) !== 0) at++
-  return payload[at + 1] === 0 && !bookkeeping.some((prefix) => prefix.every((byte, i) => payload[at + 2 + i] === byte))
+  if (payload[at + 1] !== 0 || isPartKey(payload.subarray(at + 2))) return false
+  return !bookkeeping.some((prefix) => prefix.every((byte, i) => payload[at + 2 + i] === byte))
 }
