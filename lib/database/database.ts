@@ -111,6 +111,11 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     this.parts.spaces.parked.unguard()
   }
 
+  /** @internal */
+  randomBytes(count: number): Uint8Array {
+    return this.parts.environment.random(count)
+  }
+
   /** The entries for synchronous reads. @internal */
   source(options: SourceOptions): StoredSource {
     return new StoredSource(this.parts, options)
@@ -132,6 +137,16 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
         return space.id
       })
     }, sync)
+  }
+
+  /** Whether the manifest durably states format 3, which the first head of a collection needs. @internal */
+  get allowsCollections(): boolean {
+    return this.parts.allowsCollections
+  }
+
+  /** Resolves when `allowsCollections` is true. Older versions refuse the directory from then on. @internal */
+  prepareCollections(): Promise<void> {
+    return this.parts.prepareCollections()
   }
 
   /** The system space, in which varve keeps its own entries. @internal */
