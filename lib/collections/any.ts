@@ -49,13 +49,15 @@ export function putMoved(store: CollectionStore, key: Uint8Array, { value, expir
   store.putHead(key, value, expiresAt, putFlags.typed)
 }
 
-/** Copies a collection with its expiry time, in place of whatever the key holds. */
-export function* copyTo(source: Collection<unknown>, store: CollectionStore, key: Uint8Array): Steps<void> {
+/** Copies a collection with its expiry time, in place of whatever the key holds. Returns whether the key existed. */
+export function* copyTo(source: Collection<unknown>, store: CollectionStore, key: Uint8Array): Steps<boolean> {
   const target: Collection<unknown> = new classes[source.type](store, key, undefined)
+  // A sorted set that is not compact keeps the scores -0.
+  target.isCompact = source.isCompact
   yield* target.addAll(source.reader())
   target.expiresAt = source.expiresAt
   target.isCompact = source.isCompact
-  yield* saveOver(target)
+  return yield* saveOver(target)
 }
 
 /** Reads all parts, and compares them with the head and each other. @throws VarveError: VARVE_CORRUPTION */

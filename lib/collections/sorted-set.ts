@@ -1,13 +1,13 @@
 // SortedSet: members with scores, in the order of the scores and then of the members' bytes. A large one has a tree for
 // the order, and an entry for each member with its score.
 import { noBytes } from '../base/empty.ts'
-import type { Entry, Pair } from '../base/source.ts'
+import type { Entry, Pair, Steps } from '../base/source.ts'
 import { damaged } from './head.ts'
 import { endOf, startOf } from './items.ts'
 import { sample } from './random.ts'
 import { itemOf, Position, type Scored, scoreAt, scoreBytes, scoredOf } from './scores.ts'
 import { type Ranks, Sequence } from './sequence.ts'
-import type { CollectionStore, Reader, Scanned } from './store.ts'
+import { type CollectionStore, drain, each, fetched, type Reader, type Scanned } from './store.ts'
 
 export interface Bound<Value> {
   readonly value: Value
@@ -62,19 +62,35 @@ export class SortedSet extends Sequence<Scored> {
       return { outcome: 'skipped', score }
     if (score === before) return { outcome: 'same', score }
     this.grow(member)
-    const item = itemOf(score, member)
-    const { tree, store } = this
+    const isCompact = this.isCompact && (before !== undefined || this.#fitsCompact(this.size + 1, member.length))
+    // The compact encoding of Redis stores -0 as 0.
+    const item = itemOf(isCompact ? score + 0 : score, member)
+    const { tree } = this
     this.step(() => {
       if (before !== undefined) tree.remove(this.#rankOf(member, before), 1)
       tree.insert(tree.rankOf(new Position(item, 'both', false)), item)
     })
     if (key !== undefined) this.members.put(key, member, item.subarray(0, scoreBytes), this.flags)
     else if (this.id !== undefined) this.#putAllMembers()
-    if (this.isCompact && before === undefined) {
-      const { sortedSetEntries, sortedSetValueBytes } = store.thresholds
-      this.isCompact = this.size <= sortedSetEntries && member.length <= sortedSetValueBytes
-    }
+    this.isCompact = isCompact
     return { outcome: before === undefined ? 'added' : 'changed', score }
+  }
+
+  /** Makes the set compact if it fits, as Redis does with a result once it is complete. */
+  *compactIfSmall(longestMemberBytes: number): Steps<void> {
+    if (!this.#fitsCompact(this.size, longestMemberBytes)) return
+    this.isCompact = true
+    const zero = { value: 0, isExclusive: false }
+    const zeros: Scored[] = []
+    const ranks = yield* fetched(this.store, () => this.ranksByScore(zero, zero))
+    yield* drain(this.reader(ranks), (element) => !Object.is(element.score, -0) || zeros.push(element))
+    // The score 0 would count as unchanged.
+    for (const score of [1, 0]) yield* each(this.store, zeros, ({ member }) => this.add(member, score))
+  }
+
+  #fitsCompact(size: number, memberBytes: number): boolean {
+    const { sortedSetEntries, sortedSetValueBytes } = this.store.thresholds
+    return size <= sortedSetEntries && memberBytes <= sortedSetValueBytes
   }
 
   /** Returns whether the member existed. */

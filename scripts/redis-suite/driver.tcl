@@ -156,6 +156,10 @@ proc suite::cutShort {outcome command} {
   error "the server has no $command"
 }
 
+if {$suite::server eq "varve"} {
+  proc attach_to_replication_stream {} { suite::cutShort skipped SYNC }
+}
+
 # The content of a key, in an order that does not depend on how it is stored.
 proc suite::contentOf {client key} {
   switch [set type [$client type $key]] {
@@ -201,7 +205,8 @@ proc ::redis::__dispatch__ {id method args} {
       ::redis::dispatch $id $method {*}$args
     }
   } reply]
-  if {$code != 1 || $suite::depth > 0} { return -code $code $reply }
+  # With this parameter, the tests find out whether the server takes values of gigabytes.
+  if {$code != 1 || $suite::depth > 0 || "proto-max-bulk-len" in $args} { return -code $code $reply }
   if {$suite::cut eq {}} { suite::emit failed "(between tests) $method [lrange $args 0 1]" $reply }
   set suite::cut {}
 }

@@ -41,14 +41,14 @@ export function typeNameOf(db: Keyspace, key: Key, entry: Entry | undefined): st
   return type === 'sortedSet' ? 'zset' : type
 }
 
-/** Stores an entry of any type under another key, in place of what that holds. The caller deletes the old key. */
-export function putMovedEntry(db: Keyspace, key: Key, entry: Entry, event: string): void {
-  deletePartsAt(db.collections, key)
-  if (entry.isTyped !== true) db.put(key, entry.value, entry.expiresAt, event)
-  else {
-    putMoved(db.collections, key, entry)
-    db.notify(event, key)
-  }
+/**
+ * Stores an entry of any type under another key, in place of what that holds. As in Redis, the key counts as new. The
+ * caller deletes the old key, and notifies of the command.
+ */
+export function putMovedEntry(db: Keyspace, key: Key, entry: Entry): void {
+  if (deletePartsAt(db.collections, key)) db.notify('new', key)
+  if (entry.isTyped === true) putMoved(db.collections, key, entry)
+  else db.collections.putHead(key, entry.value, entry.expiresAt, 0)
 }
 
 type Basics = Pick<Command, 'flags' | 'keyFlags' | 'keys' | 'group'>

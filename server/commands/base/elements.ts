@@ -117,6 +117,7 @@ export function* randomReply<Element>(
 }
 
 const scannedAtOnce = 256
+const compactScannedMax = 10_000
 /** A scan ends early once it has examined this much. */
 const scannedBytesMax = 2 ** 20
 
@@ -125,7 +126,7 @@ export function* scanReply<Element>(
   db: Keyspace,
   args: Arguments,
   opener: Opener<Collection<Element> & Pick<Sampled<Element>, 'memberOf'>>,
-  form: Form<Element>
+  formOf: (isCompact: boolean) => Form<Element>
 ): Steps<Reply> {
   let cursor = Math.abs(Number(cursorOf(argument(args, 1)) ?? refuse(invalidCursor)))
   const from = yield* fetched(db.collections, () => opener.read(db, argument(args, 0)))
@@ -134,13 +135,22 @@ export function* scanReply<Element>(
   if ('kind' in options) return options
   const items: Reply[] = []
   const array = { add: (item: Reply): void => void items.push(item) }
+  const form = formOf(from.isCompact)
   let [left, bytes] = [options.count, 0]
+  const add = (element: Element): boolean => {
+    bytes += from.bytesOf(element)
+    if (options.glob?.matches(from.memberOf(element)) !== false) form.add(array, element)
+    return bytes < scannedBytesMax
+  }
+  // Redis returns a compact collection at once, whatever the cursor and COUNT are.
+  if (from.isCompact && from.size <= compactScannedMax) {
+    yield* drain(from.reader(), add)
+    if (bytes < scannedBytesMax) return arrayReply([textValue('0'), arrayReply(items)])
+    items.length = bytes = 0
+  }
   yield* repeat(db.collections, () => {
     const scanned = from.scan(cursor, Math.min(left, scannedAtOnce))
-    for (const element of scanned.elements) {
-      bytes += from.bytesOf(element)
-      if (options.glob?.matches(from.memberOf(element)) !== false) form.add(array, element)
-    }
+    for (const element of scanned.elements) add(element)
     left -= Math.max(1, scanned.elements.length)
     cursor = scanned.cursor
     return cursor !== 0 && left > 0 && bytes < scannedBytesMax

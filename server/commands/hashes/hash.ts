@@ -166,7 +166,7 @@ const hscan: Command = {
   arity: -3,
   summary: 'The next fields and values of a hash, and the cursor at which to continue.',
   usage: 'key cursor [MATCH pattern] [COUNT count]',
-  run: (db, args) => scanReply(db, args, hashes, flatPairs(two))
+  run: (db, args) => scanReply(db, args, hashes, () => flatPairs(two))
 }
 
 export const hashCommands: readonly Command[] = [

@@ -66,8 +66,9 @@ export const move: Command = {
     if (database === db.database) return sameObject
     const entry = db.getAny(key)
     if (entry === undefined || db.in(database).get(key, false) !== undefined) return integerReply(0)
+    putMovedEntry(db.in(database), key, entry)
     db.del(key, 'move_from')
-    putMovedEntry(db.in(database), key, entry, 'move_to')
+    db.in(database).notify('move_to', key)
     return integerReply(1)
   }
 }
@@ -91,11 +92,9 @@ export const copy: Command = {
     if (entry === undefined || (!options.replaces && target.get(to, false) !== undefined)) return integerReply(0)
     const collection = collectionOf(db.collections, from, entry)
     // The head of a packed collection is all of it.
-    if (collection?.id === undefined) putMovedEntry(target, to, entry, 'copy_to')
-    else {
-      yield* copyTo(collection, target.collections, to)
-      target.notify('copy_to', to)
-    }
+    if (collection?.id === undefined) putMovedEntry(target, to, entry)
+    else if (yield* copyTo(collection, target.collections, to)) target.notify('new', to)
+    target.notify('copy_to', to)
     return integerReply(1)
   }
 }

@@ -25,8 +25,9 @@ function renameCommand(name: string, summary: string, onlyToFree: boolean): Comm
       if (entry === undefined) return noSuchKey
       if (onlyToFree && db.get(to, false) !== undefined) return integerReply(0)
       if (!from.equals(to)) {
+        putMovedEntry(db, to, entry)
         db.del(from, 'rename_from')
-        putMovedEntry(db, to, entry, 'rename_to')
+        db.notify('rename_to', to)
       }
       return onlyToFree ? integerReply(1) : ok
     }

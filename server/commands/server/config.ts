@@ -1,5 +1,5 @@
 // CONFIG: varve's parameters under their names in Redis. Parameters without an effect are left out, except for a few
-// that tools read to learn that a feature is off.
+// that tools read to learn that a feature is off, or set to tune lists.
 
 import type { Thresholds } from '../../../lib/collections/store.ts'
 import { type Arguments, argument } from '../../protocol/description.ts'
@@ -73,6 +73,17 @@ function threshold(name: string, field: keyof Thresholds): [string, Parameter][]
   return [name, name.replace('listpack', 'ziplist')].map((each) => [each, parameter])
 }
 
+const listTuning = (field: 'size' | 'compressDepth', min: number): Parameter => ({
+  get: ({ activity }) => activity.listTuning[field],
+  set: {
+    min,
+    max: countMax,
+    assign: ({ activity }, value) => {
+      activity.listTuning[field] = value
+    }
+  }
+})
+
 const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
   ['appendonly', fixed('yes')],
   ['bind', { get: ({ host }) => host }],
@@ -85,6 +96,9 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
   ...threshold('hash-max-listpack-entries', 'hashEntries'),
   ...threshold('hash-max-listpack-value', 'hashValueBytes'),
   ['latency-monitor-threshold', fixed(0)],
+  ['list-compress-depth', listTuning('compressDepth', 0)],
+  ['list-max-listpack-size', listTuning('size', -countMax - 1)],
+  ['list-max-ziplist-size', listTuning('size', -countMax - 1)],
   ['lua-time-limit', scriptTime('busyAfterMs')],
   [
     'maxclients',

@@ -139,7 +139,7 @@ const sscan: Command = {
   arity: -3,
   summary: 'The next members of a set, and the cursor at which to continue.',
   usage: 'key cursor [MATCH pattern] [COUNT count]',
-  run: (db, args) => scanReply(db, args, sets, values)
+  run: (db, args) => scanReply(db, args, sets, () => values)
 }
 
 export const setMembers: readonly Command[] = [

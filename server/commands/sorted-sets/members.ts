@@ -16,7 +16,7 @@ import {
 import { refuse } from '../base/arguments.ts'
 import { basicsOf, change, openerOf, save } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
-import { flatPairs, randomReply, replyForEach, scanReply } from '../base/elements.ts'
+import { type Form, flatPairs, randomReply, replyForEach, scanReply } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import { isSteps, type Keyspace, type Outcome, type Steps } from '../base/keyspace.ts'
 import { scoreOf, two } from './scores.ts'
@@ -168,8 +168,12 @@ const zrandmember: Command = {
   run: (db, args) => randomReply(db, args, sortedSets, { word: 'WITHSCORES', two })
 }
 
-/** The scores of a scan are texts also in RESP3. */
-const scanned = flatPairs<Scored>(({ member, score }) => [valueReply(member), textValue(numberText(score, 17))])
+/** The scores of a scan are texts also in RESP3. The compact encoding of Redis keeps integers without an exponent. */
+const scanned = (isCompact: boolean): Form<Scored> =>
+  flatPairs(({ member, score }) => {
+    const isInteger = isCompact && Number.isInteger(score) && Math.abs(score) <= 2 ** 62
+    return [valueReply(member), textValue(isInteger ? String(BigInt(score)) : numberText(score, 17))]
+  })
 
 const zscan: Command = {
   ...reads('RO access'),

@@ -6,10 +6,10 @@ import { refuse } from '../base/arguments.ts'
 import { type Form, pairs, singles } from '../base/elements.ts'
 import type { Keyspace } from '../base/keyspace.ts'
 
-const decimal = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i
-const hexadecimal = /^([+-]?)0x(?=\.?[\da-f])([\da-f]*)\.?([\da-f]*)(?:p([+-]?\d+))?$/i
+const decimal = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i
+const hexadecimal = /^([+-]?)0x(?=\.?[\da-f])([\da-f]*)(?:\.([\da-f]*))?(?:p([+-]?\d+))?$/i
 const infinity = /^[+-]?inf(inity)?$/i
-/** No number needs so many digits, and the patterns are slow on long texts. */
+/** No number needs so many digits. */
 const textBytesMax = 5_120
 const exactDigitsMax = 15
 

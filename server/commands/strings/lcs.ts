@@ -35,9 +35,10 @@ export const lcs: Command = {
   summary: 'The longest common subsequence of two values.',
   usage: 'key otherkey [LEN] [IDX] [MINMATCHLEN length] [WITHMATCHLEN]',
   run: (db, args) => {
+    const [a, b] = [db.readAny(argument(args, 0)), db.readAny(argument(args, 1))]
+    if (a?.isTyped === true || b?.isTyped === true) return errorReply('The specified keys must contain string values')
     const options = optionsOf(args)
-    if ('kind' in options) return options
-    return answer(db.read(argument(args, 0))?.value ?? none, db.read(argument(args, 1))?.value ?? none, options)
+    return 'kind' in options ? options : answer(a?.value ?? none, b?.value ?? none, options)
   }
 }
 

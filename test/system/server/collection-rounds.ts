@@ -3,7 +3,13 @@
 import { expect } from 'vitest'
 import { itemsOf } from '../../server/commands/differences.ts'
 import { type Exchange, elementsOf, isRight, partsOf, textOf } from '../../server/support/collection-replies.ts'
-import { collectionKeys, type Round, someCommands, type Words, wholeOf } from '../../server/support/random-collections.ts'
+import {
+  collectionKeys,
+  type Round,
+  someCommands,
+  type Words,
+  wholeOf
+} from '../../server/support/random-collections.ts'
 import { type RespPeer, requestOf } from '../../server/support/resp-peer.ts'
 
 /** A connection to each of the two servers. */
@@ -41,7 +47,10 @@ export class Rounds {
   async play(round: Round, seed: number): Promise<void> {
     this.#place = `seed ${seed}, after ${this.count} commands, ${round.shape.name}, size ${round.size}`
     this.#keepsOrder = round.shape.keepsOrder
-    await this.#compare([['CONFIG', 'SET', 'notify-keyspace-events', round.pick(['', 'KAn'])], ...round.opening()])
+    await this.#compare([
+      ['CONFIG', 'SET', 'notify-keyspace-events', round.pick(['', '', 'KAn', 'KA', 'Kh', 'El', 'Ksz'])],
+      ...round.opening()
+    ])
     for (let left = round.size < 100 ? 4 : 2; left > 0; left--) {
       const commands: Words[] = []
       while (commands.length < batchMin) commands.push(...this.#someRequests(round))
@@ -80,8 +89,17 @@ export class Rounds {
       if (isRight(exchange, (count) => exchanges[i - count], this.#keepsOrder && script !== scripts[1])) continue
       const keys = words.filter((word) => collectionKeys.includes(word))
       const earlier = exchanges.slice(0, i).filter((other, j) => j > i - 4 || other.words.some((w) => keys.includes(w)))
-      const before = earlier.slice(-6).map((other) => `${shownWords(other.words)} ${JSON.stringify(shown(other.redis))}`)
-      const found = { words: shownWords(words), script, redis: shown(redis), varve: shown(varve), before }
+      const before = earlier
+        .slice(-6)
+        .map((other) => `${shownWords(other.words)} ${JSON.stringify(shown(other.redis))}`)
+      const from = Math.max(0, [...redis].findIndex((char, at) => char !== varve[at]) - 40)
+      const found = {
+        words: shownWords(words),
+        script,
+        redis: shown(redis.slice(from)),
+        varve: shown(varve.slice(from)),
+        before
+      }
       expect.fail(`${this.#place}: ${JSON.stringify(found, null, 2)}`)
     }
     return exchanges
