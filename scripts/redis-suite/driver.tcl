@@ -12,6 +12,8 @@ namespace eval suite {
   # Why the running test was cut short: its outcome and the name of a command.
   variable cut {}
   variable outcome {}
+  # The version of RESP that each connection has chosen.
+  variable versions {}
 }
 
 proc suite::emit {kind args} {
@@ -80,6 +82,7 @@ proc suite::renewClients {} {
     $client deferred 0
     $client readraw 0
     $client select 9
+    if {[dict exists $suite::versions $id]} { $client hello [dict get $suite::versions $id] }
   }
 }
 
@@ -106,6 +109,7 @@ proc test {name code {pattern undefined} {tags {}}} {
   incr suite::depth
   set before [suite::state]
   set lastId $::redis::id
+  set versions $suite::versions
   set suite::cut {}
   uplevel 1 [list suite::test $name $code $pattern $tags]
   lassign $suite::outcome status text
@@ -118,7 +122,10 @@ proc test {name code {pattern undefined} {tags {}}} {
       err { suite::emit failed $name [suite::messageOf $text] }
     }
   }
-  if {$status eq "err" || $suite::cut ne {}} { suite::recover $before $lastId }
+  if {$status eq "err" || $suite::cut ne {}} {
+    set suite::versions $versions
+    suite::recover $before $lastId
+  }
   set suite::cut {}
   incr suite::depth -1
   return
@@ -205,6 +212,7 @@ proc ::redis::__dispatch__ {id method args} {
       ::redis::dispatch $id $method {*}$args
     }
   } reply]
+  if {$code == 0 && $name eq "HELLO" && [llength $args] > 0} { dict set suite::versions $id [lindex $args 0] }
   # With this parameter, the tests find out whether the server takes values of gigabytes.
   if {$code != 1 || $suite::depth > 0 || "proto-max-bulk-len" in $args} { return -code $code $reply }
   if {$suite::cut eq {}} { suite::emit failed "(between tests) $method [lrange $args 0 1]" $reply }

@@ -31,6 +31,8 @@ export interface CommandDescription {
   readonly subcommands?: ReadonlyMap<string, CommandDescription>
   /** Finds the keys if fixed positions cannot describe them. */
   readonly keysIn?: (args: Arguments) => readonly Uint8Array[]
+  /** The position of an argument that counts the keys after it, of which there is at least one. */
+  readonly keyCountAt?: number
   /** Finds the key ranges that the request reads or removes. */
   readonly rangesIn?: (args: Arguments) => readonly Range[]
   /** How it uses its keys (auth/key-flags.ts). By default a write needs grants to read and to write them. */

@@ -1,5 +1,5 @@
 // The arguments of commands on collections, with the checks and error texts of Redis. A bad one throws a Refusal.
-import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { type Arguments, argument, type CommandDescription, wordOf } from '../../protocol/description.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import { notANumber, syntaxError } from './expiry.ts'
 import { Refusal } from './keyspace.ts'
@@ -36,14 +36,15 @@ export function isSecondOf(words: readonly [string, string], bytes: Buffer): boo
   return index < 0 ? refuse(syntaxError) : index === 1
 }
 
-/** Finds the keys that follow their number, as `keysIn` of a command. Arguments before the number are keys, too. */
-export const keysAfterCount =
-  (index: number) =>
-  (args: Arguments): readonly Buffer[] => {
+/** For a command whose keys follow their number. Arguments before the number are keys, too. */
+export const keysAfterCount = (index: number): Pick<CommandDescription, 'keysIn' | 'keyCountAt'> => ({
+  keyCountAt: index + 1,
+  keysIn: (args) => {
     const count = smallNumberOf(argument(args, index)) ?? 0
     const isValid = count > 0 && index + count < args.length
-    return [...args.slice(0, index), ...(isValid ? args.slice(index + 1, index + 1 + count) : [])]
+    return isValid ? [...args.slice(0, index), ...args.slice(index + 1, index + 1 + count)] : []
   }
+})
 
 export interface MultiPop {
   readonly keys: readonly Buffer[]

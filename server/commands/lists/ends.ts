@@ -72,7 +72,7 @@ const lmpop: Command = {
   arity: -4,
   flags: ['write', 'allow_oom'],
   keyFlags: ['RW access delete'],
-  keysIn: keysAfterCount(0),
+  ...keysAfterCount(0),
   group: 'list',
   summary: 'Removes and returns values at one end of the first list that has any.',
   usage: 'numkeys key [key ...] (LEFT | RIGHT) [COUNT count]',

@@ -6,7 +6,7 @@ import { flagsAt, keyFlagsOf } from '../../auth/key-flags.ts'
 import type { CommandDescription } from '../../protocol/description.ts'
 import { displayNameOf, type KeyPositions } from '../../protocol/description.ts'
 import { arrayReply, integerReply, type Reply, textValue } from '../../protocol/reply.ts'
-import { redisFlagsOf } from './redis-flags.ts'
+import { redisFlagsOf, tipsOf } from './redis-flags.ts'
 import { argumentsOf, type DocsArgument } from './usage-arguments.ts'
 
 const simple = (text: string): Reply => ({ kind: 'simple', text })
@@ -27,8 +27,8 @@ export function infoOf(command: CommandDescription): Reply {
     integerReply(keys?.last ?? 0),
     integerReply(keys?.step ?? 0),
     setOf(categoriesOf(command).map((category) => `@${category}`)),
-    emptySet,
-    keys === undefined ? emptySet : { kind: 'set', items: keySpecs(command, keys) },
+    { kind: 'set', items: tipsOf(command).map((tip) => textValue(tip)) },
+    { kind: 'set', items: keySpecs(command) },
     subcommands === undefined ? emptySet : arrayReply([...subcommands.values()].map(infoOf))
   ])
 }
@@ -38,45 +38,37 @@ const mapOf = (pairs: readonly (readonly [string, Reply])[]): Reply => ({
   pairs: pairs.map(([name, reply]) => [textValue(name), reply])
 })
 
-function keySpecs(command: CommandDescription, keys: KeyPositions): Reply[] {
+/** If the keys have different flags, the first key has a specification of its own. */
+function keySpecs(command: CommandDescription): Reply[] {
+  const { keys, keyCountAt } = command
   const flags = keyFlagsOf(command)
-  const parts =
-    flags.length > 1
-      ? [
-          { ...keys, last: keys.first },
-          { ...keys, first: keys.last }
-        ]
-      : [keys]
-  return parts.map((part, index) => keySpec(part, flagsAt(flags, index).split(' ')))
+  const specs: Reply[] = []
+  const add = (index: number, type: string, spec: Readonly<Record<string, number>>): void => {
+    const used = setOf(flagsAt(flags, specs.length).split(' '))
+    specs.push(
+      mapOf([
+        ['flags', used],
+        ['begin_search', search('index', { index })],
+        ['find_keys', search(type, spec)]
+      ])
+    )
+  }
+  // `lastkey` is relative to the first key; a negative value counts from the end.
+  const addRange = ({ first, last, step }: KeyPositions): void =>
+    add(first, 'range', { lastkey: last < 0 ? last : last - first, keystep: step, limit: 0 })
+  if (keys !== undefined && flags.length > 1 && keys.last !== keys.first) {
+    addRange({ ...keys, last: keys.first })
+    addRange({ ...keys, first: keys.first + keys.step })
+  } else if (keys !== undefined) addRange(keys)
+  if (keyCountAt !== undefined) add(keyCountAt, 'keynum', { keynumidx: 0, firstkey: 1, keystep: 1 })
+  return specs
 }
 
-function keySpec({ first, last, step }: KeyPositions, flags: readonly string[]): Reply {
-  return mapOf([
-    ['flags', setOf(flags)],
-    [
-      'begin_search',
-      mapOf([
-        ['type', textValue('index')],
-        ['spec', mapOf([['index', integerReply(first)]])]
-      ])
-    ],
-    [
-      'find_keys',
-      mapOf([
-        ['type', textValue('range')],
-        [
-          'spec',
-          mapOf([
-            // Relative to the first key; a negative value counts from the end.
-            ['lastkey', integerReply(last < 0 ? last : last - first)],
-            ['keystep', integerReply(step)],
-            ['limit', integerReply(0)]
-          ])
-        ]
-      ])
-    ]
+const search = (type: string, spec: Readonly<Record<string, number>>): Reply =>
+  mapOf([
+    ['type', textValue(type)],
+    ['spec', mapOf(Object.entries(spec).map(([name, number]) => [name, integerReply(number)]))]
   ])
-}
 
 export function docsOf(command: CommandDescription): Reply {
   const { summary, group, usage, subcommands } = command

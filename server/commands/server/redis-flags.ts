@@ -38,3 +38,10 @@ const commandFlags: Readonly<Record<string, Test>> = {
 
 export const redisFlagsOf = (command: CommandDescription): string[] =>
   command.subcommands === undefined ? Object.keys(commandFlags).filter((flag) => commandFlags[flag]?.(command)) : []
+
+const tips: Readonly<Record<string, Test>> = {
+  nondeterministic_output: among('HRANDFIELD HSCAN SPOP SRANDMEMBER SSCAN ZRANDMEMBER ZSCAN'),
+  nondeterministic_output_order: among('HGETALL HKEYS HVALS SDIFF SINTER SMEMBERS SUNION')
+}
+
+export const tipsOf = (command: CommandDescription): string[] => Object.keys(tips).filter((tip) => tips[tip]?.(command))

@@ -55,7 +55,7 @@ const sintercard: Command = {
   name: 'SINTERCARD',
   arity: -3,
   flags: ['read'],
-  keysIn: keysAfterCount(0),
+  ...keysAfterCount(0),
   group: 'set',
   summary: 'The size of the intersection of sets.',
   usage: 'numkeys key [key ...] [LIMIT limit]',

@@ -45,7 +45,7 @@ const zmpop: Command = {
   arity: -4,
   flags: ['write', 'allow_oom'],
   keyFlags: ['RW access delete'],
-  keysIn: keysAfterCount(0),
+  ...keysAfterCount(0),
   group: 'sorted-set',
   summary: 'Removes and returns members at one end of the first sorted set that has any.',
   usage: 'numkeys key [key ...] (MIN | MAX) [COUNT count]',

@@ -9,12 +9,9 @@ export const requestOf = (...words: readonly (string | Buffer)[]): Request =>
   words.map((word) => (typeof word === 'string' ? Buffer.from(word, 'latin1') : word))
 
 export function bytesOf(request: Request): Buffer {
-  const parts: Buffer[] = [Buffer.from(`*${request.length}\r\n`)]
-  for (const word of request) parts.push(Buffer.from(`$${word.length}\r\n`), word, crlf)
-  return Buffer.concat(parts)
+  const words = request.map((word) => `$${word.length}\r\n${word.toString('latin1')}\r\n`)
+  return Buffer.from(`*${request.length}\r\n${words.join('')}`, 'latin1')
 }
-
-const crlf: Buffer = Buffer.from('\r\n')
 
 export class RespPeer {
   readonly #socket: Socket
@@ -74,8 +71,9 @@ export class RespPeer {
 
 /** Returns where the reply that begins at `at` ends, or -1 if it is incomplete. */
 export function endOfReply(bytes: Buffer, at: number): number {
-  const lineEnd = bytes.indexOf('\r\n', at)
-  if (lineEnd === -1) return -1
+  let lineEnd = at
+  while (lineEnd + 1 < bytes.length && (bytes[lineEnd] !== 13 || bytes[lineEnd + 1] !== 10)) lineEnd++
+  if (lineEnd + 1 >= bytes.length) return -1
   const kind = String.fromCharCode(bytes[at] as number)
   const end = lineEnd + 2
   if (!'$=!*~>%'.includes(kind)) return end

@@ -44,14 +44,14 @@ export class Rounds {
     this.#listeners = listeners
   }
 
-  async play(round: Round, seed: number): Promise<void> {
+  async play(round: Round, seed: number, batches: number): Promise<void> {
     this.#place = `seed ${seed}, after ${this.count} commands, ${round.shape.name}, size ${round.size}`
     this.#keepsOrder = round.shape.keepsOrder
     await this.#compare([
       ['CONFIG', 'SET', 'notify-keyspace-events', round.pick(['', '', 'KAn', 'KA', 'Kh', 'El', 'Ksz'])],
       ...round.opening()
     ])
-    for (let left = round.size < 100 ? 4 : 2; left > 0; left--) {
+    for (let left = batches; left > 0; left--) {
       const commands: Words[] = []
       while (commands.length < batchMin) commands.push(...this.#someRequests(round))
       await this.#compare(commands)

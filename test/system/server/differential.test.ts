@@ -14,7 +14,7 @@ import { Round, type Shape, shapes } from '../../server/support/random-collectio
 import { oneWrite, someRequests, transactionOf, watchOf } from '../../server/support/random-commands.ts'
 import { type RedisServer, startRedis } from '../../server/support/redis-server.ts'
 import { type Request, RespPeer, requestOf } from '../../server/support/resp-peer.ts'
-import { campaign, report, seedOf } from '../../support/campaign.ts'
+import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { type Pair, Rounds } from './collection-rounds.ts'
 
@@ -149,9 +149,9 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       // Even the short form plays each shape. Afterwards, small shapes come more often, because they take less time.
       const small = shapes.filter(({ sizes }) => Math.max(...sizes) < 100)
       for (let i = 0; i < shapes.length || rounds.count < collectionCommandsMin; i++) {
-        const shape: Shape = shapes[i] ?? random.pick(random.below(2) === 0 ? small : shapes)
+        const shape: Shape = shapes[i] ?? random.pick(random.below(4) === 0 ? shapes : small)
         await askBoth(pair, [requestOf('HELLO', String(2 + (i % 2)))])
-        await rounds.play(new Round(random, shape), seed)
+        await rounds.play(new Round(random, shape), seed, !small.includes(shape) ? (isLong ? 2 : 1) : 4)
       }
       const named = async (category: string): Promise<string[]> =>
         itemsOf((await pair.redis.ask([requestOf('ACL', 'CAT', category)]))[0] as string).map(textOf)

@@ -1,6 +1,7 @@
 // Compares varve with redis-server where random commands cannot: messages, dropped replies, and long values.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { commands } from '../../../server/commands/table.ts'
 import { type Ask, connectTo } from '../../server/support/ask.ts'
 import { randomOf } from '../../server/support/random.ts'
 import { type RedisServer, startRedis } from '../../server/support/redis-server.ts'
@@ -70,6 +71,17 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
     afterAll(() => redis.stop())
 
     test.each(dialogues)('%s', (lines) => expectSame(({ peer }) => peer.ask(requestsOf(lines))))
+
+    test.each(['hash', 'list', 'set', 'sorted-set'])('COMMAND describes the commands of the group %s', (group) => {
+      const names = [...commands.values()].filter((command) => command.group === group).map(({ name }) => name)
+      const requests = ['2 a b c', 'd 2 a b', '0 a b', '9 a b', 'd 9 a', 'a']
+      const lines = names.flatMap((name) => [
+        `COMMAND INFO ${name}`,
+        ...requests.map((words) => `COMMAND GETKEYSANDFLAGS ${name} ${words}`)
+      ])
+      expect(names.length).toBeGreaterThan(15)
+      return expectSame(({ peer }) => peer.ask(requestsOf(lines.join(';'))))
+    })
 
     test('Redis counts the same writes as a change of a watched key', async () => {
       const clients = [await connectTo({ path: redis.path }), await connectTo({ path: redis.path })] as const

@@ -1,0 +1,22 @@
+// Commands of collections whose arguments or replies are over a limit get a refusal, and change nothing.
+import { expect, test } from 'vitest'
+import { type Ask, connectTo } from '../../server/support/ask.ts'
+import { requestOf } from '../../server/support/resp-peer.ts'
+import { databaseStore, served } from '../../server/support/served.ts'
+
+const start = async (): Promise<Ask> => connectTo((await served({ store: await databaseStore() })).address)
+
+test('a member over 64 MiB is refused, and so are the members before it', async () => {
+  const ask = await start()
+  const [reply] = await ask.peer.ask([requestOf('SADD', 's', 'a', Buffer.alloc(2 ** 26 + 1))])
+  expect(reply).toMatch(/^-TOO_LARGE .*64 MiB/)
+  expect(await ask('EXISTS s')).toBe(':0')
+})
+
+test('a transaction cannot collect endless random members', async () => {
+  const ask = await start()
+  await ask('SADD s', 'm'.repeat(2 ** 20))
+  for (const line of ['MULTI', 'SADD other a', 'SRANDMEMBER s -9223372036854775807']) await ask(line)
+  expect(await ask('EXEC')).toMatch(/^-TOO_LARGE/)
+  expect(await ask('EXISTS other')).toBe(':0')
+})
