@@ -93,11 +93,11 @@ function* sortFirst(
     const item = itemOf(score, member)
     if (start?.isAfter(item, 0, item.length, true) === true || end?.isAfter(item, 0, item.length, true) === false)
       return
-    tree.step(() => tree.insert(tree.rankOf(new Position(item, 'both', false)), item))
+    tree.step(() => tree.insert(tree.search(new Position(item, 'both', false)), item))
     bytes += item.length
     while (tree.size > inMemoryMax.size || (bytes > inMemoryMax.bytes && tree.size > 1)) {
       const dropped = tree.read(tree.size - 1, 1)[0] as Buffer
-      tree.step(() => tree.remove(tree.size - 1, 1))
+      tree.step(() => tree.remove(tree.seek(tree.size - 1), 1))
       bytes -= dropped.length
       end = new Position(dropped, 'both', false)
     }

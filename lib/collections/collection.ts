@@ -26,6 +26,7 @@ import {
 } from './head.ts'
 import { copy, uint32At, uint48At, writeUint32, writeUint48 } from './items.ts'
 import { Members } from './members.ts'
+import { allocatePage, viewOf } from './memory.ts'
 import { type Pages, pageKey } from './pages.ts'
 import { deleteAllParts, ownerKey, putOwner } from './parts.ts'
 import { type CollectionStore, each, fetched, type Reader, readerOf, repeat, type Scanned } from './store.ts'
@@ -197,7 +198,7 @@ export abstract class Collection<Element> {
   #head(): Buffer {
     const { id, content } = this
     const headerBytes = id === undefined ? packedHeaderBytes : largeHeaderBytes
-    const head = Buffer.allocUnsafe(headerBytes + content.length)
+    const head = allocatePage(headerBytes + content.length)
     head[0] = collectionTypes.indexOf(this.type) + 1
     head[1] = (id === undefined ? 0 : headFlags.large) | (this.isCompact ? headFlags.compact : 0)
     writeUint32(head, sizeAt, this.size)
@@ -214,7 +215,7 @@ function stateOf(head: Buffer): TreeState {
   const headerBytes = isPacked ? packedHeaderBytes : largeHeaderBytes
   return {
     isPacked,
-    content: head.length === headerBytes ? noBytes : head.subarray(headerBytes),
+    content: head.length === headerBytes ? noBytes : viewOf(head, headerBytes),
     size: uint32At(head, sizeAt),
     nextPage: isPacked ? 0 : uint48At(head, nextPageAt)
   }

@@ -8,6 +8,7 @@ import { VarveError } from '../base/errors.ts'
 import type { Entry } from '../base/source.ts'
 import { shownKey } from '../bytes/explained.ts'
 import { numberBytes } from './items.ts'
+import { viewOf } from './memory.ts'
 
 /** Stored heads contain the position in this list plus one. */
 export const collectionTypes = ['hash', 'list', 'set', 'sortedSet'] as const
@@ -32,7 +33,7 @@ export const memberBytesMax = 64 * 2 ** 20
 
 export const isLarge = (head: Uint8Array): boolean => ((head[1] as number) & headFlags.large) !== 0
 
-export const idOf = (head: Buffer): Buffer | undefined => (isLarge(head) ? head.subarray(idAt, nextPageAt) : undefined)
+export const idOf = (head: Buffer): Buffer | undefined => (isLarge(head) ? viewOf(head, idAt, nextPageAt) : undefined)
 
 /** REQUIRES: the entry was read with its value. */
 export function typeOf({ value, isTyped }: Pick<Entry, 'value' | 'isTyped'>): CollectionType | 'string' {

@@ -5,6 +5,8 @@
 // A reference stands for a long item, which has an entry of its own: [the item's first bytes] · number of the entry u48.
 import { noBytes } from '../base/empty.ts'
 
+import { allocatePage, viewOf } from './memory.ts'
+
 export const numberBytes = 6
 /** Up to this length a loop copies faster than a call into the runtime. */
 const loopBytesMax = 48
@@ -30,7 +32,7 @@ export function endOf(bytes: Buffer, at: number): number {
 
 export const isReference = (bytes: Buffer, at: number): boolean => ((bytes[at] as number) & 1) === 1
 
-export const bytesAt = (bytes: Buffer, at: number): Buffer => bytes.subarray(startOf(bytes, at), endOf(bytes, at))
+export const bytesAt = (bytes: Buffer, at: number): Buffer => viewOf(bytes, startOf(bytes, at), endOf(bytes, at))
 
 /** Whether the item at `at` has these bytes. */
 export function isAt(bytes: Buffer, at: number, end: number, wanted: Uint8Array): boolean {
@@ -68,7 +70,7 @@ export function copy(source: Uint8Array, start: number, end: number, target: Buf
 export function withGap(bytes: Buffer, start: number, end: number, length: number): Buffer {
   const size = bytes.length - (end - start) + length
   if (size === 0) return noBytes
-  const result = Buffer.allocUnsafe(size)
+  const result = allocatePage(size)
   if (size >= bytes.length) {
     copy(bytes, 0, bytes.length, result, 0)
     if (size > bytes.length && end < bytes.length) result.copyWithin(start + length, end, bytes.length)

@@ -19,7 +19,7 @@ export class List extends Sequence<Buffer> {
   /** REQUIRES: the index is from 0 to the size. */
   insertAt(index: number, value: Uint8Array): void {
     this.grow()
-    this.step(() => this.tree.insert(index, value))
+    this.step(() => this.tree.insert(this.tree.seek(index), value))
   }
 
   /** A negative index counts from the end. Returns whether it exists. */
@@ -28,8 +28,8 @@ export class List extends Sequence<Buffer> {
     if (rank < 0 || rank >= this.size) return false
     this.grow()
     this.step(() => {
-      this.tree.insert(rank, value)
-      this.tree.remove(rank + 1, 1)
+      this.tree.insert(this.tree.seek(rank), value)
+      this.tree.remove(this.tree.seek(rank + 1), 1)
     })
     return true
   }
@@ -60,7 +60,7 @@ export class List extends Sequence<Buffer> {
       const found = items.flatMap((item, i) => (item.equals(value) ? [isReverse ? first - i : first + i] : []))
       // The highest rank goes first, so that the others stay valid.
       const ranks = found.slice(0, left).sort((a, b) => b - a)
-      if (ranks.length > 0) this.step(() => ranks.map((rank) => tree.remove(rank, 1)))
+      if (ranks.length > 0) this.step(() => ranks.map((rank) => tree.remove(tree.seek(rank), 1)))
       kept += items.length - ranks.length
       return true
     })
@@ -82,6 +82,6 @@ export class List extends Sequence<Buffer> {
 
   /** Long values are not read. */
   protected override removeSome(rank: number, countMax: number): number {
-    return this.step(() => this.tree.remove(rank, countMax))
+    return this.step(() => this.tree.remove(this.tree.seek(rank), countMax))
   }
 }

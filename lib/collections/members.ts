@@ -8,6 +8,7 @@
 import { createHash } from 'node:crypto'
 import type { PageRange, Pair } from '../base/source.ts'
 import { copy, uint32At, writeUint32 } from './items.ts'
+import { viewOf } from './memory.ts'
 import { partKey, partKinds, partPrefixBytes, partsOfKind } from './parts.ts'
 import type { CollectionStore, Scanned } from './store.ts'
 
@@ -123,7 +124,7 @@ export class Members {
 const isDigest = (key: Buffer): boolean => ((key[memberAt - 1] as number) & 1) === 1
 
 function pairOf(key: Buffer, stored: Buffer): Pair {
-  if (!isDigest(key)) return [key.subarray(memberAt), stored]
+  if (!isDigest(key)) return [viewOf(key, memberAt), stored]
   const end = 4 + uint32At(stored, 0)
   return [stored.subarray(4, end), stored.subarray(end)]
 }

@@ -4,6 +4,7 @@
 //
 // In an ordered tree, that item is a copy of the first one below the child. In others it is empty.
 import { copy, endOf, numberBytes, uint32At, uint48At, writeUint32, writeUint48 } from './items.ts'
+import { allocatePage } from './memory.ts'
 
 /** The position of the item in a child. */
 export const firstItemAt = 4 + numberBytes
@@ -25,7 +26,7 @@ export function childrenOf(bytes: Buffer): Buffer[] {
 export function childOf(page: number, count: number, bytes: Buffer, level: number, isOrdered: boolean): Buffer {
   const start = level === 0 ? 0 : firstItemAt
   const end = isOrdered ? endOf(bytes, start) : start
-  const child = Buffer.allocUnsafe(firstItemAt + (isOrdered ? end - start : 1))
+  const child = allocatePage(firstItemAt + (isOrdered ? end - start : 1))
   writeUint32(child, 0, count)
   writeUint48(child, 4, page)
   if (isOrdered) copy(bytes, start, end, child, firstItemAt)

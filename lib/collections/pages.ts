@@ -19,6 +19,9 @@ interface Page {
 }
 
 const keptMax = 16
+/** Further changed pages are copied, because each could keep a whole slab in memory (memory.ts). */
+const inSlabsMax = 256
+const movedBytesMax = 4096
 
 export function pageKey(id: Uint8Array, number: number): Buffer {
   const key = partKey(id, partKinds.page, numberBytes)
@@ -60,17 +63,25 @@ export class Pages {
   }
 
   set(number: number, bytes: Buffer | undefined): void {
-    this.#step.push({ number, bytes })
-    this.#owner.store.spend(1)
+    const step = this.#step
+    let index = Math.max(0, step.length - keptMax)
+    while (index < step.length && (step[index] as Page).number !== number) index++
+    step[index] = { number, bytes }
   }
 
   /** Keeps the changes so far, whatever becomes of the following ones. */
   beginStep(): void {
     if (this.#step.length === 0) return
+    this.#owner.store.spend(this.#step.length)
     this.#changed ??= new Map()
+    const isMany = this.#changed.size > inSlabsMax
     for (const { number, bytes } of this.#step) {
       if (bytes === undefined && number >= this.#firstNew) this.#changed.delete(number)
-      else this.#changed.set(number, bytes)
+      else
+        this.#changed.set(
+          number,
+          isMany && bytes !== undefined && bytes.length <= movedBytesMax ? Buffer.from(bytes) : bytes
+        )
     }
     this.#step = []
   }

@@ -9,6 +9,7 @@
 import type { Range } from '../base/source.ts'
 import { idBytes } from './head.ts'
 import { copy } from './items.ts'
+import { allocateKey } from './memory.ts'
 import type { CollectionStore } from './store.ts'
 
 const [partPrefix, ownerPrefix] = [1, 2]
@@ -20,7 +21,7 @@ export const isPartKey = (key: Uint8Array): boolean => key[0] === partPrefix || 
 
 /** A key whose last `restBytes` bytes the caller has to fill. */
 export function partKey(id: Uint8Array, kind: number, restBytes: number): Buffer {
-  const key = Buffer.allocUnsafe(partPrefixBytes + restBytes)
+  const key = allocateKey(partPrefixBytes + restBytes)
   key[0] = partPrefix
   key[copy(id, 0, idBytes, key, 1)] = kind
   return key

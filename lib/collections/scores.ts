@@ -1,5 +1,6 @@
 // The items of a sorted set: score (8 bytes) · member. Their bytes compare like the elements, except that -0 equals 0.
 import { copy } from './items.ts'
+import { allocateKey, viewOf } from './memory.ts'
 import type { Probe } from './tree.ts'
 
 export interface Scored {
@@ -27,13 +28,13 @@ export function scoreAt(bytes: Uint8Array, at: number): number {
 }
 
 export function itemOf(score: number, member: Uint8Array): Buffer {
-  const item = Buffer.allocUnsafe(scoreBytes + member.length)
+  const item = allocateKey(scoreBytes + member.length)
   writeScore(item, score)
   copy(member, 0, member.length, item, scoreBytes)
   return item
 }
 
-export const scoredOf = (item: Buffer): Scored => ({ member: item.subarray(scoreBytes), score: scoreAt(item, 0) })
+export const scoredOf = (item: Buffer): Scored => ({ member: viewOf(item, scoreBytes), score: scoreAt(item, 0) })
 
 /** The position before or after an item. */
 export class Position implements Probe {

@@ -33,7 +33,7 @@ export abstract class Sequence<Element> extends Collection<Element> {
   /** A negative rank counts from the end. */
   at(rank: number): Element | undefined {
     const index = rank < 0 ? this.size + rank : rank
-    return index >= 0 && index < this.size ? this.elementOf(this.tree.read(index, 1)[0] as Buffer) : undefined
+    return index >= 0 && index < this.size ? this.elementOf(this.tree.itemAt(this.tree.seek(index))) : undefined
   }
 
   /** REQUIRES: the ranks exist. */
@@ -49,7 +49,13 @@ export abstract class Sequence<Element> extends Collection<Element> {
 
   /** Removes and returns the first or last element. */
   pop(isLast: boolean): Element | undefined {
-    return this.size === 0 ? undefined : this.#take(isLast ? this.size - 1 : 0, 1, false)[0]
+    const { tree } = this
+    if (tree.size === 0) return undefined
+    const place = tree.seek(isLast ? tree.size - 1 : 0)
+    const element = this.elementOf(tree.itemAt(place))
+    this.step(() => tree.remove(place, 1))
+    this.removed(element)
+    return element
   }
 
   /** Removes up to `count` elements at one end, and visits them from that end on. */
@@ -74,8 +80,8 @@ export abstract class Sequence<Element> extends Collection<Element> {
 
   protected abstract elementOf(item: Buffer): Element
 
-  /** The elements are no longer in the tree. */
-  protected removed(_: readonly Element[]): void {}
+  /** The element has left the tree. */
+  protected removed(_: Element): void {}
 
   /** @see Tree.remove */
   protected removeSome(rank: number, countMax: number): number {
@@ -100,9 +106,9 @@ export abstract class Sequence<Element> extends Collection<Element> {
 
   #take(rank: number, countMax: number, isReverse: boolean): Element[] {
     const items = this.tree.read(rank, countMax, isReverse)
-    this.step(() => this.tree.remove(isReverse ? rank - items.length + 1 : rank, items.length))
+    this.step(() => this.tree.remove(this.tree.seek(isReverse ? rank - items.length + 1 : rank), items.length))
     const elements = items.map((item) => this.elementOf(item))
-    this.removed(elements)
+    for (const element of elements) this.removed(element)
     return elements
   }
 }

@@ -2,12 +2,13 @@
 // the order, and an entry for each member with its score.
 import { noBytes } from '../base/empty.ts'
 import type { Entry, Pair } from '../base/source.ts'
-import { damaged } from './head.ts'
 import { endOf, startOf } from './items.ts'
+import { viewOf } from './memory.ts'
 import { sample } from './random.ts'
 import { itemOf, Position, type Scored, scoreAt, scoreBytes, scoredOf } from './scores.ts'
 import { type Ranks, Sequence } from './sequence.ts'
 import type { CollectionStore, Reader, Scanned } from './store.ts'
+import type { Place } from './tree.ts'
 
 export interface Bound<Value> {
   readonly value: Value
@@ -44,7 +45,7 @@ export class SortedSet extends Sequence<Scored> {
 
   rankOf(member: Uint8Array): number | undefined {
     const score = this.scoreOf(member)
-    return score === undefined ? undefined : this.#rankOf(member, score)
+    return score === undefined ? undefined : this.#placeOf(member, score).rank
   }
 
   insert({ member, score }: Scored): void {
@@ -65,10 +66,10 @@ export class SortedSet extends Sequence<Scored> {
     const item = itemOf(score, member)
     const { tree, store } = this
     this.step(() => {
-      if (before !== undefined) tree.remove(this.#rankOf(member, before), 1)
-      tree.insert(tree.rankOf(new Position(item, 'both', false)), item)
+      if (before !== undefined) tree.remove(this.#placeOf(member, before), 1)
+      tree.insert(tree.search(new Position(item, 'both', false)), item)
     })
-    if (key !== undefined) this.members.put(key, member, item.subarray(0, scoreBytes), this.flags)
+    if (key !== undefined) this.members.put(key, member, viewOf(item, 0, scoreBytes), this.flags)
     else if (this.id !== undefined) this.#putAllMembers()
     if (this.isCompact && before === undefined) {
       const { sortedSetEntries, sortedSetValueBytes } = store.thresholds
@@ -82,14 +83,14 @@ export class SortedSet extends Sequence<Scored> {
     const key = this.id && this.members.keyOf(member)
     const score = this.#scoreOf(member, key)
     if (score === undefined) return false
-    this.step(() => this.tree.remove(this.#rankOf(member, score), 1))
+    this.step(() => this.tree.remove(this.#placeOf(member, score), 1))
     if (key !== undefined) this.store.delPart(key)
     return true
   }
 
   ranksByScore(min: Bound<number>, max: Bound<number>): Ranks {
     const rankAt = ({ value }: Bound<number>, isAfterEqual: boolean): number =>
-      this.tree.rankOf(new Position(itemOf(value, noBytes), 'score', isAfterEqual))
+      this.tree.search(new Position(itemOf(value, noBytes), 'score', isAfterEqual)).rank
     const start = rankAt(min, min.isExclusive)
     return { start, end: Math.max(start, rankAt(max, !max.isExclusive)) }
   }
@@ -98,7 +99,7 @@ export class SortedSet extends Sequence<Scored> {
   ranksByMember(min: MemberBound, max: MemberBound): Ranks {
     const rankAt = (bound: MemberBound, isMax: boolean): number => {
       if (typeof bound === 'string') return bound === 'start' ? 0 : this.size
-      return this.tree.rankOf(new Position(itemOf(0, bound.value), 'member', bound.isExclusive !== isMax))
+      return this.tree.search(new Position(itemOf(0, bound.value), 'member', bound.isExclusive !== isMax)).rank
     }
     const start = rankAt(min, false)
     return { start, end: Math.max(start, rankAt(max, true)) }
@@ -133,8 +134,8 @@ export class SortedSet extends Sequence<Scored> {
     return scoredOf(item)
   }
 
-  protected override removed(elements: readonly Scored[]): void {
-    if (this.id !== undefined) for (const { member } of elements) this.store.delPart(this.members.keyOf(member))
+  protected override removed({ member }: Scored): void {
+    if (this.id !== undefined) this.store.delPart(this.members.keyOf(member))
   }
 
   #scoreOf(member: Uint8Array, key: Buffer | undefined): number | undefined {
@@ -153,10 +154,8 @@ export class SortedSet extends Sequence<Scored> {
     return undefined
   }
 
-  #rankOf(member: Uint8Array, score: number): number {
-    const rank = this.tree.rankOf(new Position(itemOf(score, member), 'both', true)) - 1
-    if (rank < 0) throw damaged(this.key, 'a member is missing in the order of the scores')
-    return rank
+  #placeOf(member: Uint8Array, score: number): Place {
+    return this.tree.search(new Position(itemOf(score, member), 'both', true), true)
   }
 
   /** All pages of a tree that has just become large are in memory. */
@@ -164,7 +163,7 @@ export class SortedSet extends Sequence<Scored> {
     for (let rank = 0; rank < this.size; ) {
       for (const item of this.tree.read(rank, this.size)) {
         const member = item.subarray(scoreBytes)
-        this.members.put(this.members.keyOf(member), member, item.subarray(0, scoreBytes), this.flags)
+        this.members.put(this.members.keyOf(member), member, viewOf(item, 0, scoreBytes), this.flags)
         rank++
       }
     }

@@ -20,8 +20,10 @@ import {
   uint48At,
   withGap,
   writeItem,
+  writeUint32,
   writeUint48
 } from './items.ts'
+import { allocatePage } from './memory.ts'
 import {
   childAt,
   childEnd,
@@ -50,13 +52,31 @@ export interface TreeState {
   readonly nextPage: number
 }
 
-/** Returns the children that replace the leaf at `at` in `parent`. `rank` counts from the leaf's first item. */
-type LeafEdit = (parent: Buffer, at: number, rank: number) => Buffer
+/** A child, and the children that lead to its page from the root. */
+interface Path {
+  readonly page: Buffer
+  readonly at: number
+  readonly above: Path | undefined
+}
+
+/** A position in a leaf. It is valid until the tree changes. */
+export interface Place {
+  /** Undefined if the leaf is no page. */
+  path: Path | undefined
+  leaf: Buffer
+  /** The rank of the leaf's first item. */
+  first: number
+  rank: number
+  at: number
+}
+
+/** Returns the children that replace the leaf at `at` in `parent`. */
+type LeafEdit = (parent: Buffer, at: number) => Buffer
 
 // Readers do not depend on these sizes.
 export const packedMax = { size: 128, bytes: 2048 } as const
-const leafBytesMax = 1024
-const innerBytesMax = { ordered: 1024, unordered: 512 } as const
+const leafBytesMax = { ordered: Number(process.env['LB'] ?? 1024), unordered: 1024 } as const
+const innerBytesMax = { ordered: Number(process.env['IB'] ?? 1024), unordered: 512 } as const
 const inlineBytesMax = 256
 /** So many bytes of a long item stay in an ordered tree. */
 const prefixBytes = 72
@@ -101,21 +121,58 @@ export class Tree {
     }
   }
 
+  /** The place of the item with this rank, or the end of the last leaf. */
+  seek(rank: number): Place {
+    const place = this.#top()
+    for (let level = this.#height; level > 0; ) {
+      const page = place.leaf
+      let at = place.path === undefined ? rootStart : 0
+      for (let next = childEnd(page, at); next < page.length; next = childEnd(page, at)) {
+        if (rank < place.first + countAt(page, at)) break
+        place.first += countAt(page, at)
+        at = next
+      }
+      level = this.#descend(place, at, level)
+    }
+    place.rank = rank
+    place.at = rank === this.size ? place.leaf.length : this.#checked(place.leaf, skip(place.leaf, rank - place.first))
+    return place
+  }
+
+  /** The place after the last item before the probe. With `isAtItem`, the place of that item, which has to exist. */
+  search(probe: Probe, isAtItem = false): Place {
+    const place = this.#top()
+    for (let level = this.#height; level > 0; ) {
+      const page = place.leaf
+      let at = place.path === undefined ? rootStart : 0
+      for (let next = childEnd(page, at); next < page.length; next = childEnd(page, at)) {
+        if (!this.#isBefore(page, next + firstItemAt, probe)) break
+        place.first += countAt(page, at)
+        at = next
+      }
+      level = this.#descend(place, at, level)
+    }
+    const { leaf } = place
+    let [rank, at, last] = [place.first, 0, -1]
+    for (; at < leaf.length && this.#isBefore(leaf, at, probe); at = endOf(leaf, at), rank++) last = at
+    if (isAtItem && last < 0) throw damaged(this.#owner.key, 'a member is missing in the order of the scores')
+    place.rank = isAtItem ? rank - 1 : rank
+    place.at = isAtItem ? last : at
+    return place
+  }
+
+  itemAt({ leaf, at }: Place): Buffer {
+    return this.#itemAt(leaf, at)
+  }
+
   /** From the item at `rank` on, in either direction: at least one item, and at most `countMax` and those of one leaf. */
   read(rank: number, countMax: number, isReverse = false): Buffer[] {
-    let [leaf, index] = [this.content, rank]
-    for (let level = this.isPacked ? 0 : Number.POSITIVE_INFINITY; level > 0; ) {
-      const isRoot = leaf === this.content
-      let at = isRoot ? rootStart : 0
-      for (; index >= countAt(leaf, at); at = this.#checked(leaf, childEnd(leaf, at))) index -= countAt(leaf, at)
-      level = isRoot ? this.#levelAt(at) : level - 1
-      leaf = this.pages.get(pageAt(leaf, at))
-    }
-    const first = isReverse ? Math.max(0, index - countMax + 1) : index
+    const place = this.seek(rank)
+    const { leaf } = place
+    const count = isReverse ? Math.min(countMax, rank - place.first + 1) : countMax
     const starts: number[] = []
-    let at = this.#checked(leaf, skip(leaf, 0, first))
-    for (const count = isReverse ? index - first + 1 : countMax; at < leaf.length; at = endOf(leaf, at))
-      if (starts.push(at) === count) break
+    let at = this.#checked(leaf, isReverse ? skip(leaf, rank - place.first + 1 - count) : place.at)
+    for (; at < leaf.length && starts.length < count; at = endOf(leaf, at)) starts.push(at)
     if (isReverse) starts.reverse()
     const items: Buffer[] = []
     for (let bytes = 0; items.length < starts.length && bytes < readBytesMax; ) {
@@ -127,56 +184,51 @@ export class Tree {
     return items
   }
 
-  /** The number of items before the probe. */
-  rankOf(probe: Probe): number {
-    let [page, rank] = [this.content, 0]
-    if (this.size === 0) return 0
-    for (let level = this.isPacked ? 0 : Number.POSITIVE_INFINITY; level > 0; ) {
-      const isRoot = page === this.content
-      let at = isRoot ? rootStart : 0
-      for (let next = childEnd(page, at); next < page.length; next = childEnd(page, at)) {
-        if (!this.#isBefore(page, next + firstItemAt, probe)) break
-        rank += countAt(page, at)
-        at = next
-      }
-      level = isRoot ? this.#levelAt(at) : level - 1
-      page = this.pages.get(pageAt(page, at))
+  insert(place: Place, item: Uint8Array): void {
+    const { leaf, at, rank } = place
+    const isFull = this.size >= packedMax.size || leaf.length + sizeOfItem(item.length) > packedMax.bytes
+    if (this.isPacked && isFull) {
+      this.#unpack()
+      this.insert(this.seek(rank), item)
+      return
     }
-    for (let at = 0; at < page.length && this.#isBefore(page, at, probe); at = endOf(page, at)) rank++
-    return rank
-  }
-
-  /** The item gets this rank. */
-  insert(rank: number, item: Uint8Array): void {
-    this.#edge = rank === this.size ? 'back' : rank === 0 ? 'front' : undefined
-    const isFull = this.size >= packedMax.size || this.content.length + sizeOfItem(item.length) > packedMax.bytes
-    if (this.isPacked && isFull) this.#unpack()
     const isLong = !this.isPacked && item.length > inlineBytesMax
     const stored = isLong ? this.#referenceTo(item) : item
-    this.#changeLeaf(rank, (leaf, index, count) => {
-      const at = index === count ? leaf.length : skip(leaf, 0, index)
-      const changed = withGap(leaf, at, at, sizeOfItem(stored.length))
-      writeItem(changed, at, stored, isLong)
-      this.size++
-      return changed
-    })
+    const changed = withGap(leaf, at, at, sizeOfItem(stored.length))
+    writeItem(changed, at, stored, isLong)
+    this.#edge = rank === this.size ? 'back' : rank === 0 ? 'front' : undefined
+    this.#replaceLeaf(place, changed, 1)
   }
 
-  /** Removes items from `rank` on: at least one, and at most `countMax` and those of one leaf. Returns their number. */
-  remove(rank: number, countMax: number): number {
-    const { size } = this
+  /** Removes items from a place on: at least one, and at most `countMax` and those of one leaf. Returns their number. */
+  remove(place: Place, countMax: number): number {
+    const { leaf, at } = place
+    let [end, count] = [this.#checked(leaf, at), 0]
+    for (; end < leaf.length && count < countMax; count++) {
+      const isLong = isReference(leaf, end)
+      end = endOf(leaf, end)
+      if (isLong) this.pages.set(uint48At(leaf, end - numberBytes), undefined)
+    }
     this.#edge = undefined
-    this.#changeLeaf(rank, (leaf, index) => {
-      const start = this.#checked(leaf, skip(leaf, 0, index))
-      let end = start
-      for (; end < leaf.length && size - this.size < countMax; this.size--) {
-        const isLong = isReference(leaf, end)
-        end = endOf(leaf, end)
-        if (isLong) this.pages.set(uint48At(leaf, end - numberBytes), undefined)
-      }
-      return withGap(leaf, start, end, 0)
-    })
-    return size - this.size
+    this.#replaceLeaf(place, withGap(leaf, at, end, 0), -count)
+    return count
+  }
+
+  /** Above 0 if the content has children. */
+  get #height(): number {
+    return this.isPacked || this.size === 0 ? 0 : 1
+  }
+
+  #top(): Place {
+    return { path: undefined, leaf: this.size === 0 ? noBytes : this.content, first: 0, rank: 0, at: 0 }
+  }
+
+  /** Goes down to the child at `at`, and returns its level. */
+  #descend(place: Place, at: number, level: number): number {
+    const { leaf: page, path } = place
+    place.path = { page, at, above: path }
+    place.leaf = this.pages.get(pageAt(page, at))
+    return path === undefined ? this.#levelAt(at) : level - 1
   }
 
   #isBefore(bytes: Buffer, at: number, probe: Probe): boolean {
@@ -197,7 +249,7 @@ export class Tree {
     const number = this.pages.next++
     this.pages.set(number, item instanceof Buffer ? item : Buffer.from(item.buffer, item.byteOffset, item.length))
     const kept = this.#isOrdered ? prefixBytes : 0
-    const reference = Buffer.allocUnsafe(kept + numberBytes)
+    const reference = allocatePage(kept + numberBytes)
     writeUint48(reference, copy(item, 0, kept, reference, 0), number)
     return reference
   }
@@ -213,25 +265,37 @@ export class Tree {
   }
 
   #unpack(): void {
-    const edge = this.#edge
     this.#edge = undefined
     this.isPacked = false
     this.#setRoot(childrenOf(this.#put(this.pages.next++, this.content, 0, this.size)), noBytes, [])
-    this.#edge = edge
   }
 
-  /** `change` returns the new bytes of the leaf that has the rank, and updates the size. */
-  #changeLeaf(rank: number, change: (leaf: Buffer, index: number, count: number) => Buffer): void {
-    const { content, size } = this
-    if (this.isPacked) this.content = change(content, rank, size)
-    else if (size === 0) this.#setRoot([this.#put(this.pages.next++, change(noBytes, 0, 0), 0, this.size)], noBytes, [])
+  #replaceLeaf({ path, at, first }: Place, leaf: Buffer, added: number): void {
+    if (this.isPacked) this.content = leaf
+    else if (path === undefined) this.#setRoot([this.#put(this.pages.next++, leaf, 0, added)], noBytes, [])
     else {
-      this.#changeRoot(rank, (parent, at, index) => {
-        const [page, count] = [pageAt(parent, at), countAt(parent, at)]
-        const changed = change(this.pages.get(page), index, count)
-        return this.#put(page, changed, 0, count + this.size - size)
-      })
+      const isInRoot = path.above === undefined
+      const fits =
+        leaf.length <= this.#bytesMax(0) && leaf.length >= (isInRoot || added > 0 ? 1 : this.#bytesMax(0) / 3)
+      // No search looks at the first item of the front in the root.
+      const keepsFirst = !this.#isOrdered || at > 0 || (isInRoot && path.at === rootStart)
+      const [number, count] = [pageAt(path.page, path.at), countAt(path.page, path.at) + added]
+      if (fits && keepsFirst) this.#recount(path, leaf, added)
+      else this.#changeRoot(first, () => this.#put(number, leaf, 0, count))
     }
+    this.size += added
+  }
+
+  /** Most changes leave the shape of the tree as it is. */
+  #recount(path: Path, leaf: Buffer, added: number): void {
+    let bytes = leaf
+    for (let parent: Path | undefined = path; parent !== undefined; parent = parent.above) {
+      const { page, at } = parent
+      this.pages.set(pageAt(page, at), bytes)
+      bytes = withGap(page, 0, 0, 0)
+      writeUint32(bytes, at, countAt(page, at) + added)
+    }
+    this.content = bytes
   }
 
   #changeRoot(rank: number, edit: LeafEdit): void {
@@ -290,7 +354,7 @@ export class Tree {
 
   /** Returns the children that replace the one at `at` in `parent`. A rank at its end leads to its last leaf. */
   #rewrite(parent: Buffer, at: number, level: number, rank: number, edit: LeafEdit): Buffer {
-    if (level === 0) return edit(parent, at, rank)
+    if (level === 0) return edit(parent, at)
     const number = pageAt(parent, at)
     const page = this.pages.get(number)
     let [before, start, end, index] = [-1, 0, childEnd(page, 0), rank]
@@ -341,14 +405,14 @@ export class Tree {
   }
 
   #bytesMax(level: number): number {
-    if (level === 0) return leafBytesMax
-    return this.#isOrdered ? innerBytesMax.ordered : innerBytesMax.unordered
+    const max = level === 0 ? leafBytesMax : innerBytesMax
+    return this.#isOrdered ? max.ordered : max.unordered
   }
 }
 
 /** The position after `count` items. */
-function skip(leaf: Buffer, from: number, count: number): number {
-  let at = from
+function skip(leaf: Buffer, count: number): number {
+  let at = 0
   for (let i = 0; i < count && at < leaf.length; i++) at = endOf(leaf, at)
   return at
 }

@@ -19,6 +19,7 @@ import { PageReader } from '../read/page-reader.ts'
 import { diskNeeded, type Tier, tiers } from '../read/reader.ts'
 import type { Snapshot } from '../read/snapshot.ts'
 import { never } from '../write/expiry.ts'
+import { compareKeys } from '../write/key-index.ts'
 import { textOf } from '../write/pending.ts'
 import type { Parts } from './parts.ts'
 
@@ -53,6 +54,8 @@ export class StoredSource implements Source {
   /** Earlier writes that a thread has not applied yet. */
   #unapplied: Promise<unknown> | undefined
   #fetched: Map<string, Fetched> | undefined
+  /** The head that was read last. Consecutive commands often use the same collection. */
+  #head: { readonly id: number; readonly key: Uint8Array; readonly entry: Entry } | undefined
 
   constructor(parts: Parts, options: SourceOptions) {
     const { snapshot, mode, dueMs } = options
@@ -77,9 +80,15 @@ export class StoredSource implements Source {
       kept.isTaken = true
       return entry && entryOf(isTaken ? { ...entry, value: Buffer.from(entry.value) } : entry)
     }
+    const head = this.#head
+    if (head?.id === id && compareKeys(head.key, key) === 0) return head.entry
     const isShortOnly = this.#options.mode === 'short'
     const entry = this.#reader.get(id, key, this.#sequence, this.#timeMs, this.#tier, wantsValue, isShortOnly)
-    if (typeof entry !== 'symbol') return entry && entryOf(entry)
+    if (typeof entry !== 'symbol') {
+      const found = entry && entryOf(entry)
+      if (wantsValue && found?.isTyped === true) this.#head = { id, key, entry: found }
+      return found
+    }
     throw new Fetch(async () => {
       const fetched = await this.#reader.getFromDisk(id, key, this.#sequence, this.#timeMs, wantsValue)
       if (this.#options.snapshot === undefined) return

@@ -51,7 +51,7 @@ export class EntryReader {
     isShortOnly = false
   ): Found | typeof longValue {
     slabs ??= new Slabs()
-    slabs.reserve(slabValueBytesMax / 8)
+    slabs.reserve(slabValueBytesMax / 4)
     for (let room = wantsValue ? slabs.slab : none; ; ) {
       const [into, offset] = [room, room === slabs.slab ? slabs.offset : 0]
       const size = attempt(() => native.getEntry(this.#engine, space, key, sequence, nowMs, tier, facts, into, offset))
