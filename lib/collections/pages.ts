@@ -16,6 +16,8 @@ interface Page {
   readonly number: number
   /** Undefined: the page is deleted. */
   readonly bytes: Buffer | undefined
+  /** If it is known from a read. */
+  readonly key: Buffer | undefined
 }
 
 const keptMax = 16
@@ -53,12 +55,13 @@ export class Pages {
 
   /** `isKept`: it will probably be read again. */
   get(number: number, isKept = true): Buffer {
-    const found = find(this.#step, number) ?? this.#changed?.get(number) ?? find(this.#kept, number)
+    const found = find(this.#step, number)?.bytes ?? this.#changed?.get(number) ?? find(this.#kept, number)?.bytes
     if (found !== undefined) return found
-    const { store, key, id } = this.#owner
-    const bytes = id && store.getPart(pageKey(id, number), true)
-    if (bytes === undefined) throw damaged(key, `its page ${number} is missing`)
-    if (isKept && this.#kept.push({ number, bytes }) > keptMax) this.#kept.shift()
+    const { store, id } = this.#owner
+    const key = id && pageKey(id, number)
+    const bytes = key && store.getPart(key, true)
+    if (bytes === undefined) throw damaged(this.#owner.key, `its page ${number} is missing`)
+    if (isKept && this.#kept.push({ number, bytes, key }) > keptMax) this.#kept.shift()
     return bytes
   }
 
@@ -66,7 +69,7 @@ export class Pages {
     const step = this.#step
     let index = Math.max(0, step.length - keptMax)
     while (index < step.length && (step[index] as Page).number !== number) index++
-    step[index] = { number, bytes }
+    step[index] = { number, bytes, key: find(this.#kept, number)?.key }
   }
 
   /** Keeps the changes so far, whatever becomes of the following ones. */
@@ -92,13 +95,13 @@ export class Pages {
 
   /** Passes up to `countMax` changes to the store. Returns whether there are more. */
   write(flags: number, countMax = Number.POSITIVE_INFINITY): boolean {
-    if (this.#changed === undefined) for (const { number, bytes } of this.#step) this.#put(number, bytes, flags)
+    if (this.#changed === undefined) for (const page of this.#step) this.#put(page, flags)
     else {
       this.beginStep()
       let count = 0
       for (const [number, bytes] of this.#changed) {
         if (count++ === countMax) return true
-        this.#put(number, bytes, flags)
+        this.#put({ number, bytes, key: undefined }, flags)
         this.#changed.delete(number)
       }
     }
@@ -109,15 +112,15 @@ export class Pages {
     return false
   }
 
-  #put(number: number, bytes: Buffer | undefined, flags: number): void {
+  #put({ number, bytes, key: known }: Page, flags: number): void {
     const { store, id } = this.#owner
-    const key = pageKey(id as Uint8Array, number)
+    const key = known ?? pageKey(id as Uint8Array, number)
     if (bytes === undefined) store.delPart(key)
     else store.putPart(key, bytes, flags)
   }
 }
 
-function find(pages: readonly Page[], number: number): Buffer | undefined {
-  for (let i = pages.length - 1; i >= 0; i--) if ((pages[i] as Page).number === number) return (pages[i] as Page).bytes
+function find(pages: readonly Page[], number: number): Page | undefined {
+  for (let i = pages.length - 1; i >= 0; i--) if ((pages[i] as Page).number === number) return pages[i]
   return undefined
 }

@@ -42,6 +42,8 @@ export class Position implements Probe {
   readonly #by: 'score' | 'member' | 'both'
   readonly #isAfterEqual: boolean
   readonly #isZero: boolean
+  /** The first half of the score; undefined if it decides nothing. */
+  readonly #start: number | undefined
 
   /** `by`: the parts of items that are compared. */
   constructor(item: Buffer, by: 'score' | 'member' | 'both', isAfterEqual: boolean) {
@@ -49,6 +51,11 @@ export class Position implements Probe {
     this.#by = by
     this.#isAfterEqual = isAfterEqual
     this.#isZero = scoreAt(item, 0) === 0
+    this.#start = by === 'member' || this.#isZero ? undefined : highAt(item, 0)
+  }
+
+  compareStart(bytes: Buffer, start: number): number {
+    return this.#start === undefined ? 0 : highAt(bytes, start) - this.#start
   }
 
   isAfter(bytes: Buffer, start: number, end: number, isWhole: boolean): boolean | undefined {
@@ -72,3 +79,10 @@ export class Position implements Probe {
 }
 
 const comparedInLoopMax = 128
+
+/** 30 bits, which V8 keeps without allocating. */
+const highAt = (bytes: Buffer, at: number): number =>
+  ((bytes[at] as number) << 22) |
+  ((bytes[at + 1] as number) << 14) |
+  ((bytes[at + 2] as number) << 6) |
+  ((bytes[at + 3] as number) >> 2)

@@ -41,6 +41,8 @@ import { type PageOwner, Pages } from './pages.ts'
 
 /** A position among the items of an ordered tree. */
 export interface Probe {
+  /** Decides most comparisons by the first bytes of an item: negative if it is before the probe, 0 if they do not tell. */
+  compareStart(bytes: Buffer, start: number): number
   /** Undefined if only the first bytes of the item are given, and they do not decide it. */
   isAfter(bytes: Buffer, start: number, end: number, isWhole: boolean): boolean | undefined
 }
@@ -232,6 +234,12 @@ export class Tree {
   }
 
   #isBefore(bytes: Buffer, at: number, probe: Probe): boolean {
+    const start = startOf(bytes, at)
+    const order = probe.compareStart(bytes, start)
+    return order === 0 ? this.#isWholeBefore(bytes, at, probe) : order < 0
+  }
+
+  #isWholeBefore(bytes: Buffer, at: number, probe: Probe): boolean {
     const [start, end] = [startOf(bytes, at), endOf(bytes, at)]
     if (!isReference(bytes, at)) return probe.isAfter(bytes, start, end, true) as boolean
     const byPrefix = probe.isAfter(bytes, start, end - numberBytes, false)
