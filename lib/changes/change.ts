@@ -22,6 +22,26 @@ export type Change<Key = string, Value = string> = {
     }
 )
 
+/** A write to the hash, list, set or sorted set at a key. Only a feed with the option `collections` has these changes. */
+export interface CollectionChange<Key = string> {
+  readonly type: 'collection'
+  readonly key: Key
+  readonly expiresAt: number | undefined
+  readonly sequence: number
+  readonly timeMs: number
+}
+
+/**
+ * The change for a reader that knows only values: the key has none, although it may have had one before.
+ * @internal
+ */
+export const asDelete = <Key>({ key, sequence, timeMs }: CollectionChange<Key>): Change<Key, never> => ({
+  type: 'del',
+  key,
+  sequence,
+  timeMs
+})
+
 /**
  * Returns the part of an operation that lies within the bounds; undefined if there is none. `isShared`: other readers
  * get the same operation, so the change must not refer to its memory.
@@ -32,7 +52,7 @@ export function changeOf(
   { start, end }: Bounds,
   encodings: Encodings,
   isShared = false
-): Change<unknown, unknown> | undefined {
+): Change<unknown, unknown> | CollectionChange<unknown> | undefined {
   if (operation.type === 'deleteRange') {
     const { range } = operation
     const gte = Buffer.from(start !== null && isBelow(range.gte, start) ? start : range.gte)
@@ -44,6 +64,7 @@ export function changeOf(
   try {
     const key = decode(encodings.keyEncoding, operation.key, isShared)
     if (operation.type === 'del') return { type: operation.hasExpired ? 'expire' : 'del', key, sequence, timeMs }
+    if (operation.isTyped) return { type: 'collection', key, expiresAt: operation.expiresAt, sequence, timeMs }
     const value = decode(encodings.valueEncoding, operation.value as Uint8Array, isShared)
     return { type: 'put', key, value, expiresAt: operation.expiresAt, sequence, timeMs }
   } catch (cause) {

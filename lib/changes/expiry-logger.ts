@@ -85,7 +85,8 @@ export class ExpiryLogger {
     const store = this.#store
     const { spaces, turn } = store.context
     for (const { id: space } of [spaces.default, ...spaces.some(spaces.count)]) {
-      for await (const page of store.pages({ space, span: everything, values: false, timeMs: earliestMs })) {
+      const scan = { space, span: everything, values: false, collections: true, timeMs: earliestMs }
+      for await (const page of store.pages(scan)) {
         const missed = (await this.#entriesOf(space, page)).filter(
           (one) => one.expiresAt > 0 && one.sequence > position
         )

@@ -14,7 +14,7 @@ import {
 import { boundsOf, type RangeOptions } from '../read/bounds.ts'
 import { sequenceOf, tokenAt } from '../tree/lineage.ts'
 import type { KnownSpace } from '../write/spaces.ts'
-import { type Change, changeOf } from './change.ts'
+import { asDelete, type Change, changeOf } from './change.ts'
 import { type FeedContext, FeedReader } from './feed-reader.ts'
 import type { ChangeSource, Position } from './source.ts'
 
@@ -49,16 +49,32 @@ interface Failure {
   readonly error: unknown
 }
 
-const optionNames = ['since', 'follow', 'signal', 'keyEncoding', 'valueEncoding', 'prefix', 'gt', 'gte', 'lt', 'lte']
+const optionNames = [
+  'since',
+  'follow',
+  'collections',
+  'signal',
+  'keyEncoding',
+  'valueEncoding',
+  'prefix',
+  'gt',
+  'gte',
+  'lt',
+  'lte'
+]
 /** The event loop may continue after this many changes. */
 const changesPerPause = 64
 
-/** The changes of a space in the order in which they were written. A `for await` loop closes the feed at its end. */
-export class ChangeFeed<Key = string, Value = string> {
+/**
+ * The changes of a space in the order in which they were written. A `for await` loop closes the feed at its end.
+ * `Other` is `CollectionChange` for a feed with the option `collections`.
+ */
+export class ChangeFeed<Key = string, Value = string, Other = never> {
   readonly #context: FeedContext
   readonly #encodings: Encodings
   readonly #signal: AbortSignal | undefined
   readonly #reader: FeedReader
+  readonly #showsCollections: boolean
   readonly #changes = this.#read()
   /** The position before a change that could not be decoded, until `next` passes that change. */
   #held: Position | undefined
@@ -69,7 +85,7 @@ export class ChangeFeed<Key = string, Value = string> {
   /** @internal */
   constructor(
     { context, space, encodings, follows }: FeedSource,
-    options: ChangesOptions<unknown, KeyEncoding, ValueEncoding>
+    options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> & { readonly collections?: boolean }
   ) {
     checkOptions('changes', options, optionNames)
     const { source } = context.dispatcher
@@ -77,6 +93,7 @@ export class ChangeFeed<Key = string, Value = string> {
     this.#context = context
     this.#encodings = encodingsOf(options, encodings)
     this.#signal = signal
+    this.#showsCollections = options.collections === true
     const bounds = boundsOf(options, this.#encodings.keyEncoding)
     const now = source.now()
     const since = beginningOf(options.since, source, now)
@@ -104,7 +121,7 @@ export class ChangeFeed<Key = string, Value = string> {
    * Resolves to the next change, or to undefined after the end of the feed. If it rejects because the change cannot be
    * decoded, the next call passes that change. Any other error ends the feed.
    */
-  async next(): Promise<Change<Key, Value> | undefined> {
+  async next(): Promise<Change<Key, Value> | Other | undefined> {
     const { value } = await this.#changes.next()
     if (value !== undefined && 'error' in value) throw value.error
     return value
@@ -130,6 +147,7 @@ export class ChangeFeed<Key = string, Value = string> {
     for (let logged = reader.take(); logged !== undefined; logged = reader.take()) {
       try {
         const change = changeOf(logged, reader.bounds, this.#encodings, reader.isShared)
+        if (change?.type === 'collection' && !this.#showsCollections) return asDelete(change) as Change<Key, Value>
         if (change !== undefined) return change as Change<Key, Value>
       } catch (error) {
         this.#held = { sequence: logged.sequence - 1, lineage: reader.position.lineage }
@@ -170,7 +188,7 @@ export class ChangeFeed<Key = string, Value = string> {
     this.#release()
   }
 
-  [Symbol.asyncIterator](): AsyncIterator<Change<Key, Value>, undefined> {
+  [Symbol.asyncIterator](): AsyncIterator<Change<Key, Value> | Other, undefined> {
     return closingIterator(this)
   }
 

@@ -4,7 +4,7 @@
 import { timers } from '../base/timers.ts'
 import { keyEncodingOf, valueEncodingOf } from '../bytes/encodings.ts'
 import type { Bounds } from '../read/bounds.ts'
-import { type Change, changeOf } from './change.ts'
+import { type Change, type CollectionChange, changeOf } from './change.ts'
 import { Cursor } from './cursor.ts'
 import type { History } from './history.ts'
 
@@ -17,8 +17,10 @@ export interface PageRequest {
   readonly countMax: number
 }
 
+export type PageChange = Change<Buffer, Buffer> | CollectionChange<Buffer>
+
 export interface ChangePage {
-  readonly changes: readonly Change<Buffer, Buffer>[]
+  readonly changes: readonly PageChange[]
   /** The `since` of the next page. */
   readonly position: number
   /** Whether the page has reached the end of the log. */
@@ -95,14 +97,14 @@ export class ChangePages {
   }
 }
 
-function changesOf(cursor: Cursor, { space, bounds, countMax }: PageRequest): Change<Buffer, Buffer>[] {
+function changesOf(cursor: Cursor, { space, bounds, countMax }: PageRequest): PageChange[] {
   const id = space()
-  const changes: Change<Buffer, Buffer>[] = []
+  const changes: PageChange[] = []
   const [bytesEnd, operationsEnd] = [cursor.work.bytes + pageBytes, cursor.work.operations + pageOperations]
   while (!cursor.isAtEnd && changes.length < countMax) {
     for (const logged of cursor.take(countMax - changes.length)) {
       const change = logged.operation.space === id ? changeOf(logged, bounds, encodings) : undefined
-      if (change !== undefined) changes.push(change as Change<Buffer, Buffer>)
+      if (change !== undefined) changes.push(change as PageChange)
     }
     if (cursor.work.bytes >= bytesEnd || cursor.work.operations >= operationsEnd) break
   }

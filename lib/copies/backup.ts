@@ -94,8 +94,8 @@ class BackupRun {
       await this.#vault.syncTables()
       const database = await readIdentity(disk, directory)
       this.#cancellation.check()
-      const { flushed, options, lineage } = versionOfCopy(version)
-      await this.#vault.add({ id, createdMs: clock(), database, flushed, options, lineage, tables })
+      const { flushed, options, lineage, allowsCollections } = versionOfCopy(version)
+      await this.#vault.add({ id, createdMs: clock(), database, flushed, options, lineage, allowsCollections, tables })
       const bytes = bytesOf(version.levels.flat())
       const { sequence } = version.flushed
       const copied = { tablesCopied: this.#tablesCopied, bytesCopied: this.#bytesCopied }

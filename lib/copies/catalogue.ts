@@ -17,7 +17,7 @@ export interface CataloguedTable {
   readonly checksum: number
 }
 
-export interface Catalogue extends Pick<Version, 'options' | 'lineage'> {
+export interface Catalogue extends Pick<Version, 'options' | 'lineage' | 'allowsCollections'> {
   readonly id: number
   readonly createdMs: number
   /** The id of the database, from its file IDENTITY. */
@@ -26,14 +26,17 @@ export interface Catalogue extends Pick<Version, 'options' | 'lineage'> {
   readonly tables: readonly CataloguedTable[]
 }
 
-interface CatalogueLine extends Omit<Catalogue, 'tables'> {
+interface CatalogueLine extends Omit<Catalogue, 'tables' | 'allowsCollections'> {
   readonly format: number
   readonly tables: readonly (TableLine & { readonly checksum: number })[]
 }
 
-export function encodeCatalogue({ tables, ...rest }: Catalogue): Buffer {
+export function encodeCatalogue({ tables, allowsCollections, ...rest }: Catalogue): Buffer {
   const line: CatalogueLine = {
-    format: formatOf(tables.map(({ table }) => table)),
+    format: formatOf(
+      tables.map(({ table }) => table),
+      allowsCollections
+    ),
     ...rest,
     tables: tables.map(({ checksum, ...placed }) => ({ ...lineOfTable(placed), checksum }))
   }
@@ -51,17 +54,29 @@ export function decodeCatalogue(path: string, bytes: Buffer): Catalogue {
   }
   const { format, tables, ...rest } = JSON.parse(content.toString('utf8')) as CatalogueLine
   if (!isKnownFormat(format)) {
-    throw new VarveError('VARVE_UNSUPPORTED', `The backup has format ${format}; this varve reads 1 and 2 (${path}).`, {
+    throw new VarveError('VARVE_UNSUPPORTED', `The backup has format ${format}; this varve reads 1 to 3 (${path}).`, {
       file: path,
       offset: 0
     })
   }
-  return { ...rest, tables: tables.map(({ checksum, ...line }) => ({ ...tableOfLine(line), checksum })) }
+  return {
+    ...rest,
+    ...(format === 3 && { allowsCollections: true }),
+    tables: tables.map(({ checksum, ...line }) => ({ ...tableOfLine(line), checksum }))
+  }
 }
 
 /** The version of the database that the backup contains. */
-export const versionOf = ({ tables, flushed, options, lineage }: Catalogue): Version =>
-  applyEdit(emptyVersion, { add: tables, remove: [], flushed, syncedIndex: flushed.index, options, lineage })
+export const versionOf = ({ tables, flushed, options, lineage, allowsCollections }: Catalogue): Version =>
+  applyEdit(emptyVersion, {
+    add: tables,
+    remove: [],
+    flushed,
+    syncedIndex: flushed.index,
+    options,
+    lineage,
+    allowsCollections
+  })
 
 /** The identity of a table as text. It names the table's file in the vault. */
 export const idText = (id: Uint8Array): string => Buffer.from(id).toString('hex')

@@ -20,7 +20,14 @@ import type { Disk } from '../disk/fs.ts'
 import { checkIdentity } from '../disk/identity.ts'
 import { type Environment, realEnvironment } from '../options/options.ts'
 import { newLineage } from '../tree/lineage.ts'
-import { emptyVersion, type Levels, type Version, withoutMembership } from '../tree/version.ts'
+import {
+  emptyVersion,
+  hasHeads,
+  type Levels,
+  type TableFile,
+  type Version,
+  withoutMembership
+} from '../tree/version.ts'
 import { Cancellation, type CopyOptions, checkOptions, checkPath, Progress } from './cancellation.ts'
 import { withDatabase } from './environment.ts'
 import { type ExaminedLog, examineLog, type SavedLog, saveLog } from './repair/log.ts'
@@ -277,8 +284,10 @@ class RepairRun {
     const newest = saved?.table === undefined ? [] : [saved.table]
     // A log that stays proves that nothing is lost, so its sequences remain valid.
     const hasEnded = saved !== undefined || version?.lineage?.ended !== undefined
+    const allowsCollections = this.#state.allowsCollections || [...files, ...newest].some(showsCollections)
     return {
       options,
+      allowsCollections: allowsCollections || undefined,
       lineage: { ...newLineage(this.#context.random), ...(hasEnded && { ended: 'repaired' }) },
       levels: levels.map((tables, level) => (level === 0 ? [...newest, ...tables] : tables.map(withUncountedGarbage))),
       // A new write must not get the sequence of a value without a reference, because it would refer to that value.
@@ -287,6 +296,10 @@ class RepairRun {
     }
   }
 }
+
+// The parts of collections (collections/parts.ts) are the first keys of the system space, and so of a table.
+const showsCollections = (table: TableFile): boolean =>
+  hasHeads(table) || (table.keyFirst[0] === 0 && (table.keyFirst[1] === 1 || table.keyFirst[1] === 2))
 
 // Replaces each damaged table by the table with its saved entries, on the same level.
 function replacedIn(version: Version, examined: readonly Examined[]): Levels {

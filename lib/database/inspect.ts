@@ -30,7 +30,8 @@ const tableLine = (table: TableFile): string =>
   (table.compressedBlocks === undefined ? '' : `  ${table.compressedBlocks} compressed blocks`) +
   (table.referredBytes === undefined ? '' : `  refers to ${table.referredBytes} bytes`) +
   (table.garbageBytes === undefined ? '' : `  ${table.garbageBytes} bytes of garbage`) +
-  (formatOf([table]) === 1 ? '' : '  format 2')
+  (table.heads === undefined ? '' : `  ${table.heads} heads of collections`) +
+  (formatOf([table]) === 1 ? '' : `  format ${formatOf([table])}`)
 
 /** @internal */
 function describeVersion(version: Version): string[] {
@@ -43,6 +44,7 @@ function describeVersion(version: Version): string[] {
   })
   const { index, term, sequence } = version.flushed
   lines.push(`flushed: index ${index}, term ${term}, sequence ${sequence}`)
+  if (version.allowsCollections) lines.push('format: 3, for collections')
   const { member } = version
   if (member !== undefined)
     lines.push(`member: ${member.memberId} of cluster ${member.clusterId}, since index ${member.sinceIndex}`)

@@ -17,7 +17,7 @@ import { limits } from '../options/options.ts'
 import { type Bounds, boundsOf, type RangeOptions } from '../read/bounds.ts'
 import { countEntries, countIn, estimateEntries } from '../read/counting.ts'
 import { Iterator } from '../read/items.ts'
-import { EntryIterator, type IteratorOptions } from '../read/iterator.ts'
+import { type CollectionsOption, EntryIterator, type IteratorOptions } from '../read/iterator.ts'
 import type { Shape } from '../read/page.ts'
 import { diskNeeded, tiers } from '../read/reader.ts'
 import type { Snapshot } from '../read/snapshot.ts'
@@ -57,20 +57,21 @@ export class RangeReads {
         sequence,
         nowMs: atMs,
         turn,
-        signal: options.signal
+        signal: options.signal,
+        withHeads: options.collections === true
       })
     }
     return unlessAborted('The count', options.signal, writer.settle() === undefined ? read() : writer.inOrder(read))
   }
 
-  estimateCount(range: RangeOptions<unknown>): number {
+  estimateCount(range: RangeOptions<unknown> & CollectionsOption): number {
     this.#parts.checkNotAttached()
     const { engine, writer, time, tree } = this.#parts
     this.#checkReadable()
     writer.settleSync()
     const bounds = boundsOf(range, this.#encodings.keyEncoding)
     const some = { space: this.#space.id, ...bounds, nowMs: time.now(), entriesMax: limits.slicedOperations }
-    const counted = countIn(engine, some, tiers.noWait)
+    const counted = countIn(engine, { ...some, withHeads: range.collections === true }, tiers.noWait)
     if (counted !== diskNeeded && counted.entries <= some.entriesMax) return counted.entries
     const { first, last } = this.storedSpan(range)
     return Math.max(limits.slicedOperations, estimateEntries(tree, first, last))
@@ -131,9 +132,10 @@ export class RangeReads {
     return iterator
   }
 
-  scan({ start, end }: Bounds, reverse: boolean, snapshot?: Snapshot): EntryIterator {
+  scan({ start, end }: Bounds, reverse: boolean, snapshot?: Snapshot, withHeads = false): EntryIterator {
     const range = { ...(start === null ? {} : { gte: start }), ...(end === null ? {} : { lt: end }) }
-    return this.#entriesOf({ ...range, reverse, ...(snapshot === undefined ? {} : { snapshot }) }, asBuffers, this.scan)
+    const options = { ...range, reverse, heads: withHeads ? 'included' : undefined } as const
+    return this.#entriesOf(snapshot === undefined ? options : { ...options, snapshot }, asBuffers, this.scan)
   }
 
   approximateSize(range: RangeOptions<unknown>): number {

@@ -5,6 +5,7 @@ import type { Input } from '../bytes/input.ts'
 import type { Conditions, Query } from '../indexes/types.ts'
 import type { CompressionName } from '../options/options.ts'
 import type { RangeOptions } from '../read/bounds.ts'
+import type { CollectionsOption } from '../read/iterator.ts'
 import type { Snapshot } from '../read/snapshot.ts'
 import type { ExpiryOptions } from '../write/expiry.ts'
 import type { BatchOperation } from '../write/operations.ts'
@@ -70,7 +71,7 @@ export interface ClearOptions<Key, AskedKey extends KeyEncoding = never> extends
 }
 
 /** Options of `count`. */
-export interface CountOptions<Key, AskedKey extends KeyEncoding = never> extends RangeOptions<Key> {
+export interface CountOptions<Key, AskedKey extends KeyEncoding = never> extends RangeOptions<Key>, CollectionsOption {
   /** Counts the entries of this snapshot. Default: the latest state. */
   readonly snapshot?: Snapshot
   /** Aborting this signal makes the call reject with VARVE_ABORTED. */

@@ -16,12 +16,13 @@ import {
   type ValueOf
 } from '../bytes/encodings.ts'
 import type { Input } from '../bytes/input.ts'
+import type { CollectionChange } from '../changes/change.ts'
 import { ChangeFeed, type ChangesOptions } from '../changes/feed.ts'
 import { compactSpan, everySpace } from '../compaction/manual.ts'
 import type { DeclaredIndexes, IndexDeclarations } from '../indexes/declarations.ts'
 import { Definition, type KeysOf } from '../indexes/definition.ts'
 import { IndexedSpace } from '../indexes/indexed-space.ts'
-import { countMatches, explainQuery, queryEntries, queryPage } from '../indexes/query.ts'
+import { countMatches, explainQuery, hasConditions, queryEntries, queryPage } from '../indexes/query.ts'
 import type { Scope } from '../indexes/reading.ts'
 import { Index } from '../indexes/secondary-index.ts'
 import type { AnyQuery } from '../indexes/selection.ts'
@@ -30,7 +31,7 @@ import { limits } from '../options/options.ts'
 import { type Bounds, boundsOf, limitOf, type RangeOptions } from '../read/bounds.ts'
 import type { StoredEntry } from '../read/entry.ts'
 import type { Iterator } from '../read/items.ts'
-import type { EntryIterator, IteratorOptions } from '../read/iterator.ts'
+import type { CollectionsOption, EntryIterator, IteratorOptions } from '../read/iterator.ts'
 import type { Framed } from '../read/reader.ts'
 import type { Snapshot } from '../read/snapshot.ts'
 import type { Access } from '../write/access.ts'
@@ -191,7 +192,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> {
 
   /** Iterates over the keys of a range. */
   keys<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: IteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
+    options: IteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {}
   ): Iterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, KeyOf<AskedKey, Key>> {
     return this.#ranges.iterate({ ...options, values: false }, 'key', this.keys)
   }
@@ -225,15 +226,14 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> {
     options: CountIn<Key, Value, Indexes, AskedKey, AskedValue> = {}
   ): Promise<number> {
     const query = options as AnyQuery
-    const isQuery = (query.where ?? query.range ?? query.filter ?? query.orderBy) !== undefined
-    return isQuery ? countMatches(this.scope, query) : this.#ranges.count(options)
+    return hasConditions(query) ? countMatches(this.scope, query) : this.#ranges.count(options)
   }
 
   /**
    * Returns the approximate number of entries in the range. Up to 1 000 entries are counted exactly, unless that needs
    * the disk. Larger numbers are estimated from the sizes of the tables.
    */
-  estimateCount(range: RangeOptions<Input<Key>> = {}): number {
+  estimateCount(range: RangeOptions<Input<Key>> & CollectionsOption = {}): number {
     return this.#ranges.estimateCount(range)
   }
 
@@ -248,8 +248,8 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> {
   }
 
   /** Iterates over keys and values as Buffers. @internal */
-  scan(bounds: Bounds, reverse: boolean, snapshot?: Snapshot): EntryIterator {
-    return this.#ranges.scan(bounds, reverse, snapshot)
+  scan(bounds: Bounds, reverse: boolean, snapshot?: Snapshot, withHeads = false): EntryIterator {
+    return this.#ranges.scan(bounds, reverse, snapshot, withHeads)
   }
 
   /** The reads that a transaction needs, at its snapshot. @internal */
@@ -258,10 +258,14 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> {
       space: this.knownSpace,
       ...this.encodings,
       entry: (key) => this.#points.storedEntry(key, snapshot, true),
-      scan: (bounds, reverse) => this.scan(bounds, reverse, snapshot)
+      scan: (bounds, reverse, withHeads) => this.scan(bounds, reverse, snapshot, withHeads)
     }
   }
 
+  /** Returns a feed that reports a write to a hash, a list, a set or a sorted set with the type 'collection'. */
+  changes<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+    options: ChangesOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & { readonly collections: boolean }
+  ): ChangeFeed<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, CollectionChange<KeyOf<AskedKey, Key>>>
   /**
    * Returns a feed of the changes of the space, in the order in which they were written. It yields a change when that
    * is on disk.
@@ -271,8 +275,9 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> {
    * for await (const change of db.changes({ prefix: 'user:' })) console.log(change.type, change.sequence)
    */
   changes<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: ChangesOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
-  ): ChangeFeed<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>> {
+    options?: ChangesOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue>
+  ): ChangeFeed<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>
+  changes(options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> = {}): ChangeFeed<unknown, unknown, unknown> {
     const { settings, recovered } = this.parts
     this.#points.checkReadable()
     if (recovered.version.member !== undefined) {
@@ -536,7 +541,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> {
     if (this.knownSpace.parked !== undefined) await this.knownSpace.parked.last
     // An iterator of an attached thread sees only the writes that the owner has answered.
     if (this.parts.settings.attach) await this.parts.writer.settle()
-    const scan = this.scan({ start, end }, reverse === true)
+    const scan = this.scan({ start, end }, reverse === true, undefined, true)
     try {
       for (let left = limitOf(limit); left > 0; ) {
         const some = await scan.nextv(Math.min(left, limits.slicedOperations))

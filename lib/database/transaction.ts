@@ -11,15 +11,16 @@ import {
   type ValueEncoding,
   type ValueOf
 } from '../bytes/encodings.ts'
-import { decodeValueAt } from '../bytes/explained.ts'
+import { decodeValueAt, holdsCollection } from '../bytes/explained.ts'
 import type { Input } from '../bytes/input.ts'
-import { countMatches, queryEntries, queryPage } from '../indexes/query.ts'
+import { countMatches, hasConditions, queryEntries, queryPage } from '../indexes/query.ts'
 import type { Scope } from '../indexes/reading.ts'
 import { type Index, IndexReads } from '../indexes/secondary-index.ts'
 import type { AnyQuery } from '../indexes/selection.ts'
 import type { AnyIndexes, QueryPage } from '../indexes/types.ts'
 import { boundsOf, type RangeOptions } from '../read/bounds.ts'
-import type { IteratorOptions } from '../read/iterator.ts'
+import type { StoredEntry } from '../read/entry.ts'
+import type { CollectionsOption, IteratorOptions } from '../read/iterator.ts'
 import type { Access, Accessible } from '../write/access.ts'
 import type { Attempt } from '../write/attempt.ts'
 import { type ExpiryOptions, expiresAtOf } from '../write/expiry.ts'
@@ -57,8 +58,9 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> {
   ): Promise<ValueOf<AskedValue, Value> | undefined> {
     const { keyEncoding, valueEncoding } = this.#encodings(options)
     const bytes = keyBytes(keyEncoding, key)
-    const value = await this.#stored(bytes, textOf(bytes))
-    return value === undefined ? undefined : (decodeValueAt(bytes, valueEncoding, value) as ValueOf<AskedValue, Value>)
+    const entry = await this.#stored(bytes, textOf(bytes))
+    if (entry?.isTyped) throw holdsCollection(bytes)
+    return entry && (decodeValueAt(bytes, valueEncoding, entry.value) as ValueOf<AskedValue, Value>)
   }
 
   /** Resolves to the values in the order of the keys, with undefined for each missing key. */
@@ -81,10 +83,12 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> {
     return (await this.#stored(bytes, textOf(bytes))) !== undefined
   }
 
-  async #stored(key: Uint8Array, text: string): Promise<Buffer | undefined> {
+  async #stored(key: Uint8Array, text: string): Promise<Pick<StoredEntry, 'value' | 'isTyped'> | undefined> {
     this.#attempt.check()
     const own = this.#pending.get(text)
-    return own === undefined ? this.#attempt.read(this.#access, key, text) : this.#ownValue(own)
+    if (own === undefined) return this.#attempt.read(this.#access, key, text)
+    const value = this.#ownValue(own)
+    return value && { value }
   }
 
   #ownValue(own: Pending): Buffer | undefined {
@@ -140,7 +144,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> {
 
   /** Iterates over the keys of a range. */
   keys<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: TransactionIteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
+    options: TransactionIteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {}
   ): TransactionIterator<KeyOf<AskedKey, Key>> {
     return this.#iterate({ ...options, values: false })
   }
@@ -180,7 +184,11 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> {
   async count<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     options: CountIn<Key, Value, Indexes, AskedKey, AskedValue> = {}
   ): Promise<number> {
-    return countMatches(this.#scopeOf(this.#space), options as AnyQuery)
+    if (options.collections !== true || hasConditions(options as AnyQuery))
+      return countMatches(this.#scopeOf(this.#space), options as AnyQuery)
+    let count = 0
+    for await (const _ of this.#iterate({ ...options, values: false })) count++
+    return count
   }
 
   /** Returns the reads of an index of this space within the transaction. */

@@ -7,12 +7,16 @@ import { checkOptions } from '../base/known-options.ts'
 import { decodeBytes, nameOf } from '../bytes/codec.ts'
 import { type Encodings, keyEncodingOf, valueEncodingOf } from '../bytes/encodings.ts'
 import { explained, shown, shownKey } from '../bytes/explained.ts'
+import type { StoredEntry } from '../read/entry.ts'
 import { bytesOf } from '../write/pending.ts'
 import { checkFields, keysOfFields } from './fields.ts'
 import { termOf } from './spans.ts'
 import type { IndexFields, IndexKeys, IndexOptions } from './types.ts'
 
 export type KeysOf = (value: unknown, key: unknown) => IndexKeys
+
+/** The head of a collection has no terms. */
+type Indexable = Pick<StoredEntry, 'value' | 'isTyped'>
 
 /** An index by field does not look at keys, so their encoding does not matter. */
 export const fieldEncodings: Encodings = {
@@ -71,8 +75,8 @@ export class Definition {
   }
 
   /** The distinct terms of an entry as it is stored. A missing entry has none. */
-  storedTermsOf(primary: string, entry: { readonly value: Buffer } | undefined): Set<string> {
-    if (entry === undefined) return new Set()
+  storedTermsOf(primary: string, entry: Indexable | undefined): Set<string> {
+    if (entry === undefined || entry.isTyped) return new Set()
     const { keyEncoding, valueEncoding } = this.encodings
     let key: unknown
     let value: unknown
@@ -88,7 +92,7 @@ export class Definition {
   }
 
   /** `storedTermsOf` for an entry that is already written. If the index refuses it, it has no index entries. */
-  indexedTermsOf(primary: string, entry: { readonly value: Buffer } | undefined): Set<string> {
+  indexedTermsOf(primary: string, entry: Indexable | undefined): Set<string> {
     try {
       return this.storedTermsOf(primary, entry)
     } catch {

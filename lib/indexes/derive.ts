@@ -50,7 +50,11 @@ export function effectOf(store: IndexStore, space: number, operations: readonly 
     if (operation.type === 'deleteRange') {
       const { gte, lt } = operation.range
       deleteRange({ start: textOf(gte), end: lt && textOf(lt) })
-    } else if (operation.type === 'put' && (operation.expiresAt === undefined || operation.expiresAt > nowMs)) {
+    } else if (
+      operation.type === 'put' &&
+      !operation.isTyped &&
+      (operation.expiresAt ?? Number.POSITIVE_INFINITY) > nowMs
+    ) {
       // The value is copied, because a codec may keep it and the memory of the batch is reused.
       set(textOf(operation.key), {
         value: Buffer.from(operation.value as Uint8Array),

@@ -11,6 +11,7 @@
 import { unlessAborted } from '../base/abort.ts'
 import { invalid } from '../base/errors.ts'
 import { limitOf, type RangeOptions } from '../read/bounds.ts'
+import type { CollectionsOption } from '../read/iterator.ts'
 import { Plans, type Source } from './plans.ts'
 import { Ranking } from './ranking.ts'
 import { Reading, type Scope, theRead } from './reading.ts'
@@ -41,11 +42,19 @@ export function queryPage(scope: Scope, query: AnyQuery): Promise<QueryPage<unkn
 }
 
 /** Counts the entries of all pages of a query. Its bounds may also stand beside `range`, as for other counts. */
-export function countMatches(scope: Scope, options: AnyQuery & RangeOptions<unknown>): Promise<number> {
-  const { gt, gte, lt, lte, prefix, ...query } = options
+export function countMatches(
+  scope: Scope,
+  options: AnyQuery & RangeOptions<unknown> & CollectionsOption
+): Promise<number> {
+  const { gt, gte, lt, lte, prefix, collections, ...query } = options
+  if (collections === true)
+    throw invalid('No collection matches a query. Count them without where, range, filter and orderBy.')
   const range = { gt, gte, lt, lte, prefix, ...query.range }
   return withRun(scope, { ...query, range, limit: -1, cursor: undefined }, (run) => run.count())
 }
+
+export const hasConditions = ({ where, range, filter, orderBy }: AnyQuery): boolean =>
+  (where ?? range ?? filter ?? orderBy) !== undefined
 
 function withRun<Result>(scope: Scope, query: AnyQuery, use: (run: Run) => Promise<Result>): Promise<Result> {
   const selection = new Selection(scope, query)

@@ -83,7 +83,8 @@ export class Reading {
     if (this.#transaction === undefined)
       return this.store.get(this.#reader, primary, asBuffer, this.snapshot) as Promise<Buffer | undefined>
     if (this.#own?.get(primary) !== undefined) return this.store.context.turn.answer(undefined)
-    return this.#transaction.attempt.read(this.#transaction.access, bytesOf(primary), primary)
+    const { attempt, access } = this.#transaction
+    return attempt.read(access, bytesOf(primary), primary).then((entry) => (entry?.isTyped ? undefined : entry?.value))
   }
 
   /** Yields the entries that the transaction has put. */

@@ -49,6 +49,8 @@ export interface Scan {
   readonly reverse?: boolean
   /** false: the values are not read. */
   readonly values?: boolean
+  /** true: includes the heads of collections. REQUIRES: `values` is false. */
+  readonly collections?: boolean
   /** Default: the latest state. */
   readonly snapshot?: Snapshot
   /** Entries that have expired by this time are left out. Default: the time of the snapshot, or the present. */
@@ -112,9 +114,10 @@ export class IndexStore {
     return value === missing ? undefined : diskNeeded
   }
 
+  /** An index entry that is left over from a deleted range may refer to a head, which this reader does not see. */
   reader(space: number): Reader {
     const { engine, slabs, time } = this.context
-    return new Reader({ engine, space, slabs, clock: time.now })
+    return new Reader({ engine, space, slabs, clock: time.now, skipsHeads: true })
   }
 
   /** REQUIRES: the writes that the snapshot shows are applied, as they are after `page`. */
@@ -147,7 +150,7 @@ export class IndexStore {
   }
 
   #iterator(
-    { space, span, reverse = false, values = true, snapshot, timeMs }: Scan,
+    { space, span, reverse = false, values = true, collections, snapshot, timeMs }: Scan,
     limit: number
   ): EntryIterator<Pair> {
     const { engine, slabs, time, turn } = this.context
@@ -166,7 +169,7 @@ export class IndexStore {
         settleSync: noop,
         onClose: noop
       },
-      { gte: span.start, lt: span.end, reverse, values, limit },
+      { gte: span.start, lt: span.end, reverse, values, limit, heads: collections === true ? 'included' : undefined },
       { sequence: snapshot?.check() ?? -1, timeMs: timeMs ?? snapshot?.timeMs ?? time.now() }
     )
   }

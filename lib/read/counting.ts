@@ -23,14 +23,17 @@ export interface CountContext {
   readonly nowMs: number
   readonly turn: Turn
   readonly signal: AbortSignal | undefined
+  readonly withHeads?: boolean
 }
 
 /** Counts all entries of a range. The event loop continues between the slices. */
 export async function countEntries(context: CountContext): Promise<number> {
   const { engine, space, bounds, sequence, nowMs, turn, signal } = context
   const facts = new Float64Array(2)
-  const doNotFillCache = 2
-  const scan = attempt(() => native.openScan(engine, space, doNotFillCache, bounds.start, bounds.end, sequence, nowMs))
+  const [doNotFillCache, withHeads] = [2, context.withHeads === true ? 4 : 0]
+  const scan = attempt(() =>
+    native.openScan(engine, space, doNotFillCache | withHeads, bounds.start, bounds.end, sequence, nowMs)
+  )
   try {
     for (let entries = 0; ; ) {
       checkSignal('The count', signal)
@@ -60,21 +63,24 @@ export interface CountedRange extends Bounds {
   readonly space: number
   readonly nowMs: number
   readonly entriesMax: number
+  readonly withHeads?: boolean | undefined
 }
 
 const facts = new Float64Array(2)
 
 /** Counts synchronously in the latest state. Returns `diskNeeded` if the tier does not allow the necessary reads. */
 export function countIn(engine: native.Engine, range: CountedRange, tier: Tier): RangeCount | typeof diskNeeded {
-  const { space, start, end, nowMs, entriesMax } = range
-  const answer = attempt(() => native.checkRange(engine, space, start, end, -1, nowMs, tier, entriesMax, facts))
+  const { space, start, end, nowMs, entriesMax, withHeads } = range
+  const answer = attempt(() =>
+    native.checkRange(engine, space, start, end, -1, nowMs, tier, entriesMax, facts, withHeads)
+  )
   return answer === wouldBlock ? diskNeeded : { entries: facts[0] as number, sequenceLast: facts[1] as number }
 }
 
 /** `countIn` on a read thread, which may wait for the disk. */
 export function countInFromDisk(engine: native.Engine, range: CountedRange): Promise<RangeCount> {
-  const { space, start, end, nowMs, entriesMax } = range
-  return outcome(attempt(() => native.checkRangeJob(engine, space, start, end, -1, nowMs, entriesMax)))
+  const { space, start, end, nowMs, entriesMax, withHeads } = range
+  return outcome(attempt(() => native.checkRangeJob(engine, space, start, end, -1, nowMs, entriesMax, withHeads)))
 }
 
 /**

@@ -9,7 +9,7 @@ import type { CallEncodings, KeyEncoding, ValueEncoding } from '../bytes/encodin
 import { boundsOf, limitOf, type RangeOptions } from './bounds.ts'
 import { LongAnswer } from './long-answer.ts'
 import type { Entry, Shape } from './page.ts'
-import { type PageContext, PageReader } from './page-reader.ts'
+import { type PageContext, PageReader, type PageRequest } from './page-reader.ts'
 import { holdDuring, type Pin, type Pinned } from './pins.ts'
 import { tiers } from './reader.ts'
 import type { Snapshot } from './snapshot.ts'
@@ -33,6 +33,24 @@ export interface IteratorOptions<Key, AskedKey extends KeyEncoding = never, Aske
   readonly values?: boolean
   /** false: blocks that are read from tables are not added to the block cache. */
   readonly fillCache?: boolean
+  /** @see PageRequest @internal */
+  readonly heads?: PageRequest['heads']
+}
+
+/** The option of `keys` and `count` for collections. */
+export interface CollectionsOption {
+  /** true: includes the keys that hold a hash, a list, a set or a sorted set. */
+  readonly collections?: boolean
+}
+
+/**
+ * The option `heads` for the options of a call.
+ * @internal
+ */
+export function headsOf(options: CollectionsOption & { readonly values?: boolean }): 'included' | undefined {
+  if (options.collections !== true) return undefined
+  if (options.values === false) return 'included'
+  throw invalid('A collection has no value, so only keys() and count() take the option collections.')
 }
 
 /** @internal */
@@ -73,6 +91,7 @@ export class EntryIterator<Item = Entry> implements Pinned {
       bounds: boundsOf(options, context.keyEncoding),
       isReverse: options.reverse === true,
       fillsCache: options.fillCache !== false,
+      heads: options.heads ?? headsOf(options),
       limit: limitOf(options.limit),
       encodings: {
         key: options.keys === false ? undefined : context.keyEncoding,

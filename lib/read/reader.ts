@@ -28,6 +28,8 @@ export interface ReaderContext {
   readonly space: number
   readonly clock: () => number
   readonly slabs: Slabs
+  /** true: the head of a collection has no value. By default, reading its value throws VARVE_WRONG_TYPE. */
+  readonly skipsHeads?: true
 }
 
 type Key = string | Uint8Array
@@ -74,12 +76,17 @@ export class Reader {
       : answer
   }
 
+  #head(key: Key): undefined {
+    if (this.#context.skipsHeads) return undefined
+    throw holdsCollection(key)
+  }
+
   #getText(key: Key, sequence: number, nowMs: number, tier: number): string | undefined | typeof diskNeeded {
     const { engine, space, clock } = this.#context
     let answer = native.getText(engine, space, key, sequence, nowMs, tier)
     if (answer === needsTime) answer = native.getText(engine, space, key, sequence, clock(), tier)
     if (typeof answer === 'string') return answer
-    if (answer === typed) throw holdsCollection(key)
+    if (answer === typed) return this.#head(key)
     return answer === missing ? undefined : diskNeeded
   }
 
@@ -100,7 +107,7 @@ export class Reader {
     }
     if (size === missing) return undefined
     if (size === wouldBlock) return diskNeeded
-    if (size === typed) throw holdsCollection(key)
+    if (size === typed) return this.#head(key)
     return this.#getLong(key, asView, sequence, nowMs, tier, left - size)
   }
 
@@ -115,7 +122,7 @@ export class Reader {
     const size = native.get(engine, space, key, sequence, nowMs === 0 ? clock() : nowMs, tier, own, 0)
     if (size === missing) return undefined
     if (size === wouldBlock) return diskNeeded
-    if (size === typed) throw holdsCollection(key)
+    if (size === typed) return this.#head(key)
     if (size < 0) return this.#getLong(key, asView, sequence, nowMs, tier, left - size)
     if (asView) return new Uint8Array(own.buffer, 0, size)
     return size === bytes ? own : own.subarray(0, size)
@@ -127,7 +134,7 @@ export class Reader {
     const bytes = await outcome(
       attempt(() => native.getJob(engine, space, key, sequence, nowMs === 0 ? clock() : nowMs))
     )
-    if (typeof bytes === 'number') throw holdsCollection(key)
+    if (typeof bytes === 'number') return this.#head(key)
     return bytes === undefined ? undefined : decodeValueAt(key, encoding, bytes)
   }
 
@@ -241,7 +248,7 @@ export class Reader {
         offset = end
       } else if (size === missing) values[i] = undefined
       else if (size === wouldBlock) values[i] = diskNeeded
-      else if (size === typed) throw holdsCollection(keys[i] as Key)
+      else if (size === typed) values[i] = this.#head(keys[i] as Key)
       else values[i] = this.get(keys[i] as Key, encoding, at.sequence, at.nowMs, at.tier)
     }
     this.#bytesPerKey = (slabAt * slabBytes + offset) / Math.max(1, to - from)

@@ -28,6 +28,8 @@ export interface IncomingSnapshot {
   /** Includes the membership of the group. */
   readonly flushed: FlushedState
   readonly tables: readonly IncomingTable[]
+  /** The sender has format 3. */
+  readonly allowsCollections?: true | undefined
 }
 
 /** The size of the parts in which entries are read from the log. */
@@ -72,10 +74,11 @@ export async function replaceTables(parts: Parts, log: EntryLog, incoming: Incom
 async function switchTo(
   parts: Parts,
   log: EntryLog,
-  { flushed, tables }: IncomingSnapshot,
+  { flushed, tables, allowsCollections }: IncomingSnapshot,
   keepsLog = false
 ): Promise<void> {
   const { tree, installer, applier } = parts
+  if (allowsCollections) await parts.prepareCollections()
   const moved: { level: number; table: TableFile }[] = []
   for (const { level, table, path } of tables) moved.push({ level, table: await moveIn(parts, table, path) })
   const restart = keepsLog ? undefined : await parts.log.prepareRestart(flushed)

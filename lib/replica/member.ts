@@ -15,6 +15,7 @@
 // 4. `database` reads the applied state, at the time of the last applied entry. Its writes are refused with
 //    VARVE_READ_ONLY.
 
+import native from '#native'
 import { assert } from '../base/assert.ts'
 import { invalid, VarveError } from '../base/errors.ts'
 import { Batch } from '../bytes/batch.ts'
@@ -382,6 +383,9 @@ export const encodeVersion = (version: Version): Buffer => encodeState(version, 
 
 /** @throws VarveError VARVE_CORRUPTION or VARVE_UNSUPPORTED if the bytes are not a version */
 export const decodeVersion = (bytes: Buffer): Version => readManifest('a snapshot', bytes).version
+
+/** Whether the entry puts the head of a collection. It may be appended only after `prepareCollections`. */
+export const holdsHeads = ({ kind, payload }: EntryBody): boolean => kind === 'batches' && native.holdsHeads(payload)
 
 /** The body of a log entry with the batches that `each` writes. The entry is atomic if there is one batch. */
 export function batchesOf(each: (batch: Batch) => void, timeMs: number): EntryBody {

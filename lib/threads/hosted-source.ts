@@ -1,9 +1,12 @@
 // HostedSource: reads the owner's log for the change feeds of attached threads.
 
+import { noBytes } from '../base/empty.ts'
 import { Batch } from '../bytes/batch.ts'
+import type { LoggedOperation } from '../bytes/batch-reader.ts'
 import { frameStartBytes } from '../bytes/frame.ts'
 import type { History } from '../changes/history.ts'
 import { LocalSource, type LogReader, type Slice } from '../changes/source.ts'
+import { systemSpace } from '../write/space-records.ts'
 import { addOperation } from './hosted-calls.ts'
 import type { Answer, SourceCall } from './messages.ts'
 
@@ -44,13 +47,19 @@ export class HostedSource {
   }
 }
 
+// No feed shows the value of a head or of an entry of the system space, such as a part of a collection.
+const forFeeds = (operation: LoggedOperation): LoggedOperation =>
+  operation.type === 'put' && (operation.isTyped || operation.space === systemSpace)
+    ? { ...operation, value: noBytes }
+    : operation
+
 function sent({ operations, sequence, isLast }: Slice): Outcome {
   const places = operations.map(({ sequence, record }) => [sequence, record.index, record.timeMs] as const)
   const result = { places, sequence, isLast }
   if (operations.length === 0) return { result }
   const batch = new Batch()
   batch.beginBatch()
-  for (const { operation } of operations) addOperation(batch, operation.space, operation)
+  for (const { operation } of operations) addOperation(batch, operation.space, forFeeds(operation))
   batch.endBatch()
   return { result, bytes: batch.frame.subarray(frameStartBytes, frameStartBytes + batch.payloadBytes) }
 }

@@ -14,7 +14,7 @@ export type SentExpected = 'absent' | 'present' | 'value' | { readonly sequence:
 /** A check of a transaction, with its keys as latin1 text. */
 export type SentCheck =
   | [space: number, key: string, sequence: number | null]
-  | [space: number, start: string | null, end: string | null, sequence: number, entries: number]
+  | [space: number, start: string | null, end: string | null, sequence: number, entries: number, withHeads: boolean]
 
 /** The calls from `writeIf` on concern the key of the first operation of their batch. */
 export type Call =
@@ -109,8 +109,8 @@ export const receivedError = ({ code, message, ...details }: SentError): Error =
 /** REQUIRES: the check of a key expects a sequence or no entry. */
 export function sentCheck(check: Check): SentCheck {
   if (check.type === 'range') {
-    const { space, start, end, sequence, entries } = check
-    return [space, start && textOf(start), end && textOf(end), sequence, entries]
+    const { space, start, end, sequence, entries, withHeads = false } = check
+    return [space, start && textOf(start), end && textOf(end), sequence, entries, withHeads]
   }
   const { space, key, expected } = check
   return [space, textOfKey(key), typeof expected === 'object' && 'sequence' in expected ? expected.sequence : null]
@@ -122,8 +122,8 @@ export function receivedCheck(check: SentCheck, space: number): Check {
     const [, key, sequence] = check
     return { type: 'key', space, key: bytesOf(key), expected: sequence === null ? 'absent' : { sequence } }
   }
-  const [, start, end, sequence, entries] = check
-  return { type: 'range', space, start: boundOf(start), end: boundOf(end), sequence, entries }
+  const [, start, end, sequence, entries, withHeads] = check
+  return { type: 'range', space, start: boundOf(start), end: boundOf(end), sequence, entries, withHeads }
 }
 
 const boundOf = (text: string | null): Buffer | null => (text === null ? null : bytesOf(text))

@@ -14,7 +14,7 @@ export interface Access {
   readonly valueEncoding: Encoding
   entry(key: string | Uint8Array): Promise<StoredEntry | undefined>
   /** Scans keys and values as Buffers. */
-  scan(bounds: Bounds, isReverse: boolean): EntryIterator
+  scan(bounds: Bounds, isReverse: boolean, withHeads: boolean): EntryIterator
 }
 
 /** Implemented by Space, for transactions. */

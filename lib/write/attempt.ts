@@ -8,6 +8,7 @@
 import { VarveError } from '../base/errors.ts'
 import { Batch } from '../bytes/batch.ts'
 import { limits } from '../options/options.ts'
+import type { StoredEntry } from '../read/entry.ts'
 import type { Snapshot } from '../read/snapshot.ts'
 import type { Turn } from '../read/turn.ts'
 import type { Access, Accessible } from './access.ts'
@@ -55,12 +56,12 @@ export class Attempt implements TransactionReads {
     if (this.#isOver) throw new VarveError('VARVE_CLOSED', 'The transaction is over: its function has returned.')
   }
 
-  /** Resolves to the value in the snapshot, and records the read. `text` is the key as latin1 text. */
-  async read(access: Access, key: Uint8Array, text: string): Promise<Buffer | undefined> {
+  /** Resolves to the entry in the snapshot, and records the read. `text` is the key as latin1 text. */
+  async read(access: Access, key: Uint8Array, text: string): Promise<StoredEntry | undefined> {
     const entry = await access.entry(key)
     this.check()
     this.readSet.noteKey(access.space.id, text, key, entry?.sequence, entry !== undefined && entry.expiresAt > 0)
-    return entry?.value
+    return entry
   }
 
   pendingOf(space: KnownSpace): PendingWrites {

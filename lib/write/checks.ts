@@ -26,6 +26,8 @@ export interface RangeCheck {
   readonly end: Uint8Array | null
   readonly sequence: number
   readonly entries: number
+  /** Whether the heads of collections count as entries. */
+  readonly withHeads?: boolean | undefined
 }
 
 export type Check = KeyCheck | RangeCheck
@@ -45,8 +47,8 @@ export class Checker {
   holds(check: Check, tier: Tier): boolean | typeof diskNeeded {
     const nowMs = this.#time.now()
     if (check.type === 'range') {
-      const { space, start, end, sequence, entries } = check
-      const counted = countIn(this.#engine, { space, start, end, nowMs, entriesMax: entries }, tier)
+      const { space, start, end, sequence, entries, withHeads } = check
+      const counted = countIn(this.#engine, { space, start, end, nowMs, entriesMax: entries, withHeads }, tier)
       if (counted === diskNeeded) return diskNeeded
       return counted.entries === entries && counted.sequenceLast <= sequence
     }
@@ -66,8 +68,8 @@ export class Checker {
     const nowMs = this.#time.now()
     if (check.type === 'key') await this.#entries.getFromDisk(check.space, check.key, -1, nowMs)
     else {
-      const { space, start, end, entries } = check
-      await countInFromDisk(this.#engine, { space, start, end, nowMs, entriesMax: entries })
+      const { space, start, end, entries, withHeads } = check
+      await countInFromDisk(this.#engine, { space, start, end, nowMs, entriesMax: entries, withHeads })
     }
   }
 }

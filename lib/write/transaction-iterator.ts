@@ -8,7 +8,7 @@ import { decodeBytes, keyBytes } from '../bytes/codec.ts'
 import type { KeyEncoding, ValueEncoding } from '../bytes/encodings.ts'
 import { decodeValueAt } from '../bytes/explained.ts'
 import { after, type Bounds, boundsOf, limitOf } from '../read/bounds.ts'
-import type { EntryIterator, IteratorOptions } from '../read/iterator.ts'
+import { type EntryIterator, headsOf, type IteratorOptions } from '../read/iterator.ts'
 import type { Turn } from '../read/turn.ts'
 import type { Access } from './access.ts'
 import type { RangeCheck } from './checks.ts'
@@ -35,6 +35,7 @@ export class TransactionIterator<Item> {
   readonly #pending: PendingWrites
   readonly #options: IteratorOptions<unknown, KeyEncoding, ValueEncoding>
   readonly #bounds: Bounds
+  readonly #withHeads: boolean
   readonly #readRanges: RangeCheck[] = []
   #base: EntryIterator
   #page: readonly (readonly [Buffer, Buffer])[] = []
@@ -64,7 +65,8 @@ export class TransactionIterator<Item> {
     this.#options = options
     this.#bounds = boundsOf(options, access.keyEncoding)
     this.#left = limitOf(options.limit)
-    this.#base = access.scan(this.#bounds, options.reverse === true)
+    this.#withHeads = headsOf(options) !== undefined
+    this.#base = access.scan(this.#bounds, options.reverse === true, this.#withHeads)
     reads.readSet.noteScan(this)
   }
 
@@ -235,7 +237,15 @@ export class TransactionIterator<Item> {
       if (this.#start !== undefined) start = later(bytesOf(this.#start), start)
       if (!this.#isAtEnd && this.#passed !== undefined) end = after(bytesOf(this.#passed))
     }
-    return { type: 'range', space: this.#access.space.id, start, end, sequence, entries: this.#entries }
+    return {
+      type: 'range',
+      space: this.#access.space.id,
+      start,
+      end,
+      sequence,
+      entries: this.#entries,
+      withHeads: this.#withHeads
+    }
   }
 
   /** @internal */

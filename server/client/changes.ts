@@ -24,6 +24,15 @@ export type Change<Key = string, Value = string> = {
   | { readonly type: 'deleteRange'; readonly range: { readonly gte: Buffer; readonly lt?: Buffer } }
 )
 
+/** A write to the hash, list, set or sorted set at a key. Only a feed with the option `collections` has these changes. */
+export interface CollectionChange<Key = string> {
+  readonly type: 'collection'
+  readonly key: Key
+  readonly expiresAt: number | undefined
+  readonly sequence: number
+  readonly timeMs: number
+}
+
 export interface ChangesOptions<Key, K extends KeyEncoding = never, V extends ValueEncoding = never>
   extends RangeOptions<Key> {
   /**
@@ -50,6 +59,7 @@ interface Failure {
 const optionNames = new Set([
   'since',
   'follow',
+  'collections',
   'signal',
   'timeoutMs',
   'keyEncoding',
@@ -64,12 +74,17 @@ const optionNames = new Set([
 const blockMsMax = 500
 const namedKeyBytesMax = 100
 
-/** The changes of a range in the order in which they were written. A `for await` loop closes the feed at its end. */
-export class ChangeFeed<Key = string, Value = string> {
+/**
+ * The changes of a range in the order in which they were written. A `for await` loop closes the feed at its end.
+ * `Other` is `CollectionChange` for a feed with the option `collections`.
+ */
+export class ChangeFeed<Key = string, Value = string, Other = never> {
   readonly #router: Router
   readonly #settings: Settings
   readonly #signal: AbortSignal | undefined
   readonly #range: readonly RequestPart[]
+  /** The words of CHANGES that a server of version 0.2.0 refuses. */
+  readonly #newerWords: readonly RequestPart[]
   readonly #changes: AsyncGenerator<Change<Key, Value> | Failure, undefined>
   readonly #ending = new AbortController()
   #pool: Pool | undefined
@@ -77,7 +92,11 @@ export class ChangeFeed<Key = string, Value = string> {
   #error: ClientError | undefined
 
   /** @internal */
-  constructor(router: Router, settings: Settings, options: ChangesOptions<unknown, KeyEncoding, ValueEncoding>) {
+  constructor(
+    router: Router,
+    settings: Settings,
+    options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> & { readonly collections?: boolean }
+  ) {
     if (typeof options !== 'object' || options === null) throw invalid('changes takes an object of options.')
     for (const name of Object.keys(options)) if (!optionNames.has(name)) throw invalid(`changes has no option ${name}.`)
     const { since = 'now', follow = true, signal, timeoutMs = settings.timeoutMs } = options
@@ -89,6 +108,7 @@ export class ChangeFeed<Key = string, Value = string> {
     }
     const range = rangeOf(options, keyEncoding)
     this.#range = ['RANGE', ...(range === undefined ? ['\0', '\0'] : boundsOf(range))]
+    this.#newerWords = options.collections === true ? ['WITHTOKENS', 'WITHCOLLECTIONS'] : ['WITHTOKENS']
     this.#router = router
     this.#settings = { ...settings, keyEncoding, valueEncoding, poolSize: 1, timeoutMs: time('timeoutMs', timeoutMs) }
     this.#signal = signal
@@ -121,7 +141,7 @@ export class ChangeFeed<Key = string, Value = string> {
    * Resolves to the next change, or to undefined after the end of the feed. If it rejects because the change cannot be
    * decoded, the next call passes that change. Any other error ends the feed.
    */
-  async next(): Promise<Change<Key, Value> | undefined> {
+  async next(): Promise<Change<Key, Value> | Other | undefined> {
     const { value } = await this.#changes.next()
     if (value !== undefined && 'error' in value) throw value.error
     return value
@@ -208,7 +228,7 @@ export class ChangeFeed<Key = string, Value = string> {
       this.#pool ??= Pool.forReads(this.#settings)
       try {
         const leftMs = Math.max(1, Math.ceil(endMs - environment.nowMs()))
-        const bytes = knowsTokens ? request(this.token, 'WITHTOKENS') : request(this.position)
+        const bytes = knowsTokens ? request(this.token, ...this.#newerWords) : request(this.position)
         return await this.#pool.submit(bytes, true, { signal, timeoutMs: leftMs })
       } catch (caught) {
         const error = caught as ClientError
@@ -243,7 +263,7 @@ export class ChangeFeed<Key = string, Value = string> {
     void this.#pool?.close()
   }
 
-  [Symbol.asyncIterator](): AsyncIterator<Change<Key, Value>, undefined> {
+  [Symbol.asyncIterator](): AsyncIterator<Change<Key, Value> | Other, undefined> {
     return closingIterator(this)
   }
 
@@ -252,7 +272,9 @@ export class ChangeFeed<Key = string, Value = string> {
   }
 }
 
-function itemOf(fields: readonly ReplyValue[], settings: Settings): Change<unknown, unknown> | Failure {
+type AnyChange = Change<unknown, unknown> | CollectionChange<unknown>
+
+function itemOf(fields: readonly ReplyValue[], settings: Settings): AnyChange | Failure {
   try {
     return changeOf(fields, settings)
   } catch (error) {
@@ -264,10 +286,19 @@ function itemOf(fields: readonly ReplyValue[], settings: Settings): Change<unkno
   }
 }
 
-function changeOf(fields: readonly ReplyValue[], { keyEncoding, valueEncoding }: Settings): Change<unknown, unknown> {
+function changeOf(fields: readonly ReplyValue[], { keyEncoding, valueEncoding }: Settings): AnyChange {
   const [type, number, at, first, second = null, expiry] = fields
-  const [sequence, timeMs, key, value] = [numberOf(number), numberOf(at), bytesOrNone(first), bytesOrNone(second)]
+  const [sequence, timeMs, key, value] = [
+    numberOf(number),
+    numberOf(at),
+    bytesOrNone(first),
+    type === 'collection' ? undefined : bytesOrNone(second)
+  ]
   if (key !== undefined) {
+    if (type === 'collection') {
+      const expiresAt = second === -1 ? undefined : numberOf(second)
+      return { type, key: decodeKey(keyEncoding, key), expiresAt, sequence, timeMs }
+    }
     if (type === 'del' || type === 'expire') return { type, key: decodeKey(keyEncoding, key), sequence, timeMs }
     if (type === 'deleteRange')
       return { type, range: value?.length ? { gte: key, lt: value } : { gte: key }, sequence, timeMs }

@@ -12,7 +12,7 @@ import {
   statusOf
 } from './answers.ts'
 import type { CallOptions } from './call.ts'
-import { ChangeFeed, type ChangesOptions } from './changes.ts'
+import { ChangeFeed, type ChangesOptions, type CollectionChange } from './changes.ts'
 import { type DecideOptions, type Deciding, decide } from './decide.ts'
 import {
   decodeKey,
@@ -284,13 +284,21 @@ export class Client<Key = string, Value = string> {
     return count
   }
 
+  /** Follows the changes of a range, and reports a write to a hash, a list, a set or a sorted set as 'collection'. */
+  changes<K extends KeyEncoding = never, V extends ValueEncoding = never>(
+    options: ChangesOptions<[K] extends [never] ? Key : Input<KeyOf<K>>, K, V> & { readonly collections: boolean }
+  ): ChangeFeed<
+    [K] extends [never] ? Key : KeyOf<K>,
+    [V] extends [never] ? Value : ValueOf<V>,
+    CollectionChange<[K] extends [never] ? Key : KeyOf<K>>
+  >
   /** Follows the changes of a range, through lost connections and changes of the leader. */
   changes(options?: ChangesOptions<Key>): ChangeFeed<Key, Value>
   /** Follows the changes of a range, with other encodings than those of the client. */
   changes<K extends KeyEncoding = never, V extends ValueEncoding = never>(
     options: ChangesOptions<[K] extends [never] ? Key : Input<KeyOf<K>>, K, V>
   ): ChangeFeed<[K] extends [never] ? Key : KeyOf<K>, [V] extends [never] ? Value : ValueOf<V>>
-  changes(options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> = {}): ChangeFeed<unknown, unknown> {
+  changes(options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> = {}): ChangeFeed<unknown, unknown, unknown> {
     return new ChangeFeed(this.#router, this.#settings, options)
   }
 

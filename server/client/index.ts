@@ -12,7 +12,7 @@ export { ReplyError } from '../protocol/resp-replies.ts'
 export type { RequestPart } from '../protocol/resp-requests.ts'
 export type { ServerStatus } from './answers.ts'
 export type { CallOptions } from './call.ts'
-export type { Change, ChangeFeed, ChangesOptions } from './changes.ts'
+export type { Change, ChangeFeed, ChangesOptions, CollectionChange } from './changes.ts'
 export {
   Client,
   type Decided,

@@ -187,7 +187,8 @@ export class Databases {
   async summaries(): Promise<DatabaseSummary[]> {
     const summaries: DatabaseSummary[] = []
     for (const database of databaseIndexes) {
-      const estimate = this.storedIdOf(database) === undefined ? 0 : this.spaceOf(database).estimateCount()
+      const estimate =
+        this.storedIdOf(database) === undefined ? 0 : this.spaceOf(database).estimateCount({ collections: true })
       if (estimate > 0) summaries.push({ database, ...(await summaryOf(this.spaceOf(database), estimate)) })
     }
     return summaries.filter(({ keys }) => keys > 0)

@@ -365,7 +365,7 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
   async #clearSnapshot(options: ScanOptions): Promise<void> {
     const { database } = this
     const keyEncoding = { name: 'bytes', encode: (key: Data) => key, decode: (bytes: Buffer): Data => bytes }
-    const iterator = database.keys({ ...scanOptionsOf(options), keyEncoding })
+    const iterator = database.keys({ ...scanOptionsOf(options), keyEncoding, collections: true })
     try {
       for (
         let keys = await iterator.nextv(clearedKeysMax);

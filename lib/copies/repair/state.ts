@@ -20,6 +20,8 @@ export interface FoundState {
   readonly flushedSequence: number
   /** The options that the readable lines have. */
   readonly options: StoredOptions | undefined
+  /** Whether a readable line states format 3. */
+  readonly allowsCollections: boolean
   readonly nextNumber: number
   readonly damaged: readonly DamagedFile[]
   /** The last line of the manifest is unreadable, so the log may have been synced further than the manifest records. */
@@ -82,6 +84,7 @@ export async function findState(disk: Disk, directory: string, names: readonly s
         tables,
         flushedSequence: version.flushed.sequence,
         options: version.options,
+        allowsCollections: version.allowsCollections === true,
         nextNumber,
         damaged,
         isTorn,
@@ -150,11 +153,12 @@ const tablesOf = (names: readonly string[]): number[] =>
 function guessState(
   manifests: readonly ReadManifest[],
   names: readonly string[]
-): Pick<FoundState, 'tables' | 'flushedSequence' | 'options'> {
+): Pick<FoundState, 'tables' | 'flushedSequence' | 'options' | 'allowsCollections'> {
   const live = new Map<number, TableFile | undefined>()
   const removed = new Set<number>()
   let flushedSequence = 0
   let options: StoredOptions | undefined
+  let allowsCollections = false
   for (const edit of [...manifests].reverse().flatMap(({ bytes }) => readableEdits(bytes))) {
     for (const { number } of edit.remove) {
       removed.add(number)
@@ -166,7 +170,8 @@ function guessState(
     }
     flushedSequence = Math.max(flushedSequence, edit.flushed?.sequence ?? 0)
     options = changedOptions(options, edit.options)
+    allowsCollections ||= edit.allowsCollections === true
   }
   for (const number of tablesOf(names)) if (!removed.has(number) && !live.has(number)) live.set(number, undefined)
-  return { tables: [...live].map(([number, file]) => ({ number, file })), flushedSequence, options }
+  return { tables: [...live].map(([number, file]) => ({ number, file })), flushedSequence, options, allowsCollections }
 }

@@ -1,9 +1,8 @@
-// CHANGES SINCE sequence | token | START | NOW [PREFIX prefix | RANGE from to] [COUNT n] [BLOCK ms] [WITHTOKENS]: one
-// page of the changes of the selected database (docs/server/changes-server.md). The client asks for each page, so a slow
-// one occupies no memory here.
+// CHANGES SINCE sequence | token | START | NOW [PREFIX prefix | RANGE from to] [COUNT n] [BLOCK ms] [WITHTOKENS]
+// [WITHCOLLECTIONS]: one page of the changes of the selected database (docs/server/changes-server.md). The client asks
+// for each page, so a slow one occupies no memory here.
 
 import { barePoint, type ResumePoint, resumePointOf } from '../../../lib/base/resume-token.ts'
-import type { Change } from '../../../lib/index.ts'
 import { canAccessRange, NotGranted } from '../../auth/access.ts'
 import { canRun } from '../../auth/command-rules.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
@@ -22,9 +21,11 @@ interface Options {
   countMax: number
   blockMs: number
   withTokens: boolean
+  withCollections: boolean
 }
 
-const usage = 'SINCE position [PREFIX prefix | RANGE from to] [COUNT changes] [BLOCK milliseconds] [WITHTOKENS]'
+const usage =
+  'SINCE position [PREFIX prefix | RANGE from to] [COUNT changes] [BLOCK milliseconds] [WITHTOKENS] [WITHCOLLECTIONS]'
 const misuse = errorReply(`syntax error, write: CHANGES ${usage}`)
 const countMax = 1_000
 /** A request that waits checks this often whether its client is still there, and whether this member is up to date. */
@@ -58,7 +59,7 @@ async function run(caller: Caller, options: Options): Promise<Reply> {
   const page = await nextPage(log, now, caller, options)
   const tokenOf = (sequence: number): Reply[] =>
     options.withTokens ? [valueReply(Buffer.from(log.tokenAt(sequence)))] : []
-  const items = page.changes.map((change) => arrayReply([...fieldsOf(change), ...tokenOf(change.sequence)]))
+  const items = page.changes.map((change) => arrayReply([...fieldsOf(change, options), ...tokenOf(change.sequence)]))
   return arrayReply([integerReply(page.position), arrayReply(items), ...tokenOf(page.position)])
 }
 
@@ -83,15 +84,14 @@ async function nextPage(log: ChangeLog, now: number, caller: Caller, options: Op
   }
 }
 
-function fieldsOf(change: Change<Buffer, Buffer>): Reply[] {
-  const items: Reply[] = [
-    { kind: 'simple', text: change.type },
-    integerReply(change.sequence),
-    integerReply(change.timeMs)
-  ]
+function fieldsOf(change: ChangePage['changes'][number], { withCollections }: Options): Reply[] {
+  // For a reader that knows only strings, the key has none.
+  const type = change.type === 'collection' && !withCollections ? 'del' : change.type
+  const items: Reply[] = [{ kind: 'simple', text: type }, integerReply(change.sequence), integerReply(change.timeMs)]
   if (change.type === 'deleteRange') items.push(valueReply(change.range.gte), valueReply(change.range.lt ?? noBytes))
   else items.push(valueReply(change.key))
-  if (change.type === 'put') items.push(valueReply(change.value), integerReply(change.expiresAt ?? -1))
+  if (change.type === 'put') items.push(valueReply(change.value))
+  if (type !== 'del' && 'expiresAt' in change) items.push(integerReply(change.expiresAt ?? -1))
   return items
 }
 
@@ -110,12 +110,13 @@ function optionsOf(args: Arguments): Options | Reply {
   const from = wordOf(argument(args, 1))
   const since = from === 'START' || from === 'NOW' ? from : pointOf(argument(args, 1))
   if (since === undefined) return errorReply('SINCE takes a sequence, a token, START or NOW')
-  const options: Options = { since, range: {}, countMax, blockMs: 0, withTokens: false }
+  const options: Options = { since, range: {}, countMax, blockMs: 0, withTokens: false, withCollections: false }
   const seen = new Set<string>()
   for (let i = 2; i < args.length; i += 2) {
     const word = wordOf(argument(args, i))
-    if (word === 'WITHTOKENS' && !options.withTokens) {
-      options.withTokens = true
+    const flag = word === 'WITHTOKENS' ? 'withTokens' : word === 'WITHCOLLECTIONS' ? 'withCollections' : undefined
+    if (flag !== undefined && !options[flag]) {
+      options[flag] = true
       i--
       continue
     }

@@ -96,15 +96,19 @@ async function entriesOf({ member, host }: ProductionNode): Promise<Found[]> {
 }
 
 async function readAll(database: Database<Buffer, Buffer>): Promise<Found[]> {
-  const keys = await database.keys().all()
-  const entries = await Promise.all(keys.map((key) => database.getEntry(key)))
-  const records = await database.system.iterator({}).all()
+  const keys = await database.keys({ collections: true }).all()
+  const entries = await Promise.all(keys.map((key) => database.storedEntry(key, undefined, true)))
+  const records = await database.systemBytes.iterator({}).all()
   return [
     ...keys.map((key, i) => ({
       key: key.toString(),
-      value: String(entries[i]?.value),
+      value: entries[i]?.isTyped ? `head ${entries[i].value.toString('hex')}` : String(entries[i]?.value),
       sequence: entries[i]?.sequence ?? 0
     })),
-    ...records.map(([key, value]) => ({ key: `record ${key}`, value: JSON.stringify(value), sequence: 0 }))
+    ...records.map(([key, value]) => ({
+      key: `record ${key.toString('latin1')}`,
+      value: value.toString('latin1'),
+      sequence: 0
+    }))
   ]
 }

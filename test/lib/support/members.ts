@@ -85,7 +85,7 @@ export function ship(from: Member, source: Machine, to: Machine): IncomingSnapsh
   settleJobs()
   native.release(executor)
   unpin()
-  return { flushed: version.flushed, tables }
+  return { flushed: version.flushed, tables, allowsCollections: version.allowsCollections }
 }
 const incoming = `${directory}/incoming`
 let shipped = 0

@@ -280,3 +280,21 @@ test('the server passes on only the stored options that its configuration sets',
     compression: 'lz4'
   })
 })
+
+test('a write to a collection is a delete, unless the feed asks for collections', async () => {
+  const { client } = await start({ historyBytes: 2 ** 26, logExpiries: true })
+  using plain = client.changes()
+  using feed = client.changes({ collections: true })
+  await client.call(['RPUSH', 'list', ...Array.from({ length: 600 }, (_, i) => `item ${i}`)])
+  await client.call(['PEXPIRE', 'list', '200'])
+  const about = { key: 'list', sequence: expect.any(Number), timeMs: expect.any(Number) }
+  expect([await feed.next(), await feed.next(), await feed.next()]).toEqual([
+    { ...about, type: 'collection', expiresAt: undefined },
+    { ...about, type: 'collection', expiresAt: expect.any(Number) },
+    { ...about, type: 'expire' }
+  ])
+  const types = ['del', 'del', 'expire']
+  expect([await plain.next(), await plain.next(), await plain.next()]).toEqual(
+    types.map((type) => ({ ...about, type }))
+  )
+})

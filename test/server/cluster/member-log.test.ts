@@ -1,6 +1,7 @@
 // Tests the log of a cluster member as the storage of the Raft core: the writes of a Ready, and reads of the log.
 import { beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
+import { putFlags } from '../../../lib/base/source.ts'
 import { batchesOf, becomeMember, type Member, openMember } from '../../../lib/replica/member.ts'
 import {
   changePayloadOf,
@@ -53,6 +54,47 @@ const keyOf = (entry: Entry): unknown => {
   const { payload, frame: _, ...rest } = toLogEntry(entry)
   return { ...rest, payload: Buffer.from(payload).toString('latin1') }
 }
+
+describe('format 3', () => {
+  const head = (index: number): Entry => {
+    const body = batchesOf((batch) => {
+      batch.put(1, 'string', 'v')
+      batch.put(1, 'head', '\x01', 0, putFlags.typed)
+    }, 1000 + index)
+    return { kind: 'normal', index, term: 1, payload: payloadOf(body) }
+  }
+
+  test('is on disk before the first head is appended, and later writes keep their order', async () => {
+    const { machine, member, log } = await fresh()
+    await machine.run(log.append(write({ entries: [word(1, 1, 'a')], responses: done })))
+    expect(member.database.allowsCollections).toBe(false)
+    const appends = [[word(2, 1, 'b'), head(3)], [word(4, 1, 'c')]].map((entries) =>
+      log.append(write({ entries, responses: done }))
+    )
+    expect(log.lastIndex()).toBe(1)
+    await machine.run(Promise.all(appends))
+    expect([log.lastIndex(), member.database.allowsCollections]).toEqual([4, true])
+    await machine.run(member.close())
+    const again = await enter(machine)
+    expect([again.log.lastIndex(), again.member.database.allowsCollections]).toEqual([4, true])
+    await machine.run(again.member.close())
+    machine.release()
+  })
+
+  test('comes with a snapshot, even with one that has no heads', async () => {
+    const [from, to] = [await fresh(), await fresh()]
+    await from.machine.run(from.member.database.prepareCollections())
+    await from.machine.run(from.log.append(write({ entries: [word(1, 1, 'a')], responses: done })))
+    await from.machine.run(from.log.apply([word(1, 1, 'a')], (_, known) => known))
+    await from.machine.run(from.member.flush())
+    await to.machine.run(to.member.install(ship(from.member, from.machine, to.machine)))
+    expect(to.member.database.allowsCollections).toBe(true)
+    for (const { machine, member } of [from, to]) {
+      await machine.run(member.close())
+      machine.release()
+    }
+  })
+})
 
 describe('the log storage', () => {
   test('contains only the membership in a new member', async () => {

@@ -150,3 +150,15 @@ test('with readFrom follower, a client reads its own writes, and uses the leader
   await servers[1]?.stop(0)
   expect(await client.get('n')).toBe('5')
 })
+
+test('members get format 3 with the first collection, from the log or from a snapshot', async () => {
+  const { members, leader, other, bySnapshot } = await start(small)
+  const ask = await askAt(leader)
+  const formats = () => members.nodes.map(({ store }) => store?.databases.allowsCollections)
+  await ask('SET s 1')
+  expect(formats()).toEqual([false, false, false])
+  await bySnapshot(() => ask('HSET h f v'))
+  await other.refresh()
+  expect(formats()).toEqual([true, true, true])
+  expect(await (await askAt(other))('HGET h f')).toBe('$1 v')
+})

@@ -1,6 +1,9 @@
-// The digest of a member: SHA-256 over the keys, values and expiry times of all its spaces, as a snapshot shows them.
-// It does not depend on how the entries are spread over tables, which differs between members.
+// The digest of a member: SHA-256 over the keys, values, kinds and expiry times of all its spaces, as a snapshot shows
+// them. It does not depend on how the entries are spread over tables, which differs between members. Without
+// collections it equals that of version 0.2.0.
 import { createHash, type Hash } from 'node:crypto'
+import type { Pair } from '../../../../lib/base/source.ts'
+import { allOwners } from '../../../../lib/collections/parts.ts'
 import type { Snapshot, Space } from '../../../../lib/index.ts'
 import type { Member } from '../../../../lib/replica/member.ts'
 
@@ -13,6 +16,8 @@ export interface DigestProgress {
 
 const spacePrefix = 'space:'
 const entriesAtOnce = 64
+/** Is added to the length of the head of a collection. No value is that long. */
+const headMark = 2 ** 31
 /** The event loop continues after this many bytes. */
 const sliceBytes = 256 << 10
 
@@ -35,16 +40,24 @@ export async function digestOf(member: Member, snapshot: Snapshot, progress: Dig
   // Iterators do not return expiry times, which cost a lookup for each entry.
   const hasExpiry = member.mayExpireBy(Number.MAX_SAFE_INTEGER)
   const spaces: Space<Buffer, Buffer>[] = [database]
-  for await (const [key, value] of database.system.iterator({ snapshot, valueEncoding: 'buffer' })) {
+  const partsEnd = Buffer.from(allOwners.lt)
+  let parts = 0
+  for await (const [key, value] of database.systemBytes.iterator({ snapshot, lt: partsEnd, fillCache: false })) {
+    await digest.add(key, value, 0)
+    if (++parts % entriesAtOnce === 0) progress.check()
+  }
+  const records = database.system.iterator({ snapshot, gte: partsEnd.toString(), valueEncoding: 'buffer' })
+  for await (const [key, value] of records) {
     await digest.add(Buffer.from(key), value, 0)
     if (key.startsWith(spacePrefix)) spaces.push(database.space(key.slice(spacePrefix.length)))
   }
   for (const space of spaces) {
     // No entry has a negative expiry time, so this marks the start of a space.
     await digest.add(Buffer.from(space.name), Buffer.alloc(0), -1)
-    for await (const [key, value] of space.iterator({ snapshot, fillCache: false })) {
+    for await (const entry of space.iterator({ snapshot, fillCache: false, heads: 'marked' })) {
+      const [key, value] = entry
       const stored = hasExpiry ? await space.storedEntry(key, snapshot, false) : undefined
-      await digest.add(key, value, stored?.expiresAt ?? 0)
+      await digest.add(key, value, stored?.expiresAt ?? 0, (entry as Pair).isTyped)
       if (++progress.entries % entriesAtOnce === 0) progress.check()
     }
   }
@@ -56,9 +69,9 @@ class Digest {
   readonly #head = Buffer.alloc(16)
   #bytesOfTurn = 0
 
-  async add(key: Uint8Array, value: Uint8Array, expiresAt: number): Promise<void> {
+  async add(key: Uint8Array, value: Uint8Array, expiresAt: number, isTyped = false): Promise<void> {
     this.#head.writeUInt32LE(key.length, 0)
-    this.#head.writeUInt32LE(value.length, 4)
+    this.#head.writeUInt32LE(value.length + (isTyped ? headMark : 0), 4)
     this.#head.writeDoubleLE(expiresAt, 8)
     this.#hash.update(this.#head).update(key)
     // The calls for one entry take about as long as hashing 1 KiB.
