@@ -171,3 +171,14 @@ test('all members report a lock that is taken again as soon as it expires', asyn
   }
   await expect.poll(() => heard.map((keys) => keys[0]), patiently).toEqual(['lock', 'lock', 'lock'])
 })
+
+test('collections are reported, whether they were written before or after the listener began', async () => {
+  const pass = stopClock()
+  const store = await databaseStore()
+  const ask = await connectTo((await served({ store })).address)
+  for (const request of ['HSET before f v', 'PEXPIRE before 100']) await ask(request)
+  const { expired } = listen(store)
+  for (const request of ['SADD later m', 'PEXPIRE later 100']) await ask(request)
+  pass(1_000)
+  await expect.poll(() => expired.sort(), patiently).toEqual(['before', 'later'])
+})
