@@ -296,9 +296,17 @@ declare namespace native {
   ): void
   /**
    * Applies the entries with indexes `from` to `to`, and makes them visible. Returns the size of the memtable. For a
-   * single entry, `payload` saves reading it back from the log.
+   * single entry, `payload` saves reading it back from the log. It may be a part of the entry, with `before` operations in
+   * the earlier parts and `after` in the later ones. All parts become visible with the last one.
    */
-  function applyRecords(engine: Engine, from: number, to: number, payload?: Uint8Array): number
+  function applyRecords(
+    engine: Engine,
+    from: number,
+    to: number,
+    payload?: Uint8Array,
+    before?: number,
+    after?: number
+  ): number
   /**
    * Syncs the log. The outcome is the index of the last synced entry. Uses the kernel's queue (direct_syncs.h) where
    * that is possible, and lane `sync` otherwise, or if `queued` is false.

@@ -134,6 +134,20 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     }, sync)
   }
 
+  /** `writeBatch` for a batch that is filled over several turns of the event loop. @internal */
+  prepareBatch(): { idOf(name: string): number; write(batch: Batch, sync: boolean): Promise<void> } {
+    const { spaces } = this.parts
+    const used = new Set<typeof spaces.default>()
+    return {
+      idOf: (name) => {
+        const space = name === '' ? spaces.default : spaces.of(name)
+        used.add(space)
+        return space.id
+      },
+      write: (batch, sync) => spaces.write((_, into) => used.forEach(into), sync, batch)
+    }
+  }
+
   /** The system space, in which varve keeps its own entries. @internal */
   get system(): Space<string, unknown> {
     this.parts.checkOpen()

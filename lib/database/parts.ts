@@ -294,6 +294,7 @@ export class Parts {
         idleMaintenance,
         turn,
         time,
+        occupy: (work) => this.writer.occupy(work),
         failure: () => this.writer.failure,
         onPoison: this.#onPoison
       },

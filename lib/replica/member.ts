@@ -36,6 +36,7 @@ import { ExpiryBound } from './expiry-bound.ts'
 import { type IncomingSnapshot, installSnapshot, replaceTables } from './incoming.ts'
 
 export type { Batch } from '../bytes/batch.ts'
+export { partOperationsMax, partsOf } from '../bytes/batch-parts.ts'
 export { operationsOf } from '../bytes/batch-reader.ts'
 export { type EntryBody, type EntryKind, emptyBody, type LogEntry } from '../log/entry.ts'
 export type { EntryLog, HardState } from '../log/entry-log.ts'
@@ -387,6 +388,10 @@ export const decodeVersion = (bytes: Buffer): Version => readManifest('a snapsho
 export function batchesOf(each: (batch: Batch) => void, timeMs: number): EntryBody {
   const batch = new Batch()
   each(batch)
+  return bodyOfBatch(batch, timeMs)
+}
+
+export function bodyOfBatch(batch: Batch, timeMs: number): EntryBody {
   batch.finish()
   return bodyOf(batch.frame, batch.payloadBytes, batch.operations, timeMs)
 }

@@ -3,12 +3,14 @@
 //
 // 1. `position` describes the last applied entry, with the membership at that entry. Memtables are frozen at such a
 //    position, so a flushed table always ends with a complete entry.
-// 2. A record becomes visible as a whole. Between slices of records the event loop may continue, and applying waits
-//    while flushes do not keep up. Committed entries are never refused.
+// 2. A record becomes visible as a whole. Between slices of records, and between the parts of a long one, the event loop
+//    may continue. Applying waits while flushes do not keep up. Committed entries are never refused.
 
 import native from '#native'
 import { assert } from '../base/assert.ts'
 import { toVarveError, VarveError } from '../base/errors.ts'
+import { timers } from '../base/timers.ts'
+import { partOperationsMax, partsOf } from '../bytes/batch-parts.ts'
 import type { IdleMaintenance } from '../compaction/idle-maintenance.ts'
 import type { Scheduler } from '../compaction/scheduler.ts'
 import { attempt } from '../disk/fs.ts'
@@ -26,6 +28,8 @@ export interface ApplierContext {
   readonly idleMaintenance: IdleMaintenance
   readonly turn: Turn
   readonly time: Time
+  /** Keeps others from replacing the memtable until the work has ended. */
+  readonly occupy: (work: () => Promise<void>) => Promise<void>
   /** The error after which nothing is applied any more; undefined if there was none. */
   readonly failure: () => Error | undefined
   /** An entry may have been applied in part, so nothing after it may be applied. */
@@ -120,7 +124,10 @@ export class Applier {
       const rest = bytesOf(slice) > limits.slicedBytes ? turn.spend(limits.slicedOperations) : undefined
       if (rest !== undefined) await rest
       await this.#relief()
-      const operations = this.#applySlice(slice, at === entries.length ? membership : undefined)
+      const changed = at === entries.length ? membership : undefined
+      const operations = countOf(slice)
+      if (operations <= partOperationsMax) this.#applySlice(slice, changed)
+      else await this.#context.occupy(() => this.#applyParts(slice[0] as Applicable, changed))
       const pause = turn.spend(operations)
       if (pause !== undefined && at < entries.length) await pause
     }
@@ -142,29 +149,48 @@ export class Applier {
     if (this.#isOver) throw new VarveError('VARVE_CLOSED', 'The database is closed.')
   }
 
-  #applySlice(slice: readonly Applicable[], membership: unknown): number {
-    const { engine, scheduler, time, idleMaintenance } = this.#context
-    const next = positionAfter(this.#position, slice)
-    const { index } = this.#position
-    let memtableBytes: number
+  // It does not end with the database, whose close may flush the memtable.
+  async #applyParts(entry: Applicable, membership: unknown): Promise<void> {
+    const { engine } = this.#context
+    let before = 0
+    for (const { payload, operations } of partsOf(entry.payload)) {
+      const after = entry.operations - before - operations
+      const apply = () => native.applyRecords(engine, entry.index, entry.index, payload, before, after)
+      if (after === 0) return this.#applySlice([entry], membership, apply)
+      this.#orPoison(apply)
+      before += operations
+      await new Promise<void>((resolve) => timers.nextTurn(resolve))
+    }
+  }
+
+  #orPoison(apply: () => number): number {
     try {
-      memtableBytes = attempt(() => native.applyRecords(engine, index + 1, next.index, longPayloadOf(slice)))
-      const visible = native.visibleSequence(engine)
-      assert(visible === next.sequence, `entry ${next.index} ends at sequence ${visible}, not ${next.sequence}`)
+      return attempt(apply)
     } catch (error) {
       this.#context.onPoison(toVarveError(error))
       throw this.#context.failure() ?? error
     }
+  }
+
+  /** `applyRest` completes an entry whose first parts are applied. */
+  #applySlice(slice: readonly Applicable[], membership: unknown, applyRest?: () => number): void {
+    const { engine, scheduler, time, idleMaintenance } = this.#context
+    const next = positionAfter(this.#position, slice)
+    const { index } = this.#position
+    const memtableBytes = this.#orPoison(() => {
+      const bytes = applyRest?.() ?? native.applyRecords(engine, index + 1, next.index, longPayloadOf(slice))
+      const visible = native.visibleSequence(engine)
+      assert(visible === next.sequence, `entry ${next.index} ends at sequence ${visible}, not ${next.sequence}`)
+      return bytes
+    })
     this.#position = membership === undefined ? next : { ...next, membership }
     time.reach(next.timeMs)
     idleMaintenance.noteWrite()
     scheduler.yieldTo('writes')
-    const operations = countOf(slice)
     this.counts.entries += slice.length
-    this.counts.operations += operations
+    this.counts.operations += countOf(slice)
     this.counts.payloadBytes += bytesOf(slice)
     this.#rotateIfFull(memtableBytes)
-    return operations
   }
 
   #rotateIfFull(memtableBytes: number): void {

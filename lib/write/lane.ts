@@ -29,6 +29,7 @@ export class WriteLane {
   #left = 0
   #last: Promise<void> = Promise.resolve()
   #isDraining = false
+  #isOccupied = false
   /** The group that a thread is writing. */
   #onThread: Queued | undefined
   #between: (() => void)[] = []
@@ -102,7 +103,18 @@ export class WriteLane {
 
   /** Runs `work` while no thread is writing: at once, or after the current group. */
   whenFree<Result>(work: () => Result): Promise<Result> {
-    return runFrom(this.isWriting ? this.#between : undefined, work)
+    return runFrom(this.isWriting || this.#isOccupied ? this.#between : undefined, work)
+  }
+
+  /** Makes `whenFree` wait for other work. REQUIRES: the lane has no groups, as in a member of a cluster. */
+  async occupy(work: () => Promise<void>): Promise<void> {
+    this.#isOccupied = true
+    try {
+      await work()
+    } finally {
+      this.#isOccupied = false
+      runAll(this.#between)
+    }
   }
 
   /** Runs `read` when the groups that were added so far are written, and before any later one is. */

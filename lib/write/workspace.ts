@@ -45,6 +45,7 @@ export class Workspace implements Source {
   readonly #set: WriteSet
   readonly #checkRoom: WorkspaceOptions['checkRoom']
   readonly #calls: (() => void)[] = []
+  #called = 0
   #bytes = 0
   #isRead = false
   #merges = true
@@ -192,9 +193,11 @@ export class Workspace implements Source {
     this.#calls.push(call)
   }
 
-  /** Has to be called once the writes are stored. */
-  written(): void {
-    for (const call of this.#calls) call()
+  /** Has to be called once the writes are stored. Makes up to `countMax` calls, and returns whether there are more. */
+  written(countMax: number = never): boolean {
+    const calls = this.#calls
+    for (let left = countMax; left > 0 && this.#called < calls.length; left--) calls[this.#called++]?.()
+    return this.#called < calls.length
   }
 
   savepoint(): Savepoint {

@@ -248,6 +248,11 @@ export class Writer {
     return this.#lane.whenFree(work)
   }
 
+  /** Makes `whenFree` wait for work that fills the memtable over several turns of the event loop. */
+  occupy(work: () => Promise<void>): Promise<void> {
+    return this.#lane.occupy(work)
+  }
+
   /** Whether a thread is writing. Calls that need the log or the memtable would block until it is done. */
   get isWriting(): boolean {
     return this.#lane.isWriting

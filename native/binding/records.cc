@@ -40,16 +40,21 @@ napi_value AppendRecord(napi_env env, napi_callback_info info) {
 }
 
 napi_value ApplyRecords(napi_env env, napi_callback_info info) {
-  Arguments<4> arguments(env, info);
+  Arguments<6> arguments(env, info);
   Engine* engine = arguments.Handle<Engine>(0, "engine");
   const uint64_t from = arguments.Integer(1, "from");
   const uint64_t to = arguments.Integer(2, "to");
   const bool has_payload = !arguments.IsUndefined(3);
   const Slice payload = has_payload ? arguments.Bytes(3, "payload") : Slice();
+  PayloadPart part;
+  if (!arguments.IsUndefined(4)) {
+    part.operations_before = arguments.Integer(4, "before", UINT32_MAX);
+    part.is_last = arguments.Integer(5, "after", UINT32_MAX) == 0;
+  }
   if (arguments.failed()) return nullptr;
   if (has_payload && from != to) return ThrowInvalid(env, "payload", "must be that of one entry");
   uint64_t memtable_bytes = 0;
-  const Status status = has_payload ? engine->ApplyPayload(from, payload, &memtable_bytes)
+  const Status status = has_payload ? engine->ApplyPayload(from, payload, &memtable_bytes, part)
                                     : engine->ApplyEntries(from, to, &memtable_bytes);
   return status.ok() ? MakeNumber(env, memtable_bytes) : Throw(env, status);
 }

@@ -215,13 +215,14 @@ Status Engine::ApplyEntries(uint64_t from, uint64_t to, uint64_t* memtable_bytes
   });
 }
 
-Status Engine::ApplyPayload(uint64_t index, Slice payload, uint64_t* memtable_bytes) {
+Status Engine::ApplyPayload(uint64_t index, Slice payload, uint64_t* memtable_bytes,
+                            const PayloadPart& part) {
   return Apply(index, index, memtable_bytes, [&](Memtable* memtable, Sequence* last) {
     uint64_t operations = 0;
     VARVE_TRY(CheckBatches(payload, &operations));
-    const Sequence visible = visible_.load(std::memory_order_relaxed);
-    *last = visible + operations;
-    return ApplyBatches(payload, visible + 1, operations, memtable);
+    const Sequence before = visible_.load(std::memory_order_relaxed) + part.operations_before;
+    if (part.is_last) *last = before + operations;
+    return ApplyBatches(payload, before + 1, operations, memtable);
   });
 }
 

@@ -41,6 +41,13 @@ struct QueuedWrite {
   uint64_t memtable_bytes = 0;
 };
 
+// A long entry can be applied in parts, each of which is a payload of its own. All of them become
+// visible with the last one. Until then the memtable must not be replaced.
+struct PayloadPart {
+  uint64_t operations_before = 0;
+  bool is_last = true;
+};
+
 // 1. One mutex protects writes to the log and the memtable. They happen in the order in which they
 //    were requested: a queued write (EnqueueWrite) comes before everything that the owner requests
 //    later.
@@ -109,7 +116,8 @@ class Engine {
   Status ApplyEntries(uint64_t from, uint64_t to, uint64_t* memtable_bytes);
   // Applies one logged entry of batches, and makes it visible. The caller passes the payload, so
   // that it need not be read from the log. The entry's sequences follow the visible one.
-  Status ApplyPayload(uint64_t index, Slice payload, uint64_t* memtable_bytes);
+  Status ApplyPayload(uint64_t index, Slice payload, uint64_t* memtable_bytes,
+                      const PayloadPart& part = {});
   Status TruncateAfter(uint64_t index);
   Status DropSegments(uint64_t index, std::vector<std::string>* paths);
   // Calls the Wal's Trim. Any thread.

@@ -11,9 +11,10 @@ import type { Request } from '../commands/base/command.ts'
 import type { Steps } from '../commands/base/keyspace.ts'
 import type { Supervision } from '../lua/scripts.ts'
 import type { Reply } from '../protocol/reply.ts'
+import { checkDraft } from '../store/drafts.ts'
 import { Conflict, type Isolation } from '../store/isolation.ts'
 import { onSnapshot } from '../store/reading.ts'
-import { type DecisionView, type Key, type Snapshot, StoreError } from '../store/store.ts'
+import { type Key, type Snapshot, StoreError } from '../store/store.ts'
 import { WriteLock } from '../store/write-lock.ts'
 import { Execution, needsLock, needsStreaming, type Runner, retrying } from './execution.ts'
 
@@ -120,14 +121,14 @@ class LongRun {
     try {
       const term = await store.decide({ keys: [], lock, decide: () => store.status().term })
       const commit = ({ workspace: draft }: Execution): Promise<void> => {
-        const decide = ({ workspace }: DecisionView): void => {
+        const decide = (): void => {
           // The lock does not hold back the writes of another leader.
           if (store.status().term !== term)
             throw new StoreError('NO_LEADER', 'The leader changed while the request ran. Send it again.')
           if (isolation?.hasConflict === true) throw new Conflict(flushed === undefined)
-          workspace.absorb(draft)
         }
-        return store.decide({ keys: [], lock, bytes: draft.bytes, decide }, { sync: this.#job.sync })
+        checkDraft(draft)
+        return store.decide({ keys: [], lock, draft, bytes: draft.bytes, decide }, { sync: this.#job.sync })
       }
       return await onSnapshot(store.reads, async (source) => {
         const execution = new Execution(this.#job, workspaceOn(source), 'locked')
@@ -177,6 +178,7 @@ class LongRun {
     else if (awaited !== undefined) await awaited
     else {
       execution.endSlice()
+      checkDraft(execution.workspace)
       if (execution.pieces.length > 0) await output?.send(execution.pieces.splice(0))
       await setImmediate()
     }

@@ -2,10 +2,12 @@
 import type { Source } from '../../lib/base/source.ts'
 import type { Spans } from '../../lib/base/spans.ts'
 import type { Database } from '../../lib/index.ts'
+import type { Workspace } from '../../lib/write/workspace.ts'
 import type { Write } from '../../lib/write/write-set.ts'
 import { isLongArgument } from '../protocol/long-arguments.ts'
 import { type Change, Changes } from './changes.ts'
-import { Databases, spaceNameOf, swappedBy, writesAt } from './databases.ts'
+import { Databases, type IdOf, spaceNameOf, swappedBy, writesAt } from './databases.ts'
+import { eachLogged } from './drafts.ts'
 import type { LibraryWrites } from './library-writes.ts'
 import type { DecidedBatch, QueuedDatabase } from './queue.ts'
 import { databaseIndexes, type Key, systemDatabase } from './store.ts'
@@ -76,22 +78,45 @@ export class DatabaseWrites implements QueuedDatabase {
     await written
   }
 
+  async storeDraft(draft: Workspace, check: () => void, sync: boolean): Promise<void> {
+    const prepared = this.#engine.prepareBatch()
+    const long: Write[] = []
+    const noteLong = (writes: readonly Write[]): readonly Write[] => {
+      for (const write of writes) if (write.type === 'put' && isLongArgument(write.value)) long.push(write)
+      return writes
+    }
+    const batch = await this.databases.encodeDraft(draft, () => this.#idOf(prepared.idOf), noteLong)
+    const { written } = await this.#engine.inTurn(() => {
+      check()
+      const stored = this.#own(() => prepared.write(batch, sync))
+      if (!draft.isRead) this.#free(long)
+      const emit = () => eachLogged(draft, (writes) => this.changes.emit(changesOf(writes, draft.nowMs)))
+      return { written: this.#reports ? this.#report(stored, emit) : stored }
+    })
+    await written
+  }
+
   #write({ writes, order, isRead }: DecidedBatch, sync: boolean): Promise<void> {
-    const { databases } = this
-    const write = () =>
-      this.#engine.writeBatch((batch, idOf) => {
-        // A delete must not create a space: that would be a put, which a full disk refuses.
-        databases.encode(batch, [writes], order, (slot, isPut) =>
-          isPut || databases.storedIdAt(slot) !== undefined ? idOf(slot === 0 ? '' : spaceNameOf(slot)) : undefined
-        )
-      }, sync)
-    const written = this.#library === undefined ? write() : this.#library.loan.own(write)
-    if (!isRead) for (const write of writes) if (write.type === 'put') this.#free(write.value)
+    const written = this.#own(() =>
+      this.#engine.writeBatch((batch, idOf) => this.databases.encode(batch, [writes], order, this.#idOf(idOf)), sync)
+    )
+    if (!isRead) this.#free(writes)
     return written
   }
 
-  #free(value: Uint8Array): void {
-    if (isLongArgument(value)) this.#engine.discard(new Uint8Array(value.buffer))
+  #own(write: () => Promise<void>): Promise<void> {
+    return this.#library === undefined ? write() : this.#library.loan.own(write)
+  }
+
+  /** A delete must not create a space: that would be a put, which a full disk refuses. */
+  #idOf(idOfName: (name: string) => number): IdOf {
+    return (slot, isPut) =>
+      isPut || this.databases.storedIdAt(slot) !== undefined ? idOfName(slot === 0 ? '' : spaceNameOf(slot)) : undefined
+  }
+
+  #free(writes: readonly Write[]): void {
+    for (const write of writes)
+      if (write.type === 'put' && isLongArgument(write.value)) this.#engine.discard(new Uint8Array(write.value.buffer))
   }
 
   async #swap(batch: DecidedBatch, order: readonly number[], sync: boolean): Promise<void> {
@@ -113,10 +138,10 @@ export class DatabaseWrites implements QueuedDatabase {
   }
 
   /** A synced write may resolve after a later one, so each report waits for the one before it. */
-  #report(written: Promise<unknown>, changes: readonly Change[]): Promise<void> {
+  #report(written: Promise<unknown>, changes: readonly Change[] | (() => Promise<void>)): Promise<void> {
     const reported = Promise.allSettled([written, this.#reported]).then(([outcome]) => {
       if (outcome.status === 'rejected') throw outcome.reason
-      this.changes.emit(changes)
+      return typeof changes === 'function' ? changes() : this.changes.emit(changes)
     })
     this.#reported = reported.catch(() => undefined)
     return reported

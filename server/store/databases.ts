@@ -6,10 +6,12 @@
 //   databases    {"formatVersion":1,"slots":[1,0,2,3,4,5,6,7,8,9,10,11,12,13,14,15]}
 //   swapped:<n>  true; the sequence of this entry tells change feeds when database n was last swapped
 import type { Spans } from '../../lib/base/spans.ts'
-import type { Batch } from '../../lib/bytes/batch.ts'
+import { Batch } from '../../lib/bytes/batch.ts'
 import type { SourceOptions } from '../../lib/database/stored-source.ts'
 import { type Database, type Space, VarveError } from '../../lib/index.ts'
+import type { Workspace } from '../../lib/write/workspace.ts'
 import type { Write } from '../../lib/write/write-set.ts'
+import { eachLogged } from './drafts.ts'
 import {
   countedKeysMax,
   type DatabaseSummary,
@@ -153,7 +155,7 @@ export class Databases {
     }
     const ids: (number | undefined)[] = []
     const note = (database: number, isPut: boolean): void => {
-      ids[database] ??= database === systemDatabase ? systemSpace : idOf(this.slotOf(database), isPut)
+      ids[database] ??= this.#idOf(database, isPut, idOf)
     }
     for (const writes of all) {
       if (isPlaced(writes)) note(0, true)
@@ -164,6 +166,38 @@ export class Databases {
       else for (const write of writes) addWrite(batch, ids[write.space], write)
     }
     for (const database of swappedBy(order ?? [])) batch.put(systemSpace, swapKeyOf(database), 'true')
+  }
+
+  /**
+   * Encodes a draft without a swap as one batch, in slices. `idOfIn` is called before the first write is added. `convert`
+   * may replace the writes of each slice.
+   */
+  async encodeDraft(
+    draft: Workspace,
+    idOfIn: (batch: Batch) => IdOf,
+    convert = (writes: readonly Write[]): readonly Write[] => writes
+  ): Promise<Batch> {
+    const hasPuts: boolean[] = []
+    let bytes = 4 << 10
+    await eachLogged(draft, (writes) => {
+      for (const write of writes) {
+        hasPuts[write.space] ||= write.type === 'put'
+        bytes += encodedBytesOf(write)
+      }
+    })
+    // A batch that grows would be copied at once.
+    const batch = new Batch(bytes)
+    batch.beginBatch()
+    const idOf = idOfIn(batch)
+    const ids = hasPuts.map((isPut, database) => this.#idOf(database, isPut, idOf))
+    await eachLogged(draft, (writes) => {
+      for (const write of convert(writes)) addWrite(batch, ids[write.space], write)
+    })
+    return batch
+  }
+
+  #idOf(database: number, isPut: boolean, idOf: IdOf): number | undefined {
+    return database === systemDatabase ? systemSpace : idOf(this.slotOf(database), isPut)
   }
 
   /** The databases that have keys. */
@@ -184,6 +218,13 @@ export function addWrite(batch: Batch, space: number | undefined, write: Write):
   else if (write.type === 'deleteRange') batch.deleteRange(space, write.range.gte ?? noBytes, write.range.lt ?? null)
   else if (write.expiredAt === undefined) batch.del(space, write.key)
   else batch.expire(space, write.key, write.expiredAt)
+}
+
+/** Slightly more than a write takes in a batch. */
+function encodedBytesOf(write: Write): number {
+  if (write.type === 'deleteRange') return 20 + (write.range.gte?.length ?? 0) + (write.range.lt?.length ?? 0)
+  if (write.type === 'del') return (write.expiredAt === undefined ? 8 : 16) + write.key.length
+  return (write.expiresAt === undefined ? 12 : 20) + write.key.length + write.value.length
 }
 
 async function summaryOf(space: KeySpace, estimate: number): Promise<Omit<DatabaseSummary, 'database'>> {

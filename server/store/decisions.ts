@@ -20,7 +20,9 @@ export type Outcome = { readonly result: unknown } | { readonly error: unknown }
 export function runDecision(workspace: Workspace, decision: Decision): Outcome | Fetch {
   const savepoint = workspace.savepoint()
   try {
-    return { result: decision.decide(new View(workspace, decision.database ?? 0)) }
+    const result = decision.decide(new View(workspace, decision.database ?? 0))
+    if (decision.draft !== undefined) workspace.absorb(decision.draft)
+    return { result }
   } catch (error) {
     workspace.rollback(savepoint)
     return error instanceof Fetch ? error : { error }

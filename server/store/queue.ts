@@ -15,7 +15,8 @@ import { fetchesMax } from '../../lib/write/decisions.ts'
 import { Workspace } from '../../lib/write/workspace.ts'
 import type { Write } from '../../lib/write/write-set.ts'
 import { writesAt } from './databases.ts'
-import { bytesOf, type Outcome, runDecision, writeDecision } from './decisions.ts'
+import { bytesOf, type Outcome, runDecision, View, writeDecision } from './decisions.ts'
+import { draftWritten, eachSlice, isLong } from './drafts.ts'
 import {
   type Decision,
   databaseIndexes,
@@ -38,6 +39,8 @@ export interface QueuedDatabase {
     run: (source: Source) => DecidedBatch,
     options: { readonly sync: boolean; readonly mayBlock: boolean }
   ): Promise<unknown>
+  /** Encodes a long draft in slices, calls `check` when all earlier batches are visible, and writes it unless that throws. */
+  storeDraft(draft: Workspace, check: () => void, sync: boolean): Promise<unknown>
   /** The error for puts of this total size; undefined if the disk has room for them. Removals are never refused. */
   refusalOf(bytes: number): Error | undefined
   /** Once a batch has this size, further decisions are postponed. */
@@ -145,6 +148,8 @@ export class DecisionQueue {
     if (this.#lock?.isReleased === false && decision.lock !== this.#lock)
       return this.#after(this.#lock, decision.bytes ?? 0, () => this.decide(decision, sync))
     this.#lock = decision.lock
+    if (decision.draft !== undefined && isLong(decision.draft))
+      return this.#track(this.#storeDraft(decision, decision.draft, sync))
     this.#separate(sync)
     return new Promise((resolve, reject) => {
       this.#waiting.push({ decision, resolve: resolve as (result: unknown) => void, reject })
@@ -207,8 +212,8 @@ export class DecisionQueue {
     this.#waiting = []
     this.#count = this.#bytes = 0
     this.#heldBytes += bytesIn(waiting)
-    if (placed.length > 0) this.#track(this.#writePlaced(placed))
-    if (waiting.length > 0) this.#track(this.#decideAll(waiting, sync))
+    if (placed.length > 0) void this.#track(this.#writePlaced(placed))
+    if (waiting.length > 0) void this.#track(this.#decideAll(waiting, sync))
   }
 
   async #writePlaced(all: readonly Placed[]): Promise<void> {
@@ -233,6 +238,23 @@ export class DecisionQueue {
     }
   }
 
+  /** REQUIRES: the decision holds the lock, and its earlier decisions have run. So the queue is empty. */
+  async #storeDraft<Result>(decision: Decision<Result>, draft: Workspace, sync: boolean): Promise<Result> {
+    const refusal = draft.grows ? this.#database.refusalOf(draft.bytes) : undefined
+    if (refusal !== undefined) throw refusal
+    let decided: { readonly result: Result } | undefined
+    const check = (): void => {
+      decided = { result: decision.decide(new View(draft, decision.database ?? 0)) }
+    }
+    try {
+      await this.#database.storeDraft(draft, check, sync)
+    } finally {
+      if (decided !== undefined) await eachSlice(draft, (start, end) => this.#show(draft.writes, start, end))
+    }
+    await draftWritten(draft)
+    return decided?.result as Result
+  }
+
   /** `fetches`: how often the first decision has needed the disk. */
   async #decideAll(waiting: Waiting[], sync: boolean, fetches = 0): Promise<void> {
     // Usually the decisions run within the call of `decide`, which ends the block.
@@ -246,7 +268,7 @@ export class DecisionQueue {
       this.#heldBytes -= bytesIn(waiting)
       blocks = !ran.isSpent && (ran.batch.order !== undefined || this.#postponed.length > 0)
       this.#isBlocked = blocks || ran.isSpent
-      if (ran.isSpent) this.#track(this.#resumeNextTurn(sync))
+      if (ran.isSpent) void this.#track(this.#resumeNextTurn(sync))
       // A full batch runs at once. It must not be written before this one is.
       if (isLate) queueMicrotask(() => this.#added(0, 0))
       return ran.batch
@@ -340,9 +362,11 @@ export class DecisionQueue {
     })
   }
 
-  #track(work: Promise<unknown>): void {
+  #track<Result>(work: Promise<Result>): Promise<Result> {
+    const end = () => this.#running.delete(work)
     this.#running.add(work)
-    void work.finally(() => this.#running.delete(work))
+    work.then(end, end)
+    return work
   }
 }
 

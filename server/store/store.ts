@@ -72,6 +72,8 @@ export interface DecisionView {
 export interface Decision<Result = unknown> extends InDatabase {
   /** Takes this lock, or passes it if it is held. @internal */
   readonly lock?: WriteLock | undefined
+  /** Writes that were made under `lock`. They are stored if `decide` returns, which must not write itself. @internal */
+  readonly draft?: Workspace
   /** The size of the arguments that it holds until it has run. @internal */
   readonly bytes?: number
   /** About how many writes it makes; 1 if it is missing. @internal */

@@ -3,7 +3,7 @@
 import { type Batch, type EntryBody, type Member, operationsOf } from '../../../lib/replica/member.ts'
 import { SpaceIds } from '../../../lib/replica/space-ids.ts'
 import { type Change, Changes } from '../../store/changes.ts'
-import { Databases, slotsKey, spaceNameOf, systemSpace, type Writes } from '../../store/databases.ts'
+import { Databases, type IdOf, slotsKey, spaceNameOf, systemSpace, type Writes } from '../../store/databases.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import type { LogIndex, Entry as RaftEntry } from '../raft/types.ts'
 import { isOfSystem } from './entries.ts'
@@ -32,12 +32,17 @@ export class MemberDatabases extends Databases {
 
   /** Adds writes, and the swap that `order` describes, to the batch of a new entry. */
   encodeEntry(batch: Batch, writes: readonly Writes[], order?: readonly number[]): void {
-    this.encode(batch, writes, order, (slot, isPut) => {
+    this.encode(batch, writes, order, this.idOfIn(batch))
+  }
+
+  /** Adds the names of new spaces to the batch. REQUIRES: this member leads and is ready. */
+  idOfIn(batch: Batch): IdOf {
+    return (slot, isPut) => {
       const { storedId } = this.spaceAt(slot)
       if (storedId !== undefined) return storedId
       const name = spaceNameOf(slot)
       return isPut || this.#ids.isProposed(name) ? this.#ids.create(name, batch) : undefined
-    })
+    }
   }
 
   roleChanged(): void {
@@ -57,6 +62,10 @@ export class MemberDatabases extends Databases {
       this.invalidate()
     }
     this.#wakeFeeds()
+  }
+
+  /** Tells the listeners of `changes` about entries that are visible. */
+  report(entries: readonly RaftEntry[]): void {
     if (!this.changes.hasListeners) return
     try {
       this.changes.emit(this.#changesOf(entries))

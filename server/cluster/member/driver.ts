@@ -28,7 +28,7 @@ import {
   type StorageApply,
   type Term
 } from '../raft/types.ts'
-import { payloadOf } from './entries.ts'
+import { isLong, payloadOf } from './entries.ts'
 import type { MemberLog, StoredMembership } from './log.ts'
 import { storedAfter } from './membership/roster.ts'
 
@@ -39,6 +39,8 @@ export interface DriverEvents {
   readonly sendSnapshot: (message: InstallSnapshot) => Promise<void>
   /** These entries are about to become visible. */
   readonly onApplying?: (entries: readonly Entry[]) => void
+  /** These entries are visible, and one of them is long. `onApplied` follows when the promise has resolved. */
+  readonly onLongApplied?: (entries: readonly Entry[]) => Promise<void>
   /** These entries are visible in the database. */
   readonly onApplied: (entries: readonly Entry[]) => void
   /** The tables of a snapshot have replaced the database, which now holds every entry up to `index`. */
@@ -233,8 +235,10 @@ export class Driver {
     this.#send(messages)
     if (append !== undefined) this.#append(append)
     if (apply !== undefined) {
-      this.#events.onApplying?.(apply.entries)
-      this.#after(this.#log.apply(apply.entries, this.#applyMembership), () => this.#applied(apply))
+      const { entries } = apply
+      this.#events.onApplying?.(entries)
+      const afterwards = entries.some(isLong) ? async () => this.#events.onLongApplied?.(entries) : undefined
+      this.#after(this.#log.apply(entries, this.#applyMembership, afterwards), () => this.#applied(apply))
     }
     if (reads.length > 0) this.#events.onReads(reads)
   }

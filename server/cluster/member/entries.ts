@@ -5,8 +5,9 @@
 //
 // The optional `payload` is the proposer's own data, for example addresses, encoded as base64url.
 
+import { setImmediate } from 'node:timers/promises'
 import { isPartKey } from '../../../lib/collections/parts.ts'
-import { type EntryBody, emptyBody, type LogEntry } from '../../../lib/replica/member.ts'
+import { type EntryBody, emptyBody, type LogEntry, partOperationsMax, partsOf } from '../../../lib/replica/member.ts'
 import type { Entry, MembershipChange, Payload } from '../raft/types.ts'
 
 /** Creates the payload of a normal entry: batches, or an empty entry that carries only its time. */
@@ -52,6 +53,25 @@ export function decodeChange(bytes: Uint8Array): MembershipChange {
   const { payload, ...change } = JSON.parse(Buffer.from(bytes).toString('utf8')) as ChangeLine
   if (payload === undefined) return change
   return { ...change, payload: changePayloadOf(Buffer.from(payload, 'base64url')) }
+}
+
+/** Whether an entry has too many operations to be examined in one turn of the event loop. */
+export const isLong = (entry: Entry): boolean =>
+  entry.kind === 'normal' && bodyOfPayload(entry.payload).operations > partOperationsMax
+
+/** Visits the entries in order. A long one is visited as several entries with its index, each in a turn of its own. */
+export async function eachPart(entries: readonly Entry[], visit: (entry: Entry) => void): Promise<void> {
+  for (const entry of entries) {
+    if (entry.kind !== 'normal' || !isLong(entry)) {
+      visit(entry)
+      continue
+    }
+    const body = bodyOfPayload(entry.payload)
+    for (const part of partsOf(body.payload)) {
+      await setImmediate()
+      visit({ ...entry, payload: payloadOf({ ...body, ...part, frame: undefined }) })
+    }
+  }
 }
 
 /** Tells whether an entry writes to the system space and contains this key. */

@@ -218,9 +218,10 @@ export class MemberLog implements LogStorage {
     await this.#installing
   }
 
-  /** Applies the entries of a Ready, in the order of the calls. */
-  apply(entries: readonly Entry[], applyMembership: ApplyMembership): Promise<void> {
-    const applied = this.#applying.then(() => this.#applyAroundMarker(entries, applyMembership))
+  /** Applies the entries of a Ready, in the order of the calls. The call and later entries wait for `afterwards`. */
+  apply(entries: readonly Entry[], applyMembership: ApplyMembership, afterwards?: () => Promise<void>): Promise<void> {
+    const visible = this.#applying.then(() => this.#applyAroundMarker(entries, applyMembership))
+    const applied = afterwards === undefined ? visible : visible.then(afterwards)
     this.#applying = applied.catch(() => undefined)
     return applied
   }

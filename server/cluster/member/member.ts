@@ -40,7 +40,7 @@ import {
 import { MemberDatabases } from './databases.ts'
 import { DiskSpace } from './disk-space.ts'
 import { Driver } from './driver.ts'
-import { isOfSystem } from './entries.ts'
+import { eachPart, isLong, isOfSystem } from './entries.ts'
 import { Handover } from './handover.ts'
 import { Inbox } from './inbox.ts'
 import { LeaderExpiries } from './leader-expiries.ts'
@@ -173,6 +173,7 @@ export class ClusterMember implements Store {
         return sendSnapshot(message)
       },
       onApplying: (entries) => this.databases.applying(entries),
+      onLongApplied: (entries) => this.#reportInParts(entries),
       onApplied: (entries) => this.#onApplied(entries),
       onInstalled: (index) => {
         this.databases.replaced()
@@ -501,11 +502,21 @@ export class ClusterMember implements Store {
     const last = entries.at(-1)
     if (last === undefined) return
     this.databases.applied(entries)
-    this.#watchedLog.report(entries, this.watches)
+    if (!entries.some(isLong)) this.#report(entries)
     if (!this.#leadership.isReady && last.term === this.#driver.status.term) this.#leadership.ready()
     this.#writes.entriesApplied(entries)
     this.#appliedUpTo(last.index, entries.some(isOfSystem))
     this.participation?.applied(entries)
+  }
+
+  #report(entries: readonly RaftEntry[]): void {
+    this.databases.report(entries)
+    this.#watchedLog.report(entries, this.watches)
+  }
+
+  async #reportInParts(entries: readonly RaftEntry[]): Promise<void> {
+    if (this.changes.hasListeners || this.watches.needsPuts || entries.some(isOfSystem))
+      await eachPart(entries, (entry) => this.#driver.isStopped || this.#report([entry]))
   }
 
   /** The database holds every entry up to `index`, applied one by one or installed with a snapshot. */

@@ -6,7 +6,7 @@ import { slotsKey, swappedDatabaseOf, systemSpace } from '../../store/databases.
 import type { WatchedLog, Watches } from '../../store/watches.ts'
 import type { Entry, LogIndex } from '../raft/types.ts'
 import type { MemberDatabases } from './databases.ts'
-import { isOfSystem } from './entries.ts'
+import { eachPart, isLong, isOfSystem } from './entries.ts'
 import type { MemberLog } from './log.ts'
 
 /** A replay examines this much in one turn of the event loop. */
@@ -36,7 +36,8 @@ export class MemberWatchedLog implements WatchedLog {
     for (let next = since + 1; next <= Math.min(last, this.last); ) {
       const entries = this.#log.entries(next, Math.min(last, this.last) + 1, sliceBytes) ?? []
       if (entries.length === 0) return to.reset()
-      this.report(entries, to)
+      if (entries.some(isLong)) await eachPart(entries, (entry) => this.report([entry], to))
+      else this.report(entries, to)
       next += entries.length
       if (next <= last) await new Promise(setImmediate)
     }

@@ -11,9 +11,10 @@
 //    that this member still led when it decided. If it saw an entry as expired, an empty record commits that first.
 import { Fetch, type Source } from '../../../lib/base/source.ts'
 import type { Spans } from '../../../lib/base/spans.ts'
-import { type Batch, batchesOf, emptyBody, type Member } from '../../../lib/replica/member.ts'
+import { type Batch, batchesOf, bodyOfBatch, emptyBody, type Member } from '../../../lib/replica/member.ts'
+import type { Workspace } from '../../../lib/write/workspace.ts'
 import type { Write } from '../../../lib/write/write-set.ts'
-import { addWrite, systemSpace, type Writes } from '../../store/databases.ts'
+import { addWrite, type IdOf, systemSpace, type Writes } from '../../store/databases.ts'
 import { bytesOf } from '../../store/decisions.ts'
 import { type DecidedBatch, DecisionQueue, type QueuedDatabase } from '../../store/queue.ts'
 import { type Decision, StoreError, type WriteObserver } from '../../store/store.ts'
@@ -76,6 +77,7 @@ export class LeaderWrites {
     const deciding: QueuedDatabase = {
       putPlaced: (runs) => this.#propose(runs),
       decide: (run, { mayBlock }) => this.#decide(run, mayBlock),
+      storeDraft: (draft, check) => this.#storeDraft(draft, check),
       refusalOf: (bytes) => disks.refusal ?? disks.refusalOf(bytes),
       roomBytes: () => this.#backlog.roomBytes
     }
@@ -171,10 +173,24 @@ export class LeaderWrites {
     await this.#proposals.wait(index)
   }
 
+  /** The lock is held until the entry is applied, so no decision needs its writes before that. */
+  async #storeDraft(draft: Workspace, check: () => void): Promise<void> {
+    const { term } = this.#driver.status
+    const { leadMs } = this.#time
+    const idOfIn = (batch: Batch): IdOf => {
+      this.#checkLeads(term)
+      return this.#databases.idOfIn(batch)
+    }
+    const batch = await this.#databases.encodeDraft(draft, idOfIn, (writes) => shiftExpiries(writes, leadMs))
+    this.#checkLeads(term)
+    check()
+    await this.#proposals.wait(this.#append(batch, this.#time.isSet ? this.#time.dueMs() : undefined))
+  }
+
   /** Returns the index of the new entry. Throws if nothing was proposed. */
-  #append(encode: (batch: Batch) => void, timeMs?: number): LogIndex {
+  #append(content: Batch | ((batch: Batch) => void), timeMs = this.#time.nowMs()): LogIndex {
     if (!this.#leadership.isReady) throw this.#notReady()
-    const body = batchesOf(encode, timeMs ?? this.#time.nowMs())
+    const body = typeof content === 'function' ? batchesOf(content, timeMs) : bodyOfBatch(content, timeMs)
     if (this.#driver.isStopped) throw this.#notReady()
     this.#disks.checkFits(body.payload.length)
     const result = this.#driver.propose(body.operations > 0 ? body : { ...emptyBody, timeMs: body.timeMs })

@@ -5,7 +5,7 @@ import { type Arguments, argument, argumentsAt } from '../../protocol/descriptio
 import type { Reply } from '../../protocol/reply.ts'
 import { errorReply, integerReply, ok } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
-import type { Keyspace } from '../base/keyspace.ts'
+import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { eachKey } from '../base/keyspace.ts'
 
 const everySecond = { first: 1, last: -1, step: 2 } as const
@@ -37,11 +37,14 @@ export const msetnx: Command = {
     if (args.length % 2 !== 0) return unpaired('msetnx')
     let exists = false
     yield* eachKey(db, argumentsAt(everySecond, args), (key) => (exists ||= db.get(key, false) !== undefined))
-    return exists ? integerReply(0) : putAll(db, args, integerReply(1))
+    return exists ? integerReply(0) : yield* putAll(db, args, integerReply(1))
   }
 }
 
-function putAll(db: Keyspace, args: Arguments, reply: Reply): Reply {
-  for (let i = 0; i < args.length; i += 2) db.put(argument(args, i), argument(args, i + 1))
+function* putAll(db: Keyspace, args: Arguments, reply: Reply): Steps<Reply> {
+  for (let i = 0; i < args.length; i += 2) {
+    db.put(argument(args, i), argument(args, i + 1))
+    if (db.isSliceOver) yield
+  }
   return reply
 }

@@ -76,11 +76,14 @@ export const apply: Command = {
     const parsed = parse(args)
     return !('kind' in parsed) && parsed.sync
   },
-  run: (db, args) => {
+  *run(db, args) {
     const parsed = parse(args)
     if ('kind' in parsed) return parsed
     if (!parsed.checks.every((check) => holds(check, db))) return missing
-    for (const operation of parsed.operations) perform(operation, db)
+    for (const operation of parsed.operations) {
+      perform(operation, db)
+      if (db.isSliceOver) yield
+    }
     return ok
   }
 }

@@ -93,8 +93,9 @@ export class Tracker implements Tracked {
   /** Changes do not name their writer, so the connection counts its own writes when they are decided. */
   executed({ workspace, firstWrite }: Executed): void {
     if (!this.options.isNoLoop) return
-    for (const write of workspace.writes.slice(firstWrite)) {
-      if (write.type === 'deleteRange' || write.space === systemDatabase) continue
+    for (let at = firstWrite; at < workspace.writes.length; at++) {
+      const write = workspace.writes[at]
+      if (write === undefined || write.type === 'deleteRange' || write.space === systemDatabase) continue
       // If puts were merged, the change of another client could be taken for one of these.
       workspace.logEachWrite()
       const key = textOf(write.key)

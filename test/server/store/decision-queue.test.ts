@@ -33,6 +33,7 @@ class FakeDatabase implements QueuedDatabase {
     return { warm: () => end(), fail: end }
   }
 
+  storeDraft = (): Promise<void> => Promise.reject(new Error('No test has a long draft.'))
   refusalOf = (): undefined => undefined
   roomBytes = (): number => 2 ** 26
 

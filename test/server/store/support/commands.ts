@@ -31,6 +31,18 @@ export const table: ReadonlyMap<string, Command> = new Map([
     db.del(Buffer.from('other'))
     return add(db, args, -1, putFlags.merged | putFlags.shrinking)
   }),
+  /** BULK key count [value]: puts as many parts and the key, or deletes them. */
+  command('BULK', 'write', function* (db, [key, count, value]) {
+    db.put(key as Buffer, Buffer.from('begun'))
+    for (let i = 0; i < Number(count); i++) {
+      const part = partOf(`${key}:${i}`)
+      if (value === undefined) db.workspace.del(systemDatabase, part)
+      else db.workspace.put(systemDatabase, part, value, undefined, putFlags.merged)
+      if (i % 500 === 0) yield
+    }
+    db.put(key as Buffer, count as Buffer)
+    return ok
+  }),
   command('TWICE', 'write', function* (db, args) {
     db.put(argument(args, 0), argument(args, 1))
     yield* db.flush()
