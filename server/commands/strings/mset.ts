@@ -43,8 +43,8 @@ export const msetnx: Command = {
 
 function* putAll(db: Keyspace, args: Arguments, reply: Reply): Steps<Reply> {
   for (let i = 0; i < args.length; i += 2) {
-    db.put(argument(args, i), argument(args, i + 1))
     if (db.isSliceOver) yield
+    db.put(argument(args, i), argument(args, i + 1))
   }
   return reply
 }

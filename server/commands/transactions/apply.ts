@@ -81,8 +81,8 @@ export const apply: Command = {
     if ('kind' in parsed) return parsed
     if (!parsed.checks.every((check) => holds(check, db))) return missing
     for (const operation of parsed.operations) {
-      perform(operation, db)
       if (db.isSliceOver) yield
+      perform(operation, db)
     }
     return ok
   }

@@ -1,10 +1,10 @@
 // Tests long runs that end with many writes: they are stored in slices, and atomically.
 import { describe, expect, test, vi } from 'vitest'
-import native from '#native'
 import { Batch } from '../../../lib/bytes/batch.ts'
 import { partOperationsMax } from '../../../lib/bytes/batch-parts.ts'
 import { open } from '../../../lib/index.ts'
 import type { Write } from '../../../lib/write/write-set.ts'
+import { Writer } from '../../../lib/write/writer.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { type Store, systemDatabase } from '../../../server/store/store.ts'
 import { seedOf } from '../../support/campaign.ts'
@@ -122,20 +122,18 @@ test('a member applies a long entry in parts, and a flush meanwhile waits for th
   const { cluster, connect } = await inCluster()
   const node = cluster.members.node(2)
   const ask = await connect()
-  const apply = native.applyRecords
-  let flushed: Promise<void> | undefined
-  using applies = vi.spyOn(native, 'applyRecords').mockImplementation((...args) => {
-    if (args[4] === partOperationsMax) {
-      const flushes = cluster.members.nodes.map(({ member }) => member?.flush())
-      flushed = Promise.all([flushed, ...flushes]).then(() => undefined)
-    }
-    return apply(...args)
+  const { occupy } = Writer.prototype
+  let flushed: Promise<unknown> | undefined
+  using applies = vi.spyOn(Writer.prototype, 'occupy').mockImplementation(function (this: Writer, work) {
+    const applied = occupy.call(this, work)
+    flushed = Promise.all([flushed, ...cluster.members.nodes.map(({ member }) => member?.flush())])
+    return applied
   })
   await ask('SELECT 3')
   expect(await ask(`BULK k ${count} v`)).toBe('+OK')
   await cluster.pass(1)
   await flushed
-  expect(applies.mock.calls.filter((args) => args[4] !== undefined)).toHaveLength(3 * 5)
+  expect(applies).toHaveBeenCalledTimes(3)
   const tables = node.member?.pin()
   const entries = tables?.version.levels.flat().map((one) => one.entries)
   tables?.unpin()

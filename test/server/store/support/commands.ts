@@ -36,9 +36,9 @@ export const table: ReadonlyMap<string, Command> = new Map([
     db.put(key as Buffer, Buffer.from('begun'))
     for (let i = 0; i < Number(count); i++) {
       const part = partOf(`${key}:${i}`)
-      if (value === undefined) db.workspace.del(systemDatabase, part)
-      else db.workspace.put(systemDatabase, part, value, undefined, putFlags.merged)
-      if (i % 500 === 0) yield
+      if (value === undefined) db.collections.delPart(part)
+      else db.collections.putPart(part, value, putFlags.merged)
+      if (db.isSliceOver) yield
     }
     db.put(key as Buffer, count as Buffer)
     return ok
