@@ -139,6 +139,20 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     }, sync)
   }
 
+  /** `writeBatch` for a batch that is filled over several turns of the event loop. @internal */
+  prepareBatch(): { idOf(name: string): number; write(batch: Batch, sync: boolean): Promise<void> } {
+    const { spaces } = this.parts
+    const used = new Set<typeof spaces.default>()
+    return {
+      idOf: (name) => {
+        const space = name === '' ? spaces.default : spaces.of(name)
+        used.add(space)
+        return space.id
+      },
+      write: (batch, sync) => spaces.write((_, into) => used.forEach(into), sync, batch)
+    }
+  }
+
   /** Whether the manifest durably states format 3, which the first head of a collection needs. @internal */
   get allowsCollections(): boolean {
     return this.parts.allowsCollections
