@@ -15,6 +15,7 @@
 // 4. `database` reads the applied state, at the time of the last applied entry. Its writes are refused with
 //    VARVE_READ_ONLY.
 
+import native from '#native'
 import { assert } from '../base/assert.ts'
 import { invalid, VarveError } from '../base/errors.ts'
 import { Batch } from '../bytes/batch.ts'
@@ -36,6 +37,7 @@ import { ExpiryBound } from './expiry-bound.ts'
 import { type IncomingSnapshot, installSnapshot, replaceTables } from './incoming.ts'
 
 export type { Batch } from '../bytes/batch.ts'
+export { partOperationsMax, partsOf } from '../bytes/batch-parts.ts'
 export { operationsOf } from '../bytes/batch-reader.ts'
 export { type EntryBody, type EntryKind, emptyBody, type LogEntry } from '../log/entry.ts'
 export type { EntryLog, HardState } from '../log/entry-log.ts'
@@ -383,10 +385,17 @@ export const encodeVersion = (version: Version): Buffer => encodeState(version, 
 /** @throws VarveError VARVE_CORRUPTION or VARVE_UNSUPPORTED if the bytes are not a version */
 export const decodeVersion = (bytes: Buffer): Version => readManifest('a snapshot', bytes).version
 
+/** Whether the entry puts the head of a collection. It may be appended only after `prepareCollections`. */
+export const holdsHeads = ({ kind, payload }: EntryBody): boolean => kind === 'batches' && native.holdsHeads(payload)
+
 /** The body of a log entry with the batches that `each` writes. The entry is atomic if there is one batch. */
 export function batchesOf(each: (batch: Batch) => void, timeMs: number): EntryBody {
   const batch = new Batch()
   each(batch)
+  return bodyOfBatch(batch, timeMs)
+}
+
+export function bodyOfBatch(batch: Batch, timeMs: number): EntryBody {
   batch.finish()
   return bodyOf(batch.frame, batch.payloadBytes, batch.operations, timeMs)
 }

@@ -12,8 +12,8 @@ namespace eval suite {
   # Why the running test was cut short: its outcome and the name of a command.
   variable cut {}
   variable outcome {}
-  # The version of RESP that each connection has chosen.
-  variable versions {}
+  # For each connection, the version of RESP that it has chosen, and whether it reads replies line by line.
+  variable modes {}
 }
 
 proc suite::emit {kind args} {
@@ -69,7 +69,7 @@ proc suite::restart {} {
 }
 
 # Gives the clients of the enclosing blocks new sockets, which are in no transaction and subscribed to nothing.
-proc suite::renewClients {} {
+proc suite::renewClients {modes} {
   foreach server $::servers {
     set client [dict get $server client]
     regexp {\d+$} $client id
@@ -82,12 +82,15 @@ proc suite::renewClients {} {
     $client deferred 0
     $client readraw 0
     $client select 9
-    if {[dict exists $suite::versions $id]} { $client hello [dict get $suite::versions $id] }
+    set suite::modes [dict remove $suite::modes $id]
+    foreach method {hello readraw} {
+      if {[dict exists $modes $id $method]} { $client $method [dict get $modes $id $method] }
+    }
   }
 }
 
 # Removes what a test that has ended early would have removed at its end: connections, scripts, parameters and keys.
-proc suite::recover {before lastId} {
+proc suite::recover {before modes lastId code} {
   set kept [lmap server $::servers {dict get $server client}]
   foreach id [array names ::redis::fd] {
     if {$id > $lastId && "::redis::redisHandle$id" ni $kept} { ::redis::redisHandle$id close }
@@ -96,7 +99,8 @@ proc suite::recover {before lastId} {
   for {set tries 0} {[set now [state]] eq {} && $tries < 20} {incr tries} { after 100 }
   if {$now eq {}} restart
   restoreConfig $before
-  renewClients
+  renewClients $modes
+  if {[regexp {\sr (flushdb|flushall)\s*$} $code - flush]} { r $flush }
   if {$before eq {} || $now eq {}} return
   foreach key [dict get $before keys] { set existed($key) 1 }
   foreach key [dict get $now keys] { if {![info exists existed($key)]} { r del $key } }
@@ -109,7 +113,7 @@ proc test {name code {pattern undefined} {tags {}}} {
   incr suite::depth
   set before [suite::state]
   set lastId $::redis::id
-  set versions $suite::versions
+  set modes $suite::modes
   set suite::cut {}
   uplevel 1 [list suite::test $name $code $pattern $tags]
   lassign $suite::outcome status text
@@ -122,10 +126,7 @@ proc test {name code {pattern undefined} {tags {}}} {
       err { suite::emit failed $name [suite::messageOf $text] }
     }
   }
-  if {$status eq "err" || $suite::cut ne {}} {
-    set suite::versions $versions
-    suite::recover $before $lastId
-  }
+  if {$status eq "err" || $suite::cut ne {}} { suite::recover $before $modes $lastId $code }
   set suite::cut {}
   incr suite::depth -1
   return
@@ -187,14 +188,25 @@ proc suite::debug {client subcommand args} {
     digest-value { return [lmap key $args {contentOf $client $key}] }
     digest { return [lmap key [lsort [$client keys *]] {list $key [contentOf $client $key]}] }
     reload - loadaof {
+      if {$args ne {}} { cutShort skipped "DEBUG RELOAD $args" }
       set before [state]
       restart
       restoreConfig $before
-      renewClients
+      renewClients $suite::modes
       return OK
     }
   }
   cutShort skipped "DEBUG [string toupper $subcommand]"
+}
+
+# The command of a request, and those that it asks about or that its script calls.
+proc suite::commandsIn {name words} {
+  set names [list $name]
+  if {$name eq "COMMAND"} { lappend names [lindex $words 1] }
+  if {$name in {EVAL FUNCTION}} {
+    foreach {- called} [regexp -all -inline {redis\.p?call\(\s*['"](\w+)} $words] { lappend names $called }
+  }
+  string toupper $names
 }
 
 # A test ends at its first command that the server lacks, instead of waiting for the effect. Between tests, an error
@@ -203,7 +215,10 @@ rename ::redis::__dispatch__ ::redis::dispatch
 proc ::redis::__dispatch__ {id method args} {
   set name [string toupper $method]
   set code [catch {
-    if {$name in $suite::lacking} { suite::cutShort lacking $name }
+    foreach used [suite::commandsIn $name $args] {
+      if {$used in $suite::lacking} { suite::cutShort lacking $used }
+      if {$used eq "DEBUG" && $name ne "DEBUG" && $suite::server eq "varve"} { suite::cutShort skipped DEBUG }
+    }
     # These would make the server connect to an address that the test has made up.
     if {$name in {REPLICAOF SLAVEOF}} { suite::cutShort skipped $name }
     if {$name eq "DEBUG" && $suite::server eq "varve"} {
@@ -212,7 +227,9 @@ proc ::redis::__dispatch__ {id method args} {
       ::redis::dispatch $id $method {*}$args
     }
   } reply]
-  if {$code == 0 && $name eq "HELLO" && [llength $args] > 0} { dict set suite::versions $id [lindex $args 0] }
+  if {$code == 0 && $name in {HELLO READRAW} && [llength $args] > 0} {
+    dict set suite::modes $id [string tolower $name] [lindex $args 0]
+  }
   # With this parameter, the tests find out whether the server takes values of gigabytes.
   if {$code != 1 || $suite::depth > 0 || "proto-max-bulk-len" in $args} { return -code $code $reply }
   if {$suite::cut eq {}} { suite::emit failed "(between tests) $method [lrange $args 0 1]" $reply }
