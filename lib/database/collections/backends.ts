@@ -1,0 +1,51 @@
+// The backends of the library: one for a space, and one for a space within a transaction.
+import { invalid } from '../../base/errors.ts'
+import { Snapshot } from '../../read/snapshot.ts'
+import type { Backend, CollectionReadOptions } from '../../typed/backend.ts'
+import type { Attempt } from '../../write/attempt.ts'
+import { checkNotDropped, type KnownSpace } from '../../write/spaces.ts'
+import type { Parts } from '../parts.ts'
+import { TransactionCalls } from './transaction-calls.ts'
+
+export function spaceBackend(parts: Parts, space: KnownSpace): Backend {
+  const snapshotOf = (options: CollectionReadOptions | undefined): Snapshot | undefined => {
+    parts.checkOpen()
+    checkNotDropped(space)
+    const snapshot = options?.snapshot
+    if (snapshot === undefined || snapshot instanceof Snapshot) return snapshot
+    throw invalid('snapshot must be a result of db.snapshot().')
+  }
+  return {
+    scope: space,
+    readOptions: ['snapshot'],
+    writeOptions: ['sync'],
+    read: (request, options) => parts.collections.read(space, request, snapshotOf(options)) as Promise<never>,
+    write: (request, options) => {
+      parts.checkWritable()
+      checkNotDropped(space)
+      return parts.collections.write(space, request, options?.sync === true) as Promise<never>
+    },
+    iterate: (request, options) => parts.collections.iterate(space, request, snapshotOf(options)),
+    spend: (count) => parts.turn.spend(count),
+    invalid
+  }
+}
+
+export function transactionBackend(parts: Parts, space: KnownSpace, attempt: Attempt): Backend {
+  const calls = (): TransactionCalls => {
+    attempt.check()
+    parts.checkOpen()
+    checkNotDropped(space)
+    return TransactionCalls.of(parts, attempt)
+  }
+  return {
+    scope: attempt.pendingOf(space),
+    readOptions: [],
+    writeOptions: [],
+    read: (request) => calls().run(space, request, false) as Promise<never>,
+    write: (request) => calls().run(space, request, true) as Promise<never>,
+    iterate: (request) => calls().iterate(space, request),
+    spend: (count) => parts.turn.spend(count),
+    invalid
+  }
+}

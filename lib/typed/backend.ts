@@ -1,0 +1,152 @@
+// Backend: what the classes of collections need of the library or of a client. A request names one atomic operation, and
+// has only bytes, numbers and flags, so it can also be sent to another thread.
+import type { CollectionType } from '../collections/head.ts'
+
+/** The type of what a key holds. 'string' is a value that `put` has stored, in any encoding. */
+export type KeyType = CollectionType | 'string'
+
+/** @internal */
+export type Item = Buffer | number
+
+/** The arguments of a request. Unless they are an array, there are many, and each is encoded when it is read. @internal */
+export interface Items {
+  readonly length: number
+  at(index: number): Item | undefined
+}
+
+/** Elements in a row. An element of a hash is a field and a value, and one of a sorted set a member and a score. @internal */
+export type Elements = readonly Item[]
+
+/**
+ * The operations that read, with their items and answers. A `range` is minimum, maximum, offset and limit (-1 for none).
+ * Ranks are inclusive and count from the end if they are negative. A missing bound of members is an infinite number.
+ * @internal
+ */
+export interface Reads {
+  type: KeyType | undefined
+  size: number
+  /** Fields or members → their values or scores. */
+  get: readonly (Item | undefined)[]
+  /** Fields or members → whether each exists. */
+  has: readonly boolean[]
+  /** A member, or a value of a list → its rank or index. */
+  find: number | undefined
+  /** A `range`; none for a hash or set. */
+  range: Elements
+  /** A `range` of scores or members. */
+  count: number
+  /** A count. */
+  random: Elements
+  union: Elements
+  intersection: Elements
+  difference: Elements
+}
+
+/** The operations that write. @internal */
+export interface Writes {
+  clear: undefined
+  /** Elements → how many are new; for a list, its size. */
+  add: number
+  /** Fields or members → how many existed. */
+  delete: number
+  /** A field or member, and a number → the sum. */
+  increment: number
+  /** A count. */
+  pop: Elements
+  /** An index and a value → whether the index exists. */
+  replace: boolean
+  /** A pivot and a value → whether the pivot exists. */
+  insert: boolean
+  /** A value, and a limit or 0 → how many were removed. */
+  remove: number
+  /** The first and the last index to keep. */
+  trim: undefined
+  /** A `range` → how many were removed. */
+  deleteRange: number
+  /** From the first key to the second → the value. */
+  move: Buffer | undefined
+}
+
+/** @internal */
+export type Answers = Reads & Writes
+
+/** @internal */
+export interface Flags {
+  /** The operation works at the end, or from the end on. `insert` inserts after the pivot. */
+  readonly isLast?: boolean
+  /** `move` adds at the end of its target. */
+  readonly isToLast?: boolean
+  readonly only?: 'new' | 'existing' | undefined
+  readonly direction?: 'up' | 'down' | undefined
+  readonly by?: 'rank' | 'score' | 'member'
+  readonly excludesMin?: boolean
+  readonly excludesMax?: boolean
+  readonly repeats?: boolean
+}
+
+/** @internal */
+export interface Request<Name extends keyof Answers = keyof Answers> {
+  readonly name: Name
+  readonly type: CollectionType
+  /** The key of the collection, then those of other operands. */
+  readonly keys: readonly [Buffer, ...Buffer[]]
+  readonly items: Items
+  readonly flags: Flags
+}
+
+/** Options of every call of a collection. */
+export interface CollectionCallOptions {
+  /** Only in a client: the time limit in milliseconds. */
+  readonly timeoutMs?: number
+  /** Only in a client: rejects the call when it is aborted. A request that was already sent may still be executed. */
+  readonly signal?: AbortSignal
+}
+
+/** Options of the calls that read a collection. */
+export interface CollectionReadOptions extends CollectionCallOptions {
+  /** A result of `db.snapshot()` to read from. Not in a transaction or a client. */
+  readonly snapshot?: { readonly sequence: number; readonly timeMs: number }
+}
+
+/** Options of the calls that change a collection. */
+export interface CollectionWriteOptions extends CollectionCallOptions {
+  /** true: resolves only when the write is on disk. A transaction takes this option itself. */
+  readonly sync?: boolean
+}
+
+/** The pages of an iteration. @internal */
+export interface Cursor {
+  /** A page may be empty. Undefined at the end. */
+  next(): Promise<Elements | undefined>
+  close(): void
+}
+
+/** @internal */
+export interface Backend {
+  /** Collections can be combined if they have the same scope. */
+  readonly scope: unknown
+  /** The names of the options that it supports. */
+  readonly readOptions: readonly string[]
+  readonly writeOptions: readonly string[]
+  read<Name extends keyof Reads>(request: Request<Name>, options?: CollectionReadOptions): Promise<Reads[Name]>
+  write<Name extends keyof Writes>(request: Request<Name>, options?: CollectionWriteOptions): Promise<Writes[Name]>
+  iterate(request: Request<'range'>, options?: CollectionReadOptions): Cursor
+  /** Counts decoded elements. Returns a promise if the event loop has to continue first. */
+  spend(count: number): Promise<void> | undefined
+  /** The error for an invalid argument. */
+  invalid(message: string): Error
+}
+
+/** Neither side keeps a reference to the bytes of the other. @internal */
+export interface Coder<Type> {
+  encode(value: unknown): Buffer
+  decode(bytes: Buffer): Type
+}
+
+/** Where a collection is. @internal */
+export interface Place {
+  readonly backend: Backend
+  readonly key: Buffer
+  /** The key as it appears in messages. */
+  shownKey(): string
+}

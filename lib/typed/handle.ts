@@ -1,0 +1,195 @@
+// Handle: what the classes of collections share: checking options, encoding arguments, and decoding answers in slices.
+// It holds no state of the collection, so making one reads nothing.
+import type { CollectionType } from '../collections/head.ts'
+import type {
+  Coder,
+  CollectionReadOptions,
+  CollectionWriteOptions,
+  Elements,
+  Flags,
+  Item,
+  Items,
+  Place,
+  Reads,
+  Request,
+  Writes
+} from './backend.ts'
+
+/** Iterates over a collection in pages. A loop closes it, also at `break`; otherwise call `return`. */
+export interface CollectionIterator<Element> extends AsyncIterableIterator<Element> {
+  return(): Promise<IteratorResult<Element>>
+}
+
+/** Options of `randomMany`. */
+export interface RandomOptions extends CollectionReadOptions {
+  /** true: an element may be chosen several times, and the result has exactly `count` elements unless there are none. */
+  readonly repeats?: boolean
+}
+
+/** More elements than this are encoded and decoded in slices. */
+const sliceElements = 500
+const noFlags: Flags = {}
+const none: readonly never[] = []
+
+/** @internal */
+export type Decode<Element> = (elements: Elements, at: number) => Element
+
+/** @internal */
+export class Handle {
+  readonly place: Place
+  readonly #type: CollectionType
+  readonly #keys: Request['keys']
+  /** The number of items in an element. */
+  readonly #width: number
+
+  constructor(place: Place, type: CollectionType) {
+    this.place = place
+    this.#type = type
+    this.#keys = [place.key]
+    this.#width = type === 'hash' || type === 'sortedSet' ? 2 : 1
+  }
+
+  /** `others`: the names of the call's own options. */
+  read<Name extends keyof Reads>(
+    name: Name,
+    items: Items,
+    options: CollectionReadOptions | undefined,
+    flags = noFlags,
+    others: readonly string[] = none,
+    keys = this.#keys
+  ): Promise<Reads[Name]> {
+    const { backend } = this.place
+    if (options !== undefined) this.checkOptions(options, backend.readOptions, others)
+    return backend.read({ name, type: this.#type, keys, items, flags }, options)
+  }
+
+  write<Name extends keyof Writes>(
+    name: Name,
+    items: Items,
+    options: CollectionWriteOptions | undefined,
+    flags = noFlags,
+    others: readonly string[] = none,
+    keys = this.#keys
+  ): Promise<Writes[Name]> {
+    const { backend } = this.place
+    if (options !== undefined) this.checkOptions(options, backend.writeOptions, others)
+    return backend.write({ name, type: this.#type, keys, items, flags }, options)
+  }
+
+  iterate<Element>(
+    decode: Decode<Element>,
+    items: Items,
+    options: CollectionReadOptions | undefined,
+    flags = noFlags,
+    others: readonly string[] = none
+  ): CollectionIterator<Element> {
+    const { backend } = this.place
+    if (options !== undefined) this.checkOptions(options, backend.readOptions, others)
+    const cursor = backend.iterate({ name: 'range', type: this.#type, keys: this.#keys, items, flags }, options)
+    const width = this.#width
+    const generator = (async function* () {
+      try {
+        for (let page = await cursor.next(); page !== undefined; page = await cursor.next())
+          for (let at = 0; at < page.length; at += width) yield decode(page, at)
+      } finally {
+        cursor.close()
+      }
+    })()
+    return {
+      next: () => generator.next(),
+      // A generator that has not begun does not run its `finally`.
+      return: () => generator.return().finally(() => cursor.close()),
+      [Symbol.asyncIterator]() {
+        return this
+      }
+    }
+  }
+
+  async random<Element>(decode: Decode<Element>, count: number, options?: RandomOptions): Promise<Element[]> {
+    const flags = { repeats: options?.repeats === true }
+    return this.decodeAll(decode, await this.read('random', [this.count(count)], options, flags, ['repeats']))
+  }
+
+  async decodeAll<Element>(decode: Decode<Element>, elements: Elements, width = this.#width): Promise<Element[]> {
+    const all: Element[] = []
+    for (let at = 0; at < elements.length; at += width) {
+      const pause = all.push(decode(elements, at)) % sliceElements === 0 && this.place.backend.spend(sliceElements)
+      if (pause) await pause
+    }
+    return all
+  }
+
+  /** `encode` returns the item with this number of an element. */
+  itemsOf(given: Iterable<unknown>, encode: (element: unknown, part: number) => Item, width = 1): Items {
+    if (typeof given !== 'object' || typeof given?.[Symbol.iterator] !== 'function' || given instanceof Uint8Array)
+      throw this.invalid('takes an array or another iterable of elements')
+    const all = Array.isArray(given) ? given.slice() : Array.from(given)
+    const at = (index: number): Item => encode(all[Math.floor(index / width)], index % width)
+    const length = all.length * width
+    return all.length > sliceElements ? { length, at } : Array.from({ length }, (_, index) => at(index))
+  }
+
+  /** The items of `[first, second]` pairs. */
+  pairsOf(given: Iterable<unknown>, first: Coder<unknown>, second: (value: unknown) => Item): Items {
+    const encode = (pair: unknown, part: number): Item => {
+      if (!Array.isArray(pair) || pair.length !== 2) throw this.invalid('takes pairs, as a Map has them')
+      return part === 0 ? first.encode(pair[0]) : second(pair[1])
+    }
+    return this.itemsOf(given, encode, 2)
+  }
+
+  /** The keys of this and other collections. */
+  keysWith(others: readonly (Handle | undefined)[]): Request['keys'] {
+    const keyOf = (other: Handle | undefined): Buffer => {
+      if (other?.place.backend.scope === this.place.backend.scope) return (other as Handle).place.key
+      throw this.invalid('takes another one of its type from the same space, transaction or client')
+    }
+    return [this.place.key, ...others.map(keyOf)]
+  }
+
+  index(value: unknown, what = 'an index'): number {
+    if (Number.isSafeInteger(value)) return value as number
+    throw this.invalid(`takes a whole number as ${what}, not ${String(value)}`)
+  }
+
+  count(value: unknown, what = 'a count'): number {
+    if (Number.isSafeInteger(value) && (value as number) >= 0) return value as number
+    throw this.invalid(`takes a whole number of at least 0 as ${what}, not ${String(value)}`)
+  }
+
+  /** The `range` of `Array.prototype.slice`. */
+  ranks(start: unknown = 0, end: unknown = Number.POSITIVE_INFINITY): [number, number, number, number] {
+    const [first, after] = [this.index(start), end === Number.POSITIVE_INFINITY ? undefined : this.index(end)]
+    return after === 0 ? [1, 0, 0, -1] : [first, (after ?? 0) - 1, 0, -1]
+  }
+
+  oneOf<Word extends string>(what: string, value: Word | undefined, words: readonly Word[]): Word | undefined {
+    if (value === undefined || words.includes(value)) return value
+    throw this.invalid(`takes '${words.join("' or '")}' as ${what}, not ${String(value)}`)
+  }
+
+  checkOptions(options: unknown, common: readonly string[], others: readonly string[] = none): void {
+    const isObject = Object.prototype.toString.call(options) === '[object Object]'
+    const unknown = isObject && Object.keys(options as object).find((o) => !common.includes(o) && !others.includes(o))
+    if (unknown === undefined) return
+    const names = [...others, ...common].join(', ')
+    const known = names === '' ? 'no options' : `the options ${names}`
+    const given = isObject ? `'${unknown}'` : String(options)
+    throw this.invalid(`takes ${known} here, not ${given}. Calls that end in Many take an array of elements`)
+  }
+
+  invalid(text: string): Error {
+    const name = this.#type === 'sortedSet' ? 'sorted set' : this.#type
+    return this.place.backend.invalid(`This call of the ${name} ${this.place.shownKey()} ${text}.`)
+  }
+}
+
+/** Decodes the item at this offset of each element. @internal */
+export const itemBy =
+  <Type>(coder: Coder<Type>, offset = 0): Decode<Type> =>
+  (elements, at) =>
+    coder.decode(elements[at + offset] as Buffer)
+
+/** @internal */
+export const firstOf = <Element>(decode: Decode<Element>, elements: Elements): Element | undefined =>
+  elements.length === 0 ? undefined : decode(elements, 0)
