@@ -18,6 +18,7 @@ import { SharedPins } from '../threads/shared-pins.ts'
 import { Alarm } from '../tree/alarm.ts'
 import { emptyVersion } from '../tree/version.ts'
 import { Transactions } from '../write/transactions.ts'
+import { AttachedCalls } from './collections/attached-calls.ts'
 import { closeParts } from './closing.ts'
 import { unlocked } from './live-recovery.ts'
 import { Parts } from './parts.ts'
@@ -34,6 +35,7 @@ export class AttachedParts extends Parts {
   override readonly conditional: RemoteConditional
   override readonly transactions: Transactions
   override readonly pins: SharedPins
+  override readonly collections: AttachedCalls = new AttachedCalls(this)
   readonly #port: native.Port
   readonly #link: Link
   readonly #source: RemoteSource

@@ -31,6 +31,7 @@ async function closeOnce(parts: Parts): Promise<void> {
   // An earlier failure was already reported by an event and by every later write.
   const wasHealthy = writer.failure === undefined
   idleMaintenance.end()
+  parts.collectionSweeper.end()
   await health.close()
   parts.applier?.end()
   scheduler.end()

@@ -149,6 +149,11 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     return this.parts.prepareCollections()
   }
 
+  /** While `isBuilding` returns true, parts without a head stay. A later call replaces the function. @internal */
+  pauseSweepsWhile(isBuilding: () => boolean): void {
+    this.parts.collectionSweeper.isPaused = isBuilding
+  }
+
   /** The system space, in which varve keeps its own entries. @internal */
   get system(): Space<string, unknown> {
     this.parts.checkOpen()
@@ -254,7 +259,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     this.parts.checkWritable()
     if (typeof work !== 'function') throw invalid(`transaction takes a function, not ${nameOf(work)}.`)
     checkRetries(options.retries)
-    return this.parts.transactions.run(async (attempt) => work(new Transaction<Key, Value>(attempt, this)), options)
+    return this.parts.transactions.run(async (attempt) => work(new Transaction<Key, Value>(this.parts, attempt, this)), options)
   }
 
   /**

@@ -103,6 +103,7 @@ export async function openParts(
   if (parts.recovered.manifest !== undefined) {
     await shrinkAtOpen(parts)
     parts.health.check()
+    parts.collectionSweeper.start()
   }
   if (parts.settings.logExpiries && parts.recovered.manifest !== undefined && role === 'standalone') {
     void new ExpiryLogger(parts.history, new IndexStore(parts)).run()

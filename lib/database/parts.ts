@@ -36,6 +36,8 @@ import { Decisions } from '../write/decisions.ts'
 import { Spaces, type SpacesContext } from '../write/spaces.ts'
 import { Transactions, type TransactionsContext } from '../write/transactions.ts'
 import { Writer, type WriterContext } from '../write/writer.ts'
+import { CollectionCalls } from './collections/calls.ts'
+import { CollectionSweeper } from './collections/sweeper.ts'
 import { budgetOf } from './memory-budget.ts'
 import type { Recovered } from './recovery.ts'
 import { shrinkWhileIdle } from './shrinking.ts'
@@ -66,13 +68,15 @@ export class Parts {
   readonly conditional: Conditional
   readonly transactions: Transactions
   readonly spaces: Spaces
+  readonly collections: CollectionCalls = new CollectionCalls(this)
+  readonly collectionSweeper: CollectionSweeper = new CollectionSweeper(this)
   readonly turn = new Turn()
   readonly slabs = new Slabs()
   readonly pins: Pins
   readonly events = new EventEmitter()
   /** Running checkpoints, backups and changes of the format. Closing the database aborts or awaits them. */
   readonly copies = new Set<Promise<unknown>>()
-  /** Running sweeps of indexes. Closing the database waits for them. */
+  /** Running sweeps of indexes and collections. Closing the database waits for them. */
   readonly sweeps = new Set<Promise<void>>()
   readonly closing = new AbortController()
   readonly history: History = new History(this)
@@ -355,6 +359,7 @@ export class Parts {
     const raising = this.installer.requireFormat3()
     this.copies.add(raising)
     await raising.finally(() => this.copies.delete(raising))
+    this.collectionSweeper.start()
   }
 
   /** Throws if the tables and the log belong to another thread. */

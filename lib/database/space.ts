@@ -40,6 +40,8 @@ import { expiresAtOf, never } from '../write/expiry.ts'
 import type { AnyOperation, CheckedOperations } from '../write/operations.ts'
 import { defaultSpaceId } from '../write/space-records.ts'
 import { checkNotDropped, foreignSpaceError, type KnownSpace } from '../write/spaces.ts'
+import { spaceBackend } from './collections/backends.ts'
+import { Collections } from './collections/collections.ts'
 import type { Parts } from './parts.ts'
 import { PointReads, toEntry } from './point-reads.ts'
 import { RangeReads } from './range-reads.ts'
@@ -60,7 +62,7 @@ import type {
  * One key space, returned by `db.space(name)`. The database itself is its default space. `Indexes` has the type of the
  * keys for each name of an index.
  */
-export class Space<Key = string, Value = string, Indexes = AnyIndexes> {
+export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends Collections<Key, Value> {
   declare readonly [carried]: readonly [Key, Value]
   readonly #parts: Parts
   readonly #space: KnownSpace
@@ -70,6 +72,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> {
 
   /** @internal */
   constructor(parts: Parts, space: KnownSpace, encodings: Encodings) {
+    super(encodings, () => spaceBackend(parts, space))
     this.#parts = parts
     this.#space = space
     this.#encodings = encodings

@@ -31,6 +31,8 @@ export interface SourceOptions {
   readonly mode?: 'blocking' | 'short' | undefined
   /** Pages leave out the entries that expire up to this time, although `get` returns them. */
   readonly dueMs?: number | undefined
+  /** It may be read while the database closes, which waits for its user or closes its snapshot. */
+  readonly outlastsClose?: boolean
 }
 
 interface Fetched {
@@ -56,9 +58,9 @@ export class StoredSource implements Source {
 
   constructor(parts: Parts, options: SourceOptions) {
     const { snapshot, mode, dueMs } = options
-    parts.checkOpen()
     this.#parts = parts
     this.#options = options
+    this.#checkOpen()
     this.#unapplied = parts.writer.settle()
     // A member applies long entries on a thread, also during synchronous reads.
     this.#sequence = snapshot?.sequence ?? (parts.applier === undefined ? -1 : native.visibleSequence(parts.engine))
@@ -130,6 +132,11 @@ export class StoredSource implements Source {
     this.#options.snapshot?.close()
   }
 
+  #checkOpen(): void {
+    if (this.#options.outlastsClose === true) this.#options.snapshot?.check()
+    else this.#parts.checkOpen()
+  }
+
   get #reader(): EntryReader {
     const engine = this.#options.snapshot?.engine
     return engine === undefined ? this.#parts.entries : new EntryReader(engine)
@@ -183,7 +190,7 @@ export class StoredSource implements Source {
   async #fetchPage(id: number, range: PageRange, limits: PageLimits): Promise<void> {
     const reader = this.#pageReader(id, range, limits)
     try {
-      await reader.readOnThread(() => this.#parts.checkOpen())
+      await reader.readOnThread(() => this.#checkOpen())
       const page = this.#fill(reader, range, limits) ?? lastPage
       this.#fetched ??= new Map()
       this.#fetched.set(pageNameOf(id, range, limits), { page, isTaken: false })

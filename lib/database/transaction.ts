@@ -26,6 +26,9 @@ import { type ExpiryOptions, expiresAtOf } from '../write/expiry.ts'
 import type { InSpace } from '../write/operations.ts'
 import { type Pending, type PendingWrites, textOf, textOfKey } from '../write/pending.ts'
 import { TransactionIterator } from '../write/transaction-iterator.ts'
+import { transactionBackend } from './collections/backends.ts'
+import { Collections } from './collections/collections.ts'
+import type { Parts } from './parts.ts'
 import type { Space } from './space.ts'
 import type { CountIn, QueryIn } from './space-options.ts'
 
@@ -36,17 +39,21 @@ type UsedSpace = Accessible & { readonly scope: Scope }
  * A running transaction, which `db.transaction` passes to its function. Reads see the snapshot of the transaction and
  * its own writes. The writes are stored when the function has returned. After that, all calls fail with VARVE_CLOSED.
  */
-export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> {
+export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> extends Collections<Key, Value> {
+  readonly #parts: Parts
   readonly #attempt: Attempt
   readonly #space: UsedSpace
   readonly #access: Access
   readonly #pending: PendingWrites
 
   /** @internal */
-  constructor(attempt: Attempt, space: UsedSpace) {
+  constructor(parts: Parts, attempt: Attempt, space: UsedSpace) {
+    const access = attempt.accessOf(space)
+    super(access, () => transactionBackend(parts, access.space, attempt))
+    this.#parts = parts
     this.#space = space
     this.#attempt = attempt
-    this.#access = attempt.accessOf(space)
+    this.#access = access
     this.#pending = attempt.pendingOf(this.#access.space)
   }
 
@@ -207,7 +214,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> {
   space<OtherKey, OtherValue>(space: InSpace<OtherKey, OtherValue>): Transaction<OtherKey, OtherValue>
   space(space: unknown): unknown {
     this.#attempt.check()
-    return new Transaction(this.#attempt, space as UsedSpace)
+    return new Transaction(this.#parts, this.#attempt, space as UsedSpace)
   }
 
   #encodings(options: CallEncodings<KeyEncoding, ValueEncoding> | undefined): Encodings {

@@ -8,6 +8,7 @@ import type { IdleMaintenance } from '../compaction/idle-maintenance.ts'
 import type { Pins } from '../read/pins.ts'
 import { Alarm } from '../tree/alarm.ts'
 import type { Sweeper } from '../tree/sweeper.ts'
+import { operandsInSlices } from './collection-messages.ts'
 import { HostedCalls, type HostedCallsContext } from './hosted-calls.ts'
 import { HostedSource } from './hosted-source.ts'
 import {
@@ -83,9 +84,10 @@ export class Host {
     for (const [call, sync, end, isShrinking] of calls) {
       const request = { call, sync, isShrinking, names, payload: bytes.subarray(start, end) }
       try {
-        const isLong = end - start > shortBatchBytesMax && (call.type === 'write' || call.type === 'commit')
-        const copied = isLong ? await this.#calls.copy(request) : undefined
-        results.push(this.#calls.run(request, copied).then(resultOf, sentError))
+        const long = end - start > shortBatchBytesMax ? call.type : undefined
+        const copied = long === 'write' || long === 'commit' ? await this.#calls.copy(request) : undefined
+        const operands = long === 'collection' ? await operandsInSlices(request.payload, this.#context.turn) : undefined
+        results.push(this.#calls.run(request, copied, operands).then(resultOf, sentError))
       } catch (error) {
         results.push(sentError(error))
       }

@@ -7,11 +7,13 @@ import { Batch } from '../bytes/batch.ts'
 import { type LoggedOperation, operationsOf } from '../bytes/batch-reader.ts'
 import type { Time } from '../log/time.ts'
 import type { Turn } from '../read/turn.ts'
+import type { Request as CollectionRequest } from '../typed/backend.ts'
 import type { Conditional } from '../write/conditional.ts'
 import type { Decisions } from '../write/decisions.ts'
 import { never } from '../write/expiry.ts'
 import type { KnownSpace, Spaces } from '../write/spaces.ts'
 import type { Writer } from '../write/writer.ts'
+import { type Operands, operandsAtOnce, sentAnswer } from './collection-messages.ts'
 import { type Call, type Requests, receivedCheck } from './messages.ts'
 
 export interface HostedCallsContext {
@@ -22,6 +24,7 @@ export interface HostedCallsContext {
   readonly time: Time
   readonly turn: Turn
   readonly allowsCollections: boolean
+  readonly collections: { write(space: KnownSpace, request: CollectionRequest, sync: boolean): Promise<unknown> }
   checkWritable(): void
   prepareCollections(): Promise<void>
 }
@@ -52,12 +55,17 @@ export class HostedCalls {
   }
 
   /** May throw instead of rejecting. */
-  run(request: Request, copied: Copied | undefined): Promise<unknown> {
+  run(request: Request, copied: Copied | undefined, operands?: Operands): Promise<unknown> {
     const { writer, spaces, conditional } = this.#context
     const { call, sync } = request
     this.#context.checkWritable()
     if (call.type === 'write') return this.#write(request, copied)
     if (call.type === 'commit') return this.#commit(request, call, copied)
+    if (call.type === 'collection') {
+      const { space, ...bytes } = operands ?? operandsAtOnce(request.payload)
+      const written = this.#context.collections.write(this.#spaceOf(space, request), { ...call.request, ...bytes }, sync)
+      return written.then(sentAnswer)
+    }
     if (call.type === 'drop') return spaces.drop(call.name, sync)
     // A write that began before the thread attached does not tell it of new spaces, so it has to end first.
     if (call.type === 'attach') return Promise.resolve(writer.settle()).then(() => this.#context.allowsCollections)

@@ -7,6 +7,7 @@ import { readIdentity } from '../disk/identity.ts'
 import type { Lineage } from '../tree/lineage.ts'
 import type { Check } from '../write/checks.ts'
 import { bytesOf, textOf, textOfKey } from '../write/pending.ts'
+import type { SentRequest } from './collection-messages.ts'
 
 /** What a key must have. 'value': the value of the second operation of the request. */
 export type SentExpected = 'absent' | 'present' | 'value' | { readonly sequence: number }
@@ -21,6 +22,7 @@ export type Call =
   | { readonly type: 'attach' }
   | { readonly type: 'prepareCollections' }
   | { readonly type: 'write' }
+  | { readonly type: 'collection'; readonly request: SentRequest }
   | { readonly type: 'commit'; readonly checks: readonly SentCheck[]; readonly timeMs: number }
   | { readonly type: 'drop'; readonly name: string }
   | { readonly type: 'writeIf'; readonly expected: SentExpected }
@@ -42,7 +44,7 @@ export interface SentError {
   readonly offset?: number | undefined
 }
 
-export type Result = boolean | number | null
+export type Result = boolean | number | string | null
 
 export interface Replies {
   readonly id: number

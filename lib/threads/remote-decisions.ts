@@ -75,7 +75,7 @@ export class RemoteConditional extends Conditional {
       write(batch)
       if (isValue) batch.put(space.id, key, expected.value)
     }
-    return this.#context.spaces.request({ type: 'writeIf', expected: isValue ? 'value' : expected }, each, sync)
+    return this.#request(space, { type: 'writeIf', expected: isValue ? 'value' : expected }, each, sync)
   }
 
   override increment(place: SpaceKey, by: number, sync: boolean): Promise<number> {
@@ -92,7 +92,13 @@ export class RemoteConditional extends Conditional {
       into(space)
       batch.del(space.id, key)
     }
-    return this.#context.spaces.request(call, each, sync)
+    return this.#request(space, call, each, sync)
+  }
+
+  #request<Answer>(space: KnownSpace, call: Call, each: (batch: Batch, into: Into) => void, sync: boolean): Promise<Answer> {
+    const { spaces } = this.#context
+    const request = (): Promise<Answer> => spaces.request(call, each, sync)
+    return spaces.parked.lastOf([space])?.then(request) ?? request()
   }
 
   /** Calls `decide` again if another thread has changed an entry. Decisions of this thread run one after the other. */
@@ -104,6 +110,7 @@ export class RemoteConditional extends Conditional {
   ): Promise<Result> {
     const { spaces, writer, time } = this.#context
     const decided = this.#deciding.then(async () => {
+      await spaces.parked.lastOf()
       for (;;) {
         await writer.settle()
         this.#context.checkOpen()

@@ -74,7 +74,7 @@ export class RemoteSpaces extends Spaces {
   }
 
   override write(each: Each, sync: boolean, prepared?: Batch): Promise<void> {
-    return this.request(write, each, sync, prepared)
+    return this.parked.isActive ? super.write(each, sync, prepared) : this.request(write, each, sync, prepared)
   }
 
   /** `write` for any call. `each` also calls `into` for the spaces that the call only reads. */

@@ -4,6 +4,7 @@
 // 1. A write is parked if it puts something and touches a guarded space, or if it touches a space of a parked write.
 //    So the writes of each space keep their order.
 // 2. The write of a decision is never parked: the decision waits before it reads (decisions.ts).
+// 3. Long calls of collections wait and run here, too (`hold`). A write is also parked if it touches one of their keys.
 
 import { noop } from '../base/empty.ts'
 import { Batch } from '../bytes/batch.ts'
@@ -17,6 +18,8 @@ export interface Parked {
   last: Promise<void>
   /** The keys that they write; undefined if one of them deletes a range. */
   keys: Set<string> | undefined
+  /** False if there is only held work, which lets the writes of other keys pass. */
+  hasWrites: boolean
 }
 
 export interface Parkable {
@@ -31,6 +34,8 @@ export class ParkedWrites {
   readonly #turn: Turn
   readonly #guards = new Map<Promise<void>, Parkable>()
   #last: Promise<void> | undefined
+  /** The held work, with its spaces. */
+  #held: { readonly last: Promise<void>; readonly spaces: Set<Parkable>; isJoinable: boolean } | undefined
   #isPassing = false
 
   constructor(turn: Turn) {
@@ -63,7 +68,34 @@ export class ParkedWrites {
   /** Resolves when the parked writes of the spaces have been submitted; undefined if there are none. Default: all spaces. */
   lastOf(spaces?: readonly Parkable[]): Promise<void> | undefined {
     if (this.#last === undefined) return undefined
-    return (spaces?.some(({ parked }) => parked !== undefined) ?? true) ? this.#last : undefined
+    if (spaces?.some(({ parked }) => parked !== undefined) === false) return undefined
+    if (this.#held !== undefined) this.#held.isJoinable = false
+    return this.#last
+  }
+
+  /** Resolves when the held work has ended; undefined if there is none. */
+  get held(): Promise<void> | undefined {
+    return this.#held && this.lastOf()
+  }
+
+  /** Runs `work` after the parked writes, and resolves when it has ended. Its writes have to `pass`. */
+  hold(work: () => Promise<void>): Promise<void> {
+    const spaces = new Set<Parkable>()
+    const last = this.#add(spaces, Promise.resolve(this.#last).then(work))
+    this.#held = { last, spaces, isJoinable: true }
+    return last
+  }
+
+  /** Whether this result of `hold` is the last work, and nothing waits for it. */
+  isJoinable(last: Promise<void>): boolean {
+    return last === this.#last && this.#held?.isJoinable === true
+  }
+
+  /** Lets reads and writes of the keys wait for the work of the last `hold`. REQUIRES: it is joinable. */
+  claim(space: Parkable, keys: readonly string[]): void {
+    this.#held?.spaces.add(space)
+    const parked = this.#parkedOf(space)
+    for (const key of keys) parked.keys?.add(key)
   }
 
   /** Runs `work`, whose writes are not parked. */
@@ -88,7 +120,7 @@ export class ParkedWrites {
     const spaces = fill(batch)
     const guard = (): Promise<void> | undefined => (batch.puts > 0 ? this.guardOf(spaces) : undefined)
     const pass = (): Promise<void> => this.pass(() => submit(batch, spaces))
-    if ((guard() ?? this.lastOf(spaces)) === undefined) return pass()
+    if (guard() === undefined && !isBehind(batch, spaces)) return pass()
     const submitted = Promise.resolve(this.#last).then(async () => {
       await this.#turn.spend(batch.operations * operationWeight)
       for (let waiting = guard(); waiting !== undefined; waiting = guard()) await waiting
@@ -98,23 +130,44 @@ export class ParkedWrites {
     return submitted.then(({ written }) => written)
   }
 
-  #note(batch: Batch, spaces: readonly Parkable[], submitted: Promise<unknown>): void {
+  #add(spaces: Iterable<Parkable>, submitted: Promise<unknown>): Promise<void> {
     const end = (): void => {
       if (this.#last === last) this.#last = undefined
+      if (this.#held?.last === last) this.#held = undefined
       for (const space of spaces) if (space.parked?.last === last) space.parked = undefined
     }
     const last: Promise<void> = submitted.then(end, end)
     this.#last = last
-    for (const space of spaces) {
-      space.parked ??= { last, keys: new Set() }
-      space.parked.last = last
-    }
+    return last
+  }
+
+  #parkedOf(space: Parkable): Parked {
+    const last = this.#last as Promise<void>
+    space.parked ??= { last, keys: new Set(), hasWrites: false }
+    space.parked.last = last
+    return space.parked
+  }
+
+  #note(batch: Batch, spaces: readonly Parkable[], submitted: Promise<unknown>): void {
+    void this.#add(spaces, submitted)
+    for (const space of spaces) this.#parkedOf(space).hasWrites = true
     for (const operation of operationsOf(batch.openPayload())) {
       const parked = spaces.find(({ id }) => id === operation.space)?.parked as Parked
       if (operation.type === 'deleteRange') parked.keys = undefined
       else parked.keys?.add(textOf(operation.key))
     }
   }
+}
+
+function isBehind(batch: Batch, spaces: readonly Parkable[]): boolean {
+  if (spaces.every(({ parked }) => parked === undefined)) return false
+  if (spaces.some(({ parked }) => parked?.hasWrites)) return true
+  for (const operation of operationsOf(batch.openPayload())) {
+    const space = spaces.find(({ id }) => id === operation.space)
+    if (space?.parked === undefined) continue
+    if (operation.type === 'deleteRange' || parkedAt(space, operation.key) !== undefined) return true
+  }
+  return false
 }
 
 /** For a read of a key: resolves when the parked writes to it have been submitted; undefined if there are none. */

@@ -4,13 +4,25 @@
 // Keys are stored as latin1 text of their bytes, which compares like the bytes. Deleting a range discards earlier
 // writes in it; later ones are kept in `writes`. So writing the deleted ranges first gives the same result.
 
+import { putFlags } from '../base/source.ts'
 import type { Batch } from '../bytes/batch.ts'
 import { freshBytes } from '../bytes/codec.ts'
 import { KeyMap } from './key-map.ts'
+import type { Write } from './write-set.ts'
 
 export type Pending =
-  | { readonly type: 'put'; readonly value: string | Uint8Array; readonly expiresAtMs: number }
+  | { readonly type: 'put'; readonly value: string | Uint8Array; readonly expiresAtMs: number; readonly flags?: number }
   | { readonly type: 'del' }
+
+export const isPendingHead = (write: Pending): boolean =>
+  write.type === 'put' && ((write.flags ?? 0) & putFlags.typed) !== 0
+
+/** A key as the calls of collections see it. A later put or delete replaces it, even if these calls have not ended. */
+export interface Draft {
+  write: Pending | undefined
+  /** Resolves when the calls have ended. */
+  busy: Promise<unknown> | undefined
+}
 
 /**
  * A write as it is kept: only the value of a put that does not expire. So a million of them need no objects, which the
@@ -30,6 +42,7 @@ export class PendingWrites {
   readonly #writes = new KeyMap<Kept>()
   readonly #ranges: DeletedRange[] = []
   #sorted: string[] | undefined
+  #drafts: Map<string, Draft> | undefined
 
   get size(): number {
     return this.#writes.size
@@ -40,12 +53,46 @@ export class PendingWrites {
   }
 
   set(key: string, write: Pending): void {
+    this.#drafts?.delete(key)
     if (this.#sorted !== undefined && !this.#writes.has(key)) this.#sorted.splice(this.#position(key), 0, key)
-    this.#writes.set(key, write.type === 'put' && write.expiresAtMs === 0 ? write.value : write)
+    this.#writes.set(key, write.type === 'put' && write.expiresAtMs === 0 && !write.flags ? write.value : write)
+  }
+
+  /** Takes over a write of a workspace. */
+  append(write: Write): void {
+    if (write.type === 'deleteRange') {
+      const { gte, lt } = write.range
+      this.deleteRange({ start: gte === undefined ? '' : textOf(gte), end: lt && textOf(lt) })
+    } else if (write.type === 'del') this.set(textOf(write.key), deleted)
+    else {
+      const flags = (write.flags ?? 0) & ~putFlags.merged
+      this.set(textOf(write.key), { type: 'put', value: write.value, expiresAtMs: write.expiresAt ?? 0, flags })
+    }
+  }
+
+  draftOf(key: string): Draft {
+    this.#drafts ??= new Map()
+    const draft = this.#drafts.get(key) ?? { write: this.get(key), busy: undefined }
+    this.#drafts.set(key, draft)
+    return draft
+  }
+
+  setDraft(key: string, draft: Draft, write: Pending): void {
+    draft.write = write
+    if (this.#drafts?.get(key) !== draft) return
+    this.set(key, write)
+    this.#drafts.set(key, draft)
+  }
+
+  /** The draft of a key on which calls of collections are running. */
+  busyDraft(key: string): Draft | undefined {
+    const draft = this.#drafts?.get(key)
+    return draft?.busy && draft
   }
 
   deleteRange(range: DeletedRange): void {
     for (const key of this.#writes.keys()) if (isIn(key, range)) this.#writes.delete(key)
+    for (const key of this.#drafts?.keys() ?? []) if (isIn(key, range)) this.#drafts?.delete(key)
     this.#ranges.push(range)
     this.#sorted = undefined
   }
@@ -61,6 +108,7 @@ export class PendingWrites {
   *puts(nowMs: number): Generator<[string, string | Uint8Array]> {
     for (const [key, kept] of this.#writes.entries()) {
       const write = pendingOf(kept)
+      if (isPendingHead(write)) continue
       if (write.type === 'put' && (write.expiresAtMs === 0 || write.expiresAtMs > nowMs)) yield [key, write.value]
     }
   }
@@ -101,7 +149,7 @@ export class PendingWrites {
     for (const [text, kept] of this.#writes.entries()) {
       const key = isAscii(text) ? text : bytesOf(text)
       const write = pendingOf(kept)
-      if (write.type === 'put') batch.put(space, key, write.value, write.expiresAtMs)
+      if (write.type === 'put') batch.put(space, key, write.value, write.expiresAtMs, write.flags)
       else batch.del(space, key)
       yield
     }

@@ -197,6 +197,11 @@ export class Spaces {
     return this.#peek(name)?.id === id || this.#dropping.get(name)?.id === id
   }
 
+  /** The id of the named space, without creating one; 'unknown' if its name is unreadable or its drop may still fail. */
+  idOf(name: string): number | undefined | 'unknown' {
+    return name !== '' && (!this.isLoaded || this.#dropping.has(name)) ? 'unknown' : this.#peek(name)?.id
+  }
+
   #peek(name: string): KnownSpace | undefined {
     return name === '' ? this.default : this.#known.get(name)
   }

@@ -12,7 +12,7 @@ import type { EntryIterator, IteratorOptions } from '../read/iterator.ts'
 import type { Turn } from '../read/turn.ts'
 import type { Access } from './access.ts'
 import type { RangeCheck } from './checks.ts'
-import { bytesOf, type PendingWrites, textOf } from './pending.ts'
+import { bytesOf, isPendingHead, type PendingWrites, textOf } from './pending.ts'
 import type { ReadSet } from './read-set.ts'
 
 const pageEntries = 64
@@ -133,7 +133,7 @@ export class TransactionIterator<Item> {
     const write = this.#pending.get(key)
     if (write === undefined) return entry === undefined ? hidden : [key, entry[1]]
     const isGone = write.type === 'del' || (write.expiresAtMs !== 0 && write.expiresAtMs <= this.#reads.timeMs)
-    return isGone ? hidden : [key, write.value]
+    return isGone || isPendingHead(write) ? hidden : [key, write.value]
   }
 
   #nearer(a: string | undefined, b: string | undefined): string | undefined {

@@ -85,6 +85,7 @@ export class Transactions {
   ): Promise<{ readonly result: Result } | undefined> {
     await admission?.wait()
     const { writer, spaces, now, entriesMax, turn } = this.#context
+    if (spaces.parked.held !== undefined) await spaces.parked.held
     for (let waiting = writer.settle(); waiting !== undefined; waiting = writer.settle()) {
       await waiting
       // The snapshot of an attached thread leaves out the writes that were made meanwhile.

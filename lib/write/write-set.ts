@@ -1,5 +1,7 @@
 // WriteSet: writes in their order, which can be found by key and taken back from the end. The indexes are brought up to
 // date by the reads that need them, so a few writes that nothing reads cost one element of an array each.
+import { noBytes } from '../base/empty.ts'
+import type { Batch } from '../bytes/batch.ts'
 import { contains, type PageRange, putFlags, type Range } from '../base/source.ts'
 import { KeyIndex, none } from './key-index.ts'
 import { SortedKeys } from './sorted-keys.ts'
@@ -24,6 +26,15 @@ export type Write =
 export const writeBytes = 32
 
 export const isHead = ({ flags = 0 }: Put): boolean => (flags & putFlags.typed) !== 0
+
+/** Does nothing without a space. */
+export function addWrite(batch: Batch, space: number | undefined, write: Write): void {
+  if (space === undefined) return
+  if (write.type === 'put') batch.put(space, write.key, write.value, write.expiresAt ?? 0, write.flags)
+  else if (write.type === 'deleteRange') batch.deleteRange(space, write.range.gte ?? noBytes, write.range.lt ?? null)
+  else if (write.expiredAt === undefined) batch.del(space, write.key)
+  else batch.expire(space, write.key, write.expiredAt)
+}
 
 const isMerged = (write: Write): write is Put => write.type === 'put' && ((write.flags ?? 0) & putFlags.merged) !== 0
 

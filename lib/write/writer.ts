@@ -41,6 +41,11 @@ export class Writer {
   #deferred = 0
   #isOwn = false
   #closed = false
+  /** Whether work that was deferred is running. Everything before it is applied, and its writes bypass the lane. */
+  #isAtFront = false
+  #frontBatch: Batch | undefined
+  /** Is called once, before the next read or write. It submits the writes that its owner has held back. */
+  beforeNext: (() => void) | undefined = undefined
 
   constructor(context: WriterContext) {
     this.#context = context
@@ -147,7 +152,8 @@ export class Writer {
       if (full !== undefined && batch.puts > 0) throw full
       if (spaces !== undefined) {
         const completion = new Completion(batch, spaces)
-        if (completion.prepare(isNext) !== undefined || !isNext) return this.#defer(completion, sync)
+        if (!this.#isAtFront && (completion.prepare(isNext) !== undefined || !isNext))
+          return this.#defer(completion, sync)
         completion.finish()
       }
     } catch (error) {
@@ -200,13 +206,56 @@ export class Writer {
   }
 
   /**
+   * Gives work that reads and writes its place in the lane. It is called when the earlier writes are applied, and again
+   * after each promise that it returns. With `isForced` it has to finish, because a synchronous read waits for it.
+   */
+  defer(work: (isForced: boolean) => Promise<unknown> | undefined): void {
+    this.settle()
+    this.#laneSequence = this.#submittedSequence()
+    this.#deferred++
+    const writeNow = (): void => {
+      this.#deferred--
+      this.#atFront(() => work(true))
+    }
+    this.#groups.track(this.#lane.add({ weight: 1, prepare: () => this.#atFront(() => work(false)), writeNow }))
+  }
+
+  // The writes of later calls are set aside meanwhile.
+  #atFront<Result>(work: () => Result): Result {
+    const [batch, group, { beforeNext }] = [this.#batch, this.#group, this]
+    this.#frontBatch ??= new Batch()
+    this.#batch = this.#frontBatch
+    this.#group = this.beforeNext = undefined
+    this.#isAtFront = true
+    try {
+      return work()
+    } finally {
+      this.interrupt()
+      this.#submit()
+      this.#isAtFront = false
+      this.#batch = batch
+      this.#group = group
+      this.beforeNext = beforeNext
+    }
+  }
+
+  /** @see beforeNext */
+  interrupt(): void {
+    const { beforeNext } = this
+    if (beforeNext === undefined) return
+    this.beforeNext = undefined
+    beforeNext()
+  }
+
+  /**
    * Submits the open group, so that a read that begins next sees it. Returns a promise if a thread still has to apply
    * it.
    */
   settle(): Promise<unknown> | undefined {
+    this.interrupt()
     this.#groups.hasRead = true
     if (this.#group !== undefined) this.#submit()
-    return this.#lane.last
+    return this.#isAtFront ? undefined : this.#lane.last
   }
 
   /**
@@ -219,9 +268,10 @@ export class Writer {
 
   /** `settle` for synchronous reads: blocks until all earlier writes are applied. */
   settleSync(): void {
+    this.interrupt()
     this.#groups.hasRead = true
     if (this.#group !== undefined) this.#submit()
-    if (this.#lane.last === undefined) return
+    if (this.#lane.last === undefined || this.#isAtFront) return
     native.waitForWrites(this.#context.engine)
     this.#lane.writeNow()
   }
@@ -240,7 +290,8 @@ export class Writer {
 
   // The last sequence of the submitted groups.
   #submittedSequence(): number {
-    return this.#lane.last === undefined ? native.visibleSequence(this.#context.engine) : this.#laneSequence
+    const isApplied = this.#lane.last === undefined || this.#isAtFront
+    return isApplied ? native.visibleSequence(this.#context.engine) : this.#laneSequence
   }
 
   /** Runs `work` while no thread uses the log or the memtable: at once, or after the large group in progress. */
@@ -259,7 +310,8 @@ export class Writer {
   }
 
   #refusal(): Error | undefined {
-    if (this.#closed) return new VarveError('VARVE_CLOSED', 'The database is closed.')
+    this.interrupt()
+    if (this.#closed && !this.#isAtFront) return new VarveError('VARVE_CLOSED', 'The database is closed.')
     return this.#groups.failure ?? this.#context.refusal
   }
 
@@ -292,7 +344,8 @@ export class Writer {
       return
     }
     const isLarge = batch.operations > limits.slicedOperations || batch.payloadBytes > limits.slicedBytes
-    if (isLarge || this.#lane.last !== undefined) this.#submitToLane(group, batch, isLarge)
+    if (this.#isAtFront) this.#laneSequence += batch.operations
+    if (!this.#isAtFront && (isLarge || this.#lane.last !== undefined)) this.#submitToLane(group, batch, isLarge)
     else this.#groups.write(group, batch)
   }
 
@@ -314,6 +367,7 @@ export class Writer {
 
   /** Finishes accepted writes and refuses later ones. */
   async close(): Promise<void> {
+    this.interrupt()
     if (this.#group !== undefined) this.#submit()
     this.#closed = true
     await this.#groups.settled()

@@ -1,4 +1,10 @@
 // Client: the API of varve/client, with the calls of a database over the network.
+import type { KeyType, Place } from '../../lib/typed/backend.ts'
+import { Handle } from '../../lib/typed/handle.ts'
+import { Hash } from '../../lib/typed/hash.ts'
+import { List } from '../../lib/typed/list.ts'
+import { MemberSet } from '../../lib/typed/set.ts'
+import { SortedSet } from '../../lib/typed/sorted-set.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestPart } from '../protocol/resp-requests.ts'
 import {
@@ -13,6 +19,7 @@ import {
 } from './answers.ts'
 import type { CallOptions } from './call.ts'
 import { ChangeFeed, type ChangesOptions } from './changes.ts'
+import { ClientBackend, coderOf } from './collections.ts'
 import { type DecideOptions, type Deciding, decide } from './decide.ts'
 import {
   decodeKey,
@@ -22,6 +29,7 @@ import {
   type Input,
   type KeyEncoding,
   type KeyOf,
+  keyBytes,
   type ValueEncoding,
   type ValueOf
 } from './encoding.ts'
@@ -62,6 +70,9 @@ export interface Decided<Key, Value, Result> {
   readonly result: Result
 }
 
+/** The type of the fields, members or values of a collection in an encoding; `Otherwise` if none is given. */
+type In<Asked extends ValueEncoding, Otherwise> = [Asked] extends [never] ? Otherwise : ValueOf<Asked>
+
 /** Commands that change the state of their connection. They are not allowed, because calls share the connections. */
 const stateful =
   /^(MULTI|EXEC|DISCARD|WATCH|UNWATCH|[PS]?(UN)?SUBSCRIBE|MONITOR|CLIENT REPLY|SELECT|HELLO|AUTH|QUIT|RESET|READONLY)$/i
@@ -82,6 +93,7 @@ export class Client<Key = string, Value = string> {
   readonly #settings: Settings
   readonly #router: Router
   readonly #deciding: Deciding
+  readonly #collections = new ClientBackend((parts, isRead, options) => this.send(parts, isRead, options))
   /** Is called by `close`. @internal */
   onClose: (() => void) | undefined
 
@@ -284,6 +296,57 @@ export class Client<Key = string, Value = string> {
     return count
   }
 
+  /** Returns the hash at a key. Its fields are strings, and its values have the encoding of the client. */
+  hash<F extends ValueEncoding = never, V extends ValueEncoding = never>(
+    key: Input<Key>,
+    options?: { readonly fieldEncoding?: F; readonly valueEncoding?: V }
+  ): Hash<In<F, string>, In<V, Value>>
+  /** Returns the hash at a key, with explicit types: `client.hash<string, User>('users', { valueEncoding: 'json' })`. */
+  hash<Field, ItsValue>(
+    key: Input<Key>,
+    options?: { readonly fieldEncoding?: ValueEncoding; readonly valueEncoding?: ValueEncoding }
+  ): Hash<Field, ItsValue>
+  hash(key: Input<Key>, options: object = {}): Hash<unknown, unknown> {
+    const place = this.#place(key)
+    const fields = coderOf(place, 'hash', options, 'fieldEncoding', 'utf8')
+    return new Hash(place, fields, coderOf(place, 'hash', options, 'valueEncoding', this.#settings.valueEncoding))
+  }
+
+  /** Returns the list at a key. Its values have the encoding of the client. */
+  list<V extends ValueEncoding = never>(key: Input<Key>, options?: { readonly valueEncoding?: V }): List<In<V, Value>>
+  /** Returns the list at a key, with an explicit type: `client.list<Job>('jobs', { valueEncoding: 'json' })`. */
+  list<ItsValue>(key: Input<Key>, options?: { readonly valueEncoding?: ValueEncoding }): List<ItsValue>
+  list(key: Input<Key>, options: object = {}): List<unknown> {
+    const place = this.#place(key)
+    return new List(place, coderOf(place, 'list', options, 'valueEncoding', this.#settings.valueEncoding))
+  }
+
+  /** Returns the set at a key. Its members are strings. To store a value under a key, call `put`. */
+  set<M extends ValueEncoding = never>(key: Input<Key>, options?: { readonly memberEncoding?: M }): MemberSet<In<M, string>>
+  /** Returns the set at a key, with an explicit type: `client.set<number>('ids', { memberEncoding: 'json' })`. */
+  set<Member>(key: Input<Key>, options?: { readonly memberEncoding?: ValueEncoding }): MemberSet<Member>
+  set(key: Input<Key>, options: object = {}): MemberSet<unknown> {
+    const place = this.#place(key)
+    return new MemberSet(place, coderOf(place, 'set', options, 'memberEncoding', 'utf8'))
+  }
+
+  /** Returns the sorted set at a key. Its members are strings. */
+  sortedSet<M extends ValueEncoding = never>(
+    key: Input<Key>,
+    options?: { readonly memberEncoding?: M }
+  ): SortedSet<In<M, string>>
+  /** Returns the sorted set at a key, with an explicit type of its members. */
+  sortedSet<Member>(key: Input<Key>, options?: { readonly memberEncoding?: ValueEncoding }): SortedSet<Member>
+  sortedSet(key: Input<Key>, options: object = {}): SortedSet<unknown> {
+    const place = this.#place(key)
+    return new SortedSet(place, coderOf(place, 'sortedSet', options, 'memberEncoding', 'utf8'))
+  }
+
+  /** Returns the type of what a key holds, or undefined if the key does not exist. */
+  async type(key: Input<Key>, options?: CallOptions): Promise<KeyType | undefined> {
+    return new Handle(this.#place(key), 'hash').read('type', [], options)
+  }
+
   /** Follows the changes of a range, through lost connections and changes of the leader. */
   changes(options?: ChangesOptions<Key>): ChangeFeed<Key, Value>
   /** Follows the changes of a range, with other encodings than those of the client. */
@@ -386,6 +449,10 @@ export class Client<Key = string, Value = string> {
 
   #key(key: Input<Key>): string | Uint8Array {
     return encodeKey(this.#settings.keyEncoding, key)
+  }
+
+  #place(key: Input<Key>): Place {
+    return this.#collections.placeOf(keyBytes(this.#settings.keyEncoding, key))
   }
 
   #bytes(value: Input<Value>): string | Uint8Array {

@@ -14,6 +14,7 @@ export const clientErrorCodes = {
   OUTCOME_UNKNOWN: 'The request was sent and no answer came: it may have been executed, or not.',
   DENIED: 'The server does not know the user or the password, or does not let this user do this.',
   REFUSED: 'The server answered with an error.',
+  WRONG_TYPE: 'The key holds another type than the collection that was called; nothing was written.',
   NOT_LEADER: 'The server is not the leader, so it takes no writes; nothing was written.',
   NO_LEADER: 'The cluster has no leader now; nothing was written.',
   HISTORY_GONE: 'The server does not have the changes that a feed needs next.',

@@ -3,11 +3,12 @@
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import { encodeRequest, type RequestPart } from '../protocol/resp-requests.ts'
 import type { CallOptions } from './call.ts'
+import { collectionReads } from './collection-commands.ts'
 import type { Settings } from './options.ts'
 import { Pool } from './pool.ts'
 import { windowOf } from './session.ts'
 
-const followerCommands: ReadonlySet<RequestPart | undefined> = new Set(['GET', 'MGET', 'EXISTS', 'ENTRIES', 'PAGE'])
+const followerCommands: ReadonlySet<RequestPart | undefined> = new Set(['GET', 'MGET', 'EXISTS', 'ENTRIES', 'PAGE', ...collectionReads])
 
 export class Router {
   /** The open change feeds, which end with the client. */

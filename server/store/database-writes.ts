@@ -67,7 +67,8 @@ export class DatabaseWrites implements QueuedDatabase {
       const source = this.databases.source(false, options.mayBlock ? 'blocking' : undefined)
       const batch = run(source)
       if (batch.order !== undefined) return { written: this.#swap(batch, batch.order, options.sync) }
-      if (batch.writes.length === 0) return {}
+      // A synced request without writes still waits until the earlier ones are on disk.
+      if (batch.writes.length === 0) return options.sync ? { written: this.#write(batch, true) } : {}
       const stored = this.#write(batch, options.sync)
       return {
         written: this.#reports ? this.#report(stored, changesOf(batch.writes, source.nowMs)) : stored

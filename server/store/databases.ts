@@ -9,7 +9,7 @@ import type { Spans } from '../../lib/base/spans.ts'
 import type { Batch } from '../../lib/bytes/batch.ts'
 import type { SourceOptions } from '../../lib/database/stored-source.ts'
 import { type Database, type Space, VarveError } from '../../lib/index.ts'
-import type { Write } from '../../lib/write/write-set.ts'
+import { addWrite, type Write } from '../../lib/write/write-set.ts'
 import {
   countedKeysMax,
   type DatabaseSummary,
@@ -24,7 +24,6 @@ export type KeySpace = Space<Buffer, Buffer>
 export const slotsKey = 'databases'
 const formatVersion = 1
 export const systemSpace = 0
-const noBytes = Buffer.alloc(0)
 const sampledKeys = 128
 
 export const spaceNameOf = (slot: number): string => `redis-db${slot}`
@@ -192,15 +191,6 @@ export class Databases {
     }
     return summaries.filter(({ keys }) => keys > 0)
   }
-}
-
-/** Does nothing without a space. */
-export function addWrite(batch: Batch, space: number | undefined, write: Write): void {
-  if (space === undefined) return
-  if (write.type === 'put') batch.put(space, write.key, write.value, write.expiresAt ?? 0, write.flags)
-  else if (write.type === 'deleteRange') batch.deleteRange(space, write.range.gte ?? noBytes, write.range.lt ?? null)
-  else if (write.expiredAt === undefined) batch.del(space, write.key)
-  else batch.expire(space, write.key, write.expiredAt)
 }
 
 async function summaryOf(space: KeySpace, estimate: number): Promise<Omit<DatabaseSummary, 'database'>> {

@@ -121,6 +121,10 @@ export class DecisionQueue {
     return this.#bytes + this.#heldBytes
   }
 
+  get isLocked(): boolean {
+    return this.#lock?.isReleased === false
+  }
+
   /** Whether the decision carries the lock that is held. */
   isLockedBy({ lock }: Decision): boolean {
     return lock !== undefined && lock === this.#lock && !lock.isReleased

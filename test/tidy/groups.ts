@@ -26,6 +26,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/base': [],
   'lib/bytes': ['lib/base'],
   'lib/collections': ['lib/base', 'lib/bytes'],
+  // The classes of collections that users hold, also in `varve/client`.
+  'lib/typed': ['lib/bytes', 'lib/collections'],
   'lib/disk': ['lib/base'],
   'lib/options': ['lib/base', 'lib/bytes'],
   'lib/log': ['lib/base', 'lib/bytes', 'lib/disk'],
@@ -46,6 +48,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/indexes': ['lib/base', 'lib/bytes', 'lib/disk', 'lib/log', 'lib/read', 'lib/write'],
   'lib/changes': ['lib/base', 'lib/bytes', 'lib/disk', 'lib/log', 'lib/tree', 'lib/read', 'lib/write', 'lib/indexes'],
   'lib/threads': [
+    'lib/typed',
     'lib/changes',
     'lib/base',
     'lib/bytes',
@@ -58,6 +61,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib/write'
   ],
   'lib/database': [
+    'lib/collections',
+    'lib/typed',
     'lib/threads',
     'lib/indexes',
     'lib/changes',
@@ -87,6 +92,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   // lib/index.ts, the public API.
   lib: [
+    'lib/typed',
     'lib/indexes',
     'lib/changes',
     'lib/base',
@@ -114,7 +120,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...server('net protocol topology')
   ],
   'server/auth': ['lib/base', ...server('net protocol store')],
-  'server/client': ['lib/base', 'lib/write', ...server('net protocol store')],
+  'server/client': ['lib/base', 'lib/typed', 'lib/write', ...server('net protocol store')],
   'server/lua': server('protocol store'),
   'server/services': ['lib', 'lib/base', 'lib/collections', 'lib/write', ...server('auth protocol store topology')],
   'server/commands/base': [
@@ -166,6 +172,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server/cluster/transport'
   ],
   'server/cluster/member': [
+    'lib/collections',
     'lib',
     'lib/base',
     'lib/changes',

@@ -32,6 +32,9 @@ export interface Call {
 
 /** The cost of a call in point reads. */
 const callWeight = 4
+/** A call may need several blocks for each of its elements. */
+const fetchesMaxOf = ({ name, items }: Request): number =>
+  fetchesMax * (4 + (name === 'pop' ? (items.at(0) as number) : items.length))
 const settled = Promise.resolve()
 
 export class CollectionCalls {
@@ -174,8 +177,8 @@ export class CollectionCalls {
   #write(call: Call, slicesMax: number, mayBlock: boolean): Fetch | typeof tooLong | undefined {
     const { parts } = this
     const { space, request, sync } = call
-    if (this.#batch !== undefined && (this.#batch.sync !== sync || mayBlock) && parts.writer.settle() !== undefined)
-      return tooLong
+    const isOther = this.#batch !== undefined && (this.#batch.sync !== sync || this.#batch.mayBlock !== mayBlock)
+    if (isOther && parts.writer.settle() !== undefined) return tooLong
     const batch = this.#batch ?? this.#openBatch(sync, mayBlock)
     const { length } = batch.workspace.writes
     const store = new LocalStore(parts, space, batch.workspace)
@@ -211,7 +214,7 @@ export class CollectionCalls {
     const run = (isForced: boolean): Promise<unknown> | undefined => {
       if (this.#deferred === calls) this.#deferred = undefined
       for (let first = calls[next]; first !== undefined; first = calls[next]) {
-        const obstacle = this.#run(first, Number.POSITIVE_INFINITY, isForced || fetches >= fetchesMax)
+        const obstacle = this.#run(first, Number.POSITIVE_INFINITY, isForced || fetches >= fetchesMaxOf(first.request))
         fetches = obstacle === undefined ? 0 : fetches + 1
         // The last attempt blocks, and so reports the error of a fetch.
         if (obstacle instanceof Fetch && !isForced) return obstacle.fetch().catch(() => undefined)

@@ -41,7 +41,8 @@ export async function writeLong(
       const answer = await runInSlices(store, turn, () => begin(store, request))
       if (store.workspace.writes.length === 0) return { written: Promise.resolve(answer) }
       const batch = await batchOf(store.workspace, parts)
-      const committed = await decisions.runParked((tier) => {
+      // It names no space, because the parked writes of its space wait for this one.
+      const committed = await decisions.run([], (tier) => {
         const failed = decisions.firstFailed([check], tier)
         if (failed !== undefined) return failed instanceof Fetch ? failed : undefined
         checkNotDropped(space)

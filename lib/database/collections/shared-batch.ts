@@ -1,6 +1,5 @@
 // SharedBatch: the writes of consecutive calls on the latest state, which become one batch of the log. A head or page that
 // several of them change is logged once.
-import { noop } from '../../base/empty.ts'
 import { limits } from '../../options/options.ts'
 import type { KnownSpace } from '../../write/spaces.ts'
 import { Workspace } from '../../write/workspace.ts'
@@ -11,6 +10,8 @@ import { sourceOf } from './store.ts'
 export class SharedBatch {
   readonly workspace: Workspace
   readonly sync: boolean
+  /** Its reads wait for the disk. */
+  readonly mayBlock: boolean
   readonly spaces = new Set<KnownSpace>()
   readonly #parts: Parts
   readonly #waiting: { resolve(answer: unknown): void; reject(error: unknown): void; readonly answer: unknown }[] = []
@@ -19,6 +20,7 @@ export class SharedBatch {
   constructor(parts: Parts, sync: boolean, mayBlock: boolean) {
     this.#parts = parts
     this.sync = sync
+    this.mayBlock = mayBlock
     this.workspace = new Workspace(sourceOf(parts, undefined, mayBlock ? 'blocking' : undefined), {
       checkRoom: () => checkRoom(parts)
     })
@@ -50,7 +52,7 @@ export class SharedBatch {
 
   #submit(): Promise<unknown> {
     const { spaces, turn } = this.#parts
-    if (this.workspace.writes.length === 0) return turn.answer(noop(), 2 * this.#waiting.length)
+    if (this.workspace.writes.length === 0) return turn.answer(undefined, 2 * this.#waiting.length)
     try {
       return spaces.parked.pass(() =>
         spaces.write((batch, into) => {

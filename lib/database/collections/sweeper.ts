@@ -21,7 +21,11 @@ export class CollectionSweeper {
   /** While this returns true, parts without a head may belong to a collection that a server is building. */
   isPaused: (() => boolean) | undefined
   readonly #parts: Parts
-  readonly #alarm = new Alarm(() => void this.#ring())
+  readonly #alarm = new Alarm(() => {
+    const { sweeps } = this.#parts
+    const sweep: Promise<void> = this.#ring().then(() => void sweeps.delete(sweep))
+    sweeps.add(sweep)
+  })
   #isStarted = false
   /** The position of the running pass. */
   #next: Uint8Array | undefined
@@ -34,8 +38,10 @@ export class CollectionSweeper {
     this.#parts = parts
   }
 
+  /** Does nothing before the database has the format for collections. In a cluster, the leader sweeps. */
   start(): void {
-    if (!this.#isStarted) this.#alarm.set(passMs)
+    if (this.#isStarted || !this.#parts.allowsCollections || this.#parts.applier !== undefined) return
+    this.#alarm.set(passMs)
     this.#isStarted = true
   }
 
@@ -62,7 +68,7 @@ export class CollectionSweeper {
   async #step(): Promise<number> {
     const { decisions, writer } = this.#parts
     let spentMs = 0
-    const step = await decisions.run(undefined, (tier) => {
+    const step = await decisions.run([], (tier) => {
       if (this.#parts.isClosed || this.isPaused?.() === true) return undefined
       const [startMs, { records }] = [timers.nowMs(), writer.counts]
       try {

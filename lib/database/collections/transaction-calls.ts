@@ -7,7 +7,7 @@ import { type Entry, Fetch } from '../../base/source.ts'
 import type { Cursor, Request } from '../../typed/backend.ts'
 import type { Attempt } from '../../write/attempt.ts'
 import { never } from '../../write/expiry.ts'
-import { type Draft, type Pending, textOf } from '../../write/pending.ts'
+import { type Draft, isPendingHead, type Pending, textOf } from '../../write/pending.ts'
 import type { KnownSpace } from '../../write/spaces.ts'
 import { unwritten, Workspace } from '../../write/workspace.ts'
 import type { Parts } from '../parts.ts'
@@ -51,7 +51,7 @@ export class TransactionCalls {
     const attempt = (): [LocalStore, (answer: unknown) => unknown] => {
       const heads = this.#headsOf(space, drafts)
       const keep = (answer: unknown): unknown => {
-        for (const [text, write] of heads.written) this.#attempt.pendingOf(space).setDraft(text, drafts.get(text), write)
+        for (const [text, write] of heads.written) this.#attempt.pendingOf(space).setDraft(text, drafts.get(text) as Draft, write)
         return answer
       }
       return [new LocalStore(this.#parts, space, this.#top(isWrite), heads), keep]
@@ -139,5 +139,5 @@ function entryOf(write: Pending, nowMs: number): Entry | undefined {
   if (write.type === 'del' || (write.expiresAtMs !== never && write.expiresAtMs <= nowMs)) return undefined
   const expiresAt = write.expiresAtMs === never ? undefined : write.expiresAtMs
   // Only the value of a head is used.
-  return { value: write.value as Buffer, sequence: unwritten, expiresAt, isTyped: write.flags !== undefined || undefined }
+  return { value: write.value as Buffer, sequence: unwritten, expiresAt, isTyped: isPendingHead(write) || undefined }
 }

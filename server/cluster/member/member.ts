@@ -44,6 +44,7 @@ import { isOfSystem } from './entries.ts'
 import { Handover } from './handover.ts'
 import { Inbox } from './inbox.ts'
 import { LeaderExpiries } from './leader-expiries.ts'
+import { LeaderSweeps } from './leader-sweeps.ts'
 import { Leadership } from './leadership.ts'
 import { LeaseClock } from './lease-clock.ts'
 import { MemberLog } from './log.ts'
@@ -68,6 +69,7 @@ export class ClusterMember implements Store {
   readonly changeLog: ChangeLog
   readonly writeObservers = new Set<WriteObserver>()
   readonly #expiries: LeaderExpiries | undefined
+  readonly #sweeps: LeaderSweeps = new LeaderSweeps(this)
   readonly databases: MemberDatabases
   readonly watches: Watches
   readonly time: LogTime
@@ -301,6 +303,7 @@ export class ClusterMember implements Store {
     this.participation?.tick()
     // The operation that logs an expiry is new in cluster version 2.
     if (this.cluster?.version !== 1) this.#expiries?.tick()
+    this.#sweeps.tick()
   }
 
   /** Returns false if the message is not of a kind that members handle. */

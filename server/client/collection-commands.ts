@@ -1,0 +1,158 @@
+// The commands of Redis for the operations of lib/typed/backend.ts, and their replies as the answers of these operations.
+import type { Answers, Elements, Item, KeyType, Request } from '../../lib/typed/backend.ts'
+import type { ReplyValue } from '../protocol/resp-replies.ts'
+import type { RequestPart } from '../protocol/resp-requests.ts'
+import { bytesOrNone, listOf, numberOf } from './answers.ts'
+
+export type Command<Answer> = readonly [parts: readonly RequestPart[], answerOf: (reply: ReplyValue) => Answer]
+type Commands = { readonly [Name in keyof Answers]: (request: Request) => Command<Answers[Name]> }
+
+/** The commands that any member of a cluster can answer. */
+export const collectionReads: readonly string[] =
+  `TYPE HLEN HMGET HEXISTS HGETALL HRANDFIELD HSCAN LLEN LPOS LRANGE SCARD SMISMEMBER SMEMBERS SRANDMEMBER SSCAN SUNION
+   SINTER SDIFF ZCARD ZMSCORE ZRANK ZREVRANK ZRANGE ZCOUNT ZLEXCOUNT ZRANDMEMBER`.split(/\s+/)
+
+const sizeCommands = { hash: 'HLEN', list: 'LLEN', set: 'SCARD', sortedSet: 'ZCARD' } as const
+const rangeWords = { rank: 'BYRANK', score: 'BYSCORE', member: 'BYLEX' } as const
+const words = { new: 'NX', existing: 'XX', up: 'GT', down: 'LT' } as const
+
+export const commandOf = <Name extends keyof Answers>(request: Request<Name>): Command<Answers[Name]> =>
+  commands[request.name](request)
+
+function partOf(item: Item | undefined): RequestPart {
+  if (typeof item !== 'number') return item as Buffer
+  if (!Number.isFinite(item)) return item < 0 ? '-inf' : '+inf'
+  return Object.is(item, -0) ? '-0' : item
+}
+
+/** A command with the key, these words, and all items. */
+function withItems(name: string, { keys, items }: Request, ...before: RequestPart[]): RequestPart[] {
+  const parts = [name, keys[0], ...before]
+  for (let i = 0; i < items.length; i++) parts.push(partOf(items.at(i)))
+  return parts
+}
+
+/** RESP2 has scores as text. */
+function scoreOf(reply: ReplyValue | undefined): number {
+  if (!Buffer.isBuffer(reply)) return numberOf(reply)
+  return Number(reply.toString('latin1').replace('inf', 'Infinity'))
+}
+
+/** Pairs are nested in RESP3, and in a row in RESP2. */
+export function elementsOf({ type }: Pick<Request, 'type'>, reply: ReplyValue | undefined): Elements {
+  const rows = reply === null ? [] : reply instanceof Map ? [...reply] : listOf(reply)
+  const all: readonly ReplyValue[] = Array.isArray(rows[0]) ? rows.flat() : rows
+  return all.map((item, i) => (type === 'sortedSet' && i % 2 === 1 ? scoreOf(item) : (bytesOrNone(item) as Buffer)))
+}
+
+const elements = (request: Request, parts: readonly RequestPart[]): Command<Elements> => [
+  parts,
+  (reply) => elementsOf(request, reply)
+]
+
+function boundsOf({ items, flags }: Request): [RequestPart, RequestPart] {
+  const bound = (item: Item | undefined, isExclusive = false): RequestPart => {
+    if (flags.by !== 'member') return isExclusive ? `(${partOf(item)}` : partOf(item)
+    if (typeof item === 'number') return item < 0 ? '-' : '+'
+    return Buffer.concat([Buffer.from(isExclusive ? '(' : '['), item as Buffer])
+  }
+  return [bound(items.at(0), flags.excludesMin), bound(items.at(1), flags.excludesMax)]
+}
+
+function range(request: Request): Command<Elements> {
+  const { type, keys, items, flags } = request
+  if (type === 'hash' || type === 'set') return elements(request, [type === 'hash' ? 'HGETALL' : 'SMEMBERS', keys[0]])
+  const bounds = boundsOf(request)
+  if (type === 'list') return elements(request, ['LRANGE', keys[0], ...bounds])
+  const { by = 'rank', isLast } = flags
+  const selection = by === 'rank' ? [] : [rangeWords[by], 'LIMIT', partOf(items.at(2)), partOf(items.at(3))]
+  if (isLast && by !== 'rank') bounds.reverse()
+  const parts = ['ZRANGE', keys[0], ...bounds, ...selection, ...(isLast ? ['REV'] : [])]
+  // Redis returns no scores with BYLEX.
+  return by === 'member'
+    ? [parts, (reply) => elementsOf({ type: 'set' }, reply)]
+    : elements(request, [...parts, 'WITHSCORES'])
+}
+
+function add(request: Request): Command<number> {
+  const { type, flags } = request
+  if (type === 'hash') return [withItems(flags.only === 'new' ? 'HSETNX' : 'HSET', request), numberOf]
+  if (type !== 'sortedSet')
+    return [withItems(type === 'set' ? 'SADD' : flags.isLast ? 'RPUSH' : 'LPUSH', request), numberOf]
+  const options = [flags.only, flags.direction].flatMap((option) => (option === undefined ? [] : words[option]))
+  const scoresFirst = { length: request.items.length, at: (index: number) => request.items.at(index ^ 1) }
+  return [withItems('ZADD', { ...request, items: scoresFirst }, ...options), numberOf]
+}
+
+const nothing = (): undefined => undefined
+const sideOf = (isLast = false): string => (isLast ? 'RIGHT' : 'LEFT')
+
+const commands: Commands = {
+  type: ({ keys }) => [
+    ['TYPE', keys[0]],
+    (reply) => (reply === 'none' ? undefined : reply === 'zset' ? 'sortedSet' : (reply as KeyType))
+  ],
+  size: ({ type, keys }) => [[sizeCommands[type], keys[0]], numberOf],
+  get(request) {
+    const isHash = request.type === 'hash'
+    const itemOf = (item: ReplyValue) => (isHash || item === null ? bytesOrNone(item) : scoreOf(item))
+    return [withItems(isHash ? 'HMGET' : 'ZMSCORE', request), (reply) => listOf(reply).map(itemOf)]
+  },
+  has: (request) =>
+    request.type === 'hash'
+      ? [withItems('HEXISTS', request), (reply) => [numberOf(reply) === 1]]
+      : [withItems('SMISMEMBER', request), (reply) => listOf(reply).map((found) => numberOf(found) === 1)],
+  find(request) {
+    const { isLast } = request.flags
+    const parts =
+      request.type === 'list'
+        ? [...withItems('LPOS', request), 'RANK', isLast ? -1 : 1]
+        : withItems(isLast ? 'ZREVRANK' : 'ZRANK', request)
+    return [parts, (reply) => (reply === null ? undefined : numberOf(reply))]
+  },
+  range,
+  count: (request) => [
+    [request.flags.by === 'member' ? 'ZLEXCOUNT' : 'ZCOUNT', request.keys[0], ...boundsOf(request)],
+    numberOf
+  ],
+  random(request) {
+    const { type, keys, items, flags } = request
+    const count = (items.at(0) as number) * (flags.repeats ? -1 : 1)
+    if (type === 'set') return elements(request, ['SRANDMEMBER', keys[0], count])
+    const [name, word] = type === 'hash' ? ['HRANDFIELD', 'WITHVALUES'] : ['ZRANDMEMBER', 'WITHSCORES']
+    return elements(request, [name, keys[0], count, word])
+  },
+  union: (request) => elements(request, ['SUNION', ...request.keys]),
+  intersection: (request) => elements(request, ['SINTER', ...request.keys]),
+  difference: (request) => elements(request, ['SDIFF', ...request.keys]),
+  clear: ({ keys }) => [['DEL', keys[0]], nothing],
+  add,
+  delete: (request) => [
+    withItems(request.type === 'hash' ? 'HDEL' : request.type === 'set' ? 'SREM' : 'ZREM', request),
+    numberOf
+  ],
+  increment: (request) =>
+    request.type === 'hash'
+      ? [withItems('HINCRBY', request), numberOf]
+      : [['ZINCRBY', request.keys[0], partOf(request.items.at(1)), partOf(request.items.at(0))], scoreOf],
+  pop(request) {
+    const { type, flags } = request
+    const [first, last] = type === 'list' ? ['LPOP', 'RPOP'] : type === 'set' ? ['SPOP', 'SPOP'] : ['ZPOPMIN', 'ZPOPMAX']
+    return elements(request, withItems(flags.isLast ? last : first, request))
+  },
+  replace: (request) => [withItems('LSET', request), () => true],
+  insert: (request) => [
+    withItems('LINSERT', request, request.flags.isLast ? 'AFTER' : 'BEFORE'),
+    (reply) => numberOf(reply) > 0
+  ],
+  remove: ({ keys, items, flags }) => [
+    ['LREM', keys[0], (items.at(1) as number) * (flags.isLast ? -1 : 1), partOf(items.at(0))],
+    numberOf
+  ],
+  trim: (request) => [withItems('LTRIM', request), nothing],
+  deleteRange: (request) => [
+    [`ZREMRANGE${rangeWords[request.flags.by ?? 'rank']}`, request.keys[0], ...boundsOf(request)],
+    numberOf
+  ],
+  move: ({ keys, flags }) => [['LMOVE', ...keys, sideOf(flags.isLast), sideOf(flags.isToLast)], bytesOrNone]
+}

@@ -1,0 +1,179 @@
+// ClientBackend: the collections of a client (lib/typed/). Each call is one command, and an iteration one for each page.
+import { noop } from '../../lib/base/empty.ts'
+import type {
+  Answers,
+  Backend,
+  Coder,
+  CollectionCallOptions,
+  CollectionWriteOptions,
+  Cursor,
+  Elements,
+  Item,
+  Place,
+  Reads,
+  Request,
+  Writes
+} from '../../lib/typed/backend.ts'
+import type { ReplyValue } from '../protocol/resp-replies.ts'
+import type { RequestPart } from '../protocol/resp-requests.ts'
+import { listOf } from './answers.ts'
+import { commandOf, elementsOf } from './collection-commands.ts'
+import { decodeValue, encodeValue, type ValueEncoding } from './encoding.ts'
+import { ClientError, invalid } from './errors.ts'
+
+type Send = (parts: readonly RequestPart[], isRead: boolean, options?: CollectionCallOptions) => Promise<ReplyValue>
+
+const pageElements = 256
+/** So many elements are decoded in about a millisecond. */
+const sliceElements = 2_000
+const encodings: readonly unknown[] = ['utf8', 'json', 'buffer']
+
+/** @internal */
+export class ClientBackend implements Backend {
+  readonly scope = this
+  readonly readOptions = ['timeoutMs', 'signal']
+  readonly writeOptions = ['sync', ...this.readOptions]
+  readonly invalid = invalid
+  readonly #send: Send
+  #decoded = 0
+
+  constructor(send: Send) {
+    this.#send = send
+  }
+
+  placeOf(key: Buffer): Place {
+    return { backend: this, key, shownKey: () => shown(key) }
+  }
+
+  async read<Name extends keyof Reads>(request: Request<Name>, options?: CollectionCallOptions): Promise<Reads[Name]> {
+    const answer = await this.#run(request, true, options)
+    if (request.name !== 'range' || request.flags.by !== 'member') return answer
+    return (await this.#withScores(request, answer as Elements, options)) as Reads[Name]
+  }
+
+  async write<Name extends keyof Writes>(
+    request: Request<Name>,
+    options?: CollectionWriteOptions
+  ): Promise<Writes[Name]> {
+    const answer = this.#run(request, false, options)
+    if (options?.sync !== true) return answer
+    return (await Promise.all([answer, this.#send(['APPLY', 'SYNC'], false, options)]))[0]
+  }
+
+  iterate(request: Request<'range'>, options?: CollectionCallOptions): Cursor {
+    const isScanned = request.type === 'hash' || request.type === 'set'
+    const pages = isScanned ? this.#scanned(request, options) : this.#paged(request, options)
+    return { next: async () => (await pages.next()).value ?? undefined, close: noop }
+  }
+
+  spend(count: number): Promise<void> | undefined {
+    this.#decoded = (this.#decoded + count) % sliceElements
+    return this.#decoded < count ? new Promise(setImmediate) : undefined
+  }
+
+  async #run<Name extends keyof Answers>(
+    request: Request<Name>,
+    isRead: boolean,
+    options: CollectionCallOptions | undefined
+  ): Promise<Answers[Name]> {
+    const { name, type, items } = request
+    // Redis has no commands without elements.
+    if (items.length === 0 && (name === 'add' || name === 'delete' || name === 'get' || name === 'has')) {
+      const size = await this.#run({ ...request, name: 'size' }, true, options)
+      return (isRead ? [] : type === 'list' ? size : 0) as Answers[Name]
+    }
+    const [parts, answerOf] = commandOf(request)
+    try {
+      return answerOf(await this.#send(parts, isRead, options))
+    } catch (error) {
+      const isMissing = error instanceof ClientError && /^(no such key|index out of range)/.test(error.message)
+      if (name === 'replace' && isMissing) return false as Answers[Name]
+      throw explained(error, request)
+    }
+  }
+
+  /** Reads the scores of a range of members. It leaves out those that were removed meanwhile. */
+  async #withScores(request: Request, members: Elements, options: CollectionCallOptions | undefined): Promise<Elements> {
+    const all: Item[] = []
+    for (let start = 0; start < members.length; start += sliceElements) {
+      const items = members.slice(start, start + sliceElements)
+      const scores = await this.#run({ ...request, name: 'get', items }, true, options)
+      for (const [i, score] of scores.entries()) if (score !== undefined) all.push(items[i] as Item, score)
+    }
+    return all
+  }
+
+  async *#scanned(request: Request, options: CollectionCallOptions | undefined): AsyncGenerator<Elements, void> {
+    let cursor = '0'
+    do {
+      const parts = [request.type === 'hash' ? 'HSCAN' : 'SSCAN', request.keys[0], cursor, 'COUNT', pageElements]
+      const [next, elements] = listOf(
+        await this.#send(parts, true, options).catch((error) => Promise.reject(explained(error, request)))
+      )
+      cursor = String(next)
+      yield elementsOf(request, elements)
+    } while (cursor !== '0')
+  }
+
+  async *#paged(request: Request<'range'>, options: CollectionCallOptions | undefined): AsyncGenerator<Elements, void> {
+    const { type, flags } = request
+    const [min, max, offset, limit] = request.items as [Item, Item, number, number]
+    if (flags.by === 'score' || flags.by === 'member') {
+      for (let done = 0; done !== limit; ) {
+        const count = limit < 0 ? pageElements : Math.min(pageElements, limit - done)
+        const page = await this.#run({ ...request, items: [min, max, offset + done, count] }, true, options)
+        yield flags.by === 'member' ? await this.#withScores(request, page, options) : page
+        if (page.length < count * (flags.by === 'member' ? 1 : 2)) return
+        done += count
+      }
+      return
+    }
+    const size = await this.#run({ ...request, name: 'size' }, true, options)
+    const [first, last] = ([min, max] as number[]).map((rank) => (rank < 0 ? size + rank : rank)) as [number, number]
+    for (let start = Math.max(0, first); start <= Math.min(last, size - 1); start += pageElements) {
+      const end = Math.min(last, size - 1, start + pageElements - 1)
+      const isMirrored = type === 'list' && flags.isLast === true
+      const items = isMirrored ? [size - 1 - end, size - 1 - start] : [start, end]
+      const page = await this.#run({ ...request, items }, true, options)
+      yield isMirrored ? page.toReversed() : page
+    }
+  }
+}
+
+/** The coder for one option of the call that returns a collection. @internal */
+export function coderOf(
+  { key }: Place,
+  call: Request['type'],
+  options: unknown,
+  name: string,
+  otherwise: ValueEncoding
+): Coder<unknown> {
+  const names = call === 'hash' ? ['fieldEncoding', 'valueEncoding'] : [name]
+  if (typeof options !== 'object' || options === null || Object.keys(options).some((given) => !names.includes(given)))
+    throw invalid(`${call} takes a key and the options ${names.join(', ')}. put(key, value) stores a value.`)
+  const encoding = (options as Record<string, ValueEncoding>)[name] ?? otherwise
+  if (!encodings.includes(encoding)) throw invalid(`${name} must be one of '${encodings.join("', '")}'.`)
+  return {
+    encode: (value) => atKey(key, () => Buffer.from(encodeValue(encoding, value))),
+    decode: (bytes) => atKey(key, () => decodeValue(encoding, bytes))
+  }
+}
+
+const shown = (key: Buffer): string => `'${key.toString('utf8', 0, 200)}'`
+
+function atKey<Result>(key: Buffer, convert: () => Result): Result {
+  try {
+    return convert()
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error
+    throw new ClientError(error.code, `${error.message} The key of the collection is ${shown(key)}.`, { cause: error })
+  }
+}
+
+function explained(error: unknown, { type, keys }: Request): unknown {
+  if (!(error instanceof ClientError) || error.code !== 'REFUSED' || error.reply === undefined) return error
+  const [where, details] = [keys.map(shown).join(' or '), { cause: error, reply: error.reply }]
+  if (error.reply !== 'WRONGTYPE') return new ClientError('REFUSED', `At the key ${where}: ${error.message}`, details)
+  const name = type === 'sortedSet' ? 'sorted set' : type
+  return new ClientError('WRONG_TYPE', `The key ${where} holds no ${name}. Ask type(key), or delete the key.`, details)
+}
