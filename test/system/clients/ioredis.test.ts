@@ -42,7 +42,9 @@ describe.each(versions)('%s', (_, Redis) => {
     expect(await client.incrby('n', 5)).toBe(5)
     expect(await client.del('a', 'b', 'x')).toBe(2)
     expect(await client.exists('a')).toBe(0)
-    await expect(client.incr('c').then(() => client.lpush('l', '1'))).rejects.toThrow(/^ERR/)
+    expect(await client.hset('h', { a: '1', b: '2' })).toBe(2)
+    expect(await client.hgetall('h')).toEqual({ a: '1', b: '2' })
+    await expect(client.lpush('c', '1')).rejects.toThrow(/^WRONGTYPE/)
     expect(await client.quit()).toBe('OK')
   })
 

@@ -47,7 +47,9 @@ describe.each(versions)('%s', (_, createClient, RESP) => {
     expect(await client.incrBy('n', 5)).toBe(5)
     expect(await client.del(['a', 'b', 'x'])).toBe(2)
     expect(await client.exists('a')).toBe(0)
-    await expect(client.lPush('l', '1')).rejects.toThrow(/varve|unknown/)
+    expect(await client.zAdd('z', { value: 'a', score: 1.5 })).toBe(1)
+    expect(await client.zRangeWithScores('z', 0, -1)).toEqual([{ value: 'a', score: 1.5 }])
+    await expect(client.lPush('c', '1')).rejects.toThrow(/^WRONGTYPE/)
   })
 
   test('a pipeline of 10 000', async () => {
