@@ -11,6 +11,7 @@ import { wholeNumberOf } from '../base/number.ts'
 /** The limit for the product of the lengths is the default one of Redis. The table takes one bit for each cell. */
 const cellsMax = 2 ** 27
 const cellsPerStep = 2 ** 18
+const notStrings = errorReply('The specified keys must contain string values')
 const tooLarge = errorReply('Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len')
 const none = new Uint8Array(0)
 
@@ -35,9 +36,10 @@ export const lcs: Command = {
   summary: 'The longest common subsequence of two values.',
   usage: 'key otherkey [LEN] [IDX] [MINMATCHLEN length] [WITHMATCHLEN]',
   run: (db, args) => {
+    const [one, other] = [db.readAny(argument(args, 0)), db.readAny(argument(args, 1))]
+    if (one?.isTyped === true || other?.isTyped === true) return notStrings
     const options = optionsOf(args)
-    if ('kind' in options) return options
-    return answer(db.read(argument(args, 0))?.value ?? none, db.read(argument(args, 1))?.value ?? none, options)
+    return 'kind' in options ? options : answer(one?.value ?? none, other?.value ?? none, options)
   }
 }
 
