@@ -78,7 +78,8 @@ export class ExpiryScan {
   async readPage(): Promise<void> {
     const database = this.#database
     // The page includes the values, so that its limit also bounds the entries that are read next.
-    const page = await this.#use(database, (snapshot) => snapshot.page({ gte: bytesOf(this.#from) }, pageLimits))
+    const range = { gte: bytesOf(this.#from), collections: true }
+    const page = await this.#use(database, (snapshot) => snapshot.page(range, pageLimits))
     const keys = page.map(([key]) => textOf(key))
     await this.#read(database, keys, (key) => {
       this.#from = `${key}\0`
