@@ -11,6 +11,7 @@ import { wholeNumberOf } from '../base/number.ts'
 /** The limit for the product of the lengths is the default one of Redis. The table takes one bit for each cell. */
 const cellsMax = 2 ** 27
 const cellsPerStep = 2 ** 18
+const notStrings = errorReply('The specified keys must contain string values')
 const tooLarge = errorReply('Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len')
 const none = new Uint8Array(0)
 
@@ -35,10 +36,10 @@ export const lcs: Command = {
   summary: 'The longest common subsequence of two values.',
   usage: 'key otherkey [LEN] [IDX] [MINMATCHLEN length] [WITHMATCHLEN]',
   run: (db, args) => {
-    const [a, b] = [db.readAny(argument(args, 0)), db.readAny(argument(args, 1))]
-    if (a?.isTyped === true || b?.isTyped === true) return errorReply('The specified keys must contain string values')
+    const [one, other] = [db.readAny(argument(args, 0)), db.readAny(argument(args, 1))]
+    if (one?.isTyped === true || other?.isTyped === true) return notStrings
     const options = optionsOf(args)
-    return 'kind' in options ? options : answer(a?.value ?? none, b?.value ?? none, options)
+    return 'kind' in options ? options : answer(one?.value ?? none, other?.value ?? none, options)
   }
 }
 
