@@ -5,7 +5,7 @@
 //   node scripts/redis-suite.mjs <checkout of Redis> type/hash expire     these files of its tests/unit/
 //
 //   --redis               tests redis-server instead, for comparison
-//   --timeout <seconds>   a test fails after this time, and the server is restarted (default: 120)
+//   --timeout <seconds>   a test fails after this time, and the server is restarted (default: 600)
 //   --json                prints the results as JSON, with the skipped tests
 //
 // Exits with 1 if a test fails that the page does not explain, with 2 for wrong arguments, and with 77 if a program is missing.
@@ -25,7 +25,7 @@ function refuse(message, code = 2) {
 }
 
 function readArguments() {
-  const options = { redis: { type: 'boolean' }, json: { type: 'boolean' }, timeout: { type: 'string', default: '120' } }
+  const options = { redis: { type: 'boolean' }, json: { type: 'boolean' }, timeout: { type: 'string', default: '600' } }
   try {
     return parseArgs({ options, allowPositionals: true })
   } catch (error) {

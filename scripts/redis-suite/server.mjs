@@ -41,7 +41,8 @@ export class TestedServer {
         throw new Error(`The server did not start. Its log:\n${readFileSync(logPath, 'utf8')}`)
     }
     if (this.#kind === 'redis') return
-    await this.ask('CONFIG', 'SET', 'client-reply-off', 'yes')
+    // Redis does not limit the time of a script.
+    await this.ask('CONFIG', 'SET', 'script-timeout', '3600000')
     // Tests give a script 200 ms to start. The first short run and the first long run each load an interpreter.
     await this.ask('EVAL', 'for i = 1, 1e6 do end', '0')
   }

@@ -64,6 +64,15 @@ export const differences: readonly Difference[] = [
     allows: (_request, redis, varve) => isSameButBytesOfErrors(redis, varve)
   },
   {
+    name: 'the lowest rank',
+    reason: 'LPOS refuses the rank -2^63, whose negation overflows in Redis 7.0',
+    example: [['LPOS', 'absent', 'a', 'RANK', '-9223372036854775808']],
+    allows: ([name, ...args], _redis, varve) =>
+      name === 'LPOS' &&
+      / RANK -9223372036854775808/i.test(args.join(' ')) &&
+      varve.startsWith('-ERR value is out of range')
+  },
+  {
     name: 'the far future',
     reason: 'times are safe integers of milliseconds, up to the year 287396',
     example: [
