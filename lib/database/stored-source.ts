@@ -41,6 +41,8 @@ interface Fetched {
 
 const encodings = { key: keyEncodingOf('buffer'), value: valueEncodingOf('buffer') }
 const noBytes = Buffer.alloc(0)
+/** The fetch of such a page is like that of an entry: a few blocks, which the cache keeps. */
+const shortPageEntriesMax = 64
 const lastPage: Page = { entries: [], rest: undefined }
 
 export class StoredSource implements Source {
@@ -103,7 +105,7 @@ export class StoredSource implements Source {
     } finally {
       reader.close()
     }
-    throw new Fetch(() => this.#fetchPage(id, range, limits), true)
+    throw new Fetch(() => this.#fetchPage(id, range, limits), limits.entriesMax > shortPageEntriesMax)
   }
 
   async prefetch(space: number, keys: readonly Uint8Array[]): Promise<void> {

@@ -1,6 +1,9 @@
 // Job: a group of requests of one client that run on this server, as reads of its latest state or as one decision. Each
 // request has a savepoint of its own. A job answers its first requests, as many as fit into one short attempt; the others
 // come again in the next job.
+//
+// A job that writes waits for the disk outside of the store's queue, and is then decided again, so the writes of other
+// clients overtake it. Those of its own client cannot: a client has one job at a time.
 import { setImmediate } from 'node:timers/promises'
 import { Fetch, type Source } from '../../lib/base/source.ts'
 import { fetchesMax } from '../../lib/write/decisions.ts'
@@ -12,16 +15,38 @@ import { keysOf } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { SessionStep } from '../services/sessions/ticket.ts'
 import type { Waiter } from '../services/waiters.ts'
-import type { Decision, DecisionView, Key } from '../store/store.ts'
+import { type Decision, type DecisionView, type Key, StoreError } from '../store/store.ts'
 import { errorReplyTo } from './errors.ts'
 import { DatabaseView, Execution, execute, tooLong } from './execution.ts'
-import { type LongJob, type Output, runLong } from './long-run.ts'
+import { checkConnected, type LongJob, type Output, runLong } from './long-run.ts'
 import { runScript } from './scripts.ts'
 
 /** The keys of so many requests are prefetched when the first of them needs the disk. */
 const prefetchedRequests = 32
 /** A script that only reads is tried again so often after a Fetch, because long scripts wait for each other. */
 const scriptFetchesMax = 8
+
+/**
+ * A write becomes a long run once its attempts before fetches have done this much work. A fetch counts as `fetchUnits`,
+ * so that there are a few hundred at most.
+ */
+const repeatedUnitsMax = 100_000
+const fetchUnits = 200
+/** The first fetch of a write also loads up to this many of the keys of its job. */
+const prefetchedKeysMax = 1_000
+
+/** Ends a decision whose job has begun a fetch. */
+const needsFetch = new Error('The request waits for the disk.')
+
+/** The fetches of one write. */
+interface Fetches {
+  /** The outcome of the last one. */
+  last: Promise<PromiseSettledResult<unknown>[]> | undefined
+  units: number
+  /** The most work that an attempt has done, and the number of attempts that got no further. */
+  furthest: number
+  stalls: number
+}
 
 function refuse(): never {
   throw new Error('A command that uses keys needs the flag read or write.')
@@ -39,7 +64,7 @@ export class Job implements Decision<Reply[]>, LongJob {
   readonly #requests: readonly Request[]
   /** The number of requests that the last attempt has begun; 0 if there was none. */
   #begun = 0
-  #fetches = 0
+  #fetches: Fetches | undefined
   #isSpent = false
   #wait: { readonly waiter: Waiter; readonly timeoutMs: number } | undefined
 
@@ -86,8 +111,8 @@ export class Job implements Decision<Reply[]>, LongJob {
     try {
       return this.#attempt(workspace)
     } catch (error) {
-      // After more fetches the store would wait for the disk on the event loop. A snapshot keeps what it has fetched.
-      throw error instanceof Fetch && (error.isLong || ++this.#fetches >= fetchesMax) ? tooLong : error
+      if (!(error instanceof Fetch)) throw error
+      throw !error.isLong && this.#beginFetch(error, workspace) ? needsFetch : tooLong
     }
   }
 
@@ -144,6 +169,7 @@ export class Job implements Decision<Reply[]>, LongJob {
 
   #runOnce(): Reply[] | Promise<Reply[]> {
     this.#begun = 0
+    this.#fetches = undefined
     try {
       const prepared = this.#prepare()
       if (this.first.kind === 'write')
@@ -193,7 +219,34 @@ export class Job implements Decision<Reply[]>, LongJob {
 
   #write(): Promise<Reply[]> {
     const decided = this.caller.server.store.decide(this, this)
-    return decided.catch((error: unknown) => (error === tooLong ? runLong(this, []) : Promise.reject(error)))
+    return decided.catch((error: unknown) => {
+      if (error === needsFetch) return this.#writeAfterFetch()
+      return error === tooLong ? runLong(this, []) : Promise.reject(error)
+    })
+  }
+
+  /** Returns false if fetches do not help, because the cache drops what they load. A snapshot keeps it. */
+  #beginFetch({ fetch }: Fetch, source: Source): boolean {
+    this.#fetches ??= { last: undefined, units: 0, furthest: -1, stalls: 0 }
+    const fetches = this.#fetches
+    fetches.units += this.units + fetchUnits
+    if (this.units <= fetches.furthest) fetches.stalls++
+    fetches.furthest = Math.max(fetches.furthest, this.units)
+    if (fetches.stalls >= fetchesMax || fetches.units > repeatedUnitsMax) return false
+    const ahead = fetches.last === undefined ? this.keys.slice(0, prefetchedKeysMax) : []
+    const begin = async () => Promise.all([fetch(), ahead.length > 1 && source.prefetch(this.database, ahead)])
+    fetches.last = Promise.allSettled([begin()])
+    return true
+  }
+
+  async #writeAfterFetch(): Promise<Reply[]> {
+    const [outcome] = (await this.#fetches?.last) ?? []
+    // A damaged block fails the first request only.
+    if (outcome?.status === 'rejected' && !(outcome.reason instanceof StoreError)) throw outcome.reason
+    this.#begun = 0
+    if (outcome?.status === 'rejected') throw outcome.reason
+    checkConnected(this.caller)
+    return this.#write()
   }
 
   /** Turns a failure into replies, and runs a request that waits again whenever it is woken. */

@@ -53,6 +53,11 @@ export async function runLong(job: LongJob, ahead: readonly Key[]): Promise<Repl
   }
 }
 
+/** The client may have gone on with another connection, whose writes a late request must not overwrite. */
+export function checkConnected({ link }: Runner['caller']): void {
+  if (link.isGone) throw new Error('The request did not run, because its connection is closed.')
+}
+
 function attempt(job: LongJob, ahead: readonly Key[]): Promise<Reply[]> {
   const { caller, first } = job
   const run = (supervision?: Supervision) => new LongRun(job, supervision).run(ahead)
@@ -75,7 +80,7 @@ class LongRun {
 
   async run(ahead: readonly Key[]): Promise<Reply[]> {
     const { caller, first, database } = this.#job
-    if (caller.link.isGone) throw new Error('The request did not run, because its connection is closed.')
+    checkConnected(caller)
     // Under the lock, the record of a session cannot change between its check and the write.
     if (first.ticket !== undefined) return this.#runLocked()
     const reads = first.kind === 'read' ? caller.reads : caller.server.store.reads

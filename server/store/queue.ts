@@ -8,7 +8,7 @@
 // Decisions take effect in the order of their calls, whether they are synced or not. A batch ends early at a decision that
 // needs the disk, after a swap of databases, and when it has no more room. The other decisions are postponed until it is
 // written, and all later calls wait for them. A batch also ends after a slice of work, but then the others wait only for
-// the next turn of the event loop.
+// the next turn of the event loop. The commands of clients do not hold up the queue for the disk (execute/job.ts).
 import { Fetch, type Source } from '../../lib/base/source.ts'
 import type { Spans } from '../../lib/base/spans.ts'
 import { fetchesMax } from '../../lib/write/decisions.ts'
