@@ -10,7 +10,7 @@ import { Batch } from '../../lib/bytes/batch.ts'
 import type { SourceOptions } from '../../lib/database/stored-source.ts'
 import { type Database, type Space, VarveError } from '../../lib/index.ts'
 import type { Workspace } from '../../lib/write/workspace.ts'
-import type { Write } from '../../lib/write/write-set.ts'
+import { addWrite, type Write } from '../../lib/write/write-set.ts'
 import { eachLogged } from './drafts.ts'
 import {
   countedKeysMax,
@@ -26,7 +26,6 @@ export type KeySpace = Space<Buffer, Buffer>
 export const slotsKey = 'databases'
 const formatVersion = 1
 export const systemSpace = 0
-const noBytes = Buffer.alloc(0)
 const sampledKeys = 128
 
 export const spaceNameOf = (slot: number): string => `redis-db${slot}`
@@ -221,20 +220,12 @@ export class Databases {
   async summaries(): Promise<DatabaseSummary[]> {
     const summaries: DatabaseSummary[] = []
     for (const database of databaseIndexes) {
-      const estimate = this.storedIdOf(database) === undefined ? 0 : this.spaceOf(database).estimateCount()
+      const estimate =
+        this.storedIdOf(database) === undefined ? 0 : this.spaceOf(database).estimateCount({ collections: true })
       if (estimate > 0) summaries.push({ database, ...(await summaryOf(this.spaceOf(database), estimate)) })
     }
     return summaries.filter(({ keys }) => keys > 0)
   }
-}
-
-/** Does nothing without a space. */
-export function addWrite(batch: Batch, space: number | undefined, write: Write): void {
-  if (space === undefined) return
-  if (write.type === 'put') batch.put(space, write.key, write.value, write.expiresAt ?? 0, write.flags)
-  else if (write.type === 'deleteRange') batch.deleteRange(space, write.range.gte ?? noBytes, write.range.lt ?? null)
-  else if (write.expiredAt === undefined) batch.del(space, write.key)
-  else batch.expire(space, write.key, write.expiredAt)
 }
 
 /** Slightly more than a write takes in a batch. */
