@@ -2,7 +2,7 @@
 // expired only once a committed record has reached its time. Until then it is *due*, and a read that depends on it must
 // have such a record committed. So no member reports an entry as expired that another member could still return.
 import type { Entry, Page, PageLimits, PageRange, Source } from '../../../../lib/base/source.ts'
-import type { Snapshot } from '../../../store/store.ts'
+import { type Snapshot, systemDatabase } from '../../../store/store.ts'
 import type { LogTime } from './log-time.ts'
 
 export interface DueEntries {
@@ -46,7 +46,8 @@ export class TimedSource implements Snapshot {
   }
 
   page(space: number, range: PageRange, limits: PageLimits): Page {
-    if (this.#due.mayBeDue()) this.#due.onDue()
+    // Nothing in the system space expires.
+    if (space !== systemDatabase && this.#due.mayBeDue()) this.#due.onDue()
     return this.#source.page(space, range, limits)
   }
 
