@@ -78,7 +78,12 @@ export class Fetch {
 export type Steps<Result> = Generator<Fetch | Promise<unknown> | undefined, Result, void>
 
 /** The next possible key after `key`. */
-export const keyAfter = (key: Uint8Array): Buffer => Buffer.concat([key], key.length + 1)
+export function keyAfter(key: Uint8Array): Buffer {
+  const after = Buffer.allocUnsafe(key.length + 1)
+  after.set(key)
+  after[key.length] = 0
+  return after
+}
 
 /** The part of a range that follows `key` in the direction of reading. */
 export const rangeAfter = (range: PageRange, key: Uint8Array): PageRange =>

@@ -43,6 +43,7 @@ interface Fetched {
 }
 
 const encodings = { key: keyEncodingOf('buffer'), value: valueEncodingOf('buffer') }
+const keysOnly = { key: encodings.key, value: undefined }
 const noBytes = Buffer.alloc(0)
 /** The fetch of such a page is like that of an entry: a few blocks, which the cache keeps. */
 const shortPageEntriesMax = 64
@@ -175,7 +176,7 @@ export class StoredSource implements Source {
         fillsCache: true,
         heads: range.collections === true ? 'marked' : undefined,
         limit: entriesMax,
-        encodings: range.values === false ? { ...encodings, value: undefined } : encodings,
+        encodings: range.values === false ? keysOnly : encodings,
         shape: 'entry',
         at: { sequence: this.#sequence, timeMs: this.nowMs }
       }

@@ -7,6 +7,10 @@ export class SortedKeys {
   /** No block is empty. */
   readonly #blocks: Uint8Array[][] = []
 
+  get isEmpty(): boolean {
+    return this.#blocks.length === 0
+  }
+
   add(key: Uint8Array): void {
     const index = Math.min(this.#blockOf(key), this.#blocks.length - 1)
     const block = this.#blocks[index]

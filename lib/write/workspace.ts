@@ -19,7 +19,7 @@ import {
   type Source
 } from '../base/source.ts'
 import { compareKeys } from './key-index.ts'
-import { isHead, type Write, WriteSet, writeBytes } from './write-set.ts'
+import { isHead, type Put, type Write, WriteSet, writeBytes } from './write-set.ts'
 
 /** The sequence of an entry that is not stored yet. */
 export const unwritten = -1
@@ -120,18 +120,19 @@ export class Workspace implements Source {
     if (this.writes.length === 0) return this.#source.page(own, range, limits)
     if (!this.#set.sort(own)) throw unsorted
     const stored = this.#source.page(own, range, limits)
-    const merged = stored.entries.filter(([key]) => this.#set.find(own, key) === undefined)
+    const merged = stored.entries.filter((entry) => this.#set.find(own, entry[0]) === undefined)
     const storedCount = merged.length
-    this.#set.visitPuts(own, coveredBy(stored, range), (put) => {
+    const add = (put: Put): boolean => {
       const { key, value, expiresAt } = put
       if ((expiresAt !== undefined && expiresAt <= this.nowMs) || (isHead(put) && range.collections !== true))
         return true
       this.#isRead = true
       merged.push([bufferOf(key), range.values === false ? noBytes : bufferOf(value)])
       return merged.length < storedCount + limits.entriesMax
-    })
-    if (merged.length > storedCount)
-      merged.sort(([a], [b]) => (range.reverse === true ? compareKeys(b, a) : compareKeys(a, b)))
+    }
+    if (this.#set.hasSorted(own)) this.#set.visitPuts(own, coveredBy(stored, range), add)
+    if (merged.length === storedCount) return { entries: merged, rest: stored.rest }
+    merged.sort(([a], [b]) => (range.reverse === true ? compareKeys(b, a) : compareKeys(a, b)))
     const entries: Pair[] = []
     let bytes = 0
     for (const entry of merged) {

@@ -1,8 +1,8 @@
 // WriteSet: writes in their order, which can be found by key and taken back from the end. The indexes are brought up to
 // date by the reads that need them, so a few writes that nothing reads cost one element of an array each.
 import { noBytes } from '../base/empty.ts'
-import type { Batch } from '../bytes/batch.ts'
 import { contains, type PageRange, putFlags, type Range } from '../base/source.ts'
+import type { Batch } from '../bytes/batch.ts'
 import { KeyIndex, none } from './key-index.ts'
 import { SortedKeys } from './sorted-keys.ts'
 
@@ -107,13 +107,18 @@ export class WriteSet {
     })
   }
 
+  /** False if `visitPuts` has nothing to visit in the space. */
+  hasSorted(space: number): boolean {
+    return this.#sorted?.get(space)?.keys.isEmpty === false
+  }
+
   /** Sorts the next puts of a space. Returns whether all are sorted. */
   sort(space: number): boolean {
     const { writes } = this
     const index = this.#indexed()
     this.#sorted ??= new Map()
-    const sorted = this.#sorted.get(space) ?? { keys: new SortedKeys(), end: 0 }
-    this.#sorted.set(space, sorted)
+    if (!this.#sorted.has(space)) this.#sorted.set(space, { keys: new SortedKeys(), end: 0 })
+    const sorted = this.#sorted.get(space) as Sorted
     const end = Math.min(writes.length, sorted.end + sortedAtOnceMax.writes)
     for (let left = sortedAtOnceMax.keys; sorted.end < end && left > 0; sorted.end++) {
       const write = writes[sorted.end] as Write

@@ -17,7 +17,7 @@ import { type Key, systemDatabase } from '../store/store.ts'
 
 /** @see DatabaseView */
 interface View extends Omit<Keyspace, 'collections'> {
-  readonly execution: { readonly workspace: Workspace; units: number }
+  readonly execution: { readonly workspace: Workspace; units: number; random(): number }
   putSilently(key: Key, value: Uint8Array, expiresAt: number | undefined, flags: number): void
   delSilently(key: Key): void
   countWrite(isGranted: boolean, bytes: number): void
@@ -54,7 +54,7 @@ export class CommandCollections implements CollectionStore {
   }
 
   random(): number {
-    return this.#db.caller.server.random()
+    return this.#execution.random()
   }
 
   randomBytes(count: number): Uint8Array {

@@ -45,12 +45,15 @@ export const transactionBytesMax = ({ server }: Caller): number =>
   Math.max(4 * heldBytesMax, server.limits.requestBytesMax)
 /** The approximate memory of a write or a deferred call, without its bytes. */
 const effectBytes = 200
+const keptDrawsMax = 1_000
 
 /** The parts of an execution that depend on its job. */
 export interface Runner {
   readonly caller: Caller
   /** Whether pieces of a reply can be sent before it is complete. */
   readonly canStream: boolean
+  /** The random numbers that earlier attempts have drawn. */
+  readonly draws: number[]
   waitFor(database: number, keys: readonly Key[], timeoutMs: number): void
   runScript(db: DatabaseView, invocation: Invocation, isReadOnly: boolean): Outcome
 }
@@ -118,6 +121,7 @@ export class Execution implements Executed {
   /** The size of its writes and deferred calls. */
   bytes = 0
   #slices = 0
+  #drawn = 0
 
   constructor(runner: Runner, workspace: Workspace, mode: Mode) {
     this.runner = runner
@@ -136,6 +140,14 @@ export class Execution implements Executed {
 
   get totalUnits(): number {
     return this.#slices * sliceUnits + this.units
+  }
+
+  /** Each attempt begins with the same numbers, so that it reads what was fetched for the one before. */
+  random(): number {
+    const { caller, draws } = this.runner
+    if (this.#drawn === keptDrawsMax) return caller.server.random()
+    if (this.#drawn === draws.length) draws.push(caller.server.random())
+    return draws[this.#drawn++] as number
   }
 
   beginRequest(): void {

@@ -60,10 +60,12 @@ export class Job implements Decision<Reply[]>, LongJob {
   readonly first: Request
   readonly output: Output | undefined
   readonly runScript = runScript
+  readonly draws: number[] = []
   units = 0
   readonly #requests: readonly Request[]
   /** The number of requests that the last attempt has begun; 0 if there was none. */
   #begun = 0
+  #bytes: number | undefined
   #fetches: Fetches | undefined
   #isSpent = false
   #wait: { readonly waiter: Waiter; readonly timeoutMs: number } | undefined
@@ -93,9 +95,11 @@ export class Job implements Decision<Reply[]>, LongJob {
   }
 
   get bytes(): number {
+    if (this.#bytes !== undefined) return this.#bytes
     let bytes = 0
     for (const { args } of this.first.transaction?.requests ?? this.#requests)
       for (const { length } of args) bytes += length
+    this.#bytes = bytes
     return bytes
   }
 

@@ -45,10 +45,17 @@ function sourceOf(model: Model, random: Random): Source {
     const entry = model[space]?.get(textOf(key))
     return entry && { value: bytesOf(entry.value), sequence: 1, expiresAt: entry.expiresAt }
   }
-  const page: Source['page'] = (space, range, { entriesMax }) => {
+  const page: Source['page'] = (space, range, { entriesMax, bytesMax }) => {
     const keys = keysOf(model, space, range).map(bytesOf)
-    const taken = keys.slice(0, 1 + random.below(entriesMax))
-    const entries = taken.map((key): Pair => [key, get(space, key)?.value as Buffer])
+    let bytes = 0
+    const taken = keys.slice(0, 1 + random.below(entriesMax)).filter((key) => {
+      const fits = bytes < bytesMax
+      bytes += key.length + (range.values === false ? 0 : (get(space, key)?.value.length ?? 0))
+      return fits
+    })
+    const entries = taken.map(
+      (key): Pair => [key, range.values === false ? bytesOf('') : (get(space, key)?.value as Buffer)]
+    )
     return { entries, rest: taken.length === keys.length ? undefined : rangeAfter(range, taken.at(-1) as Buffer) }
   }
   return { nowMs, get, page, prefetch: async () => {}, forget: () => {} }
@@ -142,7 +149,7 @@ class Run {
     for (let rest: PageRange | undefined = range, pages = 0; rest !== undefined; pages++) {
       const page = this.workspace.page(space, rest, limits)
       const bytes = page.entries.slice(0, -1).reduce((sum, [key, value]) => sum + key.length + value.length, 0)
-      const fits = this.workspace.writes.length === 0 || bytes < limits.bytesMax
+      const fits = bytes < limits.bytesMax
       same([pages < 50, page.entries.length <= limits.entriesMax, fits], [true, true, true])
       for (const [key, value] of page.entries) seen.push([textOf(key), values && String(value)])
       rest = page.rest

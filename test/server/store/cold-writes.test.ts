@@ -112,3 +112,10 @@ test('a cold ZRANK fetches each of its entries once', async () => {
   const { result, fetches } = await disk.serve(ask('ZRANK cold', 'member 2000'))
   expect([result, fetches, disk.locks.mock.calls]).toEqual([':2000', disk.warm.size, []])
 })
+
+test('SPOP picks the same members after a fetch, so it does not end up under the write lock', async () => {
+  const ask = await (await alone())()
+  await ask('SADD set', ...Array.from({ length: 3_000 }, (_, i) => `member ${i}`))
+  const { locks, serve } = coolDisk()
+  expect([(await serve(ask('SPOP set 3'))).result.split(' ')[0], locks.mock.calls]).toEqual(['*3', []])
+})
