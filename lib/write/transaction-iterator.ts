@@ -135,7 +135,7 @@ export class TransactionIterator<Item> {
     const write = this.#pending.get(key)
     if (write === undefined) return entry === undefined ? hidden : [key, entry[1]]
     const isGone = write.type === 'del' || (write.expiresAtMs !== 0 && write.expiresAtMs <= this.#reads.timeMs)
-    return isGone || isPendingHead(write) ? hidden : [key, write.value]
+    return isGone || (isPendingHead(write) && !this.#withHeads) ? hidden : [key, write.value]
   }
 
   #nearer(a: string | undefined, b: string | undefined): string | undefined {

@@ -281,3 +281,11 @@ describe('change feeds', () => {
     for (const feed of feeds) expect(await read(feed, 'expire h')).toEqual(['expire h'])
   })
 })
+
+test('the keys of a transaction include its own collections only if it asks for them', async () => {
+  await using db = await open(scratch())
+  await db.transaction(async (tx) => {
+    await tx.hash('h').set('field', 'value')
+    expect([await tx.keys().all(), await tx.keys({ collections: true }).all()]).toEqual([[], ['h']])
+  })
+})
