@@ -1,0 +1,21 @@
+// A server that tells its parent (watched-server.mjs) its processor time, its memory and the gaps of its event loop.
+
+import { serve } from '../../dist/server/embed/index.js'
+import { GapWatch } from './gaps.mjs'
+
+const server = await serve({ path: process.argv[2], port: 0 })
+let watch
+const answers = {
+  usage: () => ({
+    cpuUs: process.cpuUsage().user + process.cpuUsage().system,
+    residentBytes: process.memoryUsage.rss()
+  }),
+  watch: () => {
+    watch = new GapWatch()
+    return {}
+  },
+  gaps: () => watch.stop()
+}
+process.on('message', async (question) => process.send(await answers[question]()))
+process.on('disconnect', () => process.exit())
+process.send({ port: server.port })
