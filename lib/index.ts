@@ -85,7 +85,14 @@ export type { CollectionIterator, RandomOptions } from './typed/handle.ts'
 export type { Hash } from './typed/hash.ts'
 export type { List, ListDeleteOptions, MoveOptions } from './typed/list.ts'
 export type { MemberSet } from './typed/set.ts'
-export type { Between, ScoredMember, SortedSet, SortedSetAddOptions, SortedSetRange, SortedSetSelection } from './typed/sorted-set.ts'
+export type {
+  Between,
+  ScoredMember,
+  SortedSet,
+  SortedSetAddOptions,
+  SortedSetRange,
+  SortedSetSelection
+} from './typed/sorted-set.ts'
 export type { ExpiryOptions } from './write/expiry.ts'
 export type { AnyOperation, BatchOperation, KeyOperation } from './write/operations.ts'
 export type { TransactionOptions } from './write/transactions.ts'

@@ -259,7 +259,10 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     this.parts.checkWritable()
     if (typeof work !== 'function') throw invalid(`transaction takes a function, not ${nameOf(work)}.`)
     checkRetries(options.retries)
-    return this.parts.transactions.run(async (attempt) => work(new Transaction<Key, Value>(this.parts, attempt, this)), options)
+    return this.parts.transactions.run(
+      async (attempt) => work(new Transaction<Key, Value>(this.parts, attempt, this)),
+      options
+    )
   }
 
   /**

@@ -63,7 +63,11 @@ export class HostedCalls {
     if (call.type === 'commit') return this.#commit(request, call, copied)
     if (call.type === 'collection') {
       const { space, ...bytes } = operands ?? operandsAtOnce(request.payload)
-      const written = this.#context.collections.write(this.#spaceOf(space, request), { ...call.request, ...bytes }, sync)
+      const written = this.#context.collections.write(
+        this.#spaceOf(space, request),
+        { ...call.request, ...bytes },
+        sync
+      )
       return written.then(sentAnswer)
     }
     if (call.type === 'drop') return spaces.drop(call.name, sync)

@@ -95,7 +95,12 @@ export class RemoteConditional extends Conditional {
     return this.#request(space, call, each, sync)
   }
 
-  #request<Answer>(space: KnownSpace, call: Call, each: (batch: Batch, into: Into) => void, sync: boolean): Promise<Answer> {
+  #request<Answer>(
+    space: KnownSpace,
+    call: Call,
+    each: (batch: Batch, into: Into) => void,
+    sync: boolean
+  ): Promise<Answer> {
     const { spaces } = this.#context
     const request = (): Promise<Answer> => spaces.request(call, each, sync)
     return spaces.parked.lastOf([space])?.then(request) ?? request()

@@ -122,7 +122,9 @@ export class MemberSet<Member = string> {
     options: CollectionReadOptions | undefined
   ): Promise<Member[]> {
     const handle = this.#handle
-    const keys = handle.keysWith([others].flat().map((other) => (other instanceof MemberSet ? other.#handle : undefined)))
+    const keys = handle.keysWith(
+      [others].flat().map((other) => (other instanceof MemberSet ? other.#handle : undefined))
+    )
     return handle.decodeAll(this.#member, await handle.read(name, [], options, {}, [], keys))
   }
 }

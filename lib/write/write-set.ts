@@ -1,8 +1,8 @@
 // WriteSet: writes in their order, which can be found by key and taken back from the end. The indexes are brought up to
 // date by the reads that need them, so a few writes that nothing reads cost one element of an array each.
 import { noBytes } from '../base/empty.ts'
-import type { Batch } from '../bytes/batch.ts'
 import { contains, type PageRange, putFlags, type Range } from '../base/source.ts'
+import type { Batch } from '../bytes/batch.ts'
 import { KeyIndex, none } from './key-index.ts'
 import { SortedKeys } from './sorted-keys.ts'
 

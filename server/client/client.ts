@@ -322,7 +322,10 @@ export class Client<Key = string, Value = string> {
   }
 
   /** Returns the set at a key. Its members are strings. To store a value under a key, call `put`. */
-  set<M extends ValueEncoding = never>(key: Input<Key>, options?: { readonly memberEncoding?: M }): MemberSet<In<M, string>>
+  set<M extends ValueEncoding = never>(
+    key: Input<Key>,
+    options?: { readonly memberEncoding?: M }
+  ): MemberSet<In<M, string>>
   /** Returns the set at a key, with an explicit type: `client.set<number>('ids', { memberEncoding: 'json' })`. */
   set<Member>(key: Input<Key>, options?: { readonly memberEncoding?: ValueEncoding }): MemberSet<Member>
   set(key: Input<Key>, options: object = {}): MemberSet<unknown> {

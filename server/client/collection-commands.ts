@@ -137,7 +137,8 @@ const commands: Commands = {
       : [['ZINCRBY', request.keys[0], partOf(request.items.at(1)), partOf(request.items.at(0))], scoreOf],
   pop(request) {
     const { type, flags } = request
-    const [first, last] = type === 'list' ? ['LPOP', 'RPOP'] : type === 'set' ? ['SPOP', 'SPOP'] : ['ZPOPMIN', 'ZPOPMAX']
+    const [first, last] =
+      type === 'list' ? ['LPOP', 'RPOP'] : type === 'set' ? ['SPOP', 'SPOP'] : ['ZPOPMIN', 'ZPOPMAX']
     return elements(request, withItems(flags.isLast ? last : first, request))
   },
   replace: (request) => [withItems('LSET', request), () => true],

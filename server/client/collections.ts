@@ -93,7 +93,11 @@ export class ClientBackend implements Backend {
   }
 
   /** Reads the scores of a range of members. It leaves out those that were removed meanwhile. */
-  async #withScores(request: Request, members: Elements, options: CollectionCallOptions | undefined): Promise<Elements> {
+  async #withScores(
+    request: Request,
+    members: Elements,
+    options: CollectionCallOptions | undefined
+  ): Promise<Elements> {
     const all: Item[] = []
     for (let start = 0; start < members.length; start += sliceElements) {
       const items = members.slice(start, start + sliceElements)

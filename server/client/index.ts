@@ -7,12 +7,24 @@
 /// <reference types="node" preserve="true" />
 /// <reference lib="esnext.disposable" preserve="true" />
 
-export type { CollectionCallOptions, CollectionReadOptions, CollectionWriteOptions, KeyType } from '../../lib/typed/backend.ts'
+export type {
+  CollectionCallOptions,
+  CollectionReadOptions,
+  CollectionWriteOptions,
+  KeyType
+} from '../../lib/typed/backend.ts'
 export type { CollectionIterator, RandomOptions } from '../../lib/typed/handle.ts'
 export type { Hash } from '../../lib/typed/hash.ts'
 export type { List, ListDeleteOptions, MoveOptions } from '../../lib/typed/list.ts'
 export type { MemberSet } from '../../lib/typed/set.ts'
-export type { Between, ScoredMember, SortedSet, SortedSetAddOptions, SortedSetRange, SortedSetSelection } from '../../lib/typed/sorted-set.ts'
+export type {
+  Between,
+  ScoredMember,
+  SortedSet,
+  SortedSetAddOptions,
+  SortedSetRange,
+  SortedSetSelection
+} from '../../lib/typed/sorted-set.ts'
 export type { Push, ReplyValue } from '../protocol/resp-replies.ts'
 export { ReplyError } from '../protocol/resp-replies.ts'
 export type { RequestPart } from '../protocol/resp-requests.ts'

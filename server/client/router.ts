@@ -8,7 +8,14 @@ import type { Settings } from './options.ts'
 import { Pool } from './pool.ts'
 import { windowOf } from './session.ts'
 
-const followerCommands: ReadonlySet<RequestPart | undefined> = new Set(['GET', 'MGET', 'EXISTS', 'ENTRIES', 'PAGE', ...collectionReads])
+const followerCommands: ReadonlySet<RequestPart | undefined> = new Set([
+  'GET',
+  'MGET',
+  'EXISTS',
+  'ENTRIES',
+  'PAGE',
+  ...collectionReads
+])
 
 export class Router {
   /** The open change feeds, which end with the client. */

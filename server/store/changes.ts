@@ -10,11 +10,12 @@ interface KeyChange {
 
 export type Change =
   | (KeyChange & {
- readonly type: 'put'
- readonly expiresAt?: number | undefined
- /** The put stores the head of a collection, which is `value`. */
- readonly isTyped?: true
- readonly value?: Uint8Array })
+      readonly type: 'put'
+      readonly expiresAt?: number | undefined
+      /** The put stores the head of a collection, which is `value`. */
+      readonly isTyped?: true
+      readonly value?: Uint8Array
+    })
   | (KeyChange & { readonly type: 'del' })
   | {
       readonly type: 'deleteRange'

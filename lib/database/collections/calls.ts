@@ -75,7 +75,10 @@ export class CollectionCalls {
     if (isWrite && !parts.allowsCollections && creates(call.request)) return false
     const mayBeLong = isWrite && !isBounded(call.request)
     if (mayBeLong && !Array.isArray(call.request.items)) return false
-    if (this.#deferred === undefined && ((isWrite && this.#batch !== undefined) || parts.writer.settle() === undefined)) {
+    if (
+      this.#deferred === undefined &&
+      ((isWrite && this.#batch !== undefined) || parts.writer.settle() === undefined)
+    ) {
       const obstacle = this.#run(call, mayBeLong ? slicesAtOnceMax : Number.POSITIVE_INFINITY, false)
       if (obstacle === undefined) return true
     }

@@ -164,7 +164,9 @@ function coderOf(place: Place, what: string, encoding: Encoding): Coder<unknown>
       try {
         return encode(value)
       } catch (error) {
-        throw error instanceof VarveError ? explained(error, `The key of the collection is ${place.shownKey()}.`) : error
+        throw error instanceof VarveError
+          ? explained(error, `The key of the collection is ${place.shownKey()}.`)
+          : error
       }
     },
     // The bytes may lie in a page that is still in use.

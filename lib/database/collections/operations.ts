@@ -16,7 +16,9 @@ import { type CollectionStore, drain, each, fetched, type Reader } from '../../c
 import type { Answers, Elements, Item, Request } from '../../typed/backend.ts'
 
 type Outcome<Answer> = Answer | Steps<Answer>
-type Operations = { readonly [Name in keyof Answers]: (store: CollectionStore, request: Request) => Outcome<Answers[Name]> }
+type Operations = {
+  readonly [Name in keyof Answers]: (store: CollectionStore, request: Request) => Outcome<Answers[Name]>
+}
 type Element = Buffer | Scored | readonly [Buffer, Buffer, ...unknown[]]
 type Keyed = Hash | MemberSet | SortedSet
 
@@ -275,7 +277,11 @@ const operations: Operations = {
   },
   *remove(store, request) {
     const list = open<List>(store, request)
-    const count = yield* list.remove(bytesAt(request, 0), request.flags.isLast === true, numberAt(request, 1) || list.size)
+    const count = yield* list.remove(
+      bytesAt(request, 0),
+      request.flags.isLast === true,
+      numberAt(request, 1) || list.size
+    )
     yield* list.saveInSlices()
     return count
   },

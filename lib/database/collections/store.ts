@@ -1,5 +1,13 @@
 // LocalStore: the CollectionStore of one call of the library. Its workspace has the ids of spaces as their numbers.
-import { type Entry, Fetch, type Page, type PageLimits, type PageRange, type Range, type Steps } from '../../base/source.ts'
+import {
+  type Entry,
+  Fetch,
+  type Page,
+  type PageLimits,
+  type PageRange,
+  type Range,
+  type Steps
+} from '../../base/source.ts'
 import { type CollectionStore, defaultThresholds } from '../../collections/store.ts'
 import type { Snapshot } from '../../read/snapshot.ts'
 import { systemSpace } from '../../write/space-records.ts'

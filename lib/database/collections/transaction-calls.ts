@@ -51,7 +51,8 @@ export class TransactionCalls {
     const attempt = (): [LocalStore, (answer: unknown) => unknown] => {
       const heads = this.#headsOf(space, drafts)
       const keep = (answer: unknown): unknown => {
-        for (const [text, write] of heads.written) this.#attempt.pendingOf(space).setDraft(text, drafts.get(text) as Draft, write)
+        for (const [text, write] of heads.written)
+          this.#attempt.pendingOf(space).setDraft(text, drafts.get(text) as Draft, write)
         return answer
       }
       return [new LocalStore(this.#parts, space, this.#top(isWrite), heads), keep]
@@ -129,7 +130,8 @@ export class TransactionCalls {
         readSet.noteKey(space.id, text, key, entry?.sequence, entry?.expiresAt !== undefined)
         return entry
       },
-      put: (key, value, expiresAtMs = never, flags) => written.set(textOf(key), { type: 'put', value, expiresAtMs, flags }),
+      put: (key, value, expiresAtMs = never, flags) =>
+        written.set(textOf(key), { type: 'put', value, expiresAtMs, flags }),
       del: (key) => written.set(textOf(key), { type: 'del' })
     }
   }
