@@ -37,6 +37,7 @@ import { ExpiryBound } from './expiry-bound.ts'
 import { type IncomingSnapshot, installSnapshot, replaceTables } from './incoming.ts'
 
 export type { Batch } from '../bytes/batch.ts'
+export { partOperationsMax, partsOf } from '../bytes/batch-parts.ts'
 export { operationsOf } from '../bytes/batch-reader.ts'
 export { type EntryBody, type EntryKind, emptyBody, type LogEntry } from '../log/entry.ts'
 export type { EntryLog, HardState } from '../log/entry-log.ts'
@@ -391,6 +392,10 @@ export const holdsHeads = ({ kind, payload }: EntryBody): boolean => kind === 'b
 export function batchesOf(each: (batch: Batch) => void, timeMs: number): EntryBody {
   const batch = new Batch()
   each(batch)
+  return bodyOfBatch(batch, timeMs)
+}
+
+export function bodyOfBatch(batch: Batch, timeMs: number): EntryBody {
   batch.finish()
   return bodyOf(batch.frame, batch.payloadBytes, batch.operations, timeMs)
 }
