@@ -16,16 +16,21 @@ import { textOf, textOfKey } from './pending.ts'
 export interface Parked {
   /** Resolves when they have been submitted or refused. */
   last: Promise<void>
-  /** The keys that they write; undefined if one of them deletes a range. */
-  keys: Set<string> | undefined
-  /** False if there is only held work, which lets the writes of other keys pass. */
-  hasWrites: boolean
+  /** For each key, the last of them that writes it. */
+  readonly keys: Map<string, Promise<void>>
+  /** The last of them that deletes a range. */
+  range: Promise<void> | undefined
+  /** The last of them that is no held work. Only held work lets the writes of other keys pass. */
+  write: Promise<void> | undefined
 }
 
 export interface Parkable {
   readonly id: number
   parked: Parked | undefined
 }
+
+/** The keys of one parked write, or of held work. */
+type Claims = Map<Parkable, string[]>
 
 /** The cost of submitting an operation, in point reads. */
 const operationWeight = 8
@@ -34,8 +39,8 @@ export class ParkedWrites {
   readonly #turn: Turn
   readonly #guards = new Map<Promise<void>, Parkable>()
   #last: Promise<void> | undefined
-  /** The held work, with its spaces. */
-  #held: { readonly last: Promise<void>; readonly spaces: Set<Parkable>; isJoinable: boolean } | undefined
+  /** The last held work. */
+  #held: { readonly last: Promise<void>; readonly claims: Claims; isJoinable: boolean } | undefined
   #isPassing = false
 
   constructor(turn: Turn) {
@@ -80,9 +85,9 @@ export class ParkedWrites {
 
   /** Runs `work` after the parked writes, and resolves when it has ended. Its writes have to `pass`. */
   hold(work: () => Promise<void>): Promise<void> {
-    const spaces = new Set<Parkable>()
-    const last = this.#add(spaces, Promise.resolve(this.#last).then(work))
-    this.#held = { last, spaces, isJoinable: true }
+    const claims: Claims = new Map()
+    const last = this.#add(claims, Promise.resolve(this.#last).then(work))
+    this.#held = { last, claims, isJoinable: true }
     return last
   }
 
@@ -93,9 +98,7 @@ export class ParkedWrites {
 
   /** Lets reads and writes of the keys wait for the work of the last `hold`. REQUIRES: it is joinable. */
   claim(space: Parkable, keys: readonly string[]): void {
-    this.#held?.spaces.add(space)
-    const parked = this.#parkedOf(space)
-    for (const key of keys) parked.keys?.add(key)
+    this.#claim(this.#held?.claims as Claims, space, keys)
   }
 
   /** Runs `work`, whose writes are not parked. */
@@ -130,38 +133,53 @@ export class ParkedWrites {
     return submitted.then(({ written }) => written)
   }
 
-  #add(spaces: Iterable<Parkable>, submitted: Promise<unknown>): Promise<void> {
+  #add(claims: Claims, submitted: Promise<unknown>): Promise<void> {
     const end = (): void => {
       if (this.#last === last) this.#last = undefined
       if (this.#held?.last === last) this.#held = undefined
-      for (const space of spaces) if (space.parked?.last === last) space.parked = undefined
+      for (const [space, keys] of claims) release(space, keys, last)
     }
     const last: Promise<void> = submitted.then(end, end)
     this.#last = last
     return last
   }
 
-  #parkedOf(space: Parkable): Parked {
+  #claim(claims: Claims, space: Parkable, keys: readonly string[]): Parked {
     const last = this.#last as Promise<void>
-    space.parked ??= { last, keys: new Set(), hasWrites: false }
+    space.parked ??= { last, keys: new Map(), range: undefined, write: undefined }
     space.parked.last = last
+    const claimed = claims.get(space) ?? []
+    claims.set(space, claimed)
+    for (const key of keys) {
+      if (space.parked.keys.get(key) !== last) claimed.push(key)
+      space.parked.keys.set(key, last)
+    }
     return space.parked
   }
 
   #note(batch: Batch, spaces: readonly Parkable[], submitted: Promise<unknown>): void {
-    void this.#add(spaces, submitted)
-    for (const space of spaces) this.#parkedOf(space).hasWrites = true
+    const claims: Claims = new Map()
+    const last = this.#add(claims, submitted)
+    for (const space of spaces) this.#claim(claims, space, []).write = last
     for (const operation of operationsOf(batch.openPayload())) {
-      const parked = spaces.find(({ id }) => id === operation.space)?.parked as Parked
-      if (operation.type === 'deleteRange') parked.keys = undefined
-      else parked.keys?.add(textOf(operation.key))
+      const space = spaces.find(({ id }) => id === operation.space) as Parkable
+      if (operation.type === 'deleteRange') this.#claim(claims, space, []).range = last
+      else this.#claim(claims, space, [textOf(operation.key)])
     }
   }
 }
 
+function release(space: Parkable, keys: readonly string[], ended: Promise<void>): void {
+  const parked = space.parked as Parked
+  if (parked.last === ended) space.parked = undefined
+  else for (const key of keys) if (parked.keys.get(key) === ended) parked.keys.delete(key)
+  if (parked.range === ended) parked.range = undefined
+  if (parked.write === ended) parked.write = undefined
+}
+
 function isBehind(batch: Batch, spaces: readonly Parkable[]): boolean {
   if (spaces.every(({ parked }) => parked === undefined)) return false
-  if (spaces.some(({ parked }) => parked?.hasWrites)) return true
+  if (spaces.some(({ parked }) => parked?.write !== undefined)) return true
   for (const operation of operationsOf(batch.openPayload())) {
     const space = spaces.find(({ id }) => id === operation.space)
     if (space?.parked === undefined) continue
@@ -172,5 +190,5 @@ function isBehind(batch: Batch, spaces: readonly Parkable[]): boolean {
 
 /** For a read of a key: resolves when the parked writes to it have been submitted; undefined if there are none. */
 export function parkedAt({ parked }: Parkable, key: string | Uint8Array): Promise<void> | undefined {
-  return parked !== undefined && (parked.keys?.has(textOfKey(key)) ?? true) ? parked.last : undefined
+  return parked?.range === undefined ? parked?.keys.get(textOfKey(key)) : parked.last
 }

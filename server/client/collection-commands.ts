@@ -9,7 +9,7 @@ type Commands = { readonly [Name in keyof Answers]: (request: Request) => Comman
 
 /** The commands that any member of a cluster can answer. */
 export const collectionReads: readonly string[] =
-  `TYPE HLEN HMGET HEXISTS HGETALL HRANDFIELD HSCAN LLEN LPOS LRANGE SCARD SMISMEMBER SMEMBERS SRANDMEMBER SSCAN SUNION
+  `TYPE HLEN HMGET HEXISTS HRANDFIELD HSCAN LLEN LPOS LRANGE SCARD SMISMEMBER SMEMBERS SRANDMEMBER SSCAN SUNION
    SINTER SDIFF ZCARD ZMSCORE ZRANK ZREVRANK ZRANGE ZCOUNT ZLEXCOUNT ZRANDMEMBER`.split(/\s+/)
 
 const sizeCommands = { hash: 'HLEN', list: 'LLEN', set: 'SCARD', sortedSet: 'ZCARD' } as const
@@ -40,7 +40,7 @@ function scoreOf(reply: ReplyValue | undefined): number {
 
 /** Pairs are nested in RESP3, and in a row in RESP2. */
 export function elementsOf({ type }: Pick<Request, 'type'>, reply: ReplyValue | undefined): Elements {
-  const rows = reply === null ? [] : reply instanceof Map ? [...reply] : listOf(reply)
+  const rows = reply === null ? [] : listOf(reply)
   const all: readonly ReplyValue[] = Array.isArray(rows[0]) ? rows.flat() : rows
   return all.map((item, i) => (type === 'sortedSet' && i % 2 === 1 ? scoreOf(item) : (bytesOrNone(item) as Buffer)))
 }
@@ -61,7 +61,9 @@ function boundsOf({ items, flags }: Request): [RequestPart, RequestPart] {
 
 function range(request: Request): Command<Elements> {
   const { type, keys, items, flags } = request
-  if (type === 'hash' || type === 'set') return elements(request, [type === 'hash' ? 'HGETALL' : 'SMEMBERS', keys[0]])
+  // The reply of HGETALL is a map, whose keys the parser turns into text. A count of at least the size gives all fields.
+  if (type === 'hash') return elements(request, ['HRANDFIELD', keys[0], 2 ** 32, 'WITHVALUES'])
+  if (type === 'set') return elements(request, ['SMEMBERS', keys[0]])
   const bounds = boundsOf(request)
   if (type === 'list') return elements(request, ['LRANGE', keys[0], ...bounds])
   const { by = 'rank', isLast } = flags

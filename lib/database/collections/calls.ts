@@ -1,7 +1,8 @@
 // CollectionCalls: runs the calls of collections outside of transactions, in the order of all reads and writes.
 //
 // 1. A short call runs at once, and the writes of consecutive calls share a batch.
-// 2. If earlier writes are not applied yet, or a short write needs the disk, it takes its place in the write lane.
+// 2. It takes its place in the write lane if earlier writes are not applied yet, if many calls have used up the turn of
+//    the event loop, or if it writes and needs the disk.
 // 3. A long write is parked. It runs on a snapshot, and later writes of its key wait for it, so it rarely has a conflict.
 // 4. A read that is long or needs the disk continues on a snapshot, and delays nothing.
 import { Fetch } from '../../base/source.ts'
@@ -35,6 +36,7 @@ const callWeight = 4
 /** A call may need several blocks for each of its elements. */
 const fetchesMaxOf = ({ name, items }: Request): number =>
   fetchesMax * (4 + (name === 'pop' ? (items.at(0) as number) : items.length))
+const lateCallsMax = 100
 const settled = Promise.resolve()
 
 export class CollectionCalls {
@@ -44,6 +46,9 @@ export class CollectionCalls {
   #deferred: Call[] | undefined
   /** The last parked calls, until they begin. */
   #parked: { readonly calls: Call[]; readonly ended: Promise<void> } | undefined
+  /** The next turn of the event loop, and the number of calls since it was requested. */
+  #pause: Promise<void> | undefined
+  #lateCalls = 0
 
   constructor(parts: Parts) {
     this.parts = parts
@@ -75,10 +80,8 @@ export class CollectionCalls {
     if (isWrite && !parts.allowsCollections && creates(call.request)) return false
     const mayBeLong = isWrite && !isBounded(call.request)
     if (mayBeLong && !Array.isArray(call.request.items)) return false
-    if (
-      this.#deferred === undefined &&
-      ((isWrite && this.#batch !== undefined) || parts.writer.settle() === undefined)
-    ) {
+    const mayRun = this.#deferred === undefined && (mayBeLong || !this.#isTurnSpent())
+    if (mayRun && ((isWrite && this.#batch !== undefined) || parts.writer.settle() === undefined)) {
       const obstacle = this.#run(call, mayBeLong ? slicesAtOnceMax : Number.POSITIVE_INFINITY, false)
       if (obstacle === undefined) return true
     }
@@ -110,6 +113,14 @@ export class CollectionCalls {
     resolve(kind === 'snapshot' ? snapshot : this.readAt(space, request, snapshot).finally(() => snapshot.close()))
   }
 
+  /** Whether so many calls have run since the event loop should have continued that further ones have to wait. */
+  #isTurnSpent(): boolean {
+    const pause = this.parts.turn.spend(callWeight)
+    if (pause !== this.#pause) this.#lateCalls = 0
+    this.#pause = pause
+    return pause !== undefined && ++this.#lateCalls > lateCallsMax
+  }
+
   #storeAt(space: KnownSpace, snapshot: Snapshot): LocalStore {
     return new LocalStore(this.parts, space, new Workspace(sourceOf(this.parts, snapshot)))
   }
@@ -120,7 +131,7 @@ export class CollectionCalls {
       const { parked } = space
       const isBehind =
         parked !== undefined &&
-        ((kind === 'write' && parked.hasWrites) || request.keys.some((key) => parkedAt(space, key) !== undefined))
+        ((kind === 'write' && parked.write !== undefined) || request.keys.some((key) => parkedAt(space, key) !== undefined))
       if (isBehind || !this.start(call)) this.#park(call)
     })
   }
@@ -169,7 +180,7 @@ export class CollectionCalls {
       const store = new LocalStore(parts, space, new Workspace(sourceOf(parts, undefined, 'short')))
       const answer = runAtOnce(store, () => begin(store, request), slicesAtOnceMax)
       if (answer !== tooLong && !(answer instanceof Fetch)) {
-        const pause = parts.turn.spend(callWeight + store.units)
+        const pause = parts.turn.spend(store.units)
         call.resolve(pause === undefined ? answer : pause.then(() => answer))
         return
       }

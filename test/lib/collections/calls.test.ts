@@ -30,6 +30,18 @@ test('concurrent pushes share a batch, and log their head once', () =>
     expect([await list.size({ snapshot: before }), await list.size()]).toEqual([1, 101])
   }))
 
+test('very many concurrent calls let the event loop continue, and keep their order', () =>
+  using(async (db) => {
+    const list = db.list('l')
+    await list.push('first')
+    let ended = 0
+    const pushes = names(2_000).map((name) => list.push(name).finally(() => ended++))
+    const size = list.size()
+    await new Promise(setImmediate)
+    expect(ended).toBeLessThan(1_000)
+    expect([await size, await Promise.all(pushes)]).toEqual([2_001, pushes.map((_, i) => i + 2)])
+  }))
+
 test('calls that are not awaited keep their order with puts, reads and snapshots, also if they need the disk', () =>
   using(
     async (db, machine) => {

@@ -2,8 +2,6 @@
 // a server and its program see the same collections.
 import { describe, expect, test, vi } from 'vitest'
 import { type Database, open } from '../../../lib/index.ts'
-import { Client } from '../../../server/client/index.ts'
-import { atEnd } from '../../support/cleanup.ts'
 import { messagesOf, opened, redisOf, served } from './support.ts'
 
 type Host = Pick<Database, 'hash' | 'list' | 'set' | 'sortedSet' | 'type'> & {
@@ -21,9 +19,7 @@ const hosts: Record<string, Use> = {
     await work(attached.space('named'))
   },
   client: async (work) => {
-    const client = await Client.connect((await served()).connection)
-    atEnd(() => client.close())
-    await work(client as Host)
+    await work((await (await served()).client()) as Host)
   }
 }
 
@@ -215,32 +211,32 @@ async function refusals(db: Host): Promise<void> {
   expect(await db.type('k')).toBeUndefined()
 }
 
-async function order(db: Host, size: number): Promise<void> {
+async function order(db: Host, size: number, host: string): Promise<void> {
   const list = db.list('k')
-  const calls = [
-    list.pushMany(names(size)),
-    list.size(),
-    db.del('k'),
-    list.push('a'),
-    list.toArray(),
-    db.put('k', 'text'),
-    db.type('k'),
-    db.del('k'),
-    list.pushMany(names(size)),
-    list.shift(),
-    db.has('k')
-  ]
-  const none = undefined
-  expect(await Promise.all(calls)).toEqual([size, size, none, 1, ['a'], none, 'string', none, size, 'm0000', true])
-  expect(await list.size()).toBe(size - 1)
+  const calls: unknown[] = []
+  const expected: unknown[] = []
+  const write = (call: unknown, answer?: unknown) => calls.push(call) + expected.push(answer)
+  // As with `get`, a read of an attached thread may also see later writes.
+  const read = (call: () => unknown, answer: unknown) => host !== 'attached thread' && write(call(), answer)
+  write(list.pushMany(names(size)), size)
+  read(() => list.size(), size)
+  write(db.del('k'))
+  write(list.push('a'), 1)
+  read(() => list.toArray(), ['a'])
+  write(db.put('k', 'text'))
+  read(() => db.type('k'), 'string')
+  write(db.del('k'))
+  write(list.pushMany(names(size)), size)
+  write(list.shift(), 'm0000')
+  expect(await Promise.all([...calls, db.has('k'), list.size()])).toEqual([...expected, true, size - 1])
 }
 
-describe.each(Object.entries(hosts))('%s', (_, use) => {
+describe.each(Object.entries(hosts))('%s', (host, use) => {
   for (const check of [hashes, lists, sets, sortedSets, order]) {
     test(`${check.name}, packed and large`, () =>
       use(async (db) => {
         for (const size of [8, 600]) {
-          await check(db, size)
+          await check(db, size, host)
           for (const key of ['z', 'words', 'other', 'k']) await db.del(key)
         }
       }))
@@ -266,7 +262,7 @@ test('a server and its program share collections, and WATCH and notifications se
 
 test('a write of a client with sync resolves when it is on disk', async () => {
   const db = await opened({ durability: 'os' })
-  await using client = await Client.connect({ ...(await served({ db })).connection, exactlyOnce: false })
+  const client = await (await served({ db })).client({ exactlyOnce: false })
   await client.list('l').push('a')
   expect(db.stats().log.syncedIndex).toBeLessThan(db.stats().log.lastIndex)
   await client.list('l').push('b', { sync: true })
