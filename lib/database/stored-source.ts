@@ -14,14 +14,31 @@ import {
   type Source
 } from '../base/source.ts'
 import { keyEncodingOf, valueEncodingOf } from '../bytes/encodings.ts'
+import type { Time } from '../log/time.ts'
 import { EntryReader, longValue, type StoredEntry } from '../read/entry.ts'
 import { PageReader } from '../read/page-reader.ts'
 import { diskNeeded, type Tier, tiers } from '../read/reader.ts'
+import type { Slabs } from '../read/slabs.ts'
 import type { Snapshot } from '../read/snapshot.ts'
+import type { Sweeper } from '../tree/sweeper.ts'
+import type { Tree } from '../tree/tree.ts'
+import type { Applier } from '../write/applier.ts'
 import { never } from '../write/expiry.ts'
 import { compareKeys } from '../write/key-index.ts'
 import { textOf } from '../write/pending.ts'
-import type { Parts } from './parts.ts'
+import type { Writer } from '../write/writer.ts'
+
+export interface SourceContext {
+  readonly engine: native.Engine
+  readonly entries: EntryReader
+  readonly slabs: Slabs
+  readonly time: Time
+  readonly tree: Tree
+  readonly sweeper: Sweeper
+  readonly writer: Writer
+  readonly applier: Applier | undefined
+  checkOpen(): void
+}
 
 export interface SourceOptions {
   /** The id of the space with this number; undefined if nothing was ever written into it. */
@@ -48,7 +65,7 @@ const lastPage: Page = { entries: [], rest: undefined }
 
 export class StoredSource implements Source {
   readonly nowMs: number
-  readonly #parts: Parts
+  readonly #parts: SourceContext
   readonly #options: SourceOptions
   readonly #sequence: number
   readonly #timeMs: number
@@ -59,7 +76,7 @@ export class StoredSource implements Source {
   /** The head that was read last. Consecutive commands often use the same collection. */
   #head: { readonly id: number; readonly key: Uint8Array; readonly entry: Entry } | undefined
 
-  constructor(parts: Parts, options: SourceOptions) {
+  constructor(parts: SourceContext, options: SourceOptions) {
     const { snapshot, mode, dueMs } = options
     this.#parts = parts
     this.#options = options

@@ -13,7 +13,7 @@ import { parkedAt } from '../../write/parked-writes.ts'
 import { textOf } from '../../write/pending.ts'
 import { checkNotDropped, type KnownSpace } from '../../write/spaces.ts'
 import { Workspace } from '../../write/workspace.ts'
-import type { Parts } from '../parts.ts'
+import type { CollectionsContext } from './context.ts'
 import { cursorOn, type Frozen } from './cursor.ts'
 import { writeLong } from './long-write.ts'
 import { begin, creates, isBounded } from './operations.ts'
@@ -40,7 +40,7 @@ const lateCallsMax = 100
 const settled = Promise.resolve()
 
 export class CollectionCalls {
-  protected readonly parts: Parts
+  protected readonly parts: CollectionsContext
   #batch: SharedBatch | undefined
   /** The last calls in the lane, while further ones may join them. */
   #deferred: Call[] | undefined
@@ -50,7 +50,7 @@ export class CollectionCalls {
   #pause: Promise<void> | undefined
   #lateCalls = 0
 
-  constructor(parts: Parts) {
+  constructor(parts: CollectionsContext) {
     this.parts = parts
   }
 
@@ -131,7 +131,8 @@ export class CollectionCalls {
       const { parked } = space
       const isBehind =
         parked !== undefined &&
-        ((kind === 'write' && parked.write !== undefined) || request.keys.some((key) => parkedAt(space, key) !== undefined))
+        ((kind === 'write' && parked.write !== undefined) ||
+          request.keys.some((key) => parkedAt(space, key) !== undefined))
       if (isBehind || !this.start(call)) this.#park(call)
     })
   }

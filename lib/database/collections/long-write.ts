@@ -7,7 +7,7 @@ import type { KeyCheck } from '../../write/checks.ts'
 import { checkNotDropped, type KnownSpace } from '../../write/spaces.ts'
 import { Workspace } from '../../write/workspace.ts'
 import { addWrite } from '../../write/write-set.ts'
-import type { Parts } from '../parts.ts'
+import type { CollectionsContext } from './context.ts'
 import { begin } from './operations.ts'
 import { runInSlices } from './running.ts'
 import { checkRoom } from './shared-batch.ts'
@@ -23,7 +23,7 @@ const sliceWrites = 256
 
 /** Resolves when the batch is submitted. `written` resolves to the answer. REQUIRES: the call is parked. */
 export async function writeLong(
-  parts: Parts,
+  parts: CollectionsContext,
   { space, request, sync }: LongWrite,
   takeSnapshot: () => Promise<Snapshot>
 ): Promise<{ readonly written: Promise<unknown> }> {
@@ -57,7 +57,7 @@ export async function writeLong(
   }
 }
 
-async function batchOf(workspace: Workspace, { turn }: Parts): Promise<Batch> {
+async function batchOf(workspace: Workspace, { turn }: CollectionsContext): Promise<Batch> {
   const { length } = workspace.writes
   // With room for all of it, the batch is never copied.
   const batch = new Batch(Math.min(workspace.bytes, 2 ** 30) + 1024)

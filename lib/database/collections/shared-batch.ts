@@ -4,7 +4,7 @@ import { limits } from '../../options/options.ts'
 import type { KnownSpace } from '../../write/spaces.ts'
 import { Workspace } from '../../write/workspace.ts'
 import { addWrite } from '../../write/write-set.ts'
-import type { Parts } from '../parts.ts'
+import type { CollectionsContext } from './context.ts'
 import { sourceOf } from './store.ts'
 
 export class SharedBatch {
@@ -13,11 +13,11 @@ export class SharedBatch {
   /** Its reads wait for the disk. */
   readonly mayBlock: boolean
   readonly spaces = new Set<KnownSpace>()
-  readonly #parts: Parts
+  readonly #parts: CollectionsContext
   readonly #waiting: { resolve(answer: unknown): void; reject(error: unknown): void; readonly answer: unknown }[] = []
 
   /** REQUIRES: all earlier writes are applied. */
-  constructor(parts: Parts, sync: boolean, mayBlock: boolean) {
+  constructor(parts: CollectionsContext, sync: boolean, mayBlock: boolean) {
     this.#parts = parts
     this.sync = sync
     this.mayBlock = mayBlock
@@ -67,6 +67,6 @@ export class SharedBatch {
 }
 
 /** Throws if puts are refused. */
-export function checkRoom({ health }: Parts): void {
+export function checkRoom({ health }: CollectionsContext): void {
   if (health.refusal !== undefined) throw health.refusal
 }

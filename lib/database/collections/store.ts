@@ -1,4 +1,5 @@
 // LocalStore: the CollectionStore of one call of the library. Its workspace has the ids of spaces as their numbers.
+import { noBytes } from '../../base/empty.ts'
 import {
   type Entry,
   Fetch,
@@ -13,11 +14,12 @@ import type { Snapshot } from '../../read/snapshot.ts'
 import { systemSpace } from '../../write/space-records.ts'
 import type { KnownSpace } from '../../write/spaces.ts'
 import type { Workspace } from '../../write/workspace.ts'
-import type { Parts } from '../parts.ts'
 import { type SourceOptions, StoredSource } from '../stored-source.ts'
+import type { CollectionsContext } from './context.ts'
 
 /** A read counts as about two microseconds. */
 const sliceUnits = 300
+const randomNumberBytes = 6
 
 /** Where the heads are, if not in the workspace. */
 export interface Heads {
@@ -31,11 +33,13 @@ export class LocalStore implements CollectionStore {
   readonly workspace: Workspace
   /** The work of this slice. The driver resets it. */
   units = 0
-  readonly #parts: Parts
+  readonly #parts: CollectionsContext
   readonly #space: KnownSpace
   readonly #heads: Heads | undefined
+  #random = noBytes
+  #randomAt = 0
 
-  constructor(parts: Parts, space: KnownSpace, workspace: Workspace, heads?: Heads) {
+  constructor(parts: CollectionsContext, space: KnownSpace, workspace: Workspace, heads?: Heads) {
     this.#parts = parts
     this.#space = space
     this.workspace = workspace
@@ -55,7 +59,12 @@ export class LocalStore implements CollectionStore {
   }
 
   random(): number {
-    return Math.random()
+    if (this.#randomAt === this.#random.length) {
+      this.#random = Buffer.from(this.randomBytes(16 * randomNumberBytes))
+      this.#randomAt = 0
+    }
+    this.#randomAt += randomNumberBytes
+    return this.#random.readUIntLE(this.#randomAt - randomNumberBytes, randomNumberBytes) / 256 ** randomNumberBytes
   }
 
   randomBytes(count: number): Uint8Array {
@@ -118,5 +127,5 @@ export class LocalStore implements CollectionStore {
 const idOf = (space: number): number => space
 
 /** The stored entries, for a read or for a write that was accepted before `close`. */
-export const sourceOf = (parts: Parts, snapshot?: Snapshot, mode?: SourceOptions['mode']): StoredSource =>
+export const sourceOf = (parts: CollectionsContext, snapshot?: Snapshot, mode?: SourceOptions['mode']): StoredSource =>
   new StoredSource(parts, { idOf, snapshot, mode, outlastsClose: true })

@@ -8,7 +8,7 @@ import { tiers } from '../../read/reader.ts'
 import { Alarm } from '../../tree/alarm.ts'
 import { Workspace } from '../../write/workspace.ts'
 import { addWrite } from '../../write/write-set.ts'
-import type { Parts } from '../parts.ts'
+import type { CollectionsContext } from './context.ts'
 import { LocalStore, sourceOf } from './store.ts'
 
 const passMs = 10_000
@@ -20,7 +20,7 @@ const pauseMsMax = 1_000
 export class CollectionSweeper {
   /** While this returns true, parts without a head may belong to a collection that a server is building. */
   isPaused: (() => boolean) | undefined
-  readonly #parts: Parts
+  readonly #parts: CollectionsContext
   readonly #alarm = new Alarm(() => {
     const { sweeps } = this.#parts
     const sweep: Promise<void> = this.#ring().then(() => void sweeps.delete(sweep))
@@ -34,7 +34,7 @@ export class CollectionSweeper {
   /** When the first collection of the last pass expires. */
   #expiresAt = Number.POSITIVE_INFINITY
 
-  constructor(parts: Parts) {
+  constructor(parts: CollectionsContext) {
     this.#parts = parts
   }
 

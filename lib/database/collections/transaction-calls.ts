@@ -10,8 +10,8 @@ import { never } from '../../write/expiry.ts'
 import { type Draft, isPendingHead, type Pending, textOf } from '../../write/pending.ts'
 import type { KnownSpace } from '../../write/spaces.ts'
 import { unwritten, Workspace } from '../../write/workspace.ts'
-import type { Parts } from '../parts.ts'
 import type { StoredSource } from '../stored-source.ts'
+import type { CollectionsContext } from './context.ts'
 import { cursorOn, type Frozen } from './cursor.ts'
 import { begin } from './operations.ts'
 import { runAtOnce, runInSlices, slicesAtOnceMax, tooLong } from './running.ts'
@@ -21,7 +21,7 @@ const ofAttempts = new WeakMap<Attempt, TransactionCalls>()
 const sliceWrites = 256
 
 export class TransactionCalls {
-  readonly #parts: Parts
+  readonly #parts: CollectionsContext
   readonly #attempt: Attempt
   readonly #source: StoredSource
   /** Each lies on the one before it. Only the last one changes. */
@@ -31,13 +31,13 @@ export class TransactionCalls {
   /** Resolves when the calls that had to wait have ended. */
   #last: Promise<unknown> | undefined
 
-  static of(parts: Parts, attempt: Attempt): TransactionCalls {
+  static of(parts: CollectionsContext, attempt: Attempt): TransactionCalls {
     const calls = ofAttempts.get(attempt) ?? new TransactionCalls(parts, attempt)
     ofAttempts.set(attempt, calls)
     return calls
   }
 
-  private constructor(parts: Parts, attempt: Attempt) {
+  private constructor(parts: CollectionsContext, attempt: Attempt) {
     this.#parts = parts
     this.#attempt = attempt
     this.#source = sourceOf(parts, attempt.snapshot)

@@ -168,9 +168,10 @@ const client = await Client.connect()`
   expect(members.get('space')).toEqual(database.filter((name) => !ofDatabases.includes(name)))
   expect(members.get('snapshot')).toEqual(['close', 'sequence', 'timeMs'])
   expect(members.get('iterator')).toEqual(['all', 'close', 'next', 'nextv', 'seek'])
-  const ofTransactions = 'count del deleteRange get getMany has hash index iterator keys list page put query set sortedSet space type values'.split(
-    ' '
-  )
+  const ofTransactions =
+    'count del deleteRange get getMany has hash index iterator keys list page put query set sortedSet space type values'.split(
+      ' '
+    )
   expect(members.get('tx')).toEqual(ofTransactions)
   expect(members.get('client')).toEqual(tabled('docs/server/client.md', 'Calls'))
 })
