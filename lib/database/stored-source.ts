@@ -14,14 +14,31 @@ import {
   type Source
 } from '../base/source.ts'
 import { keyEncodingOf, valueEncodingOf } from '../bytes/encodings.ts'
+import type { Time } from '../log/time.ts'
 import { EntryReader, longValue, type StoredEntry } from '../read/entry.ts'
 import { PageReader } from '../read/page-reader.ts'
 import { diskNeeded, type Tier, tiers } from '../read/reader.ts'
+import type { Slabs } from '../read/slabs.ts'
 import type { Snapshot } from '../read/snapshot.ts'
+import type { Sweeper } from '../tree/sweeper.ts'
+import type { Tree } from '../tree/tree.ts'
+import type { Applier } from '../write/applier.ts'
 import { never } from '../write/expiry.ts'
 import { compareKeys } from '../write/key-index.ts'
 import { textOf } from '../write/pending.ts'
-import type { Parts } from './parts.ts'
+import type { Writer } from '../write/writer.ts'
+
+export interface SourceContext {
+  readonly engine: native.Engine
+  readonly entries: EntryReader
+  readonly slabs: Slabs
+  readonly time: Time
+  readonly tree: Tree
+  readonly sweeper: Sweeper
+  readonly writer: Writer
+  readonly applier: Applier | undefined
+  checkOpen(): void
+}
 
 export interface SourceOptions {
   /** The id of the space with this number; undefined if nothing was ever written into it. */
@@ -43,12 +60,15 @@ interface Fetched {
 }
 
 const encodings = { key: keyEncodingOf('buffer'), value: valueEncodingOf('buffer') }
+const keysOnly = { key: encodings.key, value: undefined }
 const noBytes = Buffer.alloc(0)
+/** The fetch of such a page is like that of an entry: a few blocks, which the cache keeps. */
+const shortPageEntriesMax = 64
 const lastPage: Page = { entries: [], rest: undefined }
 
 export class StoredSource implements Source {
   readonly nowMs: number
-  readonly #parts: Parts
+  readonly #parts: SourceContext
   readonly #options: SourceOptions
   readonly #sequence: number
   readonly #timeMs: number
@@ -59,7 +79,7 @@ export class StoredSource implements Source {
   /** The head that was read last. Consecutive commands often use the same collection. */
   #head: { readonly id: number; readonly key: Uint8Array; readonly entry: Entry } | undefined
 
-  constructor(parts: Parts, options: SourceOptions) {
+  constructor(parts: SourceContext, options: SourceOptions) {
     const { snapshot, mode, dueMs } = options
     this.#parts = parts
     this.#options = options
@@ -114,7 +134,7 @@ export class StoredSource implements Source {
     } finally {
       reader.close()
     }
-    throw new Fetch(() => this.#fetchPage(id, range, limits), true)
+    throw new Fetch(() => this.#fetchPage(id, range, limits), limits.entriesMax > shortPageEntriesMax)
   }
 
   async prefetch(space: number, keys: readonly Uint8Array[]): Promise<void> {
@@ -173,7 +193,7 @@ export class StoredSource implements Source {
         fillsCache: true,
         heads: range.collections === true ? 'marked' : undefined,
         limit: entriesMax,
-        encodings: range.values === false ? { ...encodings, value: undefined } : encodings,
+        encodings: range.values === false ? keysOnly : encodings,
         shape: 'entry',
         at: { sequence: this.#sequence, timeMs: this.nowMs }
       }
