@@ -33,7 +33,12 @@ export class TestedServer {
     const [command, ...args] = this.#commandLine()
     // The user's own configuration must not apply.
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('VARVE_'))
-    const env = { ...Object.fromEntries(inherited), XDG_CONFIG_HOME: this.#directory, XDG_STATE_HOME: this.#directory }
+    const env = {
+      ...Object.fromEntries(inherited),
+      XDG_CONFIG_HOME: this.#directory,
+      XDG_STATE_HOME: this.#directory,
+      LC_ALL: 'C'
+    }
     this.#child = spawn(command, args, { cwd: this.#directory, env, stdio: ['ignore', log, log] })
     closeSync(log)
     for (const endMs = Date.now() + startMsMax; (await this.ask('PING')) !== '+PONG'; await sleep(20)) {

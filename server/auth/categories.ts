@@ -46,5 +46,5 @@ export function categoriesOf(command: CommandDescription): Category[] {
     dangerous: has('dangerous') || has('admin')
   }
   const isOnlyContainer = subcommands !== undefined && arity === -2
-  return categories.filter((each) => derived[each] === true || (each === category && !isOnlyContainer))
+  return categories.filter((each) => derived[each] === true || ([category].flat().includes(each) && !isOnlyContainer))
 }

@@ -24,6 +24,7 @@ import { page } from './keys/page.ts'
 import { delrange, range } from './keys/range.ts'
 import { rename, renamenx } from './keys/rename.ts'
 import { scan } from './keys/scan.ts'
+import { sortCommands } from './keys/sort.ts'
 import { expiretime, pexpiretime, pttl, ttl } from './keys/ttl.ts'
 import { listEnds } from './lists/ends.ts'
 import { listPositions } from './lists/positions.ts'
@@ -97,6 +98,7 @@ const all: readonly Command[] = [
   ...sets,
   ...sortedSets,
   ...generic,
+  ...sortCommands,
   ...transfers,
   ...expiry,
   ...transactions,

@@ -53,7 +53,7 @@ export interface CommandDescription {
   readonly usage?: string
   readonly group: Group
   /** Takes the place of the ACL category of its group. */
-  readonly category?: Category | undefined
+  readonly category?: Category | readonly Category[] | undefined
 }
 
 /** The ACL categories in the order of Redis, also those without a command yet, and one for varve's own commands. */

@@ -37,6 +37,7 @@ export interface Keyspace {
   readonly nowMs: number
   /** About a millisecond of work is done since the last yield. */
   readonly isSliceOver: boolean
+  readonly isInScript: boolean
   /** The version of RESP in which the client or script gets the reply. */
   readonly version: 2 | 3
   /** The store of collections in this database. It checks grants, but sends no notifications. */

@@ -1,30 +1,13 @@
-// Scores and the bounds of ranges in arguments and replies. Redis reads numbers with C's strtod.
+// Scores and the bounds of ranges in arguments and replies.
 import type { Scored } from '../../../lib/collections/scores.ts'
 import type { Bound, MemberBound } from '../../../lib/collections/sorted-set.ts'
 import { doubleReply, valueReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
 import { type Form, pairs, singles } from '../base/elements.ts'
 import type { Keyspace } from '../base/keyspace.ts'
+import { isOutOfRange, numberTextOf, strtod, textBytesMax } from '../base/strtod.ts'
 
-const decimal = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i
-const hexadecimal = /^([+-]?)0x(?=\.?[\da-f])([\da-f]*)(?:\.([\da-f]*))?(?:p([+-]?\d+))?$/i
-const infinity = /^[+-]?inf(inity)?$/i
-/** No number needs so many digits. */
-const textBytesMax = 5_120
 const exactDigitsMax = 15
-
-/** Undefined unless the whole text is a number. */
-function strtod(text: string): number | undefined {
-  if (decimal.test(text)) return Number(text)
-  if (infinity.test(text)) return text.startsWith('-') ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY
-  const [, sign, whole, fraction = '', power = '0'] = hexadecimal.exec(text) ?? []
-  if (sign === undefined) return undefined
-  const mantissa = Number(BigInt(`0x${whole}${fraction}`))
-  // Two factors, because one power of two may be out of range where the product is not.
-  const half = (Number(power) - 4 * fraction.length) / 2
-  const size = mantissa === 0 ? 0 : mantissa * 2 ** Math.floor(half) * 2 ** Math.ceil(half)
-  return sign === '-' ? -size : size
-}
 
 /** The value of up to 15 digits; undefined for any other bytes. */
 function digitsOf(bytes: Buffer): number | undefined {
@@ -44,14 +27,12 @@ export function scoreOf(bytes: Buffer, fault = 'value is not a valid float'): nu
   if (whole !== undefined) return whole
   const text = bytes.length > textBytesMax ? '' : bytes.toString('latin1')
   const score = strtod(text) ?? refuse(fault)
-  const isUnderflow = score === 0 && /^[+-]?(0x[0.]*[1-9a-f]|[0.]*[1-9])/i.test(text)
-  return isUnderflow || !(Number.isFinite(score) || infinity.test(text)) ? refuse(fault) : score
+  return isOutOfRange(text, score) ? refuse(fault) : score
 }
 
 export function scoreBoundOf(bytes: Buffer): Bound<number> {
   const isExclusive = bytes[0] === 0x28
-  const text = bytes.length > textBytesMax ? '?' : bytes.toString('latin1', isExclusive ? 1 : 0).replace(/\0.*/s, '')
-  const value = text === '' ? 0 : strtod(text.replace(/^[ \t-\r]+/, ''))
+  const value = strtod(numberTextOf(isExclusive ? bytes.subarray(1) : bytes))
   return { value: value ?? refuse('min or max is not a float'), isExclusive }
 }
 

@@ -31,12 +31,17 @@ test('a command with several keys needs the right grant for each', async () => {
     ['ZUNION 1 r WEIGHTS 2', 'ZUNION 2 r w', 'ZINTER 2 r n', 'ZDIFF 2 r w', 'ZINTERCARD 2 r n', 'SINTERCARD 2 r w'],
     ['ZRANGESTORE w r 0 -1', 'ZRANGESTORE b w 0 -1', 'ZRANGESTORE r b 0 -1'],
     ['LMOVE b w LEFT LEFT', 'LMOVE r b LEFT LEFT', 'RPOPLPUSH w b', 'RPOPLPUSH b r', 'SMOVE w b m', 'SMOVE b r m'],
+    ['SORT r BY none STORE w', 'SORT w', 'SORT b STORE r', 'SORT b STORE b STORE r', 'SORT_RO n'],
     ['LMPOP 2 b b2 LEFT', 'LMPOP 2 b r LEFT', 'LMPOP 2 b w LEFT', 'ZMPOP 2 b n MIN']
   ]
   for (const [allowed = '', ...refused] of cases) {
     expect(await ask(allowed), allowed).not.toMatch(/^-/)
     for (const line of refused) expect(await ask(line), line).toMatch(/^-NOPERM/)
   }
+  for (const option of ['BY', 'GET'])
+    expect(await ask(`SORT r ${option} r*`)).toBe(
+      `-ERR ${option} option of SORT denied due to insufficient ACL permissions.`
+    )
 })
 
 test('a long score is refused', async () => {
@@ -54,7 +59,7 @@ test('replies of more than 1 MiB are complete, and the next reply follows them',
   const isAll = (values: string[]): boolean => values.join() === members.join()
   for (const line of ['SMEMBERS s', 'SUNION s none', 'SDIFF s none', 'SRANDMEMBER s 300', 'HKEYS h'])
     expect(isAll((await valuesOf(ask, line)).sort()), line).toBe(true)
-  for (const line of ['LRANGE l 0 -1', 'ZUNION 2 s s', 'LPOP l 300'])
+  for (const line of ['LRANGE l 0 -1', 'ZUNION 2 s s', 'SORT s ALPHA', 'LPOP l 300'])
     expect(isAll(await valuesOf(ask, line)), line).toBe(true)
   expect(await ask('DBSIZE')).toBe(':2')
 })

@@ -15,11 +15,9 @@ const long = 'k'.repeat(65_536)
 
 export const differences: readonly Difference[] = [
   {
-    name: 'other types',
-    reason: 'varve holds strings only, and says so whatever the key has and however the request is written',
-    example: [['LLEN', 'absent']],
-    allows: ([name], _redis, varve) =>
-      varve === `-ERR varve holds strings only, and ${name} is for ${name === 'LLEN' ? 'a list' : 'a hash'}\r\n`
+    name: 'missing commands',
+    reason: 'varve has no streams, and says so whatever the key has and however the request is written',
+    example: [['XLEN', 'absent']]
   },
   {
     name: 'order of keys',

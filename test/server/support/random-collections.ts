@@ -35,7 +35,12 @@ export const shapes: readonly Shape[] = [
   { name: '8 KiB of integers', sizes: [409], member: (i) => String(10n ** 18n + BigInt(i)), keepsOrder: false },
   { name: 'about 200 bytes', sizes: [9, 60], member: padded((i) => 199 + (i % 4)), keepsOrder: true },
   { name: 'about 256 bytes', sizes: [7, 150], member: padded((i) => 246 + (i % 13)), keepsOrder: true },
-  { name: 'mixed lengths', sizes: [5, 70], member: padded((i) => [3, 90, 300, 1_100, 9_000][i % 5] ?? 0), keepsOrder: true },
+  {
+    name: 'mixed lengths',
+    sizes: [5, 70],
+    member: padded((i) => [3, 90, 300, 1_100, 9_000][i % 5] ?? 0),
+    keepsOrder: true
+  },
   { name: 'thousands', sizes: [3_000], member: padded((i) => 8 + (i % 30)), keepsOrder: false }
 ]
 
@@ -57,7 +62,17 @@ const noIntegers = ['', 'x', '1.5', '01', '+1', ' 1']
 const scores = [
   ...floats,
   ...['inf', '-inf', '-0', '0', '1e17', '0.1', '0.2', '1e15', '1e16', '1e21', '1e-5', '0.0001', '4611686018427387904'],
-  ...['1.7976931348623157e308', '1e309', '5e-324', '2.2250738585072014e-308', '1e-400', '-0x1p-2', '0X1F', '0x.8', 'INF'],
+  ...[
+    '1.7976931348623157e308',
+    '1e309',
+    '5e-324',
+    '2.2250738585072014e-308',
+    '1e-400',
+    '-0x1p-2',
+    '0X1F',
+    '0x.8',
+    'INF'
+  ],
   ...['infinit', '-nan', '1\0', '\t1', '1e+', '+.5e1', '0b1', '1_0', '2.5', '1234567890123456.5', '0.5000152587890625']
 ]
 const patterns = ['*', 'm1*', '*1', '?', '[a-m]*', 'p*[05]', '-*', '', '\\']
@@ -236,7 +251,12 @@ function added(r: Round): Words {
   return [...flags, ...r.some(flags.includes('INCR') && !r.oneIn(9) ? 1 : 4, () => [r.score(), r.member()])]
 }
 
-const sorting: Maker = (r) => [r.anyKey(), ...r.options(['ALPHA'], [r.pick(['ASC', 'DESC'])], r.limit())]
+/** No option leaves the order of equal elements open. */
+function sorting(r: Round): Words {
+  const order = r.oneIn(4) ? ['BY', r.pick(['h*->m1', 'new*', '*'])] : r.pick([['ALPHA'], ['ALPHA'], []])
+  const gets = r.some(2, () => ['GET', r.pick(['#', '#', 'h*->m1', 'h*->', 'new*', 'text'])])
+  return [r.anyKey(), ...order, ...r.options([r.pick(['ASC', 'DESC'])], r.limit(), gets)]
+}
 
 /** For each command, its weight and its arguments. */
 const makers: Readonly<Record<string, readonly [weight: number, make: Maker]>> = {
@@ -329,7 +349,7 @@ const makers: Readonly<Record<string, readonly [weight: number, make: Maker]>> =
   ZRANDMEMBER: [1, (r) => [r.scored(), ...sampled('WITHSCORES')(r)]],
   ZSCAN: [1, (r) => [r.scored(), ...r.scan()]],
 
-  SORT: [1, (r) => [...sorting(r), ...r.maybe('STORE', r.target('list'))]],
+  SORT: [1, (r) => [...sorting(r), ...r.maybe(...r.maybe('BY', 'nothing'), 'STORE', r.target('list'))]],
   SORT_RO: [1, sorting],
   OBJECT: [8, (r) => ['ENCODING', r.pick(collectionKeys)]],
   TYPE: [1, (r) => [r.anyKey()]],
@@ -381,11 +401,15 @@ export function someCommands(r: Round): Words[] {
     return [['UNLINK', key], r.filled(kind, key)]
   }
   const name = r.pick(names)
-  const words = mutated(r, [name, ...(makers[name]?.[1](r) ?? [])])
+  const made = [name, ...(makers[name]?.[1](r) ?? [])]
+  const words = made.includes('BY') ? made : mutated(r, made)
   const key = words[1] ?? 'missing'
   const encoding = ['OBJECT', 'ENCODING', key]
   if (/^(HGETALL|HKEYS|HVALS|SMEMBERS)$/.test(name)) return [encoding, words]
   if (/^.(SCAN|RAND)/.test(name)) return [wholeOf(name, key), encoding, words]
+  // SORT in Redis changes the encoding of its source, and fails after a number that was out of range, which ZADD resets.
+  if (name.startsWith('SORT') && words.length > 1)
+    return [['COPY', key, 'kept'], ['ZADD', 'missing', 'XX', '1', 'm'], words.with(1, 'kept'), ['DEL', 'kept']]
   // The servers pop different members, so both get the set back.
   if (name === 'SPOP')
     return [['COPY', key, 'kept'], wholeOf(name, key), encoding, words, wholeOf(name, key), ['RENAME', 'kept', key]]

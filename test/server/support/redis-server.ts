@@ -57,7 +57,11 @@ async function start(own: readonly string[], common = withoutPersistence): Promi
   const directory = await mkdtemp(join(tmpdir(), 'varve-redis-'))
   const path = join(directory, 'socket')
   const options = [...own, '--unixsocket', path, ...common, '--dir', directory]
-  const child = spawn('redis-server', options, { stdio: ['ignore', 'pipe', 'inherit'] })
+  // The locale decides the order of SORT ALPHA.
+  const child = spawn('redis-server', options, {
+    env: { ...process.env, LC_ALL: 'C' },
+    stdio: ['ignore', 'pipe', 'inherit']
+  })
   const ended = once(child, 'exit')
   for await (const line of createInterface({ input: child.stdout })) {
     if (/ready to accept|\+monitor/.test(line)) break

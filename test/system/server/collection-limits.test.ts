@@ -20,3 +20,11 @@ test('a transaction cannot collect endless random members', async () => {
   expect(await ask('EXEC')).toMatch(/^-TOO_LARGE/)
   expect(await ask('EXISTS other')).toBe(':0')
 })
+
+test('SORT refuses to hold more than 64 MiB', async () => {
+  const ask = await start()
+  await ask('RPUSH l', ...Array.from({ length: 65 }, () => 'm'))
+  await ask('SET weight-m', 'w'.repeat(2 ** 20))
+  expect(await ask('SORT l BY weight-* ALPHA STORE other')).toMatch(/^-TOO_LARGE/)
+  expect(await ask('EXISTS other')).toBe(':0')
+})

@@ -1,0 +1,226 @@
+// SORT and SORT_RO: the elements of a list, set or sorted set, ordered by themselves or by the values of other keys, as in
+// Redis. Sorting needs all elements in memory, so their size is limited.
+import { collectionOf } from '../../../lib/collections/any.ts'
+import { Hash } from '../../../lib/collections/hash.ts'
+import type { List } from '../../../lib/collections/list.ts'
+import type { Scored } from '../../../lib/collections/scores.ts'
+import { MemberSet } from '../../../lib/collections/set.ts'
+import type { SortedSet } from '../../../lib/collections/sorted-set.ts'
+import { type CollectionStore, drain, each, type Reader, readerOf } from '../../../lib/collections/store.ts'
+import { canAccessRange } from '../../auth/access.ts'
+import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
+import { errorReply, type Reply, valueOrMissing } from '../../protocol/reply.ts'
+import { keyBytesMax } from '../../store/store.ts'
+import { integerAt, refuse } from '../base/arguments.ts'
+import { openerOf, store } from '../base/collections.ts'
+import type { Command } from '../base/command.ts'
+import { replyWith, singles } from '../base/elements.ts'
+import { syntaxError } from '../base/expiry.ts'
+import { type Keyspace, type Steps, wrongType } from '../base/keyspace.ts'
+import { isOutOfRange, numberTextOf, strtod } from '../base/strtod.ts'
+
+const lists = openerOf('list')
+const none = Buffer.alloc(0)
+const star = 0x2a
+const heldBytesMax = 64 * 2 ** 20
+const itemOverheadBytes = 128
+const tooLarge = errorReply('there are too many elements to sort; keep them in a sorted set instead', 'TOO_LARGE')
+
+interface Options {
+  by?: Buffer | undefined
+  /** BY has a pattern without a star. */
+  keepsOrder: boolean
+  isAlpha: boolean
+  isDescending: boolean
+  offset: number
+  count: number
+  readonly gets: Buffer[]
+  destination?: Buffer
+}
+
+function optionsOf(db: Keyspace, args: Arguments, mayStore: boolean): Options {
+  const options: Options = { keepsOrder: false, isAlpha: false, isDescending: false, offset: 0, count: -1, gets: [] }
+  for (let i = 1; i < args.length; i++) {
+    const [word, next] = [wordOf(argument(args, i)), args[i + 1]]
+    if (word === 'ASC' || word === 'DESC') options.isDescending = word === 'DESC'
+    else if (word === 'ALPHA') options.isAlpha = true
+    else if (word === 'LIMIT' && i + 2 < args.length)
+      [options.offset, options.count] = [integerAt(args, ++i), integerAt(args, ++i)]
+    else if (word === 'STORE' && mayStore && next !== undefined) options.destination = argument(args, ++i)
+    else if ((word === 'BY' || word === 'GET') && next !== undefined) {
+      if (word === 'BY' && !next.includes(star)) options.keepsOrder = true
+      else if (!canAccessRange(db.caller.access, {}))
+        refuse(`${word} option of SORT denied due to insufficient ACL permissions.`)
+      if (word === 'BY') options.by = next
+      else options.gets.push(next)
+      i++
+    } else refuse(syntaxError)
+  }
+  return options
+}
+
+/** The string at the key that has the element in place of the first star, or with `->field` a value of that hash. */
+function lookUp(db: Keyspace, pattern: Buffer, element: Buffer): Buffer | undefined {
+  if (pattern.length === 1 && pattern[0] === 0x23) return element
+  const at = pattern.indexOf(star)
+  if (at < 0) return undefined
+  const arrow = pattern.indexOf('->', at)
+  const end = arrow < 0 || arrow + 2 === pattern.length ? pattern.length : arrow
+  if (end - 1 + element.length > keyBytesMax) return undefined
+  const key = Buffer.concat([pattern.subarray(0, at), element, pattern.subarray(at + 1, end)])
+  const entry = db.readAny(key)
+  const collection = collectionOf(db.collections, key, entry)
+  if (end < pattern.length) return collection instanceof Hash ? collection.get(pattern.subarray(end + 2)) : undefined
+  return collection === undefined ? entry?.value : undefined
+}
+
+interface Item {
+  readonly element: Buffer
+  /** What ALPHA compares. A missing one comes first. */
+  text: Buffer | undefined
+  score: number
+}
+
+const memberOf = (element: Buffer | Scored): Buffer => (element instanceof Uint8Array ? element : element.member)
+
+function scoreOf(bytes: Buffer): number {
+  const text = numberTextOf(bytes)
+  const score = strtod(text)
+  return score === undefined || isOutOfRange(text, score)
+    ? refuse("One or more scores can't be converted into double")
+    : score
+}
+
+function* itemsOf(db: Keyspace, reader: Reader<Buffer | Scored>, options: Options): Steps<Item[]> {
+  const { by, keepsOrder, isAlpha } = options
+  const items: Item[] = []
+  let bytes = 0
+  const held = (given: Buffer, overheadBytes: number): Buffer => {
+    bytes += given.length + overheadBytes
+    // A copy does not keep the page from which the bytes were read.
+    return bytes > heldBytesMax ? refuse(tooLarge) : Buffer.from(given)
+  }
+  yield* drain(reader, (given) => {
+    const element = held(memberOf(given), itemOverheadBytes)
+    items.push({ element, text: element, score: 0 })
+  })
+  if (keepsOrder) return items
+  yield* each(db.collections, items, (item) => {
+    const value = by === undefined ? item.element : lookUp(db, by, item.element)
+    if (!isAlpha) item.score = value === undefined ? 0 : scoreOf(value)
+    else if (by !== undefined) item.text = value && held(value, itemOverheadBytes)
+  })
+  return yield* sorted(db.collections, items, (a, b) => (options.isDescending ? compare(b, a) : compare(a, b)))
+}
+
+function compare(a: Item, b: Item): number {
+  if (a.score !== b.score) return a.score < b.score ? -1 : 1
+  if (a.text === undefined || b.text === undefined) return Number(a.text !== undefined) - Number(b.text !== undefined)
+  return a.text.compare(b.text)
+}
+
+/** A stable merge sort that yields. */
+function* sorted(store: CollectionStore, items: Item[], order: (a: Item, b: Item) => number): Steps<Item[]> {
+  let from = items
+  for (let width = 1; width < items.length; width *= 2) {
+    const to: Item[] = []
+    for (let start = 0; start < from.length; start += 2 * width) {
+      const [middle, end] = [Math.min(start + width, from.length), Math.min(start + 2 * width, from.length)]
+      for (let left = start, right = middle; to.length < end; ) {
+        const isLeft = right === end || (left < middle && order(from[left] as Item, from[right] as Item) <= 0)
+        const item = from[isLeft ? left++ : right++] as Item
+        to.push(item)
+        store.spend(1 + ((item.text?.length ?? 0) >>> 12))
+        if (store.isSliceOver) yield
+      }
+    }
+    from = to
+  }
+  return from
+}
+
+/** The elements that LIMIT selects, and their number. */
+function* selected(
+  db: Keyspace,
+  source: List | MemberSet | SortedSet,
+  options: Options
+): Steps<[Reader<Buffer | Scored>, number]> {
+  const { size } = source
+  const start = Math.min(Math.max(options.offset, 0), size)
+  const end = options.count < 0 ? size : Math.min(start + options.count, size)
+  if (options.keepsOrder && !(source instanceof MemberSet)) {
+    const ranks = options.isDescending ? { start: size - end, end: size - start } : { start, end }
+    return [source.reader(ranks, options.isDescending), end - start]
+  }
+  // A set has no order of its own that could be stored or given to a script.
+  const needsOrder = options.keepsOrder && (options.destination !== undefined || db.isInScript)
+  const byBytes = { ...options, by: undefined, keepsOrder: false, isAlpha: true }
+  const items = yield* itemsOf(db, source.reader(), needsOrder ? byBytes : options)
+  let index = start
+  return [readerOf(db.collections, () => (index < end ? [(items[index++] as Item).element] : undefined)), end - start]
+}
+
+/** For each element, the values of the patterns. They come one at a time, because each may be long. */
+function valuesOf(db: Keyspace, reader: Reader<Buffer | Scored>, gets: readonly Buffer[]): Reader<Buffer | undefined> {
+  let elements: readonly (Buffer | Scored)[] | undefined = []
+  let index = 0
+  const next = readerOf(db.collections, () => {
+    const element = memberOf(elements?.[Math.floor(index / gets.length)] as Buffer | Scored)
+    const value = lookUp(db, gets[index % gets.length] as Buffer, element)
+    db.collections.spend(1)
+    index++
+    return [value]
+  })
+  return function* () {
+    while (elements !== undefined && index === elements.length * gets.length) [elements, index] = [yield* reader(), 0]
+    return elements && (yield* next())
+  }
+}
+
+function* run(db: Keyspace, args: Arguments, mayStore: boolean): Steps<Reply> {
+  const options = optionsOf(db, args, mayStore)
+  const key = argument(args, 0)
+  const entry = db.readAny(key)
+  const source = entry === undefined ? lists.create(db, key) : collectionOf(db.collections, key, entry)
+  if (source === undefined || source instanceof Hash) return wrongType
+  const [elements, count] = yield* selected(db, source, options)
+  const gets = options.gets.length > 0 ? options.gets : [Buffer.from('#')]
+  const values = valuesOf(db, elements, gets)
+  if (options.destination === undefined)
+    return yield* replyWith(db, singles(valueOrMissing), count * gets.length, values)
+  const result = lists.create(db, options.destination)
+  yield* result.fill(values, (value = none) => {
+    result.insert(value)
+    return value
+  })
+  return yield* store(db, result, 'sortstore')
+}
+
+const skippedAfter: Readonly<Record<string, number>> = { LIMIT: 2, GET: 1, BY: 1, STORE: 1 }
+
+/** The last STORE counts. */
+function destinationIn(args: Arguments): readonly Buffer[] {
+  let found: readonly Buffer[] = []
+  for (let i = 1; i < args.length; i++) {
+    const word = wordOf(argument(args, i))
+    if (word === 'STORE') found = args.slice(i + 1, i + 2)
+    i += skippedAfter[word] ?? 0
+  }
+  return found
+}
+
+const sortCommand = (name: string, mayStore: boolean): Command => ({
+  name,
+  arity: -2,
+  flags: [mayStore ? 'write' : 'read', 'dangerous', 'heavy'],
+  keyFlags: ['RO access', 'OW update'],
+  keys: oneKey,
+  keysIn: (args) => [argument(args, 0), ...(mayStore ? destinationIn(args) : [])],
+  group: 'generic',
+  category: ['set', 'sortedset', 'list'],
+  summary: `Sorts the elements of a list, set or sorted set${mayStore ? ', and returns or stores them' : ''}.`,
+  usage: `key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]${mayStore ? ' [STORE destination]' : ''}`,
+  run: (db, args) => run(db, args, mayStore)
+})
+
+export const sortCommands: readonly Command[] = [sortCommand('SORT', true), sortCommand('SORT_RO', false)]
