@@ -201,6 +201,13 @@ export class Workspace implements Source {
     return this.#called < calls.length
   }
 
+  /** @see WriteSet.compact */
+  compact(start: number): number {
+    const freed = this.#set.compact(start)
+    this.#bytes -= freed
+    return freed
+  }
+
   savepoint(): Savepoint {
     return { writes: this.writes.length, calls: this.#calls.length, bytes: this.#bytes, order: this.#order }
   }

@@ -40,6 +40,9 @@ const isMerged = (write: Write): write is Put => write.type === 'put' && ((write
 
 /** So many writes are indexed in less than a millisecond. */
 const unindexedMax = 4_096
+/** `compact` waits for this many new writes, and copies no longer values than these. */
+const compactedMin = 1_000
+const copiedBytesMax = 8_192
 /** So many keys are sorted, and so many writes are examined for that, in a few milliseconds. */
 const sortedAtOnceMax = { keys: 2_000, writes: 50_000 } as const
 
@@ -59,6 +62,8 @@ export class WriteSet {
   /** `add` updates the index once there are this many writes. */
   #indexAt = unindexedMax
   #hasMerged = false
+  /** `compact` has seen the writes below this position. */
+  #compacted = 0
   /** The positions of the deleted ranges. */
   #ranges: number[] = []
   #sorted: Map<number, Sorted> | undefined
@@ -131,9 +136,35 @@ export class WriteSet {
     return sorted.end === writes.length
   }
 
+  /**
+   * Frees the values of the merged puts from `start` on that were replaced, and returns their size. The others are copied,
+   * because each may keep many replaced ones in memory. REQUIRES: the writes from `start` on are one atomic unit, and are
+   * taken back all or none.
+   */
+  compact(start: number): number {
+    const { writes } = this
+    if (!this.#hasMerged || writes.length - this.#compacted < compactedMin) return 0
+    const index = this.#indexed()
+    let freed = 0
+    for (let at = Math.max(start, this.#compacted); at < writes.length; at++) {
+      const [write, older] = [writes[at] as Write, index.olderOf(at)]
+      const replaced = older >= start ? writes[older] : undefined
+      if (replaced !== undefined && isMerged(replaced)) {
+        freed += replaced.value.length
+        writes[older] = { ...replaced, value: noBytes }
+      }
+      if (isMerged(write) && index.newerOf(at) === none && write.value.length <= copiedBytesMax)
+        writes[at] = { ...write, value: Buffer.from(write.value) }
+    }
+    this.#compacted = writes.length
+    this.replacedBytes -= freed
+    return freed
+  }
+
   /** Takes back all writes but the first `count`. */
   truncate(count: number): void {
     if (count === this.writes.length) return
+    this.#compacted = Math.min(this.#compacted, count)
     if (count === 0) {
       this.#index = this.#sorted = undefined
       this.#ranges = []

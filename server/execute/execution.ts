@@ -155,6 +155,14 @@ export class Execution implements Executed {
     this.firstWrite = this.workspace.writes.length
   }
 
+  /**
+   * Has to be called between the commands of a transaction or script that began with the write `start`. Each of them copies
+   * the pages that it changes, and only the last copy is needed.
+   */
+  compact(start: number): void {
+    if (this.mode !== 'short') this.bytes -= this.workspace.compact(start)
+  }
+
   /** Throws `tooLong` if a short attempt must end. */
   endSlice(): void {
     this.#slices += Math.max(1, this.units / sliceUnits)

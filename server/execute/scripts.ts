@@ -46,6 +46,7 @@ export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnl
 
 function* runLong(calls: Calls, invocation: Invocation): Steps<Reply> {
   const { execution, caller } = calls.db
+  const start = execution.workspace.writes.length
   const script = caller.server.scripts.lua.runLong(caller.user, invocation)
   try {
     for (let step = script.next(), sliceEndMs = performance.now() + sliceMs; ; ) {
@@ -60,6 +61,7 @@ function* runLong(calls: Calls, invocation: Invocation): Steps<Reply> {
       if (request instanceof Promise) yield request
       else {
         reply = yield* retrying(calls.db, () => calls.answer(request as HostRequest))
+        execution.compact(start)
         checkSize(execution.bytes)
         execution.units += callUnits.long
         // Only the clock shows how long this thread has waited for the worker.

@@ -110,6 +110,7 @@ function* runAll(db: DatabaseView, requests: readonly Request[], watched: readon
   for (const one of watched) if (isChanged(one, db.workspace.get(one.database, one.key, false))) return missingArray
   const replies: Reply[] = []
   const heldBytesMax = transactionBytesMax(db.caller)
+  const start = db.workspace.writes.length
   let replyBytes = 0
   for (const request of requests) {
     if (replyBytes + db.heldBytes > heldBytesMax) {
@@ -120,6 +121,7 @@ function* runAll(db: DatabaseView, requests: readonly Request[], watched: readon
       )
     }
     const reply = request.command.run === undefined ? missing : yield* retrying(db, () => execute(db, request))
+    db.execution.compact(start)
     replies.push(reply)
     replyBytes += sizeOf([reply])
     if (db.isSliceOver) yield
