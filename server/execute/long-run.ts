@@ -14,7 +14,7 @@ import type { Reply } from '../protocol/reply.ts'
 import { checkDraft } from '../store/drafts.ts'
 import { Conflict, type Isolation } from '../store/isolation.ts'
 import { onSnapshot } from '../store/reading.ts'
-import { type Key, type Snapshot, StoreError } from '../store/store.ts'
+import { type Key, type Snapshot, StoreError, systemDatabase } from '../store/store.ts'
 import { WriteLock } from '../store/write-lock.ts'
 import { Execution, needsLock, needsStreaming, type Runner, retrying } from './execution.ts'
 
@@ -119,9 +119,12 @@ class LongRun {
     let flushed: Snapshot | undefined
     let isolation: Isolation | undefined
     const workspaceOn = (source: Source): Workspace => {
-      isolation?.end()
-      isolation = store.library?.isolate(source)
+      if (isolation === undefined) isolation = store.library?.isolate(source)
+      else isolation.snapshot = source
       return new Workspace(isolation ?? source)
+    }
+    const checkIsolation = (): void => {
+      if (isolation?.hasConflict === true) throw new Conflict(!this.#isPartlyStored)
     }
     try {
       const term = await store.decide({ keys: [], lock, decide: () => store.status().term })
@@ -130,7 +133,7 @@ class LongRun {
           // The lock does not hold back the writes of another leader.
           if (store.status().term !== term)
             throw new StoreError('NO_LEADER', 'The leader changed while the request ran. Send it again.')
-          if (isolation?.hasConflict === true) throw new Conflict(flushed === undefined)
+          checkIsolation()
         }
         checkDraft(draft)
         return store.decide({ keys: [], lock, draft, bytes: draft.bytes, decide }, { sync: this.#job.sync })
@@ -141,13 +144,18 @@ class LongRun {
           // The request goes on, and may need its arguments again.
           execution.workspace.keepValues()
           await commit(execution)
-          this.#isPartlyStored = true
+          // Parts without a head are invisible, and the sweeper deletes them.
+          this.#isPartlyStored ||= execution.workspace.writes.some(({ space }) => space !== systemDatabase)
           flushed?.close()
           flushed = store.library === undefined ? await store.reads.pin() : store.reads.snapshot()
           execution.workspace = workspaceOn(flushed)
           execution.firstWrite = 0
         }
-        const replies = await this.#drive(execution)
+        const replies = await this.#drive(execution).catch((error: unknown) => {
+          // The parts in a newer snapshot may not fit the head that was read before.
+          if (flushed !== undefined) checkIsolation()
+          throw error
+        })
         await commit(execution)
         return replies
       })

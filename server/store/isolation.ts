@@ -70,19 +70,22 @@ function footprintAt(footprints: Map<number, Footprint>, database: number): Foot
 }
 
 export class Isolation implements Source {
-  readonly nowMs: number
   readonly end: () => void
-  readonly #snapshot: Source
+  /** A newer one may take its place. What was read before still counts. */
+  snapshot: Source
   readonly #ignored: number
   readonly #read = new Map<number, Footprint>()
   readonly #written = new Map<number, Footprint>()
 
   /** The reads of the database `ignored` do not count. */
   constructor(snapshot: Source, ignored: number, end: () => void) {
-    this.#snapshot = snapshot
+    this.snapshot = snapshot
     this.#ignored = ignored
-    this.nowMs = snapshot.nowMs
     this.end = end
+  }
+
+  get nowMs(): number {
+    return this.snapshot.nowMs
   }
 
   get hasConflict(): boolean {
@@ -98,19 +101,19 @@ export class Isolation implements Source {
 
   get(database: number, key: Uint8Array, wantsValue: boolean): Entry | undefined {
     if (database !== this.#ignored) footprintAt(this.#read, database).addKey(textOf(key))
-    return this.#snapshot.get(database, key, wantsValue)
+    return this.snapshot.get(database, key, wantsValue)
   }
 
   page(database: number, range: PageRange, limits: PageLimits): Page {
     if (database !== this.#ignored) footprintAt(this.#read, database).addRange(range)
-    return this.#snapshot.page(database, range, limits)
+    return this.snapshot.page(database, range, limits)
   }
 
   prefetch(database: number, keys: readonly Uint8Array[]): Promise<unknown> {
-    return this.#snapshot.prefetch(database, keys)
+    return this.snapshot.prefetch(database, keys)
   }
 
   forget(): void {
-    this.#snapshot.forget()
+    this.snapshot.forget()
   }
 }
