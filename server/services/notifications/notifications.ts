@@ -25,7 +25,7 @@ export interface KeyEvent {
 const allClasses = 'g$lshzxetd'
 const eventsByClass: Readonly<Record<string, string>> = {
   $: 'set setrange append incrby incrbyfloat',
-  l: 'lpush rpush lpop rpop linsert lset lrem ltrim lchange',
+  l: 'lpush rpush lpop rpop linsert lset lrem ltrim sortstore lchange',
   s: 'sadd srem spop sinterstore sunionstore sdiffstore schange',
   h: 'hset hdel hincrby hincrbyfloat hchange',
   z: 'zadd zincr zrem zpopmin zpopmax zremrangebyrank zremrangebyscore zremrangebylex zrangestore zinterstore zunionstore zdiffstore zchange',

@@ -149,7 +149,7 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       // Even the short form plays each shape. Afterwards, small shapes come more often, because they take less time.
       const small = shapes.filter(({ sizes }) => Math.max(...sizes) < 100)
       for (let i = 0; i < shapes.length || rounds.count < collectionCommandsMin; i++) {
-        const shape: Shape = shapes[i] ?? random.pick(random.below(4) === 0 ? shapes : small)
+        const shape: Shape = shapes[i] ?? random.pick(random.below(6) === 0 ? shapes : small)
         await askBoth(pair, [requestOf('HELLO', String(2 + (i % 2)))])
         await rounds.play(new Round(random, shape), seed, !small.includes(shape) ? (isLong ? 2 : 1) : 4)
       }
