@@ -7,7 +7,7 @@
 import { VarveError } from '../base/errors.ts'
 import type { Entry } from '../base/source.ts'
 import { shownKey } from '../bytes/explained.ts'
-import { numberBytes } from './items.ts'
+import { numberBytes, uint32At } from './items.ts'
 
 /** Stored heads contain the position in this list plus one. */
 export const collectionTypes = ['hash', 'list', 'set', 'sortedSet'] as const
@@ -31,6 +31,9 @@ export const sizeMax = 2 ** 32 - 1
 export const memberBytesMax = 64 * 2 ** 20
 
 export const isLarge = (head: Uint8Array): boolean => ((head[1] as number) & headFlags.large) !== 0
+
+/** The number of elements. */
+export const sizeOf = (head: Buffer): number => uint32At(head, sizeAt)
 
 export const idOf = (head: Buffer): Buffer | undefined => (isLarge(head) ? head.subarray(idAt, nextPageAt) : undefined)
 

@@ -5,6 +5,8 @@ import { addClientFlags, withClient } from './support/address.ts'
 import { exit, exitCodes } from './support/exit.ts'
 import { examples, print, printJson } from './support/output.ts'
 import { bytesIn } from './support/replies.ts'
+import { isReplyError, type Wire } from './support/wire.ts'
+import { nounOf } from '../protocol/type-names.ts'
 
 export const getCommand = (): Command =>
   addClientFlags(new Command('get'))
@@ -13,7 +15,7 @@ export const getCommand = (): Command =>
     .addHelpText('after', examples('varve get hello', 'varve get hello --json', 'varve get hello || echo none'))
     .action((key: string, flags: ClientFlags) =>
       withClient(flags, async (client) => {
-        const value = bytesIn(await client.call('GET', key))
+        const value = bytesIn(await client.call('GET', key).catch((error: unknown) => explain(error, client, key)))
         if (flags.json) printJson(value === undefined ? { key, found: false } : { key, found: true, value: `${value}` })
         else if (value !== undefined) print(value)
         if (value !== undefined) return
@@ -21,3 +23,13 @@ export const getCommand = (): Command =>
         process.exitCode = exitCodes.failed
       })
     )
+
+const readers: Readonly<Record<string, string>> = { hash: 'HGETALL', list: 'LRANGE', set: 'SMEMBERS', zset: 'ZRANGE' }
+
+async function explain(error: unknown, wire: Wire, key: string): Promise<never> {
+  if (!isReplyError(error) || error.word !== 'WRONGTYPE') throw error
+  const type = String(await wire.call('TYPE', key).catch(() => ''))
+  if (readers[type] === undefined) throw error
+  const advice = `Read it with ${readers[type]} in "varve shell", or with "varve export - --prefix".`
+  throw exit(exitCodes.failed, `The key ${key} holds a ${nounOf(type)}, not a string. ${advice}`)
+}

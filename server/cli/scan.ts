@@ -2,11 +2,14 @@
 import { Command } from 'commander'
 import type { ClientFlags } from './support/address.ts'
 import { addClientFlags, withClient } from './support/address.ts'
-import { examples, print, wrote } from './support/output.ts'
-import { jsonEntry, pagesOf, printable, type RangeFlags, rangeOf, rangeOptions } from './support/range.ts'
+import { summaryOf } from './support/collections.ts'
+import { plural } from './support/copying.ts'
+import { examples, print, say, wrote } from './support/output.ts'
+import { jsonEntry, type KeyRange, pagesOf, printable, type RangeFlags, rangeOf, rangeOptions, stringsIn } from './support/range.ts'
 
 interface ScanFlags extends ClientFlags, RangeFlags {
   readonly keysOnly?: boolean
+  readonly collections?: boolean
 }
 
 export function scanCommand(): Command {
@@ -14,6 +17,7 @@ export function scanCommand(): Command {
     .description('print the entries of a key range, one per line: key, tab, value; with --json as JSON lines')
     .option('--reverse', 'in descending key order')
     .option('--keys-only', 'print keys without values')
+    .option('--collections', 'also print the keys of hashes, lists, sets and sorted sets, with their type and size')
     .addHelpText(
       'after',
       examples(
@@ -26,15 +30,20 @@ export function scanCommand(): Command {
   return command.action((flags: ScanFlags) =>
     withClient(flags, async (client) => {
       const keysOnly = flags.keysOnly === true
-      for await (const page of pagesOf(client, rangeOf(flags), keysOnly ? 'keys' : 'values')) {
+      const read = (range: KeyRange) => pagesOf(client, range, keysOnly ? 'keys' : 'values')
+      let skipped = 0
+      const pages = flags.collections ? read(rangeOf(flags)) : stringsIn(rangeOf(flags), read, () => skipped++)
+      for await (const page of pages) {
         const lines = page.map((entry) => {
           if (flags.json) return jsonEntry(entry)
           const key = printable(entry.key)
+          if (entry.collection !== undefined && !keysOnly) return `${key}\t(${summaryOf(entry.collection)})`
           return entry.value === undefined ? key : `${key}\t${printable(entry.value)}`
         })
         print(lines.join('\n'))
         await wrote(process.stdout)
       }
+      if (skipped > 0) say(`Skipped ${plural(skipped, 'collection')}. Add --collections to list all keys.`)
     })
   )
 }

@@ -12,6 +12,8 @@ export interface ChannelOptions<Request> {
   readonly silenceMs: number
   /** The longest value that is accepted in a reply. */
   readonly valueBytesMax?: number
+  /** @see ReplyParser */
+  readonly keepsTypes?: boolean
   onReply(request: Request, reply: ReplyValue): void
   /** Called after `onReply` for all replies that arrived together. */
   onReplies(): void
@@ -52,7 +54,7 @@ export class Channel<Request extends { readonly bytes: Buffer }> {
     this.#socket = socket
     this.#options = options
     const { valueBytesMax, silenceMs } = options
-    this.#parser = new ReplyParser(valueBytesMax === undefined ? {} : { blobBytesMax: valueBytesMax })
+    this.#parser = new ReplyParser(valueBytesMax === undefined ? {} : { blobBytesMax: valueBytesMax }, options.keepsTypes)
     socket.setNoDelay(true)
     socket.setTimeout(silenceMs)
     socket.on('timeout', () => {

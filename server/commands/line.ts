@@ -2,7 +2,8 @@
 // the RESP commands.
 
 import { type Arguments, argument, oneKey } from '../protocol/description.ts'
-import { linesReply, ok, pong, valueOrMissing } from '../protocol/reply.ts'
+import { typeNames, typeOf } from '../../lib/collections/head.ts'
+import { errorReply, linesReply, ok, pong, valueOrMissing } from '../protocol/reply.ts'
 import type { ArgumentShape } from '../protocol/text.ts'
 import { keyBytesMax } from '../store/store.ts'
 import type { Command } from './base/command.ts'
@@ -59,7 +60,12 @@ const get: Definition = {
   usage: 'GET <key>',
   flags: ['read'],
   count: 1,
-  run: (db, args) => valueOrMissing(db.read(argument(args, 0))?.value)
+  run: (db, args) => {
+    const entry = db.readAny(argument(args, 0))
+    if (entry?.isTyped !== true) return valueOrMissing(entry?.value)
+    const type = typeNames[typeOf(entry)]
+    return errorReply(`the key holds a ${type}: read it with the commands of Redis, or DELETE it`, 'WRONGTYPE')
+  }
 }
 
 const del: Definition = {

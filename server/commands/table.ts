@@ -20,7 +20,7 @@ import { expire, expireat, persist, pexpire, pexpireat } from './keys/expire.ts'
 import { dbsize, keys, randomkey } from './keys/keys.ts'
 import { migrate } from './keys/migrate.ts'
 import { memory, objectCommand } from './keys/objects.ts'
-import { page } from './keys/page.ts'
+import { elements, page } from './keys/page.ts'
 import { delrange, range } from './keys/range.ts'
 import { rename, renamenx } from './keys/rename.ts'
 import { scan } from './keys/scan.ts'
@@ -80,7 +80,7 @@ const generic = [del, unlink, exists, touch, type, rename, renamenx, scan, keys,
 const transfers = [copy, move, swapdb, dump, restore, migrate]
 const expiry = [expire, pexpire, expireat, pexpireat, persist, ttl, pttl, expiretime, pexpiretime]
 const transactions = [multi, exec, discard, watch, unwatch]
-const own = [range, delrange, cas, entries, apply, page, changes, status, varveCluster, varveSession, varveOnce]
+const own = [range, delrange, cas, entries, apply, page, elements, changes, status, varveCluster, varveSession, varveOnce]
 const connections = [ping, echo, hello, auth, quit, reset, select, client]
 const messages = [subscribe, psubscribe, unsubscribe, punsubscribe, publish, pubsub, ssubscribe, sunsubscribe, spublish]
 const objects = [memory, objectCommand]

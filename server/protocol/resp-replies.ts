@@ -13,6 +13,7 @@
 // 3. Malformed input throws an error, and so does every later push.
 // 4. A blob that arrives within one chunk is a view of that chunk. Keeping a short blob therefore keeps the whole chunk
 //    in memory.
+import { isUtf8 } from 'node:buffer'
 
 /** An error reply. It can also be an item of another reply. */
 export class ReplyError {
@@ -48,6 +49,26 @@ export type ReplyValue =
   | Push
   | readonly ReplyValue[]
   | ReadonlyMap<ReplyValue, ReplyValue>
+
+/** A set of RESP3, if the parser keeps types. @internal */
+export class SetItems {
+  readonly items: readonly ReplyValue[]
+
+  constructor(items: readonly ReplyValue[]) {
+    this.items = items
+  }
+}
+
+/** A double of RESP3 as it was sent, if the parser keeps types. @internal */
+export class Double {
+  readonly text: string
+  readonly value: number
+
+  constructor(text: string, value: number) {
+    this.text = text
+    this.value = value
+  }
+}
 
 /** @internal */
 export interface ReplyLimits {
@@ -94,6 +115,7 @@ const types = {
 /** @internal */
 export class ReplyParser {
   readonly #limits: ReplyLimits
+  readonly #keepsTypes: boolean
   #held = Buffer.alloc(0)
   #heldBytes = 0
   /** Type and length of the unfinished blob; a length of -1 means that there is none. */
@@ -103,7 +125,9 @@ export class ReplyParser {
   #done: ReplyValue[] = []
   #fault: Error | undefined
 
-  constructor(limits: Partial<ReplyLimits> = {}) {
+  /** `keepsTypes` is for showing replies: they may then contain SetItems and Doubles, and keys of maps that are no text stay bytes. */
+  constructor(limits: Partial<ReplyLimits> = {}, keepsTypes = false) {
+    this.#keepsTypes = keepsTypes
     this.#limits = { ...defaultReplyLimits, ...limits }
   }
 
@@ -233,7 +257,7 @@ export class ReplyParser {
     const full = this.#open.pop()
     // Attributes describe the reply that follows; callers do not need them.
     if (full === undefined || full.type === types.attribute) return
-    this.#add(aggregateOf(full))
+    this.#add(aggregateOf(full, this.#keepsTypes))
   }
 
   #text(type: number, text: string): ReplyValue {
@@ -252,7 +276,7 @@ export class ReplyParser {
         return this.#integer(text)
       case types.double: {
         const number = doubleOf(text)
-        if (number !== undefined) return number
+        if (number !== undefined) return this.#keepsTypes ? (new Double(text, number) as never) : number
       }
     }
     throw this.#break(`a line that begins with ${shown(type)} is none, or its text is not of that type`)
@@ -317,13 +341,14 @@ function blobOf(type: number, bytes: Buffer): ReplyValue {
   return type === types.verbatim ? bytes.toString('utf8', 4) : bytes
 }
 
-function aggregateOf({ type, items }: Aggregate): ReplyValue {
+function aggregateOf({ type, items }: Aggregate, keepsTypes: boolean): ReplyValue {
   if (type === types.push) return new Push(items)
+  if (type === types.set && keepsTypes) return new SetItems(items)
   if (type !== types.map) return items
   const map = new Map<ReplyValue, ReplyValue>()
   for (let i = 0; i < items.length; i += 2) {
     const key = items[i] ?? null
-    map.set(Buffer.isBuffer(key) ? key.toString() : key, items[i + 1] ?? null)
+    map.set(Buffer.isBuffer(key) && (!keepsTypes || isUtf8(key)) ? key.toString() : key, items[i + 1] ?? null)
   }
   return map
 }

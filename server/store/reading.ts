@@ -1,6 +1,8 @@
 // Asynchronous reads of a store, on top of its synchronous sources.
 import { setImmediate } from 'node:timers/promises'
-import { Fetch, type Page, type PageLimits, type PageRange, type Pair, type Source } from '../../lib/base/source.ts'
+import { Fetch, type Page, type PageLimits, type PageRange, type Pair, type Source, type Steps } from '../../lib/base/source.ts'
+import type { CollectionStore } from '../../lib/collections/store.ts'
+import { collectionsIn, inTurns } from './snapshot-collections.ts'
 import type { Entry, Key, Pinned, Reads, Snapshot } from './store.ts'
 
 /** A read is repeated at most this often on a new snapshot. */
@@ -101,6 +103,11 @@ export class PinnedDatabase implements Pinned {
 
   getEntries(keys: readonly Key[]): Promise<readonly (Entry | undefined)[]> {
     return this.#read((source) => entriesIn(source, keys, this.#database))
+  }
+
+  /** The steps may begin a second time. */
+  run<Result>(steps: (store: CollectionStore) => Steps<Result>): Promise<Result> {
+    return this.#read((source) => inTurns(steps(collectionsIn(source, this.#database))))
   }
 
   async close(): Promise<void> {

@@ -100,11 +100,13 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/adapters': ['lib', 'lib/base', 'lib/bytes', 'lib/options'],
 
   'server/protocol': ['lib/base'],
+  'server/rdb': ['lib/base', 'lib/collections'],
   'server/net': [],
   'server/topology': [],
   'server/backup': ['lib'],
   'server/config': ['lib/base', 'server/net'],
   'server/store': [
+    'lib/collections',
     'lib',
     'lib/base',
     'lib/bytes',
@@ -129,7 +131,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands/lists': forCommands,
   'server/commands/sets': forCommands,
   'server/commands/sorted-sets': forCommands,
-  'server/commands/keys': [...forCommands, 'server/net'],
+  'server/commands/keys': [...forCommands, 'server/net', 'server/rdb'],
   'server/commands/sessions': forCommands,
   'server/commands/pubsub': forCommands,
   'server/commands/cluster': forCommands,
@@ -153,6 +155,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/http': [
     'lib',
     'lib/base',
+    'lib/collections',
     ...server('auth backup net store topology services commands/base commands/cluster execute'),
     ...commands('keys strings')
   ],
@@ -203,6 +206,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/embed': [
     'lib',
     'lib/base',
+    'lib/collections',
     'lib/database',
     'server',
     'server/auth',

@@ -6,14 +6,15 @@ import type { Writable } from 'node:stream'
 import { Command, Option } from 'commander'
 import type { ClientFlags } from '../support/address.ts'
 import { addClientFlags, withClient } from '../support/address.ts'
+import { TypeCounts, type TypeReport, typeSentences } from '../support/collections.ts'
 import { plural } from '../support/copying.ts'
 import { filledDatabases } from '../support/databases.ts'
 import { filledDatabasesIn, spaceNeedsDirectory, spaceOf, withDirectory } from '../support/directory.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../support/exit.ts'
 import { examples, printJson, say, wrote } from '../support/output.ts'
 import { Progress, perSecond } from '../support/progress.ts'
-import { type RangeFlags, rangeOf, rangeOptions } from '../support/range.ts'
-import { type ExportFormat, exportFormats, formatOf } from './format.ts'
+import { type PageEntry, printable, type RangeFlags, rangeOf, rangeOptions, stringsIn } from '../support/range.ts'
+import { type ExportFormat, exportFormats, type Format, formatOf } from './format.ts'
 import { type Pages, pagesOfServer, pagesOfSpace } from './sources.ts'
 
 interface ExportFlags extends ClientFlags, RangeFlags {
@@ -21,6 +22,7 @@ interface ExportFlags extends ClientFlags, RangeFlags {
   readonly dir?: string
   readonly space?: string
   readonly raw?: boolean
+  readonly skipCollections?: boolean
 }
 
 export function exportCommand(): Command {
@@ -37,6 +39,7 @@ export function exportCommand(): Command {
     .option('--dir <dir>', 'read this data directory, which no process may have open, instead of a server')
     .option('--space <name>', 'with --dir: read this space')
     .option('--raw', 'in a CSV file, put no apostrophe before cells that a spreadsheet would compute, such as =1+2')
+    .option('--skip-collections', 'leave out hashes, lists, sets and sorted sets, which CSV cannot hold')
     .addHelpText(
       'after',
       examples(
@@ -50,7 +53,11 @@ export function exportCommand(): Command {
     const format = flags.format ?? formatOfName(file)
     const done = await withPages(flags, (pages) => exportTo(file, format, flags, pages))
     if (flags.json && file !== '-') printJson(done)
-    else say(`${done.entries} entries in ${done.seconds} s, ${done.entriesPerSecond} a second`)
+    else {
+      say(`${done.entries} entries in ${done.seconds} s, ${done.entriesPerSecond} a second`)
+      for (const sentence of typeSentences(done)) say(sentence)
+      if (done.skippedCollections) say(`Skipped ${plural(done.skippedCollections, 'collection')}.`)
+    }
     if (!flags.json && done.protectedCells > 0) {
       say(
         `Protected ${plural(done.protectedCells, 'cell')} with an apostrophe, so that a spreadsheet computes nothing. ` +
@@ -72,8 +79,7 @@ async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done
   }
   return await withDirectory(dir, true, async (db) => {
     if (flags.db === undefined && space === undefined) nameOthers(await filledDatabasesIn(db))
-    const snapshot = db.snapshot()
-    return await use(pagesOfSpace(await spaceOf(db, space, flags.db), snapshot, range))
+    return await use(await pagesOfSpace(db, await spaceOf(db, space, flags.db)))
   })
 }
 
@@ -89,38 +95,43 @@ function formatOfName(file: string): ExportFormat {
   throw exit(exitCodes.usage, `${file} ends in neither .jsonl nor .csv: choose the format with --format.`)
 }
 
-interface Done {
+interface Done extends TypeReport {
   readonly file: string
   readonly entries: number
   /** Number of entries that have an expiry. */
   readonly expiring: number
   /** Number of cells that have got an apostrophe. */
   readonly protectedCells: number
+  /** Only with --skip-collections. */
+  readonly skippedCollections?: number
   readonly seconds: number
   readonly entriesPerSecond: number
 }
 
-async function exportTo(file: string, format: ExportFormat, flags: ExportFlags, pages: Pages): Promise<Done> {
+async function exportTo(file: string, format: ExportFormat, flags: ExportFlags, source: Pages): Promise<Done> {
+  let skippedCollections = 0
+  const pages = () => {
+    skippedCollections = 0
+    return flags.skipCollections ? stringsIn(rangeOf(flags), source, () => skippedCollections++) : source(rangeOf(flags))
+  }
   const draft = `${file}.${process.pid}.part`
   // Exports may hold secrets, so other users of the machine cannot read them.
   const output: Writable = file === '-' ? process.stdout : createWriteStream(draft, { flags: 'wx', mode: 0o600 })
   let failure: unknown
   if (file !== '-') output.once('error', (error) => (failure = error))
   const progress = new Progress('export')
-  let entries = 0
-  let expiring = 0
+  const counts: Counts = { entries: 0, expiring: 0, types: new TypeCounts() }
   let protectedCells = 0
   try {
     const writer = await formatOf(format, pages, flags.raw === true || file === '-')
     output.write(writer.header)
-    for await (const page of pages()) {
-      output.write(page.map((entry) => writer.lineOf(entry)).join(''))
+    for await (const text of textsOf(pages(), writer, counts)) {
+      output.write(text)
       protectedCells = writer.protectedCells
       await wrote(output)
       if (failure !== undefined) throw failure
-      entries += page.length
-      expiring += page.filter(({ expiresAt }) => expiresAt !== undefined).length
-      progress.update({ done: entries, total: flags.limit, count: entries })
+      const { entries, types } = counts
+      progress.update({ done: entries, total: flags.limit, count: entries, elements: types.elements })
     }
     if (file !== '-') {
       await new Promise<void>((resolve, reject) => {
@@ -139,8 +150,54 @@ async function exportTo(file: string, format: ExportFormat, flags: ExportFlags, 
     progress.end()
   }
   const seconds = Math.round(progress.elapsedMs) / 1000
-  return { file, entries, expiring, protectedCells, seconds, entriesPerSecond: perSecond(entries, progress.elapsedMs) }
+  const { entries, expiring, types } = counts
+  const entriesPerSecond = perSecond(entries, progress.elapsedMs)
+  const skipped = flags.skipCollections ? { skippedCollections } : {}
+  return { file, entries, ...types.json, expiring, protectedCells, ...skipped, seconds, entriesPerSecond }
 }
+
+interface Counts {
+  entries: number
+  expiring: number
+  readonly types: TypeCounts
+}
+
+const textLengthMax = 2 ** 16
+
+/** Yields the lines of each page together, and those of large collections in between. */
+async function* textsOf(
+  pages: AsyncIterable<readonly PageEntry[]>,
+  format: Format,
+  counts: Counts
+): AsyncGenerator<string> {
+  for await (const page of pages) {
+    let text = ''
+    for (const entry of page) {
+      const { key, collection, expiresAt } = entry
+      if (collection === undefined) text += format.lineOf(entry)
+      else {
+        const { type, size } = collection
+        let offset = 0
+        for await (const elements of collection.portions()) {
+          if (elements.length > 0) text += format.lineOfPart(entry, { type, size, offset, elements })
+          offset += elements.length
+          counts.types.elements += elements.length
+          if (text.length < textLengthMax) continue
+          yield text
+          text = ''
+        }
+        if (offset !== size) throw damaged(key, size, offset)
+      }
+      counts.entries++
+      counts.types.add(collection?.type ?? 'string')
+      if (expiresAt !== undefined) counts.expiring++
+    }
+    yield text
+  }
+}
+
+const damaged = (key: Buffer, size: number, found: number): Error =>
+  exit(exitCodes.damaged, `${printable(key)} should have ${size} elements, but has ${found}. Run "varve verify".`)
 
 const unwritable = (file: string, error: unknown): Error =>
   exit(

@@ -1,8 +1,11 @@
 // Writes entries as lines of JSON or as rows of CSV, which `varve import` reads back to the same content.
+import { type Part, summaryOf } from '../support/collections.ts'
 import { exit, exitCodes } from '../support/exit.ts'
 import { isFormula, markColumn, markOf, protect } from '../support/formulas.ts'
-import { jsonEntry, type PageEntry, printable, textOrBase64 } from '../support/range.ts'
-import type { Pages } from './sources.ts'
+import { jsonEntry, jsonPart, type PageEntry, printable, textOrBase64 } from '../support/range.ts'
+
+/** Returns the pages of the export from its beginning, at each call. */
+export type AllPages = () => AsyncIterable<readonly PageEntry[]>
 
 export const exportFormats = ['jsonl', 'csv'] as const
 
@@ -13,11 +16,20 @@ export interface Format {
   /** The number of cells so far that a spreadsheet would have computed. */
   readonly protectedCells: number
   lineOf(entry: PageEntry): string
+  /** A line with elements of the entry's collection. */
+  lineOfPart(entry: PageEntry, part: Part): string
+}
+
+const jsonLines: Format = {
+  header: '',
+  protectedCells: 0,
+  lineOf: (entry) => `${jsonEntry(entry)}\n`,
+  lineOfPart: ({ key, expiresAt }, part) => `${jsonPart(key, part, expiresAt)}\n`
 }
 
 /** With `isRaw`, CSV is not protected from spreadsheets. */
-export async function formatOf(format: ExportFormat, pages: Pages, isRaw: boolean): Promise<Format> {
-  if (format === 'jsonl') return { header: '', protectedCells: 0, lineOf: (entry) => `${jsonEntry(entry)}\n` }
+export async function formatOf(format: ExportFormat, pages: AllPages, isRaw: boolean): Promise<Format> {
+  if (format === 'jsonl') return jsonLines
   return new Csv(await columnsOf(pages, isRaw), isRaw)
 }
 
@@ -27,16 +39,23 @@ interface Columns {
 }
 
 /** CSV has a further column only if an entry needs it, which takes a pass over the entries to find out. */
-async function columnsOf(pages: Pages, isRaw: boolean): Promise<Columns> {
+async function columnsOf(pages: AllPages, isRaw: boolean): Promise<Columns> {
   let hasExpiry = false
   let hasMarks = false
   for await (const page of pages()) {
+    for (const { key, collection } of page) if (collection !== undefined) throw noCollections(key, collection)
     hasExpiry ||= page.some(({ expiresAt }) => expiresAt !== undefined)
     hasMarks ||= !isRaw && page.some(({ key, value = '' }) => isFormula(`${key}`) || isFormula(`${value}`))
     if (hasExpiry && (hasMarks || isRaw)) break
   }
   return { hasExpiry, hasMarks }
 }
+
+const noCollections = (key: Buffer, collection: Pick<Part, 'type' | 'size'>): Error =>
+  exit(
+    exitCodes.failed,
+    `CSV holds only strings, and ${printable(key)} is a ${summaryOf(collection)}: export as jsonl, or add --skip-collections.`
+  )
 
 class Csv implements Format {
   readonly header: string
@@ -66,6 +85,10 @@ class Csv implements Format {
     const second = this.#cellOf(guardsValue ? protect(value) : value)
     const expiry = hasExpiry ? `,${entry.expiresAt ?? ''}` : ''
     return `${first},${second}${expiry}${hasMarks ? `,${markOf(guardsKey, guardsValue)}` : ''}\n`
+  }
+
+  lineOfPart({ key }: PageEntry, part: Part): never {
+    throw noCollections(key, part)
   }
 
   /** Spreadsheets may split a bare cell at semicolons and tabs too, and compute its parts. */

@@ -1,16 +1,21 @@
 // What an export reads: a server, or a data directory that no process has open. All pages show one moment.
-import type { Database, Snapshot } from '../../../lib/index.ts'
+import type { Page, PageRange, Source } from '../../../lib/base/source.ts'
+import { fetched } from '../../../lib/collections/store.ts'
+import type { Database } from '../../../lib/index.ts'
+import { redisNameOf } from '../../protocol/type-names.ts'
+import type { KeySpace } from '../../store/databases.ts'
+import { systemDatabase } from '../../store/store.ts'
 import { say } from '../support/output.ts'
-import { type KeyRange, type PageEntry, pagesOf } from '../support/range.ts'
-import { isReplyError, type Wire } from '../support/wire.ts'
+import { isUnknownOption, type KeyRange, type PageEntry, pagesOf } from '../support/range.ts'
+import type { Wire } from '../support/wire.ts'
 
-/** Returns the pages of the range from its beginning, at each call. */
-export type Pages = () => AsyncIterable<readonly PageEntry[]>
+/** Returns the pages of a range from its beginning, at each call. */
+export type Pages = (range: KeyRange) => AsyncIterable<readonly PageEntry[]>
 
 /** Takes a snapshot on the connection, which keeps it for all pages. */
 export async function pagesOfServer(wire: Wire, range: KeyRange): Promise<Pages> {
   const options = await snapshotOf(wire, range)
-  return () => pagesOf(wire, range, 'times', options)
+  return (part) => pagesOf(wire, part, 'times', options)
 }
 
 async function snapshotOf(wire: Wire, { from, to }: KeyRange): Promise<readonly string[]> {
@@ -18,36 +23,48 @@ async function snapshotOf(wire: Wire, { from, to }: KeyRange): Promise<readonly 
     await wire.call('PAGE', from, to, 'KEYS', 'PIN', 'COUNT', 1)
     return ['PINNED']
   } catch (error) {
-    if (!isReplyError(error) || !error.message.includes('syntax error')) throw error
+    if (!isUnknownOption(error)) throw error
     say('This server is older than the command and has no snapshots: writes during the export may appear in part.')
     return []
   }
 }
 
-const pageEntries = 256
+const pageLimits = { entriesMax: 256, bytesMax: 2 ** 20 } as const
 
-export function pagesOfSpace(
-  space: Pick<Database<Buffer, Buffer>, 'iterator' | 'getEntry'>,
-  snapshot: Snapshot,
-  range: KeyRange
-): Pages {
-  const { from, to, limit } = range
-  const options = { gte: from, ...(to.length === 0 ? {} : { lt: to }), limit, snapshot }
-  return async function* () {
-    const iterator = space.iterator(options)
-    try {
-      for (;;) {
-        const entries = (await iterator.nextv(pageEntries)) as [Buffer, Buffer][]
-        if (entries.length === 0) return
-        yield await Promise.all(
-          entries.map(async ([key, value]) => {
-            const entry = await space.getEntry(key, { snapshot })
-            return { key, value, expiresAt: entry?.expiresAt }
-          })
-        )
+/** The database closes the snapshot. */
+export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace): Promise<Pages> {
+  const [{ collectionOf }, { portionOf }, { collectionsIn, inTurns }] = await Promise.all([
+    import('../../../lib/collections/any.ts'),
+    import('../../../lib/collections/elements.ts'),
+    import('../../store/snapshot-collections.ts')
+  ])
+  const idOf = (number: number) => (number === systemDatabase ? db.systemBytes : space).storedId
+  const source: Source = db.source({ idOf, snapshot: db.snapshot(), mode: 'blocking' })
+  const store = collectionsIn(source, 0)
+  const entryOf = (key: Buffer): PageEntry[] => {
+    const entry = store.get(key)
+    if (entry === undefined) return []
+    const { value, expiresAt } = entry
+    const found = collectionOf(store, key, entry)
+    if (found === undefined) return [{ key, value, expiresAt }]
+    async function* portions() {
+      for (let cursor: number | undefined; cursor !== 0; ) {
+        const portion = await inTurns(portionOf(found as NonNullable<typeof found>, cursor ?? 0))
+        yield portion.elements
+        cursor = portion.cursor
       }
-    } finally {
-      await iterator.close()
+    }
+    return [{ key, value: undefined, expiresAt, collection: { type: redisNameOf(found.type), size: found.size, portions } }]
+  }
+  return async function* ({ from, to, limit }) {
+    let rest: PageRange | undefined = { gte: from, ...(to.length === 0 ? {} : { lt: to }), collections: true }
+    for (let left = limit; rest !== undefined && left > 0; ) {
+      const part: PageRange = rest
+      const limits = { ...pageLimits, entriesMax: Math.min(left, pageLimits.entriesMax) }
+      const page: Page = await inTurns(fetched(store, () => source.page(0, part, limits)))
+      yield page.entries.flatMap(([key]) => entryOf(key))
+      left -= page.entries.length
+      rest = page.rest
     }
   }
 }

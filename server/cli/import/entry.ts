@@ -1,16 +1,25 @@
 // The entries of a file as an import stores them, and the errors of files, which name the line.
+import type { Part } from '../support/collections.ts'
 import { type Exit, exit, exitCodes } from '../support/exit.ts'
 import type { Report } from './report.ts'
 
 export interface FileEntry {
   readonly line: number
   readonly key: string | Buffer
+  /** Empty for a collection. */
   readonly value: string | Buffer
+  /** A large collection has several entries, one for each of its parts. */
+  readonly part?: Part
   /** Milliseconds since 1970. */
   readonly expiresAt?: number
   /** The space of a data directory, if it is not the one that the options name. */
   readonly space?: string | undefined
 }
+
+/** A string is its own first and last part. */
+export const isFirstPart = ({ part }: FileEntry): boolean => part === undefined || part.offset === 0
+export const isLastPart = ({ part }: FileEntry): boolean =>
+  part === undefined || part.offset + part.elements.length === part.size
 
 export const timeUnits = ['seconds', 'milliseconds', 'microseconds'] as const
 export type TimeUnit = (typeof timeUnits)[number]
@@ -48,4 +57,10 @@ export function isFence(line: string, number: number, { report }: Pick<Reading, 
   if (!/^\s*```[\w-]*\s*$/.test(line)) return false
   report.skip('code fences', number)
   return true
+}
+
+export function bytesOf(text: string, name: string, line: number, { file }: Reading): Buffer {
+  const bytes = Buffer.from(text, 'base64')
+  if (bytes.toString('base64url') === text.replace(/[\s=]/g, '').replaceAll('+', '-').replaceAll('/', '_')) return bytes
+  throw bad(file, line, `"${name}" is not base64`)
 }

@@ -2,14 +2,15 @@
 // its progress, and reports at the end what it assumed and skipped.
 import { Command, Option } from 'commander'
 import { addClientFlags, type ClientFlags, withClient } from '../support/address.ts'
+import { TypeCounts, type TypeReport, typeSentences } from '../support/collections.ts'
 import { refuseOtherStore, spaceNeedsDirectory, spaceOf, withDirectory } from '../support/directory.ts'
 import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from '../support/exit.ts'
 import { examples, print, printJson, say } from '../support/output.ts'
 import { Progress, perSecond } from '../support/progress.ts'
-import { bad, type Mapping, timeUnits } from './entry.ts'
+import { bad, type FileEntry, isLastPart, type Mapping, timeUnits } from './entry.ts'
 import type { Input } from './input.ts'
 import { Preview } from './preview.ts'
-import { type ImportFormat, type Item, importFormats, isCommand, type ReadOptions } from './read.ts'
+import { type ImportFormat, importFormats, isCommand, type ReadOptions } from './read.ts'
 import { Report } from './report.ts'
 import { mayBeStore, openFile } from './source.ts'
 import type { StoreOptions } from './stores/input.ts'
@@ -28,7 +29,7 @@ interface ImportFlags extends ClientFlags, Pick<Mapping, 'value' | 'ttlUnit' | '
   readonly space?: string
 }
 
-interface Summary {
+interface Summary extends TypeReport {
   readonly file: string
   readonly entries: number
   readonly seconds: number
@@ -128,9 +129,10 @@ async function check(input: Input, { json }: ImportFlags, reading: Reading): Pro
   const { report } = reading
   const preview = new Preview()
   const summary = await load(input, preview, reading)
-  if (json) return printJson({ file: summary.file, entries: summary.entries, first: preview.first, ...report.json })
+  const { file, entries, types, elements } = summary
+  if (json) return printJson({ file, entries, types, elements, first: preview.first, ...report.json })
   for (const line of preview.lines) print(line)
-  for (const sentence of report.sentences) say(sentence)
+  for (const sentence of [...report.sentences, ...typeSentences(summary)]) say(sentence)
   say(`${summary.entries} ${input.noun} would be written.`)
 }
 
@@ -139,7 +141,7 @@ async function write(input: Input, flags: ImportFlags, reading: Reading): Promis
   const summary = await withTarget(input, flags, (target) => load(input, target, reading))
   if (flags.json) return printJson({ ...summary, ...report.json })
   print(`${summary.entries} ${input.noun} in ${summary.seconds} s, ${summary.entriesPerSecond} a second`)
-  for (const sentence of report.sentences) say(sentence)
+  for (const sentence of [...typeSentences(summary), ...report.sentences]) say(sentence)
 }
 
 async function withTarget(
@@ -157,8 +159,9 @@ async function load(input: Input, target: Target, reading: Reading): Promise<Sum
   const { name, total } = input
   const progress = new Progress('import')
   const showsProgress = !(target instanceof Preview) || process.stderr.isTTY
+  const types = new TypeCounts()
   // The input is read ahead of the requests, so 100 % is shown only after the last entry is stored.
-  const step = () => ({ done: Math.min(input.done(), (total ?? 1) - 1), total, count: target.stored })
+  const step = () => ({ done: Math.min(input.done(), (total ?? 1) - 1), total, count: target.stored, elements: types.elements })
   let expired = 0
   let fault: unknown
   try {
@@ -166,10 +169,7 @@ async function load(input: Input, target: Target, reading: Reading): Promise<Sum
       for (const item of items) {
         await target.room()
         if (target.failure !== undefined) break
-        if (isExpired(item, reading)) {
-          expired++
-          reading.report.skip('entries that had expired', item.line)
-        }
+        if (!isCommand(item) && !counted(item, types, reading)) expired++
         target.send(item)
         if (showsProgress) progress.update(step())
       }
@@ -187,12 +187,21 @@ async function load(input: Input, target: Target, reading: Reading): Promise<Sum
   if (fault !== undefined) throw isExit(fault) ? withStored(fault, target) : fault
   const seconds = Math.round(progress.elapsedMs) / 1000
   const entries = target.stored - expired
-  return { file: name, entries, seconds, entriesPerSecond: perSecond(entries, progress.elapsedMs) }
+  return { file: name, entries, ...types.json, seconds, entriesPerSecond: perSecond(entries, progress.elapsedMs) }
 }
 
-/** Expired entries are written all the same, because they replace an older entry of their key. */
-const isExpired = (item: Item, { nowMs }: Reading): boolean =>
-  !isCommand(item) && item.expiresAt !== undefined && item.expiresAt <= nowMs
+/**
+ * Returns false at the end of an entry that has expired. That is written all the same, because it replaces an older entry
+ * of its key.
+ */
+function counted(entry: FileEntry, types: TypeCounts, { nowMs, report }: Reading): boolean {
+  const isExpired = entry.expiresAt !== undefined && entry.expiresAt <= nowMs
+  if (!isExpired) types.elements += entry.part?.elements.length ?? 0
+  if (!isLastPart(entry)) return true
+  if (isExpired) report.skip('entries that had expired', entry.line)
+  else types.add(entry.part?.type ?? 'string')
+  return !isExpired
+}
 
 function refusal({ line, error }: Failure, file: string, stored: number): unknown {
   if (codeOf(error) === 'VARVE_DUPLICATE_KEY') {

@@ -1,7 +1,7 @@
 // Preview: the target of `varve import --dry-run`. It keeps the first entries as they would be stored, and writes
 // nothing.
-import { jsonEntry, printable } from '../support/range.ts'
-import type { FileEntry } from './entry.ts'
+import { jsonEntry, jsonPart, printable } from '../support/range.ts'
+import { type FileEntry, isFirstPart } from './entry.ts'
 import { type Item, isCommand } from './read.ts'
 import type { Target } from './targets.ts'
 
@@ -15,6 +15,7 @@ export class Preview implements Target {
   async room(): Promise<void> {}
 
   send(item: Item): void {
+    if (!isCommand(item) && !isFirstPart(item)) return
     this.stored++
     if (this.#items.length < shownMax) this.#items.push(item)
   }
@@ -33,7 +34,9 @@ export class Preview implements Target {
   }
 }
 
-function jsonOf({ key, value, expiresAt, space }: FileEntry): string {
+function jsonOf({ key, value, expiresAt, space, part }: FileEntry): string {
+  if (part !== undefined)
+    return jsonPart(Buffer.from(key as string), { ...part, elements: part.elements.slice(0, shownMax) }, expiresAt)
   const json = jsonEntry({ key: Buffer.from(key as string), value: Buffer.from(value as string), expiresAt })
   return space === undefined ? json : JSON.stringify({ space, ...JSON.parse(json) })
 }

@@ -1,6 +1,7 @@
 // Reads the entries of JSON files: JSON lines with one object each, or one JSON value over several lines. The latter is
 // an array of such objects, or one object whose fields are the entries.
 import { messageOf } from '../support/exit.ts'
+import { isCollectionRecord } from './collections.ts'
 import { lineEndsIn } from './encoding.ts'
 import { bad, type FileEntry, isFence, type Reading } from './entry.ts'
 import { type ExactJson, parseExact, stringEnd } from './exact-json.ts'
@@ -109,10 +110,10 @@ function isJsonLines(text: string): boolean {
 }
 
 /** Whether an object is one entry, and not a collection of entries. */
-export function isEntry(value: object, { key = 'key', value: valueName = 'value' }: Reading): boolean {
-  return (
-    !Array.isArray(value) && (key in value || 'keyBase64' in value) && (valueName in value || 'valueBase64' in value)
-  )
+export function isEntry(value: object, reading: Reading): boolean {
+  const { key = 'key', value: valueName = 'value' } = reading
+  if (Array.isArray(value) || !(key in value || 'keyBase64' in value)) return false
+  return valueName in value || 'valueBase64' in value || isCollectionRecord(value as Record<string, unknown>, reading)
 }
 
 /** The items of an array, or the fields of an object, as they are written. */

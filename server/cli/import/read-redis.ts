@@ -1,5 +1,5 @@
 // Reads files of Redis commands, as `redis-cli --pipe` takes them: one command a line, with the quotes of redis-cli, or
-// RESP arrays. Only SELECT and commands that write strings and their expiry are accepted; others are refused.
+// RESP arrays. Only SELECT and commands that write keys and their expiry are accepted; others are refused.
 
 import { splitWords } from '../../protocol/inline.ts'
 import { databaseOf } from '../support/databases.ts'
@@ -10,16 +10,35 @@ export interface FileCommand {
   readonly words: readonly Buffer[]
 }
 
+const isKeyAt = {
+  first: (at) => at === 0,
+  two: (at) => at < 2,
+  all: () => true,
+  pairs: (at) => at % 2 === 0,
+  /** numkeys key [key …] */
+  counted: (at, [count]) => at >= 1 && at <= Number(String(count)),
+  /** destination numkeys key [key …] */
+  stored: (at, [, count]) => at !== 1 && at <= 1 + Number(String(count))
+} satisfies Record<string, (at: number, args: readonly Buffer[]) => boolean>
+
 /** Which arguments of a command are keys. */
-const keyPlaces: Readonly<Record<string, 'first' | 'all' | 'pairs'>> = {
+const keyPlaces: Readonly<Record<string, keyof typeof isKeyAt>> = {
   ...Object.fromEntries(
     [
       ...['SET', 'SETNX', 'SETEX', 'PSETEX', 'GETSET', 'APPEND', 'SETRANGE'],
       ...['INCR', 'DECR', 'INCRBY', 'DECRBY', 'INCRBYFLOAT'],
-      ...['EXPIRE', 'PEXPIRE', 'EXPIREAT', 'PEXPIREAT', 'PERSIST']
+      ...['EXPIRE', 'PEXPIRE', 'EXPIREAT', 'PEXPIREAT', 'PERSIST', 'RESTORE'],
+      ...['HSET', 'HSETNX', 'HMSET', 'HDEL', 'HINCRBY', 'HINCRBYFLOAT', 'SADD', 'SREM', 'SPOP'],
+      ...['LPUSH', 'RPUSH', 'LPUSHX', 'RPUSHX', 'LPOP', 'RPOP', 'LSET', 'LINSERT', 'LREM', 'LTRIM'],
+      ...['ZADD', 'ZINCRBY', 'ZREM', 'ZPOPMIN', 'ZPOPMAX', 'ZREMRANGEBYRANK', 'ZREMRANGEBYSCORE', 'ZREMRANGEBYLEX']
     ].map((name) => [name, 'first'])
   ),
   ...Object.fromEntries(['DEL', 'UNLINK', 'RENAME', 'RENAMENX'].map((name) => [name, 'all'])),
+  ...Object.fromEntries(['SUNIONSTORE', 'SINTERSTORE', 'SDIFFSTORE'].map((name) => [name, 'all'])),
+  ...Object.fromEntries(['LMOVE', 'RPOPLPUSH', 'SMOVE', 'ZRANGESTORE'].map((name) => [name, 'two'])),
+  ...Object.fromEntries(['ZUNIONSTORE', 'ZINTERSTORE', 'ZDIFFSTORE'].map((name) => [name, 'stored'])),
+  LMPOP: 'counted',
+  ZMPOP: 'counted',
   MSET: 'pairs',
   MSETNX: 'pairs'
 }
@@ -72,14 +91,13 @@ function* checked({ line, words }: FileCommand, prefix: string, { file, report }
     throw bad(
       file,
       line,
-      `${shown} cannot be imported; commands that write strings can: SET, SETEX, MSET, DEL, EXPIRE and others`
+      `${shown} cannot be imported; commands that write keys can: SET, MSET, HSET, RPUSH, SADD, ZADD, DEL, EXPIRE and others`
     )
   }
   const start = Buffer.from(prefix)
-  const isKey = (at: number): boolean => place === 'all' || (place === 'pairs' ? at % 2 === 0 : at === 0)
   yield {
     line,
-    words: [first, ...args.map((word, at) => (isKey(at) && prefix !== '' ? Buffer.concat([start, word]) : word))]
+    words: [first, ...args.map((word, at) => (prefix !== '' && isKeyAt[place](at, args) ? Buffer.concat([start, word]) : word))]
   }
 }
 

@@ -1,7 +1,8 @@
 // Reads the entries of a file in any of the formats, and notes what users may not expect of their keys.
 import type { Readable } from 'node:stream'
+import { PartOrder } from './collections.ts'
 import { lineEndsIn, textOf, utf8Of } from './encoding.ts'
-import { type FileEntry, isFence, type Reading } from './entry.ts'
+import { type FileEntry, isFence, isFirstPart, type Reading } from './entry.ts'
 import { readCsv } from './read-csv.ts'
 import { readJson, readJsonLines } from './read-json.ts'
 import { type FileCommand, readCommands } from './read-redis.ts'
@@ -36,8 +37,10 @@ export async function* readItems(
   if (format === 'redis') yield* readCommands(utf8Of(input as AsyncIterable<Buffer>, options), prefix, options)
   else {
     const keys = new RepeatedKeys()
+    const order = new PartOrder(options.file)
     const text = textOf(input as AsyncIterable<Buffer>, options)
-    for await (const entries of entriesOf(format, text, options)) yield named(entries, keys, options)
+    for await (const entries of entriesOf(format, text, options)) yield named(entries, keys, order, options)
+    order.end()
   }
 }
 
@@ -70,16 +73,19 @@ async function wholeOf(text: AsyncIterable<string>, reading: Reading): Promise<s
 function* named(
   entries: Iterable<FileEntry>,
   keys: RepeatedKeys,
+  order: PartOrder,
   { prefix = '', report }: ReadOptions
 ): Generator<FileEntry> {
   const start = Buffer.from(prefix)
   for (const entry of entries) {
     const { key, line } = entry
-    if (keys.isRepeated(key)) report.skip('earlier entries whose key is repeated', line)
+    order.check(entry)
+    const isFirst = isFirstPart(entry)
+    if (isFirst && keys.isRepeated(key)) report.skip('earlier entries whose key is repeated', line)
     if (typeof key !== 'string') yield prefix === '' ? entry : { ...entry, key: Buffer.concat([start, key]) }
     else {
-      if (key.startsWith(' ') || key.endsWith(' ')) report.note('keys that begin or end with a space', line)
-      if (/[\u0300-\u036f]/.test(key)) report.note('keys whose accents are characters of their own', line)
+      if (isFirst && (key.startsWith(' ') || key.endsWith(' '))) report.note('keys that begin or end with a space', line)
+      if (isFirst && /[\u0300-\u036f]/.test(key)) report.note('keys whose accents are characters of their own', line)
       yield prefix === '' ? entry : { ...entry, key: prefix + key }
     }
   }

@@ -1,5 +1,6 @@
 // Turns records with named fields, such as the objects of JSON lines, into entries.
-import { bad, type FileEntry, type Reading } from './entry.ts'
+import { collectionFields, isCollectionRecord, partOf } from './collections.ts'
+import { bad, bytesOf, type FileEntry, type Reading } from './entry.ts'
 import type { ExactJson } from './exact-json.ts'
 import { type ExpiryField, expiryFieldOf, expiryOf } from './expiry.ts'
 
@@ -12,7 +13,12 @@ export function entryOfRecord(json: ExactJson, value: unknown, line: number, rea
     throw bad(file, line, 'not an object {"key": …, "value": …}')
   }
   const fields = value as Readonly<Record<string, unknown>>
-  const entry = { line, key: keyOf(json, fields, line, reading), value: storedValueOf(json, fields, line, reading) }
+  const key = keyOf(json, fields, line, reading)
+  const isCollection = isCollectionRecord(fields, reading)
+  if (isCollection) reportOthers(fields, collectionFields, reading)
+  const entry = isCollection
+    ? { line, key, value: '', part: partOf(json, fields, line, reading) }
+    : { line, key, value: storedValueOf(json, fields, line, reading) }
   const expiresAt = expiryOfFields(json, fields, line, reading)
   return expiresAt === undefined ? entry : { ...entry, expiresAt }
 }
@@ -50,12 +56,7 @@ function storedValueOf(
     return bytesOf(valueBase64, 'valueBase64', line, reading)
   }
   if (value !== undefined) {
-    const keyName = reading.key ?? 'key'
-    for (const other of Object.keys(fields)) {
-      if (other !== name && other !== keyName && !known.has(other) && expiryFieldOf(other) === undefined) {
-        report.assume(`The field "${other}" is not imported.`)
-      }
-    }
+    reportOthers(fields, [name, reading.key ?? 'key'], reading)
     return json.textOf(value)
   }
   if (reading.key === undefined || reading.value !== undefined) {
@@ -65,10 +66,12 @@ function storedValueOf(
   return json.textOf(fields)
 }
 
-function bytesOf(text: string, name: string, line: number, { file }: Reading): Buffer {
-  const bytes = Buffer.from(text, 'base64')
-  if (bytes.toString('base64url') === text.replace(/[\s=]/g, '').replaceAll('+', '-').replaceAll('/', '_')) return bytes
-  throw bad(file, line, `"${name}" is not base64`)
+function reportOthers(fields: object, used: readonly string[], { report }: Reading): void {
+  for (const name of Object.keys(fields)) {
+    if (!used.includes(name) && !known.has(name) && expiryFieldOf(name) === undefined) {
+      report.assume(`The field "${name}" is not imported.`)
+    }
+  }
 }
 
 function expiryOfFields(

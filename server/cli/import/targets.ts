@@ -1,8 +1,15 @@
 // Where an import writes: to a server over one connection, or into a data directory that no process has open.
+import { setImmediate } from 'node:timers/promises'
+import type { Pair } from '../../../lib/base/source.ts'
+import { type AnyElement, itemsOf } from '../../../lib/collections/elements.ts'
+import type { Scored } from '../../../lib/collections/scores.ts'
+import { ReplyError } from '../../protocol/resp-replies.ts'
+import type { RequestPart } from '../../protocol/resp-requests.ts'
+import { type Part, scoreText } from '../support/collections.ts'
 import type { Database } from '../../../lib/index.ts'
 import type { KeySpace } from '../../store/databases.ts'
-import type { Wire } from '../support/wire.ts'
-import type { FileEntry } from './entry.ts'
+import { replyError, type Wire } from '../support/wire.ts'
+import { type FileEntry, isLastPart } from './entry.ts'
 import { type Item, isCommand } from './read.ts'
 import { isSelect } from './read-redis.ts'
 
@@ -41,11 +48,10 @@ export class ServerTarget implements Target {
   }
 
   send(item: Item): void {
-    const words = isCommand(item) ? item.words : setOf(item)
     this.#isSelecting = isCommand(item) && isSelect(item)
-    this.#last = this.#wire.call(...words).then(
+    this.#last = (isCommand(item) ? this.#wire.request(item.words) : this.#store(item)).then(
       () => {
-        this.stored++
+        if (isCommand(item) || isLastPart(item)) this.stored++
       },
       (error: unknown) => {
         this.failure ??= { line: item.line, error }
@@ -53,11 +59,33 @@ export class ServerTarget implements Target {
     )
   }
 
-  /** Replies come in order, so the last one suffices. */
-  settled(): Promise<void> {
-    return this.#last
+  /** Replies come in order, so the last one suffices. Earlier ones may need a few more steps until they are counted. */
+  async settled(): Promise<void> {
+    await this.#last
+    await setImmediate()
+  }
+
+  /**
+   * The first part of a collection replaces the key. Each part sets the expiry, because the key may have expired since
+   * the one before.
+   */
+  #store(entry: FileEntry): Promise<unknown> {
+    const { key, part, expiresAt } = entry
+    if (part === undefined) return this.#wire.request(setOf(entry))
+    const requests: (readonly RequestPart[])[] = [[adders[part.type], key, ...part.elements.flatMap(wordsOf)]]
+    if (expiresAt !== undefined) requests.push(['PEXPIREAT', key, expiresAt])
+    const all = part.offset === 0 ? [['MULTI'], ['DEL', key], ...requests, ['EXEC']] : requests
+    return Promise.all(all.map((words) => this.#wire.request(words))).then((replies) => {
+      const refusal = replies.flat().find((reply) => reply instanceof ReplyError)
+      if (refusal !== undefined) throw replyError(refusal)
+    })
   }
 }
+
+const adders = { hash: 'HSET', list: 'RPUSH', set: 'SADD', zset: 'ZADD' } as const
+
+const wordsOf = (element: AnyElement): readonly RequestPart[] =>
+  'score' in element ? [scoreText(element.score), element.member] : itemsOf(element)
 
 function setOf({ key, value, expiresAt }: FileEntry): (string | number | Buffer)[] {
   return expiresAt === undefined ? ['SET', key, value] : ['SET', key, value, 'PXAT', expiresAt]
@@ -73,45 +101,74 @@ export class SpaceTarget implements Target {
   readonly #database: Database<Buffer, Buffer>
   readonly #space: KeySpace
   #operations: { type: 'put'; key: Buffer; value: Buffer; space: KeySpace; expiresAt?: number }[] = []
+  /** The number and the size of the entries and elements since the last wait. */
+  #count = 0
   #bytes = 0
   #line = 0
-  #writing: Promise<void> = Promise.resolve()
+  #writes: Promise<void>[] = []
 
   constructor(database: Database<Buffer, Buffer>, space: KeySpace) {
     this.#database = database
     this.#space = space
   }
 
-  room(): Promise<void> {
-    const isFull = this.#operations.length >= batchEntriesMax || this.#bytes >= batchBytesMax
-    return isFull ? this.settled() : this.#writing
+  async room(): Promise<void> {
+    if (this.#count >= batchEntriesMax || this.#bytes >= batchBytesMax) await this.settled()
   }
 
   send(item: Item): void {
     if (isCommand(item)) throw new TypeError('commands are sent to a server')
     const key = Buffer.from(item.key as string)
+    const space = item.space === undefined ? this.#space : this.#database.space(item.space)
+    if (item.part !== undefined) return this.#sendPart(space, key, item, item.part)
     const value = Buffer.from(item.value as string)
     const expiry = item.expiresAt === undefined ? {} : { expiresAt: item.expiresAt }
     if (this.#operations.length === 0) this.#line = item.line
-    const space = item.space === undefined ? this.#space : this.#database.space(item.space)
     this.#operations.push({ type: 'put', key, value, space, ...expiry })
+    this.#count++
     this.#bytes += key.length + value.length
   }
 
-  settled(): Promise<void> {
-    const operations = this.#operations
-    if (operations.length === 0) return this.#writing
-    const line = this.#line
-    this.#operations = []
-    this.#bytes = 0
-    this.#writing = this.#space.batch(operations).then(
-      () => {
-        this.stored += operations.length
-      },
-      (error: unknown) => {
-        this.failure ??= { line, error }
-      }
-    )
-    return this.#writing
+  settled(): Promise<unknown> {
+    this.#writeBatch()
+    this.#count = this.#bytes = 0
+    return Promise.all(this.#writes.splice(0))
   }
+
+  /** The database executes calls in their order. @see ServerTarget for the meaning of the parts */
+  #sendPart(space: KeySpace, key: Buffer, entry: FileEntry, part: Part): void {
+    const { line, expiresAt } = entry
+    this.#writeBatch()
+    const calls = [
+      part.offset === 0 && space.del(key),
+      add(space, key, part),
+      expiresAt !== undefined && space.touch(key, { expiresAt })
+    ]
+    this.#follow(Promise.all(calls), line, Number(isLastPart(entry)))
+    this.#count += part.elements.length
+    for (const item of part.elements.flatMap(itemsOf)) this.#bytes += typeof item === 'number' ? 8 : item.length
+  }
+
+  #writeBatch(): void {
+    const operations = this.#operations.splice(0)
+    if (operations.length > 0) this.#follow(this.#space.batch(operations), this.#line, operations.length)
+  }
+
+  #follow(write: Promise<unknown>, line: number, entries: number): void {
+    const onWritten = (): void => {
+      this.stored += entries
+    }
+    const onError = (error: unknown): void => {
+      this.failure ??= { line, error }
+    }
+    this.#writes.push(write.then(onWritten, onError))
+  }
+}
+
+function add(space: KeySpace, key: Buffer, { type, elements }: Part): Promise<unknown> {
+  const asBytes = { memberEncoding: 'buffer' } as const
+  if (type === 'hash') return space.hash(key, { fieldEncoding: 'buffer' }).setMany(elements as readonly Pair[])
+  if (type === 'list') return space.list(key).pushMany(elements as readonly Buffer[])
+  if (type === 'set') return space.set(key, asBytes).addMany(elements as readonly Buffer[])
+  return space.sortedSet(key, asBytes).addMany((elements as readonly Scored[]).map(({ member, score }) => [member, score]))
 }

@@ -1,5 +1,5 @@
 // Formats replies for `varve shell`, as text and as JSON.
-import { Push, ReplyError, type ReplyValue } from '../../protocol/resp-replies.ts'
+import { Double, Push, ReplyError, type ReplyValue, SetItems } from '../../protocol/resp-replies.ts'
 import { printable, textOrBase64 } from '../support/range.ts'
 
 /** The commands whose reply is a text for people, which redis-cli prints without quotes and escapes. */
@@ -20,15 +20,16 @@ export function terminalLines(request: readonly Buffer[], reply: ReplyValue): st
 export function replyLines(reply: ReplyValue, isTerminal = false): string[] {
   if (reply === null) return ['(nil)']
   if (typeof reply === 'string') return [reply]
-  if (typeof reply === 'number' && isTerminal && !Number.isInteger(reply)) return [`(double) ${reply}`]
+  if (reply instanceof Double) return [`(double) ${reply.text}`]
   if (typeof reply === 'number' || typeof reply === 'bigint') return [`(integer) ${reply}`]
   if (typeof reply === 'boolean') return [`(${reply})`]
   if (Buffer.isBuffer(reply)) return [quoted(reply, isTerminal)]
   if (reply instanceof ReplyError) return [`(error) ${reply.code} ${reply.message}`]
   if (reply instanceof Map) return isTerminal ? numberedPairs(reply) : mapLines(reply)
-  const items = reply instanceof Push ? reply.items : (reply as readonly ReplyValue[])
-  if (items.length === 0) return [isTerminal ? '(empty array)' : '(empty)']
-  return items.flatMap((item, i) => indented(`${numberOf(i, items.length)}) `, replyLines(item, isTerminal)))
+  const isSet = isTerminal && reply instanceof SetItems
+  const items = reply instanceof Push || reply instanceof SetItems ? reply.items : (reply as readonly ReplyValue[])
+  if (items.length === 0) return [isSet ? '(empty set)' : isTerminal ? '(empty array)' : '(empty)']
+  return items.flatMap((item, i) => indented(`${numberOf(i, items.length)}${isSet ? '~' : ')'} `, replyLines(item, isTerminal)))
 }
 
 const terminalEscapes: Readonly<Record<string, string>> = { '\\x07': '\\a', '\\x08': '\\b' }
@@ -58,15 +59,17 @@ function mapLines(pairs: ReadonlyMap<ReplyValue, ReplyValue>): string[] {
 const indented = (head: string, lines: readonly string[]): string[] =>
   lines.map((line, i) => (i === 0 ? head : ' '.repeat(head.length)) + line)
 
-/** A reply as a JSON value. Bytes that are not valid UTF-8 become {"base64": …}. */
+/** A reply as a JSON value. Bytes that are not valid UTF-8 become {"base64": …}, and a map with such a key a list of pairs. */
 export function replyJson(reply: ReplyValue): unknown {
   if (Buffer.isBuffer(reply)) {
     const { text, isBase64 } = textOrBase64(reply)
     return isBase64 ? { base64: text } : text
   }
-  if (reply instanceof Push) return replyJson(reply.items)
+  if (reply instanceof Push || reply instanceof SetItems) return replyJson(reply.items)
+  if (reply instanceof Double) return Number.isFinite(reply.value) ? reply.value : reply.text
   if (typeof reply === 'bigint') return String(reply)
   if (reply instanceof ReplyError) return { error: `${reply.code} ${reply.message}`.trim() }
+  if (reply instanceof Map && [...reply.keys()].some(Buffer.isBuffer)) return replyJson([...reply])
   if (reply instanceof Map) return Object.fromEntries([...reply].map(([key, value]) => [String(key), replyJson(value)]))
   return Array.isArray(reply) ? (reply as readonly ReplyValue[]).map(replyJson) : reply
 }

@@ -7,8 +7,7 @@ import { endpointText } from '../../net/addresses.ts'
 import { ReplyError, type ReplyValue } from '../../protocol/resp-replies.ts'
 import { codeOf, connectionExit, messageOf } from '../support/exit.ts'
 import { print, printJson, say } from '../support/output.ts'
-import { prefixEnd, printable } from '../support/range.ts'
-import { itemsIn } from '../support/replies.ts'
+import { callPage, prefixEnd, printable } from '../support/range.ts'
 import { isReplyError, type Target, type Wire } from '../support/wire.ts'
 import { ConnectionState, nameOf } from './connection-state.ts'
 import { replyJson, replyLines, terminalLines } from './format.ts'
@@ -195,7 +194,8 @@ export class Shell {
   async #keysWithPrefix(text: string): Promise<string[]> {
     const start = Buffer.from(text)
     const wire = await this.connect()
-    const [, ...keys] = itemsIn(await wire.call('PAGE', start, prefixEnd(start), 'KEYS', 'COUNT', completionsMax))
+    const [, ...items] = await callPage(wire, start, prefixEnd(start), 'KEYS', 'COUNT', completionsMax)
+    const keys = items.map((item): unknown => (Array.isArray(item) ? item[0] : item))
     return keys.flatMap((key) => (Buffer.isBuffer(key) && !/[\s"'\\]/.test(printable(key)) ? key.toString() : []))
   }
 }

@@ -1,9 +1,12 @@
 // Reads key ranges of a server page by page, and formats keys and values as text.
 import { Option } from 'commander'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
+import type { RequestPart } from '../../protocol/resp-requests.ts'
+import type { RedisType } from '../../protocol/type-names.ts'
+import { elementJson, elementsIn, type Part, type StoredCollection } from './collections.ts'
 import { exit, exitCodes } from './exit.ts'
 import { bytesIn, itemsIn } from './replies.ts'
-import type { Wire } from './wire.ts'
+import { isReplyError, type Wire } from './wire.ts'
 
 export interface RangeFlags {
   readonly from?: string
@@ -60,6 +63,8 @@ export interface PageEntry {
   readonly value: Buffer | undefined
   /** In milliseconds since 1970; undefined if the entry does not expire, or if expiry times were not requested. */
   readonly expiresAt?: number | undefined
+  /** If the key holds one, in place of a value. */
+  readonly collection?: StoredCollection
 }
 
 export type PageContent = 'keys' | 'values' | 'times'
@@ -68,16 +73,51 @@ const pageEntries = 1_000
 const pageWords = { keys: ['KEYS'], values: [], times: ['TIMES'] } as const
 const pageWidths = { keys: 1, values: 2, times: 3 } as const
 
-function entriesOf(items: readonly ReplyValue[], content: PageContent): PageEntry[] {
+function entriesOf(wire: Wire, items: readonly ReplyValue[], content: PageContent): PageEntry[] {
   const entries: PageEntry[] = []
   for (let i = 0; i < items.length; i += pageWidths[content]) {
-    const value = content === 'keys' ? undefined : bytesIn(items[i + 1])
+    const [name, value] = [items[i], content === 'keys' ? undefined : items[i + 1]]
     const time = content === 'times' ? Number(items[i + 2]) : -1
-    entries.push({ key: bytesIn(items[i]) ?? zero, value, expiresAt: time < 0 ? undefined : time })
+    const expiresAt = time < 0 ? undefined : time
+    if (Array.isArray(name)) entries.push({ ...collectionIn(wire, name, value), value: undefined, expiresAt })
+    else entries.push({ key: bytesIn(name) ?? zero, value: bytesIn(value), expiresAt })
   }
   return entries
 }
 const zero = Buffer.alloc(1)
+
+function collectionIn(
+  wire: Wire,
+  [name, typeName, size]: readonly ReplyValue[],
+  packed: ReplyValue | undefined
+): { readonly key: Buffer; readonly collection: StoredCollection } {
+  const [key, type] = [bytesIn(name) ?? zero, String(typeName) as RedisType]
+  async function* fromServer() {
+    for (let cursor: number | undefined; cursor !== 0; ) {
+      const [next, items] = itemsIn(await wire.call('ELEMENTS', key, cursor ?? 0))
+      yield elementsIn(type, itemsIn(items))
+      cursor = Number(next)
+    }
+  }
+  const portions = Array.isArray(packed) ? () => [elementsIn(type, packed)] : fromServer
+  return { key, collection: { type, size: Number(size), portions } }
+}
+
+/** Whether a server is too old for an option of PAGE. */
+export const isUnknownOption = (error: unknown): boolean =>
+  isReplyError(error) && error.message.includes('syntax error')
+
+/** Returns the items of a page that includes collections, unless the server is of a version without them. */
+export async function callPage(wire: Wire, ...words: readonly RequestPart[]): Promise<readonly ReplyValue[]> {
+  try {
+    if (!withoutTypes.has(wire)) return itemsIn(await wire.call('PAGE', ...words, 'COLLECTIONS'))
+  } catch (error) {
+    if (!isUnknownOption(error)) throw error
+    withoutTypes.add(wire)
+  }
+  return itemsIn(await wire.call('PAGE', ...words))
+}
+const withoutTypes = new WeakSet<Wire>()
 
 /**
  * Yields the entries of a range in key order. Concurrent writes may or may not be included, unless `options` has PINNED
@@ -93,10 +133,10 @@ export async function* pagesOf(
   while (limit > 0) {
     const count = Math.min(limit, pageEntries)
     const words = [...(range.isReverse ? ['REV'] : []), ...pageWords[content], ...options, 'COUNT', count]
-    const [more, ...items] = itemsIn(await wire.call('PAGE', from, to, ...words))
-    const all = entriesOf(items, content)
+    const [more, ...items] = await callPage(wire, from, to, ...words)
+    const all = entriesOf(wire, items, content)
     // Entries without a value were deleted after the server made the page.
-    const page = content === 'times' ? all.filter(({ value }) => value !== undefined) : all
+    const page = content === 'times' ? all.filter(({ value, collection }) => (value ?? collection) !== undefined) : all
     if (page.length > 0) yield page
     const last = all.at(-1)?.key
     if (more !== 1 || last === undefined) return
@@ -105,6 +145,26 @@ export async function* pagesOf(
     else from = Buffer.concat([last, zero])
     // An empty `to` means no bound, but no key precedes the empty key.
     if (range.isReverse && to.length === 0) return
+  }
+}
+
+/** The pages of a range without its collections, which do not count towards the limit. */
+export async function* stringsIn(
+  range: KeyRange,
+  read: (range: KeyRange) => AsyncIterable<readonly PageEntry[]>,
+  onSkip: () => void
+): AsyncGenerator<readonly PageEntry[]> {
+  let { limit } = range
+  if (limit === 0) return
+  for await (const page of read({ ...range, limit: Number.POSITIVE_INFINITY })) {
+    const strings: PageEntry[] = []
+    for (const entry of page) {
+      if (entry.collection !== undefined) onSkip()
+      else if (strings.push(entry) === limit) break
+    }
+    if (strings.length > 0) yield strings
+    limit -= strings.length
+    if (limit === 0) return
   }
 }
 
@@ -118,17 +178,26 @@ export function textOrBase64(bytes: Buffer): { readonly text: string; readonly i
 
 /**
  * An entry as a line of JSON with "key", "value" and "expiresAt". Bytes that are not valid UTF-8 are in "keyBase64" and
- * "valueBase64".
+ * "valueBase64". A collection has "type" and "size".
  */
-export function jsonEntry({ key, value, expiresAt }: PageEntry): string {
+export function jsonEntry({ key, value, expiresAt, collection }: PageEntry): string {
   const name = textOrBase64(key)
   const entry: Record<string, string | number> = { [name.isBase64 ? 'keyBase64' : 'key']: name.text }
   if (value !== undefined) {
     const { text, isBase64 } = textOrBase64(value)
     entry[isBase64 ? 'valueBase64' : 'value'] = text
   }
+  if (collection !== undefined) Object.assign(entry, { type: collection.type, size: collection.size })
   if (expiresAt !== undefined) entry['expiresAt'] = expiresAt
   return JSON.stringify(entry)
+}
+
+/** Elements of a collection as a line of JSON. If they are not all of it, the line says which they are. */
+export function jsonPart(key: Buffer, { type, size, offset, elements }: Part, expiresAt: number | undefined): string {
+  const place = elements.length === size ? '' : `,"size":${size},"offset":${offset}`
+  const expiry = expiresAt === undefined ? '' : `,"expiresAt":${expiresAt}`
+  const start = jsonEntry({ key, value: undefined }).slice(0, -1)
+  return `${start},"type":"${type}"${place}${expiry},"elements":[${elements.map(elementJson).join(',')}]}`
 }
 
 /** Bytes as one line of readable text: control characters and invalid UTF-8 are escaped. */

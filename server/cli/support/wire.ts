@@ -47,6 +47,7 @@ export class Wire {
     this.#channel = new Channel(socket, {
       clock: realClock,
       silenceMs: timeoutMs,
+      keepsTypes: true,
       onReply: ({ resolve, reject }, reply) => {
         if (reply instanceof ReplyError) reject(replyError(reply))
         else resolve(reply)
@@ -80,6 +81,11 @@ export class Wire {
 
   /** Sends a request and resolves with its reply. Rejects with ERR_REPLY if the reply is an error. */
   call(...parts: readonly RequestPart[]): Promise<ReplyValue> {
+    return this.request(parts)
+  }
+
+  /** `call` for any number of parts. */
+  request(parts: readonly RequestPart[]): Promise<ReplyValue> {
     if (this.#end !== undefined) return Promise.reject(this.#end)
     return new Promise((resolve, reject) => this.#channel.send({ bytes: encodeRequest(parts), resolve, reject }))
   }
@@ -160,7 +166,7 @@ export interface ReplyFault extends Error {
   readonly word: string
 }
 
-const replyError = ({ code, message }: ReplyError): ReplyFault =>
+export const replyError = ({ code, message }: ReplyError): ReplyFault =>
   Object.assign(new Error(message), { code: 'ERR_REPLY', word: code } as const)
 
 export const isReplyError = (error: unknown): error is ReplyFault =>

@@ -4,6 +4,7 @@ import type { Collection } from '../../../lib/collections/collection.ts'
 import { type CollectionType, typeOf } from '../../../lib/collections/head.ts'
 import { each } from '../../../lib/collections/store.ts'
 import { type Flag, type Group, oneKey } from '../../protocol/description.ts'
+import { redisNameOf } from '../../protocol/type-names.ts'
 import { integerReply, type Reply } from '../../protocol/reply.ts'
 import type { Entry, Key } from '../../store/store.ts'
 import { refuse } from './arguments.ts'
@@ -37,8 +38,7 @@ export function openerOf<Type extends CollectionType>(type: Type): Opener<Of<Typ
 /** The name of a key's type in Redis. The entry was read without its value, which may be a long string. */
 export function typeNameOf(db: Keyspace, key: Key, entry: Entry | undefined): string {
   if (entry === undefined) return 'none'
-  const type = typeOf(entry.isTyped === true ? (db.getAny(key) as Entry) : entry)
-  return type === 'sortedSet' ? 'zset' : type
+  return redisNameOf(typeOf(entry.isTyped === true ? (db.getAny(key) as Entry) : entry))
 }
 
 /** Stores an entry of any type under another key, in place of what that holds. The caller deletes the old key. */

@@ -1,12 +1,17 @@
 // DUMP key and RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME s | FREQ n]: a value in the serialized form of Redis,
 // with which tools copy keys between servers. IDLETIME and FREQ are hints for eviction, so they are only checked.
 
+import { classes, collectionOf, deletePartsAt, saveOver } from '../../../lib/collections/any.ts'
+import type { Collection } from '../../../lib/collections/collection.ts'
+import { deleteAllParts } from '../../../lib/collections/parts.ts'
+import { fetched } from '../../../lib/collections/store.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, missing, ok, type Reply, valueReply } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
 import { expiryOf, notANumber, syntaxError, timeOf } from '../base/expiry.ts'
 import { wholeNumberOf } from '../base/number.ts'
-import { decodeDump, encodeDump } from './dump-format.ts'
+import type { Keyspace, Steps } from '../base/keyspace.ts'
+import { type DumpedCollection, decodeDump, encodeDump } from './dump-format.ts'
 
 export const dump: Command = {
   name: 'DUMP',
@@ -17,12 +22,14 @@ export const dump: Command = {
   summary: 'The value of a key in the form that RESTORE takes.',
   usage: 'key',
   *run(db, args) {
-    const entry = db.read(argument(args, 0))
-    return entry === undefined ? missing : valueReply(yield* encodeDump(entry.value))
+    const key = argument(args, 0)
+    const entry = db.readAny(key)
+    if (entry === undefined) return missing
+    return valueReply(yield* encodeDump(collectionOf(db.collections, key, entry) ?? entry.value))
   }
 }
 
-/** The decoded values of long payloads, so that a RESTORE does not decode again while it holds the write lock. */
+/** The decoded strings of long payloads, so that a RESTORE does not decode again while it holds the write lock. */
 const decoded = new WeakMap<Buffer, Buffer>()
 
 export const restore: Command = {
@@ -45,11 +52,35 @@ export const restore: Command = {
     if (typeof expiresAt === 'object') return expiresAt
     const value = decoded.get(payload) ?? (yield* decodeDump(payload))
     if ('kind' in value) return value
+    if (!Buffer.isBuffer(value)) return yield* restoreCollection(db, key, value, expiresAt)
     if (value.length > 2 ** 16) decoded.set(payload, value)
+    if (exists) deletePartsAt(db.collections, key)
     if (expiresAt === undefined || expiresAt > db.nowMs) db.put(key, value, expiresAt, 'restore')
     else if (exists) db.del(key)
     return ok
   }
+}
+
+/** The old value stays until the whole payload is read. Like Redis, it also checks a payload that has expired. */
+function* restoreCollection(
+  db: Keyspace,
+  key: Buffer,
+  dumped: DumpedCollection,
+  expiresAt: number | undefined
+): Steps<Reply> {
+  const store = db.collections
+  const hasExpired = expiresAt !== undefined && expiresAt <= db.nowMs
+  const target: Collection<unknown> = new classes[dumped.type](store, key, undefined)
+  const fault = yield* dumped.fill(target)
+  if (fault === undefined && !hasExpired) {
+    target.expiresAt = expiresAt
+    yield* saveOver(target)
+    db.notify('restore', key)
+    return ok
+  }
+  if (target.id !== undefined) deleteAllParts(store, target.id)
+  if (fault === undefined && (yield* fetched(store, () => deletePartsAt(store, key)))) db.del(key)
+  return fault ?? ok
 }
 
 function expiresAtOf(ttl: Buffer, isAbsolute: boolean, nowMs: number): number | undefined | Reply {

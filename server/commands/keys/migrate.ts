@@ -3,15 +3,18 @@
 // command is for administrators. It is not forwarded: the address may mean another machine at the leader, and the
 // command may take longer than a follower waits.
 
-import { setImmediate } from 'node:timers/promises'
+import { collectionOf } from '../../../lib/collections/any.ts'
+import { idOf } from '../../../lib/collections/head.ts'
+import { deleteAllParts } from '../../../lib/collections/parts.ts'
+import { fetched } from '../../../lib/collections/store.ts'
+import { PinnedDatabase } from '../../store/reading.ts'
 import { type Arguments, argument, shownText, wordOf } from '../../protocol/description.ts'
 import { errorReply, ok, type Reply } from '../../protocol/reply.ts'
-import type { DecisionView } from '../../store/store.ts'
-import { StoreError } from '../../store/store.ts'
+import { type DecisionView, type Entry, StoreError, systemDatabase } from '../../store/store.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { notANumber, syntaxError } from '../base/expiry.ts'
-import type { Steps } from '../base/keyspace.ts'
+import { Refusal } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { encodeDump } from './dump-format.ts'
 import { MigrateTarget, TargetError } from './migrate-target.ts'
@@ -83,9 +86,9 @@ async function run({ host, port, timeoutMs, database, keys, login, words }: Migr
       // A decision fails on a follower, before anything is sent.
       const nowMs = await store.decide({ keys: [], decide: (view) => view.nowMs })
       // A decision could see an entry that is not written yet, and has no sequence of its own.
-      const [entry] = await store.getEntries([key], caller.database)
-      if (entry === undefined) continue
-      const payload = await inTurns(encodeDump(entry.value))
+      const dumped = await dumpOf(key, caller)
+      if (dumped === undefined) continue
+      const { entry, payload } = dumped
       if (target === undefined) {
         target = new MigrateTarget(host, port, timeoutMs)
         if (login.length > 0) await target.call('AUTH', ...login)
@@ -93,11 +96,12 @@ async function run({ host, port, timeoutMs, database, keys, login, words }: Migr
       }
       const ttlMs = entry.expiresAt === undefined ? 0 : Math.max(1, entry.expiresAt - nowMs)
       await target.call('RESTORE', key, String(ttlMs), payload, ...(words.has('REPLACE') ? ['REPLACE'] : []))
-      const removed = words.has('COPY') ? ok : await remove(key, entry.sequence, caller)
+      const removed = words.has('COPY') ? ok : await remove(key, entry, caller)
       if (removed !== ok) return removed
     }
     return target === undefined ? { kind: 'simple', text: 'NOKEY' } : ok
   } catch (error) {
+    if (error instanceof Refusal) return error.reply
     if (error instanceof TargetError) return errorReply(error.message, error.code)
     if (target === undefined || !(error instanceof StoreError)) throw error
     // The usual reply would claim that nothing has happened.
@@ -107,17 +111,27 @@ async function run({ host, port, timeoutMs, database, keys, login, words }: Migr
   }
 }
 
-async function inTurns<Result>(steps: Steps<Result>): Promise<Result> {
-  for (let step = steps.next(); ; step = steps.next()) {
-    if (step.done === true) return step.value
-    await setImmediate()
+async function dumpOf(key: Buffer, caller: Caller): Promise<{ entry: Entry; payload: Buffer } | undefined> {
+  const pinned = new PinnedDatabase(caller.server.store.reads, caller.database)
+  try {
+    return await pinned.run(function* (store) {
+      const entry = yield* fetched(store, () => store.get(key))
+      return entry && { entry, payload: yield* encodeDump(collectionOf(store, key, entry) ?? entry.value) }
+    })
+  } finally {
+    await pinned.close()
   }
 }
 
-async function remove(key: Buffer, sequence: number, { server, database }: Caller): Promise<Reply> {
+async function remove(key: Buffer, { sequence, value, isTyped }: Entry, { server, database }: Caller): Promise<Reply> {
+  const id = isTyped === true ? idOf(value) : undefined
   const decide = (view: DecisionView): boolean => {
     if (view.get(key)?.sequence !== sequence) return false
     view.del(key)
+    if (id !== undefined) {
+      const parts = view.in(systemDatabase)
+      deleteAllParts({ deleteParts: (range) => parts.deleteRange(range), delPart: (part) => parts.del(part) }, id)
+    }
     server.activity.notifications.notified('del', key, {
       database,
       afterWrite: (call) => view.workspace.afterWrite(call)

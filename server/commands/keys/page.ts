@@ -1,22 +1,33 @@
-// PAGE from to [REV] [KEYS | TIMES] [PIN | PINNED] [COUNT n] [BYTES n]: one page of the entries from `from` (inclusive) to `to`
-// (exclusive). An empty `to` is the end of all keys, and REV starts there.
+// PAGE from to [REV] [KEYS | TIMES] [COLLECTIONS] [PIN | PINNED] [COUNT n] [BYTES n]: one page of the entries from `from`
+// (inclusive) to `to` (exclusive). An empty `to` is the end of all keys, and REV starts there.
 //
 // The reply begins with 1 if there may be more entries, else 0. Then come keys and values; with KEYS only the keys;
 // with TIMES each key has its value and its expiry time in milliseconds since 1970 (-1: it does not expire).
+//
+// Only with COLLECTIONS it includes hashes, lists, sets and sorted sets. In the place of its key, a collection has the
+// list key, type, size, and its value is nil. With TIMES, the value of a packed one is the list of its elements.
+// ELEMENTS key cursor returns the next cursor and some elements of any collection in the snapshot of the connection.
 //
 // Pages are small whatever the size of the range. A client continues from the last key of the previous page. With PIN,
 // the connection keeps the snapshot of this page, and pages with PINNED read the same one. Other pages show the moment
 // at which they are read.
 
-import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
-import { arrayReply, errorReply, integerReply, type Reply, valueOrMissing, valueReply } from '../../protocol/reply.ts'
+import type { Pair, Steps } from '../../../lib/base/source.ts'
+import { collectionOf } from '../../../lib/collections/any.ts'
+import { type AnyElement, itemsOf, portionOf } from '../../../lib/collections/elements.ts'
+import { type CollectionStore, fetched } from '../../../lib/collections/store.ts'
+import { redisNameOf } from '../../protocol/type-names.ts'
+import { wrongType } from '../base/keyspace.ts'
+import { invalidCursor } from '../base/scan-options.ts'
+import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
+import { arrayReply, doubleReply, errorReply, integerReply, missing, type Reply, textValue, valueOrMissing, valueReply } from '../../protocol/reply.ts'
 import { KeptSnapshot } from '../../services/kept-snapshot.ts'
 import { PinnedDatabase } from '../../store/reading.ts'
-import type { Entry, PageLimits } from '../../store/store.ts'
+import type { PageLimits } from '../../store/store.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { syntaxError } from '../base/expiry.ts'
-import { wholeNumberOf } from '../base/number.ts'
+import { smallNumberOf, wholeNumberOf } from '../base/number.ts'
 import { rangeOf } from './range.ts'
 
 const entriesMax = 1_000
@@ -26,6 +37,7 @@ interface Options extends PageLimits {
   readonly reverse: boolean
   readonly values: boolean
   readonly times: boolean
+  readonly collections: boolean
   /** Whether the page takes a snapshot for the connection, reads that of the connection, or has its own. */
   readonly snapshot: 'taken' | 'kept' | 'own'
 }
@@ -37,18 +49,43 @@ export const page: Command = {
   rangesIn: (args) => [rangeOf(argument(args, 0), argument(args, 1))],
   group: 'varve',
   summary: 'Some entries of a range, in order, and whether there may be more.',
-  usage: 'from to [REV] [KEYS | TIMES] [PIN | PINNED] [COUNT entries] [BYTES bytes]',
+  usage: 'from to [REV] [KEYS | TIMES] [COLLECTIONS] [PIN | PINNED] [COUNT entries] [BYTES bytes]',
   serve: (caller, args) => {
     const options = optionsOf(args)
     if ('kind' in options) return options
-    const { reverse, values, times, snapshot, ...limits } = options
-    const range = { ...rangeOf(argument(args, 0), argument(args, 1)), reverse, values }
+    const { reverse, values, collections, snapshot } = options
+    const range = { ...rangeOf(argument(args, 0), argument(args, 1)), reverse, values, collections }
     return withSnapshot(caller, snapshot, async (pinned) => {
-      const entries = await pinned.page(range, limits)
-      return pageReply(entries, options, times ? await pinned.getEntries(entries.map(([key]) => key)) : undefined)
+      const entries = await pinned.page(range, options)
+      return pinned.run((store) => pageReply(store, entries, options))
     })
   }
 }
+
+export const elements: Command = {
+  name: 'ELEMENTS',
+  arity: 3,
+  flags: ['read', 'alone'],
+  keys: oneKey,
+  group: 'varve',
+  summary: 'The next cursor and some elements of a collection, in the snapshot that PAGE has taken with PIN.',
+  usage: 'key cursor',
+  serve: (caller, args) => {
+    const [key, from = -1] = [argument(args, 0), smallNumberOf(argument(args, 1))]
+    if (from < 0) return invalidCursor
+    function* read(store: CollectionStore): Steps<Reply> {
+      const entry = yield* fetched(store, () => store.get(key))
+      const collection = collectionOf(store, key, entry)
+      if (collection === undefined) return entry === undefined ? missing : wrongType
+      const { elements, cursor } = yield* portionOf(collection, from)
+      return arrayReply([integerReply(cursor), elementsReply(elements)])
+    }
+    return withSnapshot(caller, 'kept', (pinned) => pinned.run(read))
+  }
+}
+
+const elementsReply = (all: readonly AnyElement[]): Reply =>
+  arrayReply(all.flatMap(itemsOf).map((item) => (typeof item === 'number' ? doubleReply(item) : valueReply(item))))
 
 async function withSnapshot(
   caller: Caller,
@@ -73,18 +110,27 @@ async function withSnapshot(
   return reply ?? errorReply('this connection has no snapshot: begin again with PIN')
 }
 
-function pageReply(
-  entries: readonly (readonly [Buffer, Buffer])[],
-  { values, ...limits }: Options,
-  now: readonly (Entry | undefined)[] | undefined
-): Reply {
+function* pageReply(store: CollectionStore, entries: readonly Pair[], options: Options): Steps<Reply> {
+  const { values, times, ...limits } = options
   const items: Reply[] = []
   let bytes = 0
-  for (const [i, [key, value]] of entries.entries()) {
-    items.push(valueReply(key))
-    if (now !== undefined) items.push(valueOrMissing(now[i]?.value), integerReply(now[i]?.expiresAt ?? -1))
-    else if (values) items.push(valueReply(value))
+  for (const { 0: key, 1: value, isTyped } of entries) {
+    const entry = times || isTyped ? yield* fetched(store, () => store.get(key)) : undefined
+    const collection = collectionOf(store, key, entry)
+    if (collection === undefined) {
+      items.push(valueReply(key))
+      if (values) items.push(valueOrMissing(times ? entry?.value : value))
+    } else {
+      const { type, size, id } = collection
+      items.push(arrayReply([valueReply(key), textValue(redisNameOf(type)), integerReply(size)]))
+      if (times && id === undefined) items.push(elementsReply((yield* portionOf(collection, 0)).elements))
+      else if (values) items.push(missing)
+      store.spend(id === undefined ? size : 1)
+    }
+    if (times) items.push(integerReply(entry?.expiresAt ?? -1))
     bytes += key.length + (values ? value.length : 0)
+    if (entry !== undefined) store.spend(1)
+    if (store.isSliceOver) yield
   }
   const isFull = entries.length >= limits.entriesMax || (entries.length > 0 && bytes >= limits.bytesMax)
   return arrayReply([integerReply(isFull ? 1 : 0), ...items])
@@ -94,6 +140,7 @@ function optionsOf(args: Arguments): Options | Reply {
   let reverse = false
   let values = true
   let times = false
+  let collections = false
   let snapshot: Options['snapshot'] = 'own'
   const limits = { entriesMax, bytesMax }
   for (let i = 2; i < args.length; i++) {
@@ -101,6 +148,7 @@ function optionsOf(args: Arguments): Options | Reply {
     if (word === 'REV') reverse = true
     else if (word === 'KEYS' && !times) values = false
     else if (word === 'TIMES' && values) times = true
+    else if (word === 'COLLECTIONS') collections = true
     else if (word === 'PIN') snapshot = 'taken'
     else if (word === 'PINNED') snapshot = 'kept'
     else if ((word === 'COUNT' || word === 'BYTES') && i + 1 < args.length) {
@@ -110,5 +158,5 @@ function optionsOf(args: Arguments): Options | Reply {
       limits[limit] = number < limits[limit] ? Number(number) : limits[limit]
     } else return syntaxError
   }
-  return { reverse, values, times, snapshot, ...limits }
+  return { reverse, values, times, collections, snapshot, ...limits }
 }

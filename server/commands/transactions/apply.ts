@@ -1,32 +1,35 @@
 // APPLY: executes several writes atomically if all checks hold. It exposes the engine's atomic primitive; Redis has no
 // such command.
 //
-//   APPLY [SYNC] { IF key sequence | IFVALUE key value }
-//                { PUT key value | PUTPX key value ms | PUTPXAT key value time | DEL key | DELRANGE from to }
+//   APPLY [SYNC] { IF key sequence | IFVALUE key value | IFEXISTS key }
+//                { PUT key value | PUTPX key value ms | PUTPXAT key value time | DEL key | DELRANGE from to |
+//                  TOUCHPX key ms | TOUCHPXAT key time | PERSIST key }
 //
 //   APPLY IF stock 17 PUT stock 4 PUT sold 9   →  +OK, or nil if the entry of `stock` does not have sequence 17
 //
 // 1. Sequence 0 checks that the key is missing. All checks run before the first write.
 // 2. DELRANGE removes keys from `from` (inclusive) to `to` (exclusive); an empty `to` is the end of all keys.
-// 3. With SYNC the reply comes after the writes are on disk.
+// 3. TOUCHPX, TOUCHPXAT and PERSIST change only the expiry of a key of any type, and do nothing if it is missing.
+// 4. With SYNC the reply comes after the writes are on disk.
 
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, missing, ok, type Reply } from '../../protocol/reply.ts'
 import type { Key, Operation, Range } from '../../store/store.ts'
 import type { Command } from '../base/command.ts'
-import { setExpiring } from '../base/expiry.ts'
+import { expireAt, setExpiring } from '../base/expiry.ts'
 import type { Keyspace } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { delrange, rangeOf } from '../keys/range.ts'
 
 type Check =
-  | { readonly key: Key; readonly sequence: number; readonly value?: undefined }
+  | { readonly key: Key; readonly sequence: number | 'any'; readonly value?: undefined }
   | { readonly key: Key; readonly value: Buffer }
 
 /** A write. `putFor` is a put whose expiry time is relative to the time of the write. */
 type ApplyOperation =
   | Operation
   | { readonly type: 'putFor'; readonly key: Key; readonly value: Buffer; readonly ttlMs: number }
+  | { readonly type: 'touch'; readonly key: Key; readonly ttlMs?: number; readonly expiresAt?: number }
 
 interface Parsed {
   readonly sync: boolean
@@ -38,11 +41,15 @@ const argumentsOf: Readonly<Record<string, number>> = {
   SYNC: 0,
   IF: 2,
   IFVALUE: 2,
+  IFEXISTS: 1,
   PUT: 2,
   PUTPX: 3,
   PUTPXAT: 3,
   DEL: 1,
-  DELRANGE: 2
+  DELRANGE: 2,
+  TOUCHPX: 2,
+  TOUCHPXAT: 2,
+  PERSIST: 1
 }
 
 export const apply: Command = {
@@ -70,8 +77,9 @@ export const apply: Command = {
   group: 'varve',
   summary: 'Checks entries and writes, all at once or not at all.',
   usage:
-    '[SYNC] [IF key sequence | IFVALUE key value ...] ' +
-    '[PUT key value | PUTPX key value milliseconds | PUTPXAT key value time | DEL key | DELRANGE from to ...]',
+    '[SYNC] [IF key sequence | IFVALUE key value | IFEXISTS key ...] ' +
+    '[PUT key value | PUTPX key value milliseconds | PUTPXAT key value time | DEL key | DELRANGE from to | ' +
+    'TOUCHPX key milliseconds | TOUCHPXAT key time | PERSIST key ...]',
   needsSync: (args) => {
     const parsed = parse(args)
     return !('kind' in parsed) && parsed.sync
@@ -88,13 +96,18 @@ export const apply: Command = {
 function holds(check: Check, db: Keyspace): boolean {
   const entry = db.get(check.key, check.value !== undefined)
   if (check.value !== undefined) return entry?.value.equals(check.value) === true
-  return (entry?.sequence ?? 0) === check.sequence
+  return check.sequence === 'any' ? entry !== undefined : (entry?.sequence ?? 0) === check.sequence
 }
 
 function perform(operation: ApplyOperation, db: Keyspace): void {
   if (operation.type === 'del') db.del(operation.key)
   else if (operation.type === 'deleteRange') db.deleteRange(operation.range)
-  else if (operation.type === 'putFor') setExpiring(db, operation.key, operation.value, db.nowMs + operation.ttlMs)
+  else if (operation.type === 'touch') {
+    const { key, ttlMs, expiresAt } = operation
+    const entry = db.getAny(key)
+    const at = ttlMs === undefined ? expiresAt : db.nowMs + ttlMs
+    if (entry !== undefined && entry.expiresAt !== at) expireAt(db, key, entry, at)
+  } else if (operation.type === 'putFor') setExpiring(db, operation.key, operation.value, db.nowMs + operation.ttlMs)
   else if (operation.expiresAt === undefined) db.put(operation.key, operation.value)
   else setExpiring(db, operation.key, operation.value, operation.expiresAt)
 }
@@ -111,7 +124,7 @@ function parse(args: Arguments): Parsed | Reply {
     const part = args.slice(at, at + count)
     at += count
     if (word === 'SYNC') sync = true
-    else if (word === 'IF' || word === 'IFVALUE') {
+    else if (word.startsWith('IF')) {
       if (operations.length > 0) return errorReply(`${word} stands before what is written`)
       const check = checkOf(word, part)
       if ('kind' in check) return check
@@ -125,8 +138,9 @@ function parse(args: Arguments): Parsed | Reply {
   return { sync, checks, operations }
 }
 
-function checkOf(word: 'IF' | 'IFVALUE', part: Arguments): Check | Reply {
+function checkOf(word: string, part: Arguments): Check | Reply {
   const key = argument(part, 0)
+  if (word === 'IFEXISTS') return { key, sequence: 'any' }
   if (word === 'IFVALUE') return { key, value: argument(part, 1) }
   const sequence = numberOf(argument(part, 1), 0)
   return sequence === undefined ? errorReply('a sequence is a whole number, 0 for none') : { key, sequence }
@@ -135,11 +149,13 @@ function checkOf(word: 'IF' | 'IFVALUE', part: Arguments): Check | Reply {
 function operationOf(word: string, part: Arguments): ApplyOperation | Reply {
   const key = argument(part, 0)
   if (word === 'DEL') return { type: 'del', key }
+  if (word === 'PERSIST') return { type: 'touch', key }
   const value = argument(part, 1)
   if (word === 'DELRANGE') return { type: 'deleteRange', range: rangeOf(key, value) }
   if (word === 'PUT') return { type: 'put', key, value }
-  const ms = numberOf(argument(part, 2), 1)
+  const ms = numberOf(argument(part, part.length - 1), 1)
   if (ms === undefined) return errorReply("invalid expire time in 'apply' command")
+  if (word.startsWith('TOUCH')) return { type: 'touch', key, [word === 'TOUCHPX' ? 'ttlMs' : 'expiresAt']: ms }
   return word === 'PUTPX' ? { type: 'putFor', key, value, ttlMs: ms } : { type: 'put', key, value, expiresAt: ms }
 }
 

@@ -2,9 +2,10 @@
 
 import { isUtf8 } from 'node:buffer'
 import { isEmpty, keyAfter } from '../../../lib/base/source.ts'
+import { sizeOf, typeNames, typeOf } from '../../../lib/collections/head.ts'
 import type { Access } from '../../auth/access.ts'
 import { canAccessKey, grantedRanges, NotGranted } from '../../auth/access.ts'
-import { databaseIndexes, type Store } from '../../store/store.ts'
+import { databaseIndexes, type Entry, type Store } from '../../store/store.ts'
 import { Refusal } from '../answer.ts'
 import type { Fields } from './request.ts'
 
@@ -36,22 +37,30 @@ export async function keysOf(store: Store, access: Access, fields: Fields): Prom
   const { after } = fields
   const gte = after === undefined ? prefix : keyAfter(Buffer.from(after, 'base64'))
   const found: Buffer[] = []
+  const collections = new Map<Buffer, object>()
   const pinned = store.pin(databaseOf(fields))
   try {
     for (const granted of grantedRanges(access)) {
       const from = granted.gte !== undefined && Buffer.compare(granted.gte, gte) > 0 ? granted.gte : gte
-      const range = { ...granted, gte: from, values: false }
-      if (!isEmpty(range) && !isFull(found)) for (const [key] of await pinned.page(range, pageLimits)) found.push(key)
+      const range = { ...granted, gte: from, values: false, collections: true }
+      const page = isEmpty(range) || isFull(found) ? [] : await pinned.page(range, pageLimits)
+      for (const { 0: key, isTyped } of page) {
+        found.push(key)
+        const [head] = (isTyped && (await pinned.getEntries?.([key]))) || []
+        if (head !== undefined) collections.set(key, summaryOf(head))
+      }
     }
   } finally {
     await pinned.close()
   }
   const keys = found.slice(0, pageLimits.entriesMax).filter((key) => key.subarray(0, prefix.length).equals(prefix))
   return {
-    keys: keys.map((key) => ({ id: key.toString('base64'), text: excerpt(key, shownKeyBytes) })),
+    keys: keys.map((key) => ({ id: key.toString('base64'), text: excerpt(key, shownKeyBytes), ...collections.get(key) })),
     isFull: isFull(keys)
   }
 }
+
+const summaryOf = (head: Entry): object => ({ type: typeNames[typeOf(head)], size: sizeOf(head.value) })
 
 const isFull = (keys: readonly Buffer[]): boolean =>
   keys.length >= pageLimits.entriesMax || keys.reduce((sum, key) => sum + key.length, 0) >= pageLimits.bytesMax
@@ -61,5 +70,6 @@ export async function entryOf(store: Store, access: Access, fields: Fields): Pro
   if (!canAccessKey(access, key)) throw new NotGranted()
   const [entry] = await store.getEntries([key], databaseOf(fields))
   if (entry === undefined) throw new Refusal(404, 'The key was deleted or has expired.')
+  if (entry.isTyped === true) return { ...summaryOf(entry), expiresAt: entry.expiresAt }
   return { text: excerpt(entry.value, shownValueBytes), bytes: entry.value.length, expiresAt: entry.expiresAt }
 }

@@ -35,8 +35,13 @@ async function list(query) {
   byId('next').onclick = handler(() => list({ ...query, after: keys.at(-1).id }))
 }
 
-function itemOf({ id, text }, database) {
+const summaryOf = ({ type, size: count }) =>
+  `${type} with ${count.toLocaleString()} ${type === 'hash' ? 'field' : type === 'list' ? 'value' : 'member'}${count === 1 ? '' : 's'}`
+
+function itemOf(key, database) {
+  const { id, text } = key
   const button = element('button', { type: 'button' }, text || element('i', {}, 'the empty key'))
+  if (key.type !== undefined) button.append(' ', element('i', {}, `(${summaryOf(key)})`))
   button.onclick = handler(async () => {
     const read = ++reads
     const entry = await call('entry', { id, database })
@@ -44,8 +49,9 @@ function itemOf({ id, text }, database) {
     for (const each of byId('keys').querySelectorAll('button')) each.ariaCurrent = each === button ? 'true' : null
     const expiry =
       entry.expiresAt === undefined ? 'does not expire' : `expires at ${new Date(entry.expiresAt).toLocaleString()}`
-    setText('value-note', `The value has ${size(entry.bytes)} and ${expiry}.`)
-    setText('value', entry.text)
+    const what = entry.type === undefined ? `has ${size(entry.bytes)}` : `is a ${summaryOf(entry)}`
+    setText('value-note', `The value ${what} and ${expiry}.`)
+    setText('value', entry.text ?? '')
   })
   return element('li', {}, button)
 }

@@ -1,0 +1,84 @@
+// Reads the records of hashes, lists, sets and sorted sets, as an export writes them (`jsonPart`).
+import type { AnyElement } from '../../../lib/collections/elements.ts'
+import { isRedisType, type RedisType } from '../../protocol/type-names.ts'
+import { type Part, scoreOf } from '../support/collections.ts'
+import { printable } from '../support/range.ts'
+import { bad, bytesOf, type FileEntry, isFirstPart, isLastPart, type Mapping, type Reading } from './entry.ts'
+import type { ExactJson } from './exact-json.ts'
+
+type Fields = Readonly<Record<string, unknown>>
+
+export const collectionFields = ['type', 'size', 'offset', 'elements']
+
+/** With --key or --value, and with a value, these fields are the user's own. */
+export const isCollectionRecord = (fields: Fields, { key, value }: Mapping): boolean =>
+  key === undefined &&
+  value === undefined &&
+  isRedisType(fields['type']) &&
+  Array.isArray(fields['elements']) &&
+  !('value' in fields || 'valueBase64' in fields)
+
+const forms: Readonly<Record<RedisType, string>> = {
+  hash: '["field", "value"]',
+  list: 'a text or {"base64": …}',
+  set: 'a text or {"base64": …}',
+  zset: '["member", score]'
+}
+
+/** REQUIRES: `isCollectionRecord`. */
+export function partOf(json: ExactJson, fields: Fields, line: number, reading: Reading): Part {
+  const [type, given] = [fields['type'] as RedisType, fields['elements'] as readonly unknown[]]
+  const refuse = (what: string): never => {
+    throw bad(reading.file, line, what)
+  }
+  const misshapen = (): never => refuse(`each element of a ${type} must be ${forms[type]}`)
+  const itemOf = (item: unknown): Buffer => {
+    if (typeof item !== 'object') return Buffer.from(json.textOf(item))
+    const text = (item as Fields | null)?.['base64']
+    return typeof text === 'string' ? bytesOf(text, 'base64', line, reading) : misshapen()
+  }
+  const elements = given.map((element): AnyElement => {
+    if (type === 'list' || type === 'set') return itemOf(element)
+    const [first, second] = Array.isArray(element) && element.length === 2 ? (element as unknown[]) : misshapen()
+    if (type === 'hash') return [itemOf(first), itemOf(second)]
+    const score = scoreOf(json.textOf(second))
+    if (Number.isNaN(score)) refuse('a score must be a number, "inf" or "-inf"')
+    return { member: itemOf(first), score }
+  })
+  if (elements.length === 0) refuse('a collection needs at least one element')
+  const numberAt = (name: string, otherwise: number): number =>
+    fields[name] === undefined ? otherwise : Number(/^\d{1,10}$/.exec(json.textOf(fields[name]))?.[0])
+  const [offset, size] = [numberAt('offset', 0), numberAt('size', elements.length)]
+  if (!(offset + elements.length <= size)) refuse('"offset" and "size" do not fit the number of elements')
+  return { type, elements, offset, size }
+}
+
+/** Checks that the parts of each collection follow each other, so that none is imported incomplete unnoticed. */
+export class PartOrder {
+  readonly #file: string
+  /** The last part, if its collection goes on. */
+  #open: { readonly entry: FileEntry; readonly part: Part } | undefined
+
+  constructor(file: string) {
+    this.#file = file
+  }
+
+  check(entry: FileEntry): void {
+    const { key, line, part } = entry
+    if (this.#open !== undefined) {
+      const { type, size, offset, elements } = this.#open.part
+      const isNext = part?.type === type && part.size === size && part.offset === offset + elements.length
+      if (!isNext || !Buffer.from(key).equals(Buffer.from(this.#open.entry.key))) this.end()
+    } else if (!isFirstPart(entry)) {
+      throw bad(this.#file, line, `the first elements of ${printable(Buffer.from(key))} are missing before this line`)
+    }
+    this.#open = part === undefined || isLastPart(entry) ? undefined : { entry, part }
+  }
+
+  end(): void {
+    if (this.#open === undefined) return
+    const { entry, part } = this.#open
+    const count = `${part.offset + part.elements.length} of its ${part.size} elements`
+    throw bad(this.#file, entry.line, `${printable(Buffer.from(entry.key))} is incomplete: it ends after ${count}`)
+  }
+}

@@ -1,0 +1,49 @@
+// Reads collections from a snapshot, outside of a command's execution: for MIGRATE and for exports.
+import { setImmediate } from 'node:timers/promises'
+import { Fetch, type Source, type Steps } from '../../lib/base/source.ts'
+import { type CollectionStore, defaultThresholds } from '../../lib/collections/store.ts'
+import { systemDatabase } from './store.ts'
+
+const sliceUnits = 1_000
+
+/** A store that only reads. The source has the system space as `systemDatabase`. */
+export function collectionsIn(source: Source, database: number): CollectionStore {
+  let units = 0
+  const refuse = (): never => {
+    throw new TypeError('The collections of a snapshot cannot be changed.')
+  }
+  return {
+    spaceName: '',
+    thresholds: defaultThresholds,
+    // Each reader yields when it sees this, so the next slice begins here.
+    get isSliceOver() {
+      const isOver = units >= sliceUnits
+      if (isOver) units = 0
+      return isOver
+    },
+    spend: (more) => {
+      units += more
+    },
+    get: (key, wantsValue = true) => source.get(database, key, wantsValue),
+    getPart: (key, wantsValue) => source.get(systemDatabase, key, wantsValue)?.value,
+    pageParts: (range, limits) => source.page(systemDatabase, range, limits),
+    forget: () => source.forget(),
+    random: refuse,
+    randomBytes: refuse,
+    checkCreatable: refuse,
+    putHead: refuse,
+    delHead: refuse,
+    putPart: refuse,
+    delPart: refuse,
+    deleteParts: refuse,
+    flush: refuse
+  }
+}
+
+/** Runs the steps, and lets the event loop continue between their slices. */
+export async function inTurns<Result>(steps: Steps<Result>): Promise<Result> {
+  for (let step = steps.next(); ; step = steps.next()) {
+    if (step.done === true) return step.value
+    await (step.value instanceof Fetch ? step.value.fetch() : (step.value ?? setImmediate()))
+  }
+}
