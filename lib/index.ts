@@ -11,7 +11,7 @@ export { type ErrorCode, errorCodes, VarveError } from './base/errors.ts'
 export type { EventListeners, EventName, Events, HealthState } from './base/events.ts'
 export type { CallEncodings, Codec, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from './bytes/encodings.ts'
 export type { OrderedKey } from './bytes/ordered.ts'
-export type { Change } from './changes/change.ts'
+export type { Change, CollectionChange } from './changes/change.ts'
 export type { ChangeFeed, ChangesOptions } from './changes/feed.ts'
 export type { Backup, BackupOptions } from './copies/backup.ts'
 export {
@@ -30,6 +30,7 @@ export { destroy } from './copies/destroy.ts'
 export type { DamagedFile, KeyBound, Lost, LostKeys, LostWrites } from './copies/repair/lost.ts'
 export { type Repair, type RepairOptions, repair } from './copies/repair.ts'
 export { type Restored, type RestoreOptions, restore } from './copies/restore.ts'
+export type { MemberEncoding } from './database/collections/collections.ts'
 export type { Database } from './database/database.ts'
 export { type Verification, type VerifiedFile, type VerifyOptions, verify } from './database/inspect.ts'
 export { createMemoryBudget } from './database/memory-budget.ts'
@@ -77,8 +78,21 @@ export type {
 } from './options/options.ts'
 export type { RangeOptions } from './read/bounds.ts'
 export type { Iterator } from './read/items.ts'
-export type { IteratorOptions } from './read/iterator.ts'
+export type { CollectionsOption, IteratorOptions } from './read/iterator.ts'
 export type { Snapshot } from './read/snapshot.ts'
+export type { CollectionCallOptions, CollectionReadOptions, CollectionWriteOptions, KeyType } from './typed/backend.ts'
+export type { CollectionIterator, RandomOptions } from './typed/handle.ts'
+export type { Hash } from './typed/hash.ts'
+export type { List, ListDeleteOptions, MoveOptions } from './typed/list.ts'
+export type { MemberSet } from './typed/set.ts'
+export type {
+  Between,
+  ScoredMember,
+  SortedSet,
+  SortedSetAddOptions,
+  SortedSetRange,
+  SortedSetSelection
+} from './typed/sorted-set.ts'
 export type { ExpiryOptions } from './write/expiry.ts'
 export type { AnyOperation, BatchOperation, KeyOperation } from './write/operations.ts'
 export type { TransactionOptions } from './write/transactions.ts'

@@ -8,6 +8,7 @@ import { VarveError } from '../base/errors.ts'
 import type { Entry } from '../base/source.ts'
 import { shownKey } from '../bytes/explained.ts'
 import { numberBytes, uint32At } from './items.ts'
+import { viewOf } from './memory.ts'
 
 /** Stored heads contain the position in this list plus one. */
 export const collectionTypes = ['hash', 'list', 'set', 'sortedSet'] as const
@@ -35,7 +36,7 @@ export const isLarge = (head: Uint8Array): boolean => ((head[1] as number) & hea
 /** The number of elements. */
 export const sizeOf = (head: Buffer): number => uint32At(head, sizeAt)
 
-export const idOf = (head: Buffer): Buffer | undefined => (isLarge(head) ? head.subarray(idAt, nextPageAt) : undefined)
+export const idOf = (head: Buffer): Buffer | undefined => (isLarge(head) ? viewOf(head, idAt, nextPageAt) : undefined)
 
 /** REQUIRES: the entry was read with its value. */
 export function typeOf({ value, isTyped }: Pick<Entry, 'value' | 'isTyped'>): CollectionType | 'string' {

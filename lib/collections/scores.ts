@@ -1,5 +1,6 @@
 // The items of a sorted set: score (8 bytes) · member. Their bytes compare like the elements, except that -0 equals 0.
 import { copy } from './items.ts'
+import { allocateKey, viewOf } from './memory.ts'
 import type { Probe } from './tree.ts'
 
 export interface Scored {
@@ -27,13 +28,13 @@ export function scoreAt(bytes: Uint8Array, at: number): number {
 }
 
 export function itemOf(score: number, member: Uint8Array): Buffer {
-  const item = Buffer.allocUnsafe(scoreBytes + member.length)
+  const item = allocateKey(scoreBytes + member.length)
   writeScore(item, score)
   copy(member, 0, member.length, item, scoreBytes)
   return item
 }
 
-export const scoredOf = (item: Buffer): Scored => ({ member: item.subarray(scoreBytes), score: scoreAt(item, 0) })
+export const scoredOf = (item: Buffer): Scored => ({ member: viewOf(item, scoreBytes), score: scoreAt(item, 0) })
 
 /** The position before or after an item. */
 export class Position implements Probe {
@@ -41,6 +42,8 @@ export class Position implements Probe {
   readonly #by: 'score' | 'member' | 'both'
   readonly #isAfterEqual: boolean
   readonly #isZero: boolean
+  /** The first half of the score; undefined if it decides nothing. */
+  readonly #start: number | undefined
 
   /** `by`: the parts of items that are compared. */
   constructor(item: Buffer, by: 'score' | 'member' | 'both', isAfterEqual: boolean) {
@@ -48,6 +51,11 @@ export class Position implements Probe {
     this.#by = by
     this.#isAfterEqual = isAfterEqual
     this.#isZero = scoreAt(item, 0) === 0
+    this.#start = by === 'member' || this.#isZero ? undefined : highAt(item, 0)
+  }
+
+  compareStart(bytes: Buffer, start: number): number {
+    return this.#start === undefined ? 0 : highAt(bytes, start) - this.#start
   }
 
   isAfter(bytes: Buffer, start: number, end: number, isWhole: boolean): boolean | undefined {
@@ -71,3 +79,10 @@ export class Position implements Probe {
 }
 
 const comparedInLoopMax = 128
+
+/** 30 bits, which V8 keeps without allocating. */
+const highAt = (bytes: Buffer, at: number): number =>
+  ((bytes[at] as number) << 22) |
+  ((bytes[at + 1] as number) << 14) |
+  ((bytes[at + 2] as number) << 6) |
+  ((bytes[at + 3] as number) >> 2)

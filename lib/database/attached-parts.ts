@@ -19,6 +19,7 @@ import { Alarm } from '../tree/alarm.ts'
 import { emptyVersion } from '../tree/version.ts'
 import { Transactions } from '../write/transactions.ts'
 import { closeParts } from './closing.ts'
+import { AttachedCalls } from './collections/attached-calls.ts'
 import { unlocked } from './live-recovery.ts'
 import { Parts } from './parts.ts'
 import type { Recovered } from './recovery.ts'
@@ -34,6 +35,7 @@ export class AttachedParts extends Parts {
   override readonly conditional: RemoteConditional
   override readonly transactions: Transactions
   override readonly pins: SharedPins
+  override readonly collections: AttachedCalls = new AttachedCalls(this)
   readonly #port: native.Port
   readonly #link: Link
   readonly #source: RemoteSource

@@ -11,21 +11,25 @@ import {
   type ValueEncoding,
   type ValueOf
 } from '../bytes/encodings.ts'
-import { decodeValueAt } from '../bytes/explained.ts'
+import { decodeValueAt, holdsCollection } from '../bytes/explained.ts'
 import type { Input } from '../bytes/input.ts'
-import { countMatches, queryEntries, queryPage } from '../indexes/query.ts'
+import { countMatches, hasConditions, queryEntries, queryPage } from '../indexes/query.ts'
 import type { Scope } from '../indexes/reading.ts'
 import { type Index, IndexReads } from '../indexes/secondary-index.ts'
 import type { AnyQuery } from '../indexes/selection.ts'
 import type { AnyIndexes, QueryPage } from '../indexes/types.ts'
 import { boundsOf, type RangeOptions } from '../read/bounds.ts'
-import type { IteratorOptions } from '../read/iterator.ts'
+import type { StoredEntry } from '../read/entry.ts'
+import type { CollectionsOption, IteratorOptions } from '../read/iterator.ts'
 import type { Access, Accessible } from '../write/access.ts'
 import type { Attempt } from '../write/attempt.ts'
 import { type ExpiryOptions, expiresAtOf } from '../write/expiry.ts'
 import type { InSpace } from '../write/operations.ts'
-import { type Pending, type PendingWrites, textOf, textOfKey } from '../write/pending.ts'
+import { isPendingHead, type Pending, type PendingWrites, textOf, textOfKey } from '../write/pending.ts'
 import { TransactionIterator } from '../write/transaction-iterator.ts'
+import { transactionBackend } from './collections/backends.ts'
+import { Collections } from './collections/collections.ts'
+import type { Parts } from './parts.ts'
 import type { Space } from './space.ts'
 import type { CountIn, QueryIn } from './space-options.ts'
 
@@ -36,17 +40,21 @@ type UsedSpace = Accessible & { readonly scope: Scope }
  * A running transaction, which `db.transaction` passes to its function. Reads see the snapshot of the transaction and
  * its own writes. The writes are stored when the function has returned. After that, all calls fail with VARVE_CLOSED.
  */
-export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> {
+export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> extends Collections<Key, Value> {
+  readonly #parts: Parts
   readonly #attempt: Attempt
   readonly #space: UsedSpace
   readonly #access: Access
   readonly #pending: PendingWrites
 
   /** @internal */
-  constructor(attempt: Attempt, space: UsedSpace) {
+  constructor(parts: Parts, attempt: Attempt, space: UsedSpace) {
+    const access = attempt.accessOf(space)
+    super(access, () => transactionBackend(parts, access.space, attempt))
+    this.#parts = parts
     this.#space = space
     this.#attempt = attempt
-    this.#access = attempt.accessOf(space)
+    this.#access = access
     this.#pending = attempt.pendingOf(this.#access.space)
   }
 
@@ -57,8 +65,9 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> {
   ): Promise<ValueOf<AskedValue, Value> | undefined> {
     const { keyEncoding, valueEncoding } = this.#encodings(options)
     const bytes = keyBytes(keyEncoding, key)
-    const value = await this.#stored(bytes, textOf(bytes))
-    return value === undefined ? undefined : (decodeValueAt(bytes, valueEncoding, value) as ValueOf<AskedValue, Value>)
+    const entry = await this.#stored(bytes, textOf(bytes))
+    if (entry?.isTyped) throw holdsCollection(bytes)
+    return entry && (decodeValueAt(bytes, valueEncoding, entry.value) as ValueOf<AskedValue, Value>)
   }
 
   /** Resolves to the values in the order of the keys, with undefined for each missing key. */
@@ -81,10 +90,14 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> {
     return (await this.#stored(bytes, textOf(bytes))) !== undefined
   }
 
-  async #stored(key: Uint8Array, text: string): Promise<Buffer | undefined> {
+  async #stored(key: Uint8Array, text: string): Promise<Pick<StoredEntry, 'value' | 'isTyped'> | undefined> {
     this.#attempt.check()
-    const own = this.#pending.get(text)
-    return own === undefined ? this.#attempt.read(this.#access, key, text) : this.#ownValue(own)
+    const draft = this.#pending.busyDraft(text)
+    if (draft !== undefined) await draft.busy
+    const own = draft === undefined ? this.#pending.get(text) : draft.write
+    if (own === undefined) return this.#attempt.read(this.#access, key, text)
+    const value = this.#ownValue(own)
+    return value && { value, isTyped: isPendingHead(own) || undefined }
   }
 
   #ownValue(own: Pending): Buffer | undefined {
@@ -140,7 +153,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> {
 
   /** Iterates over the keys of a range. */
   keys<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    options: TransactionIteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
+    options: TransactionIteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {}
   ): TransactionIterator<KeyOf<AskedKey, Key>> {
     return this.#iterate({ ...options, values: false })
   }
@@ -180,7 +193,11 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> {
   async count<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     options: CountIn<Key, Value, Indexes, AskedKey, AskedValue> = {}
   ): Promise<number> {
-    return countMatches(this.#scopeOf(this.#space), options as AnyQuery)
+    if (options.collections !== true || hasConditions(options as AnyQuery))
+      return countMatches(this.#scopeOf(this.#space), options as AnyQuery)
+    let count = 0
+    for await (const _ of this.#iterate({ ...options, values: false })) count++
+    return count
   }
 
   /** Returns the reads of an index of this space within the transaction. */
@@ -207,7 +224,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> {
   space<OtherKey, OtherValue>(space: InSpace<OtherKey, OtherValue>): Transaction<OtherKey, OtherValue>
   space(space: unknown): unknown {
     this.#attempt.check()
-    return new Transaction(this.#attempt, space as UsedSpace)
+    return new Transaction(this.#parts, this.#attempt, space as UsedSpace)
   }
 
   #encodings(options: CallEncodings<KeyEncoding, ValueEncoding> | undefined): Encodings {

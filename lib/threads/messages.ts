@@ -7,6 +7,7 @@ import { readIdentity } from '../disk/identity.ts'
 import type { Lineage } from '../tree/lineage.ts'
 import type { Check } from '../write/checks.ts'
 import { bytesOf, textOf, textOfKey } from '../write/pending.ts'
+import type { SentRequest } from './collection-messages.ts'
 
 /** What a key must have. 'value': the value of the second operation of the request. */
 export type SentExpected = 'absent' | 'present' | 'value' | { readonly sequence: number }
@@ -14,13 +15,14 @@ export type SentExpected = 'absent' | 'present' | 'value' | { readonly sequence:
 /** A check of a transaction, with its keys as latin1 text. */
 export type SentCheck =
   | [space: number, key: string, sequence: number | null]
-  | [space: number, start: string | null, end: string | null, sequence: number, entries: number]
+  | [space: number, start: string | null, end: string | null, sequence: number, entries: number, withHeads: boolean]
 
 /** The calls from `writeIf` on concern the key of the first operation of their batch. */
 export type Call =
   | { readonly type: 'attach' }
   | { readonly type: 'prepareCollections' }
   | { readonly type: 'write' }
+  | { readonly type: 'collection'; readonly request: SentRequest }
   | { readonly type: 'commit'; readonly checks: readonly SentCheck[]; readonly timeMs: number }
   | { readonly type: 'drop'; readonly name: string }
   | { readonly type: 'writeIf'; readonly expected: SentExpected }
@@ -42,7 +44,7 @@ export interface SentError {
   readonly offset?: number | undefined
 }
 
-export type Result = boolean | number | null
+export type Result = boolean | number | string | null
 
 export interface Replies {
   readonly id: number
@@ -109,8 +111,8 @@ export const receivedError = ({ code, message, ...details }: SentError): Error =
 /** REQUIRES: the check of a key expects a sequence or no entry. */
 export function sentCheck(check: Check): SentCheck {
   if (check.type === 'range') {
-    const { space, start, end, sequence, entries } = check
-    return [space, start && textOf(start), end && textOf(end), sequence, entries]
+    const { space, start, end, sequence, entries, withHeads = false } = check
+    return [space, start && textOf(start), end && textOf(end), sequence, entries, withHeads]
   }
   const { space, key, expected } = check
   return [space, textOfKey(key), typeof expected === 'object' && 'sequence' in expected ? expected.sequence : null]
@@ -122,8 +124,8 @@ export function receivedCheck(check: SentCheck, space: number): Check {
     const [, key, sequence] = check
     return { type: 'key', space, key: bytesOf(key), expected: sequence === null ? 'absent' : { sequence } }
   }
-  const [, start, end, sequence, entries] = check
-  return { type: 'range', space, start: boundOf(start), end: boundOf(end), sequence, entries }
+  const [, start, end, sequence, entries, withHeads] = check
+  return { type: 'range', space, start: boundOf(start), end: boundOf(end), sequence, entries, withHeads }
 }
 
 const boundOf = (text: string | null): Buffer | null => (text === null ? null : bytesOf(text))

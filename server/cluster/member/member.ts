@@ -40,10 +40,11 @@ import {
 import { MemberDatabases } from './databases.ts'
 import { DiskSpace } from './disk-space.ts'
 import { Driver } from './driver.ts'
-import { isOfSystem } from './entries.ts'
+import { eachPart, isLong, isOfSystem } from './entries.ts'
 import { Handover } from './handover.ts'
 import { Inbox } from './inbox.ts'
 import { LeaderExpiries } from './leader-expiries.ts'
+import { LeaderSweeps } from './leader-sweeps.ts'
 import { Leadership } from './leadership.ts'
 import { LeaseClock } from './lease-clock.ts'
 import { MemberLog } from './log.ts'
@@ -68,6 +69,7 @@ export class ClusterMember implements Store {
   readonly changeLog: ChangeLog
   readonly writeObservers = new Set<WriteObserver>()
   readonly #expiries: LeaderExpiries | undefined
+  readonly #sweeps: LeaderSweeps = new LeaderSweeps(this)
   readonly databases: MemberDatabases
   readonly watches: Watches
   readonly time: LogTime
@@ -173,6 +175,7 @@ export class ClusterMember implements Store {
         return sendSnapshot(message)
       },
       onApplying: (entries) => this.databases.applying(entries),
+      onLongApplied: (entries) => this.#reportInParts(entries),
       onApplied: (entries) => this.#onApplied(entries),
       onInstalled: (index) => {
         this.databases.replaced()
@@ -301,6 +304,7 @@ export class ClusterMember implements Store {
     this.participation?.tick()
     // The operation that logs an expiry is new in cluster version 2.
     if (this.cluster?.version !== 1) this.#expiries?.tick()
+    this.#sweeps.tick()
   }
 
   /** Returns false if the message is not of a kind that members handle. */
@@ -501,11 +505,21 @@ export class ClusterMember implements Store {
     const last = entries.at(-1)
     if (last === undefined) return
     this.databases.applied(entries)
-    this.#watchedLog.report(entries, this.watches)
+    if (!entries.some(isLong)) this.#report(entries)
     if (!this.#leadership.isReady && last.term === this.#driver.status.term) this.#leadership.ready()
     this.#writes.entriesApplied(entries)
     this.#appliedUpTo(last.index, entries.some(isOfSystem))
     this.participation?.applied(entries)
+  }
+
+  #report(entries: readonly RaftEntry[]): void {
+    this.databases.report(entries)
+    this.#watchedLog.report(entries, this.watches)
+  }
+
+  async #reportInParts(entries: readonly RaftEntry[]): Promise<void> {
+    if (this.changes.hasListeners || this.watches.needsPuts || entries.some(isOfSystem))
+      await eachPart(entries, (entry) => this.#driver.isStopped || this.#report([entry]))
   }
 
   /** The database holds every entry up to `index`, applied one by one or installed with a snapshot. */
