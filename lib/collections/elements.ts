@@ -25,7 +25,8 @@ export function* portionOf(collection: Collection<unknown>, from: number): Steps
   let [cursor, bytes] = [from, 0]
   do {
     let some: readonly unknown[]
-    if (reader === undefined) ({ elements: some, cursor } = yield* fetched(store, () => collection.scan(cursor, scannedAtOnce)))
+    if (reader === undefined)
+      ({ elements: some, cursor } = yield* fetched(store, () => collection.scan(cursor, scannedAtOnce)))
     else {
       some = (yield* reader()) ?? []
       cursor = cursor + some.length < size ? cursor + some.length : 0

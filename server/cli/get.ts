@@ -1,12 +1,12 @@
 // `varve get <key>`: prints the value of a key.
 import { Command } from 'commander'
+import { nounOf } from '../protocol/type-names.ts'
 import type { ClientFlags } from './support/address.ts'
 import { addClientFlags, withClient } from './support/address.ts'
 import { exit, exitCodes } from './support/exit.ts'
 import { examples, print, printJson } from './support/output.ts'
 import { bytesIn } from './support/replies.ts'
 import { isReplyError, type Wire } from './support/wire.ts'
-import { nounOf } from '../protocol/type-names.ts'
 
 export const getCommand = (): Command =>
   addClientFlags(new Command('get'))

@@ -5,7 +5,16 @@ import { addClientFlags, withClient } from './support/address.ts'
 import { summaryOf } from './support/collections.ts'
 import { plural } from './support/copying.ts'
 import { examples, print, say, wrote } from './support/output.ts'
-import { jsonEntry, type KeyRange, pagesOf, printable, type RangeFlags, rangeOf, rangeOptions, stringsIn } from './support/range.ts'
+import {
+  jsonEntry,
+  type KeyRange,
+  pagesOf,
+  printable,
+  type RangeFlags,
+  rangeOf,
+  rangeOptions,
+  stringsIn
+} from './support/range.ts'
 
 interface ScanFlags extends ClientFlags, RangeFlags {
   readonly keysOnly?: boolean

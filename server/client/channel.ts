@@ -54,7 +54,10 @@ export class Channel<Request extends { readonly bytes: Buffer }> {
     this.#socket = socket
     this.#options = options
     const { valueBytesMax, silenceMs } = options
-    this.#parser = new ReplyParser(valueBytesMax === undefined ? {} : { blobBytesMax: valueBytesMax }, options.keepsTypes)
+    this.#parser = new ReplyParser(
+      valueBytesMax === undefined ? {} : { blobBytesMax: valueBytesMax },
+      options.keepsTypes
+    )
     socket.setNoDelay(true)
     socket.setTimeout(silenceMs)
     socket.on('timeout', () => {

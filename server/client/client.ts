@@ -33,7 +33,7 @@ import {
   type ValueEncoding,
   type ValueOf
 } from './encoding.ts'
-import { invalid } from './errors.ts'
+import { ClientError, forStrings, invalid } from './errors.ts'
 import { type Condition, conditionOf, type ExpiryOptions, expiryOf, type Operation, wordsOf } from './operations.ts'
 import { type ClientOptions, type Settings, settingsOf } from './options.ts'
 import { entriesIn, type PageEntry } from './pages.ts'
@@ -60,6 +60,11 @@ export interface IterationOptions<Key> extends RangeOptions<Key>, CallOptions {
   readonly reverse?: boolean
   /** Maximum number of entries. */
   readonly limit?: number
+}
+
+export interface KeysOptions<Key> extends IterationOptions<Key> {
+  /** true: includes the keys that hold a hash, a list, a set or a sorted set. */
+  readonly collections?: boolean
 }
 
 export type FirstOptions<Key> = Omit<IterationOptions<Key>, 'reverse' | 'limit'>
@@ -124,12 +129,23 @@ export class Client<Key = string, Value = string> {
 
   /** Returns the value of a key, or undefined if the key does not exist. */
   async get(key: Input<Key>, options?: CallOptions): Promise<Value | undefined> {
-    return this.#value(bytesOrNone(await this.send(['GET', this.#key(key)], true, options)))
+    const keyed = this.#key(key)
+    try {
+      return this.#value(bytesOrNone(await this.send(['GET', keyed], true, options)))
+    } catch (error) {
+      throw forStrings(error, [keyed])
+    }
   }
 
   /** Returns the values in the order of the keys, undefined for each key that does not exist. */
   async getMany(keys: readonly Input<Key>[], options?: CallOptions): Promise<(Value | undefined)[]> {
     if (keys.length === 0) return []
+    try {
+      return (await this.#entries(keys, options)).entries.map((entry) => this.#value(entry?.value))
+    } catch (error) {
+      if (!(error instanceof ClientError && error.reply === 'NOPERM' && /command/.test(error.message))) throw error
+    }
+    // For a user who may not run ENTRIES. MGET cannot tell a collection from a missing key.
     const reply = await this.send(['MGET', ...keys.map((key) => this.#key(key))], true, options)
     return listOf(reply).map((value) => this.#value(bytesOrNone(value)))
   }
@@ -160,10 +176,8 @@ export class Client<Key = string, Value = string> {
    * exist.
    */
   async ttl(key: Input<Key>, options?: CallOptions): Promise<number | undefined> {
-    const { nowMs, entries } = await this.#entries([key], options)
-    const [entry] = entries
-    if (entry === undefined) return undefined
-    return entry.expiresAt === undefined ? Number.POSITIVE_INFINITY : Math.max(entry.expiresAt - nowMs, 0)
+    const ms = numberOf(await this.send(['PTTL', this.#key(key)], true, options))
+    return ms === -2 ? undefined : ms === -1 ? Number.POSITIVE_INFINITY : ms
   }
 
   /** Stores a value under a key. Resolves when the write is as durable as the server is configured to make it. */
@@ -204,13 +218,13 @@ export class Client<Key = string, Value = string> {
     options: PutOptions = {}
   ): Promise<boolean> {
     const checks = conditionOf(key, condition as Condition<unknown>, this.#settings)
-    return this.#apply(checks, [{ ...options, type: 'put', key, value }], options)
+    return this.#onStrings([key], this.#apply(checks, [{ ...options, type: 'put', key, value }], options))
   }
 
   /** Atomically checks the condition and deletes the key if it holds. Returns whether the condition held. */
   async delIf(key: Input<Key>, condition: Condition<Value>, options: WriteOptions = {}): Promise<boolean> {
     const checks = conditionOf(key, condition as Condition<unknown>, this.#settings)
-    return this.#apply(checks, [{ type: 'del', key }], options)
+    return this.#onStrings([key], this.#apply(checks, [{ type: 'del', key }], options))
   }
 
   /**
@@ -231,7 +245,7 @@ export class Client<Key = string, Value = string> {
   ): Promise<Result> {
     if (typeof make !== 'function') throw invalid('decide takes an array of keys and a function.')
     const { timeoutMs = this.#settings.timeoutMs } = options
-    return decide(
+    const decided = decide(
       { ...this.#deciding, timeoutMs },
       keys.map((key) => this.#key(key)),
       (seen) => {
@@ -240,6 +254,7 @@ export class Client<Key = string, Value = string> {
       },
       options
     )
+    return this.#onStrings(keys, decided)
   }
 
   /**
@@ -247,7 +262,7 @@ export class Client<Key = string, Value = string> {
    */
   async increment(key: Input<Key>, by = 1, options?: CallOptions): Promise<number> {
     if (!Number.isSafeInteger(by)) throw invalid(`increment takes a whole number, not ${String(by)}.`)
-    return numberOf(await this.send(['INCRBY', this.#key(key), by], false, options))
+    return numberOf(await this.#onStrings([key], this.send(['INCRBY', this.#key(key), by], false, options)))
   }
 
   /** Changes the expiry of an entry but not its value. Returns whether the entry exists. */
@@ -255,12 +270,12 @@ export class Client<Key = string, Value = string> {
     if (options?.ttl === undefined && options?.expiresAt === undefined) {
       throw invalid('touch takes { ttl } or { expiresAt }; persist(key) makes an entry stay.')
     }
-    return this.#rewrite(key, expiryOf(options), options)
+    return this.#setExpiry(key, expiryOf(options), options)
   }
 
   /** Removes the expiry of an entry. Returns whether the entry exists. */
   async persist(key: Input<Key>, options: WriteOptions = {}): Promise<boolean> {
-    return this.#rewrite(key, undefined, options)
+    return this.#setExpiry(key, undefined, options)
   }
 
   /**
@@ -271,7 +286,7 @@ export class Client<Key = string, Value = string> {
     for await (const [key, value] of this.#range(options, true)) yield [this.#keyOf(key), this.#value(value)]
   }
 
-  async *keys(options: IterationOptions<Key> = {}): AsyncGenerator<Key, void, undefined> {
+  async *keys(options: KeysOptions<Key> = {}): AsyncGenerator<Key, void, undefined> {
     for await (const [key] of this.#range(options, false)) yield this.#keyOf(key)
   }
 
@@ -290,7 +305,7 @@ export class Client<Key = string, Value = string> {
   }
 
   /** Returns the number of keys in a range. It reads them all. */
-  async count(options: IterationOptions<Key> = {}): Promise<number> {
+  async count(options: KeysOptions<Key> = {}): Promise<number> {
     let count = 0
     for await (const _ of this.#range(options, false)) count++
     return count
@@ -422,7 +437,30 @@ export class Client<Key = string, Value = string> {
     return appliedOf(await this.send(['APPLY', ...(sync ? ['SYNC'] : []), ...checks, ...words], false, options))
   }
 
-  /** Writes the same value again with another expiry. */
+  async #setExpiry(key: Input<Key>, expiry: ReturnType<typeof expiryOf>, options: DecideOptions): Promise<boolean> {
+    try {
+      return await this.#rewrite(key, expiry, options)
+    } catch (error) {
+      if (!(error instanceof ClientError && error.reply === 'WRONGTYPE')) throw error
+    }
+    // Only servers that have collections know these words.
+    const keyed = this.#key(key)
+    const words = expiry === undefined ? ['PERSIST', keyed] : [`TOUCH${expiry.word}`, keyed, expiry.ms]
+    const { sync = false, ...others } = options
+    return appliedOf(await this.send(['APPLY', ...(sync ? ['SYNC'] : []), 'IFEXISTS', keyed, ...words], false, others))
+  }
+
+  /** Explains the failure of a call for strings if one of its keys holds a collection. */
+  #onStrings<Result>(keys: readonly Input<Key>[], call: Promise<Result>): Promise<Result> {
+    return call.catch((error: unknown) => {
+      throw forStrings(
+        error,
+        keys.map((key) => this.#key(key))
+      )
+    })
+  }
+
+  /** Writes the same string again with another expiry. */
   #rewrite(key: Input<Key>, expiry: ReturnType<typeof expiryOf>, options: DecideOptions): Promise<boolean> {
     const keyed = this.#key(key)
     const { timeoutMs = this.#settings.timeoutMs } = options
@@ -439,7 +477,8 @@ export class Client<Key = string, Value = string> {
   }
 
   async #entries(keys: readonly Input<Key>[], options?: CallOptions): Promise<Entries> {
-    return entriesOf(await this.send(['ENTRIES', ...keys.map((key) => this.#key(key))], true, options))
+    const request = ['ENTRIES', ...keys.map((key) => this.#key(key))]
+    return entriesOf(await this.#onStrings(keys, this.send(request, true, options)))
   }
 
   #shown({ entries }: Entries): (Entry<Value> | undefined)[] {
@@ -451,11 +490,18 @@ export class Client<Key = string, Value = string> {
     return undefined
   }
 
-  #range(options: IterationOptions<Key>, values: boolean): AsyncGenerator<PageEntry, void, undefined> {
-    const { reverse = false, limit = -1, timeoutMs, signal } = options
+  #range(options: KeysOptions<Key>, values: boolean): AsyncGenerator<PageEntry, void, undefined> {
+    const { reverse = false, limit = -1, collections = false, timeoutMs, signal } = options
+    if (collections && values)
+      throw invalid('A collection has no value, so only keys() and count() take the option collections.')
     const call = { ...(timeoutMs === undefined ? {} : { timeoutMs }), ...(signal === undefined ? {} : { signal }) }
     const range = rangeOf(options, this.#settings.keyEncoding)
-    return entriesIn(this.send, range, limit < 0 ? Number.MAX_SAFE_INTEGER : limit, { ...call, reverse, values })
+    return entriesIn(this.send, range, limit < 0 ? Number.MAX_SAFE_INTEGER : limit, {
+      ...call,
+      reverse,
+      values,
+      collections
+    })
   }
 
   #key(key: Input<Key>): string | Uint8Array {

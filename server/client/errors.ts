@@ -14,7 +14,7 @@ export const clientErrorCodes = {
   OUTCOME_UNKNOWN: 'The request was sent and no answer came: it may have been executed, or not.',
   DENIED: 'The server does not know the user or the password, or does not let this user do this.',
   REFUSED: 'The server answered with an error.',
-  WRONG_TYPE: 'The key holds another type than the collection that was called; nothing was written.',
+  WRONG_TYPE: 'The key holds another type than the call is for; nothing was written.',
   NOT_LEADER: 'The server is not the leader, so it takes no writes; nothing was written.',
   NO_LEADER: 'The cluster has no leader now; nothing was written.',
   HISTORY_GONE: 'The server does not have the changes that a feed needs next.',
@@ -54,6 +54,19 @@ export const invalid = (message: string): ClientError => new ClientError('INVALI
 export function outcomeUnknown(why: string, cause?: unknown): ClientError {
   const said = why.endsWith('.') ? why.slice(0, -1) : why
   return new ClientError('OUTCOME_UNKNOWN', `It was sent and may have been executed, or not: ${said}.`, { cause })
+}
+
+/** Converts the refusal of a call for strings, one of whose keys holds a collection. Other errors stay. @internal */
+export function forStrings(error: unknown, keys: readonly (string | Uint8Array)[]): unknown {
+  if (!(error instanceof ClientError) || error.code !== 'REFUSED' || error.reply !== 'WRONGTYPE') return error
+  const shown = keys.slice(0, 5).map((key) => `'${Buffer.from(key).toString('utf8', 0, 200)}'`)
+  const which =
+    keys.length === 1 ? `The key ${shown[0]}` : `One of the keys ${shown.join(', ')}${keys.length > 5 ? ', …' : ''}`
+  const advice = 'Ask type(key), and use hash(key), list(key), set(key) or sortedSet(key).'
+  return new ClientError('WRONG_TYPE', `${which} holds a collection, not a string. ${advice}`, {
+    cause: error,
+    reply: error.reply
+  })
 }
 
 /** Whether the server has refused a request that it, or another member, may accept later. @internal */

@@ -36,6 +36,7 @@ export {
   type Decided,
   type Entry,
   type IterationOptions,
+  type KeysOptions,
   type PutOptions,
   type WriteOptions
 } from './client.ts'

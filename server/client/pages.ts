@@ -12,6 +12,8 @@ export interface Pages extends CallOptions {
   readonly reverse: boolean
   /** false omits the values; each value is then empty. */
   readonly values: boolean
+  /** true includes the keys of collections. REQUIRES: no values. */
+  readonly collections?: boolean
   /** Maximum number of entries per page. */
   readonly count: number
   readonly bytes?: number
@@ -26,16 +28,18 @@ export interface Page {
 }
 
 export async function pageOf(send: Send, range: Range, pages: Pages): Promise<Page> {
-  const { reverse, values, count, bytes, ...options } = pages
+  const { reverse, values, collections, count, bytes, ...options } = pages
   const words: RequestPart[] = ['PAGE', ...boundsOf(range)]
   if (reverse) words.push('REV')
   if (!values) words.push('KEYS')
+  if (collections === true) words.push('COLLECTIONS')
   words.push('COUNT', count)
   if (bytes !== undefined) words.push('BYTES', bytes)
   const [more, ...items] = listOf(await send(words, true, options))
   const entries: PageEntry[] = []
   for (let i = 0; i < items.length; i += values ? 2 : 1) {
-    const key = bytesOrNone(items[i])
+    const item = items[i]
+    const key = bytesOrNone(Array.isArray(item) ? item[0] : item)
     const value = values ? bytesOrNone(items[i + 1]) : none
     if (key === undefined || value === undefined) throw new ClientError('PROTOCOL', 'The server sent half an entry.')
     entries.push([key, value])

@@ -80,7 +80,20 @@ const generic = [del, unlink, exists, touch, type, rename, renamenx, scan, keys,
 const transfers = [copy, move, swapdb, dump, restore, migrate]
 const expiry = [expire, pexpire, expireat, pexpireat, persist, ttl, pttl, expiretime, pexpiretime]
 const transactions = [multi, exec, discard, watch, unwatch]
-const own = [range, delrange, cas, entries, apply, page, elements, changes, status, varveCluster, varveSession, varveOnce]
+const own = [
+  range,
+  delrange,
+  cas,
+  entries,
+  apply,
+  page,
+  elements,
+  changes,
+  status,
+  varveCluster,
+  varveSession,
+  varveOnce
+]
 const connections = [ping, echo, hello, auth, quit, reset, select, client]
 const messages = [subscribe, psubscribe, unsubscribe, punsubscribe, publish, pubsub, ssubscribe, sunsubscribe, spublish]
 const objects = [memory, objectCommand]

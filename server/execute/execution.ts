@@ -328,6 +328,8 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   *flush(): Steps<void> {
+    if (this.within !== undefined && this.heldBytes > transactionBytesMax(this.caller))
+      throw new StoreError('TOO_LARGE', 'the result is too large for a transaction, a script or a client session')
     if (this.within === undefined && this.workspace.writes.length > 0)
       yield this.execution.flush?.() ?? Promise.resolve()
   }

@@ -6,8 +6,8 @@
 //   quicklist   count · ziplists; from Redis 7.0 on, count · { 1 · one element | 2 · listpack }
 import type { Steps } from '../../lib/base/source.ts'
 import type { Collection } from '../../lib/collections/collection.ts'
-import type { CollectionType } from '../../lib/collections/head.ts'
 import type { AnyElement } from '../../lib/collections/elements.ts'
+import type { CollectionType } from '../../lib/collections/head.ts'
 import type { Reader } from '../../lib/collections/store.ts'
 import { type Items, intsetItems, listpackItems, ziplistItems, zipmapItems } from './compact.ts'
 import { malformed, RdbFault, type RdbInput } from './input.ts'
@@ -129,7 +129,8 @@ function elementsOf(input: RdbInput, { type, node }: Encoding, nodeCount: number
 const scoreBytesMax = 255
 
 function scoreOf(item: Buffer | number): number {
-  const score = typeof item === 'number' ? item : item.length > scoreBytesMax ? Number.NaN : numberOf(item.toString('latin1'))
+  const score =
+    typeof item === 'number' ? item : item.length > scoreBytesMax ? Number.NaN : numberOf(item.toString('latin1'))
   return Number.isNaN(score) ? malformed('a score is not a number') : score
 }
 

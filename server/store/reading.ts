@@ -1,6 +1,14 @@
 // Asynchronous reads of a store, on top of its synchronous sources.
 import { setImmediate } from 'node:timers/promises'
-import { Fetch, type Page, type PageLimits, type PageRange, type Pair, type Source, type Steps } from '../../lib/base/source.ts'
+import {
+  Fetch,
+  type Page,
+  type PageLimits,
+  type PageRange,
+  type Pair,
+  type Source,
+  type Steps
+} from '../../lib/base/source.ts'
 import type { CollectionStore } from '../../lib/collections/store.ts'
 import { collectionsIn, inTurns } from './snapshot-collections.ts'
 import type { Entry, Key, Pinned, Reads, Snapshot } from './store.ts'

@@ -112,7 +112,9 @@ async function exportTo(file: string, format: ExportFormat, flags: ExportFlags, 
   let skippedCollections = 0
   const pages = () => {
     skippedCollections = 0
-    return flags.skipCollections ? stringsIn(rangeOf(flags), source, () => skippedCollections++) : source(rangeOf(flags))
+    return flags.skipCollections
+      ? stringsIn(rangeOf(flags), source, () => skippedCollections++)
+      : source(rangeOf(flags))
   }
   const draft = `${file}.${process.pid}.part`
   // Exports may hold secrets, so other users of the machine cannot read them.

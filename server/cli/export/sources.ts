@@ -54,7 +54,9 @@ export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace
         cursor = portion.cursor
       }
     }
-    return [{ key, value: undefined, expiresAt, collection: { type: redisNameOf(found.type), size: found.size, portions } }]
+    return [
+      { key, value: undefined, expiresAt, collection: { type: redisNameOf(found.type), size: found.size, portions } }
+    ]
   }
   return async function* ({ from, to, limit }) {
     let rest: PageRange | undefined = { gte: from, ...(to.length === 0 ? {} : { lt: to }), collections: true }

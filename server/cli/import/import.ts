@@ -161,7 +161,12 @@ async function load(input: Input, target: Target, reading: Reading): Promise<Sum
   const showsProgress = !(target instanceof Preview) || process.stderr.isTTY
   const types = new TypeCounts()
   // The input is read ahead of the requests, so 100 % is shown only after the last entry is stored.
-  const step = () => ({ done: Math.min(input.done(), (total ?? 1) - 1), total, count: target.stored, elements: types.elements })
+  const step = () => ({
+    done: Math.min(input.done(), (total ?? 1) - 1),
+    total,
+    count: target.stored,
+    elements: types.elements
+  })
   let expired = 0
   let fault: unknown
   try {

@@ -97,7 +97,10 @@ function* checked({ line, words }: FileCommand, prefix: string, { file, report }
   const start = Buffer.from(prefix)
   yield {
     line,
-    words: [first, ...args.map((word, at) => (prefix !== '' && isKeyAt[place](at, args) ? Buffer.concat([start, word]) : word))]
+    words: [
+      first,
+      ...args.map((word, at) => (prefix !== '' && isKeyAt[place](at, args) ? Buffer.concat([start, word]) : word))
+    ]
   }
 }
 

@@ -84,7 +84,8 @@ function* named(
     if (isFirst && keys.isRepeated(key)) report.skip('earlier entries whose key is repeated', line)
     if (typeof key !== 'string') yield prefix === '' ? entry : { ...entry, key: Buffer.concat([start, key]) }
     else {
-      if (isFirst && (key.startsWith(' ') || key.endsWith(' '))) report.note('keys that begin or end with a space', line)
+      if (isFirst && (key.startsWith(' ') || key.endsWith(' ')))
+        report.note('keys that begin or end with a space', line)
       if (isFirst && /[\u0300-\u036f]/.test(key)) report.note('keys whose accents are characters of their own', line)
       yield prefix === '' ? entry : { ...entry, key: prefix + key }
     }

@@ -3,11 +3,11 @@ import { setImmediate } from 'node:timers/promises'
 import type { Pair } from '../../../lib/base/source.ts'
 import { type AnyElement, itemsOf } from '../../../lib/collections/elements.ts'
 import type { Scored } from '../../../lib/collections/scores.ts'
+import type { Database } from '../../../lib/index.ts'
 import { ReplyError } from '../../protocol/resp-replies.ts'
 import type { RequestPart } from '../../protocol/resp-requests.ts'
-import { type Part, scoreText } from '../support/collections.ts'
-import type { Database } from '../../../lib/index.ts'
 import type { KeySpace } from '../../store/databases.ts'
+import { type Part, scoreText } from '../support/collections.ts'
 import { replyError, type Wire } from '../support/wire.ts'
 import { type FileEntry, isLastPart } from './entry.ts'
 import { type Item, isCommand } from './read.ts'
@@ -170,5 +170,7 @@ function add(space: KeySpace, key: Buffer, { type, elements }: Part): Promise<un
   if (type === 'hash') return space.hash(key, { fieldEncoding: 'buffer' }).setMany(elements as readonly Pair[])
   if (type === 'list') return space.list(key).pushMany(elements as readonly Buffer[])
   if (type === 'set') return space.set(key, asBytes).addMany(elements as readonly Buffer[])
-  return space.sortedSet(key, asBytes).addMany((elements as readonly Scored[]).map(({ member, score }) => [member, score]))
+  return space
+    .sortedSet(key, asBytes)
+    .addMany((elements as readonly Scored[]).map(({ member, score }) => [member, score]))
 }

@@ -29,7 +29,9 @@ export function replyLines(reply: ReplyValue, isTerminal = false): string[] {
   const isSet = isTerminal && reply instanceof SetItems
   const items = reply instanceof Push || reply instanceof SetItems ? reply.items : (reply as readonly ReplyValue[])
   if (items.length === 0) return [isSet ? '(empty set)' : isTerminal ? '(empty array)' : '(empty)']
-  return items.flatMap((item, i) => indented(`${numberOf(i, items.length)}${isSet ? '~' : ')'} `, replyLines(item, isTerminal)))
+  return items.flatMap((item, i) =>
+    indented(`${numberOf(i, items.length)}${isSet ? '~' : ')'} `, replyLines(item, isTerminal))
+  )
 }
 
 const terminalEscapes: Readonly<Record<string, string>> = { '\\x07': '\\a', '\\x08': '\\b' }

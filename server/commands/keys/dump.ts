@@ -9,8 +9,8 @@ import { type Arguments, argument, oneKey, wordOf } from '../../protocol/descrip
 import { errorReply, missing, ok, type Reply, valueReply } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
 import { expiryOf, notANumber, syntaxError, timeOf } from '../base/expiry.ts'
-import { wholeNumberOf } from '../base/number.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
+import { wholeNumberOf } from '../base/number.ts'
 import { type DumpedCollection, decodeDump, encodeDump } from './dump-format.ts'
 
 export const dump: Command = {

@@ -16,18 +16,28 @@ import type { Pair, Steps } from '../../../lib/base/source.ts'
 import { collectionOf } from '../../../lib/collections/any.ts'
 import { type AnyElement, itemsOf, portionOf } from '../../../lib/collections/elements.ts'
 import { type CollectionStore, fetched } from '../../../lib/collections/store.ts'
-import { redisNameOf } from '../../protocol/type-names.ts'
-import { wrongType } from '../base/keyspace.ts'
-import { invalidCursor } from '../base/scan-options.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
-import { arrayReply, doubleReply, errorReply, integerReply, missing, type Reply, textValue, valueOrMissing, valueReply } from '../../protocol/reply.ts'
+import {
+  arrayReply,
+  doubleReply,
+  errorReply,
+  integerReply,
+  missing,
+  type Reply,
+  textValue,
+  valueOrMissing,
+  valueReply
+} from '../../protocol/reply.ts'
+import { redisNameOf } from '../../protocol/type-names.ts'
 import { KeptSnapshot } from '../../services/kept-snapshot.ts'
 import { PinnedDatabase } from '../../store/reading.ts'
 import type { PageLimits } from '../../store/store.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { syntaxError } from '../base/expiry.ts'
+import { wrongType } from '../base/keyspace.ts'
 import { smallNumberOf, wholeNumberOf } from '../base/number.ts'
+import { invalidCursor } from '../base/scan-options.ts'
 import { rangeOf } from './range.ts'
 
 const entriesMax = 1_000

@@ -55,7 +55,11 @@ export async function keysOf(store: Store, access: Access, fields: Fields): Prom
   }
   const keys = found.slice(0, pageLimits.entriesMax).filter((key) => key.subarray(0, prefix.length).equals(prefix))
   return {
-    keys: keys.map((key) => ({ id: key.toString('base64'), text: excerpt(key, shownKeyBytes), ...collections.get(key) })),
+    keys: keys.map((key) => ({
+      id: key.toString('base64'),
+      text: excerpt(key, shownKeyBytes),
+      ...collections.get(key)
+    })),
     isFull: isFull(keys)
   }
 }

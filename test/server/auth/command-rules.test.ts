@@ -129,7 +129,7 @@ describe('keys', () => {
 APPLY IFVALUE r 1 PUT w3 1;DELRANGE w3 w4;CHANGES SINCE NOW PREFIX r;PAGE r s`
     for (const request of allowed.split(';')) expect(await ada(request), request).not.toMatch(refused)
     const forbidden = `GET w;MGET r w;GETSET w 1;SET w 1 get;GETDEL w;GETEX w;INCR w;INCRBYFLOAT w 0;COPY w x;RENAME w x;\
-MOVE w 1;DUMP w;LCS w x;GETRANGE w 0 1;CAS w 20 1;APPLY IFVALUE w 20 PUT x 1;ENTRIES w;RANGE w x;PAGE w x;\
+MOVE w 1;DUMP w;LCS w x;GETRANGE w 0 1;CAS w 20 1;APPLY IFVALUE w 20 PUT x 1;ENTRIES w;RANGE w x;PAGE w x;ELEMENTS w 0;\
 CHANGES SINCE NOW PREFIX w;MIGRATE 127.0.0.1 1 w 0 1;SET r 2;DEL r;RENAME r x;COPY x r;EXPIRE r 1;DELRANGE r s;\
 APPLY IFVALUE r 1 PUT r 2;FLUSHDB`
     // DRYRUN executes nothing, so MIGRATE connects nowhere if the check fails.

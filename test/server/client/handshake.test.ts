@@ -21,7 +21,7 @@ describe('the handshake', () => {
       const client = await connect(server, { password: 'secret', name: 'app' })
       server.answer = () => '*2\r\n$-1\r\n$1\r\n1\r\n'
       expect(await client.getMany(['a', 'b'])).toEqual([undefined, '1'])
-      expect(server.lines).toEqual(['AUTH default secret', 'CLIENT SETNAME app', 'MGET a b'])
+      expect(server.lines).toEqual(['AUTH default secret', 'CLIENT SETNAME app', 'ENTRIES a b'])
     }
   )
 

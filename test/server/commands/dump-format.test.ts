@@ -6,7 +6,9 @@ import { runAtOnce } from '../support/steps.ts'
 
 test.each([
   ['no content', '', /Bad data/],
-  ['a list', '120100', /strings only/],
+  ['a stream', '130100', /varve has no streams/],
+  ['a module', '0700', /varve has no types of modules/],
+  ['a hash whose fields expire', '1900', /varve has no expiry of hash fields/],
   ['a short string', '000561', /Bad data/],
   ['surplus bytes', '00016162', /Bad data/],
   ['a short integer', '00c201', /Bad data/],
@@ -41,7 +43,6 @@ test('of a later version, the checksum and the type decide', () => {
   for (const version of ['0f00', '5100']) expect(decoded(signed(`000161${version}`))).toEqual(Buffer.from('a'))
   expect(decoded(signed('00c4615100'))).toMatchObject({ message: 'Bad data format' })
   expect(decoded('000568656c6c6e5000ac5816e7fb6647fe')).toMatchObject({ message: expect.stringMatching(/checksum/) })
-  expect(decoded('100d0d0000000200816102816202ff50001616b696b6a28a38')).toMatchObject({
-    message: expect.stringMatching(/strings only/)
-  })
+  expect(decoded('100d0d0000000200816102816202ff50001616b696b6a28a38')).toMatchObject({ type: 'hash' })
+  expect(decoded(signed('63005100'))).toMatchObject({ message: 'Bad data format: the type 99 is unknown' })
 })

@@ -166,3 +166,11 @@ test('the console follows the rules for commands and the grants to read', async 
   await logIn({ user: 'web', password: 'wrong' })
   expect(users.denials.newest(1)).toMatchObject([{ reason: 'auth', user: 'web' }])
 })
+
+test('a collection is listed with its type and size, and shows no bytes', async () => {
+  await local.store.database.sortedSet(Buffer.from('scores')).add('ada', 1)
+  const [token, id] = [await logIn(root), Buffer.from('scores').toString('base64')]
+  const summary = { type: 'sorted set', size: 1 }
+  expect((await call('keys', { prefix: 'sco' }, token)).keys).toEqual([{ id, text: 'scores', ...summary }])
+  expect(await call('entry', { id }, token)).toEqual({ status: 200, ...summary })
+})
