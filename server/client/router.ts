@@ -12,6 +12,7 @@ const followerCommands: ReadonlySet<RequestPart | undefined> = new Set([
   'GET',
   'MGET',
   'EXISTS',
+  'PTTL',
   'ENTRIES',
   'PAGE',
   ...collectionReads

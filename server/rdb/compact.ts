@@ -75,16 +75,13 @@ export function* listpackItems(bytes: Buffer): Generator<Buffer, void> {
     const item = listpackItem(cursor)
     const length = cursor.at - start
     let backwards = 0
-    for (let i = widthOfBackLength(length); i > 0; i--) backwards = backwards * 128 + (cursor.unsigned(1) & 127)
+    // Redis writes some lengths with a leading zero.
+    for (let i = 0; i < 5 && backwards < length; i++) backwards = backwards * 128 + (cursor.unsigned(1) & 127)
     cursor.check(backwards === length)
     yield item
   }
   cursor.check(announced === uncounted || announced === count)
 }
-
-/** Redis takes the next width one number early, except for the first. */
-const widthOfBackLength = (length: number): number =>
-  length <= 127 ? 1 : length < 2 ** 14 - 1 ? 2 : length < 2 ** 21 - 1 ? 3 : length < 2 ** 28 - 1 ? 4 : 5
 
 const listpackWidths: Readonly<Record<number, number>> = { 241: 2, 242: 3, 243: 4, 244: 8 }
 

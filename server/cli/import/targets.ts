@@ -120,7 +120,10 @@ export class SpaceTarget implements Target {
     if (isCommand(item)) throw new TypeError('commands are sent to a server')
     const key = Buffer.from(item.key as string)
     const space = item.space === undefined ? this.#space : this.#database.space(item.space)
-    if (item.part !== undefined) return this.#sendPart(space, key, item, item.part)
+    if (item.part !== undefined) {
+      this.#sendPart(space, key, item, item.part)
+      return
+    }
     const value = Buffer.from(item.value as string)
     const expiry = item.expiresAt === undefined ? {} : { expiresAt: item.expiresAt }
     if (this.#operations.length === 0) this.#line = item.line

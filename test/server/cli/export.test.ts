@@ -120,7 +120,8 @@ test('an export of an older server says that it has no snapshots', async () => {
   const wire = {
     call: async (...parts: unknown[]) => {
       requests.push(parts)
-      if (parts.includes('PIN')) throw Object.assign(new Error('syntax error'), { code: 'ERR_REPLY', word: 'ERR' })
+      if (parts.includes('PIN') || parts.includes('COLLECTIONS'))
+        throw Object.assign(new Error('syntax error'), { code: 'ERR_REPLY', word: 'ERR' })
       return [0, Buffer.from('a'), Buffer.from('1'), -1]
     }
   } as unknown as Wire
@@ -129,7 +130,7 @@ test('an export of an older server says that it has no snapshots', async () => {
   const pages = await pagesOfServer(wire, range)
   expect(said.mock.calls).toEqual([[expect.stringContaining('has no snapshots')]])
   said.mockRestore()
-  for await (const page of pages()) expect(page.map(({ key }) => key.toString())).toEqual(['a'])
+  for await (const page of pages(range)) expect(page.map(({ key }) => key.toString())).toEqual(['a'])
   expect(requests.at(-1)).not.toContain('PINNED')
 })
 

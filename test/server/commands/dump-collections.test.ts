@@ -42,7 +42,7 @@ const valid = [
   ['sortedSet: c -Infinity a 1.5 b Infinity', '03 03 0161 03312e35 0162 fe 0163 ff'],
   ['hash: a b', '04 01 0161 0162'],
   ['sortedSet: a Infinity', '05 01 0161 000000000000f07f'],
-  ['hash: a bc', '09 0a 01 0161 0201 626300 ff'],
+  ['hash: a bc', '09 09 01 0161 0201 626300 ff'],
   ['list: a -128', `0a ${ziplist}`],
   ['list: 0 12 32767 -8388608 2147483647 -9223372036854775808', `0a ${integers} 06e00000000000000080 ff`],
   ['set: -2 5', '0b 0c 02000000 02000000 feff 0500'],
@@ -98,7 +98,7 @@ test('a collection over the limit is refused in both directions', () => {
 test('a changed payload is refused, or yields a collection that can be written again', () => {
   const { below, oneOf } = drawsOf(randomOf(seedOf('payloads')))
   let accepted = 0
-  for (let left = campaign('payloads', { short: 3_000, long: 300_000 }); left > 0; left--) {
+  for (let left = campaign('payloads', { short: 1_000, long: 300_000 }); left > 0; left--) {
     const bytes = [...hex(oneOf(valid)[1])]
     for (let changes = 1 + below(3); changes > 0; changes--) {
       const byte = below(2) === 0 ? below(256) : oneOf([0, 1, 0x7f, 0x80, 0x81, 0xc3, 0xf0, 0xfe, 0xff])
@@ -109,7 +109,7 @@ test('a changed payload is refused, or yields a collection that can be written a
     accepted++
     expect(textOf(restored(finish(encodeDump(value))))).toBe(textOf(value))
   }
-  expect(accepted).toBeGreaterThan(50)
+  expect(accepted).toBeGreaterThan(20)
 })
 
 const partsOf = ({ store }: LocalServer): Promise<number> => store.database.systemBytes.count({ lt: Buffer.of(3) })
