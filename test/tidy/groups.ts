@@ -231,6 +231,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server/embed',
     'lib',
     'lib/base',
+    'lib/collections',
     'lib/database',
     'server',
     'server/auth',

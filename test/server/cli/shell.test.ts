@@ -8,7 +8,7 @@ import { historyPath, keepHistory, readHistory } from '../../../server/cli/shell
 import { Shell } from '../../../server/cli/shell/session.ts'
 import { wordsOf } from '../../../server/cli/shell/words.ts'
 import { Wire } from '../../../server/cli/support/wire.ts'
-import type { ReplyValue } from '../../../server/protocol/resp-replies.ts'
+import { Double, type ReplyValue, SetItems } from '../../../server/protocol/resp-replies.ts'
 import { run as varve } from './support/in-process.ts'
 import { type LocalServer, startServer } from './support/local-server.ts'
 
@@ -131,7 +131,8 @@ test('formats replies for a terminal as redis-cli does', () => {
   for (const request of ['info', 'INFO cpu', 'client list']) expect(lines(request, text)).toEqual(['# CPU', 'a:1'])
   expect(lines('GET info', text)).toEqual(['"# CPU\\r\\na:1\\r\\n"'])
   expect(lines('GET a', Buffer.from('\x07\b\x01\\x07'))).toEqual([String.raw`"\a\b\x01\\x07"`])
-  const map = new Map<string, ReplyValue>(Object.entries({ a: 1.5, b: [1, null], c: [], d: new Map() }))
+  expect(lines('X', new SetItems([1, new SetItems([])]))).toEqual(['1~ (integer) 1', '2~ (empty set)'])
+  const map = new Map<string, ReplyValue>(Object.entries({ a: new Double('1.5', 1.5) as never, b: [1, null], c: [], d: new Map() }))
   expect(lines('X', map)).toEqual([
     '1# "a" => (double) 1.5',
     '2# "b" => ',

@@ -19,7 +19,7 @@ describe('the handshake', () => {
     async (refusal) => {
       const server = await listen(({ words }) => (words[0] === 'HELLO' ? refusal : '+OK\r\n'))
       const client = await connect(server, { password: 'secret', name: 'app' })
-      server.answer = () => '*2\r\n$-1\r\n$1\r\n1\r\n'
+      server.answer = () => '*3\r\n:0\r\n*-1\r\n*3\r\n$1\r\n1\r\n:1\r\n:-1\r\n'
       expect(await client.getMany(['a', 'b'])).toEqual([undefined, '1'])
       expect(server.lines).toEqual(['AUTH default secret', 'CLIENT SETNAME app', 'ENTRIES a b'])
     }

@@ -51,7 +51,7 @@ describe('calls', () => {
     const [good, bad, after] = await Promise.allSettled([client.get('a'), client.get('bad'), client.get('b')])
     expect([good, after].map(({ status }) => status)).toEqual(['fulfilled', 'fulfilled'])
     expect(bad).toMatchObject({
-      reason: { name: 'ClientError', code: 'REFUSED', reply: 'WRONGTYPE', message: 'of another kind' }
+      reason: { name: 'ClientError', code: 'WRONG_TYPE', reply: 'WRONGTYPE', cause: { message: 'of another kind' } }
     })
   })
 
