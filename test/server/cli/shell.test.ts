@@ -132,7 +132,9 @@ test('formats replies for a terminal as redis-cli does', () => {
   expect(lines('GET info', text)).toEqual(['"# CPU\\r\\na:1\\r\\n"'])
   expect(lines('GET a', Buffer.from('\x07\b\x01\\x07'))).toEqual([String.raw`"\a\b\x01\\x07"`])
   expect(lines('X', new SetItems([1, new SetItems([])]))).toEqual(['1~ (integer) 1', '2~ (empty set)'])
-  const map = new Map<string, ReplyValue>(Object.entries({ a: new Double('1.5', 1.5) as never, b: [1, null], c: [], d: new Map() }))
+  const map = new Map<string, ReplyValue>(
+    Object.entries({ a: new Double('1.5', 1.5) as never, b: [1, null], c: [], d: new Map() })
+  )
   expect(lines('X', map)).toEqual([
     '1# "a" => (double) 1.5',
     '2# "b" => ',
