@@ -83,6 +83,17 @@ test.each([0, 1])('database %i stays the same through a directory and a server, 
   }
 })
 
+test('long elements stay the same', async () => {
+  const long = 'x'.repeat(300_000)
+  const all = { hash: [[long, long]], list: [long, 'a', long], set: [long], zset: [[long, 1]] }
+  const text = Object.entries(all).map(([type, elements]) => JSON.stringify({ key: type, type, elements }))
+  for (const place of ['--db 10', `--dir ${pathOf('long')}`]) {
+    await varve(`import - --format jsonl ${place}`, text.join('\n'))
+    const lines = (await varve(`export - ${place}`)).stdout.trim().split('\n')
+    expect(lines.flatMap((line) => JSON.parse(line).elements)).toEqual(Object.values(all).flat())
+  }
+})
+
 test('an export shows a large collection as it was at its beginning', async () => {
   await using own = await Wire.connect({ host: '127.0.0.1', port: server.port, database: 2 })
   await own.call('SADD', 's', ...many)

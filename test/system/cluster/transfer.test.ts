@@ -12,14 +12,14 @@ test('what the leader has imported and restored, every member exports', async ()
   const elements = Array.from({ length: 5_000 }, (_, i) => [`m${i}`, i])
   await site.atLeader(async ({ store }) => {
     const port = servers[stores.indexOf(store)]?.address.port as number
-    const input = JSON.stringify({ key: 'a', type: 'zset', elements })
+    const input = JSON.stringify({ key: 'z:a', type: 'zset', elements })
     const { code, stderr } = await run(['import', '-', '--format', 'jsonl', '--port', String(port)], { input })
     expect(code, stderr).toBe(0)
     await using wire = await Wire.connect({ host: '127.0.0.1', port })
-    await wire.call('RESTORE', 'b', 0, (await wire.call('DUMP', 'a')) as Buffer, 'REPLACE')
+    await wire.call('RESTORE', 'z:b', 0, (await wire.call('DUMP', 'z:a')) as Buffer, 'REPLACE')
   })
   for (const { address } of servers) {
-    const { stdout } = await run(['export', '-', '--port', String(address.port)])
+    const { stdout } = await run(['export', '-', '--prefix', 'z:', '--port', String(address.port)])
     const lines = stdout.trim().split('\n')
     expect(lines.flatMap((line) => JSON.parse(line).elements)).toEqual([...elements, ...elements])
   }
