@@ -49,15 +49,11 @@ export function* combineInto(target: MemberSet | SortedSet, combination: Combina
   const isUnion = operation === 'union'
   const reader = isUnion ? chained(bySize(operands).map((operand) => () => weighted(operand))) : combine(combination)
   if (target instanceof SortedSet) {
-    let longest = 0
-    target.isCompact = false
-    yield* target.fill(reader, (element) => {
-      longest = Math.max(longest, element.member.length)
+    return yield* target.fillAsWhole(reader, (element) => {
       const before = isUnion ? target.scoreOf(element.member) : undefined
       target.add(element.member, before === undefined ? element.score : aggregated(aggregate, before, element.score))
       return element
     })
-    return yield* target.compactIfSmall(longest)
   }
   yield* target.fill(reader, ({ member }) => {
     target.insert(member)

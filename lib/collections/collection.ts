@@ -151,6 +151,11 @@ export abstract class Collection<Element> {
     }
   }
 
+  /** `fill` for a result whose encoding Redis chooses at the end. That decides whether a score can be -0. */
+  fillAsWhole<Given>(reader: Reader<Given>, add: (given: Given) => Element): Steps<void> {
+    return this.fill(reader, add)
+  }
+
   /** `fill` with the elements as they are. */
   addAll(reader: Reader<Element>): Steps<void> {
     return this.fill(reader, (element) => {

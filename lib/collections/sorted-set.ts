@@ -77,9 +77,15 @@ export class SortedSet extends Sequence<Scored> {
     return { outcome: before === undefined ? 'added' : 'changed', score }
   }
 
-  /** Makes the set compact if it fits, as Redis does with a result once it is complete. */
-  *compactIfSmall(longestMemberBytes: number): Steps<void> {
-    if (!this.#fitsCompact(this.size, longestMemberBytes)) return
+  override *fillAsWhole<Given>(reader: Reader<Given>, add: (given: Given) => Scored): Steps<void> {
+    let longest = 0
+    this.isCompact = false
+    yield* this.fill(reader, (given) => {
+      const element = add(given)
+      longest = Math.max(longest, element.member.length)
+      return element
+    })
+    if (!this.#fitsCompact(this.size, longest)) return
     this.isCompact = true
     const zero = { value: 0, isExclusive: false }
     const zeros: Scored[] = []

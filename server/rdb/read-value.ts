@@ -148,7 +148,7 @@ export function* fillFrom(target: Collection<unknown>, { reader }: RdbCollection
     store.spend(readMax.steps)
     return yield* reader()
   }
-  yield* target.fill(paced, (element) => {
+  yield* target.fillAsWhole(paced, (element) => {
     const { size } = target
     target.insert(element)
     return target.size > size ? element : malformed('a member occurs twice')
