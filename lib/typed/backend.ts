@@ -131,6 +131,8 @@ export interface Backend {
   read<Name extends keyof Reads>(request: Request<Name>, options?: CollectionReadOptions): Promise<Reads[Name]>
   write<Name extends keyof Writes>(request: Request<Name>, options?: CollectionWriteOptions): Promise<Writes[Name]>
   iterate(request: Request<'range'>, options?: CollectionReadOptions): Cursor
+  /** Like `read`, but it may answer with a cursor on a snapshot, so that the bytes of all elements are never in memory. */
+  readRange?(request: Request<'range'>, options?: CollectionReadOptions): Promise<Elements | Cursor>
   /** Counts decoded elements. Returns a promise if the event loop has to continue first. */
   spend(count: number): Promise<void> | undefined
   /** The error for an invalid argument. */

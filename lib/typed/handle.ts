@@ -105,6 +105,29 @@ export class Handle {
     }
   }
 
+  /** All elements of a `range`. */
+  async range<Element>(
+    decode: Decode<Element>,
+    items: Items,
+    options: CollectionReadOptions | undefined,
+    flags = noFlags,
+    others: readonly string[] = none
+  ): Promise<Element[]> {
+    const { backend } = this.place
+    if (options !== undefined) this.checkOptions(options, backend.readOptions, others)
+    const request = { name: 'range', type: this.#type, keys: this.#keys, items, flags } as const
+    const answer = await (backend.readRange?.(request, options) ?? backend.read(request, options))
+    if (!('next' in answer)) return this.decodeAll(decode, answer)
+    const all: Element[] = []
+    try {
+      for (let page = await answer.next(); page !== undefined; page = await answer.next())
+        for (let at = 0; at < page.length; at += this.#width) all.push(decode(page, at))
+      return all
+    } finally {
+      answer.close()
+    }
+  }
+
   async random<Element>(decode: Decode<Element>, count: number, options?: RandomOptions): Promise<Element[]> {
     const flags = { repeats: options?.repeats === true }
     return this.decodeAll(decode, await this.read('random', [this.count(count)], options, flags, ['repeats']))

@@ -96,7 +96,7 @@ export class Hash<Field = string, Value = string> {
 
   /** Resolves to all `[field, value]` pairs, which `new Map` and `Object.fromEntries` accept. */
   async toArray(options?: CollectionReadOptions): Promise<[Field, Value][]> {
-    return this.#handle.decodeAll(this.#entry, await this.#handle.read('range', [], options))
+    return this.#handle.range(this.#entry, [], options)
   }
 
   /** Iterates over the `[field, value]` pairs. */

@@ -113,8 +113,7 @@ export class List<Value = string> {
 
   /** Resolves to the values from `start` up to, but not including, `end`. */
   async slice(start?: number, end?: number, options?: CollectionReadOptions): Promise<Value[]> {
-    const handle = this.#handle
-    return handle.decodeAll(this.#value, await handle.read('range', handle.ranks(start, end), options))
+    return this.#handle.range(this.#value, this.#handle.ranks(start, end), options)
   }
 
   /** Keeps only the values that `slice` would return. */

@@ -99,7 +99,7 @@ export class MemberSet<Member = string> {
 
   /** Resolves to all members. */
   async toArray(options?: CollectionReadOptions): Promise<Member[]> {
-    return this.#handle.decodeAll(this.#member, await this.#handle.read('range', [], options))
+    return this.#handle.range(this.#member, [], options)
   }
 
   /** Iterates over the members. */

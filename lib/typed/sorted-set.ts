@@ -174,7 +174,7 @@ export class SortedSet<Member = string> {
    */
   async range(options?: SortedSetRange<Member>): Promise<ScoredMember<Member>[]> {
     const { items, flags } = this.#range(options)
-    return this.#handle.decodeAll(this.#scored, await this.#handle.read('range', items, options, flags, rangeOptions))
+    return this.#handle.range(this.#scored, items, options, flags, rangeOptions)
   }
 
   /** Resolves to a random member with its score, or to undefined if the set is empty. */

@@ -20,6 +20,7 @@ export function spaceBackend(parts: Parts, space: KnownSpace): Backend {
     readOptions: ['snapshot'],
     writeOptions: ['sync'],
     read: (request, options) => parts.collections.read(space, request, snapshotOf(options)) as Promise<never>,
+    readRange: (request, options) => parts.collections.readRange(space, request, snapshotOf(options)),
     write: (request, options) => {
       parts.checkWritable()
       checkNotDropped(space)

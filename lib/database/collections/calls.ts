@@ -7,7 +7,7 @@
 // 4. A read that is long or needs the disk continues on a snapshot, and delays nothing.
 import { Fetch } from '../../base/source.ts'
 import { Snapshot } from '../../read/snapshot.ts'
-import type { Cursor, Request } from '../../typed/backend.ts'
+import type { Cursor, Elements, Request } from '../../typed/backend.ts'
 import { fetchesMax } from '../../write/decisions.ts'
 import { parkedAt } from '../../write/parked-writes.ts'
 import { textOf } from '../../write/pending.ts'
@@ -22,8 +22,8 @@ import { SharedBatch } from './shared-batch.ts'
 import { LocalStore, sourceOf } from './store.ts'
 
 export interface Call {
-  /** `snapshot`: it resolves to a snapshot of its place in the order. */
-  readonly kind: 'read' | 'snapshot' | 'write'
+  /** `range`: a read that may resolve to a cursor. `snapshot`: it resolves to a snapshot of its place in the order. */
+  readonly kind: 'read' | 'range' | 'snapshot' | 'write'
   readonly space: KnownSpace
   readonly request: Request
   readonly sync: boolean
@@ -56,21 +56,21 @@ export class CollectionCalls {
 
   read(space: KnownSpace, request: Request, snapshot: Snapshot | undefined): Promise<unknown> {
     if (snapshot === undefined) return this.#call('read', space, request, false)
-    return this.readAt(space, request, snapshot)
+    return this.#readAt(space, request, snapshot)
   }
 
   write(space: KnownSpace, request: Request, sync: boolean): Promise<unknown> {
     return this.#call('write', space, request, sync)
   }
 
+  readRange(space: KnownSpace, request: Request, snapshot: Snapshot | undefined): Promise<Elements | Cursor> {
+    if (snapshot === undefined) return this.#call('range', space, request, false) as Promise<Elements | Cursor>
+    return Promise.resolve(this.iterate(space, request, snapshot))
+  }
+
   iterate(space: KnownSpace, request: Request, given: Snapshot | undefined): Cursor {
-    const opening = Promise.resolve(given ?? (this.#call('snapshot', space, request, false) as Promise<Snapshot>))
-    const freeze = (snapshot: Snapshot): Frozen => ({
-      store: this.#storeAt(space, snapshot),
-      check: () => snapshot.check(),
-      close: () => snapshot !== given && snapshot.close()
-    })
-    return cursorOn(opening.then(freeze), request, this.parts.turn)
+    if (given !== undefined) return this.#cursorAt(space, request, Promise.resolve(given), false)
+    return this.#cursorAt(space, request, this.#call('snapshot', space, request, false) as Promise<Snapshot>, true)
   }
 
   /** Begins a call that no parked write precedes. Returns false, without any effect, for a long write. */
@@ -101,7 +101,7 @@ export class CollectionCalls {
     call.resolve(written)
   }
 
-  protected async readAt(space: KnownSpace, request: Request, snapshot: Snapshot): Promise<unknown> {
+  async #readAt(space: KnownSpace, request: Request, snapshot: Snapshot): Promise<unknown> {
     const { turn } = this.parts
     const store = this.#storeAt(space, snapshot)
     return turn.answer(await runInSlices(store, turn, () => begin(store, request)), callWeight)
@@ -110,7 +110,18 @@ export class CollectionCalls {
   /** Answers a read from a snapshot, or with it. */
   protected answerFromSnapshot({ kind, space, request, resolve }: Call): void {
     const snapshot = new Snapshot(this.parts.pins, this.parts.now(), this.answerFromSnapshot)
-    resolve(kind === 'snapshot' ? snapshot : this.readAt(space, request, snapshot).finally(() => snapshot.close()))
+    if (kind === 'snapshot') resolve(snapshot)
+    else if (kind === 'range') resolve(this.#cursorAt(space, request, Promise.resolve(snapshot), true))
+    else resolve(this.#readAt(space, request, snapshot).finally(() => snapshot.close()))
+  }
+
+  #cursorAt(space: KnownSpace, request: Request, opening: Promise<Snapshot>, closes: boolean): Cursor {
+    const freeze = (snapshot: Snapshot): Frozen => ({
+      store: this.#storeAt(space, snapshot),
+      check: () => snapshot.check(),
+      close: () => closes && snapshot.close()
+    })
+    return cursorOn(opening.then(freeze), request, this.parts.turn)
   }
 
   /** Whether so many calls have run since the event loop should have continued that further ones have to wait. */
@@ -177,7 +188,7 @@ export class CollectionCalls {
   #read(call: Call): void {
     const { parts } = this
     const { kind, space, request } = call
-    if (kind === 'read' && Array.isArray(request.items)) {
+    if (kind !== 'snapshot' && Array.isArray(request.items)) {
       const store = new LocalStore(parts, space, new Workspace(sourceOf(parts, undefined, 'short')))
       const answer = runAtOnce(store, () => begin(store, request), slicesAtOnceMax)
       if (answer !== tooLong && !(answer instanceof Fetch)) {

@@ -1,8 +1,8 @@
 // Tests how the library runs the calls of collections: batches, the disk, long calls, snapshots, transactions and sweeps.
-import { expect, test } from 'vitest'
+import { expect, expectTypeOf, test } from 'vitest'
 import native from '#native'
 import { timers } from '../../../lib/base/timers.ts'
-import type { Database, OpenOptions } from '../../../lib/index.ts'
+import type { Database, Hash, List, MemberSet, OpenOptions, OrderedKey, SortedSet } from '../../../lib/index.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { randomOf } from '../../support/random.mjs'
 import { Machine, useMachineTime } from '../support/machine.ts'
@@ -19,6 +19,21 @@ async function using(work: (db: Database, machine: Machine) => Promise<void>, op
   await machine.run(work(db, machine).finally(() => db.close()))
   machine.release()
 }
+
+test('types follow from the encodings, and explicit types need encodings that fit', () =>
+  using(async (db) => {
+    expectTypeOf(db.hash('h', { valueEncoding: 'buffer' })).toEqualTypeOf<Hash<string, Buffer>>()
+    expectTypeOf(db.space<string, Date[]>('s', { valueEncoding: 'msgpack' }).list('l')).toEqualTypeOf<List<Date[]>>()
+    expectTypeOf(db.set<number>('s', { memberEncoding: 'json' })).toEqualTypeOf<MemberSet<number>>()
+    // @ts-expect-error Numbers are no utf8.
+    db.set<number>('s')
+    // @ts-expect-error Objects are no utf8.
+    db.list<{ id: number }>('l')
+    const tuples = db.sortedSet('z', { memberEncoding: 'ordered' })
+    expectTypeOf(tuples).toEqualTypeOf<SortedSet<OrderedKey>>()
+    await Promise.all([10, 9, 100].map((number) => tuples.add(['a', number], 0)))
+    expect(await tuples.count({ member: { lte: ['a', 10] } })).toBe(2)
+  }))
 
 test('concurrent pushes share a batch, and log their head once', () =>
   using(async (db) => {
