@@ -60,7 +60,10 @@ interface Fetched {
 }
 
 const encodings = { key: keyEncodingOf('buffer'), value: valueEncodingOf('buffer') }
+const keysOnly = { key: encodings.key, value: undefined }
 const noBytes = Buffer.alloc(0)
+/** The fetch of such a page is like that of an entry: a few blocks, which the cache keeps. */
+const shortPageEntriesMax = 64
 const lastPage: Page = { entries: [], rest: undefined }
 
 export class StoredSource implements Source {
@@ -131,7 +134,7 @@ export class StoredSource implements Source {
     } finally {
       reader.close()
     }
-    throw new Fetch(() => this.#fetchPage(id, range, limits), true)
+    throw new Fetch(() => this.#fetchPage(id, range, limits), limits.entriesMax > shortPageEntriesMax)
   }
 
   async prefetch(space: number, keys: readonly Uint8Array[]): Promise<void> {
@@ -190,7 +193,7 @@ export class StoredSource implements Source {
         fillsCache: true,
         heads: range.collections === true ? 'marked' : undefined,
         limit: entriesMax,
-        encodings: range.values === false ? { ...encodings, value: undefined } : encodings,
+        encodings: range.values === false ? keysOnly : encodings,
         shape: 'entry',
         at: { sequence: this.#sequence, timeMs: this.nowMs }
       }
