@@ -1,6 +1,8 @@
 // Backend: what the classes of collections need of the library or of a client. A request names one atomic operation, and
 // has only bytes, numbers and flags, so it can also be sent to another thread.
-import type { CollectionType } from '../collections/head.ts'
+
+/** The types of collections. */
+export type CollectionType = 'hash' | 'list' | 'set' | 'sortedSet'
 
 /** The type of what a key holds. 'string' is a value that `put` has stored, in any encoding. */
 export type KeyType = CollectionType | 'string'

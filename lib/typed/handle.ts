@@ -1,9 +1,9 @@
 // Handle: what the classes of collections share: checking options, encoding arguments, and decoding answers in slices.
 // It holds no state of the collection, so making one reads nothing.
-import type { CollectionType } from '../collections/head.ts'
 import type {
   Coder,
   CollectionReadOptions,
+  CollectionType,
   CollectionWriteOptions,
   Elements,
   Flags,
@@ -28,6 +28,8 @@ export interface RandomOptions extends CollectionReadOptions {
 
 /** More elements than this are encoded and decoded in slices. */
 const sliceElements = 500
+/** Nothing else bounds the memory of such a result. */
+const repeatedMax = 1_000_000
 const noFlags: Flags = {}
 const none: readonly never[] = []
 
@@ -130,6 +132,7 @@ export class Handle {
 
   async random<Element>(decode: Decode<Element>, count: number, options?: RandomOptions): Promise<Element[]> {
     const flags = { repeats: options?.repeats === true }
+    if (flags.repeats && count > repeatedMax) throw this.invalid(`takes a count of at most ${repeatedMax} with repeats`)
     return this.decodeAll(decode, await this.read('random', [this.count(count)], options, flags, ['repeats']))
   }
 

@@ -60,7 +60,7 @@ export class LocalStore implements CollectionStore {
 
   random(): number {
     if (this.#randomAt === this.#random.length) {
-      this.#random = Buffer.from(this.randomBytes(16 * randomNumberBytes))
+      this.#random = Buffer.from(this.#parts.environment.random(16 * randomNumberBytes))
       this.#randomAt = 0
     }
     this.#randomAt += randomNumberBytes

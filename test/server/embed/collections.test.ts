@@ -196,6 +196,7 @@ async function refusals(db: Host): Promise<void> {
     () => list.pushMany('ab'),
     () => list.pushMany([...names(900), '\ud800']),
     () => list.at(0.5),
+    () => db.set('k').randomMany(2 ** 40, { repeats: true }),
     () => list.popMany(-1),
     () => list.moveTo(db.set('s') as never),
     () => db.sortedSet('k').add('a', Number.NaN),
