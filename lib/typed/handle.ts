@@ -1,9 +1,9 @@
 // Handle: what the classes of collections share: checking options, encoding arguments, and decoding answers in slices.
 // It holds no state of the collection, so making one reads nothing.
-import type { CollectionType } from '../collections/head.ts'
 import type {
   Coder,
   CollectionReadOptions,
+  CollectionType,
   CollectionWriteOptions,
   Elements,
   Flags,
@@ -28,6 +28,8 @@ export interface RandomOptions extends CollectionReadOptions {
 
 /** More elements than this are encoded and decoded in slices. */
 const sliceElements = 500
+/** Nothing else bounds the memory of such a result. */
+const repeatedMax = 1_000_000
 const noFlags: Flags = {}
 const none: readonly never[] = []
 
@@ -105,8 +107,32 @@ export class Handle {
     }
   }
 
+  /** All elements of a `range`. */
+  async range<Element>(
+    decode: Decode<Element>,
+    items: Items,
+    options: CollectionReadOptions | undefined,
+    flags = noFlags,
+    others: readonly string[] = none
+  ): Promise<Element[]> {
+    const { backend } = this.place
+    if (options !== undefined) this.checkOptions(options, backend.readOptions, others)
+    const request = { name: 'range', type: this.#type, keys: this.#keys, items, flags } as const
+    const answer = await (backend.readRange?.(request, options) ?? backend.read(request, options))
+    if (!('next' in answer)) return this.decodeAll(decode, answer)
+    const all: Element[] = []
+    try {
+      for (let page = await answer.next(); page !== undefined; page = await answer.next())
+        for (let at = 0; at < page.length; at += this.#width) all.push(decode(page, at))
+      return all
+    } finally {
+      answer.close()
+    }
+  }
+
   async random<Element>(decode: Decode<Element>, count: number, options?: RandomOptions): Promise<Element[]> {
     const flags = { repeats: options?.repeats === true }
+    if (flags.repeats && count > repeatedMax) throw this.invalid(`takes a count of at most ${repeatedMax} with repeats`)
     return this.decodeAll(decode, await this.read('random', [this.count(count)], options, flags, ['repeats']))
   }
 
