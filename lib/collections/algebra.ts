@@ -51,7 +51,8 @@ export function* combineInto(target: MemberSet | SortedSet, combination: Combina
   if (target instanceof SortedSet) {
     return yield* target.fillAsWhole(reader, (element) => {
       const before = isUnion ? target.scoreOf(element.member) : undefined
-      target.add(element.member, before === undefined ? element.score : aggregated(aggregate, before, element.score))
+      const score = before === undefined ? element.score : aggregated(aggregate, before, element.score)
+      target.add(element.member, score, { tellsZerosApart: true })
       return element
     })
   }

@@ -24,6 +24,8 @@ export interface AddOptions {
   readonly direction?: 'up' | 'down' | undefined
   /** The score is added to that of the member. */
   readonly isIncrement?: boolean | undefined
+  /** 0 in place of -0 counts as a change. */
+  readonly tellsZerosApart?: boolean
 }
 
 export interface Added {
@@ -53,7 +55,8 @@ export class SortedSet extends Sequence<Scored> {
   }
 
   /** REQUIRES: the score is not NaN. */
-  add(member: Uint8Array, given: number, { only, direction, isIncrement }: AddOptions = noOptions): Added {
+  add(member: Uint8Array, given: number, options: AddOptions = noOptions): Added {
+    const { only, direction, isIncrement, tellsZerosApart } = options
     const key = this.id && this.members.keyOf(member)
     const before = this.#scoreOf(member, key)
     if (only === (before === undefined ? 'existing' : 'new')) return { outcome: 'skipped', score: given }
@@ -61,7 +64,7 @@ export class SortedSet extends Sequence<Scored> {
     if (Number.isNaN(score)) return { outcome: 'invalid', score }
     if (before !== undefined && direction !== undefined && (direction === 'up' ? score <= before : score >= before))
       return { outcome: 'skipped', score }
-    if (score === before) return { outcome: 'same', score }
+    if (tellsZerosApart === true ? Object.is(score, before) : score === before) return { outcome: 'same', score }
     this.grow(member)
     const isCompact = this.isCompact && (before !== undefined || this.#fitsCompact(this.size + 1, member.length))
     // The compact encoding of Redis stores -0 as 0.
@@ -91,8 +94,7 @@ export class SortedSet extends Sequence<Scored> {
     const zeros: Scored[] = []
     const ranks = yield* fetched(this.store, () => this.ranksByScore(zero, zero))
     yield* drain(this.reader(ranks), (element) => !Object.is(element.score, -0) || zeros.push(element))
-    // The score 0 would count as unchanged.
-    for (const score of [1, 0]) yield* each(this.store, zeros, ({ member }) => this.add(member, score))
+    yield* each(this.store, zeros, ({ member }) => this.add(member, 0, { tellsZerosApart: true }))
   }
 
   #fitsCompact(size: number, memberBytes: number): boolean {

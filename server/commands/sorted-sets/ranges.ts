@@ -41,6 +41,7 @@ interface Named {
 }
 
 interface Selection {
+  readonly isByRank: boolean
   readonly isReverse: boolean
   readonly withScores: boolean
   ranksIn(set: SortedSet): Ranks
@@ -71,7 +72,7 @@ function selectionOf(args: Arguments, at: number, named: Named): Selection {
     const first = isReverse === true ? end - skipped - count : start + skipped
     return { start: first, end: first + count }
   }
-  return { isReverse: isReverse === true, withScores, ranksIn }
+  return { isByRank, isReverse: isReverse === true, withScores, ranksIn }
 }
 
 const rangeCommand = (name: string, named: Named, usage: string, summary: string): Command => ({
@@ -99,10 +100,13 @@ const zrangestore: Command = {
   summary: 'Stores a range of a sorted set, and returns its size.',
   usage: `dst src min max [BYSCORE | BYLEX] [REV] ${limit}`,
   *run(db, args) {
-    const { ranksIn } = selectionOf(args, 2, { stores: true })
+    const { isByRank, isReverse, ranksIn } = selectionOf(args, 2, { stores: true })
     const source = sortedSets.read(db, argument(args, 1))
     const result = sortedSets.create(db, argument(args, 0))
-    yield* result.addAll(source.reader(ranksIn(source)))
+    const ranks = ranksIn(source)
+    // As in Redis, the scores -0 become 0 for as long as the result is compact.
+    result.isCompact = !isByRank || ranks.end - ranks.start <= db.collections.thresholds.sortedSetEntries
+    yield* result.addAll(source.reader(ranks, isReverse))
     return yield* store(db, result, 'zrangestore')
   }
 }

@@ -43,6 +43,16 @@ const dialogues = [
   'COMMAND INFO config|get config|get|x get copy rename incr multi; COMMAND LIST FILTERBY PATTERN CONFIG|G*',
   'COMMAND GETKEYSANDFLAGS SET a b; COMMAND GETKEYSANDFLAGS SET a b GET; COMMAND GETKEYSANDFLAGS RENAMENX a b',
   'CONFIG SET notify-keyspace-events Q; CONFIG SET notify-keyspace-events EA; CONFIG GET notify*; CONFIG GET databases',
+  'CONFIG SET zset-max-listpack-entries 0; ZADD a -0 x -0 y -0 z; ZADD b 0 x 0 v 0 w 0 u; CONFIG SET zset-max-listpack-entries 2; ZADD c -0 x; ZSCORE c x; ' +
+    [
+      'ZUNIONSTORE c 2 a b',
+      'ZINTERSTORE c 2 a b WEIGHTS 1 -1',
+      'ZRANGESTORE c a 0 -1',
+      'ZRANGESTORE c a 0 0 BYSCORE REV'
+    ]
+      .map((line) => `${line}; ZRANGE c 0 -1 WITHSCORES; `)
+      .join('') +
+    'CONFIG SET zset-max-listpack-entries 128',
   'SELECT 3; SET a 1; RESET; GET a; WATCH a; SWAPDB 0 3; MULTI; GET a; EXEC; GET a'
 ]
 
