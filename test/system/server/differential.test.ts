@@ -8,7 +8,6 @@ import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { differences, differencesOf } from '../../server/commands/differences.ts'
 import { neverBusy, patient } from '../../server/scripts/support.ts'
-import { textOf } from '../../server/support/collection-replies.ts'
 import { type Random, randomOf } from '../../server/support/random.ts'
 import { Round, type Shape, shapes } from '../../server/support/random-collections.ts'
 import { oneWrite, someRequests, transactionOf, watchOf } from '../../server/support/random-commands.ts'
@@ -154,7 +153,7 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
         await rounds.play(new Round(random, shape), seed, !small.includes(shape) ? (isLong ? 2 : 1) : 4)
       }
       const named = async (category: string): Promise<string[]> =>
-        itemsOf((await pair.redis.ask([requestOf('ACL', 'CAT', category)]))[0] as string).map(textOf)
+        itemsOf((await pair.redis.ask([requestOf('ACL', 'CAT', category)]))[0] as string)
       const blocking = await named('blocking')
       for (const type of ['hash', 'list', 'set', 'sortedset']) {
         const names = (await named(type)).filter((name) => !blocking.includes(name))
