@@ -150,7 +150,8 @@ proc suite::block {command options code} {
   if {$status eq "ignore" && $tests eq [list $::num_tests $::num_aborted] && ![string match "*: Tag: *" $text]} {
     foreach {- name} [regexp -all -inline -line {^\s*test\s+(.*)$} $code] { emit skipped $name $text }
   } elseif {[llength $::tests_failed] > $failed && ![regexp { in tests/\S+\.tcl$} [lindex $::tests_failed end 0]]} {
-    emit failed "(the rest of a block)" [lindex [lpop ::tests_failed] 1]
+    emit failed "(the rest of a block)" [lindex $::tests_failed end 1]
+    set ::tests_failed [lrange $::tests_failed 0 end-1]
   }
 }
 
