@@ -28,12 +28,10 @@ import { copy, uint32At, uint48At, writeUint32, writeUint48 } from './items.ts'
 import { Members } from './members.ts'
 import { allocatePage, viewOf } from './memory.ts'
 import { type Pages, pageKey } from './pages.ts'
-import { deleteAllParts, ownerKey, putOwner } from './parts.ts'
+import { deleteAllParts, fewPartsMax, ownerKey, putOwner } from './parts.ts'
 import { type CollectionStore, each, fetched, type Reader, readerOf, repeat, type Scanned } from './store.ts'
 import type { TreeState } from './tree.ts'
 
-/** Up to this number, parts are deleted one by one, because many deleted ranges slow down reads. */
-const fewPartsMax = 32
 /** A build stores its parts after this many elements or bytes. */
 const batchMax = { elements: 2_000, bytes: 2 ** 20 } as const
 const pagesPerStep = 256

@@ -52,8 +52,13 @@ export function ownerOf(key: Buffer, value: Buffer): Owner {
   return { id: key.subarray(1), spaceName: value.toString('utf8', 1, end), key: value.subarray(end) }
 }
 
+/** Up to this number, parts are deleted one by one, because many deleted ranges slow down reads. */
+export const fewPartsMax = 32
+
+export const allPartsOf = (id: Uint8Array): Range => ({ gte: partKey(id, 0, 0), lt: partKey(id, 0xff, 0) })
+
 /** One range and the owner, however large the collection is. */
 export function deleteAllParts(store: Pick<CollectionStore, 'deleteParts' | 'delPart'>, id: Uint8Array): void {
-  store.deleteParts({ gte: partKey(id, 0, 0), lt: partKey(id, 0xff, 0) })
+  store.deleteParts(allPartsOf(id))
   store.delPart(ownerKey(id))
 }

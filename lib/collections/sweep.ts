@@ -1,8 +1,8 @@
 // Finds and deletes orphans: parts whose head was overwritten, was deleted without being read, has expired or was never
 // written. An orphan stays one, because an id is never used again.
-import type { Entry } from '../base/source.ts'
+import { type Entry, Fetch } from '../base/source.ts'
 import { idOf } from './head.ts'
-import { allOwners, deleteAllParts, ownerOf } from './parts.ts'
+import { allOwners, allPartsOf, deleteAllParts, fewPartsMax, ownerKey, ownerOf } from './parts.ts'
 import type { CollectionStore } from './store.ts'
 
 export interface SweptStore extends Pick<CollectionStore, 'pageParts' | 'deleteParts' | 'delPart'> {
@@ -37,6 +37,25 @@ export function sweepStep(store: SweptStore, from: Uint8Array | undefined, owner
       expiresAt = Math.min(expiresAt, entry.expiresAt ?? expiresAt)
     else orphans.push(owner.id)
   }
-  for (const id of orphans) deleteAllParts(store, id)
+  const listed = orphans.map((id) => fewParts(store, id))
+  for (const [i, id] of orphans.entries()) {
+    const keys = listed[i]
+    if (keys === undefined) deleteAllParts(store, id)
+    else for (const key of [...keys, ownerKey(id)]) store.delPart(key)
+  }
   return { next: rest?.gte, owners: entries.length, orphans: orphans.length, expiresAt }
+}
+
+/** The keys of all parts; undefined if there are many, or if they are not in memory. */
+function fewParts(store: SweptStore, id: Buffer): Buffer[] | undefined {
+  try {
+    const { entries, rest } = store.pageParts(
+      { ...allPartsOf(id), values: false },
+      { entriesMax: fewPartsMax + 1, bytesMax: 2 ** 16 }
+    )
+    return rest === undefined ? entries.map(([key]) => key) : undefined
+  } catch (error) {
+    if (error instanceof Fetch) return undefined
+    throw error
+  }
 }

@@ -123,7 +123,7 @@ it('sweeps the parts whose head is gone or has another id, and no others', () =>
     orphans += step.orphans
     from = step.next
   } while (from !== undefined)
-  expect([orphans, store.parts.size]).toEqual([2, needed])
+  expect([orphans, store.parts.size, store.counts.ranges]).toEqual([2, needed, 1])
   for (const name of ['kept', 'replaced']) finish(verifyCollection(open(store, name)))
 })
 
