@@ -139,6 +139,20 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     }, sync)
   }
 
+  /** `writeBatch` for a batch that is filled over several turns of the event loop. @internal */
+  prepareBatch(): { idOf(name: string): number; write(batch: Batch, sync: boolean): Promise<void> } {
+    const { spaces } = this.parts
+    const used = new Set<typeof spaces.default>()
+    return {
+      idOf: (name) => {
+        const space = name === '' ? spaces.default : spaces.of(name)
+        used.add(space)
+        return space.id
+      },
+      write: (batch, sync) => spaces.write((_, into) => used.forEach(into), sync, batch)
+    }
+  }
+
   /** Whether the manifest durably states format 3, which the first head of a collection needs. @internal */
   get allowsCollections(): boolean {
     return this.parts.allowsCollections
@@ -147,6 +161,11 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   /** Resolves when `allowsCollections` is true. Older versions refuse the directory from then on. @internal */
   prepareCollections(): Promise<void> {
     return this.parts.prepareCollections()
+  }
+
+  /** While `isBuilding` returns true, parts without a head stay. A later call replaces the function. @internal */
+  pauseSweepsWhile(isBuilding: () => boolean): void {
+    this.parts.collectionSweeper.isPaused = isBuilding
   }
 
   /** The system space, in which varve keeps its own entries. @internal */
@@ -254,7 +273,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     this.parts.checkWritable()
     if (typeof work !== 'function') throw invalid(`transaction takes a function, not ${nameOf(work)}.`)
     checkRetries(options.retries)
-    return this.parts.transactions.run(async (attempt) => work(new Transaction<Key, Value>(attempt, this)), options)
+    return this.parts.transactions.run(async (attempt) => work(new Transaction<Key, Value>(this.parts, attempt, this)), options)
   }
 
   /**

@@ -19,6 +19,7 @@ import { PageReader } from '../read/page-reader.ts'
 import { diskNeeded, type Tier, tiers } from '../read/reader.ts'
 import type { Snapshot } from '../read/snapshot.ts'
 import { never } from '../write/expiry.ts'
+import { compareKeys } from '../write/key-index.ts'
 import { textOf } from '../write/pending.ts'
 import type { Parts } from './parts.ts'
 
@@ -31,6 +32,8 @@ export interface SourceOptions {
   readonly mode?: 'blocking' | 'short' | undefined
   /** Pages leave out the entries that expire up to this time, although `get` returns them. */
   readonly dueMs?: number | undefined
+  /** It may be read while the database closes, which waits for its user or closes its snapshot. */
+  readonly outlastsClose?: boolean
 }
 
 interface Fetched {
@@ -53,12 +56,14 @@ export class StoredSource implements Source {
   /** Earlier writes that a thread has not applied yet. */
   #unapplied: Promise<unknown> | undefined
   #fetched: Map<string, Fetched> | undefined
+  /** The head that was read last. Consecutive commands often use the same collection. */
+  #head: { readonly id: number; readonly key: Uint8Array; readonly entry: Entry } | undefined
 
   constructor(parts: Parts, options: SourceOptions) {
     const { snapshot, mode, dueMs } = options
-    parts.checkOpen()
     this.#parts = parts
     this.#options = options
+    this.#checkOpen()
     this.#unapplied = parts.writer.settle()
     // A member applies long entries on a thread, also during synchronous reads.
     this.#sequence = snapshot?.sequence ?? (parts.applier === undefined ? -1 : native.visibleSequence(parts.engine))
@@ -77,9 +82,15 @@ export class StoredSource implements Source {
       kept.isTaken = true
       return entry && entryOf(isTaken ? { ...entry, value: Buffer.from(entry.value) } : entry)
     }
+    const head = this.#head
+    if (head?.id === id && compareKeys(head.key, key) === 0) return head.entry
     const isShortOnly = this.#options.mode === 'short'
     const entry = this.#reader.get(id, key, this.#sequence, this.#timeMs, this.#tier, wantsValue, isShortOnly)
-    if (typeof entry !== 'symbol') return entry && entryOf(entry)
+    if (typeof entry !== 'symbol') {
+      const found = entry && entryOf(entry)
+      if (wantsValue && found?.isTyped === true) this.#head = { id, key, entry: found }
+      return found
+    }
     throw new Fetch(async () => {
       const fetched = await this.#reader.getFromDisk(id, key, this.#sequence, this.#timeMs, wantsValue)
       if (this.#options.snapshot === undefined) return
@@ -128,6 +139,11 @@ export class StoredSource implements Source {
 
   close(): void {
     this.#options.snapshot?.close()
+  }
+
+  #checkOpen(): void {
+    if (this.#options.outlastsClose === true) this.#options.snapshot?.check()
+    else this.#parts.checkOpen()
   }
 
   get #reader(): EntryReader {
@@ -183,7 +199,7 @@ export class StoredSource implements Source {
   async #fetchPage(id: number, range: PageRange, limits: PageLimits): Promise<void> {
     const reader = this.#pageReader(id, range, limits)
     try {
-      await reader.readOnThread(() => this.#parts.checkOpen())
+      await reader.readOnThread(() => this.#checkOpen())
       const page = this.#fill(reader, range, limits) ?? lastPage
       this.#fetched ??= new Map()
       this.#fetched.set(pageNameOf(id, range, limits), { page, isTaken: false })
