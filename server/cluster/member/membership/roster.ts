@@ -11,7 +11,7 @@ import type { StoredMembership } from '../log.ts'
 
 /**
  * The highest cluster version that this varve supports. Version 2 adds rosters and files of format 2, and
- * version 3 the user records of version 2.
+ * version 3 collections and the user records of version 2.
  */
 export const ownVersion = 3
 
