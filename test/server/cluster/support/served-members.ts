@@ -1,5 +1,6 @@
 // ServedMembers: a server with real sockets on each of three members in memory (members.ts). The clocks of the servers
 // follow the ticks of the members.
+import { rosterOf } from '../../../../server/cluster/member/membership/roster.ts'
 import { MemberView } from '../../../../server/cluster/member/view.ts'
 import type { NodeId } from '../../../../server/cluster/raft/types.ts'
 import type { Clock } from '../../../../server/net/server-clock.ts'
@@ -50,7 +51,7 @@ export class ServedMembers {
   /** Member 1 leads, and the servers have run for two seconds. All is closed at the end of the test. */
   static async start(
     seed: number,
-    options: MembersOptions = {},
+    { version = 1, ...options }: MembersOptions & { readonly version?: number } = {},
     serverOptions: Partial<ServerOptions> = {}
   ): Promise<ServedMembers> {
     const views = new Map<NodeId, MemberView>()
@@ -66,7 +67,7 @@ export class ServedMembers {
     for (const id of ids) {
       const store = members.store(id)
       const clock = new TickClock()
-      const view = viewOf(members, id, clock, views)
+      const view = viewOf(members, id, clock, views, version)
       clocks.set(id, clock)
       views.set(id, view)
       store.cluster = view
@@ -90,7 +91,13 @@ export class ServedMembers {
   }
 }
 
-function viewOf(members: Members, id: NodeId, clock: TickClock, views: ReadonlyMap<NodeId, MemberView>): MemberView {
+function viewOf(
+  members: Members,
+  id: NodeId,
+  clock: TickClock,
+  views: ReadonlyMap<NodeId, MemberView>,
+  version: number
+): MemberView {
   const store = members.store(id)
   const roster = ids.map((one) => ({
     id: one,
@@ -101,6 +108,7 @@ function viewOf(members: Members, id: NodeId, clock: TickClock, views: ReadonlyM
     clusterId: 'lakes',
     ownId: id,
     members: () => roster,
+    roster: () => ({ ...rosterOf(undefined), version }),
     status: () => store.raftStatus,
     applied: () => store.status().commitIndex,
     isConnected: (to) => !members.isCut(id, to),

@@ -1,0 +1,122 @@
+// The limits of collections, and replies that are too long for the memory.
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import { setImmediate } from 'node:timers/promises'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { putFlags } from '../../../lib/base/source.ts'
+import { memberBytesMax, sizeAt, sizeMax } from '../../../lib/collections/head.ts'
+import { Execution } from '../../../server/execute/execution.ts'
+import { sizeOf } from '../../../server/protocol/reply.ts'
+import { ReplyParser } from '../../../server/protocol/resp-replies.ts'
+import { outcomeOf, requestOf, type Words } from '../../server/collections/support/call.ts'
+import {
+  add,
+  count,
+  eachSample,
+  elementsIn,
+  elementsOf,
+  expectAll,
+  expectAt,
+  fill,
+  membersOf,
+  pop,
+  read,
+  types,
+  verbs
+} from '../../server/collections/support/samples.ts'
+import { expectNoOrphans, filledWorld } from '../../server/collections/support/world.ts'
+import { atEnd } from '../../server/support/served.ts'
+
+const mebibyte = 2 ** 20
+
+test('a collection with the most members takes no more, and a command that reaches the limit changes nothing', async () => {
+  const { store, call } = await filledWorld()
+  await eachSample(async (sample) => {
+    if (!sample.isLarge) return
+    const { key, type, members } = sample
+    const setSize = async (size: number): Promise<void> => {
+      const [entry] = await store.getEntries([Buffer.from(key)])
+      const head = Buffer.from(entry?.value as Buffer)
+      head.writeUInt32BE(size, sizeAt)
+      await store.database.writeBatch((batch, idOf) => batch.put(idOf(''), key, head, 0, putFlags.typed), false)
+    }
+    await setSize(sizeMax - 1)
+    const two = type === 'list' ? ['LPUSH', key, 'm900', 'm901'] : verbs[type].add(key, ['m900', 'm901'])
+    const refusal = '-TOO_LARGE A collection holds at most 4294967295 members.'
+    expect([await call(...two), await call('EVAL', 'return redis.pcall(unpack(ARGV))', 0, ...two)]).toEqual([
+      refusal,
+      refusal
+    ])
+    await setSize(sizeMax)
+    expect([await call(...add(sample)), await call(...count(sample))]).toEqual([refusal, sizeMax])
+    await setSize(members.length)
+    await expectAt(call, sample)
+  })
+})
+
+test('the longest member is stored, and a longer one is refused', async () => {
+  const world = await filledWorld({ limits: { bulkBytesMax: 128 * mebibyte, requestBytesMax: 256 * mebibyte } })
+  const { call } = world
+  const tooLong = Buffer.alloc(memberBytesMax + 1, 'x')
+  const requests: Words[] = [
+    ['HSET', 'hash:packed', 'a', 1, tooLong, 1],
+    ['SADD', 'set:large', 'a', tooLong],
+    ['ZADD', 'zset:large', 1, 'a', 1, tooLong]
+  ]
+  for (const words of requests)
+    expect(await call(...words)).toMatch(/^-TOO_LARGE A field or member is limited to 64 MiB/)
+  await expectAll(call)
+  const longest = tooLong.subarray(1)
+  expect([await call('SADD', 'set:packed', longest), await call('SISMEMBER', 'set:packed', longest)]).toEqual([1, 1])
+  // The element of a list has only the limit of a value. No pop may refuse what a push has taken.
+  expect(await call('RPUSH', 'long', tooLong)).toBe(1)
+  expect(((await call('LPOP', 'long', 1)) as string[]).map(({ length }) => length)).toEqual([tooLong.length])
+  await expectNoOrphans(world)
+})
+
+test('a pop whose reply is too long removes nothing', async () => {
+  const { call } = await filledWorld()
+  const members = membersOf(66).map((member) => member.padEnd(mebibyte, '.'))
+  for (const member of members) await Promise.all([call('RPUSH', 'list', member), call('SADD', 'set', member)])
+  const replies = [await call('LPOP', 'list', 66), await call('SPOP', 'set', 66)]
+  expect(replies).toEqual(Array(2).fill('-TOO_LARGE the reply is longer than 64 MiB, ask for less at once'))
+  expect([await call('LLEN', 'list'), await call('SCARD', 'set')]).toEqual([66, 66])
+})
+
+test.each(types)('a long %s reaches a slow reader in pieces, as it was when the reply began', async (type) => {
+  const { call, server } = await filledWorld()
+  // Together they are much more than the buffers of a socket hold.
+  const members = membersOf(type === 'hash' ? 256 : 512).map((member) => member.padEnd(64 << 10, '.'))
+  const sample = { key: 'long', type, isLarge: true, members }
+  for (let i = 0; i < members.length; i += 64) await fill(call, { ...sample, members: members.slice(i, i + 64) })
+
+  const pieces = { bytes: 0, bytesMax: 0 }
+  const { endSlice } = Execution.prototype
+  const spy = vi.spyOn(Execution.prototype, 'endSlice').mockImplementation(function (this: Execution) {
+    pieces.bytes += sizeOf(this.pieces)
+    pieces.bytesMax = Math.max(pieces.bytesMax, sizeOf(this.pieces))
+    endSlice.call(this)
+  })
+  onTestFinished(() => spy.mockRestore())
+  const socket = connect(server.address.port, '127.0.0.1')
+  atEnd(() => socket.destroy())
+  socket.write(requestOf(read(sample)))
+  await once(socket, 'readable')
+
+  expect(outcomeOf(await call(...pop(sample)))).toBe('done')
+  expect([await call('DEL', 'long'), await fill(call, { ...sample, members: ['m900'] })]).toEqual([1, 1])
+  await expectAll(call)
+  for (let i = 0; i < 500; i++) await setImmediate()
+  expect(pieces.bytes).toBeLessThan(16 * mebibyte)
+
+  const parser = new ReplyParser()
+  for await (const chunk of socket) {
+    const [reply] = parser.push(chunk)
+    if (reply === undefined) continue
+    expect(elementsIn(type, reply).join() === elementsOf(sample).join()).toBe(true)
+    break
+  }
+  expect(parser.isUnfinished).toBe(false)
+  expect(pieces.bytes).toBeGreaterThan(28 * mebibyte)
+  expect(pieces.bytesMax).toBeLessThan(2 * mebibyte)
+})
