@@ -56,6 +56,13 @@ export interface CollectionStore {
   flush(): Steps<void>
 }
 
+/** The work of reading a page of parts. Its bytes count too, because they bound the memory of a slice. @see spend */
+export function unitsOfPage({ entries }: Page): number {
+  let bytes = 0
+  for (const entry of entries) bytes += entry[1].length
+  return 10 + entries.length + (bytes >>> 10)
+}
+
 /** Calls `step` until it returns false. A step is repeated after a Fetch, so it has to read before it has any effect. */
 export function* repeat(store: CollectionStore, step: () => boolean): Steps<void> {
   for (let goesOn = true; goesOn; ) {

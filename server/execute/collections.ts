@@ -9,7 +9,7 @@ import {
   type Range,
   type Steps
 } from '../../lib/base/source.ts'
-import type { CollectionStore, Thresholds } from '../../lib/collections/store.ts'
+import { type CollectionStore, type Thresholds, unitsOfPage } from '../../lib/collections/store.ts'
 import type { Workspace } from '../../lib/write/workspace.ts'
 import { type Keyspace, Refusal } from '../commands/base/keyspace.ts'
 import { errorReply } from '../protocol/reply.ts'
@@ -88,7 +88,7 @@ export class CommandCollections implements CollectionStore {
 
   pageParts(range: PageRange, limits: PageLimits): Page {
     const page = this.#execution.workspace.page(systemDatabase, range, limits)
-    this.#execution.units += 10 + page.entries.length
+    this.#execution.units += unitsOfPage(page)
     return page
   }
 

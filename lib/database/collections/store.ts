@@ -9,7 +9,7 @@ import {
   type Range,
   type Steps
 } from '../../base/source.ts'
-import { type CollectionStore, defaultThresholds } from '../../collections/store.ts'
+import { type CollectionStore, defaultThresholds, unitsOfPage } from '../../collections/store.ts'
 import type { Snapshot } from '../../read/snapshot.ts'
 import { systemSpace } from '../../write/space-records.ts'
 import type { KnownSpace } from '../../write/spaces.ts'
@@ -98,7 +98,7 @@ export class LocalStore implements CollectionStore {
 
   pageParts(range: PageRange, limits: PageLimits): Page {
     const page = this.workspace.page(systemSpace, range, limits)
-    this.units += 10 + page.entries.length
+    this.units += unitsOfPage(page)
     return page
   }
 
