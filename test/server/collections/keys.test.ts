@@ -1,5 +1,5 @@
 // The table of features, first part: the commands on keys of any type. Each row runs with each type, packed and large.
-// clients.test.ts, stored.test.ts and test/system/cluster/collection-features.test.ts have the other rows.
+// The other files here and test/system/cluster/collection-features.test.ts have the other rows.
 import { expect, test } from 'vitest'
 import { stopClock } from '../../support/clock.ts'
 import { clientOf } from '../support/served.ts'

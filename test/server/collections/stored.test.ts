@@ -66,7 +66,7 @@ test('a restart, verify and repair; the cursors of scans stay valid', async () =
   await world.store.database.compact()
   await stop(world)
   expect(await verify(path)).toMatchObject({ ok: true })
-  expect(await repair(path)).toMatchObject({ lost: [] })
+  expect(await repair(path)).toMatchObject({ ok: true, isLossy: false })
   await expectSpread(await worldOn(await databaseStore(path)))
 })
 

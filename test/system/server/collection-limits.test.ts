@@ -1,9 +1,10 @@
-// The limits of collections, and replies that are too long for the memory.
+// The limits of collections, replies that are too long for the memory, and the sweep of orphans.
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { putFlags } from '../../../lib/base/source.ts'
+import { timers } from '../../../lib/base/timers.ts'
 import { memberBytesMax, sizeAt, sizeMax } from '../../../lib/collections/head.ts'
 import { Execution } from '../../../server/execute/execution.ts'
 import { sizeOf } from '../../../server/protocol/reply.ts'
@@ -24,8 +25,9 @@ import {
   types,
   verbs
 } from '../../server/collections/support/samples.ts'
-import { expectNoOrphans, filledWorld } from '../../server/collections/support/world.ts'
+import { expectNoOrphans, filledWorld, idsOfHeads, idsOfParts } from '../../server/collections/support/world.ts'
 import { atEnd } from '../../server/support/served.ts'
+import { stopClock } from '../../support/clock.ts'
 
 const mebibyte = 2 ** 20
 
@@ -119,4 +121,26 @@ test.each(types)('a long %s reaches a slow reader in pieces, as it was when the 
   expect(parser.isUnfinished).toBe(false)
   expect(pieces.bytes).toBeGreaterThan(28 * mebibyte)
   expect(pieces.bytesMax).toBeLessThan(2 * mebibyte)
+})
+
+test('the sweep deletes the parts of replaced, flushed and expired collections, and of no others', async () => {
+  const pass = stopClock()
+  const { after } = timers
+  const spy = vi.spyOn(timers, 'after').mockImplementation((ms, ...rest) => after(Math.min(ms, 20), ...rest))
+  onTestFinished(() => spy.mockRestore())
+  const { store, call } = await filledWorld()
+  const send = (...lines: string[]) => Promise.all(lines.map((line) => call(...line.split(' '))))
+  await eachSample(async ({ key }) => {
+    await send(...['set', 'mset', 'apply', 'expired', 'range'].map((how) => `COPY ${key} ${how}/${key}`))
+    await send(`SET set/${key} 1`, `MSET mset/${key} 1`, `APPLY DEL apply/${key}`, `EXPIRE expired/${key} 1`)
+    await send(`COPY ${key} ${key} DB 4`, `RENAME ${key} moved`, 'MOVE moved 1')
+    // The samples end in database 0, by way of other keys and spaces.
+    await send('MULTI', 'SWAPDB 1 2', 'SELECT 2', `RENAME moved ${key}`, `MOVE ${key} 3`, 'SELECT 0', 'EXEC')
+  })
+  await send('DELRANGE range/ range0', 'SELECT 4', 'FLUSHDB', 'SELECT 0', 'SWAPDB 0 3')
+  pass(1_000)
+  const ids = await idsOfHeads(store)
+  expect(ids).toHaveLength(4)
+  await expect.poll(() => idsOfParts(store.database), { interval: 10 }).toEqual(ids)
+  await expectAll(call)
 })

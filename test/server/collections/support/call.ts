@@ -49,6 +49,7 @@ export async function callOf(port: number): Promise<Call> {
   })
   const call = (...words: Words) =>
     new Promise((resolve) => {
+      if (socket.destroyed) return resolve('-CLOSED')
       waiting.push(resolve)
       socket.write(requestOf(words))
     })

@@ -1,0 +1,95 @@
+// The table of features, fourth part: the library on the files of a server. keys.test.ts has the first part.
+import { expect, test } from 'vitest'
+import { type Database, open } from '../../../lib/index.ts'
+import { opened, served } from '../embed/support.ts'
+import { callOf } from './support/call.ts'
+import {
+  add,
+  eachSample,
+  elementsIn,
+  elementsOf,
+  expectAt,
+  fill,
+  type Sample,
+  sampleKeys,
+  scoreOf,
+  verbs
+} from './support/samples.ts'
+import { filledWorld } from './support/world.ts'
+
+function handleOf(db: Database, { key, type }: Sample) {
+  return type === 'zset'
+    ? db.sortedSet(key)
+    : type === 'hash'
+      ? db.hash(key)
+      : type === 'set'
+        ? db.set(key)
+        : db.list(key)
+}
+
+function addTo(db: Database, { key, type, members }: Sample): Promise<unknown> {
+  if (type === 'hash') return db.hash(key).setMany(members.map((member) => [member, `of ${member}`] as const))
+  if (type === 'zset') return db.sortedSet(key).addMany(members.map((member) => [member, scoreOf(member)] as const))
+  return type === 'set' ? db.set(key).addMany(members) : db.list(key).pushMany(members)
+}
+
+async function expectIn(db: Database, sample: Sample): Promise<void> {
+  expect(elementsIn(sample.type, await handleOf(db, sample).toArray())).toEqual(elementsOf(sample))
+}
+
+const grown = (sample: Sample, ...more: string[]): Sample => ({ ...sample, members: [...sample.members, ...more] })
+
+test('serve({ db }): each side reads and changes what the other wrote, and clients hear of it', async () => {
+  const db = await opened()
+  const server = await served({ db, port: 0 })
+  const call = await callOf(server.port as number)
+  await Promise.all([call('HELLO', 3), call('CONFIG', 'SET', 'notify-keyspace-events', 'Khlsz')])
+  await eachSample(async (sample) => {
+    const { key, type } = sample
+    await addTo(db, sample)
+    await expectAt(call, sample)
+    await call(...add(sample))
+    await expectIn(db, grown(sample, 'm900'))
+
+    const channel = `__keyspace@0__:${key}`
+    await Promise.all([
+      call('CLIENT', 'TRACKING', 'on'),
+      call('SUBSCRIBE', channel),
+      call('WATCH', key),
+      call('TYPE', key)
+    ])
+    await addTo(db, { ...sample, members: ['m901'] })
+    expect((await Promise.all([call('MULTI'), call('DEL', key), call('EXEC')]))[2]).toBe(null)
+    expect(call.pushes.splice(0).map(String).sort()).toEqual([
+      `invalidate,${key}`,
+      `message,${channel},${verbs[type].letter}change`
+    ])
+    await Promise.all([
+      call('CLIENT', 'TRACKING', 'off'),
+      call('UNSUBSCRIBE'),
+      expectAt(call, grown(sample, 'm900', 'm901'))
+    ])
+
+    await handleOf(db, sample).clear()
+    expect(await call('EXISTS', key)).toBe(0)
+    await fill(call, sample)
+    await expectIn(db, sample)
+  })
+})
+
+test('a read-only database beside the server has the collections of its last refresh, and no strings', async () => {
+  const { call, store } = await filledWorld()
+  await call('APPLY', 'SYNC', 'PUT', 'text', 1)
+  await using reader = await open(store.database.path, { readOnly: true })
+  await eachSample((sample) => call(...add(sample)))
+  await call('APPLY', 'SYNC', 'PUT', 'text', 2)
+  await eachSample(async (sample) => {
+    await expectIn(reader, sample)
+    await expect(reader.get(sample.key)).rejects.toMatchObject({ code: 'VARVE_WRONG_TYPE' })
+    await expect(addTo(reader, sample)).rejects.toMatchObject({ code: 'VARVE_READ_ONLY' })
+  })
+  await reader.refresh()
+  await eachSample((sample) => expectIn(reader, grown(sample, 'm900')))
+  expect([await reader.iterator().all(), await reader.count()]).toEqual([[['text', '2']], 1])
+  expect(await reader.keys({ collections: true }).all()).toEqual([...sampleKeys, 'text'].sort())
+})
