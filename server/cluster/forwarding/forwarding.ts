@@ -27,9 +27,11 @@ import {
   decodeForwardRequest,
   decodeForwardResponse,
   encodeForwardRequest,
+  encodeLongArrays,
   type ForwardPayload,
   type ForwardRequest,
   type ForwardResponse,
+  hasLongArray,
   plain,
   replyCountOf
 } from './messages.ts'
@@ -236,7 +238,9 @@ export class Forwarder implements Forwarding {
     const { id, run } = request
     // During CLIENT PAUSE the other member gets a refusal, and repeats the request for a while.
     const isPaused = this.#context.server().activity.pause.mode !== undefined
-    const replies = isPaused ? repeated(refused, replyCountOf(request)) : await this.#execute(request)
+    let replies = isPaused ? repeated(refused, replyCountOf(request)) : await this.#execute(request)
+    if (request.language === 'resp' && replies.some(hasLongArray))
+      replies = await encodeLongArrays(replies, request.version, request.watched !== undefined)
     const encode = (some: readonly Reply[]) =>
       encodePeerMessage('forwarded', { id, run, replies: some.map(plain) } satisfies ForwardResponse)
     const message = encode(replies)

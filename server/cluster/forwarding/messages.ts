@@ -1,9 +1,11 @@
 // The messages for forwarded writes: the request and its response. The shape of a received message is checked here. A
 // message of another shape is dropped, and the sender reports an unknown outcome after its timeout.
 
+import { setImmediate } from 'node:timers/promises'
 import type { CommandRequest } from '../../protocol/description.ts'
-import { respPartsOf } from '../../protocol/pieces.ts'
+import { piecesOf, respPartsOf } from '../../protocol/pieces.ts'
 import type { Reply } from '../../protocol/reply.ts'
+import { encodeResp } from '../../protocol/resp-encoder.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import { decodePeerMessage, encodePeerMessage } from '../../topology/peer-messages.ts'
 
@@ -38,6 +40,40 @@ export interface ForwardResponse extends Pick<ForwardRequest, 'id' | 'run'> {
 export function plain(reply: Reply): Reply {
   if (reply.kind === 'bulk-strings') return { kind: 'many', replies: [...respPartsOf([reply])] }
   return reply.kind === 'array' ? { ...reply, items: reply.items.map(plain) } : reply
+}
+
+const plainItemsMax = 256
+const pieceBytesMax = 128 * 2 ** 10
+const noItems: readonly Reply[] = []
+
+const itemsOf = (reply: Reply): readonly Reply[] =>
+  reply.kind === 'array' ? reply.items : reply.kind === 'many' ? reply.replies : noItems
+
+export const hasLongArray = (reply: Reply): boolean =>
+  itemsOf(reply).length > plainItemsMax || itemsOf(reply).some(hasLongArray)
+
+/**
+ * Encodes the long arrays in the replies as RESP, a piece in each turn. As JSON, each item would take 50 more bytes, and
+ * both members would convert all items at once. The reply of a transaction stays an array, because the follower completes it.
+ */
+export async function encodeLongArrays(
+  replies: readonly Reply[],
+  version: 2 | 3,
+  isTransaction = false
+): Promise<Reply[]> {
+  const all: Reply[] = []
+  for (const reply of replies) {
+    if (!hasLongArray(reply)) all.push(reply)
+    else if (reply.kind === 'array' && (isTransaction || reply.items.length <= plainItemsMax))
+      all.push({ ...reply, items: await encodeLongArrays(reply.items, version) })
+    else {
+      const pieces: Reply[] = []
+      for (const bytes of piecesOf(respPartsOf([reply]), pieceBytesMax, (parts) => encodeResp(parts, version)))
+        pieces.push(await setImmediate<Reply>({ kind: 'encoded', bytes, count: 0 }))
+      all.push({ kind: 'many', replies: pieces })
+    }
+  }
+  return all
 }
 
 /** The number of replies that the request gets. */

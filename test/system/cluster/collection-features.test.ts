@@ -1,5 +1,6 @@
 // The table of features, last part: collections in a cluster. test/server/collections/keys.test.ts has the first part.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { MemberView } from '../../../server/cluster/member/view.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { ServedMembers } from '../../server/cluster/support/served-members.ts'
 import { type Call, callOf, outcomeOf } from '../../server/collections/support/call.ts'
@@ -65,9 +66,31 @@ test.each([2, 3])('in RESP%i, a follower answers each command like the leader', 
   })
 })
 
+// A message over the limit would lose the elements of a pop.
+test.each([2, 3])('in RESP%i, a long reply travels to the follower in about its own size', async (version) => {
+  const [leader, follower] = (await start(3)).calls
+  await follower('HELLO', version)
+  const id = (await follower('VARVE.SESSION', 'OPEN')) as string
+  const members = membersOf(1_200)
+  await Promise.all([
+    leader('RPUSH', 'list', ...members, ...members, ...members),
+    leader('SADD', 'set', ...members),
+    leader(...verbs.zset.add('zset', members))
+  ])
+  using received = vi.spyOn(MemberView.prototype, 'peerMessageReceived')
+  expect(await follower('LMPOP', 1, 'list', 'LEFT', 'COUNT', 1_200)).toEqual(['list', members])
+  expect(await follower('VARVE.ONCE', id, 1, 1, 'LPOP', 'list', 1_200)).toEqual([members])
+  const requests = [['MULTI'], ['LPOP', 'list', 1_200], ['CLIENT', 'GETNAME'], ['EXEC']]
+  expect((await Promise.all(requests.map((words) => follower(...words))))[3]).toEqual([members, null])
+  expect(elementsIn('set', await follower('SPOP', 'set', 1_200))).toEqual(members.toSorted())
+  expect(follower.lastType()).toBe(version === 2 ? '*' : '~')
+  expect(elementsIn('zset', await follower('ZPOPMIN', 'zset', 1_200))).toEqual(elementsOf({ type: 'zset', members }))
+  expect(Math.max(...received.mock.calls.map(([, message]) => message.length))).toBeLessThan(30 * members.length)
+})
+
 test('a member that was away gets the collections in a snapshot, leads with them, and sweeps', async () => {
   const { cluster, members, calls } = await start(3)
-  const [leader, , late] = calls
+  const [leader, follower, late] = calls
   members.isolate(3)
   await fillAll(leader)
   await eachSample(async ({ key }) =>
@@ -85,8 +108,8 @@ test('a member that was away gets the collections in a snapshot, leads with them
   let number = 0
   await eachSample(async (sample) => {
     const once = ['VARVE.ONCE', id, ++number, number, ...pop(sample)]
-    expect(await late(...once)).toEqual(await leader(...once))
-    expect(await leader(...count(sample))).toBe(sizeOf(sample) - 1)
+    expect(await late(...once)).toEqual(await follower(...once))
+    expect(await follower(...count(sample))).toBe(sizeOf(sample) - 1)
   })
   await Promise.all([
     late('COPY', 'set:large', 'gone', 'REPLACE'),
