@@ -1,6 +1,7 @@
 // The table of features, first part: the commands on keys of any type. Each row runs with each type, packed and large.
 // The other files here and test/system/cluster/collection-features.test.ts have the other rows.
 import { expect, test } from 'vitest'
+import { systemClock } from '../../../server/net/server-clock.ts'
 import { stopClock } from '../../support/clock.ts'
 import { clientOf } from '../support/served.ts'
 import { type Call, outcomeOf, type Words } from './support/call.ts'
@@ -185,7 +186,7 @@ test('WRONGTYPE for the commands of collections on a string, also one with the b
 
 test('expiry', async () => {
   const pass = stopClock()
-  const { call } = await filledWorld()
+  const { call } = await filledWorld({ clock: { ...systemClock, nowMs: Date.now } })
   await eachSample(async (sample) => {
     await call('PEXPIRE', sample.key, 1_000)
     pass(999)
@@ -197,6 +198,7 @@ test('expiry', async () => {
     await expectAt(call, { ...sample, members: ['m900'] })
     expect(await call('TTL', sample.key)).toBe(-1)
   })
+  expect(await call('INFO', 'stats')).toContain('expired_keys:8\r')
 })
 
 test('SET, MSET and APPLY replace a collection', async () => {

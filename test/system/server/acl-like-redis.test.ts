@@ -35,9 +35,11 @@ const differing: Readonly<Record<string, readonly string[]>> = {
   read: ['lolwut']
 }
 
-function requestOf({ name, arity, group }: CommandDescription, keys: readonly string[]): string {
+function requestOf({ name, arity, group, usage = '' }: CommandDescription, keys: readonly string[]): string {
   if (name === 'MIGRATE') return `MIGRATE host 1 ${keys[0]} 0 1`
   if (group === 'scripting' && !name.includes(' ') && arity === -3) return `${name} script 2 ${keys.join(' ')}`
+  if (usage.startsWith('destination numkeys')) return `${name} ${keys[0]} 1 ${keys[1]}`
+  if (usage.startsWith('numkeys')) return `${name} 2 ${keys.join(' ')}`
   const words = name.split(' ')
   return [...words, ...Array.from({ length: Math.abs(arity) - words.length }, (_, i) => keys[i % 2])].join(' ')
 }
