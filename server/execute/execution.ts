@@ -155,6 +155,14 @@ export class Execution implements Executed {
     this.firstWrite = this.workspace.writes.length
   }
 
+  /**
+   * Has to be called between the commands of a transaction or script that began with the write `start`. Each of them copies
+   * the pages that it changes, and only the last copy is needed.
+   */
+  compact(start: number): void {
+    if (this.mode !== 'short') this.bytes -= this.workspace.compact(start)
+  }
+
   /** Throws `tooLong` if a short attempt must end. */
   endSlice(): void {
     this.#slices += Math.max(1, this.units / sliceUnits)
@@ -340,6 +348,8 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   *flush(): Steps<void> {
+    if (this.within !== undefined && this.heldBytes > transactionBytesMax(this.caller))
+      throw new StoreError('TOO_LARGE', 'the result is too large for a transaction, a script or a client session')
     if (this.within === undefined && this.workspace.writes.length > 0)
       yield this.execution.flush?.() ?? Promise.resolve()
   }

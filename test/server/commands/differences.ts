@@ -53,6 +53,16 @@ export const differences: readonly Difference[] = [
     ]
   },
   {
+    name: 'dumps of collections',
+    reason:
+      'DUMP writes the plain encodings; dump-like-redis.test.ts shows that each server restores those of the other',
+    example: [
+      ['RPUSH', 'k', 'a'],
+      ['DUMP', 'k']
+    ],
+    allows: ([name], ...replies) => name === 'DUMP' && replies.every((reply) => /^\$\d+\r\n[^\0]/.test(reply))
+  },
+  {
     name: 'long keys',
     reason: 'keys have at most 65 535 bytes',
     example: [['GET', long]]
