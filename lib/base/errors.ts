@@ -154,3 +154,7 @@ export function poisoned(cause: Error): VarveError {
       : 'Open the database again to continue.'
   return new VarveError('VARVE_POISONED', `Writing stopped: ${cause.message}. ${advice}`, { cause })
 }
+
+/** @internal */
+export const isCorruption = (error: unknown): error is VarveError =>
+  error instanceof VarveError && error.code === 'VARVE_CORRUPTION'

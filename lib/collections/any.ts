@@ -1,13 +1,15 @@
 // What can be done with a collection of any type: open, replace, move, copy and verify it.
-import { type Entry, putFlags, type Steps } from '../base/source.ts'
+import { type Entry, type PageRange, putFlags, type Steps } from '../base/source.ts'
 import type { Collection } from './collection.ts'
 import { Hash } from './hash.ts'
-import { type CollectionType, damaged, idOf, typeOf } from './head.ts'
+import { type CollectionType, damaged, idOf, knownTypeOf, typeOf } from './head.ts'
 import { List } from './list.ts'
-import { ownerKey, ownerOf, putOwner } from './parts.ts'
+import { ownerKey, ownerOf, partKinds, partsOfKind, putOwner } from './parts.ts'
+import { Position, scoredOf } from './scores.ts'
 import { MemberSet } from './set.ts'
 import { SortedSet } from './sorted-set.ts'
 import { type CollectionStore, drain, each, fetched, repeat } from './store.ts'
+import { Walk } from './walk.ts'
 
 export const classes = { hash: Hash, list: List, set: MemberSet, sortedSet: SortedSet } as const
 
@@ -26,7 +28,8 @@ export function collectionOf(
 /** Deletes the parts of the collection at a key, if there is one. Returns whether the key exists. It is one step. */
 export function deletePartsAt(store: CollectionStore, key: Uint8Array): boolean {
   const entry = store.get(key, false)
-  if (entry?.isTyped === true) collectionOf(store, key, store.get(key, true))?.deleteParts()
+  const head = entry?.isTyped === true ? store.get(key, true) : undefined
+  if (head !== undefined && knownTypeOf(head.value) !== undefined) collectionOf(store, key, head)?.deleteParts()
   return entry !== undefined
 }
 
@@ -61,32 +64,44 @@ export function* copyTo(source: Collection<unknown>, store: CollectionStore, key
 /** Reads all parts, and compares them with the head and each other. @throws VarveError: VARVE_CORRUPTION */
 export function* verifyCollection(collection: AnyCollection): Steps<void> {
   const { store, key, id, size } = collection
-  const check = (count: number, what: string): void => {
-    if (count !== size) throw damaged(key, `its head counts ${size} members, but ${what} ${count}`)
+  if (id !== undefined) {
+    const stored = yield* fetched(store, () => store.getPart(ownerKey(id), true))
+    const owner = stored && ownerOf(ownerKey(id), stored)
+    if (owner?.spaceName !== store.spaceName || !owner.key.equals(key))
+      throw damaged(key, owner === undefined ? 'the record of its owner is missing' : 'its parts belong to another key')
   }
+  if (collection instanceof List || collection instanceof SortedSet) yield* verifyTree(collection)
+  if (!(collection instanceof List)) yield* drain<unknown>(collection.scanner(size), () => {})
+}
+
+function* verifyTree(collection: List | SortedSet): Steps<void> {
+  const { store, key, id, size, opened } = collection
+  const fail = (fault: string): never => {
+    throw damaged(key, fault)
+  }
+  const walk = new Walk(collection, opened, collection instanceof SortedSet, fail)
   let count = 0
-  if (collection instanceof SortedSet) {
-    const reader = collection.reader()
-    for (let all = yield* reader(); all !== undefined; all = yield* reader()) {
-      yield* each(store, all, ({ member, score }) => {
-        if (collection.scoreOf(member) !== score || collection.rankOf(member) !== count)
-          throw damaged(key, `the score of the member with the rank ${count} does not match its place`)
+  let before: Buffer | undefined
+  for (let items = yield* walk.reader(); items !== undefined; items = yield* walk.reader()) {
+    if (collection instanceof List) count += items.length
+    else
+      yield* each(store, items, (item) => {
+        const { member, score } = scoredOf(item)
+        const isInOrder = !before || new Position(item, 'both', false).isAfter(before, 0, before.length, true)
+        if (!isInOrder || collection.scoreOf(member) !== score)
+          fail(`the score of the member with the rank ${count} does not match its place`)
+        before = item
         count++
       })
-    }
-    let [cursor, scores] = [0, 0]
-    yield* repeat(store, () => {
-      const scanned = collection.scan(cursor, 256)
-      scores += scanned.elements.length
-      cursor = scanned.cursor
-      return cursor !== 0
-    })
-    check(scores, 'the number of scores is')
-  } else yield* drain<unknown>(collection.reader(), () => ++count)
-  check(count, 'it has')
-  if (id === undefined) return
-  const stored = yield* fetched(store, () => store.getPart(ownerKey(id), true))
-  const owner = stored && ownerOf(ownerKey(id), stored)
-  if (owner?.spaceName !== store.spaceName || !owner.key.equals(key))
-    throw damaged(key, owner === undefined ? 'the record of its owner is missing' : 'its parts belong to another key')
+  }
+  if (count !== size) fail(`its head counts ${size} members, but it has ${count}`)
+  let rest: PageRange | undefined = id && { ...partsOfKind(id, partKinds.page), values: false }
+  let pages = 0
+  yield* repeat(store, () => {
+    const page = rest && store.pageParts(rest, { entriesMax: 256, bytesMax: 2 ** 20 })
+    pages += page?.entries.length ?? 0
+    rest = page?.rest
+    return rest !== undefined
+  })
+  if (pages !== walk.pages) fail('it has pages that its head does not lead to')
 }

@@ -10,6 +10,7 @@ import { type Entry, putFlags, type Steps } from '../base/source.ts'
 import {
   type CollectionType,
   collectionTypes,
+  damaged,
   headFlags,
   idAt,
   idBytes,
@@ -49,7 +50,7 @@ export abstract class Collection<Element> {
   id: Uint8Array | undefined
   isChanged = false
   /** As it was opened. */
-  protected readonly opened: TreeState
+  readonly opened: TreeState
   #isStored: boolean
   #hasOwner: boolean
   #hasGrown = false
@@ -82,12 +83,20 @@ export abstract class Collection<Element> {
 
   /** All elements; those of a list or sorted set in their order. The collection must not change meanwhile. */
   reader(): Reader<Element> {
+    return this.scanner(this.size)
+  }
+
+  /** All elements in the order of `scan`. Replies announce their length, so it fails unless there are `count`. */
+  scanner(count?: number): Reader<Element> {
     let cursor: number | undefined = 0
+    let found = 0
     return readerOf(this.store, () => {
       if (cursor === undefined) return undefined
       const scanned: Scanned<Element> = this.scan(cursor, elementsPerRead)
       cursor = scanned.cursor === 0 ? undefined : scanned.cursor
-      return scanned.elements
+      found += scanned.elements.length
+      if (count === undefined || (cursor === undefined ? found === count : found <= count)) return scanned.elements
+      throw damaged(this.key, `its head counts ${count} members, but it has ${found > count ? 'more' : found}`)
     })
   }
 

@@ -34,11 +34,17 @@ export const isLarge = (head: Uint8Array): boolean => ((head[1] as number) & hea
 
 export const idOf = (head: Buffer): Buffer | undefined => (isLarge(head) ? head.subarray(idAt, nextPageAt) : undefined)
 
+/** Undefined if this version cannot read the head. */
+export const knownTypeOf = (head: Uint8Array): CollectionType | undefined =>
+  head.length >= (isLarge(head) ? largeHeaderBytes : packedHeaderBytes)
+    ? collectionTypes[(head[0] as number) - 1]
+    : undefined
+
 /** REQUIRES: the entry was read with its value. */
 export function typeOf({ value, isTyped }: Pick<Entry, 'value' | 'isTyped'>): CollectionType | 'string' {
   if (isTyped !== true) return 'string'
-  const type = collectionTypes[(value[0] as number) - 1]
-  if (type !== undefined && value.length >= (isLarge(value) ? largeHeaderBytes : packedHeaderBytes)) return type
+  const type = knownTypeOf(value)
+  if (type !== undefined) return type
   throw new VarveError('VARVE_UNSUPPORTED', `A collection has the unknown type ${value[0]}. Use a later varve.`)
 }
 
@@ -62,5 +68,5 @@ export function wrongType(key: Uint8Array, entry: Entry, wanted: CollectionType 
 export const damaged = (key: Uint8Array, fault: string): VarveError =>
   new VarveError(
     'VARVE_CORRUPTION',
-    `The collection at the key ${shownKey(key)} is damaged: ${fault}. Restore it from a backup, or delete the key.`
+    `The collection at the key ${shownKey(key)} is damaged: ${fault}. Restore a backup, run varve repair, or delete the key.`
   )

@@ -6,6 +6,7 @@
 // The hash depends on the id of the collection. It spreads the members evenly, and is the cursor of a scan, which is
 // therefore valid on every member of a cluster and after a restart.
 import { createHash } from 'node:crypto'
+import { isCorruption } from '../base/errors.ts'
 import type { PageRange, Pair } from '../base/source.ts'
 import { copy, uint32At, writeUint32 } from './items.ts'
 import { partKey, partKinds, partPrefixBytes, partsOfKind } from './parts.ts'
@@ -65,8 +66,14 @@ export class Members {
   /** The keys of all members; undefined if there are more than `countMax`, or if they cannot be read at once. */
   fewKeys(countMax: number): Buffer[] | undefined {
     const range = { ...this.#range(0, hashes), values: false }
-    const { entries, rest } = this.#store.pageParts(range, { entriesMax: countMax + 1, bytesMax: pageBytesMax })
-    return rest === undefined ? entries.map(([key]) => key) : undefined
+    try {
+      const { entries, rest } = this.#store.pageParts(range, { entriesMax: countMax + 1, bytesMax: pageBytesMax })
+      return rest === undefined ? entries.map(([key]) => key) : undefined
+    } catch (error) {
+      // A collection in a damaged table can still be deleted.
+      if (isCorruption(error)) return undefined
+      throw error
+    }
   }
 
   /** About `count` members from the cursor on. Members with the same hash come together. */

@@ -154,7 +154,7 @@ export class Tree {
     const isLong = !this.isPacked && item.length > inlineBytesMax
     const stored = isLong ? this.#referenceTo(item) : item
     this.#changeLeaf(rank, (leaf, index, count) => {
-      const at = index === count ? leaf.length : skip(leaf, 0, index)
+      const at = index === count ? leaf.length : this.#checked(leaf, skip(leaf, 0, index))
       const changed = withGap(leaf, at, at, sizeOfItem(stored.length))
       writeItem(changed, at, stored, isLong)
       this.size++
@@ -174,6 +174,7 @@ export class Tree {
         end = endOf(leaf, end)
         if (isLong) this.pages.set(uint48At(leaf, end - numberBytes), undefined)
       }
+      this.#checked(leaf, end - 1)
       return withGap(leaf, start, end, 0)
     })
     return size - this.size
@@ -300,6 +301,7 @@ export class Tree {
       start = end
       end = childEnd(page, start)
     }
+    this.#checked(page, end - 1)
     const children = this.#rewrite(page, start, level - 1, index, edit)
     const added = countIn(children, 1) - countAt(page, start)
     let changed = spliced(page, start, end, children)
@@ -329,6 +331,7 @@ export class Tree {
   #put(number: number, bytes: Buffer, level: number, count: number, mayBeAtEdge = true): Buffer {
     const split = bytes.length > this.#bytesMax(level) ? splitOf(bytes, level, mayBeAtEdge ? this.#edge : undefined) : 0
     if (split === 0) {
+      if (bytes.length > 0) this.#checked(bytes, endOf(bytes, level === 0 ? 0 : firstItemAt) - 1)
       this.pages.set(number, bytes.length === 0 ? undefined : bytes)
       return bytes.length === 0 ? noBytes : childOf(number, count, bytes, level, this.#isOrdered)
     }

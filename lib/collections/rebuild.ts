@@ -1,0 +1,34 @@
+// Makes a sound collection of the members that can still be read in a damaged one.
+import type { Steps } from '../base/source.ts'
+import { type AnyCollection, classes } from './any.ts'
+import type { Collection } from './collection.ts'
+import { deleteAllParts } from './parts.ts'
+import { scoreBytes, scoredOf } from './scores.ts'
+import { SortedSet } from './sorted-set.ts'
+import { Walk } from './walk.ts'
+
+/**
+ * Replaces the collection, or deletes it if no member is left. Returns the number of members. The old parts stay until
+ * the last batch, so an interrupted call can be repeated.
+ */
+export function* rebuild(source: AnyCollection): Steps<number> {
+  const { store, key, id, type } = source
+  const target: Collection<unknown> = new classes[type](store, key, undefined)
+  const items = () => new Walk(source, source.opened, type === 'sortedSet', () => {}).reader
+  yield* target.addAll(type === 'list' ? items() : source.scanner())
+  if (target instanceof SortedSet) {
+    // The tree has the members whose own entries are lost.
+    yield* target.fill(items(), (item) => {
+      const element = scoredOf(item)
+      if (item.length >= scoreBytes && !Number.isNaN(element.score))
+        target.add(element.member, element.score, { only: 'new' })
+      return element
+    })
+  }
+  target.expiresAt = source.expiresAt
+  target.isCompact &&= source.isCompact
+  if (id !== undefined) deleteAllParts(store, id)
+  yield* target.saveInSlices()
+  if (target.size === 0) store.delHead(key)
+  return target.size
+}

@@ -1,0 +1,91 @@
+// Walk: reads all items of a tree (tree.ts) in their order, and trusts no page. It compares each page with the child that
+// refers to it, and reads no page twice, so it ends whatever the pages contain.
+import { noBytes } from '../base/empty.ts'
+import { bytesAt, endOf, isReference, numberBytes, uint48At } from './items.ts'
+import { childOf, childrenOf, countAt, countIn, firstItemAt, pageAt } from './nodes.ts'
+import { type PageOwner, pageKey } from './pages.ts'
+import { type Reader, readerOf } from './store.ts'
+import type { TreeState } from './tree.ts'
+
+/** An item, the number of a long item, or a child. */
+type Unread = Buffer | number | { readonly child: Buffer; readonly level: number }
+
+const bitsPerMask = 32
+
+export class Walk {
+  readonly reader: Reader<Buffer>
+  /** The number of pages and long items that were found so far. */
+  pages = 0
+  readonly #owner: PageOwner
+  readonly #nextPage: number
+  readonly #isOrdered: boolean
+  readonly #onFault: (fault: string) => void
+  /** The next one is the last. */
+  readonly #unread: Unread[] = []
+  /** A bit for each page that was read. */
+  readonly #masks = new Map<number, number>()
+
+  /** If `onFault` returns, the walk goes on with what can be read. */
+  constructor(owner: PageOwner, state: TreeState, isOrdered: boolean, onFault: (fault: string) => void) {
+    this.reader = readerOf(owner.store, () => this.#next())
+    this.#owner = owner
+    this.#nextPage = state.nextPage
+    this.#isOrdered = isOrdered
+    this.#onFault = onFault
+    const { content, isPacked, size } = state
+    if (isPacked) this.#enter(content, 0)
+    else {
+      const children = childrenOf(content.subarray(1))
+      const levelAt = (i: number): number => (i === 1 && children.length === 3 ? (content[0] as number) : 0)
+      this.#unread = children.map((child, i) => ({ child, level: levelAt(i) })).reverse()
+      if (countIn(content.subarray(1), 1) !== size) onFault('its head counts other members than its pages')
+    }
+  }
+
+  #next(): Buffer[] | undefined {
+    const unread = this.#unread
+    const next = unread.at(-1)
+    if (next === undefined) return undefined
+    if (Buffer.isBuffer(next)) {
+      const items: Buffer[] = []
+      while (Buffer.isBuffer(unread.at(-1))) items.push(unread.pop() as Buffer)
+      this.#owner.store.spend(items.length)
+      return items
+    }
+    const number = typeof next === 'number' ? next : pageAt(next.child, 0)
+    const page = this.#read(number)
+    unread.pop()
+    if (page === undefined) return []
+    if (typeof next === 'number') return [page]
+    if (!this.#matches(next.child, page, next.level)) this.#onFault(`its page ${number} does not match its parent`)
+    this.#enter(page, next.level)
+    return []
+  }
+
+  #read(number: number): Buffer | undefined {
+    const { store, id = noBytes } = this.#owner
+    const [at, bit] = [Math.floor(number / bitsPerMask), 1 << (number % bitsPerMask)]
+    const mask = this.#masks.get(at) ?? 0
+    const page = (mask & bit) === 0 ? store.getPart(pageKey(id, number), true) : undefined
+    if (page === undefined) this.#onFault(`its page ${number} ${(mask & bit) === 0 ? 'is missing' : 'has two parents'}`)
+    else {
+      if (number >= this.#nextPage) this.#onFault(`its page ${number} is newer than its head`)
+      this.#masks.set(at, mask | bit)
+      this.pages++
+    }
+    return page
+  }
+
+  #matches(child: Buffer, page: Buffer, level: number): boolean {
+    if (page.length === 0 || countIn(page, level) !== countAt(child, 0)) return false
+    const isWhole = endOf(page, level === 0 ? 0 : firstItemAt) <= page.length
+    return isWhole && childOf(pageAt(child, 0), countAt(child, 0), page, level, this.#isOrdered).equals(child)
+  }
+
+  #enter(page: Buffer, level: number): void {
+    const found: Unread[] = level === 0 ? [] : childrenOf(page).map((child) => ({ child, level: level - 1 }))
+    for (let at = 0; level === 0 && at < page.length; at = endOf(page, at))
+      found.push(isReference(page, at) ? uint48At(page, endOf(page, at) - numberBytes) : bytesAt(page, at))
+    for (const one of found.reverse()) this.#unread.push(one)
+  }
+}

@@ -1,0 +1,227 @@
+// Collections whose parts or head are missing or older than the rest, as a repair of the files leaves them.
+import { describe, expect, it } from 'vitest'
+import { VarveError } from '../../../lib/base/errors.ts'
+import type { Entry } from '../../../lib/base/source.ts'
+import {
+  type AnyCollection,
+  classes,
+  collectionOf,
+  deletePartsAt,
+  verifyCollection
+} from '../../../lib/collections/any.ts'
+import type { Collection } from '../../../lib/collections/collection.ts'
+import { Hash } from '../../../lib/collections/hash.ts'
+import { type CollectionType, collectionTypes } from '../../../lib/collections/head.ts'
+import { List } from '../../../lib/collections/list.ts'
+import { rebuild } from '../../../lib/collections/rebuild.ts'
+import { MemberSet } from '../../../lib/collections/set.ts'
+import { SortedSet } from '../../../lib/collections/sorted-set.ts'
+import { campaign, seedOf } from '../../support/campaign.ts'
+import { all, finish, MemoryStore, retried } from './support/store.ts'
+
+const key = Buffer.from('key')
+const cases = campaign('damaged collections', { short: 10, long: 1_000 })
+const seed = seedOf('damaged collections')
+const readsMax = 200_000
+
+/** Ends a loop that reads for ever. */
+class WatchedStore extends MemoryStore {
+  override spend(): void {
+    if (++this.counts.reads > readsMax) throw new Error('It reads without end.')
+  }
+
+  below(count: number): number {
+    return Math.floor(this.random() * count)
+  }
+}
+
+const opened = (store: MemoryStore, type: CollectionType): AnyCollection =>
+  new classes[type](store, key, store.get(key))
+const elementsOf = (collection: Collection<unknown>): unknown[] => all(collection.reader())
+
+function nameOf(element: unknown): string {
+  if (Buffer.isBuffer(element)) return String(element)
+  return String(Array.isArray(element) ? element[0] : (element as { member: Buffer }).member)
+}
+
+/** Every tenth name is too long for a page. */
+const nameAt = (n: number): Buffer => Buffer.from(`${n}`.padEnd(n % 10 === 0 ? 300 : 100, '.'))
+
+function add(collection: AnyCollection, store: WatchedStore): void {
+  const name = nameAt(store.below(2_000))
+  if (collection instanceof List) collection.insertAt(store.below(collection.size + 1), name)
+  else if (collection instanceof SortedSet) collection.add(name, store.below(100))
+  else if (collection instanceof Hash) collection.set(name, name)
+  else collection.insert(name)
+}
+
+function remove(collection: AnyCollection, store: WatchedStore): void {
+  const [name, start, choice] = [nameAt(store.below(2_000)), store.below(collection.size), store.below(4)]
+  if (collection instanceof Hash || collection instanceof MemberSet) collection.remove(name)
+  else if (choice === 0) finish(collection.popMany(5, start % 2 === 0, () => {}))
+  else if (choice < 3) finish(collection.removeRanks({ start, end: Math.min(collection.size, start + 5) }))
+  else if (collection instanceof List) finish(collection.remove(name, start % 2 === 0, 2))
+  else collection.remove(name)
+}
+
+function change(store: WatchedStore, type: CollectionType, count: number, addedShare: number): void {
+  const collection = opened(store, type)
+  for (let i = 0; i < count; i++) (store.random() < addedShare ? add : remove)(collection, store)
+  finish(collection.saveInSlices())
+}
+
+interface State {
+  readonly head: Entry
+  readonly parts: ReadonlyMap<string, Buffer>
+}
+
+/** The states of a collection that grows to three levels, and then changes. */
+function historyOf(type: CollectionType): State[] {
+  const store = new WatchedStore(seed)
+  return [100, 200, 20, 20, 3, 1].map((count, i) => {
+    change(store, type, count, i < 2 ? 1 : 0.7)
+    return { head: store.get(key) as Entry, parts: new Map(store.parts) }
+  })
+}
+
+function storeWith({ head, parts }: State, number = 1): WatchedStore {
+  const store = new WatchedStore(seed + number)
+  store.heads.set('key', head)
+  for (const [name, value] of parts) store.parts.set(name, value)
+  return store
+}
+
+/** The last state, in which the head or a run of parts is missing or older. */
+function damagedOf(history: readonly State[], number: number): WatchedStore {
+  const last = history.at(-1) as State
+  const store = storeWith(last, number)
+  const older = history[store.below(history.length - 1)] as State
+  if (number % 5 === 0) store.heads.set('key', older.head)
+  else {
+    const names = [...new Set([...last.parts.keys(), ...older.parts.keys()])].sort()
+    const differing = number % 5 === 1 ? names : names.filter((name) => last.parts.get(name) !== older.parts.get(name))
+    const start = store.below(differing.length)
+    for (const name of differing.slice(start, start + (number % 2 === 0 ? 1 : 20))) {
+      const value = number % 5 === 1 ? undefined : older.parts.get(name)
+      if (value === undefined) store.parts.delete(name)
+      else store.parts.set(name, value)
+    }
+  }
+  return store
+}
+
+/** Whether the call has reported damage. It may throw nothing else. */
+function isRefused(call: () => unknown): boolean {
+  try {
+    call()
+    return false
+  } catch (error) {
+    if (!(error instanceof VarveError) || error.code !== 'VARVE_CORRUPTION') throw error
+    expect(error.message).toContain("the key 'key' is damaged")
+    return true
+  }
+}
+
+/** It can be changed and emptied, and no part stays. */
+function expectWell(store: WatchedStore, type: CollectionType): void {
+  change(store, type, 30, 0.6)
+  const collection = opened(store, type)
+  if (collection.size > 0) finish(verifyCollection(collection))
+  if (collection instanceof List || collection instanceof SortedSet)
+    finish(collection.popMany(collection.size, false, () => {}))
+  else for (const element of elementsOf(collection)) collection.remove(Buffer.from(nameOf(element)))
+  finish(collection.saveInSlices())
+  expect([store.heads.size, store.parts.size]).toEqual([0, 0])
+}
+
+describe.each(collectionTypes)('a damaged %s', (type) => {
+  const history = historyOf(type)
+  const numbers = Array.from({ length: cases }, (_, i) => i)
+
+  it('answers with as many elements as it has announced, or reports the damage', () => {
+    for (const store of numbers.map((number) => damagedOf(history, number))) {
+      const collection = opened(store, type)
+      isRefused(() => expect(elementsOf(collection).length).toBe(collection.size))
+      if (collection instanceof List || collection instanceof SortedSet)
+        isRefused(() => expect(all<unknown>(collection.reader(undefined, true)).length).toBe(collection.size))
+      if (collection instanceof List) continue
+      for (const count of [3, collection.size])
+        isRefused(() => expect(all<unknown>(collection.sample(count, true)).length).toBe(count))
+    }
+  })
+
+  it('can be changed without an endless loop or another error, and deleted', () => {
+    for (const store of numbers.map((number) => damagedOf(history, number))) {
+      const before = opened(store, type).size
+      for (let i = 0; i < 20; i++) isRefused(() => change(store, type, 5, 0.5))
+      expect(opened(store, type).size).toBeLessThanOrEqual(before + 100)
+      expect(deletePartsAt(store, key)).toBe(true)
+      expect(store.parts.size).toBe(0)
+    }
+  })
+
+  it('passes verification only if it works', () => {
+    let found = 0
+    for (const store of numbers.map((number) => damagedOf(history, number))) {
+      if (isRefused(() => finish(verifyCollection(opened(store, type))))) found++
+      else expectWell(store, type)
+    }
+    expect(found).toBeGreaterThan(cases / 2)
+  })
+
+  it('is rebuilt from the members that can be read', () => {
+    const everThere = new Set(history.flatMap((state) => elementsOf(opened(storeWith(state), type)).map(nameOf)))
+    for (const store of numbers.map((number) => damagedOf(history, number))) {
+      store.coldShare = 0.05
+      const size = finish(rebuild(retried(() => opened(store, type))))
+      store.coldShare = 0
+      const names = elementsOf(opened(store, type)).map(nameOf)
+      expect(names.length).toBe(size)
+      expect(names.filter((name) => !everThere.has(name))).toEqual([])
+      expectWell(store, type)
+    }
+  })
+
+  it('loses only the members of a missing part when it is rebuilt', () => {
+    const last = history.at(-1) as State
+    const names = elementsOf(opened(storeWith(last), type)).map(nameOf)
+    const store = storeWith({ ...last, head: { ...last.head, expiresAt: 77 } })
+    const lost = names.find((name) => name.length === 100) as string
+    const holds = ([name, value]: [string, Buffer]) => name.endsWith(lost) || value.includes(lost)
+    const [name, value] = [...store.parts].findLast(holds) as [string, Buffer]
+    store.parts.delete(name)
+    finish(rebuild(opened(store, type)))
+    const kept = elementsOf(opened(store, type)).map(nameOf)
+    expect(store.get(key)?.expiresAt).toBe(77)
+    // A sorted set has each member twice.
+    if (type === 'sortedSet') expect(kept).toEqual(names)
+    else if (type !== 'list') expect(kept.sort()).toEqual(names.filter((one) => one !== lost).sort())
+    else {
+      const at = kept.findIndex((one, i) => one !== names[i])
+      const [gone, start] = [names.length - kept.length, at < 0 ? kept.length : at]
+      expect(kept).toEqual(names.toSpliced(start, gone))
+      expect(names.slice(start, start + gone).every((one) => one.length > 100 || value.includes(one))).toBe(true)
+    }
+  })
+})
+
+it.each(['list', 'sortedSet'] as const)('the pages of a %s may refer to each other in any way', (type) => {
+  const last = historyOf(type).at(-1) as State
+  const pages = [...last.parts.keys()].filter((name) => name[0] === '\x01' && name[13] === '\0')
+  for (let number = 0; number < cases; number++) {
+    const store = storeWith(last, number)
+    const any = (): string => pages[store.below(pages.length)] as string
+    for (let i = 0; i < 10; i++) store.parts.set(any(), last.parts.get(any()) as Buffer)
+    expect(isRefused(() => finish(verifyCollection(opened(store, type))))).toBe(true)
+    isRefused(() => elementsOf(opened(store, type)))
+    finish(rebuild(opened(store, type)))
+    expectWell(store, type)
+  }
+})
+
+it('a head of an unknown type can be deleted', () => {
+  const store = new MemoryStore()
+  store.putHead(key, Buffer.of(9), undefined, 0)
+  expect(() => collectionOf(store, key, store.get(key))).toThrow('unknown type 9')
+  expect(deletePartsAt(store, key)).toBe(true)
+})
