@@ -4,7 +4,7 @@ import type { Collection } from './collection.ts'
 import { Hash } from './hash.ts'
 import { type CollectionType, damaged, idOf, knownTypeOf, typeOf } from './head.ts'
 import { List } from './list.ts'
-import { ownerKey, ownerOf, partKinds, partsOfKind, putOwner } from './parts.ts'
+import { ownsParts, partKinds, partsOfKind, putOwner } from './parts.ts'
 import { Position, scoredOf } from './scores.ts'
 import { MemberSet } from './set.ts'
 import { SortedSet } from './sorted-set.ts'
@@ -64,12 +64,8 @@ export function* copyTo(source: Collection<unknown>, store: CollectionStore, key
 /** Reads all parts, and compares them with the head and each other. @throws VarveError: VARVE_CORRUPTION */
 export function* verifyCollection(collection: AnyCollection): Steps<void> {
   const { store, key, id, size } = collection
-  if (id !== undefined) {
-    const stored = yield* fetched(store, () => store.getPart(ownerKey(id), true))
-    const owner = stored && ownerOf(ownerKey(id), stored)
-    if (owner?.spaceName !== store.spaceName || !owner.key.equals(key))
-      throw damaged(key, owner === undefined ? 'the record of its owner is missing' : 'its parts belong to another key')
-  }
+  if (id !== undefined && !(yield* fetched(store, () => ownsParts(store, key, id))))
+    throw damaged(key, 'the record of its owner is missing or names another key')
   if (collection instanceof List || collection instanceof SortedSet) yield* verifyTree(collection)
   if (!(collection instanceof List)) yield* drain<unknown>(collection.scanner(size), () => {})
 }

@@ -39,6 +39,10 @@ export interface Owner {
 
 export const allOwners: Required<Range> = { gte: Buffer.of(ownerPrefix), lt: Buffer.of(ownerPrefix + 1) }
 
+export const allParts: Required<Range> = { gte: Buffer.of(partPrefix), lt: Buffer.of(partPrefix + 1) }
+
+export const partsOf = (id: Uint8Array): Required<Range> => ({ gte: partKey(id, 0, 0), lt: partKey(id, 0xff, 0) })
+
 export const ownerKey = (id: Uint8Array): Buffer => Buffer.concat([allOwners.gte, id])
 
 export function putOwner(store: CollectionStore, id: Uint8Array, key: Uint8Array, flags: number): void {
@@ -51,8 +55,15 @@ export function ownerOf(key: Buffer, value: Buffer): Owner {
   return { id: key.subarray(1), spaceName: value.toString('utf8', 1, end), key: value.subarray(end) }
 }
 
+/** Whether the owner record of the id names this key in the space of the store. */
+export function ownsParts(store: CollectionStore, key: Uint8Array, id: Uint8Array): boolean {
+  const stored = store.getPart(ownerKey(id), true)
+  const owner = stored && ownerOf(ownerKey(id), stored)
+  return owner?.spaceName === store.spaceName && owner.key.equals(key)
+}
+
 /** One range and the owner, however large the collection is. */
 export function deleteAllParts(store: Pick<CollectionStore, 'deleteParts' | 'delPart'>, id: Uint8Array): void {
-  store.deleteParts({ gte: partKey(id, 0, 0), lt: partKey(id, 0xff, 0) })
+  store.deleteParts(partsOf(id))
   store.delPart(ownerKey(id))
 }

@@ -9,9 +9,9 @@ import { Walk } from './walk.ts'
 
 /**
  * Replaces the collection, or deletes it if no member is left. Returns the number of members. The old parts stay until
- * the last batch, so an interrupted call can be repeated.
+ * the last batch, so an interrupted call can be repeated. `keepsParts`: they belong to another head.
  */
-export function* rebuild(source: AnyCollection): Steps<number> {
+export function* rebuild(source: AnyCollection, keepsParts = false): Steps<number> {
   const { store, key, id, type } = source
   const target: Collection<unknown> = new classes[type](store, key, undefined)
   const items = () => new Walk(source, source.opened, type === 'sortedSet', () => {}).reader
@@ -27,7 +27,7 @@ export function* rebuild(source: AnyCollection): Steps<number> {
   }
   target.expiresAt = source.expiresAt
   target.isCompact &&= source.isCompact
-  if (id !== undefined) deleteAllParts(store, id)
+  if (id !== undefined && !keepsParts) deleteAllParts(store, id)
   yield* target.saveInSlices()
   if (target.size === 0) store.delHead(key)
   return target.size

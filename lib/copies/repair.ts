@@ -1,4 +1,4 @@
-// Repair: saves everything that can be read from a damaged database, and reports what was lost.
+// Repair: saves everything that can be read from the files of a damaged database, and reports what was lost.
 //
 //   examine all files → write new tables → keep the originals in lost/<n> → switch to a new manifest
 //
@@ -13,15 +13,15 @@
 // repair completes it.
 
 import native from '#native'
-import { invalid, VarveError } from '../base/errors.ts'
+import { VarveError } from '../base/errors.ts'
 import { lockDirectory, noDatabase } from '../disk/directory.ts'
 import { clusterFileName, identityName, join, parseName, walName } from '../disk/files.ts'
 import type { Disk } from '../disk/fs.ts'
 import { checkIdentity } from '../disk/identity.ts'
-import { type Environment, realEnvironment } from '../options/options.ts'
+import type { Environment } from '../options/options.ts'
 import { newLineage } from '../tree/lineage.ts'
 import { emptyVersion, type Levels, type Version, withoutMembership } from '../tree/version.ts'
-import { Cancellation, type CopyOptions, checkOptions, checkPath, Progress } from './cancellation.ts'
+import { type Cancellation, type CopyOptions, Progress } from './cancellation.ts'
 import { withDatabase } from './environment.ts'
 import { type ExaminedLog, examineLog, type SavedLog, saveLog } from './repair/log.ts'
 import type { DamagedFile } from './repair/lost.ts'
@@ -30,54 +30,28 @@ import { switchTo } from './repair/switch.ts'
 import { type Examined, examineTable, mergeTables, type RepairContext } from './repair/tables.ts'
 import { dropLostReferences, holdsValues, withUncountedGarbage } from './repair/values.ts'
 
-/** Options of `repair`. */
-export interface RepairOptions extends CopyOptions {
-  /** true: reports the damage and the losses of a repair, but changes nothing. Default false. */
-  readonly dryRun?: boolean
+export interface FileRepairOptions extends CopyOptions {
+  readonly isDryRun: boolean
+  readonly cancellation: Cancellation
 }
 
-/** The result of `repair`. */
-export interface Repair {
-  /** true if no file was damaged. In that case nothing was changed. */
+/** @see Repair */
+export interface RepairedFiles {
   readonly ok: boolean
-  /** The damaged files, each with its lost entries. */
   readonly files: readonly DamagedFile[]
-  /** Whether any entry was lost. */
   readonly isLossy: boolean
-  /** The directory that contains the original files that were replaced. */
   readonly keptIn?: string
+  /** The absolute path of the directory. */
+  readonly path: string
+  readonly allowsCollections: boolean
 }
 
-/**
- * Repairs a damaged database, which must be closed. Keeps every readable entry, and reports the key ranges in which
- * entries were lost. The original files that the repair replaces are kept in the subdirectory `lost/`.
- *
- * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED, VARVE_MEMBER, VARVE_UNSUPPORTED, VARVE_IO_ERROR, VARVE_DISK_FULL,
- * VARVE_ABORTED
- * @example
- * import { repair } from 'varve'
- * const { files, keptIn } = await repair('./data')
- * for (const { name, error, lost } of files) console.log(name, error, lost)
- */
-export async function repair(directory: string, options: RepairOptions = {}): Promise<Repair> {
-  return repairIn(directory, options, realEnvironment)
-}
-
-/**
- * `repair` with a file system and executor that the caller provides.
- * @internal
- */
-export async function repairIn(
+export function repairFiles(
   directory: string,
-  options: RepairOptions,
+  options: FileRepairOptions,
   environmentOf: () => Environment
-): Promise<Repair> {
-  checkPath('repair', directory)
-  checkOptions('repair', options, ['dryRun'])
-  const { dryRun: isDryRun = false } = options
-  if (typeof isDryRun !== 'boolean') throw invalid('dryRun must be true or false.')
-  const cancellation = new Cancellation('The repair', options.signal)
-  cancellation.check()
+): Promise<RepairedFiles> {
+  const { isDryRun, cancellation } = options
   return withDatabase(
     directory,
     async (disk, path, environment) => {
@@ -144,7 +118,7 @@ class RepairRun {
     this.#cancellation = cancellation
   }
 
-  async run(options: CopyOptions): Promise<Repair> {
+  async run(options: CopyOptions): Promise<RepairedFiles> {
     try {
       return await this.#run(options)
     } catch (error) {
@@ -155,7 +129,7 @@ class RepairRun {
     }
   }
 
-  async #run(options: CopyOptions): Promise<Repair> {
+  async #run(options: CopyOptions): Promise<RepairedFiles> {
     const identity = await this.#examineIdentity()
     let found = await this.#examineLog()
     if (found !== undefined && 'error' in found && this.#state.guess !== undefined) {
@@ -170,7 +144,13 @@ class RepairRun {
     const log = await this.#saveLog(examined, isLossy, found)
     const tables = examined.flatMap((one) => one.damaged ?? [])
     const files = [...damaged, ...identity, ...tables, ...log.damaged]
-    const report = { ok: files.length === 0, files, isLossy: files.some(({ lost }) => lost.length > 0) }
+    const report = {
+      ok: files.length === 0,
+      files,
+      isLossy: files.some(({ lost }) => lost.length > 0),
+      path: this.#context.directory,
+      allowsCollections: this.#state.version?.allowsCollections === true
+    }
     this.#cancellation.check()
     if (report.ok || this.#context.isDryRun) return report
     const next = await this.#versionOf(examined, log.saved)
@@ -188,7 +168,7 @@ class RepairRun {
         this.#isSwitching = true
       }
     })
-    return { ...report, keptIn }
+    return { ...report, keptIn, allowsCollections: next.allowsCollections === true }
   }
 
   async #examineIdentity(): Promise<DamagedFile[]> {

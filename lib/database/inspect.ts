@@ -1,16 +1,13 @@
-// Describes a database as text, for the command line, tests and logs, and verifies every byte of it.
+// Describes a database as text, for the command line, tests and logs.
 
 import native from '#native'
-import { toVarveError, VarveError } from '../base/errors.ts'
+import { VarveError } from '../base/errors.ts'
 import { splitKey } from '../bytes/codec.ts'
 import { withDatabase, withDisk } from '../copies/environment.ts'
-import { lockDirectory, noDatabase } from '../disk/directory.ts'
-import { identityName, join, parseName, tableName } from '../disk/files.ts'
+import { noDatabase } from '../disk/directory.ts'
+import { join, parseName, tableName } from '../disk/files.ts'
 import type { Disk } from '../disk/fs.ts'
-import { checkIdentity } from '../disk/identity.ts'
 import { outcome } from '../disk/jobs.ts'
-import { replay } from '../log/replay.ts'
-import { type Environment, realEnvironment } from '../options/options.ts'
 import { currentManifest, formatOf, readManifest } from '../tree/manifest.ts'
 import type { Tree } from '../tree/tree.ts'
 import { bytesOf, type TableFile, type Version, valueLevel } from '../tree/version.ts'
@@ -88,7 +85,8 @@ export interface SyncWay {
 export const inspectSyncs = (directory: string): Promise<SyncWay> =>
   withDisk((disk, { executor, fs }) => outcome(native.syncWay(executor, fs, disk.absolute(directory))))
 
-async function loadVersion(disk: Disk, directory: string): Promise<{ name: string; version: Version; bytes: Buffer }> {
+/** @internal */
+export async function loadVersion(disk: Disk, directory: string): Promise<{ name: string; version: Version; bytes: Buffer }> {
   const name = await currentManifest(disk, directory)
   if (name === undefined) throw noDatabase(directory)
   const path = join(directory, name)
@@ -162,124 +160,4 @@ export function inspectTable(path: string, write: Write, options: { readonly fil
     }
     native.release(engine)
   })
-}
-
-/** A file that `verify` has checked. All segments of the log are reported as one file with the name 'wal'. */
-export interface VerifiedFile {
-  readonly name: string
-  readonly bytes: number
-  /** Whether the file is intact. */
-  readonly ok: boolean
-  /** A description of the damage. */
-  readonly error?: string
-}
-
-/** The result of `verify`. */
-export interface Verification {
-  /** Whether all files are intact. */
-  readonly ok: boolean
-  readonly files: readonly VerifiedFile[]
-}
-
-/** Options of `verify`. */
-export interface VerifyOptions {
-  /** Called after each file with the number of verified bytes and the total number of bytes. */
-  readonly onProgress?: (done: number, total: number) => void
-}
-
-/**
- * Verifies every byte of a closed database. If there is damage, the call does not reject; the result reports the
- * damage.
- *
- * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED; VARVE_CORRUPTION if no manifest describes the files
- * @example
- * import { verify } from 'varve'
- * const { ok, files } = await verify('./data')
- * if (!ok) console.log(files.filter((file) => !file.ok))
- */
-export function verify(directory: string, options: VerifyOptions = {}): Promise<Verification> {
-  return verifyIn(directory, options, realEnvironment)
-}
-
-/**
- * `verify` with a file system and executor that the caller provides.
- * @internal
- */
-export function verifyIn(
-  directory: string,
-  options: VerifyOptions,
-  environmentOf: () => Environment
-): Promise<Verification> {
-  return withDatabase(
-    directory,
-    async (disk, path) => {
-      // The lock excludes other processes: changes during the verification would look like damage.
-      const lock = await lockDirectory(disk, path, false)
-      try {
-        return await verifyClosed(disk, path, options)
-      } finally {
-        native.release(lock)
-      }
-    },
-    environmentOf
-  )
-}
-
-async function verifyClosed(disk: Disk, directory: string, options: VerifyOptions): Promise<Verification> {
-  const { name, version, bytes } = await loadVersion(disk, directory)
-  const wals = (await disk.list(directory)).filter((one) => parseName(one).kind === 'wal')
-  const walBytes = await Promise.all(wals.map(async (one) => (await disk.stat(join(directory, one))).size))
-  const tables = version.levels.flat()
-  const identity = await disk.statIfThere(join(directory, identityName))
-  const total = bytes.length + (identity?.size ?? 0) + bytesOf(tables) + walBytes.reduce((sum, one) => sum + one, 0)
-  const files: VerifiedFile[] = [{ name, bytes: bytes.length, ok: true }]
-  let done = bytes.length
-  const note = async (file: string, size: number, check: () => Promise<unknown>): Promise<void> => {
-    try {
-      await check()
-      files.push({ name: file, bytes: size, ok: true })
-    } catch (error) {
-      files.push({ name: file, bytes: size, ok: false, error: toVarveError(error).message })
-    }
-    done += size
-    options.onProgress?.(done, total)
-  }
-  if (identity !== undefined) await note(identityName, identity.size, () => checkIdentity(disk, directory))
-  const engine = native.createEngine(disk.executor, disk.fs, 0)
-  for (const table of tables) {
-    await note(tableName(table.number), table.fileBytes, async () => {
-      const opened = await outcome(
-        native.openTable(engine, join(directory, tableName(table.number)), table.number, table.id)
-      )
-      await outcome(native.verifyTable(opened.table)).finally(() => native.release(opened.table))
-    })
-  }
-  await note(
-    'wal',
-    walBytes.reduce((sum, one) => sum + one, 0),
-    () => replayOnly(engine, directory, wals, version)
-  )
-  native.release(engine)
-  return { ok: files.every((file) => file.ok), files }
-}
-
-async function replayOnly(
-  engine: native.Engine,
-  directory: string,
-  wals: readonly string[],
-  version: Version
-): Promise<void> {
-  const memtable = native.createMemtable(engine, 1 << 20)
-  try {
-    await replay(
-      engine,
-      directory,
-      wals.map((name) => parseName(name).number),
-      version,
-      memtable,
-      null
-    )
-  } finally {
-    native.release(memtable)
-  }
 }

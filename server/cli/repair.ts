@@ -1,7 +1,8 @@
 // `varve repair <dir>`: saves the readable part of a damaged data directory and reports what is lost.
 import { Command } from 'commander'
-import type { DamagedFile, KeyBound, Lost } from '../../lib/index.ts'
-import { copying, type JsonFlag } from './support/copying.ts'
+import type { DamagedFile, KeyBound, Lost, RepairedCollection } from '../../lib/index.ts'
+import { CollectionProgress, collectionJson, collectionText, keyText } from './support/collections.ts'
+import { copying, type JsonFlag, plural } from './support/copying.ts'
 import { exitCodes } from './support/exit.ts'
 import { examples, print, printJson, say } from './support/output.ts'
 
@@ -17,12 +18,16 @@ export const repairCommand = (): Command =>
     .option('--json', 'print the result as one line of JSON')
     .addHelpText('after', examples('varve repair ./data --dry-run', 'varve repair ./data'))
     .action(async (dir: string, { dryRun = false, json }: RepairFlags) => {
-      const repaired = await copying('repair', (lib, options) => lib.repair(dir, { ...options, dryRun }))
+      const repaired = await copying('repair', (lib, options, progress) => {
+        const checked = new CollectionProgress(() => progress.end())
+        const onCollectionProgress = checked.update
+        return lib.repair(dir, { ...options, dryRun, onCollectionProgress }).finally(() => checked.end())
+      })
       if (repaired === undefined) return
-      const { ok, files, isLossy, keptIn } = repaired
-      if (json) printJson({ ...repaired, files: files.map(withText) })
+      const { ok, files, collections, isLossy, keptIn } = repaired
+      if (json) printJson({ ...repaired, files: files.map(withText), collections: collections?.map(collectionJson) })
       else {
-        for (const line of files.flatMap(linesOf)) print(line)
+        for (const line of [...files.flatMap(linesOf), ...(collections ?? []).map(lineOf)]) print(line)
         print(ok ? 'nothing is damaged' : isLossy ? 'some of it is lost' : 'nothing is lost')
       }
       if (keptIn !== undefined)
@@ -35,6 +40,17 @@ function linesOf({ name, error, lost, entriesLost }: DamagedFile): string[] {
   return [`damaged  ${name}: ${error}${counted}`, ...lost.map((one) => `  lost   ${textOf(one)}`)]
 }
 
+function lineOf(collection: RepairedCollection): string {
+  const { action, size, sizeKept } = collection
+  if (sizeKept === undefined) return `damaged  ${collectionText(collection)}: it would be rebuilt from its readable members`
+  const outcome = {
+    rebuilt: `it has ${plural(sizeKept, 'member')}, and its head counted ${size}; members may be missing or older`,
+    removed: `none of its ${plural(size, 'member')} can be read`,
+    kept: 'members may be missing or older'
+  }[action]
+  return `${action.padEnd(9)}${collectionText(collection)}: ${outcome}`
+}
+
 function textOf(lost: Lost): string {
   if (lost.kind === 'writes') {
     const { sequenceFirst, sequenceLast } = lost
@@ -42,17 +58,11 @@ function textOf(lost: Lost): string {
       ? `writes from sequence ${sequenceFirst} on`
       : `writes of sequences ${sequenceFirst} to ${sequenceLast}`
   }
-  const first = lost.first === undefined ? 'from the first key' : `from ${keyText(lost.first)}`
-  const last = lost.last === undefined ? 'to the last key' : `to ${keyText(lost.last)}`
+  const first = lost.first === undefined ? 'from the first key' : `from ${keyText(lost.first.key)}`
+  const last = lost.last === undefined ? 'to the last key' : `to ${keyText(lost.last.key)}`
   return lost.kind === 'keys'
     ? `keys ${first} ${last} may be missing or older`
     : `deleted keys ${first} ${last} may exist again`
-}
-
-// A key as quoted text, or as base64 if it is not valid UTF-8.
-const keyText = ({ key }: KeyBound): string => {
-  const text = key.toString('utf8')
-  return Buffer.from(text).equals(key) ? JSON.stringify(text) : `base64 ${key.toString('base64')}`
 }
 
 function withText(file: DamagedFile): object {

@@ -18,6 +18,18 @@ export interface ClientConnection {
   ask(requests: readonly Request[]): Promise<readonly ReplyValue[] | undefined>
 }
 
+/** What the clients of servers do, and its history. */
+export interface Workload {
+  /** The number of operations in the history. */
+  readonly operations: number
+  readonly groupCount: number
+  /** Performs a random operation. If the result is false, it has failed, and the connection must not be used again. */
+  perform(connection: ClientConnection): Promise<boolean>
+  /** Reads all keys of a group. */
+  read(connection: ClientConnection, group: number): Promise<boolean>
+  check(options?: CheckOptions): Verdict<unknown, unknown>
+}
+
 export interface TransactionsContext {
   readonly random: Random
   /** The fewer clients share a group, the shorter is the search of the checker. */
@@ -67,7 +79,7 @@ function cellOf(reply: ReplyValue): Cell {
 
 const cellsOf = (reply: ReplyValue): Cell[] => (Array.isArray(reply) ? reply.flatMap(cellsOf) : [cellOf(reply)])
 
-export class Transactions {
+export class Transactions implements Workload {
   /** The operations with a reply by their form, and those without one or with an error. */
   readonly counts = { commands: 0, scripts: 0, multis: 0, watches: 0, committed: 0, aborted: 0, unknown: 0, refused: 0 }
   readonly #context: TransactionsContext
@@ -78,7 +90,6 @@ export class Transactions {
     this.#context = context
   }
 
-  /** The number of operations in the history. */
   get operations(): number {
     return this.#history.length
   }
@@ -101,7 +112,6 @@ export class Transactions {
     return checkHistory(groupModel(cellCount, abortsFreely), telling, stepsMax)
   }
 
-  /** Performs a random operation. If the result is false, it has failed, and the connection must not be used again. */
   perform(connection: ClientConnection): Promise<boolean> {
     const { random, groupsInUse } = this.#context
     if (random.chance(3)) return this.read(connection, random.below(this.groupCount))
@@ -116,7 +126,6 @@ export class Transactions {
     return this.#watch(connection, group)
   }
 
-  /** Reads all keys of a group. */
   read(connection: ClientConnection, group: number): Promise<boolean> {
     const request = ['MGET', ...allCells.map((cell) => keyOf(group, cell))]
     return this.#run(connection, group, { kind: 'run', steps: readAll }, [request], 'commands')

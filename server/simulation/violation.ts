@@ -17,6 +17,7 @@ export type Guarantee =
   | 'the core goes on'
   | 'nothing acknowledged is lost'
   | 'equal contents'
+  | 'whole collections'
   | 'entries expire by log time'
   | 'decisions see what is before them'
 

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import native from '#native'
 import { backupsIn, verifyBackupIn } from '../../lib/copies/backups.ts'
-import { repairIn } from '../../lib/copies/repair.ts'
+import { repairIn } from '../../lib/database/repair.ts'
 import { restoreIn } from '../../lib/copies/restore.ts'
 import type { Database } from '../../lib/database/database.ts'
 import { parseName } from '../../lib/disk/files.ts'

@@ -2,7 +2,8 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { inspectLevels, inspectManifest, inspectTable, inspectWal, verify } from '../../lib/database/inspect.ts'
+import { inspectLevels, inspectManifest, inspectTable, inspectWal } from '../../lib/database/inspect.ts'
+import { verify } from '../../lib/database/verify.ts'
 import { open } from '../../lib/index.ts'
 import { closedDatabase, failureOf, scratch } from './support/databases.ts'
 

@@ -2,7 +2,7 @@
 // outside the reported losses, and no value that was never written.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import native from '#native'
-import { repairIn } from '../../lib/copies/repair.ts'
+import { repairIn } from '../../lib/database/repair.ts'
 import type { Database } from '../../lib/database/database.ts'
 import { parseName } from '../../lib/disk/files.ts'
 import type { Lost, OpenOptions, Repair } from '../../lib/index.ts'

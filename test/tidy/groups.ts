@@ -183,6 +183,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/simulation': [
     'lib',
     'lib/base',
+    'lib/collections',
+    'lib/database',
     'lib/disk',
     'lib/options',
     'lib/replica',

@@ -16,7 +16,7 @@ export interface JsonFlag {
 /** Runs a function of the library with a progress bar. Ctrl-C aborts it; the library then removes the partial copy. */
 export async function copying<Result>(
   title: string,
-  work: (library: Library, options: Required<CopyOptions>) => Promise<Result>
+  work: (library: Library, options: Required<CopyOptions>, progress: Progress) => Promise<Result>
 ): Promise<Result | undefined> {
   const progress = new Progress(title)
   const controller = new AbortController()
@@ -24,7 +24,7 @@ export async function copying<Result>(
   process.once('SIGINT', stop)
   try {
     const onProgress = (done: number, total: number): void => progress.update({ done, total, isBytes: true })
-    return await work(await import('../../../lib/index.ts'), { onProgress, signal: controller.signal })
+    return await work(await import('../../../lib/index.ts'), { onProgress, signal: controller.signal }, progress)
   } catch (error) {
     if (!controller.signal.aborted) throw databaseExit(error)
     process.exitCode = interruptedExitCode

@@ -1,6 +1,7 @@
 // The final checks of a run, after all writes have ended: all nodes hold the same entries, and no acknowledged write is
 // missing.
 import native from '#native'
+import { checkCollections } from '../../../lib/database/collections/check.ts'
 import { Disk } from '../../../lib/disk/fs.ts'
 import type { Database } from '../../../lib/index.ts'
 import { type Cell, execute } from '../models.ts'
@@ -70,6 +71,15 @@ function checkReceipts(entries: readonly Found[]): void {
     if (found.get(key) === String(cell)) continue
     throw new Violation('decisions see what is before them', `There is ${found.get(key)} at ${key}, not ${cell}.`)
   }
+}
+
+/** Throws if a collection of the node is damaged. Returns their number. */
+export async function verifyCollectionsOf({ id, member, host }: ProductionNode): Promise<number> {
+  if (member?.database.allowsCollections !== true) return 0
+  const { count, damaged, error } = await host.drain(checkCollections(member.database))
+  const fault = error ?? damaged[0]?.error
+  if (fault !== undefined) throw new Violation('whole collections', `On node ${id}: ${fault}`)
+  return count
 }
 
 /** Returns a hash of all files on the disk of a host, except LOCK, which contains a process id. */

@@ -49,6 +49,7 @@ export class ProductionCluster {
     snapshots: 0,
     repairs: 0,
     collections: 0,
+    interruptedBuilds: 0,
     joins: 0,
     oldCopies: 0,
     recoveries: 0

@@ -5,6 +5,7 @@ import { split } from '../network.ts'
 import type { Fault } from '../plan.ts'
 import { pickOf } from '../random.ts'
 import { type FaultEffect, Timetable } from '../timetable.ts'
+import { Builds } from './builds.ts'
 import type { ProductionCluster } from './cluster.ts'
 import { diskOperations } from './host.ts'
 import type { ProductionNode } from './node.ts'
@@ -35,6 +36,7 @@ export class ProductionFaults {
   #mistimed: ProductionNode | undefined
   /** By how much all clocks are set at present. */
   #jumpMs = 0
+  #awaitsBuild = false
   #isOver = false
 
   constructor(cluster: ProductionCluster, plan: readonly Fault<ProductionFaultKind>[]) {
@@ -106,6 +108,7 @@ export class ProductionFaults {
     wipe: (_fault, target) => this.operator.wipe(target),
     oldCopy: (_fault, target) => this.operator.oldCopy(target),
     recover: () => this.operator.recover(),
+    interrupt: (fault) => this.#interrupt(fault),
     leaveBehind: (fault) => this.#leaveBehind(fault),
     damage: ({ second }, target) => this.#damage(target, second),
     clock: ({ second }, target) => {
@@ -170,6 +173,29 @@ export class ProductionFaults {
     })
     look()
     return mend
+  }
+
+  // Waits for the next build, however long that takes, and ends the leader's term then.
+  #interrupt({ second, forMs }: Fault<ProductionFaultKind>): FaultEffect {
+    if (this.#awaitsBuild) return 'nothing'
+    this.#awaitsBuild = true
+    const builds = new Builds()
+    const look = (): void => {
+      const { leader, scheduler, counts, trace } = this.#cluster
+      if (this.#isOver) return
+      if (leader === undefined || !builds.hasBegunOn(leader)) {
+        scheduler.after(checkMs, look)
+        return
+      }
+      this.#awaitsBuild = false
+      counts.interruptedBuilds++
+      trace.note('interrupted', leader.id)
+      const how = pickOf(['kill', 'power', 'handback', 'handback'] as const, second) ?? 'kill'
+      const end = how === 'handback' ? this.#handBack(leader) : this.#down(how, [leader])
+      if (typeof end === 'function') scheduler.after(forMs, end)
+    }
+    look()
+    return undefined
   }
 
   // Isolates a follower until the leader has truncated entries that it lacks. The time until then depends on the

@@ -20,6 +20,8 @@ export const productionFaultKinds = [
   'transfer',
   /** The leader is isolated, and gets leadership back as soon as another one was elected. */
   'handback',
+  /** The leader is killed, loses power or is replaced between two batches of a collection that it builds. */
+  'interrupt',
   /** A follower is isolated until the leader has truncated the entries that it lacks, so that it needs a snapshot. */
   'leaveBehind',
   /** A byte of a table changes. Only one node of a run gets damaged tables. */
@@ -161,6 +163,34 @@ export const productionClasses: readonly [ProductionClass, ...ProductionClass[]]
       failSync: 1,
       grow: 2,
       shrink: 2
+    }
+  },
+  // Lists, sorted sets, sets and hashes on the servers of all nodes.
+  {
+    name: 'collections',
+    tuning: {
+      transactionClients: 6,
+      usesCollections: true,
+      faultEveryMs: 300,
+      bulkEvery: 50,
+      memtableBytes: 256 * 1024,
+      client: { count: 4, thinkMsMax: 40, attemptTimeoutMs: 400, readPercent: 25 }
+    },
+    weights: {
+      interrupt: 10,
+      isolate: 2,
+      oneWay: 1,
+      transfer: 3,
+      handback: 1,
+      leaveBehind: 2,
+      pause: 1,
+      slowDisk: 1,
+      kill: 2,
+      power: 2,
+      powerAll: 2,
+      failSync: 1,
+      grow: 1,
+      shrink: 1
     }
   }
 ]

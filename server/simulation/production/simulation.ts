@@ -5,7 +5,7 @@
 //   recovery   all faults have ended: within a time limit a leader is elected, all nodes catch up, all clients are served
 //   calm       clients work until the run has the requested length
 //   darkness   clients stop writing and all machines lose power at once: a leader must be elected and serve reads
-//   agreement  all nodes must have the same entries, including all acknowledged ones
+//   agreement  all nodes must have the same entries, including all acknowledged ones, and sound collections
 //   histories  the histories of the clients must be linearizable
 //
 // All promises are settled between two events, and nothing runs in parallel. So the same options give the same run, the
@@ -18,7 +18,7 @@ import { Scheduler } from '../scheduler.ts'
 import type { Outcome } from '../simulation.ts'
 import { Trace, type TraceListener } from '../trace.ts'
 import { type Broken, brokenBy, Violation } from '../violation.ts'
-import { checkContents, digestOf, isSettled } from './agreement.ts'
+import { checkContents, digestOf, isSettled, verifyCollectionsOf } from './agreement.ts'
 import { ProductionCluster } from './cluster.ts'
 import { ExpiryChecks } from './expiry.ts'
 import { ProductionFaults } from './faults.ts'
@@ -55,6 +55,10 @@ export interface ProductionTotals {
   readonly repairs: number
   /** Number of times that a node has rewritten value files. */
   readonly collections: number
+  /** Number of times that a fault has hit a leader between two batches of a collection. */
+  readonly interruptedBuilds: number
+  /** Number of collections that were verified at the end, on all nodes together. */
+  readonly verified: number
   /** Numbers of nodes that were admitted, of old copies that were recognized, and of recoveries of the cluster. */
   readonly joins: number
   readonly oldCopies: number
@@ -106,6 +110,7 @@ class Run {
   readonly #faults: ProductionFaults
   readonly #expiry: ExpiryChecks
   #undecided = 0
+  #verified = 0
 
   constructor(options: ProductionOptions) {
     const { seed, plan, seedClass, listener } = options
@@ -123,7 +128,8 @@ class Run {
       settings
     })
     this.#clients = new Clients(this.#cluster, settings.client, random.stream('clients'))
-    this.#transactions = new TransactionClients(this.#cluster, random.stream('transactions'))
+    const { usesCollections = false } = this.#seedClass.tuning
+    this.#transactions = new TransactionClients(this.#cluster, random.stream('transactions'), usesCollections)
     this.#expiry = new ExpiryChecks(this.#cluster, random.stream('expiry'))
     const { weights } = this.#seedClass
     const drawn = plan ?? drawPlan(random.stream('faults'), productionFaultKinds, weights, settings.faultEveryMs)
@@ -162,13 +168,15 @@ class Run {
 
   #totals(): ProductionTotals {
     const { counts, receipts, appliedLast } = this.#cluster
+    const { workload } = this.#transactions
     return {
       events: this.#scheduler.events,
       virtualMs: this.#scheduler.nowMs,
       operations: this.#clients.operations,
       acknowledged: receipts.size,
-      served: this.#transactions.workload.operations,
-      watched: this.#transactions.workload.counts.committed,
+      served: workload.operations,
+      watched: 'committed' in workload.counts ? workload.counts.committed : 0,
+      verified: this.#verified,
       faults: this.#faults.happened,
       ...counts,
       expired: this.#expiry.expired,
@@ -205,6 +213,7 @@ class Run {
     for (const node of cluster.nodes) await node.scrub()
     await this.#until('the same state everywhere', () => isSettled(cluster))
     this.#trace.note('contents', await checkContents(cluster))
+    for (const node of cluster.nodes) this.#verified += await verifyCollectionsOf(node)
     for (const node of cluster.nodes) this.#trace.note('disk', node.id, await digestOf(node))
     // Giving up a search is acceptable here: the receipts have already checked all writes in log order.
     this.#undecided = checkHistories(this.#clients.histories, { stepsMax: searchStepsMax, mayGiveUp: true })

@@ -1,5 +1,6 @@
-// TransactionClients: run the workload of transactions.ts on the servers of all nodes, over the virtual network. A client
-// stays with its node until an operation fails, and then takes any other.
+// TransactionClients: run the workload of transactions.ts or collections.ts on the servers of all nodes, over the virtual
+// network. A client stays with its node until an operation fails, and then takes any other.
+import { Collections } from '../collections.ts'
 import { pickOf, type Random } from '../random.ts'
 import { type ClientConnection, Transactions } from '../transactions.ts'
 import type { ProductionCluster } from './cluster.ts'
@@ -11,17 +12,18 @@ const timeoutMs = 1_500
 const reconnectMs = 50
 
 export class TransactionClients {
-  readonly workload: Transactions
+  readonly workload: Transactions | Collections
   isStopped = false
   readonly #cluster: ProductionCluster
   readonly #random: Random
   #working = 0
 
-  constructor(cluster: ProductionCluster, random: Random) {
+  constructor(cluster: ProductionCluster, random: Random, usesCollections: boolean) {
     this.#cluster = cluster
     this.#random = random
     const now = (): number => cluster.scheduler.events
-    this.workload = new Transactions({ random, groupsInUse: 3, now, think: () => this.#think(), hasLongScripts: false })
+    const context = { random, groupsInUse: 3, now, think: () => this.#think(), hasLongScripts: false }
+    this.workload = usesCollections ? new Collections(context) : new Transactions(context)
   }
 
   get isIdle(): boolean {

@@ -14,7 +14,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { verify } from '../../../lib/database/inspect.ts'
+import { verify } from '../../../lib/database/verify.ts'
 import { type Database, open, VarveError } from '../../../lib/index.ts'
 import { campaign, report, seedOf } from '../../support/campaign.ts'
 import { fileCountOf, layoutAt, noiseBytes } from '../../support/layouts.ts'

@@ -1,6 +1,6 @@
 // The steps that copy, replace or repair the directory, with the library or with the command line.
 import { readFileSync, writeFileSync } from 'node:fs'
-import { repairIn } from '../../../../lib/copies/repair.ts'
+import { repairIn } from '../../../../lib/database/repair.ts'
 import { restoreIn } from '../../../../lib/copies/restore.ts'
 import { repair } from '../../../../lib/index.ts'
 import { run } from '../../../server/cli/support/in-process.ts'

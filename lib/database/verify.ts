@@ -1,0 +1,178 @@
+// verify: checks every byte of the files of a closed database, and then the collections in them.
+
+import native from '#native'
+import { toVarveError } from '../base/errors.ts'
+import { withDatabase } from '../copies/environment.ts'
+import { lockDirectory } from '../disk/directory.ts'
+import { identityName, join, parseName, tableName } from '../disk/files.ts'
+import type { Disk } from '../disk/fs.ts'
+import { checkIdentity } from '../disk/identity.ts'
+import { outcome } from '../disk/jobs.ts'
+import { replay } from '../log/replay.ts'
+import { type Environment, realEnvironment } from '../options/options.ts'
+import { bytesOf, type Version } from '../tree/version.ts'
+import { checkCollections, type VerifiedCollections } from './collections/check.ts'
+import { Database } from './database.ts'
+import { loadVersion } from './inspect.ts'
+import { openParts } from './open.ts'
+
+/** A file that `verify` has checked. All segments of the log are reported as one file with the name 'wal'. */
+export interface VerifiedFile {
+  readonly name: string
+  readonly bytes: number
+  /** Whether the file is intact. */
+  readonly ok: boolean
+  /** A description of the damage. */
+  readonly error?: string
+}
+
+/** The result of `verify`. */
+export interface Verification {
+  /** Whether all files and collections are intact. */
+  readonly ok: boolean
+  readonly files: readonly VerifiedFile[]
+  /** Left out if the database has never had a collection. */
+  readonly collections?: VerifiedCollections
+}
+
+/** Options of `verify`. */
+export interface VerifyOptions {
+  /** Called after each file with the number of verified bytes and the total number of bytes. */
+  readonly onProgress?: (done: number, total: number) => void
+  /** Called while collections are checked, with the number of entries that were read and an estimate of their total. */
+  readonly onCollectionProgress?: (done: number, total: number) => void
+}
+
+/**
+ * Verifies every byte of a closed database, and every collection in it. If there is damage, the call does not reject;
+ * the result reports the damage.
+ *
+ * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED; VARVE_CORRUPTION if no manifest describes the files
+ * @example
+ * import { verify } from 'varve'
+ * const { ok, files } = await verify('./data')
+ * if (!ok) console.log(files.filter((file) => !file.ok))
+ */
+export function verify(directory: string, options: VerifyOptions = {}): Promise<Verification> {
+  return verifyIn(directory, options, realEnvironment)
+}
+
+/**
+ * `verify` with a file system and executor that the caller provides.
+ * @internal
+ */
+export function verifyIn(
+  directory: string,
+  options: VerifyOptions,
+  environmentOf: () => Environment
+): Promise<Verification> {
+  return withDatabase(
+    directory,
+    async (disk, path) => {
+      // The lock excludes other processes: changes during the verification would look like damage.
+      const lock = await lockDirectory(disk, path, false)
+      try {
+        const loaded = await loadVersion(disk, path)
+        const files = await verifyFiles(disk, path, loaded, options)
+        if (loaded.version.allowsCollections !== true) return files
+        const collections = await verifyCollections(path, files, options, environmentOf)
+        // Unreadable names of spaces are an error of the check, but no damage of a file or a collection.
+        return { ...files, ok: files.ok && collections.damaged.length === 0, collections }
+      } finally {
+        native.release(lock)
+      }
+    },
+    environmentOf
+  )
+}
+
+async function verifyFiles(
+  disk: Disk,
+  directory: string,
+  { name, version, bytes }: Awaited<ReturnType<typeof loadVersion>>,
+  options: VerifyOptions
+): Promise<Verification> {
+  const wals = (await disk.list(directory)).filter((one) => parseName(one).kind === 'wal')
+  const walBytes = await Promise.all(wals.map(async (one) => (await disk.stat(join(directory, one))).size))
+  const tables = version.levels.flat()
+  const identity = await disk.statIfThere(join(directory, identityName))
+  const total = bytes.length + (identity?.size ?? 0) + bytesOf(tables) + walBytes.reduce((sum, one) => sum + one, 0)
+  const files: VerifiedFile[] = [{ name, bytes: bytes.length, ok: true }]
+  let done = bytes.length
+  const note = async (file: string, size: number, check: () => Promise<unknown>): Promise<void> => {
+    try {
+      await check()
+      files.push({ name: file, bytes: size, ok: true })
+    } catch (error) {
+      files.push({ name: file, bytes: size, ok: false, error: toVarveError(error).message })
+    }
+    done += size
+    options.onProgress?.(done, total)
+  }
+  if (identity !== undefined) await note(identityName, identity.size, () => checkIdentity(disk, directory))
+  const engine = native.createEngine(disk.executor, disk.fs, 0)
+  for (const table of tables) {
+    await note(tableName(table.number), table.fileBytes, async () => {
+      const opened = await outcome(
+        native.openTable(engine, join(directory, tableName(table.number)), table.number, table.id)
+      )
+      await outcome(native.verifyTable(opened.table)).finally(() => native.release(opened.table))
+    })
+  }
+  await note(
+    'wal',
+    walBytes.reduce((sum, one) => sum + one, 0),
+    () => replayOnly(engine, directory, wals, version)
+  )
+  native.release(engine)
+  return { ok: files.every((file) => file.ok), files }
+}
+
+async function replayOnly(
+  engine: native.Engine,
+  directory: string,
+  wals: readonly string[],
+  version: Version
+): Promise<void> {
+  const memtable = native.createMemtable(engine, 1 << 20)
+  try {
+    await replay(
+      engine,
+      directory,
+      wals.map((name) => parseName(name).number),
+      version,
+      memtable,
+      null
+    )
+  } finally {
+    native.release(memtable)
+  }
+}
+
+/** Opens an existing database while no other process writes to it. It builds no index. @internal */
+export async function openAlone(
+  path: string,
+  readOnly: boolean,
+  environmentOf: () => Environment
+): Promise<Database<unknown, unknown>> {
+  const options = readOnly ? { readOnly, lock: true } : { createIfMissing: false }
+  return new Database(await openParts(path, options, environmentOf, 'standalone'))
+}
+
+async function verifyCollections(
+  path: string,
+  files: Verification,
+  { onCollectionProgress: onProgress }: VerifyOptions,
+  environmentOf: () => Environment
+): Promise<VerifiedCollections> {
+  let database: Database<unknown, unknown> | undefined
+  try {
+    database = await openAlone(path, true, environmentOf)
+    return await checkCollections(database, { onProgress })
+  } catch (error) {
+    if (files.ok) throw error
+    return { count: 0, damaged: [], orphans: 0, error: toVarveError(error).message }
+  } finally {
+    await database?.close()
+  }
+}
