@@ -2,13 +2,19 @@
 // refers to it, and reads no page twice, so it ends whatever the pages contain.
 import { noBytes } from '../base/empty.ts'
 import { bytesAt, endOf, isReference, numberBytes, uint48At } from './items.ts'
-import { childOf, childrenOf, countAt, countIn, firstItemAt, pageAt } from './nodes.ts'
+import { childEnd, childOf, childrenOf, countAt, countIn, firstItemAt, pageAt } from './nodes.ts'
 import { type PageOwner, pageKey } from './pages.ts'
 import { type Reader, readerOf } from './store.ts'
 import type { TreeState } from './tree.ts'
 
+interface Child {
+  readonly child: Buffer
+  readonly level: number
+  readonly isFront?: boolean
+}
+
 /** An item, the number of a long item, or a child. */
-type Unread = Buffer | number | { readonly child: Buffer; readonly level: number }
+type Unread = Buffer | number | Child
 
 const bitsPerMask = 32
 
@@ -37,7 +43,7 @@ export class Walk {
     else {
       const children = childrenOf(content.subarray(1))
       const levelAt = (i: number): number => (i === 1 && children.length === 3 ? (content[0] as number) : 0)
-      this.#unread = children.map((child, i) => ({ child, level: levelAt(i) })).reverse()
+      this.#unread = children.map((child, i) => ({ child, level: levelAt(i), isFront: i === 0 })).reverse()
       if (countIn(content.subarray(1), 1) !== size) onFault('its head counts other members than its pages')
     }
   }
@@ -57,7 +63,7 @@ export class Walk {
     unread.pop()
     if (page === undefined) return []
     if (typeof next === 'number') return [page]
-    if (!this.#matches(next.child, page, next.level)) this.#onFault(`its page ${number} does not match its parent`)
+    if (!this.#matches(next, page)) this.#onFault(`its page ${number} does not match its parent`)
     this.#enter(page, next.level)
     return []
   }
@@ -76,16 +82,22 @@ export class Walk {
     return page
   }
 
-  #matches(child: Buffer, page: Buffer, level: number): boolean {
+  /** The head does not follow the first item of the front. */
+  #matches({ child, level, isFront }: Child, page: Buffer): boolean {
     if (page.length === 0 || countIn(page, level) !== countAt(child, 0)) return false
+    if (isFront === true) return true
     const isWhole = endOf(page, level === 0 ? 0 : firstItemAt) <= page.length
     return isWhole && childOf(pageAt(child, 0), countAt(child, 0), page, level, this.#isOrdered).equals(child)
   }
 
   #enter(page: Buffer, level: number): void {
-    const found: Unread[] = level === 0 ? [] : childrenOf(page).map((child) => ({ child, level: level - 1 }))
-    for (let at = 0; level === 0 && at < page.length; at = endOf(page, at))
-      found.push(isReference(page, at) ? uint48At(page, endOf(page, at) - numberBytes) : bytesAt(page, at))
+    const found: Unread[] = []
+    for (let at = 0, end = 0; at < page.length; at = end) {
+      end = level === 0 ? endOf(page, at) : childEnd(page, at)
+      if (end > page.length) this.#onFault('a page ends within an item')
+      else if (level > 0) found.push({ child: page.subarray(at, end), level: level - 1 })
+      else found.push(isReference(page, at) ? uint48At(page, end - numberBytes) : bytesAt(page, at))
+    }
     for (const one of found.reverse()) this.#unread.push(one)
   }
 }
