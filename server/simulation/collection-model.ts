@@ -93,7 +93,7 @@ const commands: Readonly<Record<string, Command>> = {
     return [1]
   },
   RENAME: (keys, key, [to = '']) => {
-    if (keys.get(key).length === 0) return ['ERR no such key']
+    if (keys.get(key).length === 0) return ['no such key']
     keys.set(to, keys.get(key))
     keys.set(key, [])
     return ['OK']

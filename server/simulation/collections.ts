@@ -95,8 +95,8 @@ function wordsOf(reply: ReplyValue, name = ''): string[] {
 }
 
 export class Collections implements Workload {
-  /** The operations with a reply, those of them that wrote several batches, and those without one or with an error. */
-  readonly counts = { answered: 0, longBuilds: 0, unknown: 0, refused: 0 }
+  /** The operations with a reply, and those without one or with an error. */
+  readonly counts = { answered: 0, unknown: 0, refused: 0 }
   readonly #context: Pick<TransactionsContext, 'random' | 'groupsInUse' | 'now'>
   readonly #history: Operation<readonly Request[], string>[] = []
   /** The keys that probably have thousands of members. */
@@ -169,7 +169,6 @@ export class Collections implements Workload {
       const replies = call.length > 1 && Array.isArray(last) ? last : [last]
       const reply = replies.flatMap((one, i) => wordsOf(one, call[i]?.[0])).join(' ')
       this.counts.answered++
-      if (call[0]?.[0]?.endsWith('STORE') === true && Number(last) >= bulkCount) this.counts.longBuilds++
       this.#history.push({ ...operation, returned: { at: now(), reply } })
       return true
     }

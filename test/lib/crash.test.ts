@@ -1,7 +1,9 @@
 // After a crash, every write that was acknowledged as synced is there.
 import { describe, expect, test } from 'vitest'
 import native from '#native'
-import { seedOf } from '../support/campaign.ts'
+import { checkCollections } from '../../lib/database/collections/check.ts'
+import { campaign, seedOf } from '../support/campaign.ts'
+import { emptyState, operationsBetween, operationsOf, perform, stateIn } from '../support/collection-workload.mjs'
 import { layoutAt } from '../support/layouts.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import { openMemory } from './support/databases.ts'
@@ -47,6 +49,38 @@ test('the death of the process loses no acknowledged write', async () => {
     for (let i = 0; i < 200; i++) await db.put(`${round}.${i}`, 'v'.repeat(100))
     native.memoryKill(fs)
     await db.close().catch(() => undefined)
+  }
+})
+
+test('after a crash, collections have their state after a whole number of operations', async () => {
+  const crashes = campaign('crashes with collections', { short: 8, long: 1_000 })
+  const seed = seedOf('crashes with collections')
+  const { below } = drawsOf(randomOf(seed))
+  const fs = native.memoryFileSystem()
+  let state: object = emptyState
+  for (let crash = 0; crash < crashes; crash++) {
+    const db = await openMemory(fs, { durability: 'os', memtableBytes: 64 << 10, ...layoutAt(crash) })
+    const [count, isKill] = [1 + below(25), crash % 3 === 2]
+    let promised = 0
+    for (const operation of operationsOf(seed + crash)) {
+      const sync = below(6) === 0
+      const done = perform(db, '', operation, { sync })
+      done.catch(() => undefined)
+      // The crash hits the last operation at any point.
+      await (operation.number > count ? new Promise(setImmediate) : done)
+      if (operation.number > count) break
+      if (sync || isKill) promised = operation.number
+    }
+    if (isKill) native.memoryKill(fs)
+    else native.memoryCrash(fs, below(2 ** 31))
+    native.memoryFaults(fs, { atCall: 1, forever: true })
+    await db.close().catch(() => undefined)
+    native.memoryFaults(fs, null)
+    await using again = await openMemory(fs)
+    expect((await checkCollections(again)).damaged).toEqual([])
+    const found = await stateIn(again, '')
+    expect(operationsBetween(state, found, seed + crash, count + 1), `crash ${crash}`).toBeGreaterThanOrEqual(promised)
+    state = found
   }
 })
 

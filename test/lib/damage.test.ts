@@ -7,6 +7,7 @@ import { parseName } from '../../lib/disk/files.ts'
 import { VarveError } from '../../lib/index.ts'
 import type { OpenOptions } from '../../lib/options/options.ts'
 import { campaign, report, seedOf } from '../support/campaign.ts'
+import { after, emptyState, isSameState, operationsOf, perform, stateIn } from '../support/collection-workload.mjs'
 import { layoutAt } from '../support/layouts.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import { directory, type Files, filesOf, Machine, machineWith, useMachineTime } from './support/machine.ts'
@@ -32,6 +33,7 @@ interface Contents {
 
 let files: Files
 const wanted = new Map<string, string>()
+let collections: object = emptyState
 const missing = ['', 'key', 'key0000', 'key000x', 'key0131', 'key999', 'zzz']
 
 beforeAll(async () => {
@@ -59,11 +61,20 @@ function put(db: Database, i: number, value: string): Promise<void> {
 
 /**
  * Writes tables on two levels (values of all sizes, overwritten and deleted keys, versions kept for a snapshot) and a
- * log.
+ * log. Large collections lie in the lower level and in the log.
  */
 async function write(machine: Machine, db: Database): Promise<void> {
   for (let i = 0; i < 90; i++) void put(db, i, `first ${i} ${'v'.repeat(below(100))}`)
   void put(db, 90, 'large '.repeat(900))
+  const operations = operationsOf(1)
+  const changeCollections = async (): Promise<void> => {
+    const next = operations.next().value as { names: string[] }
+    const operation = { ...next, names: next.names.slice(0, 26) }
+    await machine.run(perform(db, '', operation, {}))
+    collections = after(collections, operation)
+  }
+  await changeCollections()
+  await changeCollections()
   await machine.run(db.compact())
   db.snapshot()
   for (let i = 0; i < 2; i++) {
@@ -73,6 +84,7 @@ async function write(machine: Machine, db: Database): Promise<void> {
     await machine.run(db.flush())
   }
   for (let i = 0; i < 8; i++) await machine.run(put(db, below(130), `wal ${i} ${'v'.repeat(below(50))}`))
+  await changeCollections()
   void db.del('key050')
   wanted.delete('key050')
 }
@@ -86,6 +98,7 @@ async function readAll(db: Database): Promise<Contents> {
   const keys = [...wanted.keys()]
   const values = await db.getMany(keys)
   expect(values).toEqual(keys.map((key) => wanted.get(key)))
+  expect(isSameState(await stateIn(db, ''), collections)).toBe(true)
   const absent: string[] = []
   for (const key of missing) if (await db.has(key)) absent.push(key)
   return { entries, missing: absent }

@@ -197,6 +197,55 @@ test('on a full disk, value files are collected within the reserve for little ga
   await filling.reopen({})
 })
 
+/** Each type with `add`, which stores about 3 KB, and `remove`, which takes one element or many. */
+const collectionsOf = (db: Database) => {
+  const [list, hash, set, board] = [db.list('c'), db.hash('c'), db.set('c'), db.sortedSet('c')]
+  const namesAt = (i: number): string[] => Array.from({ length: 16 }, (_, n) => noise(i * 16 + n, 190))
+  return {
+    list: { handle: list, add: (i: number) => list.pushMany(namesAt(i)), remove: () => list.trim(16) },
+    hash: {
+      handle: hash,
+      add: (i: number) => hash.setMany(namesAt(i).map((name) => [name, ''])),
+      remove: (i: number) => hash.deleteMany(namesAt(i))
+    },
+    set: { handle: set, add: (i: number) => set.addMany(namesAt(i)), remove: (i: number) => set.deleteMany(namesAt(i)) },
+    sortedSet: {
+      handle: board,
+      add: (i: number) => board.addMany(namesAt(i).map((name) => [name, i])),
+      remove: (i: number) => (i % 2 === 0 ? board.popMinMany(16) : board.deleteMany(namesAt(i)))
+    }
+  }
+}
+
+test.each([
+  ['list', 'removals'],
+  ['hash', 'removals'],
+  ['set', 'clear'],
+  ['sortedSet', 'removals'],
+  ['list', 'del']
+] as const)('a %s that has filled the disk gives its space back after %s', async (type, way) => {
+  const filling = await Filling.open(1 << 20, {})
+  const { machine, db } = filling
+  const { handle, add, remove } = collectionsOf(db)[type]
+  let count = 0
+  const refusal = await failureOf(async () => {
+    for (; ; count++) {
+      await machine.run<unknown>(add(count))
+      await filling.letCatchUp()
+    }
+  })
+  expect([refusal.code, await machine.run(handle.size())]).toEqual(['VARVE_DISK_FULL', count * 16])
+  const before = db.stats().disk.freeBytes ?? 0
+  if (way === 'removals') for (let i = 0; i < count - 1; i++) await machine.run<unknown>(remove(i))
+  else await machine.run(way === 'clear' ? handle.clear() : db.del('c'))
+  expect(await machine.run(handle.size())).toBe(way === 'removals' ? 16 : 0)
+  await filling.sleep(60_000)
+  await filling.untilResumed()
+  expect(db.stats().disk.freeBytes).toBeGreaterThan(before + (200 << 10))
+  await machine.run<unknown>(add(count))
+  await filling.reopen({})
+})
+
 describe('a database that is stopped by a full disk', () => {
   /** Fills the disk up to the reserve, and records the events. */
   async function stopped() {

@@ -105,7 +105,7 @@ class Mending {
   constructor(parts: Parts, checkGoesOn: () => void) {
     this.#parts = parts
     this.#checkGoesOn = checkGoesOn
-    this.#stored = sourceOf(parts, parts.snapshot(Mending))
+    this.#stored = sourceOf(parts, parts.snapshot(repairCollections))
     const latest: Source = {
       nowMs: this.#stored.nowMs,
       get: (...asked) => this.#stored.get(...asked),
@@ -163,7 +163,7 @@ class Mending {
       }, false)
       this.#workspace.rollback(empty)
       this.#stored.close()
-      this.#stored = sourceOf(this.#parts, this.#parts.snapshot(Mending))
+      this.#stored = sourceOf(this.#parts, this.#parts.snapshot(repairCollections))
     }
     const result = (await runInSlices(store, turn, () => begin(store))) as Result
     await store.commit()

@@ -171,7 +171,7 @@ export const productionClasses: readonly [ProductionClass, ...ProductionClass[]]
     tuning: {
       transactionClients: 6,
       usesCollections: true,
-      faultEveryMs: 300,
+      faultEveryMs: 200,
       bulkEvery: 50,
       memtableBytes: 256 * 1024,
       client: { count: 4, thinkMsMax: 40, attemptTimeoutMs: 400, readPercent: 25 }

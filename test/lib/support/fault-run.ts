@@ -3,11 +3,12 @@
 // All writes are recorded in order, each with its outcome. After the process died, all acknowledged writes must be
 // there. After a power failure, all writes up to the last one that was acknowledged as durable must be there. A
 // rejected write may be there or not, unless it was refused for lack of space. A batch is there completely or not at
-// all.
+// all, and so is an operation on collections.
 import { expect } from 'vitest'
 import native from '#native'
 import type { Database } from '../../../lib/database/database.ts'
 import { errorCodes, type KeyOperation, type OpenOptions, VarveError } from '../../../lib/index.ts'
+import { after, emptyState, isSameState, operationsOf, perform, stateIn } from '../../support/collection-workload.mjs'
 import type { Layout } from '../../support/layouts.ts'
 import { Machine, Waits } from './machine.ts'
 
@@ -22,6 +23,8 @@ export interface Fault {
 type Outcome = 'pending' | 'rejected' | 'refused' | 'written' | 'durable'
 interface Write {
   readonly changes: ReadonlyMap<string, string | undefined>
+  /** An operation on collections. */
+  readonly operation?: object
   outcome: Outcome
 }
 
@@ -34,6 +37,7 @@ export class FaultRun {
   readonly #writes: Write[] = []
   readonly #waiting: Promise<unknown>[] = []
   readonly #fault: Fault
+  readonly #operations = operationsOf(1)
   #isPoisoned = false
   failures = 0
   collections = 0
@@ -91,17 +95,48 @@ export class FaultRun {
 
   #begin(db: Database, operations: readonly KeyOperation<string, string>[], sync: boolean): Promise<void> {
     const changes = new Map(operations.map((one) => [one.key, one.type === 'put' ? one.value : undefined]))
-    const write: Write = { changes, outcome: 'pending' }
-    const at = this.#writes.push(write)
     const [only] = operations
     const written =
       operations.length > 1 || only?.type !== 'put'
         ? db.batch(operations, { sync })
         : db.put(only.key, only.value, { sync })
+    return this.#note({ changes, outcome: 'pending' }, written, () => sync)
+  }
+
+  /** Each operation with an unknown outcome doubles the possible states, so there are at most two. */
+  async #changeCollections(db: Database, count: number, sync: boolean): Promise<void> {
+    for (let i = 0; i < count; i++) {
+      const outcomes = this.#writes.flatMap(({ operation, outcome }) => (operation === undefined ? [] : outcome))
+      if (outcomes.includes('pending') || outcomes.filter((outcome) => outcome === 'rejected').length === 2) return
+      const operation = this.#operations.next().value as object
+      // An operation that changes nothing has nothing to sync.
+      const { lastIndex } = db.stats().log
+      const write: Write = { changes: new Map(), operation, outcome: 'pending' }
+      const isSynced = (): boolean => sync && db.stats().log.lastIndex > lastIndex
+      await this.#attempt(this.#note(write, perform(db, '', operation, { sync }), isSynced))
+    }
+  }
+
+  /** The operations that must be there, and any of the others in their order. Later ones may be cut off. */
+  #checkCollections(found: object, mustStay: (write: Write) => boolean): void {
+    let states: object[] = [emptyState]
+    let ends: object[] = []
+    for (const write of this.#writes) {
+      if (write.operation === undefined || write.outcome === 'refused') continue
+      const next = states.map((state) => after(state, write.operation))
+      ends = mustStay(write) ? [] : [...ends, ...states]
+      states = write.outcome === 'pending' || write.outcome === 'rejected' ? [...states, ...next] : next
+    }
+    const isWhole = [...ends, ...states].some((state) => isSameState(state, found))
+    expect(isWhole, 'the collections have the state after whole operations').toBe(true)
+  }
+
+  #note(write: Write, written: Promise<unknown>, isSynced: () => boolean): Promise<void> {
+    const at = this.#writes.push(write)
     return written.then(
       () => {
         write.outcome = 'written'
-        if (sync) this.#settleUpTo(at)
+        if (isSynced()) this.#settleUpTo(at)
       },
       (error: unknown) => {
         write.outcome = error instanceof VarveError && error.code === 'VARVE_DISK_FULL' ? 'refused' : 'rejected'
@@ -198,6 +233,7 @@ export class FaultRun {
       await put('a', `round ${round}`.repeat(20))
       await put(`large${round}`, 'v'.repeat(9000), round % 2 === 0)
       await batch(round, round === 3)
+      await this.#changeCollections(db, 2, round === 2)
       await this.#write(db, [{ type: 'del', key: 'b' }], false)
       if (round < 4) await this.#durably(db.flush())
     }
@@ -210,6 +246,7 @@ export class FaultRun {
     for (let i = 0; i < 8; i++) await put(`more${i}`, 'w'.repeat(9000))
     await put('a', 'last', true)
     await put('c', 'unsynced')
+    await this.#changeCollections(db, 2, false)
   }
 
   /** Lets the process die or the power fail, reopens the database with a working disk, and checks its content. */
@@ -223,6 +260,7 @@ export class FaultRun {
     for (const life of [1, 2]) {
       const db = await machine.run(machine.open(options))
       this.#checkAll(new Map(await machine.run(db.iterator().all())), mustStay)
+      this.#checkCollections(await machine.run(stateIn(db, '')), mustStay)
       await machine.run(db.put('life', `${life}`, { sync: true }))
       expect(await machine.run(db.get('life'))).toBe(`${life}`)
       await machine.run(db.del('life'))

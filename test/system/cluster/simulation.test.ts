@@ -103,6 +103,19 @@ describe('simulation of production code', () => {
     }
   )
 
+  test('collections are linearizable and whole on all nodes, although leaders change between their batches', async () => {
+    const seeds = campaign('simulation of collections', { short: 1, long: 500 })
+    const first = seedOf('simulation of collections')
+    let sum: Sum | undefined
+    let runs = 0
+    for (; runs < seeds || (sum?.interruptedBuilds === 0 && runs < 20); runs++)
+      sum = add(sum, await checkedRun({ seed: first + runs, steps, seedClass: 'collections' }))
+    report('simulation of collections', { seeds: runs, totals: sum })
+    expect(sum?.interruptedBuilds).toBeGreaterThan(seeds / 2)
+    expect(sum?.verified).toBeGreaterThan(10 * seeds)
+    expect(sum?.undecided).toBeLessThanOrEqual(seeds / 20)
+  })
+
   test('without faults, EXEC aborts only after a write of a watched key', async () => {
     const options = { seed: 1, steps: 1_000, plan: [], seedClass: 'transactions' }
     const once = await simulateProduction(options)

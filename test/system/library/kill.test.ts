@@ -1,7 +1,7 @@
 // Kills writing processes with SIGKILL, repeatedly in one directory. The data in the page cache survives, so whatever
 // the durability, every acknowledged write must be there. The keys of each writer must have the state after one of its
-// writes: no write may be there in part, and none without the earlier ones. The seed determines the rounds, but not the
-// moment of a kill.
+// writes: no write may be there in part, and none without the earlier ones. The same holds for the operations on
+// collections. The seed determines the rounds, but not the moment of a kill.
 import { mkdtempSync, rmSync, watch } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -43,6 +43,7 @@ function planOf(round: number): Plan {
     window: oneOf([1, 4, 16]),
     syncShare: oneOf([0, 0.1, 0.5, 0.98, 1]),
     writes: below(8) === 0 ? 1 + below(200) : 0,
+    hasCollections: round > 2,
     options: {
       durability: oneOf(['interval', 'interval', 'sync', 'os'] as const),
       syncIntervalMs: oneOf([1, 10]),
@@ -102,9 +103,11 @@ test('every acknowledged write is there after a kill -9', async () => {
     expect(await verify(directory)).toMatchObject({ ok: true })
     counts.verified++
   }
+  const { collectionOperations } = expected
+  expect(collectionOperations).toBeGreaterThan(0)
   const seconds = Math.round((performance.now() - startMs) / 1000)
-  console.log(`kill -9: ${JSON.stringify({ cycles, ...counts, seconds })}`)
-  report('kill -9', { cycles, ...counts, seconds })
+  console.log(`kill -9: ${JSON.stringify({ cycles, ...counts, collectionOperations, seconds })}`)
+  report('kill -9', { cycles, ...counts, collectionOperations, seconds })
   if (!isInstrumented) expect(counts.valueFiles).toBeGreaterThan(0)
 })
 

@@ -39,6 +39,7 @@ function planOf(directory: string, round: number): Plan {
     window: oneOf([1, 4, 16]),
     syncShare: oneOf([0.05, 0.2, 0.5, 0.98, 1]),
     writes: 0,
+    hasCollections: round > 1,
     options: {
       durability: oneOf(['interval', 'interval', 'sync', 'os'] as const),
       syncIntervalMs: oneOf([1, 10]),
@@ -92,7 +93,7 @@ async function cutAgainAndAgain(name: string, disk: Disk): Promise<void> {
     await db.close()
     expect(await verify(disk.directory)).toMatchObject({ ok: true })
   }
-  const figures = { ...counts, lostUnsynced: expected.lost }
+  const figures = { ...counts, lostUnsynced: expected.lost, collectionOperations: expected.collectionOperations }
   console.log(`${name}: ${JSON.stringify(figures)}`)
   report(name, figures)
   // Otherwise the cuts had no effect.

@@ -3,11 +3,13 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
+import { checkCollections } from '../../../lib/database/collections/check.ts'
 import type { Database } from '../../../lib/database/database.ts'
 import type { OpenOptions } from '../../../lib/index.ts'
 import { isInstrumented } from '../../support/campaign.ts'
+import { emptyState, operationsBetween, stateIn } from '../../support/collection-workload.mjs'
 import { tracked } from '../../support/varve.ts'
-import { writesOf } from './workload.mjs'
+import { collectionWriter, seedFrom, writesOf } from './workload.mjs'
 
 const program = fileURLToPath(new URL('writer.mjs', import.meta.url))
 
@@ -27,6 +29,8 @@ export interface Plan {
   readonly syncShare: number
   /** The process closes the database after this many writes; 0 means never. */
   readonly writes: number
+  /** A further writer changes collections. */
+  readonly hasCollections?: boolean
   readonly options: OpenOptions
 }
 
@@ -107,6 +111,9 @@ export class WritingProcess {
 /** Expected: the state of each writer's keys, carried from round to round. */
 export class Expected {
   readonly #states = new Map<number, ReadonlyMap<string, string>>()
+  #collections: object = emptyState
+  /** Number of operations on collections that were found in all checks. */
+  collectionOperations = 0
   /** Number of acknowledged writes that were lost in all checks. Only unsynced writes may be lost. */
   lost = 0
 
@@ -126,12 +133,26 @@ export class Expected {
         this.#states.set(writer, state)
         found.delete(writer)
       }
+      if (plan.hasCollections)
+        faults.push(...(await this.#lookAtCollections(db, promise, plan, round.heard(collectionWriter))))
     }
     for (const [writer, state] of found) {
       if (writer < 0 || sameState(this.#states.get(writer) ?? new Map(), state)) continue
       faults.push(`the keys of writer ${writer}, which did not write, have changed`)
     }
     return faults
+  }
+
+  async #lookAtCollections(db: Database, promise: Promised, plan: Plan, heard: Heard): Promise<string[]> {
+    const { damaged } = await checkCollections(db)
+    if (damaged.length > 0) return damaged.map(({ error }) => error)
+    const found = await stateIn(db, 'c/')
+    const came = operationsBetween(this.#collections, found, seedFrom(plan.seed, plan.round), heard.count + 2)
+    const least = promise === 'acknowledged' ? heard.last : heard.durable
+    this.#collections = found
+    this.collectionOperations += came
+    if (came < 0) return [`round ${plan.round}: the collections have no state of whole operations`]
+    return came < least ? [`round ${plan.round}: the collections came to ${came}, but ${least} must be there`] : []
   }
 
   #lookAt(state: ReadonlyMap<string, string>, promise: Promised, plan: Plan, writer: number, heard: Heard): string[] {

@@ -9,6 +9,8 @@ export function seedFrom(...numbers) {
 }
 
 export const keysPerWriter = 40
+/** The number of the writer of collections. */
+export const collectionWriter = 1_000
 
 /**
  * Generates an endless sequence of { number from 1, kind, sync, operations }. Every value contains its round and

@@ -7,10 +7,12 @@
 //
 //   node writer.mjs '{"directory":…,"seed":…,"round":…,"writers":4,"firstWriter":0,"window":8,"syncShare":0.2,"writes":0,"options":{}}'
 //
-// Each writer has `window` concurrent writes. After `writes` writes the database is closed; 0 means never.
+// Each writer has `window` concurrent writes. After `writes` writes the database is closed; 0 means never. With
+// `hasCollections`, a further writer changes collections, one operation at a time.
 import { writeSync } from 'node:fs'
 import { open } from 'varve'
-import { writesOf } from './workload.mjs'
+import { operationsOf, perform } from '../../support/collection-workload.mjs'
+import { collectionWriter, seedFrom, writesOf } from './workload.mjs'
 
 const plan = JSON.parse(process.argv[2])
 const first = plan.firstWriter ?? 0
@@ -55,6 +57,22 @@ async function write(db, writer) {
   return failed
 }
 
+async function changeCollections(db) {
+  for (const operation of operationsOf(seedFrom(plan.seed, plan.round))) {
+    if (left <= 0) return false
+    const sync = operation.score < 50 * plan.syncShare
+    // An operation that changes nothing syncs nothing, and these always change something.
+    const isDurable = (sync || plan.options.durability === 'sync') && ['push', 'drop'].includes(operation.kind)
+    try {
+      await perform(db, 'c/', operation, { sync })
+    } catch (error) {
+      say(`error ${collectionWriter} ${operation.number} ${error.code}`)
+      return true
+    }
+    say(`ack ${collectionWriter} ${operation.number} ${isDurable ? 'sync' : '-'}`)
+  }
+}
+
 async function tell(db) {
   let wrong = 0
   for (const [key, { value }] of acknowledged) {
@@ -81,7 +99,8 @@ try {
   // If flushes fail, writers only wait. This additional write detects whether the log can still be written.
   db.on('background-error', () => void db.put('probe', 'v', { sync: true }).catch(() => undefined))
   say('open')
-  const failed = await Promise.all(Array.from({ length: plan.writers }, (_, i) => write(db, first + i)))
+  const writers = Array.from({ length: plan.writers }, (_, i) => write(db, first + i))
+  const failed = await Promise.all([...writers, plan.hasCollections && plan.writers > 0 && changeCollections(db)])
   if (failed.includes(true)) await tell(db)
   else if (plan.writes > 0) {
     say('closing')

@@ -245,6 +245,28 @@ export const productionMutants: readonly SimulatedMutant[] = [
         replace: '() => mayBeDue, onDue: () => {}'
       }
     ]
+  },
+  {
+    name: 'shows a collection before its last batch is stored',
+    seedClass: 'collections',
+    edits: [
+      {
+        file: 'lib/collections/collection.ts',
+        find: '      yield* this.store.flush()\n',
+        replace: '      this.save()\n      yield* this.store.flush()\n'
+      }
+    ]
+  },
+  {
+    name: 'deletes the parts of the old collection with the first batch of the new one',
+    seedClass: 'collections',
+    edits: [
+      {
+        file: 'lib/collections/any.ts',
+        find: '  yield* target.addAll(source.reader())\n',
+        replace: '  yield* fetched(store, () => deletePartsAt(store, key))\n  yield* target.addAll(source.reader())\n'
+      }
+    ]
   }
 ]
 
