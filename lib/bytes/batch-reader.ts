@@ -6,7 +6,7 @@ interface LoggedPut {
   readonly key: Uint8Array
   readonly expiresAt?: number
   readonly value?: Uint8Array
-  /** The value is the head of a collection. */
+  /** The value is the head of a collection. Such a put always has its value. */
   readonly isTyped?: true
 }
 
@@ -63,7 +63,7 @@ export function* operationsOf(payload: Uint8Array, withValues = false, skipped =
         const expiry = kind === kinds.typed ? undefined : { expiresAt: Number(numbers.getBigUint64(at, true)) }
         if (expiry !== undefined) at += 8
         const value = field()
-        yield { type: 'put', space, key, ...expiry, ...(withValues && { value }), isTyped: true }
+        yield { type: 'put', space, key, ...expiry, value, isTyped: true }
       } else if (kind === kinds.putExpiring) {
         const expiresAt = Number(numbers.getBigUint64(at, true))
         at += 8

@@ -25,7 +25,7 @@ import type { Access, Accessible } from '../write/access.ts'
 import type { Attempt } from '../write/attempt.ts'
 import { type ExpiryOptions, expiresAtOf } from '../write/expiry.ts'
 import type { InSpace } from '../write/operations.ts'
-import { type Pending, type PendingWrites, textOf, textOfKey } from '../write/pending.ts'
+import { isPendingHead, type Pending, type PendingWrites, textOf, textOfKey } from '../write/pending.ts'
 import { TransactionIterator } from '../write/transaction-iterator.ts'
 import { transactionBackend } from './collections/backends.ts'
 import { Collections } from './collections/collections.ts'
@@ -92,10 +92,12 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
 
   async #stored(key: Uint8Array, text: string): Promise<Pick<StoredEntry, 'value' | 'isTyped'> | undefined> {
     this.#attempt.check()
-    const own = this.#pending.get(text)
+    const draft = this.#pending.busyDraft(text)
+    if (draft !== undefined) await draft.busy
+    const own = draft === undefined ? this.#pending.get(text) : draft.write
     if (own === undefined) return this.#attempt.read(this.#access, key, text)
     const value = this.#ownValue(own)
-    return value && { value }
+    return value && { value, isTyped: isPendingHead(own) || undefined }
   }
 
   #ownValue(own: Pending): Buffer | undefined {

@@ -1,8 +1,8 @@
 // WriteSet: writes in their order, which can be found by key and taken back from the end. The indexes are brought up to
 // date by the reads that need them, so a few writes that nothing reads cost one element of an array each.
 import { noBytes } from '../base/empty.ts'
-import type { Batch } from '../bytes/batch.ts'
 import { contains, type PageRange, putFlags, type Range } from '../base/source.ts'
+import type { Batch } from '../bytes/batch.ts'
 import { KeyIndex, none } from './key-index.ts'
 import { SortedKeys } from './sorted-keys.ts'
 
@@ -40,6 +40,9 @@ const isMerged = (write: Write): write is Put => write.type === 'put' && ((write
 
 /** So many writes are indexed in less than a millisecond. */
 const unindexedMax = 4_096
+/** `compact` waits for this many new writes, and copies no longer values than these. */
+const compactedMin = 1_000
+const copiedBytesMax = 8_192
 /** So many keys are sorted, and so many writes are examined for that, in a few milliseconds. */
 const sortedAtOnceMax = { keys: 2_000, writes: 50_000 } as const
 
@@ -59,6 +62,8 @@ export class WriteSet {
   /** `add` updates the index once there are this many writes. */
   #indexAt = unindexedMax
   #hasMerged = false
+  /** `compact` has seen the writes below this position. */
+  #compacted = 0
   /** The positions of the deleted ranges. */
   #ranges: number[] = []
   #sorted: Map<number, Sorted> | undefined
@@ -107,13 +112,18 @@ export class WriteSet {
     })
   }
 
+  /** False if `visitPuts` has nothing to visit in the space. */
+  hasSorted(space: number): boolean {
+    return this.#sorted?.get(space)?.keys.isEmpty === false
+  }
+
   /** Sorts the next puts of a space. Returns whether all are sorted. */
   sort(space: number): boolean {
     const { writes } = this
     const index = this.#indexed()
     this.#sorted ??= new Map()
-    const sorted = this.#sorted.get(space) ?? { keys: new SortedKeys(), end: 0 }
-    this.#sorted.set(space, sorted)
+    if (!this.#sorted.has(space)) this.#sorted.set(space, { keys: new SortedKeys(), end: 0 })
+    const sorted = this.#sorted.get(space) as Sorted
     const end = Math.min(writes.length, sorted.end + sortedAtOnceMax.writes)
     for (let left = sortedAtOnceMax.keys; sorted.end < end && left > 0; sorted.end++) {
       const write = writes[sorted.end] as Write
@@ -126,9 +136,35 @@ export class WriteSet {
     return sorted.end === writes.length
   }
 
+  /**
+   * Frees the values of the merged puts from `start` on that were replaced, and returns their size. The others are copied,
+   * because each may keep many replaced ones in memory. REQUIRES: the writes from `start` on are one atomic unit, and are
+   * taken back all or none.
+   */
+  compact(start: number): number {
+    const { writes } = this
+    if (!this.#hasMerged || writes.length - this.#compacted < compactedMin) return 0
+    const index = this.#indexed()
+    let freed = 0
+    for (let at = Math.max(start, this.#compacted); at < writes.length; at++) {
+      const [write, older] = [writes[at] as Write, index.olderOf(at)]
+      const replaced = older >= start ? writes[older] : undefined
+      if (replaced !== undefined && isMerged(replaced)) {
+        freed += replaced.value.length
+        writes[older] = { ...replaced, value: noBytes }
+      }
+      if (isMerged(write) && index.newerOf(at) === none && write.value.length <= copiedBytesMax)
+        writes[at] = { ...write, value: Buffer.from(write.value) }
+    }
+    this.#compacted = writes.length
+    this.replacedBytes -= freed
+    return freed
+  }
+
   /** Takes back all writes but the first `count`. */
   truncate(count: number): void {
     if (count === this.writes.length) return
+    this.#compacted = Math.min(this.#compacted, count)
     if (count === 0) {
       this.#index = this.#sorted = undefined
       this.#ranges = []

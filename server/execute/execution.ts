@@ -45,12 +45,15 @@ export const transactionBytesMax = ({ server }: Caller): number =>
   Math.max(4 * heldBytesMax, server.limits.requestBytesMax)
 /** The approximate memory of a write or a deferred call, without its bytes. */
 const effectBytes = 200
+const keptDrawsMax = 1_000
 
 /** The parts of an execution that depend on its job. */
 export interface Runner {
   readonly caller: Caller
   /** Whether pieces of a reply can be sent before it is complete. */
   readonly canStream: boolean
+  /** The random numbers that earlier attempts have drawn. */
+  readonly draws: number[]
   waitFor(database: number, keys: readonly Key[], timeoutMs: number): void
   runScript(db: DatabaseView, invocation: Invocation, isReadOnly: boolean): Outcome
 }
@@ -118,6 +121,7 @@ export class Execution implements Executed {
   /** The size of its writes and deferred calls. */
   bytes = 0
   #slices = 0
+  #drawn = 0
 
   constructor(runner: Runner, workspace: Workspace, mode: Mode) {
     this.runner = runner
@@ -138,9 +142,25 @@ export class Execution implements Executed {
     return this.#slices * sliceUnits + this.units
   }
 
+  /** Each attempt begins with the same numbers, so that it reads what was fetched for the one before. */
+  random(): number {
+    const { caller, draws } = this.runner
+    if (this.#drawn === keptDrawsMax) return caller.server.random()
+    if (this.#drawn === draws.length) draws.push(caller.server.random())
+    return draws[this.#drawn++] as number
+  }
+
   beginRequest(): void {
     this.hits = this.misses = this.bytes = 0
     this.firstWrite = this.workspace.writes.length
+  }
+
+  /**
+   * Has to be called between the commands of a transaction or script that began with the write `start`. Each of them copies
+   * the pages that it changes, and only the last copy is needed.
+   */
+  compact(start: number): void {
+    if (this.mode !== 'short') this.bytes -= this.workspace.compact(start)
   }
 
   /** Throws `tooLong` if a short attempt must end. */

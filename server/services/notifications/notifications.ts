@@ -25,10 +25,10 @@ export interface KeyEvent {
 const allClasses = 'g$lshzxetd'
 const eventsByClass: Readonly<Record<string, string>> = {
   $: 'set setrange append incrby incrbyfloat',
-  l: 'lpush rpush lpop rpop linsert lset lrem ltrim',
-  s: 'sadd srem spop sinterstore sunionstore sdiffstore',
-  h: 'hset hdel hincrby hincrbyfloat',
-  z: 'zadd zincr zrem zpopmin zpopmax zremrangebyrank zremrangebyscore zremrangebylex zrangestore zinterstore zunionstore zdiffstore',
+  l: 'lpush rpush lpop rpop linsert lset lrem ltrim lchange',
+  s: 'sadd srem spop sinterstore sunionstore sdiffstore schange',
+  h: 'hset hdel hincrby hincrbyfloat hchange',
+  z: 'zadd zincr zrem zpopmin zpopmax zremrangebyrank zremrangebyscore zremrangebylex zrangestore zinterstore zunionstore zdiffstore zchange',
   x: 'expired',
   m: 'keymiss',
   n: 'new'
@@ -36,6 +36,8 @@ const eventsByClass: Readonly<Record<string, string>> = {
 const classes: ReadonlyMap<string, string> = new Map(
   Object.entries(eventsByClass).flatMap(([flag, names]) => names.split(' ').map((name) => [name, flag] as const))
 )
+/** For the changes that a program makes through the library, in the order of `collectionTypes`. */
+const collectionEvents = ['hchange', 'lchange', 'schange', 'zchange']
 const classOf = (name: string): string => classes.get(name) ?? 'g'
 
 export const isNotificationSetting = (text: string): boolean => /^[Ag$lshzxeKEtmdn]*$/.test(text)
@@ -93,16 +95,20 @@ export class Notifications implements Observer {
       this.#stopExpiries = undefined
     }
     this.#stopLibraryChanges?.()
-    if (/[$g]/.test(this.#flags))
+    if (/[$glshz]/.test(this.#flags))
       this.#stopLibraryChanges = this.#libraryChanges?.listen((changes) => this.#publishChanges(changes))
     this.#announce()
   }
 
-  /** The writes of a program have the events of SET and DEL. A deleted range has none, like FLUSHDB. */
+  /** A program's puts and deletes have the events of SET and DEL. A deleted range has none, like FLUSHDB. */
   #publishChanges(changes: readonly Change[]): void {
     for (const change of changes) {
       if (change.type !== 'put' && change.type !== 'del') continue
       const { database, key } = change
+      if (change.type === 'put' && change.isTyped) {
+        this.#publish({ name: collectionEvents[(change.value?.[0] as number) - 1] as string, database, key })
+        continue
+      }
       this.#publish({ name: change.type === 'put' ? 'set' : 'del', database, key })
       if (change.type === 'put' && change.expiresAt !== undefined) this.#publish({ name: 'expire', database, key })
     }
