@@ -5,7 +5,7 @@ import { Hash } from './hash.ts'
 import { type CollectionType, damaged, idOf, knownTypeOf, typeOf } from './head.ts'
 import { List } from './list.ts'
 import { ownsParts, partKinds, partsOfKind, putOwner } from './parts.ts'
-import { Position, scoredOf } from './scores.ts'
+import { Position, scoreBytes, scoredOf } from './scores.ts'
 import { MemberSet } from './set.ts'
 import { SortedSet } from './sorted-set.ts'
 import { type CollectionStore, drain, each, fetched, repeat } from './store.ts'
@@ -82,6 +82,7 @@ function* verifyTree(collection: List | SortedSet): Steps<void> {
     if (collection instanceof List) count += items.length
     else
       yield* each(store, items, (item) => {
+        if (item.length < scoreBytes) fail('a member has no score')
         const { member, score } = scoredOf(item)
         const isInOrder = !before || new Position(item, 'both', false).isAfter(before, 0, before.length, true)
         if (!isInOrder || collection.scoreOf(member) !== score)

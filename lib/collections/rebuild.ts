@@ -19,9 +19,8 @@ export function* rebuild(source: AnyCollection, keepsParts = false): Steps<numbe
   if (target instanceof SortedSet) {
     // The tree has the members whose own entries are lost.
     yield* target.fill(items(), (item) => {
-      const element = scoredOf(item)
-      if (item.length >= scoreBytes && !Number.isNaN(element.score))
-        target.add(element.member, element.score, { only: 'new' })
+      const element = item.length < scoreBytes ? { member: item, score: Number.NaN } : scoredOf(item)
+      if (!Number.isNaN(element.score)) target.add(element.member, element.score, { only: 'new' })
       return element
     })
   }

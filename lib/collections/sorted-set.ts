@@ -2,6 +2,7 @@
 // the order, and an entry for each member with its score.
 import { noBytes } from '../base/empty.ts'
 import type { Entry, Pair } from '../base/source.ts'
+import { damaged } from './head.ts'
 import { endOf, startOf } from './items.ts'
 import { viewOf } from './memory.ts'
 import { sample } from './random.ts'
@@ -131,6 +132,7 @@ export class SortedSet extends Sequence<Scored> {
   }
 
   protected elementOf(item: Buffer): Scored {
+    if (item.length < scoreBytes) throw damaged(this.key, 'a member has no score')
     return scoredOf(item)
   }
 

@@ -61,15 +61,14 @@ function put(db: Database, i: number, value: string): Promise<void> {
 
 /**
  * Writes tables on two levels (values of all sizes, overwritten and deleted keys, versions kept for a snapshot) and a
- * log. Large collections lie in the lower level and in the log.
+ * log. Large collections lie in the lower level, and the log changes one.
  */
 async function write(machine: Machine, db: Database): Promise<void> {
   for (let i = 0; i < 90; i++) void put(db, i, `first ${i} ${'v'.repeat(below(100))}`)
   void put(db, 90, 'large '.repeat(900))
   const operations = operationsOf(1)
   const changeCollections = async (): Promise<void> => {
-    const next = operations.next().value as { names: string[] }
-    const operation = { ...next, names: next.names.slice(0, 26) }
+    const operation = { ...operations.next().value, names: ['a', 'b', 'c'.repeat(2_100)] }
     await machine.run(perform(db, '', operation, {}))
     collections = after(collections, operation)
   }
@@ -84,7 +83,8 @@ async function write(machine: Machine, db: Database): Promise<void> {
     await machine.run(db.flush())
   }
   for (let i = 0; i < 8; i++) await machine.run(put(db, below(130), `wal ${i} ${'v'.repeat(below(50))}`))
-  await changeCollections()
+  await machine.run(db.list('queue').shift())
+  collections = after(collections, { kind: 'trim', score: 1 })
   void db.del('key050')
   wanted.delete('key050')
 }

@@ -236,8 +236,12 @@ test.each([
   })
   expect([refusal.code, await machine.run(handle.size())]).toEqual(['VARVE_DISK_FULL', count * 16])
   const before = db.stats().disk.freeBytes ?? 0
-  if (way === 'removals') for (let i = 0; i < count - 1; i++) await machine.run<unknown>(remove(i))
-  else await machine.run(way === 'clear' ? handle.clear() : db.del('c'))
+  if (way === 'removals') {
+    for (let i = 0; i < count - 1; i++) {
+      await machine.run<unknown>(remove(i))
+      await filling.sleep(10)
+    }
+  } else await machine.run(way === 'clear' ? handle.clear() : db.del('c'))
   expect(await machine.run(handle.size())).toBe(way === 'removals' ? 16 : 0)
   await filling.sleep(60_000)
   await filling.untilResumed()

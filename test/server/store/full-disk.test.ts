@@ -3,13 +3,15 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { open } from '../../../lib/index.ts'
+import { open, verify } from '../../../lib/index.ts'
 import { Users } from '../../../server/auth/users.ts'
 import { databaseExit } from '../../../server/cli/support/exit.ts'
+import { Wire } from '../../../server/cli/support/wire.ts'
 import { seedAdmin } from '../../../server/embed/users.ts'
 import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { temporaryDirectory } from '../../support/varve.ts'
+import { filling, removals } from '../support/removals.ts'
 import { RespPeer, requestOf } from '../support/resp-peer.ts'
 
 describe.each(['interval', 'sync'] as const)('with durability %s', (durability) => {
@@ -59,6 +61,29 @@ describe.each(['interval', 'sync'] as const)('with durability %s', (durability) 
     await seedAdmin(await Users.open(store), { user: 'root', password: 'new' })
     expect(await (await Users.open(store)).login('root', Buffer.from('new'), '')).toHaveProperty('identity')
   })
+})
+
+test('collections shrink on a full disk, and do not grow', async () => {
+  using directory = temporaryDirectory()
+  for (const diskReserveBytes of [0, 2 ** 52]) {
+    const store = await DatabaseStore.open(directory.path, { diskReserveBytes })
+    const server = await Server.listen({ store, port: 0 })
+    try {
+      await using wire = await Wire.connect({ host: '127.0.0.1', port: server.address.port })
+      const call = (request: readonly string[]) => wire.call(...request).then(String, String)
+      if (diskReserveBytes === 0) for (const request of filling) expect(await call(request)).toMatch(/^\d+$/)
+      else {
+        await expect.poll(() => store.database.health, { timeout: 30_000, interval: 5 }).toBe('stopped')
+        for (const [name = '', key = ''] of filling)
+          expect(await call([name, key, '1', 'new']), name).toContain('The disk is nearly full')
+        for (const [request, reply] of removals) expect(await call(request), request[0]).toBe(reply)
+      }
+    } finally {
+      await server.stop(0)
+      await store.close()
+    }
+  }
+  expect(await verify(directory.path)).toMatchObject({ ok: true, collections: { count: 1, orphans: 0 } })
 })
 
 test('a password that cannot be stored ends the start with a message', async () => {

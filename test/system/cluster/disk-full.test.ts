@@ -1,11 +1,13 @@
 // Another program takes all free space on the disks of members. No member may stop, no acknowledged write may be lost,
 // and the cluster must heal once there is room.
+import { randomBytes } from 'node:crypto'
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
 import { expect, test } from 'vitest'
 import { run as varve } from '../../server/cli/support/in-process.ts'
+import { filling, removals } from '../../server/support/removals.ts'
 import { campaign } from '../../support/campaign.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { fileSystemsNeed, hasFileSystems, Mounts } from '../support/file-systems.ts'
@@ -59,5 +61,23 @@ test.runIf(skipUnless('disk full on a disk of its own', hasFileSystems, fileSyst
     await expect
       .poll(async () => (await varve(['cluster', 'verify', '--port', String(leader.port)])).stdout, patiently)
       .toContain('all 3 members hold the same data')
+  }
+)
+
+test.runIf(skipUnless('disk full on a disk of its own', hasFileSystems, fileSystemsNeed))(
+  'collections that have filled all disks can be emptied, and their space comes back',
+  async () => {
+    using mounts = new Mounts()
+    await using cluster = await ClusterProcesses.start({
+      directoryOf: (id) => join(mounts.mount(`disk${id}`, '-t', 'tmpfs', '-o', `size=${diskMiB}m`, 'tmpfs'), 'data')
+    })
+    const call = (request: readonly string[]) => ask(cluster, ...(request as [string, ...string[]]))
+    for (const request of filling) await call(request)
+    const push = () => call(['RPUSH', 'bulk', randomBytes(1 << 19).toString('base64')])
+    while ((await push()) !== 'MISCONF');
+    for (const [request, reply] of removals) expect(await call(request), request[0]).toBe(reply)
+    await expect.poll(() => call(['DEL', 'bulk']), patiently).toMatch(/^[01]$/)
+    for (let i = 1; i <= 10; i++) await expect.poll(push, patiently).not.toBe('MISCONF')
+    expect(await call(['LLEN', 'list'])).toBe('99')
   }
 )

@@ -4,6 +4,7 @@
 import { expect, test } from 'vitest'
 import { randomOf } from '../../server/support/random.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
+import { CollectionLoad } from './support/collection-load.ts'
 import { lostOf } from './support/history.ts'
 import { checkRound, gapsOf, judge } from './support/judging.ts'
 import { Load } from './support/load.ts'
@@ -17,10 +18,12 @@ test('after the leader is killed, no acknowledged write is lost, and writes resu
   const random = randomOf(seed)
   await using cluster = await ClusterProcesses.start()
   const load = new Load(cluster.nodes, random.below(2 ** 32))
+  const collections = new CollectionLoad(load, seed)
   const gapsMs: number[] = []
   const startMs = performance.now()
   for (let i = 0; i < kills; i++) {
     load.begin()
+    await collections.begin()
     await load.more(200 + random.below(1_000))
     const leader = cluster.nodes.find((node) => node.id === load.leader?.id)
     if (leader === undefined) throw new Error('nobody leads')
@@ -35,8 +38,9 @@ test('after the leader is killed, no acknowledged write is lost, and writes resu
     back?.close()
     await load.more(200)
     gapsMs.push(load.gapMs)
-    await load.end()
+    await Promise.all([load.end(), collections.end()])
     await checkRound(cluster, load)
+    await collections.check()
   }
   const seconds = Math.round((performance.now() - startMs) / 1000)
   const { digest, keys } = await judge(cluster, load)

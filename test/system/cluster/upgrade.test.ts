@@ -1,39 +1,15 @@
 // Upgrades a cluster of the first release (commit 817610f) under load, takes it back, upgrades it again and finalizes.
 // RELEASED_VARVE names a checkout of that commit in which `npm run build` has run.
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { Wire } from '../../../server/cli/support/wire.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { program } from '../../support/varve.ts'
 import { ClusterProcesses, type Node } from './support/nodes.ts'
+import { expectAll, writeKeys } from './support/written-keys.ts'
 
 const checkout = process.env['RELEASED_VARVE']
 const released = join(checkout ?? '', 'dist', 'server', 'cli.js')
-
-/** Writes new keys at whichever node takes them, and adds the acknowledged ones to `keys`. */
-async function write(nodes: readonly Node[], keys: string[], signal: AbortSignal): Promise<void> {
-  for (let turn = 0; !signal.aborted; turn++) {
-    try {
-      await using wire = await Wire.connect({ host: '127.0.0.1', port: nodes[turn % nodes.length]?.port ?? 0 })
-      for (let round = 0; !signal.aborted; round++) {
-        const some = Array.from({ length: 8 }, (_, i) => `${turn}:${round}:${i}`)
-        await Promise.all(some.map((key) => wire.call('SET', key, key, 'EX', '3600').then(() => keys.push(key))))
-      }
-    } catch {
-      await sleep(10)
-    }
-  }
-}
-
-async function expectAll({ port }: Node, keys: readonly string[]): Promise<void> {
-  await using wire = await Wire.connect({ host: '127.0.0.1', port })
-  for (let at = 0; at < keys.length; at += 1_000) {
-    const some = keys.slice(at, at + 1_000)
-    expect(String(await wire.call('MGET', ...some))).toBe(String(some))
-  }
-}
 
 test.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED_VARVE'))(
   'a rolling upgrade loses no write, and can be taken back until it is finalized',
@@ -42,7 +18,7 @@ test.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED
     const [first, second, third] = cluster.nodes as [Node, Node, Node]
     const keys: string[] = []
     const ending = new AbortController()
-    const writing = write(cluster.nodes, keys, ending.signal)
+    const writing = writeKeys(cluster.nodes, keys, ending.signal)
     const finalize = () => varve(['cluster', 'upgrade', 'finalize', '--port', String(first.port)])
     const online = async () =>
       (await varve(['cluster', 'status', '--port', String((await cluster.leader()).port)])).stdout.match(/ online/g)

@@ -10,6 +10,7 @@ import { Site } from '../../server/cluster/support/site.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { temporaryDirectory } from '../../support/varve.ts'
 import { ClusterProcesses, type Node, withoutElections } from '../cluster/support/nodes.ts'
+import { expectCollectionsRefused, expectCollectionsServed, formatOf } from './support/collections.ts'
 import { absent, hasReleased, namesIn, released } from './support/releases.ts'
 
 const archive = join(released, '817610f-cluster.tar.gz')
@@ -59,7 +60,7 @@ describe.runIf(skipUnless('released data', hasReleased, absent))('processes of t
     for (const node of cluster.nodes) await expect.poll(() => ask(node, 'GET', 'new'), patiently).toBe('value')
   })
 
-  test('a cluster of 0.2.0 takes rules for single commands after it is finalized, on every member', async () => {
+  test('a cluster of 0.2.0 takes collections and rules for single commands after it is finalized, on every member', async () => {
     using directory = temporaryDirectory()
     unpack(join(released, '07e1ac3-cluster.tar.gz'), directory.path)
     const directoryOf = (id: number): string => join(directory.path, `data${id}`)
@@ -67,11 +68,14 @@ describe.runIf(skipUnless('released data', hasReleased, absent))('processes of t
     await expect.poll(async () => ask(await cluster.leader(), 'SET', 'new', 'value'), patiently).toBe('OK')
     await using admin = await Wire.connect({ host: '127.0.0.1', port: (await cluster.leader()).port })
     const call = (line: string) => admin.call(...line.split(' ')).then(String, String)
-    await call('ACL SETUSER default on >secret ~* &* +@all')
-    await call('AUTH secret')
     const rules = 'ACL SETUSER app on >app ~* +@all -@dangerous'
     expect(await call(rules)).toMatch(/need cluster version 3.*varve cluster upgrade finalize/)
+    for (const node of cluster.nodes) await expectCollectionsRefused(node)
+    expect(cluster.nodes.map(formatOf)).not.toContain(3)
     await expect.poll(() => call('VARVE.CLUSTER FINALIZE'), patiently).not.toMatch(/Error/)
+    await expectCollectionsServed(cluster.nodes)
+    await call('ACL SETUSER default on >secret ~* &* +@all')
+    await call('AUTH secret')
     expect(await call(rules)).toBe('OK')
     for (const [i, { port }] of cluster.nodes.entries()) {
       const metadata = () => readFileSync(join(directoryOf(i + 1), 'cluster.json'), 'utf8')

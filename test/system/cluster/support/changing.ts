@@ -34,10 +34,11 @@ export class MemberConnection implements ClientConnection {
   readonly #replies: ReplyValue[] = []
   #wake = (): void => {}
 
-  constructor(path: string, timeoutMs: number) {
+  /** `to` is the path of a socket, or a port on loopback. */
+  constructor(to: string | number, timeoutMs: number) {
     const parser = new ReplyParser()
     this.#timeoutMs = timeoutMs
-    this.#socket = connect(path)
+    this.#socket = connect(typeof to === 'string' ? { path: to } : { host: '127.0.0.1', port: to })
       .on('data', (chunk: Buffer) => {
         this.#replies.push(...parser.push(chunk))
         this.#wake()

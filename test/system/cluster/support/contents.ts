@@ -1,10 +1,13 @@
 // Reads the contents of a member's directory after its process has ended, with the log applied up to `index`.
+// Its collections have to pass verification.
 import { createHash } from 'node:crypto'
+import { expect } from 'vitest'
+import { checkCollections } from '../../../../lib/database/collections/check.ts'
 import { openMember } from '../../../../lib/replica/member.ts'
 import { MemberLog } from '../../../../server/cluster/member/log.ts'
 
 export interface Contents {
-  /** Hash of all keys and values in key order, including system records. */
+  /** Hash of all keys and values in key order, including system records and the parts of collections. */
   readonly digest: string
   /** The entries of users, as latin1 strings. */
   readonly values: ReadonlyMap<string, string>
@@ -29,13 +32,14 @@ export async function contentsOf(directory: string, index: number): Promise<Cont
       length.writeUInt32LE(value.length, 4)
       hash.update(length).update(key).update(value)
     }
-    for await (const [key, value] of member.database.iterator()) {
+    for await (const [key, value] of member.database.iterator({ heads: 'marked' })) {
       add(key, value)
       values.set(key.toString('latin1'), value.toString('latin1'))
     }
     hash.update('system')
-    for await (const [key, value] of member.database.system.iterator())
-      add(Buffer.from(key), Buffer.from(JSON.stringify(value)))
+    for await (const [key, value] of member.database.systemBytes.iterator()) add(key, value)
+    const { damaged, error } = await checkCollections(member.database)
+    expect([damaged, error]).toEqual([[], undefined])
     return { digest: hash.digest('hex'), values }
   } finally {
     await member.close()

@@ -1,6 +1,8 @@
 // Lets all members fail at the same time under load, restarts them, and checks that every acknowledged write is there.
+// The history of the collections must be linearizable, so none of their operations may be there in part.
 import { expect } from 'vitest'
 import type { Random } from '../../../server/support/random.ts'
+import { CollectionLoad } from './collection-load.ts'
 import { checkRound, judge } from './judging.ts'
 import { Load, type Member } from './load.ts'
 import type { ClusterProcesses } from './nodes.ts'
@@ -36,15 +38,17 @@ async function countOf({ port }: Member, keys: readonly string[]): Promise<numbe
 
 export async function failTogether({ cluster, failures, random, fail }: Failing): Promise<FailureFigures> {
   const load = new Load(cluster.nodes, random.below(2 ** 32))
+  const collections = new CollectionLoad(load, random.below(2 ** 32))
   const { acknowledged, counts } = load.history
   const startMs = performance.now()
   let backMsMax = 0
   for (let i = 0; i < failures; i++) {
     const before = acknowledged.length
     load.begin()
+    await collections.begin()
     await load.more(200 + random.below(1_000))
     const failed = fail(() => load.ignoreReplies())
-    await Promise.all([load.end(), failed])
+    await Promise.all([load.end(), collections.end(), failed])
     const failedMs = performance.now()
     await Promise.all(cluster.nodes.map((node) => cluster.restart(node)))
     const leader = await cluster.leader()
@@ -53,9 +57,11 @@ export async function failTogether({ cluster, failures, random, fail }: Failing)
     expect(written.length).toBeGreaterThan(0)
     expect(await countOf(leader, written)).toBe(written.length)
     await checkRound(cluster, load)
+    await collections.check()
   }
   const seconds = Math.round((performance.now() - startMs) / 1000)
   const { digest, keys } = await judge(cluster, load)
   const keysWrittenOnce = acknowledged.length
-  return { failures, ...counts, keysWrittenOnce, keys, lost: 0, backMsMax: Math.round(backMsMax), digest, seconds }
+  const figures = { failures, ...counts, keysWrittenOnce, keys, lost: 0, collections: collections.workload.counts }
+  return { ...figures, backMsMax: Math.round(backMsMax), digest, seconds }
 }
