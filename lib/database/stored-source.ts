@@ -2,6 +2,7 @@
 // the event loop continues, or a snapshot. A snapshot keeps what its fetches have read, so a repeated read succeeds
 // whatever the caches hold.
 import native from '#native'
+import { isCorruption, type VarveError } from '../base/errors.ts'
 import {
   type Entry,
   Fetch,
@@ -56,6 +57,8 @@ export interface SourceOptions {
 interface Fetched {
   readonly entry?: StoredEntry | undefined
   readonly page?: Page
+  /** The repeated read throws it, so that its caller can do without the page. */
+  readonly damage?: VarveError
   isTaken: boolean
 }
 
@@ -125,6 +128,7 @@ export class StoredSource implements Source {
     const kept = this.#fetched?.get(pageNameOf(id, range, limits))
     if (kept !== undefined) {
       kept.isTaken = true
+      if (kept.damage !== undefined) throw kept.damage
       return kept.page as Page
     }
     const reader = this.#pageReader(id, range, limits)
@@ -223,6 +227,10 @@ export class StoredSource implements Source {
       const page = this.#fill(reader, range, limits) ?? lastPage
       this.#fetched ??= new Map()
       this.#fetched.set(pageNameOf(id, range, limits), { page, isTaken: false })
+    } catch (error) {
+      if (!isCorruption(error)) throw error
+      this.#fetched ??= new Map()
+      this.#fetched.set(pageNameOf(id, range, limits), { damage: error, isTaken: false })
     } finally {
       reader.close()
       // The scan may have been the last user of files that a compaction has replaced meanwhile.

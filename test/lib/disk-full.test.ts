@@ -224,7 +224,7 @@ test.each([
   ['sortedSet', 'removals'],
   ['list', 'del']
 ] as const)('a %s that has filled the disk gives its space back after %s', async (type, way) => {
-  const filling = await Filling.open(1 << 20, {})
+  const filling = await Filling.open(3 << 19, {})
   const { machine, db } = filling
   const { handle, add, remove } = collectionsOf(db)[type]
   let count = 0

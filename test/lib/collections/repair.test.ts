@@ -173,8 +173,8 @@ async function contentsOf(db: Database): Promise<Record<string, string>> {
 test.each([false, true])('a collection in a damaged table can be deleted (cold: %s)', async (isCold) => {
   const fs = native.memoryFileSystem()
   const options = { compression: 'none', largeValueBytes: 0, blockCacheBytes: 0 } as const
-  await using db = await openMemory(fs, { ...options, keyEncoding: 'buffer', valueEncoding: 'buffer' })
-  const [hash, store] = [db.hash('hash'), new DatabaseStore(db as never)]
+  await using db = await openMemory(fs, options)
+  const hash = db.hash('hash')
   await hash.setMany(names.slice(0, 20).map((name) => [name, name.repeat(10)]))
   await db.hash('other').setMany(await hash.toArray())
   await db.flush()
@@ -185,6 +185,7 @@ test.each([false, true])('a collection in a damaged table can be deleted (cold: 
   native.memoryCold(fs, isCold)
   expect((await failureOf(() => hash.toArray())).code).toBe('VARVE_CORRUPTION')
   await hash.clear()
+  const store = DatabaseStore.sharing(db)
   const ask = await connectTo((await served({ store })).address)
   expect([await ask('DEL other'), await ask('EXISTS hash other')]).toEqual([':1', ':0'])
 })
