@@ -88,7 +88,10 @@ export const inspectSyncs = (directory: string): Promise<SyncWay> =>
   withDisk((disk, { executor, fs }) => outcome(native.syncWay(executor, fs, disk.absolute(directory))))
 
 /** @internal */
-export async function loadVersion(disk: Disk, directory: string): Promise<{ name: string; version: Version; bytes: Buffer }> {
+export async function loadVersion(
+  disk: Disk,
+  directory: string
+): Promise<{ name: string; version: Version; bytes: Buffer }> {
   const name = await currentManifest(disk, directory)
   if (name === undefined) throw noDatabase(directory)
   const path = join(directory, name)

@@ -1,6 +1,8 @@
 // Backend: what the classes of collections need of the library or of a client. A request names one atomic operation, and
 // has only bytes, numbers and flags, so it can also be sent to another thread.
-import type { CollectionType } from '../collections/head.ts'
+
+/** The types of collections. */
+export type CollectionType = 'hash' | 'list' | 'set' | 'sortedSet'
 
 /** The type of what a key holds. 'string' is a value that `put` has stored, in any encoding. */
 export type KeyType = CollectionType | 'string'
@@ -131,6 +133,8 @@ export interface Backend {
   read<Name extends keyof Reads>(request: Request<Name>, options?: CollectionReadOptions): Promise<Reads[Name]>
   write<Name extends keyof Writes>(request: Request<Name>, options?: CollectionWriteOptions): Promise<Writes[Name]>
   iterate(request: Request<'range'>, options?: CollectionReadOptions): Cursor
+  /** Like `read`, but it may answer with a cursor on a snapshot, so that the bytes of all elements are never in memory. */
+  readRange?(request: Request<'range'>, options?: CollectionReadOptions): Promise<Elements | Cursor>
   /** Counts decoded elements. Returns a promise if the event loop has to continue first. */
   spend(count: number): Promise<void> | undefined
   /** The error for an invalid argument. */

@@ -1,7 +1,7 @@
 // `varve repair <dir>`: saves the readable part of a damaged data directory and reports what is lost.
 import { Command } from 'commander'
 import type { DamagedFile, KeyBound, Lost, RepairedCollection } from '../../lib/index.ts'
-import { CollectionProgress, collectionJson, collectionText, keyText } from './support/collections.ts'
+import { CollectionProgress, collectionJson, collectionText, keyText } from './support/damaged-collections.ts'
 import { copying, type JsonFlag, plural } from './support/copying.ts'
 import { exitCodes } from './support/exit.ts'
 import { examples, print, printJson, say } from './support/output.ts'
@@ -42,7 +42,8 @@ function linesOf({ name, error, lost, entriesLost }: DamagedFile): string[] {
 
 function lineOf(collection: RepairedCollection): string {
   const { action, size, sizeKept } = collection
-  if (sizeKept === undefined) return `damaged  ${collectionText(collection)}: it would be rebuilt from its readable members`
+  if (sizeKept === undefined)
+    return `damaged  ${collectionText(collection)}: it would be rebuilt from its readable members`
   const outcome = {
     rebuilt: `it has ${plural(sizeKept, 'member')}, and its head counted ${size}; members may be missing or older`,
     removed: `none of its ${plural(size, 'member')} can be read`,

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command } from 'commander'
-import { CollectionProgress, collectionJson, collectionText } from './support/collections.ts'
+import { CollectionProgress, collectionJson, collectionText } from './support/damaged-collections.ts'
 import { plural } from './support/copying.ts'
 import { databaseExit, exitCodes } from './support/exit.ts'
 import { examples, print, printJson, say } from './support/output.ts'
@@ -13,7 +13,9 @@ type Verification = Awaited<ReturnType<typeof import('../../lib/index.ts').verif
 
 export const verifyCommand = (): Command =>
   new Command('verify')
-    .description('check every file and collection of a data directory, or a backup directory; exit code 1 if one is damaged')
+    .description(
+      'check every file and collection of a data directory, or a backup directory; exit code 1 if one is damaged'
+    )
     .argument('<dir>', 'backup directory, or data directory that no process has open')
     .option('--json', 'print the result as one line of JSON')
     .addHelpText('after', examples('varve verify ./data', 'varve verify ./data --json', 'varve verify /mnt/backups'))
@@ -42,10 +44,15 @@ const jsonOf = ({ collections, ...rest }: Verification): object => ({
 
 function collectionLinesOf({ count, damaged, orphans, error }: NonNullable<Verification['collections']>): string[] {
   const lines = damaged.map((one) => `DAMAGED  ${collectionText(one)}: ${one.error}`)
-  if (orphans > 0) lines.push(`${plural(orphans, 'deleted collection')} still ${orphans === 1 ? 'takes' : 'take'} space, which is no damage`)
+  if (orphans > 0)
+    lines.push(
+      `${plural(orphans, 'deleted collection')} still ${orphans === 1 ? 'takes' : 'take'} space, which is no damage`
+    )
   if (error !== undefined) lines.push(`not all collections could be checked: ${error}`)
-  if (damaged.length > 0) lines.push(`${damaged.length} of ${plural(count, 'collection')} ${damaged.length === 1 ? 'is' : 'are'} damaged`)
-  else if (error === undefined) lines.push(count === 1 ? 'the only collection is well' : `all ${count} collections are well`)
+  if (damaged.length > 0)
+    lines.push(`${damaged.length} of ${plural(count, 'collection')} ${damaged.length === 1 ? 'is' : 'are'} damaged`)
+  else if (error === undefined)
+    lines.push(count === 1 ? 'the only collection is well' : `all ${count} collections are well`)
   return lines
 }
 

@@ -83,7 +83,8 @@ const kinds: readonly Kind[] = [
 
 const kindOf = (group: number): Kind => kinds[group % kinds.length] as Kind
 const keyOf = (group: number, cell: number): string => `collection:${group}:${cell}`
-const isRead = ([name = '']: Request): boolean => /LEN|CARD|RANGE$|^ZRANK|MEMBERS|GETALL/.test(name) && name !== 'DELRANGE'
+const isRead = ([name = '']: Request): boolean =>
+  /LEN|CARD|RANGE$|^ZRANK|MEMBERS|GETALL/.test(name) && name !== 'DELRANGE'
 
 /** These errors are answers. Every other one promises that nothing was executed. */
 const isAnswer = ({ message }: ReplyError): boolean => /no such key|is damaged|WRONGTYPE/.test(message)

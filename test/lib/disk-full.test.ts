@@ -208,7 +208,11 @@ const collectionsOf = (db: Database) => {
       add: (i: number) => hash.setMany(namesAt(i).map((name) => [name, ''])),
       remove: (i: number) => hash.deleteMany(namesAt(i))
     },
-    set: { handle: set, add: (i: number) => set.addMany(namesAt(i)), remove: (i: number) => set.deleteMany(namesAt(i)) },
+    set: {
+      handle: set,
+      add: (i: number) => set.addMany(namesAt(i)),
+      remove: (i: number) => set.deleteMany(namesAt(i))
+    },
     sortedSet: {
       handle: board,
       add: (i: number) => board.addMany(namesAt(i).map((name) => [name, i])),

@@ -1,39 +1,79 @@
-// How `varve verify` and `varve repair` show collections and the progress of their check.
+// Collections on the command line: their elements in replies, requests and JSON, and their counts by type.
 import { isUtf8 } from 'node:buffer'
-import type { DamagedCollection } from '../../../lib/index.ts'
-import { Progress } from './progress.ts'
+import { type AnyElement, itemsOf } from '../../../lib/collections/elements.ts'
+import type { ReplyValue } from '../../protocol/resp-replies.ts'
+import { nounOf, type RedisType, redisTypes } from '../../protocol/type-names.ts'
+import { plural } from './copying.ts'
 
-/** A key as quoted text, or as base64 if it is not valid UTF-8. */
-export const keyText = (key: Buffer): string =>
-  isUtf8(key) ? JSON.stringify(String(key)) : `base64 ${key.toString('base64')}`
-
-export function collectionText({ space, key, type }: DamagedCollection): string {
-  const name = type === 'sortedSet' ? 'sorted set' : (type ?? 'collection')
-  return `${name} ${keyText(key)}${space === '' ? '' : ` in the space ${JSON.stringify(space)}`}`
+export interface StoredCollection {
+  readonly type: RedisType
+  readonly size: number
+  /** All elements in portions. It needs pages with expiry times from a snapshot. */
+  portions(): AsyncIterable<readonly AnyElement[]> | Iterable<readonly AnyElement[]>
 }
 
-export const collectionJson = (collection: DamagedCollection): object => ({
-  ...collection,
-  key: String(collection.key),
-  base64: collection.key.toString('base64')
-})
+/** The elements of a collection from the position `offset` on, as one line of a file has them. */
+export interface Part extends Pick<StoredCollection, 'type' | 'size'> {
+  readonly offset: number
+  readonly elements: readonly AnyElement[]
+}
 
-export class CollectionProgress {
-  readonly #onBegin: () => void
-  #progress: Progress | undefined
+/** "hash with 3 fields" */
+export const summaryOf = ({ type, size }: Pick<StoredCollection, 'type' | 'size'>): string =>
+  `${nounOf(type)} with ${plural(size, type === 'hash' ? 'field' : type === 'list' ? 'value' : 'member')}`
 
-  /** `onBegin` ends the progress of the files. */
-  constructor(onBegin: () => void) {
-    this.#onBegin = onBegin
+/** The elements in a reply of PAGE or ELEMENTS. */
+export function elementsIn(type: RedisType, reply: readonly ReplyValue[]): readonly AnyElement[] {
+  const items = reply as readonly Buffer[]
+  if (type === 'list' || type === 'set') return items
+  return Array.from({ length: items.length / 2 }, (_, i) => {
+    const [member, second] = [items[2 * i] as Buffer, items[2 * i + 1] as Buffer]
+    return type === 'hash' ? [member, second] : { member, score: scoreOf(second.toString()) }
+  })
+}
+
+/** NaN if the text is no score. */
+export const scoreOf = (text: string): number =>
+  /^[+-]?(inf(inity)?|[\d.][\d.e+-]*)$/i.test(text) ? Number(text.replace(/inf.*/i, 'Infinity')) : Number.NaN
+
+/** The shortest text that `scoreOf` and Redis read as the same number. */
+export const scoreText = (score: number): string =>
+  Object.is(score, -0) ? '-0' : String(score).replace('Infinity', 'inf')
+
+/** Text is a string, other bytes are {"base64": …}, and an element of two parts is an array. */
+export function elementJson(element: AnyElement): string {
+  const parts = itemsOf(element).map((item) => {
+    if (typeof item === 'number') return Number.isFinite(item) ? scoreText(item) : `"${scoreText(item)}"`
+    return isUtf8(item) ? JSON.stringify(item.toString()) : `{"base64":"${item.toString('base64')}"}`
+  })
+  return parts.length === 1 ? (parts[0] as string) : `[${parts.join(',')}]`
+}
+
+/** Counts keys by their type. A report names the types only if there is a collection. */
+export class TypeCounts {
+  readonly #keys = { string: 0, hash: 0, list: 0, set: 0, zset: 0 }
+  /** The number of elements in all collections. */
+  elements = 0
+
+  add(type: RedisType | 'string'): void {
+    this.#keys[type]++
   }
 
-  readonly update = (done: number, total: number): void => {
-    if (this.#progress === undefined) this.#onBegin()
-    this.#progress ??= new Progress('collections')
-    this.#progress.update({ done, total, count: done })
+  get json(): TypeReport {
+    return redisTypes.some((type) => this.#keys[type] > 0) ? { types: this.#keys, elements: this.elements } : {}
   }
+}
 
-  end(): void {
-    this.#progress?.end()
-  }
+export interface TypeReport {
+  readonly types?: Readonly<Record<RedisType | 'string', number>>
+  readonly elements?: number
+}
+
+/** "2 strings, 1 hash; 3 elements in the collections." */
+export function typeSentences({ types, elements = 0 }: TypeReport): string[] {
+  if (types === undefined) return []
+  const counts = Object.entries(types)
+    .filter(([, count]) => count > 0)
+    .map(([type, count]) => plural(count, nounOf(type)).replace('hashs', 'hashes'))
+  return [`${counts.join(', ')}; ${plural(elements, 'element')} in the collections.`]
 }

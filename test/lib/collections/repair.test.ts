@@ -64,7 +64,9 @@ describe('verify', () => {
     expect([steps.length > 1, steps.at(-1), steps.toSorted()]).toEqual([true, 1, steps])
     expect(await varve(['verify', path])).toMatchObject({
       code: 0,
-      stdout: expect.stringContaining('2 deleted collections still take space, which is no damage\nall 3 collections are')
+      stdout: expect.stringContaining(
+        '2 deleted collections still take space, which is no damage\nall 3 collections are'
+      )
     })
     // The sweeper finds only the orphan that has an owner.
     expect(await repair(path)).toEqual({ ok: true, files: [], collections: [], isLossy: false })
@@ -76,10 +78,18 @@ describe('verify', () => {
     const { code, stdout, stderr } = await varve(['verify', path])
     expect([code, stderr]).toEqual([1, expect.stringContaining('varve repair')])
     expect(stdout).toMatch(/files are well\nDAMAGED {2}list "list": .*its page 0 is missing.*\nDAMAGED {2}set "set": /)
-    expect(stdout).toMatch(/DAMAGED {2}hash "hash" in the space "users": .*it has 99.*\n3 of 5 collections are damaged\n$/)
+    expect(stdout).toMatch(
+      /DAMAGED {2}hash "hash" in the space "users": .*it has 99.*\n3 of 5 collections are damaged\n$/
+    )
     const { ok, collections } = JSON.parse((await varve(['verify', path, '--json'])).stdout)
     expect([ok, collections.orphans]).toEqual([false, 0])
-    expect(collections.damaged[2]).toMatchObject({ space: 'users', key: 'hash', base64: 'aGFzaA==', type: 'hash', size: 100 })
+    expect(collections.damaged[2]).toMatchObject({
+      space: 'users',
+      key: 'hash',
+      base64: 'aGFzaA==',
+      type: 'hash',
+      size: 100
+    })
   })
 })
 
@@ -159,8 +169,9 @@ describe('repair', () => {
       const losesHeads = files.some(({ lost }) => lost.some((one) => one.kind === 'keys' && one.last?.space !== 0))
       for (const [key, content] of Object.entries(await contentsOf(again)))
         if (!losesHeads && content !== before[key]) expect(collections.map((one) => String(one.key))).toContain(key)
-      for (const operation of operationsOf(run)) if (operation.number > 6) break
-      else await perform(again, '', operation, {})
+      for (const operation of operationsOf(run))
+        if (operation.number > 6) break
+        else await perform(again, '', operation, {})
     }
     expect(actions).toContain('rebuilt')
   })

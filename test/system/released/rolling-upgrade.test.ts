@@ -18,7 +18,10 @@ const patiently = { timeout: 120_000, interval: 100 }
 
 function hashesOf({ directory }: Node): Record<string, string> {
   const files = readdirSync(directory, { withFileTypes: true }).filter((one) => one.isFile() && one.name !== 'LOCK')
-  const hashOf = (name: string) => createHash('sha1').update(readFileSync(join(directory, name))).digest('hex')
+  const hashOf = (name: string) =>
+    createHash('sha1')
+      .update(readFileSync(join(directory, name)))
+      .digest('hex')
   return Object.fromEntries(files.map(({ name }) => [name, hashOf(name)]))
 }
 
