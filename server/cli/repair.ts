@@ -1,8 +1,8 @@
 // `varve repair <dir>`: saves the readable part of a damaged data directory and reports what is lost.
 import { Command } from 'commander'
 import type { DamagedFile, KeyBound, Lost, RepairedCollection } from '../../lib/index.ts'
-import { CollectionProgress, collectionJson, collectionText, keyText } from './support/damaged-collections.ts'
 import { copying, type JsonFlag, plural } from './support/copying.ts'
+import { CollectionProgress, collectionJson, collectionText, keyText } from './support/damaged-collections.ts'
 import { exitCodes } from './support/exit.ts'
 import { examples, print, printJson, say } from './support/output.ts'
 

@@ -147,7 +147,8 @@ describe('repair', () => {
     const seed = seedOf('repair of collections')
     const { below, oneOf } = drawsOf(randomOf(seed))
     const actions = new Set<string>()
-    for (let run = 0; run < campaign('repair of collections', { short: 4, long: 300 }); run++) {
+    const runs = campaign('repair of collections', { short: 4, long: 300 })
+    for (let run = 0; run < runs; run++) {
       const path = scratch()
       const db = await open(path, { durability: 'os', compression: 'none', largeValueBytes: 0 })
       for (const operation of operationsOf(seed + run)) {
@@ -169,9 +170,10 @@ describe('repair', () => {
       const losesHeads = files.some(({ lost }) => lost.some((one) => one.kind === 'keys' && one.last?.space !== 0))
       for (const [key, content] of Object.entries(await contentsOf(again)))
         if (!losesHeads && content !== before[key]) expect(collections.map((one) => String(one.key))).toContain(key)
-      for (const operation of operationsOf(run))
+      for (const operation of operationsOf(run)) {
         if (operation.number > 6) break
-        else await perform(again, '', operation, {})
+        await perform(again, '', operation, {})
+      }
     }
     expect(actions).toContain('rebuilt')
   })

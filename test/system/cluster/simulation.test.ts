@@ -89,7 +89,7 @@ describe('simulation of production code', () => {
     expect(expired).toBeGreaterThan(20)
   })
 
-  // The short forms of the two campaigns above have a seed of this class.
+  // The short form of the first campaign has a seed of this class.
   test.each(campaign('simulation of transactions', { short: [], long: [500] }))(
     'WATCH, MULTI and scripts on the servers of all nodes are linearizable: %i seeds',
     async (seeds) => {
