@@ -12,7 +12,7 @@ import {
 import type { CollectionStore, Thresholds } from '../../lib/collections/store.ts'
 import type { Workspace } from '../../lib/write/workspace.ts'
 import { type Keyspace, Refusal } from '../commands/base/keyspace.ts'
-import { errorReply } from '../protocol/reply.ts'
+import { errorReply, type Reply } from '../protocol/reply.ts'
 import { type Key, systemDatabase } from '../store/store.ts'
 
 /** @see DatabaseView */
@@ -26,6 +26,13 @@ interface View extends Omit<Keyspace, 'collections'> {
 const notFinalized = errorReply(
   'hashes, lists, sets and sorted sets need cluster version 3: upgrade all members, then run `varve cluster upgrade finalize`'
 )
+
+/** A leader of varve 0.2.0 does not know the commands of collections. Its refusal gets the advice of this version. */
+export const withUpgradeAdvice = (reply: Reply): Reply =>
+  reply.kind === 'error' &&
+  /^varve holds strings only, and (?!GEO)\w+ is for a (hash|list|set|sorted)/.test(reply.message)
+    ? notFinalized
+    : reply
 
 export class CommandCollections implements CollectionStore {
   readonly #db: View

@@ -6,6 +6,7 @@ import type { Caller } from '../commands/base/caller.ts'
 import type { Request } from '../commands/base/command.ts'
 import type { CommandRequest } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
+import { withUpgradeAdvice } from './collections.ts'
 import { errorReplyTo, repeatable, replaced } from './errors.ts'
 import { Job } from './job.ts'
 import type { Output } from './long-run.ts'
@@ -58,7 +59,7 @@ async function forward(requests: readonly Request[], caller: Caller): Promise<Re
     return ticket === undefined ? sent : wrapOnce(sent, ticket)
   }
   const { transaction } = requests[0] as Request
-  if (transaction === undefined) return [...(await forwarding.forward(requests.map(sentOf), caller))]
+  if (transaction === undefined) return (await forwarding.forward(requests.map(sentOf), caller)).map(withUpgradeAdvice)
   try {
     return [await forwarding.exec(transaction.requests.map(sentOf), transaction.watched, caller)]
   } catch (error) {

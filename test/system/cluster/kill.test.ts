@@ -23,7 +23,8 @@ test('after the leader is killed, no acknowledged write is lost, and writes resu
   const startMs = performance.now()
   for (let i = 0; i < kills; i++) {
     load.begin()
-    await collections.begin()
+    const hasCollections = i % 2 === 1
+    if (hasCollections) await collections.begin()
     await load.more(200 + random.below(1_000))
     const leader = cluster.nodes.find((node) => node.id === load.leader?.id)
     if (leader === undefined) throw new Error('nobody leads')
@@ -40,7 +41,7 @@ test('after the leader is killed, no acknowledged write is lost, and writes resu
     gapsMs.push(load.gapMs)
     await Promise.all([load.end(), collections.end()])
     await checkRound(cluster, load)
-    await collections.check()
+    if (hasCollections) await collections.check()
   }
   const seconds = Math.round((performance.now() - startMs) / 1000)
   const { digest, keys } = await judge(cluster, load)

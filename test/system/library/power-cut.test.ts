@@ -15,6 +15,7 @@ import { Drive, drivesNeed, hasDrives } from '../support/drive.ts'
 import { diskKinds } from '../support/file-systems.ts'
 import { hasPowerSwitch, PowerDisk, powerSwitchNeeds } from '../support/power.ts'
 import { Expected, type Plan, WritingProcess } from '../support/rounds.ts'
+import { collectionWriter } from '../support/workload.mjs'
 
 const cuts = campaign('power cuts', { short: 5, long: 200, instrumented: 2 })
 const seed = seedOf('power cuts')
@@ -69,7 +70,9 @@ async function cut(disk: Disk, counts: Counts, plan: Plan, acknowledgements: num
   disk.restore()
   expect(child.isPowerOff).toBe(true)
   expect(child.said.filter((line) => line.startsWith('failed') && line !== 'failed VARVE_IO_ERROR')).toEqual([])
-  expect(child.errors.filter(({ code }) => code !== 'VARVE_POISONED')).toEqual([])
+  // An operation on a collection reads before it writes.
+  const errors = child.errors.filter(({ writer, code }) => writer !== collectionWriter || code !== 'VARVE_IO_ERROR')
+  expect(errors.filter(({ code }) => code !== 'VARVE_POISONED')).toEqual([])
   if (child.errors.length > 0) counts.writersStopped++
   counts.cuts++
   counts.acknowledged += child.acknowledged

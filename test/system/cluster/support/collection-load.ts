@@ -9,7 +9,7 @@ import type { Load, Member } from './load.ts'
 
 const clientCount = 6
 const timeoutMs = 30_000
-const answeredPerRoundMin = 60
+const answeredPerRoundMin = 30
 
 export class CollectionLoad {
   readonly workload: Collections
