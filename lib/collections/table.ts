@@ -3,6 +3,7 @@
 import { noBytes } from '../base/empty.ts'
 import type { Entry, Pair } from '../base/source.ts'
 import { Collection } from './collection.ts'
+import { damaged } from './head.ts'
 import { bytesAt, endOf, isAt, sizeOfItem, withGap, writeItem } from './items.ts'
 import { sample } from './random.ts'
 import type { CollectionStore, Reader, Scanned } from './store.ts'
@@ -140,7 +141,11 @@ export abstract class Table<Element> extends Collection<Element> {
 
   #packed(): Pair[] {
     const pairs: Pair[] = []
-    for (let at = 0; at < this.content.length; at = this.#endOf(at)) pairs.push(this.#pairAt(at))
+    for (let at = 0, end = 0; at < this.content.length; at = end) {
+      end = this.#endOf(at)
+      if (end > this.content.length) throw damaged(this.key, 'its head ends within a member')
+      pairs.push(this.#pairAt(at))
+    }
     this.store.spend(pairs.length >>> 1)
     return pairs
   }

@@ -45,7 +45,9 @@ describe.each(['in memory', 'replayed', 'flushed', 'compacted'])('heads that are
     expect(pageOf(db, { collections: true, reverse: true, values: false })).toEqual(['e', 'd*', 'c', 'b*', 'a'])
     expect(db.allowsCollections).toBe(true)
     await db.close()
-    expect((await verify(db.path)).ok).toBe(true)
+    // The files are intact, but these heads are not those of real collections.
+    const { files, collections } = await verify(db.path)
+    expect([files.every(({ ok }) => ok), collections?.damaged.map(({ key }) => String(key))]).toEqual([true, ['b', 'd']])
   })
 
   test('reads of values refuse them', async () => {

@@ -73,7 +73,7 @@ export class FaultRun {
     expect(error.message).not.toBe('')
   }
 
-  /** Runs a flush or close. If it succeeds, all writes so far are durable. */
+  /** Runs a flush. If it succeeds, all writes so far are durable. */
   async #durably(work: Promise<void>): Promise<void> {
     const upTo = this.#writes.length
     await this.#attempt(work.then(() => this.#settleUpTo(upTo)))
@@ -81,8 +81,8 @@ export class FaultRun {
 
   /** Closes the database. If that succeeds, all writes are durable, unless the database has reported a failed log. */
   async #close(db: Database): Promise<void> {
-    if (this.#isPoisoned) await this.#attempt(db.close())
-    else await this.#durably(db.close())
+    const upTo = this.#writes.length
+    await this.#attempt(db.close().then(() => this.#isPoisoned || this.#settleUpTo(upTo)))
   }
 
   #settleUpTo(upTo: number): void {
