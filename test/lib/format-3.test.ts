@@ -80,7 +80,16 @@ test.each<[string, RegExp, (db: Database) => Promise<unknown>, number]>([
   ['CURRENT', /^CURRENT$/, withFormerHead, 3],
   ['a table', /\.sst$/, withFormerHead, 3],
   ['the manifest, with a head in the log', /^MANIFEST/, (db) => db.set('h').add('a'), 3],
-  ['the manifest, with a head in a table', /^MANIFEST/, (db) => db.set('h').add('a').then(() => db.flush()), 3],
+  [
+    'the manifest, with a head in a table',
+    /^MANIFEST/,
+    (db) =>
+      db
+        .set('h')
+        .add('a')
+        .then(() => db.flush()),
+    3
+  ],
   ['the manifest, with parts', /^MANIFEST/, (db) => putPart(db, 'p'), 3],
   ['the manifest, without collections', /^MANIFEST/, (db) => db.space('other').put('b', ''), 1]
 ])('a repair after the loss of %s', async (name, lost, work, format) => {

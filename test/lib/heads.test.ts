@@ -47,7 +47,10 @@ describe.each(['in memory', 'replayed', 'flushed', 'compacted'])('heads that are
     await db.close()
     // The files are intact, but these heads are not those of real collections.
     const { files, collections } = await verify(db.path)
-    expect([files.every(({ ok }) => ok), collections?.damaged.map(({ key }) => String(key))]).toEqual([true, ['b', 'd']])
+    expect([files.every(({ ok }) => ok), collections?.damaged.map(({ key }) => String(key))]).toEqual([
+      true,
+      ['b', 'd']
+    ])
   })
 
   test('reads of values refuse them', async () => {
