@@ -254,6 +254,12 @@ export const productionMutants: readonly SimulatedMutant[] = [
         file: 'lib/collections/collection.ts',
         find: '      yield* this.store.flush()\n',
         replace: '      this.save()\n      yield* this.store.flush()\n'
+      },
+      // Otherwise the build would delete its own parts at its end, and fail without any fault.
+      {
+        file: 'lib/collections/any.ts',
+        find: 'const existed = yield* fetched(store, () => deletePartsAt(store, key))',
+        replace: 'const existed = yield* fetched(store, () => store.get(key, false) !== undefined)'
       }
     ]
   },
