@@ -165,7 +165,8 @@ export const productionClasses: readonly [ProductionClass, ...ProductionClass[]]
       shrink: 2
     }
   },
-  // Lists, sorted sets, sets and hashes on the servers of all nodes.
+  // Lists, sorted sets, sets and hashes on the servers of all nodes. No member joins: under these writes a learner may
+  // need one snapshot after another, which takes minutes to simulate.
   {
     name: 'collections',
     tuning: {
@@ -188,9 +189,7 @@ export const productionClasses: readonly [ProductionClass, ...ProductionClass[]]
       kill: 2,
       power: 2,
       powerAll: 2,
-      failSync: 1,
-      grow: 1,
-      shrink: 1
+      failSync: 1
     }
   }
 ]
