@@ -42,8 +42,6 @@ export const allOwners: Required<Range> = { gte: Buffer.of(ownerPrefix), lt: Buf
 
 export const allParts: Required<Range> = { gte: Buffer.of(partPrefix), lt: Buffer.of(partPrefix + 1) }
 
-export const partsOf = (id: Uint8Array): Required<Range> => ({ gte: partKey(id, 0, 0), lt: partKey(id, 0xff, 0) })
-
 export const ownerKey = (id: Uint8Array): Buffer => Buffer.concat([allOwners.gte, id])
 
 export function putOwner(store: CollectionStore, id: Uint8Array, key: Uint8Array, flags: number): void {
@@ -63,8 +61,13 @@ export function ownsParts(store: CollectionStore, key: Uint8Array, id: Uint8Arra
   return owner?.spaceName === store.spaceName && owner.key.equals(key)
 }
 
+/** Up to this number, parts are deleted one by one, because many deleted ranges slow down reads. */
+export const fewPartsMax = 32
+
+export const allPartsOf = (id: Uint8Array): Required<Range> => ({ gte: partKey(id, 0, 0), lt: partKey(id, 0xff, 0) })
+
 /** One range and the owner, however large the collection is. */
 export function deleteAllParts(store: Pick<CollectionStore, 'deleteParts' | 'delPart'>, id: Uint8Array): void {
-  store.deleteParts(partsOf(id))
+  store.deleteParts(allPartsOf(id))
   store.delPart(ownerKey(id))
 }

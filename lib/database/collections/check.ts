@@ -4,7 +4,7 @@ import { isCorruption } from '../../base/errors.ts'
 import type { Entry, Page, PageRange, Pair, Steps } from '../../base/source.ts'
 import { collectionOf, verifyCollection } from '../../collections/any.ts'
 import { type CollectionType, damaged, idBytes, idOf, knownTypeOf, sizeAt } from '../../collections/head.ts'
-import { allOwners, allParts, ownerKey, ownerOf, partsOf } from '../../collections/parts.ts'
+import { allOwners, allParts, allPartsOf, ownerKey, ownerOf } from '../../collections/parts.ts'
 import { fetched } from '../../collections/store.ts'
 import type { Snapshot } from '../../read/snapshot.ts'
 import { systemSpace } from '../../write/space-records.ts'
@@ -211,7 +211,7 @@ class Check {
       range = rest
       if (key === undefined || key.length < 1 + idBytes + 1) continue
       const id = Buffer.from(key.subarray(1, 1 + idBytes))
-      const { lt } = partsOf(id)
+      const { lt } = allPartsOf(id)
       if (Buffer.compare(lt, key) > 0) range = { gte: lt, lt: allParts.lt }
       if ((await ownership(id)) !== undefined) continue
       this.#orphans++

@@ -1,7 +1,7 @@
 // Repairs the collections of a database whose files are intact. It writes only if the check has found something.
 import { Fetch, type Source, type Steps } from '../../base/source.ts'
 import { collectionOf } from '../../collections/any.ts'
-import { deleteAllParts, ownsParts, partsOf } from '../../collections/parts.ts'
+import { allPartsOf, deleteAllParts, ownsParts } from '../../collections/parts.ts'
 import { rebuild } from '../../collections/rebuild.ts'
 import { fetched } from '../../collections/store.ts'
 import type { KeyBound, LostKeys } from '../../copies/repair/lost.ts'
@@ -80,7 +80,7 @@ async function using<Result>(
 }
 
 function touches({ first, last }: LostKeys, id: Uint8Array): boolean {
-  const { gte, lt } = partsOf(id)
+  const { gte, lt } = allPartsOf(id)
   const isBelow = ({ space, key }: KeyBound, bound: Uint8Array): boolean =>
     space === systemSpace && Buffer.compare(key, bound) < 0
   return (first === undefined || isBelow(first, lt)) && (last === undefined || !isBelow(last, gte))
