@@ -1,5 +1,6 @@
 // Finds and deletes orphans: parts whose head was overwritten, was deleted without being read, has expired or was never
 // written. An orphan stays one, because an id is never used again.
+import { isCorruption } from '../base/errors.ts'
 import { type Entry, Fetch } from '../base/source.ts'
 import { idOf } from './head.ts'
 import { allOwners, allPartsOf, deleteAllParts, fewPartsMax, ownerKey, ownerOf } from './parts.ts'
@@ -46,7 +47,7 @@ export function sweepStep(store: SweptStore, from: Uint8Array | undefined, owner
   return { next: rest?.gte, owners: entries.length, orphans: orphans.length, expiresAt }
 }
 
-/** The keys of all parts; undefined if there are many, or if they are not in memory. */
+/** The keys of all parts; undefined if there are many, or if they are not in memory or damaged. */
 function fewParts(store: SweptStore, id: Buffer): Buffer[] | undefined {
   try {
     const { entries, rest } = store.pageParts(
@@ -55,7 +56,7 @@ function fewParts(store: SweptStore, id: Buffer): Buffer[] | undefined {
     )
     return rest === undefined ? entries.map(([key]) => key) : undefined
   } catch (error) {
-    if (error instanceof Fetch) return undefined
+    if (error instanceof Fetch || isCorruption(error)) return undefined
     throw error
   }
 }

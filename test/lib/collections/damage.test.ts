@@ -16,6 +16,7 @@ import { List } from '../../../lib/collections/list.ts'
 import { rebuild } from '../../../lib/collections/rebuild.ts'
 import { MemberSet } from '../../../lib/collections/set.ts'
 import { SortedSet } from '../../../lib/collections/sorted-set.ts'
+import { type SweptStore, sweepStep } from '../../../lib/collections/sweep.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
 import { all, finish, MemoryStore, retried } from './support/store.ts'
 
@@ -224,4 +225,18 @@ it('a head of an unknown type can be deleted', () => {
   store.putHead(key, Buffer.of(9), undefined, 0)
   expect(() => collectionOf(store, key, store.get(key))).toThrow('unknown type 9')
   expect(deletePartsAt(store, key)).toBe(true)
+})
+
+it('the sweeper deletes an orphan whose parts lie in a damaged table', () => {
+  const store = storeWith(historyOf('hash').at(-1) as State)
+  const swept: SweptStore = {
+    entryIn: () => undefined,
+    pageParts: (range, limits) => {
+      if (range.gte?.[0] === 1) throw new VarveError('VARVE_CORRUPTION', 'bad checksum of a block')
+      return store.pageParts(range, limits)
+    },
+    deleteParts: (range) => store.deleteParts(range),
+    delPart: (part) => store.delPart(part)
+  }
+  expect([sweepStep(swept, undefined, 10).orphans, store.parts.size]).toEqual([1, 0])
 })
