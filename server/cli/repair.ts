@@ -1,5 +1,6 @@
 // `varve repair <dir>`: saves the readable part of a damaged data directory and reports what is lost.
 import { Command } from 'commander'
+import { isPartKey } from '../../lib/collections/parts.ts'
 import type { DamagedFile, KeyBound, Lost, RepairedCollection } from '../../lib/index.ts'
 import { copying, type JsonFlag, plural } from './support/copying.ts'
 import { CollectionProgress, collectionJson, collectionText, keyText } from './support/damaged-collections.ts'
@@ -37,7 +38,7 @@ export const repairCommand = (): Command =>
 
 function linesOf({ name, error, lost, entriesLost }: DamagedFile): string[] {
   const counted = entriesLost === undefined || entriesLost === 0 ? '' : `, ${entriesLost} of its entries lost`
-  return [`damaged  ${name}: ${error}${counted}`, ...lost.map((one) => `  lost   ${textOf(one)}`)]
+  return [`damaged  ${name}: ${error}${counted}`, ...new Set(lost.map((one) => `  lost   ${textOf(one)}`))]
 }
 
 function lineOf(collection: RepairedCollection): string {
@@ -52,6 +53,8 @@ function lineOf(collection: RepairedCollection): string {
   return `${action.padEnd(9)}${collectionText(collection)}: ${outcome}`
 }
 
+const isPart = (bound: KeyBound | undefined): boolean => bound?.space === 0 && isPartKey(bound.key)
+
 function textOf(lost: Lost): string {
   if (lost.kind === 'writes') {
     const { sequenceFirst, sequenceLast } = lost
@@ -59,6 +62,7 @@ function textOf(lost: Lost): string {
       ? `writes from sequence ${sequenceFirst} on`
       : `writes of sequences ${sequenceFirst} to ${sequenceLast}`
   }
+  if (isPart(lost.first) && isPart(lost.last)) return 'entries of collections'
   const first = lost.first === undefined ? 'from the first key' : `from ${keyText(lost.first.key)}`
   const last = lost.last === undefined ? 'to the last key' : `to ${keyText(lost.last.key)}`
   return lost.kind === 'keys'

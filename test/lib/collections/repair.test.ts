@@ -163,6 +163,7 @@ describe('repair', () => {
       const at = below(bytes.length / 2)
       writeFileSync(table, bytes.fill(bytes.readUInt8(at) ^ 1, at, at + 1))
       expect((await verify(path)).ok).toBe(false)
+      if (run === 0) expect((await varve(['repair', path, '--dry-run'])).stdout).not.toMatch(/from base64 A.* to base64 A/)
       const { collections = [], files } = await repair(path)
       for (const { action } of collections) actions.add(action)
       expect((await verify(path)).ok).toBe(true)
