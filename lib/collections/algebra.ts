@@ -49,9 +49,10 @@ export function* combineInto(target: MemberSet | SortedSet, combination: Combina
   const isUnion = operation === 'union'
   const reader = isUnion ? chained(bySize(operands).map((operand) => () => weighted(operand))) : combine(combination)
   if (target instanceof SortedSet) {
-    return yield* target.fill(reader, (element) => {
+    return yield* target.fillAsWhole(reader, (element) => {
       const before = isUnion ? target.scoreOf(element.member) : undefined
-      target.add(element.member, before === undefined ? element.score : aggregated(aggregate, before, element.score))
+      const score = before === undefined ? element.score : aggregated(aggregate, before, element.score)
+      target.add(element.member, score, { tellsZerosApart: true })
       return element
     })
   }

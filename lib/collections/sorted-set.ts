@@ -1,14 +1,14 @@
 // SortedSet: members with scores, in the order of the scores and then of the members' bytes. A large one has a tree for
 // the order, and an entry for each member with its score.
 import { noBytes } from '../base/empty.ts'
-import type { Entry, Pair } from '../base/source.ts'
+import type { Entry, Pair, Steps } from '../base/source.ts'
 import { damaged } from './head.ts'
 import { endOf, startOf } from './items.ts'
 import { viewOf } from './memory.ts'
 import { sample } from './random.ts'
 import { itemOf, Position, type Scored, scoreAt, scoreBytes, scoredOf } from './scores.ts'
 import { type Ranks, Sequence } from './sequence.ts'
-import type { CollectionStore, Reader, Scanned } from './store.ts'
+import { type CollectionStore, drain, each, fetched, type Reader, type Scanned } from './store.ts'
 import type { Place } from './tree.ts'
 
 export interface Bound<Value> {
@@ -25,6 +25,8 @@ export interface AddOptions {
   readonly direction?: 'up' | 'down' | undefined
   /** The score is added to that of the member. */
   readonly isIncrement?: boolean | undefined
+  /** 0 in place of -0 counts as a change. */
+  readonly tellsZerosApart?: boolean
 }
 
 export interface Added {
@@ -54,7 +56,8 @@ export class SortedSet extends Sequence<Scored> {
   }
 
   /** REQUIRES: the score is not NaN. */
-  add(member: Uint8Array, given: number, { only, direction, isIncrement }: AddOptions = noOptions): Added {
+  add(member: Uint8Array, given: number, options: AddOptions = noOptions): Added {
+    const { only, direction, isIncrement, tellsZerosApart } = options
     const key = this.id && this.members.keyOf(member)
     const before = this.#scoreOf(member, key)
     if (only === (before === undefined ? 'existing' : 'new')) return { outcome: 'skipped', score: given }
@@ -62,21 +65,42 @@ export class SortedSet extends Sequence<Scored> {
     if (Number.isNaN(score)) return { outcome: 'invalid', score }
     if (before !== undefined && direction !== undefined && (direction === 'up' ? score <= before : score >= before))
       return { outcome: 'skipped', score }
-    if (score === before) return { outcome: 'same', score }
+    if (tellsZerosApart === true ? Object.is(score, before) : score === before) return { outcome: 'same', score }
     this.grow(member)
-    const item = itemOf(score, member)
-    const { tree, store } = this
+    const isCompact = this.isCompact && (before !== undefined || this.#fitsCompact(this.size + 1, member.length))
+    // The compact encoding of Redis stores -0 as 0.
+    const item = itemOf(isCompact ? score + 0 : score, member)
+    const { tree } = this
     this.step(() => {
       if (before !== undefined) tree.remove(this.#placeOf(member, before), 1)
       tree.insert(tree.search(new Position(item, 'both', false)), item)
     })
     if (key !== undefined) this.members.put(key, member, viewOf(item, 0, scoreBytes), this.flags)
     else if (this.id !== undefined) this.#putAllMembers()
-    if (this.isCompact && before === undefined) {
-      const { sortedSetEntries, sortedSetValueBytes } = store.thresholds
-      this.isCompact = this.size <= sortedSetEntries && member.length <= sortedSetValueBytes
-    }
+    this.isCompact = isCompact
     return { outcome: before === undefined ? 'added' : 'changed', score }
+  }
+
+  override *fillAsWhole<Given>(reader: Reader<Given>, add: (given: Given) => Scored): Steps<void> {
+    let longest = 0
+    this.isCompact = false
+    yield* this.fill(reader, (given) => {
+      const element = add(given)
+      longest = Math.max(longest, element.member.length)
+      return element
+    })
+    if (!this.#fitsCompact(this.size, longest)) return
+    this.isCompact = true
+    const zero = { value: 0, isExclusive: false }
+    const zeros: Scored[] = []
+    const ranks = yield* fetched(this.store, () => this.ranksByScore(zero, zero))
+    yield* drain(this.reader(ranks), (element) => !Object.is(element.score, -0) || zeros.push(element))
+    yield* each(this.store, zeros, ({ member }) => this.add(member, 0, { tellsZerosApart: true }))
+  }
+
+  #fitsCompact(size: number, memberBytes: number): boolean {
+    const { sortedSetEntries, sortedSetValueBytes } = this.store.thresholds
+    return size <= sortedSetEntries && memberBytes <= sortedSetValueBytes
   }
 
   /** Returns whether the member existed. */

@@ -31,6 +31,8 @@ export interface CommandDescription {
   readonly subcommands?: ReadonlyMap<string, CommandDescription>
   /** Finds the keys if fixed positions cannot describe them. */
   readonly keysIn?: (args: Arguments) => readonly Uint8Array[]
+  /** The position of an argument that counts the keys after it, of which there is at least one. */
+  readonly keyCountAt?: number
   /** Finds the key ranges that the request reads or removes. */
   readonly rangesIn?: (args: Arguments) => readonly Range[]
   /** How it uses its keys (auth/key-flags.ts). By default a write needs grants to read and to write them. */
@@ -51,7 +53,7 @@ export interface CommandDescription {
   readonly usage?: string
   readonly group: Group
   /** Takes the place of the ACL category of its group. */
-  readonly category?: Category | undefined
+  readonly category?: Category | readonly Category[] | undefined
 }
 
 /** The ACL categories in the order of Redis, also those without a command yet, and one for varve's own commands. */
