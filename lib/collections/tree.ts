@@ -196,6 +196,7 @@ export class Tree {
     }
     const isLong = !this.isPacked && item.length > inlineBytesMax
     const stored = isLong ? this.#referenceTo(item) : item
+    this.#checked(leaf, at - 1)
     const changed = withGap(leaf, at, at, sizeOfItem(stored.length))
     writeItem(changed, at, stored, isLong)
     this.#edge = rank === this.size ? 'back' : rank === 0 ? 'front' : undefined
@@ -212,6 +213,7 @@ export class Tree {
       if (isLong) this.pages.set(uint48At(leaf, end - numberBytes), undefined)
     }
     this.#edge = undefined
+    this.#checked(leaf, end - 1)
     this.#replaceLeaf(place, withGap(leaf, at, end, 0), -count)
     return count
   }
@@ -249,6 +251,7 @@ export class Tree {
   }
 
   #itemAt(bytes: Buffer, at: number): Buffer {
+    this.#checked(bytes, endOf(bytes, at) - 1)
     if (!isReference(bytes, at)) return bytesAt(bytes, at)
     return this.pages.get(uint48At(bytes, endOf(bytes, at) - numberBytes), false)
   }
@@ -372,6 +375,7 @@ export class Tree {
       start = end
       end = childEnd(page, start)
     }
+    this.#checked(page, end - 1)
     const children = this.#rewrite(page, start, level - 1, index, edit)
     const added = countIn(children, 1) - countAt(page, start)
     let changed = spliced(page, start, end, children)
@@ -401,6 +405,7 @@ export class Tree {
   #put(number: number, bytes: Buffer, level: number, count: number, mayBeAtEdge = true): Buffer {
     const split = bytes.length > this.#bytesMax(level) ? splitOf(bytes, level, mayBeAtEdge ? this.#edge : undefined) : 0
     if (split === 0) {
+      if (bytes.length > 0) this.#checked(bytes, endOf(bytes, level === 0 ? 0 : firstItemAt) - 1)
       this.pages.set(number, bytes.length === 0 ? undefined : bytes)
       return bytes.length === 0 ? noBytes : childOf(number, count, bytes, level, this.#isOrdered)
     }

@@ -7,6 +7,7 @@ import { parseName } from '../../lib/disk/files.ts'
 import { VarveError } from '../../lib/index.ts'
 import type { OpenOptions } from '../../lib/options/options.ts'
 import { campaign, report, seedOf } from '../support/campaign.ts'
+import { after, emptyState, isSameState, operationsOf, perform, stateIn } from '../support/collection-workload.mjs'
 import { layoutAt } from '../support/layouts.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import { directory, type Files, filesOf, Machine, machineWith, useMachineTime } from './support/machine.ts'
@@ -16,7 +17,7 @@ import { directory, type Files, filesOf, Machine, machineWith, useMachineTime } 
  * file. One in `writableOneIn` cases is also opened for writing, within zeros one in `zeroWritableOneIn`.
  */
 const size = campaign('damage', {
-  short: { step: 96, zeroStep: 8192, least: 30, writableOneIn: 4, zeroWritableOneIn: 4 },
+  short: { step: 128, zeroStep: 8192, least: 30, writableOneIn: 4, zeroWritableOneIn: 4 },
   long: { step: 1, zeroStep: 1, least: 0, writableOneIn: 1, zeroWritableOneIn: 8 },
   instrumented: { step: 256, zeroStep: 16_384, least: 10, writableOneIn: 4, zeroWritableOneIn: 4 }
 })
@@ -32,6 +33,7 @@ interface Contents {
 
 let files: Files
 const wanted = new Map<string, string>()
+let collections: object = emptyState
 const missing = ['', 'key', 'key0000', 'key000x', 'key0131', 'key999', 'zzz']
 
 beforeAll(async () => {
@@ -59,11 +61,19 @@ function put(db: Database, i: number, value: string): Promise<void> {
 
 /**
  * Writes tables on two levels (values of all sizes, overwritten and deleted keys, versions kept for a snapshot) and a
- * log.
+ * log. Large collections lie in the lower level, and the log changes one.
  */
 async function write(machine: Machine, db: Database): Promise<void> {
   for (let i = 0; i < 90; i++) void put(db, i, `first ${i} ${'v'.repeat(below(100))}`)
   void put(db, 90, 'large '.repeat(900))
+  const operations = operationsOf(1)
+  const changeCollections = async (): Promise<void> => {
+    const operation = { ...operations.next().value, names: ['a', 'b', 'c'.repeat(2_100)] }
+    await machine.run(perform(db, '', operation, {}))
+    collections = after(collections, operation)
+  }
+  await changeCollections()
+  await changeCollections()
   await machine.run(db.compact())
   db.snapshot()
   for (let i = 0; i < 2; i++) {
@@ -73,6 +83,8 @@ async function write(machine: Machine, db: Database): Promise<void> {
     await machine.run(db.flush())
   }
   for (let i = 0; i < 8; i++) await machine.run(put(db, below(130), `wal ${i} ${'v'.repeat(below(50))}`))
+  await machine.run(db.list('queue').shift())
+  collections = after(collections, { kind: 'trim', score: 1 })
   void db.del('key050')
   wanted.delete('key050')
 }
@@ -86,6 +98,7 @@ async function readAll(db: Database): Promise<Contents> {
   const keys = [...wanted.keys()]
   const values = await db.getMany(keys)
   expect(values).toEqual(keys.map((key) => wanted.get(key)))
+  expect(isSameState(await stateIn(db, ''), collections)).toBe(true)
   const absent: string[] = []
   for (const key of missing) if (await db.has(key)) absent.push(key)
   return { entries, missing: absent }

@@ -89,7 +89,7 @@ describe('simulation of production code', () => {
     expect(expired).toBeGreaterThan(20)
   })
 
-  // The short forms of the two campaigns above have a seed of this class.
+  // The short form of the first campaign has a seed of this class.
   test.each(campaign('simulation of transactions', { short: [], long: [500] }))(
     'WATCH, MULTI and scripts on the servers of all nodes are linearizable: %i seeds',
     async (seeds) => {
@@ -102,6 +102,19 @@ describe('simulation of production code', () => {
       expect(sum?.undecided).toBeLessThanOrEqual(seeds / 20)
     }
   )
+
+  test('collections are linearizable and whole on all nodes, although leaders change between their batches', async () => {
+    const seeds = campaign('simulation of collections', { short: 1, long: 500 })
+    const first = seedOf('simulation of collections')
+    let sum: Sum | undefined
+    let runs = 0
+    for (; runs < seeds || (sum?.interruptedBuilds === 0 && runs < 20); runs++)
+      sum = add(sum, await checkedRun({ seed: first + runs, steps, seedClass: 'collections' }))
+    report('simulation of collections', { seeds: runs, totals: sum })
+    expect(sum?.interruptedBuilds).toBeGreaterThan(seeds / 2)
+    expect(sum?.verified).toBeGreaterThan(10 * seeds)
+    expect(sum?.undecided).toBeLessThanOrEqual(seeds / 20)
+  })
 
   test('without faults, EXEC aborts only after a write of a watched key', async () => {
     const options = { seed: 1, steps: 1_000, plan: [], seedClass: 'transactions' }

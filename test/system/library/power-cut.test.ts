@@ -5,7 +5,7 @@
 // drives lose all or a part of their write cache.
 import { mkdirSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { verify } from '../../../lib/database/inspect.ts'
+import { verify } from '../../../lib/database/verify.ts'
 import { open } from '../../../lib/index.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { layoutAt } from '../../support/layouts.ts'
@@ -15,6 +15,7 @@ import { Drive, drivesNeed, hasDrives } from '../support/drive.ts'
 import { diskKinds } from '../support/file-systems.ts'
 import { hasPowerSwitch, PowerDisk, powerSwitchNeeds } from '../support/power.ts'
 import { Expected, type Plan, WritingProcess } from '../support/rounds.ts'
+import { collectionWriter } from '../support/workload.mjs'
 
 const cuts = campaign('power cuts', { short: 5, long: 200, instrumented: 2 })
 const seed = seedOf('power cuts')
@@ -39,6 +40,7 @@ function planOf(directory: string, round: number): Plan {
     window: oneOf([1, 4, 16]),
     syncShare: oneOf([0.05, 0.2, 0.5, 0.98, 1]),
     writes: 0,
+    hasCollections: round > 1,
     options: {
       durability: oneOf(['interval', 'interval', 'sync', 'os'] as const),
       syncIntervalMs: oneOf([1, 10]),
@@ -68,7 +70,9 @@ async function cut(disk: Disk, counts: Counts, plan: Plan, acknowledgements: num
   disk.restore()
   expect(child.isPowerOff).toBe(true)
   expect(child.said.filter((line) => line.startsWith('failed') && line !== 'failed VARVE_IO_ERROR')).toEqual([])
-  expect(child.errors.filter(({ code }) => code !== 'VARVE_POISONED')).toEqual([])
+  // An operation on a collection reads before it writes.
+  const errors = child.errors.filter(({ writer, code }) => writer !== collectionWriter || code !== 'VARVE_IO_ERROR')
+  expect(errors.filter(({ code }) => code !== 'VARVE_POISONED')).toEqual([])
   if (child.errors.length > 0) counts.writersStopped++
   counts.cuts++
   counts.acknowledged += child.acknowledged
@@ -92,7 +96,7 @@ async function cutAgainAndAgain(name: string, disk: Disk): Promise<void> {
     await db.close()
     expect(await verify(disk.directory)).toMatchObject({ ok: true })
   }
-  const figures = { ...counts, lostUnsynced: expected.lost }
+  const figures = { ...counts, lostUnsynced: expected.lost, collectionOperations: expected.collectionOperations }
   console.log(`${name}: ${JSON.stringify(figures)}`)
   report(name, figures)
   // Otherwise the cuts had no effect.

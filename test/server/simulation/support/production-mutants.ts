@@ -245,6 +245,34 @@ export const productionMutants: readonly SimulatedMutant[] = [
         replace: '() => mayBeDue, onDue: () => {}'
       }
     ]
+  },
+  {
+    name: 'shows a collection before its last batch is stored',
+    seedClass: 'collections',
+    edits: [
+      {
+        file: 'lib/collections/collection.ts',
+        find: '      yield* this.store.flush()\n',
+        replace: '      this.save()\n      yield* this.store.flush()\n'
+      },
+      // Otherwise the build would delete its own parts at its end, and fail without any fault.
+      {
+        file: 'lib/collections/any.ts',
+        find: 'const existed = yield* fetched(store, () => deletePartsAt(store, key))',
+        replace: 'const existed = yield* fetched(store, () => store.get(key, false) !== undefined)'
+      }
+    ]
+  },
+  {
+    name: 'deletes the parts of the old collection with the first batch of the new one',
+    seedClass: 'collections',
+    edits: [
+      {
+        file: 'lib/collections/any.ts',
+        find: '  yield* target.addAll(source.reader())\n',
+        replace: '  yield* fetched(store, () => deletePartsAt(store, key))\n  yield* target.addAll(source.reader())\n'
+      }
+    ]
   }
 ]
 
