@@ -3,7 +3,7 @@ import native from '#native'
 import { isCorruption } from '../../base/errors.ts'
 import type { Entry, Page, PageRange, Pair, Steps } from '../../base/source.ts'
 import { collectionOf, verifyCollection } from '../../collections/any.ts'
-import { type CollectionType, damaged, idBytes, idOf, knownTypeOf, sizeAt } from '../../collections/head.ts'
+import { damaged, idBytes, idOf, knownTypeOf, sizeAt } from '../../collections/head.ts'
 import { allOwners, allParts, allPartsOf, ownerKey, ownerOf } from '../../collections/parts.ts'
 import { fetched } from '../../collections/store.ts'
 import type { Snapshot } from '../../read/snapshot.ts'
@@ -21,7 +21,7 @@ export interface DamagedCollection {
   readonly space: string
   readonly key: Buffer
   /** Left out if its head cannot be read. */
-  readonly type?: CollectionType
+  readonly type?: 'hash' | 'list' | 'set' | 'sortedSet'
   /** The number of members that its head counts. */
   readonly size: number
   /** A description of the damage. */
