@@ -15,11 +15,9 @@ const long = 'k'.repeat(65_536)
 
 export const differences: readonly Difference[] = [
   {
-    name: 'other types',
-    reason: 'varve holds strings only, and says so whatever the key has and however the request is written',
-    example: [['LLEN', 'absent']],
-    allows: ([name], _redis, varve) =>
-      varve === `-ERR varve holds strings only, and ${name} is for ${name === 'LLEN' ? 'a list' : 'a hash'}\r\n`
+    name: 'missing commands',
+    reason: 'varve has no streams, and says so whatever the key has and however the request is written',
+    example: [['XLEN', 'absent']]
   },
   {
     name: 'order of keys',
@@ -74,6 +72,15 @@ export const differences: readonly Difference[] = [
     allows: (_request, redis, varve) => isSameButBytesOfErrors(redis, varve)
   },
   {
+    name: 'the lowest rank',
+    reason: 'LPOS refuses the rank -2^63, whose negation overflows in Redis 7.0',
+    example: [['LPOS', 'absent', 'a', 'RANK', '-9223372036854775808']],
+    allows: ([name, ...args], _redis, varve) =>
+      name === 'LPOS' &&
+      / RANK -9223372036854775808/i.test(args.join(' ')) &&
+      varve.startsWith('-ERR value is out of range')
+  },
+  {
     name: 'the far future',
     reason: 'times are safe integers of milliseconds, up to the year 287396',
     example: [
@@ -117,7 +124,7 @@ export function differencesOf(
 }
 
 /** The items of an array reply with all their bytes; empty if the reply is not an array. */
-function itemsOf(reply: string): string[] {
+export function itemsOf(reply: string): string[] {
   const bytes = Buffer.from(reply, 'latin1')
   const items: string[] = []
   if (!reply.startsWith('*')) return items

@@ -1,6 +1,7 @@
 // Compares varve with redis-server where random commands cannot: messages, dropped replies, and long values.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { commands } from '../../../server/commands/table.ts'
 import { type Ask, connectTo } from '../../server/support/ask.ts'
 import { randomOf } from '../../server/support/random.ts'
 import { type RedisServer, startRedis } from '../../server/support/redis-server.ts'
@@ -42,6 +43,16 @@ const dialogues = [
   'COMMAND INFO config|get config|get|x get copy rename incr multi; COMMAND LIST FILTERBY PATTERN CONFIG|G*',
   'COMMAND GETKEYSANDFLAGS SET a b; COMMAND GETKEYSANDFLAGS SET a b GET; COMMAND GETKEYSANDFLAGS RENAMENX a b',
   'CONFIG SET notify-keyspace-events Q; CONFIG SET notify-keyspace-events EA; CONFIG GET notify*; CONFIG GET databases',
+  'CONFIG SET zset-max-listpack-entries 0; ZADD a -0 x -0 y -0 z; ZADD b 0 x 0 v 0 w 0 u; CONFIG SET zset-max-listpack-entries 2; ZADD c -0 x; ZSCORE c x; ' +
+    [
+      'ZUNIONSTORE c 2 a b',
+      'ZINTERSTORE c 2 a b WEIGHTS 1 -1',
+      'ZRANGESTORE c a 0 -1',
+      'ZRANGESTORE c a 0 0 BYSCORE REV'
+    ]
+      .map((line) => `${line}; ZRANGE c 0 -1 WITHSCORES; `)
+      .join('') +
+    'CONFIG SET zset-max-listpack-entries 128',
   'SELECT 3; SET a 1; RESET; GET a; WATCH a; SWAPDB 0 3; MULTI; GET a; EXEC; GET a'
 ]
 
@@ -70,6 +81,17 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
     afterAll(() => redis.stop())
 
     test.each(dialogues)('%s', (lines) => expectSame(({ peer }) => peer.ask(requestsOf(lines))))
+
+    test.each(['hash', 'list', 'set', 'sorted-set'])('COMMAND describes the commands of the group %s', (group) => {
+      const names = [...commands.values()].filter((command) => command.group === group).map(({ name }) => name)
+      const requests = ['2 a b c', 'd 2 a b', '0 a b', '9 a b', 'd 9 a', 'a']
+      const lines = names.flatMap((name) => [
+        `COMMAND INFO ${name}`,
+        ...requests.map((words) => `COMMAND GETKEYSANDFLAGS ${name} ${words}`)
+      ])
+      expect(names.length).toBeGreaterThan(15)
+      return expectSame(({ peer }) => peer.ask(requestsOf(lines.join(';'))))
+    })
 
     test('Redis counts the same writes as a change of a watched key', async () => {
       const clients = [await connectTo({ path: redis.path }), await connectTo({ path: redis.path })] as const
