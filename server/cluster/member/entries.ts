@@ -96,6 +96,7 @@ export function isOfSystem(entry: Entry): boolean {
   // the system space.
   let at = batchHeaderBytes + 1
   while (at < payload.length && ((payload[at] as number) & 0x80) !== 0) at++
-  if (payload[at + 1] !== 0 || isPartKey(payload.subarray(at + 2))) return false
+  const isEmptyKey = at === batchHeaderBytes + 1 && payload[at] === 1
+  if (payload[at + 1] !== 0 || (!isEmptyKey && isPartKey(payload.subarray(at + 2)))) return false
   return !bookkeeping.some((prefix) => prefix.every((byte, i) => payload[at + 2 + i] === byte))
 }

@@ -135,15 +135,18 @@ test.each([
   })
 })
 
+/** As in Redis, only a sorted set that is not compact keeps the score -0. */
+const long = 'a'.repeat(65)
+
 test.each([
-  ['json', '{"key":"k","type":"zset","elements":[["a",-0]]}'],
-  ['yaml', '- key: k\n  type: zset\n  elements: [[a, "-0"]]'],
-  ['redis', 'DEL j\nZADD j -0 a\nZRANGESTORE k j 0 -1\nDEL j']
+  ['json', `{"key":"k","type":"zset","elements":[["${long}",-0]]}`],
+  ['yaml', `- key: k\n  type: zset\n  elements: [[${long}, "-0"]]`],
+  ['redis', `DEL j\nZADD j -0 ${long}\nZRANGESTORE k j 0 -1\nDEL j`]
 ])('a collection is imported from %s', async (format, text) => {
   writeFileSync(pathOf(`in.${format}`), text)
   expect(await varve(`import ${pathOf(`in.${format}`)} --db 8 --prefix ${format}:`)).toMatchObject({ code: 0 })
   const { stdout } = await varve(`export - --db 8 --prefix ${format}:`)
-  expect(stdout).toBe(`{"key":"${format}:k","type":"zset","elements":[["a",-0]]}\n`)
+  expect(stdout).toBe(`{"key":"${format}:k","type":"zset","elements":[["${long}",-0]]}\n`)
 })
 
 test('a collection that has expired removes its key, and a record with a value stays a string', async () => {

@@ -252,7 +252,7 @@ test('notifications', async () => {
     const requests = [pop(sample), ['RENAME', key, 'moved'], ['DEL', 'moved'], verbs[type].add(key, members)]
     await outcomesOf(call, [...requests, verbs[type].add('one', ['m000']), verbs[type].pop('one')])
     expect(await events()).toEqual([
-      ...[`${key} ${popped}`, `${key} rename_from`, 'moved new', 'moved rename_to', 'moved del'],
+      ...[`${key} ${popped}`, 'moved new', `${key} rename_from`, 'moved rename_to', 'moved del'],
       ...[`${key} new`, `${key} ${added}`, 'one new', `one ${added}`, `one ${popped}`, 'one del']
     ])
     await Promise.all([call('CONFIG', 'SET', 'notify-keyspace-events', ''), call('EXPIRE', key, 1)])
