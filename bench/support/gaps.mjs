@@ -142,6 +142,8 @@ export class GapWatch {
   async stop() {
     await new Promise((resolve) => setTimeout(resolve, 5))
     clearInterval(this.#timer)
+    // On a busy machine that timeout can fire before the interval does.
+    this.#tick()
     await new Promise((resolve) => setImmediate(resolve))
     this.#note(this.#observer.takeRecords())
     this.#observer.disconnect()
