@@ -50,6 +50,8 @@ export abstract class Collection<Element> {
   isChanged = false
   /** As it was opened. */
   readonly opened: TreeState
+  /** The head that `save` has written. */
+  #saved: Buffer | undefined
   #isStored: boolean
   #hasOwner: boolean
   #hasGrown = false
@@ -106,11 +108,20 @@ export abstract class Collection<Element> {
     this.pages?.write(this.flags)
     if (size > 0 && id !== undefined && !this.#hasOwner) putOwner(store, id, key, this.flags)
     if (size === 0 && id !== undefined && this.#hasOwner) store.delPart(ownerKey(id))
-    if (size > 0) store.putHead(key, this.#head(), this.expiresAt, this.flags | putFlags.typed)
+    this.#saved = size > 0 ? this.#head() : undefined
+    if (this.#saved !== undefined) store.putHead(key, this.#saved, this.expiresAt, this.flags | putFlags.typed)
     else if (this.#isStored) store.delHead(key)
     this.#isStored = size > 0
     this.#hasOwner = size > 0 && id !== undefined
-    this.isChanged = false
+    this.isChanged = this.#hasGrown = false
+  }
+
+  /** Whether the entry is the one that `save` has written, so that the next command can go on with this object. */
+  isSavedAs(key: Uint8Array, entry: Entry): boolean {
+    if (entry.value !== this.#saved || this.isChanged || entry.expiresAt !== this.expiresAt) return false
+    let length = key.length === this.key.length ? key.length : -1
+    while (length > 0 && key[length - 1] === this.key[length - 1]) length--
+    return length === 0
   }
 
   *saveInSlices(): Steps<void> {
@@ -128,7 +139,7 @@ export abstract class Collection<Element> {
   deleteParts(): void {
     const { store, id } = this
     if (id === undefined) return
-    const { size, nextPage } = this.opened
+    const [size, nextPage] = [this.size, this.pages?.next ?? 0]
     const isSmall = nextPage <= fewPartsMax && (this.type === 'list' || size <= fewPartsMax)
     const keys = !isSmall ? undefined : this.type === 'list' ? [] : this.members.fewKeys(fewPartsMax)
     if (keys === undefined) {

@@ -16,8 +16,8 @@ interface Page {
   readonly number: number
   /** Undefined: the page is deleted. */
   readonly bytes: Buffer | undefined
-  /** If it is known from a read. */
-  readonly key: Buffer | undefined
+  /** If it is known from a read or write. */
+  key: Buffer | undefined
 }
 
 const keptMax = 16
@@ -40,7 +40,7 @@ export class Pages {
   /** The changes of the last step, in order. Most commands have one step, and so need no map. */
   #step: Page[] = []
   #changed: Map<number, Buffer | undefined> | undefined
-  /** The stored pages that were read last. */
+  /** The stored pages that were read or written last. */
   #kept: Page[] = []
 
   constructor(owner: PageOwner, next: number) {
@@ -105,18 +105,18 @@ export class Pages {
         this.#changed.delete(number)
       }
     }
+    this.#kept = this.#step
     this.#step = []
-    this.#kept = []
     this.#changed = undefined
     this.#firstNew = this.next
     return false
   }
 
-  #put({ number, bytes, key: known }: Page, flags: number): void {
+  #put(page: Page, flags: number): void {
     const { store, id } = this.#owner
-    const key = known ?? pageKey(id as Uint8Array, number)
-    if (bytes === undefined) store.delPart(key)
-    else store.putPart(key, bytes, flags)
+    page.key ??= pageKey(id as Uint8Array, page.number)
+    if (page.bytes === undefined) store.delPart(page.key)
+    else store.putPart(page.key, page.bytes, flags)
   }
 }
 

@@ -77,8 +77,8 @@ type LeafEdit = (parent: Buffer, at: number) => Buffer
 
 // Readers do not depend on these sizes.
 export const packedMax = { size: 128, bytes: 2048 } as const
-const leafBytesMax = { ordered: Number(process.env['LB'] ?? 1024), unordered: 1024 } as const
-const innerBytesMax = { ordered: Number(process.env['IB'] ?? 1024), unordered: 512 } as const
+const leafBytesMax = 1024
+const innerBytesMax = { ordered: 1024, unordered: 512 } as const
 const inlineBytesMax = 256
 /** So many bytes of a long item stay in an ordered tree. */
 const prefixBytes = 72
@@ -286,8 +286,7 @@ export class Tree {
     else if (path === undefined) this.#setRoot([this.#put(this.pages.next++, leaf, 0, added)], noBytes, [])
     else {
       const isInRoot = path.above === undefined
-      const fits =
-        leaf.length <= this.#bytesMax(0) && leaf.length >= (isInRoot || added > 0 ? 1 : this.#bytesMax(0) / 3)
+      const fits = leaf.length <= leafBytesMax && leaf.length >= (isInRoot || added > 0 ? 1 : leafBytesMax / 3)
       // No search looks at the first item of the front in the root.
       const keepsFirst = !this.#isOrdered || at > 0 || (isInRoot && path.at === rootStart)
       const [number, count] = [pageAt(path.page, path.at), countAt(path.page, path.at) + added]
@@ -418,8 +417,8 @@ export class Tree {
   }
 
   #bytesMax(level: number): number {
-    const max = level === 0 ? leafBytesMax : innerBytesMax
-    return this.#isOrdered ? max.ordered : max.unordered
+    if (level === 0) return leafBytesMax
+    return this.#isOrdered ? innerBytesMax.ordered : innerBytesMax.unordered
   }
 }
 

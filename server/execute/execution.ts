@@ -197,6 +197,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   readonly within: 'transaction' | 'script' | 'session' | undefined
   database: number
   version: 2 | 3
+  saved: Keyspace['saved']
   #collections: CollectionStore | undefined
 
   constructor(execution: Execution, database: number, within: DatabaseView['within']) {

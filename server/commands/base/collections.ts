@@ -30,7 +30,12 @@ export function openerOf<Type extends CollectionType>(type: Type): Opener<Of<Typ
       : refuse(wrongType)
   return {
     read: (db, key) => open(db, key, db.readAny(key)),
-    get: (db, key) => open(db, key, db.getAny(key)),
+    get: (db, key) => {
+      const [entry, { saved }] = [db.getAny(key), db]
+      return entry !== undefined && saved?.type === type && saved.isSavedAs(key, entry)
+        ? (saved as Of<Type>)
+        : open(db, key, entry)
+    },
     create: (db, key) => open(db, key, undefined)
   }
 }
@@ -68,6 +73,7 @@ export function basicsOf(group: Group): Record<'reads' | 'adds' | 'removes', (us
 export function save(db: Keyspace, collection: Collection<unknown>, event: string): void {
   if (!collection.isChanged) return
   collection.save()
+  db.saved = collection
   notify(db, collection, event)
 }
 

@@ -3,6 +3,7 @@
 //
 // A command that may take long is a generator. It yields whenever `isSliceOver`, and the helpers below do that for it.
 import { Fetch, type Page, type PageLimits, type PageRange, type Pair, type Steps } from '../../../lib/base/source.ts'
+import type { Collection } from '../../../lib/collections/collection.ts'
 import type { CollectionStore } from '../../../lib/collections/store.ts'
 import type { Workspace } from '../../../lib/write/workspace.ts'
 import type { Invocation } from '../../lua/host.ts'
@@ -42,6 +43,8 @@ export interface Keyspace {
   readonly version: 2 | 3
   /** The store of collections in this database. It checks grants, but sends no notifications. */
   readonly collections: CollectionStore
+  /** The collection that the last command has saved. Pipelines often change the same one again. */
+  saved: Collection<unknown> | undefined
   /** The entry of a key that the client asks for. It counts as a hit or a miss. With a value, it has to be a string. */
   read(key: Key, wantsValue?: boolean): Entry | undefined
   /** The entry of a key that the command is going to write. With a value, it has to be a string. */

@@ -36,8 +36,11 @@ function run<Kind extends AnyCollection>(
   const padding = [0, 30, 120, 260][seed % 4] as number
   const name = (count: number) => ((n) => `${'p'.repeat(n % 3 === 0 ? 0 : padding + (n % 11))}${n}`)(below(count))
   const rounds = 700
+  let collection: Kind | undefined
   for (let round = 0; round < rounds; round++) {
-    const collection = new Type(store, key, store.get(key))
+    const entry = store.get(key)
+    if (round % 2 === 0 || entry === undefined || collection?.isSavedAs(key, entry) !== true)
+      collection = new Type(store, key, entry)
     const draws = { below, name, isAdding: () => store.random() < (round < rounds / 2 ? 0.85 : 0.3) }
     for (let steps = round % 3 === 0 ? 1 : below(20); steps > 0; steps--) step(collection, draws)
     finish(collection.saveInSlices())

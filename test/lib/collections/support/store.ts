@@ -36,7 +36,7 @@ export class MemoryStore implements CollectionStore {
 
   putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void {
     this.#written(flags)
-    this.heads.set(textOf(key), { value: Buffer.from(value), sequence: 1, expiresAt, isTyped: true })
+    this.heads.set(textOf(key), { value: value as Buffer, sequence: 1, expiresAt, isTyped: true })
   }
 
   delHead(key: Uint8Array): void {
