@@ -252,6 +252,8 @@ class Run {
     this.#transactions.isStopped = true
     await this.#until('an end of open operations', () => clients.isIdle && this.#transactions.isIdle)
     for (const node of cluster.nodes) cluster.cutPower(node)
+    // Otherwise the next event could run a job of a dead process on its disk.
+    await cluster.finishEvent()
     this.#scheduler.after(100, () => {
       for (const node of cluster.nodes) cluster.restart(node)
     })
