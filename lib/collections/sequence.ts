@@ -11,6 +11,14 @@ export interface Ranks {
   readonly end: number
 }
 
+/** Skips `offset` ranks at the start, or in reverse at the end, and keeps `limit`; all if that is negative. */
+export function limitedRanks({ start, end }: Ranks, offset: number, limit: number, isReverse = false): Ranks {
+  const skipped = Math.min(offset, end - start)
+  const count = Math.min(end - start - skipped, limit < 0 ? end : limit)
+  const first = isReverse ? end - skipped - count : start + skipped
+  return { start: first, end: first + count }
+}
+
 export abstract class Sequence<Element> extends Collection<Element> {
   protected readonly tree: Tree
 

@@ -9,7 +9,7 @@ import { Hash } from '../../collections/hash.ts'
 import { typeOf } from '../../collections/head.ts'
 import { List } from '../../collections/list.ts'
 import type { Scored } from '../../collections/scores.ts'
-import type { Ranks } from '../../collections/sequence.ts'
+import { limitedRanks, type Ranks } from '../../collections/sequence.ts'
 import { MemberSet } from '../../collections/set.ts'
 import { type MemberBound, SortedSet } from '../../collections/sorted-set.ts'
 import { type CollectionStore, drain, each, fetched, type Reader } from '../../collections/store.ts'
@@ -118,11 +118,7 @@ function ranksOf(sequence: List | SortedSet, request: Request): Ranks {
           { value: min as number, isExclusive: excludesMin },
           { value: max as number, isExclusive: excludesMax }
         )
-  const offset = Math.min(numberAt(request, 2), end - start)
-  const limit = numberAt(request, 3)
-  const count = Math.min(end - start - offset, limit < 0 ? end : limit)
-  const first = isLast ? end - offset - count : start + offset
-  return { start: first, end: first + count }
+  return limitedRanks({ start, end }, numberAt(request, 2), numberAt(request, 3), isLast)
 }
 
 const memberBound = (bound: Item, isExclusive: boolean): MemberBound =>

@@ -1,5 +1,5 @@
 // The commands that read, count, store and remove ranges of a sorted set, by rank, score or member, as in Redis.
-import type { Ranks } from '../../../lib/collections/sequence.ts'
+import { limitedRanks, type Ranks } from '../../../lib/collections/sequence.ts'
 import type { SortedSet } from '../../../lib/collections/sorted-set.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { integerReply } from '../../protocol/reply.ts'
@@ -64,14 +64,9 @@ function selectionOf(args: Arguments, at: number, named: Named): Selection {
     refuse('syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX')
   if (withScores && by === 'member') refuse('syntax error, WITHSCORES not supported in combination with BYLEX')
   const range = rangeAt(args, at, by ?? 'rank', isReverse)
-  const ranksIn = (set: SortedSet): Ranks => {
-    const { start, end } = range(set)
-    if (isByRank) return { start, end }
-    const skipped = offset < 0 ? end - start : Math.min(offset, end - start)
-    const count = Math.min(end - start - skipped, limit < 0 ? end : limit)
-    const first = isReverse === true ? end - skipped - count : start + skipped
-    return { start: first, end: first + count }
-  }
+  const skipped = offset < 0 ? Number.POSITIVE_INFINITY : offset
+  const ranksIn = (set: SortedSet): Ranks =>
+    isByRank ? range(set) : limitedRanks(range(set), skipped, limit, isReverse)
   return { isByRank, isReverse: isReverse === true, withScores, ranksIn }
 }
 
