@@ -36,7 +36,8 @@ export async function runUnit(unit, { checkout, kind, lacking, timeoutMs }) {
     cpSync(join(checkout, 'tests'), join(directory, 'tests'), { recursive: true })
     await server.start()
     const unknown = []
-    for (const name of lacking) if (/^\*1\r\n[$*]-1$/.test(await server.ask('COMMAND', 'INFO', name))) unknown.push(name)
+    for (const name of lacking)
+      if (/^\*1\r\n[$*]-1$/.test(await server.ask('COMMAND', 'INFO', name))) unknown.push(name)
     const args = [inRoot('scripts', 'redis-suite', 'driver.tcl'), String(port), unit, kind, ...unknown]
     driver = spawn('tclsh', args, { cwd: directory, detached: true })
     return await follow(driver, server, timeoutMs)
