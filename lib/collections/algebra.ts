@@ -4,7 +4,7 @@ import type { Steps } from '../base/source.ts'
 import { itemOf, Position, type Scored, scoredOf } from './scores.ts'
 import type { MemberSet } from './set.ts'
 import { SortedSet } from './sorted-set.ts'
-import { type CollectionStore, drain, each, type Reader, readerOf } from './store.ts'
+import { announce, type CollectionStore, drain, each, type Reader, readerOf } from './store.ts'
 import { Tree } from './tree.ts'
 
 export type Operation = 'union' | 'intersection' | 'difference'
@@ -128,6 +128,7 @@ function aggregated(aggregate: Aggregate, sum: number, score: number): number {
 const orZero = (score: number): number => (Number.isNaN(score) ? 0 : score)
 
 function weighted({ collection, weight }: Operand): Reader<Scored> {
+  announce(collection.store, collection.size)
   const reader: Reader<Buffer | Scored> = collection.reader()
   const scored = (element: Buffer | Scored): Scored =>
     element instanceof Uint8Array

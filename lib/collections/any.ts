@@ -8,7 +8,7 @@ import { ownsParts, partKinds, partsOfKind, putOwner } from './parts.ts'
 import { Position, scoreBytes, scoredOf } from './scores.ts'
 import { MemberSet } from './set.ts'
 import { SortedSet } from './sorted-set.ts'
-import { type CollectionStore, drain, each, fetched, repeat } from './store.ts'
+import { announce, type CollectionStore, drain, each, fetched, repeat } from './store.ts'
 import { Walk } from './walk.ts'
 
 export const classes = { hash: Hash, list: List, set: MemberSet, sortedSet: SortedSet } as const
@@ -57,6 +57,7 @@ export function* copyTo(source: Collection<unknown>, store: CollectionStore, key
   const target: Collection<unknown> = new classes[source.type](store, key, undefined)
   // A sorted set that is not compact keeps the scores -0.
   target.isCompact = source.isCompact
+  announce(store, source.size)
   yield* target.addAll(source.reader())
   target.expiresAt = source.expiresAt
   target.isCompact = source.isCompact

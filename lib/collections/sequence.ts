@@ -2,7 +2,7 @@
 import type { Entry, Steps } from '../base/source.ts'
 import { Collection } from './collection.ts'
 import type { Pages } from './pages.ts'
-import { type CollectionStore, type Reader, readerOf, repeat } from './store.ts'
+import { announce, type CollectionStore, type Reader, readerOf, repeat } from './store.ts'
 import { Tree } from './tree.ts'
 
 /** The ranks from `start` up to, but not including, `end`. */
@@ -69,6 +69,7 @@ export abstract class Sequence<Element> extends Collection<Element> {
   /** Removes up to `count` elements at one end, and visits them from that end on. */
   popMany(count: number, isLast: boolean, visit: (element: Element) => void): Steps<void> {
     let left = Math.min(count, this.size)
+    announce(this.store, left)
     return repeat(this.store, () => {
       const elements = left === 0 ? [] : this.#take(isLast ? this.size - 1 : 0, left, isLast)
       for (const element of elements) visit(element)
@@ -80,6 +81,7 @@ export abstract class Sequence<Element> extends Collection<Element> {
   /** REQUIRES: the ranks exist. To remove all elements, `delete` is faster. */
   removeRanks({ start, end }: Ranks): Steps<void> {
     let left = end - start
+    announce(this.store, left)
     return repeat(this.store, () => {
       if (left > 0) left -= this.removeSome(start, left)
       return left > 0

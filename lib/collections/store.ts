@@ -63,6 +63,11 @@ export function unitsOfPage({ entries }: Page): number {
   return 10 + entries.length + (bytes >>> 10)
 }
 
+/** A host tries a few slices at once before it begins again in slices. Work on many elements spares it that attempt. */
+export function announce(store: CollectionStore, elements: number): void {
+  if (elements > 4_000) store.spend(5_000)
+}
+
 /** Calls `step` until it returns false. A step is repeated after a Fetch, so it has to read before it has any effect. */
 export function* repeat(store: CollectionStore, step: () => boolean): Steps<void> {
   for (let goesOn = true; goesOn; ) {

@@ -2,7 +2,7 @@
 import type { Collection } from '../../../lib/collections/collection.ts'
 import type { Sampled } from '../../../lib/collections/random.ts'
 import { sample } from '../../../lib/collections/random.ts'
-import { drain, each, fetched, type Reader, repeat } from '../../../lib/collections/store.ts'
+import { announce, drain, each, fetched, type Reader, repeat } from '../../../lib/collections/store.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import type { Shape } from '../../protocol/pieces.ts'
 import { arrayReply, missing, type Reply, sizeOf, textValue, valueReply } from '../../protocol/reply.ts'
@@ -51,6 +51,7 @@ export function* replyWith<Element>(
   reader: Reader<Element>
 ): Steps<Reply> {
   const array = db.array(count * form.width, form.shape)
+  announce(db.collections, count)
   yield* drain(reader, (element) => form.add(array, element))
   return array.end()
 }

@@ -1,5 +1,5 @@
 // The commands that add, remove and read the members of a set, as in Redis.
-import { drain, each, fetched } from '../../../lib/collections/store.ts'
+import { announce, drain, each, fetched } from '../../../lib/collections/store.ts'
 import { argument } from '../../protocol/description.ts'
 import { integerReply, valueOrMissing, valueReply } from '../../protocol/reply.ts'
 import { countAt } from '../base/arguments.ts'
@@ -69,6 +69,7 @@ const spop: Command = {
     const count = Math.min(asked, set.size)
     const array = db.array(count, 'set')
     const popped: Buffer[] = []
+    announce(db.collections, count)
     yield* drain(set.sample(count, true), (member) => {
       array.add(valueReply(member))
       popped.push(member)

@@ -1,6 +1,7 @@
 // The commands that read, count, store and remove ranges of a sorted set, by rank, score or member, as in Redis.
 import { limitedRanks, type Ranks } from '../../../lib/collections/sequence.ts'
 import type { SortedSet } from '../../../lib/collections/sorted-set.ts'
+import { announce } from '../../../lib/collections/store.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { integerReply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
@@ -99,6 +100,7 @@ const zrangestore: Command = {
     const source = sortedSets.read(db, argument(args, 1))
     const result = sortedSets.create(db, argument(args, 0))
     const ranks = ranksIn(source)
+    announce(db.collections, ranks.end - ranks.start)
     // As in Redis, the scores -0 become 0 for as long as the result is compact.
     result.isCompact = !isByRank || ranks.end - ranks.start <= db.collections.thresholds.sortedSetEntries
     yield* result.addAll(source.reader(ranks, isReverse))
