@@ -143,6 +143,8 @@ test.each([
 test('a member that restarts with a wrong advertised address says so', async () => {
   const site = await Site.ofThree()
   await site.stop(3)
-  await site.start(3, { reachedAt: { port: site.ports[8] as number } })
+  // At its former port, the others could reach it before they have learnt the new address.
+  const listen = { host: '127.0.0.1', port: site.ports[7] as number }
+  await site.start(3, { listen, reachedAt: { port: site.ports[8] as number } })
   await site.says(new RegExp(`^3: .*127.0.0.1:${site.ports[8]}.*replication.advertise`))
 })
