@@ -32,7 +32,7 @@ export function combine({ operation, operands, aggregate }: Combination): Reader
   if (operation === 'union') return union(bySize(operands), aggregate)
   if (operation === 'intersection') return intersection(bySize(operands), aggregate)
   const [first, ...others] = operands as [Operand, ...Operand[]]
-  return filtered(first, others, undefined, (_, score, found) => (found === undefined ? score : undefined))
+  return filtered(first, [], others, (_, score) => score)
 }
 
 /** The size of the result, but at most `limit` unless that is 0. */
@@ -148,12 +148,7 @@ function scoreIn({ collection }: Operand, member: Buffer): number | undefined {
 type Rule = (other: Operand, score: number, found: number | undefined) => number | undefined
 
 /** The elements of `first` that are in none of `without`, after the rule was applied for each of `others`. */
-function filtered(
-  first: Operand,
-  others: readonly Operand[],
-  without: readonly Operand[] = [],
-  rule: Rule
-): Reader<Scored> {
+function filtered(first: Operand, others: readonly Operand[], without: readonly Operand[], rule: Rule): Reader<Scored> {
   const { store } = first.collection
   const reader = weighted(first)
   const all = [...without, ...others]

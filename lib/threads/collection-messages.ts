@@ -28,7 +28,7 @@ export function addKeys(batch: Batch, space: number, keys: readonly Buffer[]): v
 }
 
 /** Yields after each item. The bytes are views of the payload. */
-export function* operandsOf(payload: Uint8Array): Generator<void, Operands> {
+function* operandsOf(payload: Uint8Array): Generator<void, Operands> {
   const [keys, items]: [Buffer[], Item[]] = [[], []]
   let space = 0
   for (const operation of operationsOf(payload, true)) {

@@ -6,7 +6,7 @@ import type { Write } from '../../lib/write/write-set.ts'
 import { StoreError } from './store.ts'
 
 /** The limits of a batch of the log, and of the memory for its writes. */
-export const draftMax = { bytes: 2 ** 30, writes: 4_000_000 } as const
+const draftMax = { bytes: 2 ** 30, writes: 4_000_000 } as const
 const sliceMax = { bytes: 2 ** 20, writes: 2_000 } as const
 
 export function checkDraft({ bytes, writes }: Workspace): void {
