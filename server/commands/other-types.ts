@@ -1,7 +1,6 @@
 // The Redis commands that varve does not support. Knowing their names allows an error that says why.
 
 const byType: Readonly<Record<string, string>> = {
-  'blocking commands': 'BLPOP BRPOP BLMOVE BLMPOP BRPOPLPUSH BZPOPMIN BZPOPMAX BZMPOP',
   'geospatial commands':
     'GEOADD GEODIST GEOHASH GEOPOS GEORADIUS GEORADIUS_RO GEORADIUSBYMEMBER GEORADIUSBYMEMBER_RO GEOSEARCH GEOSEARCHSTORE',
   'expiry of hash fields':

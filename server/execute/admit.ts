@@ -90,8 +90,8 @@ function hasTooLong(words: readonly Uint8Array[]): boolean {
 
 function scriptRefusal(command: Command, args: Arguments, { isReadOnly }: ScriptOrigin): Reply | undefined {
   const { flags } = command
-  if ((command.inScript ?? command.run) === undefined || flags.includes('script') || flags.includes('alone'))
-    return notInScripts
+  const isBarred = flags.includes('script') || flags.includes('alone') || flags.includes('no_script')
+  if (isBarred || (command.inScript ?? command.run) === undefined) return notInScripts
   if (isReadOnly && mayWrite(command)) return errorReply('Write commands are not allowed from read-only scripts.')
   return command.needsSync?.(args) === true ? errorReply('SYNC is not allowed from script') : undefined
 }

@@ -17,6 +17,7 @@ import {
   type Outcome,
   Refusal,
   type Steps,
+  type Wait,
   wrongType
 } from '../commands/base/keyspace.ts'
 import type { Invocation } from '../lua/host.ts'
@@ -54,7 +55,7 @@ export interface Runner {
   readonly canStream: boolean
   /** The random numbers that earlier attempts have drawn. */
   readonly draws: number[]
-  waitFor(database: number, keys: readonly Key[], timeoutMs: number): void
+  waitFor(database: number, wait: Wait): void
   runScript(db: DatabaseView, invocation: Invocation, isReadOnly: boolean): Outcome
 }
 
@@ -198,6 +199,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   database: number
   version: 2 | 3
   saved: Keyspace['saved']
+  readyKey: Buffer | undefined
   #collections: CollectionStore | undefined
 
   constructor(execution: Execution, database: number, within: DatabaseView['within']) {
@@ -276,6 +278,8 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     this.countWrite(canAccessKey(this.caller.access, key, needs.write), key.length + value.length)
     for (const observer of this.caller.server.observers.putting) observer.putting(key, this)
     this.workspace.put(this.database, key, value, expiresAt, flags)
+    const { database, caller } = this
+    if (flags !== 0) this.afterWrite(() => caller.server.waiters.wake(database, key))
   }
 
   del(key: Key, event = 'del'): void {
@@ -355,14 +359,9 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       yield this.execution.flush?.() ?? Promise.resolve()
   }
 
-  waitFor(keys: readonly Key[], timeoutMs: number, reply: Reply): Reply {
-    if (this.within === undefined) this.execution.runner.waitFor(this.database, keys, timeoutMs)
+  waitFor(wait: Wait, reply: Reply): Reply {
+    if (this.within === undefined) this.execution.runner.waitFor(this.database, wait)
     return reply
-  }
-
-  wake(key: Key): void {
-    const { database, caller } = this
-    this.afterWrite(() => caller.server.waiters.wake(database, key))
   }
 
   runScript(invocation: Invocation, isReadOnly: boolean): Outcome {

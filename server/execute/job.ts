@@ -10,7 +10,7 @@ import { fetchesMax } from '../../lib/write/decisions.ts'
 import { Workspace } from '../../lib/write/workspace.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { Request } from '../commands/base/command.ts'
-import { isSteps, type Steps } from '../commands/base/keyspace.ts'
+import { isSteps, type Steps, type Wait } from '../commands/base/keyspace.ts'
 import { keysOf } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { SessionStep } from '../services/sessions/ticket.ts'
@@ -120,7 +120,9 @@ export class Job implements Decision<Reply[]>, LongJob {
     }
   }
 
-  waitFor(database: number, keys: readonly Key[], timeoutMs: number): void {
+  waitFor(database: number, { keys }: Wait): void {
+    const { command, args } = this.#requests[this.#begun - 1] as Request
+    const timeoutMs = command.blocking?.timeoutOf(args) as number
     this.#wait?.waiter.cancel()
     this.#wait = { waiter: this.caller.server.waiters.add(this.caller, database, keys), timeoutMs }
   }
@@ -258,14 +260,15 @@ export class Job implements Decision<Reply[]>, LongJob {
     const { caller } = this
     try {
       let replies = await pending
-      const endMs = this.#wait && caller.server.nowMs() + (this.#wait.timeoutMs || Number.POSITIVE_INFINITY)
+      const endMs = this.#wait && caller.server.nowMs() + this.#wait.timeoutMs
       while (this.#wait !== undefined && !caller.link.isDraining) {
         await this.output?.send([])
         const isWoken = await this.#wait.waiter.wait((endMs as number) - caller.server.nowMs())
+        if (!isWoken || caller.link.isDraining) break
         this.#cancelWait()
-        if (isWoken && !caller.link.isDraining) replies = await this.#runOnce()
+        replies = await this.#runOnce()
       }
-      return replies
+      return this.#wait === undefined ? replies : [this.first.command.blocking?.timeoutReply as Reply]
     } catch (error) {
       // If the store refused the job as a whole, it would refuse each request after the same wait.
       const failed = this.#begun === 0 ? this.#requests : this.#requests.slice(0, this.#begun)

@@ -82,6 +82,8 @@ export type Flag =
   | 'no_multi'
   /** It cannot be a part of a transaction, a script or a client session. */
   | 'alone'
+  /** Scripts may not call it. */
+  | 'no_script'
   /** Its arguments are never logged. */
   | 'secret'
   /** It compiles or runs Lua, for which the role read is enough. */
@@ -127,6 +129,7 @@ export interface KeyPositions {
 }
 
 export const oneKey: KeyPositions = { first: 1, last: 1, step: 1 }
+export const allButLast: KeyPositions = { first: 1, last: -2, step: 1 }
 export const allKeys: KeyPositions = { first: 1, last: -1, step: 1 }
 
 export const mayWrite = ({ flags }: CommandDescription): boolean =>

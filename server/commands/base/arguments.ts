@@ -36,13 +36,13 @@ export function isSecondOf(words: readonly [string, string], bytes: Buffer): boo
   return index < 0 ? refuse(syntaxError) : index === 1
 }
 
-/** For a command whose keys follow their number. Arguments before the number are keys, too. */
-export const keysAfterCount = (index: number): Pick<CommandDescription, 'keysIn' | 'keyCountAt'> => ({
+/** For a command whose keys follow their number. The arguments from `start` up to the number are keys, too. */
+export const keysAfterCount = (index: number, start = 0): Pick<CommandDescription, 'keysIn' | 'keyCountAt'> => ({
   keyCountAt: index + 1,
   keysIn: (args) => {
     const count = smallNumberOf(argument(args, index)) ?? 0
     const isValid = count > 0 && index + count < args.length
-    return isValid ? [...args.slice(0, index), ...args.slice(index + 1, index + 1 + count)] : []
+    return isValid ? [...args.slice(start, index), ...args.slice(index + 1, index + 1 + count)] : []
   }
 })
 

@@ -20,8 +20,20 @@ export interface Command extends CommandDescription {
   readonly prepare?: (caller: Caller) => Promise<unknown> | undefined
   /** Whether the reply must wait until the writes are on disk, whatever the durability of the store. */
   readonly needsSync?: (args: Arguments) => boolean
+  /** Set if `run` may call `waitFor`. */
+  readonly blocking?: Blocking
   /** The request that a follower sends to the leader, if it is not the client's own. */
   readonly forwardedAs?: (request: CommandRequest, caller: Caller) => CommandRequest
+}
+
+/** The timeout of a command that may wait. Times are in milliseconds, and infinite for a wait without a limit. */
+export interface Blocking {
+  /** Undefined if this request never waits: it has no BLOCK, or its timeout is invalid. */
+  timeoutOf(args: Arguments): number | undefined
+  /** The same request with another timeout, of at least 1 ms. REQUIRES: `timeoutOf` is defined for it. */
+  withTimeout(args: Arguments, ms: number): Arguments
+  /** The reply when the time is over. */
+  readonly timeoutReply: Reply
 }
 
 /**

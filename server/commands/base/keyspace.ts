@@ -4,9 +4,11 @@
 // A command that may take long is a generator. It yields whenever `isSliceOver`, and the helpers below do that for it.
 import { Fetch, type Page, type PageLimits, type PageRange, type Pair, type Steps } from '../../../lib/base/source.ts'
 import type { Collection } from '../../../lib/collections/collection.ts'
+import type { CollectionType } from '../../../lib/collections/head.ts'
 import type { CollectionStore } from '../../../lib/collections/store.ts'
 import type { Workspace } from '../../../lib/write/workspace.ts'
 import type { Invocation } from '../../lua/host.ts'
+import type { Arguments } from '../../protocol/description.ts'
 import type { Shape } from '../../protocol/pieces.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import type { Entry, Key, Range } from '../../store/store.ts'
@@ -45,6 +47,8 @@ export interface Keyspace {
   readonly collections: CollectionStore
   /** The collection that the last command has saved. Pipelines often change the same one again. */
   saved: Collection<unknown> | undefined
+  /** Set while a command that has waited runs again: the key that was written. */
+  readonly readyKey: Buffer | undefined
   /** The entry of a key that the client asks for. It counts as a hit or a miss. With a value, it has to be a string. */
   read(key: Key, wantsValue?: boolean): Entry | undefined
   /** The entry of a key that the command is going to write. With a value, it has to be a string. */
@@ -75,12 +79,19 @@ export interface Keyspace {
    */
   flush(): Steps<void>
   /**
-   * Lets the command run again after `wake` of one of the keys, and returns `reply`. The client gets that reply when the
-   * time is over; 0 means never. Transactions and scripts do not wait.
+   * Ends a command that has found nothing and written nothing. It runs again, with `readyKey`, when it is the first in
+   * line for a key that was written. `reply` is for transactions and scripts, which do not wait. @see Blocking
    */
-  waitFor(keys: readonly Key[], timeoutMs: number, reply: Reply): Reply
-  wake(key: Key): void
+  waitFor(wait: Wait, reply: Reply): Reply
   runScript(invocation: Invocation, isReadOnly: boolean): Outcome
+}
+
+export interface Wait {
+  readonly keys: readonly Buffer[]
+  /** A key of another type does not end the wait. */
+  readonly type: CollectionType
+  /** The arguments for its next runs, if they differ from those of the request. */
+  readonly args?: Arguments
 }
 
 export interface ArrayReply {

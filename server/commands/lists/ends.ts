@@ -1,6 +1,6 @@
 // The commands that push and pop at the ends of lists, as in Redis.
 import type { List } from '../../../lib/collections/list.ts'
-import { type Arguments, argument } from '../../protocol/description.ts'
+import { type Arguments, allButLast, argument } from '../../protocol/description.ts'
 import {
   arrayReply,
   errorReply,
@@ -12,6 +12,7 @@ import {
   valueReply
 } from '../../protocol/reply.ts'
 import { countAt, isSecondOf, keysAfterCount, multiPopOf } from '../base/arguments.ts'
+import { atOnce, blockingPop, type Pop } from '../base/blocking.ts'
 import { basicsOf, change, firstFilled, openerOf, save, saveInSlices } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
@@ -19,6 +20,7 @@ import type { Keyspace, Steps } from '../base/keyspace.ts'
 const lists = openerOf('list')
 const { adds, removes } = basicsOf('list')
 const ends = ['LEFT', 'RIGHT'] as const
+const isRight = (args: Arguments, index: number): boolean => isSecondOf(ends, argument(args, index))
 const pushEvent = (isLast: boolean): string => (isLast ? 'rpush' : 'lpush')
 const popEvent = (isLast: boolean): string => (isLast ? 'rpop' : 'lpop')
 
@@ -67,6 +69,38 @@ function popCommand(name: string, isLast: boolean): Command {
   }
 }
 
+function* popFirst(db: Keyspace, keys: readonly Buffer[], isLast: boolean): Steps<Reply> {
+  const list = yield* firstFilled(db, keys, lists)
+  if (list === undefined) return missingArray
+  const value = list.pop(isLast) as Buffer
+  save(db, list, popEvent(isLast))
+  return arrayReply([valueReply(list.key), valueReply(value)])
+}
+
+const blockingPopCommand = (name: string, isLast: boolean): Command => ({
+  name,
+  arity: -3,
+  flags: ['write', 'allow_oom', 'blocking', 'no_script'],
+  keyFlags: ['RW access delete'],
+  keys: allButLast,
+  group: 'list',
+  summary: `Removes and returns the ${isLast ? 'last' : 'first'} value of the first list that has any, or waits for one.`,
+  usage: 'key [key ...] timeout',
+  ...blockingPop('list', -1, (keys) => ({ keys, run: (db, tried) => popFirst(db, tried, isLast) }))
+})
+
+function multiPop(args: Arguments): Pop {
+  const { keys, isLast, count } = multiPopOf(args, ends)
+  return {
+    keys,
+    *run(db, tried) {
+      const list = yield* firstFilled(db, tried, lists)
+      if (list === undefined) return missingArray
+      return arrayReply([valueReply(list.key), yield* popMany(db, list, count, isLast)])
+    }
+  }
+}
+
 const lmpop: Command = {
   name: 'LMPOP',
   arity: -4,
@@ -76,13 +110,18 @@ const lmpop: Command = {
   group: 'list',
   summary: 'Removes and returns values at one end of the first list that has any.',
   usage: 'numkeys key [key ...] (LEFT | RIGHT) [COUNT count]',
-  *run(db, args) {
-    const { keys, isLast, count } = multiPopOf(args, ends)
-    const list = yield* firstFilled(db, keys, lists)
-    return list === undefined
-      ? missingArray
-      : arrayReply([valueReply(list.key), yield* popMany(db, list, count, isLast)])
-  }
+  run: atOnce(multiPop)
+}
+
+const blmpop: Command = {
+  ...lmpop,
+  name: 'BLMPOP',
+  arity: -5,
+  flags: ['write', 'allow_oom', 'blocking'],
+  ...keysAfterCount(1, 1),
+  summary: 'Removes and returns values at one end of the first list that has any, or waits for one.',
+  usage: `timeout ${lmpop.usage}`,
+  ...blockingPop('list', 0, multiPop)
 }
 
 function move(db: Keyspace, args: Arguments, isFromLast: boolean, isToLast: boolean): Reply {
@@ -104,13 +143,28 @@ const moving = {
   group: 'list'
 } as const
 
+const movePop = (args: Arguments, isFromLast: boolean, isToLast: boolean): Pop => ({
+  keys: args.slice(0, 1),
+  run: (db) => move(db, args, isFromLast, isToLast)
+})
+
 const lmove: Command = {
   ...moving,
   name: 'LMOVE',
   arity: 5,
   summary: 'Moves a value from one end of a list to one end of another, and returns it.',
   usage: 'source destination (LEFT | RIGHT) (LEFT | RIGHT)',
-  run: (db, args) => move(db, args, isSecondOf(ends, argument(args, 2)), isSecondOf(ends, argument(args, 3)))
+  run: (db, args) => move(db, args, isRight(args, 2), isRight(args, 3))
+}
+
+const blmove: Command = {
+  ...moving,
+  name: 'BLMOVE',
+  arity: 6,
+  flags: ['write', 'blocking', 'no_script'],
+  summary: 'Moves a value from one end of a list to one end of another and returns it, or waits for one.',
+  usage: `${lmove.usage} timeout`,
+  ...blockingPop('list', -1, (args) => movePop(args, isRight(args, 2), isRight(args, 3)))
 }
 
 const rpoplpush: Command = {
@@ -122,6 +176,15 @@ const rpoplpush: Command = {
   run: (db, args) => move(db, args, true, false)
 }
 
+const brpoplpush: Command = {
+  ...blmove,
+  name: 'BRPOPLPUSH',
+  arity: 4,
+  summary: 'Moves the last value of a list to the start of another and returns it, or waits for one.',
+  usage: 'source destination timeout',
+  ...blockingPop('list', -1, (args) => movePop(args, true, false))
+}
+
 export const listEnds: readonly Command[] = [
   pushCommand('LPUSH', false, false),
   pushCommand('RPUSH', true, false),
@@ -129,7 +192,12 @@ export const listEnds: readonly Command[] = [
   pushCommand('RPUSHX', true, true),
   popCommand('LPOP', false),
   popCommand('RPOP', true),
+  blockingPopCommand('BLPOP', false),
+  blockingPopCommand('BRPOP', true),
   lmpop,
+  blmpop,
   lmove,
-  rpoplpush
+  blmove,
+  rpoplpush,
+  brpoplpush
 ]

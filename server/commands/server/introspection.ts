@@ -124,7 +124,7 @@ const keysCommand = (name: string, summary: string, reply: KeysReply): Command =
     if (actual === undefined) return errorReply('Invalid command specified')
     if ((actual.keys ?? actual.keysIn) === undefined) return errorReply('The command has no key arguments')
     if (!acceptsCount(actual, args)) return errorReply('Invalid number of arguments specified for command')
-    if (keysOf(actual, args).length < (actual.keyCountAt ?? 0))
+    if (actual.keyCountAt !== undefined && keysOf(actual, args).length === 0)
       return errorReply('Invalid arguments specified for command')
     return arrayReply(reply(actual, args))
   }

@@ -3,6 +3,7 @@ import type { CommandDescription, Flag } from '../../protocol/description.ts'
 
 const subscribing = 'SUBSCRIBE PSUBSCRIBE SSUBSCRIBE UNSUBSCRIBE PUNSUBSCRIBE SUNSUBSCRIBE'
 const scripts = 'EVAL EVALSHA EVAL_RO EVALSHA_RO FCALL FCALL_RO'
+const pops = 'BLPOP BRPOP BLMOVE BRPOPLPUSH BZPOPMIN BZPOPMAX'
 const ofConnection = 'AUTH HELLO QUIT RESET MULTI DISCARD WATCH UNWATCH'
 const ofServer = `ACL CLIENT CONFIG DEBUG EXEC LATENCY MONITOR ROLE SHUTDOWN ${ofConnection} ${subscribing}`
 const withoutData = `${ofServer} HELP COMMAND ECHO INFO LASTSAVE PUBLISH SPUBLISH PUBSUB READONLY READWRITE SELECT SLOWLOG TIME`
@@ -27,7 +28,8 @@ const commandFlags: Readonly<Record<string, Test>> = {
   denyoom: ({ flags, addsData }) => flags.includes('write') && !flags.includes('allow_oom') && addsData === undefined,
   admin: has('admin'),
   pubsub: has('pubsub'),
-  noscript: among(`${ofServer} ${scripts} SCRIPT FUNCTION BGSAVE SAVE MODULE WAIT`),
+  noscript: among(`${ofServer} ${scripts} SCRIPT FUNCTION BGSAVE SAVE MODULE WAIT ${pops}`),
+  blocking: has('blocking'),
   loading: among(withoutData),
   stale: among(`${withoutData} ${scripts} CLUSTER`),
   fast: has('fast'),

@@ -1,9 +1,10 @@
 // The commands that pop the members with the lowest or highest scores, as in Redis.
 import type { Scored } from '../../../lib/collections/scores.ts'
 import type { SortedSet } from '../../../lib/collections/sorted-set.ts'
-import { argument } from '../../protocol/description.ts'
+import { type Arguments, allButLast, argument } from '../../protocol/description.ts'
 import { arrayReply, emptyArray, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
 import { countAt, keysAfterCount, multiPopOf } from '../base/arguments.ts'
+import { atOnce, blockingPop, type Pop } from '../base/blocking.ts'
 import { basicsOf, firstFilled, openerOf, save, saveInSlices } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { type Form, singles } from '../base/elements.ts'
@@ -40,6 +41,38 @@ const popCommand = (name: string, isLast: boolean): Command => ({
   }
 })
 
+function* popFirst(db: Keyspace, keys: readonly Buffer[], isLast: boolean): Steps<Reply> {
+  const set = yield* firstFilled(db, keys, sortedSets)
+  if (set === undefined) return missingArray
+  const element = set.pop(isLast) as Scored
+  save(db, set, eventOf(isLast))
+  return arrayReply([valueReply(set.key), ...two(element)])
+}
+
+const blockingPopCommand = (name: string, isLast: boolean): Command => ({
+  name,
+  arity: -3,
+  flags: ['write', 'allow_oom', 'blocking', 'no_script', 'fast'],
+  keyFlags: ['RW access delete'],
+  keys: allButLast,
+  group: 'sorted-set',
+  summary: `Removes and returns the ${isLast ? 'highest' : 'lowest'} member of the first sorted set that has any, or waits for one.`,
+  usage: 'key [key ...] timeout',
+  ...blockingPop('sortedSet', -1, (keys) => ({ keys, run: (db, tried) => popFirst(db, tried, isLast) }))
+})
+
+function multiPop(args: Arguments): Pop {
+  const { keys, isLast, count } = multiPopOf(args, ['MIN', 'MAX'])
+  return {
+    keys,
+    *run(db, tried) {
+      const set = yield* firstFilled(db, tried, sortedSets)
+      if (set === undefined) return missingArray
+      return arrayReply([valueReply(set.key), yield* popMany(db, set, count, isLast, nested)])
+    }
+  }
+}
+
 const zmpop: Command = {
   name: 'ZMPOP',
   arity: -4,
@@ -49,12 +82,25 @@ const zmpop: Command = {
   group: 'sorted-set',
   summary: 'Removes and returns members at one end of the first sorted set that has any.',
   usage: 'numkeys key [key ...] (MIN | MAX) [COUNT count]',
-  *run(db, args) {
-    const { keys, isLast, count } = multiPopOf(args, ['MIN', 'MAX'])
-    const set = yield* firstFilled(db, keys, sortedSets)
-    if (set === undefined) return missingArray
-    return arrayReply([valueReply(set.key), yield* popMany(db, set, count, isLast, nested)])
-  }
+  run: atOnce(multiPop)
 }
 
-export const sortedSetPops: readonly Command[] = [popCommand('ZPOPMIN', false), popCommand('ZPOPMAX', true), zmpop]
+const bzmpop: Command = {
+  ...zmpop,
+  name: 'BZMPOP',
+  arity: -5,
+  flags: ['write', 'allow_oom', 'blocking'],
+  ...keysAfterCount(1, 1),
+  summary: 'Removes and returns members at one end of the first sorted set that has any, or waits for one.',
+  usage: `timeout ${zmpop.usage}`,
+  ...blockingPop('sortedSet', 0, multiPop)
+}
+
+export const sortedSetPops: readonly Command[] = [
+  popCommand('ZPOPMIN', false),
+  popCommand('ZPOPMAX', true),
+  blockingPopCommand('BZPOPMIN', false),
+  blockingPopCommand('BZPOPMAX', true),
+  zmpop,
+  bzmpop
+]

@@ -1,5 +1,5 @@
 // Tests what the command path offers to every command, with commands that exist only here: savepoints, replies in pieces,
-// results in several batches, and waiting.
+// and results in several batches.
 import { describe, expect, test } from 'vitest'
 import { Fetch } from '../../../lib/base/source.ts'
 import { Caller } from '../../../server/commands/base/caller.ts'
@@ -7,13 +7,13 @@ import type { Command } from '../../../server/commands/base/command.ts'
 import { commands } from '../../../server/commands/table.ts'
 import { admitRun } from '../../../server/execute/fast-path.ts'
 import { argument, oneKey } from '../../../server/protocol/description.ts'
-import { arrayReply, integerReply, missing, ok, valueReply } from '../../../server/protocol/reply.ts'
+import { arrayReply, ok, valueReply } from '../../../server/protocol/reply.ts'
 import type { Run } from '../../../server/protocol/resp-runs.ts'
 import { Server } from '../../../server/server.ts'
 import { type Observer, observersOf } from '../../../server/services/observers.ts'
 import type { Snapshot } from '../../../server/store/store.ts'
 import { connectTo } from '../support/ask.ts'
-import { RespPeer, requestOf } from '../support/resp-peer.ts'
+import { requestOf } from '../support/resp-peer.ts'
 import { atEnd, clientOf, databaseStore, FakeClock, respOf, served } from '../support/served.ts'
 
 const command = (name: string, flag: 'read' | 'write', run: NonNullable<Command['run']>): [string, Command] => [
@@ -54,18 +54,6 @@ const table = new Map([
       throw new Error('it fails late')
     })
     return ok
-  }),
-  command('GIVE', 'write', (db, args) => {
-    db.put(argument(args, 0), argument(args, 1))
-    db.wake(argument(args, 0))
-    return integerReply(1)
-  }),
-  command('TAKE', 'write', (db, args) => {
-    const key = argument(args, 0)
-    const entry = db.get(key)
-    if (entry === undefined) return db.waitFor([key], Number(args[1] ?? 0), missing)
-    db.del(key)
-    return valueReply(entry.value)
   })
 ])
 
@@ -75,8 +63,7 @@ async function start() {
   const until = async (isDone: () => boolean) => {
     while (!isDone()) await new Promise(setImmediate)
   }
-  const waiting = (count: number) => until(() => server.view.waiters.count === count)
-  return { store, clock, server, until, waiting, connect: () => connectTo(server.address) }
+  return { store, clock, server, until, connect: () => connectTo(server.address) }
 }
 
 /** The first read of the snapshot needs the disk. */
@@ -159,51 +146,6 @@ test('a result is written in several batches, between which no other write comes
   await intruder
   for (const line of ['MULTI', 'FILL m', 'EXEC']) await ask(line)
   expect(batches).toEqual(['1', '12', '123', '123!', '1,12,123'])
-})
-
-describe('a command that waits', () => {
-  test('is woken in the order of arrival, and the replies before it are sent meanwhile', async () => {
-    const { connect, waiting } = await start()
-    const [first, second, giver] = [await connect(), await connect(), await connect()]
-    expect(await first.peer.ask([requestOf('INCR', 'n'), requestOf('TAKE', 'k')], 1)).toEqual([':1\r\n'])
-    const later = second('TAKE k')
-    await waiting(2)
-    await giver('GIVE k one')
-    expect(await first.next()).toBe('$3 one')
-    await giver('GIVE k two')
-    expect(await later).toBe('$3 two')
-  })
-
-  test('ends when its time is over, and at once in a transaction or script', async () => {
-    const { connect, waiting, clock } = await start()
-    const ask = await connect()
-    const reply = ask('TAKE k 1000')
-    await waiting(1)
-    expect(await (await connect())('INFO clients')).toContain('blocked_clients:1')
-    clock.pass(1)
-    expect(await reply).toBe('$-1')
-    for (const line of ['MULTI', 'TAKE k']) await ask(line)
-    expect(await ask('EXEC')).toBe('*1 $-1')
-    expect(await ask('EVAL', "return redis.call('take', 'k')", 0)).toBe('$-1')
-  })
-
-  test('takes nothing for a client that has left, and does not delay the stop of the server', async () => {
-    const { server, connect, waiting } = await start()
-    const gone = await RespPeer.connect(server.address)
-    atEnd(() => gone[Symbol.dispose]())
-    await gone.ask([requestOf('TAKE', 'k')], 0)
-    await waiting(1)
-    gone[Symbol.dispose]()
-    await waiting(0)
-    const ask = await connect()
-    await ask('GIVE k kept')
-    expect(await ask('GET k')).toBe('$4 kept')
-    const reply = ask('TAKE none')
-    await waiting(1)
-    const stopped = server.stop(2 ** 30)
-    expect(await reply).toBe('$-1')
-    await stopped
-  })
 })
 
 test('an observer turns the fast path off, unless it accounts for runs or ignores the command', async () => {

@@ -1,0 +1,69 @@
+// The pops that wait for an element. Each is a plain pop and a timeout in seconds, as in Redis.
+import type { CollectionType } from '../../../lib/collections/head.ts'
+import { type Arguments, argument } from '../../protocol/description.ts'
+import { missingArray, type Reply } from '../../protocol/reply.ts'
+import { refuse } from './arguments.ts'
+import type { Command } from './command.ts'
+import { isSteps, type Keyspace, type Outcome, type Steps } from './keyspace.ts'
+import { smallNumberOf } from './number.ts'
+import { strtod, textBytesMax } from './strtod.ts'
+
+/** In milliseconds, and infinite for 0. Returns the text of the error if it is invalid. */
+function timeoutOf(bytes: Buffer): number | string {
+  const seconds = smallNumberOf(bytes) ?? (bytes.length < textBytesMax ? strtod(bytes.toString('latin1')) : undefined)
+  if (seconds === undefined) return 'timeout is not a float or out of range'
+  const ms = Math.ceil(seconds * 1_000)
+  // Redis converts it to a 64-bit integer, which is negative after an overflow.
+  if (ms < 0 || ms > 2 ** 63) return 'timeout is negative'
+  return ms === 0 ? Number.POSITIVE_INFINITY : ms
+}
+
+const secondsOf = (ms: number): Buffer => Buffer.from(Number.isFinite(ms) ? String(Math.max(1, ms) / 1_000) : '0')
+
+/** A pop with parsed arguments. */
+export interface Pop {
+  readonly keys: readonly Buffer[]
+  /** Pops from the first of the keys that has an element. Replies with nil if none has. */
+  run(db: Keyspace, keys: readonly Buffer[]): Outcome
+}
+
+/** The function of a command that does not wait. */
+export const atOnce =
+  (popOf: (args: Arguments) => Pop) =>
+  (db: Keyspace, args: Arguments): Outcome => {
+    const { keys, run } = popOf(args)
+    return run(db, keys)
+  }
+
+/** The members of a command that waits for a collection. `timeoutAt` is 0 for the first argument and -1 for the last. */
+export function blockingPop(
+  type: CollectionType,
+  timeoutAt: 0 | -1,
+  popOf: (others: Arguments) => Pop
+): Pick<Command, 'run' | 'blocking'> {
+  const timeoutIn = (args: Arguments) => timeoutOf(argument(args, timeoutAt === 0 ? 0 : args.length - 1))
+  return {
+    blocking: {
+      timeoutOf: (args) => {
+        const timeout = timeoutIn(args)
+        return typeof timeout === 'string' ? undefined : timeout
+      },
+      withTimeout: (args, ms) => args.with(timeoutAt, secondsOf(ms)),
+      timeoutReply: missingArray
+    },
+    run: (db, args) => {
+      const { keys, run } = popOf(timeoutAt === 0 ? args.slice(1) : args.slice(0, -1))
+      const timeout = timeoutIn(args)
+      if (typeof timeout === 'string') refuse(timeout)
+      const orWait = (reply: Reply): Reply => (isNil(reply) ? db.waitFor({ keys, type }, reply) : reply)
+      const outcome = run(db, db.readyKey === undefined ? keys : [db.readyKey])
+      return isSteps(outcome) ? then(outcome, orWait) : orWait(outcome)
+    }
+  }
+}
+
+const isNil = ({ kind }: Reply): boolean => kind === 'missing' || kind === 'missing-array'
+
+function* then(steps: Steps<Reply>, next: (reply: Reply) => Reply): Steps<Reply> {
+  return next(yield* steps)
+}
