@@ -1,6 +1,8 @@
 // Unions, intersections and differences of sets and sorted sets, with bounded memory. The members of a set have the score 1.
+
 import { noBytes } from '../base/empty.ts'
 import type { Steps } from '../base/source.ts'
+import { keyBytesOf } from './nodes.ts'
 import { itemOf, Position, type Scored, scoredOf } from './scores.ts'
 import type { MemberSet } from './set.ts'
 import { SortedSet } from './sorted-set.ts'
@@ -112,7 +114,7 @@ function scratchTree(store: CollectionStore): Tree {
   return new Tree(
     { store, key: noBytes, id: undefined },
     { isPacked: true, content: noBytes, size: 0, nextPage: 0 },
-    true
+    keyBytesOf.item
   )
 }
 

@@ -1,19 +1,20 @@
-// What can be done with a collection of any type: open, replace, move, copy and verify it.
-import { type Entry, type PageRange, putFlags, type Steps } from '../base/source.ts'
+// What can be done with a collection of any type: open, replace, move and copy it.
+import { type Entry, putFlags, type Steps } from '../base/source.ts'
 import type { Collection } from './collection.ts'
 import { Hash } from './hash.ts'
-import { type CollectionType, damaged, idOf, knownTypeOf, typeOf } from './head.ts'
+import { type CollectionType, idOf, knownTypeOf, typeOf } from './head.ts'
 import { List } from './list.ts'
-import { ownsParts, partKinds, partsOfKind, putOwner } from './parts.ts'
-import { Position, scoreBytes, scoredOf } from './scores.ts'
+import { putOwner } from './parts.ts'
 import { MemberSet } from './set.ts'
 import { SortedSet } from './sorted-set.ts'
-import { announce, type CollectionStore, drain, each, fetched, repeat } from './store.ts'
-import { Walk } from './walk.ts'
+import { announce, type CollectionStore, fetched } from './store.ts'
+import { Stream } from './streams/stream.ts'
 
-export const classes = { hash: Hash, list: List, set: MemberSet, sortedSet: SortedSet } as const
+export const classes = { hash: Hash, list: List, set: MemberSet, sortedSet: SortedSet, stream: Stream } as const
 
 export type AnyCollection = InstanceType<(typeof classes)[CollectionType]>
+/** A collection that is nothing but its elements. */
+export type PlainCollection = Exclude<AnyCollection, Stream>
 
 /** Undefined for a missing key or a string. REQUIRES: the entry was read with its value. */
 export function collectionOf(
@@ -41,7 +42,7 @@ export function* saveOver(collection: Collection<unknown>): Steps<boolean> {
   const { store, key } = collection
   const existed = yield* fetched(store, () => deletePartsAt(store, key))
   yield* collection.saveInSlices()
-  if (existed && collection.size === 0) store.delHead(key)
+  if (existed && !collection.exists) store.delHead(key)
   return existed
 }
 
@@ -59,49 +60,8 @@ export function* copyTo(source: Collection<unknown>, store: CollectionStore, key
   target.isCompact = source.isCompact
   announce(store, source.size)
   yield* target.addAll(source.reader())
+  if (target instanceof Stream) yield* target.copyRestOf(source as Stream)
   target.expiresAt = source.expiresAt
   target.isCompact = source.isCompact
   return yield* saveOver(target)
-}
-
-/** Reads all parts, and compares them with the head and each other. @throws VarveError: VARVE_CORRUPTION */
-export function* verifyCollection(collection: AnyCollection): Steps<void> {
-  const { store, key, id, size } = collection
-  if (id !== undefined && !(yield* fetched(store, () => ownsParts(store, key, id))))
-    throw damaged(key, 'the record of its owner is missing or names another key')
-  if (collection instanceof List || collection instanceof SortedSet) yield* verifyTree(collection)
-  if (!(collection instanceof List)) yield* drain<unknown>(collection.scanner(size), () => {})
-}
-
-function* verifyTree(collection: List | SortedSet): Steps<void> {
-  const { store, key, id, size, opened } = collection
-  const fail = (fault: string): never => {
-    throw damaged(key, fault)
-  }
-  const walk = new Walk(collection, opened, collection instanceof SortedSet, fail)
-  let count = 0
-  let before: Buffer | undefined
-  for (let items = yield* walk.reader(); items !== undefined; items = yield* walk.reader()) {
-    if (collection instanceof List) count += items.length
-    else
-      yield* each(store, items, (item) => {
-        if (item.length < scoreBytes) fail('a member has no score')
-        const { member, score } = scoredOf(item)
-        const isInOrder = !before || new Position(item, 'both', false).isAfter(before, 0, before.length, true)
-        if (!isInOrder || collection.scoreOf(member) !== score)
-          fail(`the score of the member with the rank ${count} does not match its place`)
-        before = item
-        count++
-      })
-  }
-  if (count !== size) fail(`its head counts ${size} members, but it has ${count}`)
-  let rest: PageRange | undefined = id && { ...partsOfKind(id, partKinds.page), values: false }
-  let pages = 0
-  yield* repeat(store, () => {
-    const page = rest && store.pageParts(rest, { entriesMax: 256, bytesMax: 2 ** 20 })
-    pages += page?.entries.length ?? 0
-    rest = page?.rest
-    return rest !== undefined
-  })
-  if (pages !== walk.pages) fail('it has pages that its head does not lead to')
 }

@@ -2,7 +2,7 @@
 //
 // 1. A method that is no generator is one step: if it throws a Fetch, it has changed nothing and can be called again.
 // 2. After a change, the store is consistent only once `save` was called. A host that gives up has to undo the writes.
-// 3. A missing key is an empty collection, and an empty collection is not stored.
+// 3. A missing key is an empty collection, and an empty collection is not stored, except a stream.
 // 4. Bytes are not copied: those given must not change until they are stored, and those returned must never change.
 import { noBytes } from '../base/empty.ts'
 import { VarveError } from '../base/errors.ts'
@@ -82,7 +82,17 @@ export abstract class Collection<Element> {
   protected abstract get content(): Buffer
   protected abstract get pages(): Pages | undefined
 
-  /** All elements; those of a list or sorted set in their order. The collection must not change meanwhile. */
+  /** Whether it has a key once it is saved. */
+  get exists(): boolean {
+    return this.size > 0
+  }
+
+  /** Whether its elements have entries of their own (members.ts) when it is large. */
+  get hasMembers(): boolean {
+    return this.type !== 'list' && this.type !== 'stream'
+  }
+
+  /** All elements; those of a list, stream or sorted set in their order. The collection must not change meanwhile. */
   reader(): Reader<Element> {
     return this.scanner(this.size)
   }
@@ -104,15 +114,15 @@ export abstract class Collection<Element> {
   /** Writes the changes, if there are any. After more than a few steps, use `saveInSlices`. */
   save(): void {
     if (!this.isChanged) return
-    const { store, key, id, size } = this
+    const { store, key, id, exists } = this
     this.pages?.write(this.flags)
-    if (size > 0 && id !== undefined && !this.#hasOwner) putOwner(store, id, key, this.flags)
-    if (size === 0 && id !== undefined && this.#hasOwner) store.delPart(ownerKey(id))
-    this.#saved = size > 0 ? this.#head() : undefined
+    if (exists && id !== undefined && !this.#hasOwner) putOwner(store, id, key, this.flags)
+    if (!exists && id !== undefined && this.#hasOwner) store.delPart(ownerKey(id))
+    this.#saved = exists ? this.#head() : undefined
     if (this.#saved !== undefined) store.putHead(key, this.#saved, this.expiresAt, this.flags | putFlags.typed)
     else if (this.#isStored) store.delHead(key)
-    this.#isStored = size > 0
-    this.#hasOwner = size > 0 && id !== undefined
+    this.#isStored = exists
+    this.#hasOwner = exists && id !== undefined
     this.isChanged = this.#hasGrown = false
   }
 
@@ -140,8 +150,8 @@ export abstract class Collection<Element> {
     const { store, id } = this
     if (id === undefined) return
     const [size, nextPage] = [this.size, this.pages?.next ?? 0]
-    const isSmall = nextPage <= fewPartsMax && (this.type === 'list' || size <= fewPartsMax)
-    const keys = !isSmall ? undefined : this.type === 'list' ? [] : this.members.fewKeys(fewPartsMax)
+    const isSmall = nextPage <= fewPartsMax && (!this.hasMembers || size <= fewPartsMax)
+    const keys = !isSmall ? undefined : this.hasMembers ? this.members.fewKeys(fewPartsMax) : []
     if (keys === undefined) {
       deleteAllParts(store, id)
       return
@@ -154,11 +164,16 @@ export abstract class Collection<Element> {
    * Adds all elements of a reader, and stores the parts in several batches. They are invisible until `save` writes the head.
    * REQUIRES: the collection was opened without an entry.
    */
-  *fill<Given>(reader: Reader<Given>, add: (given: Given) => Element): Steps<void> {
+  fill<Given>(reader: Reader<Given>, add: (given: Given) => Element): Steps<void> {
+    return this.build(reader, (given) => this.bytesOf(add(given)))
+  }
+
+  /** `fill` for anything that the collection stores. `add` returns the number of bytes that it has added. */
+  *build<Given>(reader: Reader<Given>, add: (given: Given) => number): Steps<void> {
     let [count, bytes] = [0, 0]
     for (let all = yield* reader(); all !== undefined; all = yield* reader()) {
       yield* each(this.store, all, (given) => {
-        bytes += this.bytesOf(add(given))
+        bytes += add(given)
       })
       count += all.length
       if (this.id === undefined || (count < batchMax.elements && bytes < batchMax.bytes)) continue

@@ -11,7 +11,7 @@ import { numberBytes, uint32At } from './items.ts'
 import { viewOf } from './memory.ts'
 
 /** Stored heads contain the position in this list plus one. */
-export const collectionTypes = ['hash', 'list', 'set', 'sortedSet'] as const
+export const collectionTypes = ['hash', 'list', 'set', 'sortedSet', 'stream'] as const
 export type CollectionType = (typeof collectionTypes)[number]
 
 export const headFlags = {
@@ -57,7 +57,8 @@ export const typeNames = {
   hash: 'hash',
   list: 'list',
   set: 'set',
-  sortedSet: 'sorted set'
+  sortedSet: 'sorted set',
+  stream: 'stream'
 } as const
 
 export function wrongType(key: Uint8Array, entry: Entry, wanted: CollectionType | 'string'): VarveError {

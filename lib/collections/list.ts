@@ -1,7 +1,7 @@
 // List: values in the order in which they were pushed or inserted.
 import type { Entry, Steps } from '../base/source.ts'
 import { Sequence } from './sequence.ts'
-import { type CollectionStore, drain, repeat, type Scanned } from './store.ts'
+import { type CollectionStore, drain, repeat } from './store.ts'
 
 export class List extends Sequence<Buffer> {
   constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined) {
@@ -27,10 +27,7 @@ export class List extends Sequence<Buffer> {
     const rank = index < 0 ? this.size + index : index
     if (rank < 0 || rank >= this.size) return false
     this.grow()
-    this.step(() => {
-      this.tree.insert(this.tree.seek(rank), value)
-      this.tree.remove(this.tree.seek(rank + 1), 1)
-    })
+    this.step(() => this.tree.replace(this.tree.seek(rank), value))
     return true
   }
 
@@ -67,21 +64,11 @@ export class List extends Sequence<Buffer> {
     return size - this.size
   }
 
-  scan(cursor: number, count: number): Scanned<Buffer> {
-    const elements = cursor < this.size ? this.tree.read(cursor, count) : []
-    return { elements, cursor: cursor + elements.length < this.size ? cursor + elements.length : 0 }
-  }
-
   bytesOf(value: Buffer): number {
     return value.length
   }
 
   protected elementOf(item: Buffer): Buffer {
     return item
-  }
-
-  /** Long values are not read. */
-  protected override removeSome(rank: number, countMax: number): number {
-    return this.step(() => this.tree.remove(this.tree.seek(rank), countMax))
   }
 }

@@ -2,9 +2,12 @@
 //
 //   child   number of items below it u32 · number of its page u48 · item
 //
-// In an ordered tree, that item is a copy of the first one below the child. In others it is empty.
-import { copy, endOf, numberBytes, uint32At, uint48At, writeUint32, writeUint48 } from './items.ts'
+// That item is the key of the first item below the child: the bytes by which the tree is ordered.
+import { copy, endOf, numberBytes, startOf, uint32At, uint48At, writeUint32, writeUint48 } from './items.ts'
 import { allocatePage } from './memory.ts'
+
+/** How many bytes at the start of an item are its key, in a tree without order, one by id and one by whole items. */
+export const keyBytesOf = { none: 0, id: 16, item: 2 ** 30 - 1 } as const
 
 /** The position of the item in a child. */
 export const firstItemAt = 4 + numberBytes
@@ -23,14 +26,19 @@ export function childrenOf(bytes: Buffer): Buffer[] {
 }
 
 /** The child that refers to a page with these bytes. */
-export function childOf(page: number, count: number, bytes: Buffer, level: number, isOrdered: boolean): Buffer {
+export function childOf(page: number, count: number, bytes: Buffer, level: number, keyBytes: number): Buffer {
   const start = level === 0 ? 0 : firstItemAt
-  const end = isOrdered ? endOf(bytes, start) : start
-  const child = allocatePage(firstItemAt + (isOrdered ? end - start : 1))
+  const isWhole = keyBytes === keyBytesOf.item
+  const length = isWhole ? endOf(bytes, start) - start : 1 + keyBytes
+  const child = allocatePage(firstItemAt + length)
   writeUint32(child, 0, count)
   writeUint48(child, 4, page)
-  if (isOrdered) copy(bytes, start, end, child, firstItemAt)
-  else child[firstItemAt] = 0
+  if (isWhole) copy(bytes, start, start + length, child, firstItemAt)
+  else {
+    const keyAt = startOf(bytes, start)
+    child[firstItemAt] = 2 * keyBytes
+    copy(bytes, keyAt, keyAt + keyBytes, child, firstItemAt + 1)
+  }
   return child
 }
 

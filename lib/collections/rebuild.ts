@@ -4,6 +4,7 @@ import { type AnyCollection, classes } from './any.ts'
 import type { Collection } from './collection.ts'
 import { deleteAllParts } from './parts.ts'
 import { scoreBytes, scoredOf } from './scores.ts'
+import { orders } from './sequence.ts'
 import { SortedSet } from './sorted-set.ts'
 import { Walk } from './walk.ts'
 
@@ -14,7 +15,7 @@ import { Walk } from './walk.ts'
 export function* rebuild(source: AnyCollection, keepsParts = false): Steps<number> {
   const { store, key, id, type } = source
   const target: Collection<unknown> = new classes[type](store, key, undefined)
-  const items = () => new Walk(source, source.opened, type === 'sortedSet', () => {}).reader
+  const items = () => new Walk(source, source.opened, type === 'list' ? orders.list : orders.sortedSet, () => {}).reader
   yield* target.addAll(type === 'list' ? items() : source.scanner())
   if (target instanceof SortedSet) {
     // The tree has the members whose own entries are lost.
@@ -28,6 +29,6 @@ export function* rebuild(source: AnyCollection, keepsParts = false): Steps<numbe
   target.isCompact &&= source.isCompact
   if (id !== undefined && !keepsParts) deleteAllParts(store, id)
   yield* target.saveInSlices()
-  if (target.size === 0) store.delHead(key)
+  if (!target.exists) store.delHead(key)
   return target.size
 }

@@ -1,9 +1,10 @@
-// Sequence: what lists and sorted sets share: elements in a tree, which are read and removed by their ranks.
+// Sequence: what lists, sorted sets and streams share: elements in a tree, which are read and removed by their ranks.
 import type { Entry, Steps } from '../base/source.ts'
 import { Collection } from './collection.ts'
+import { keyBytesOf } from './nodes.ts'
 import type { Pages } from './pages.ts'
-import { announce, type CollectionStore, type Reader, readerOf, repeat } from './store.ts'
-import { Tree } from './tree.ts'
+import { announce, type CollectionStore, type Reader, readerOf, repeat, type Scanned } from './store.ts'
+import { Tree, type TreeState } from './tree.ts'
 
 /** The ranks from `start` up to, but not including, `end`. */
 export interface Ranks {
@@ -19,12 +20,22 @@ export function limitedRanks({ start, end }: Ranks, offset: number, limit: numbe
   return { start: first, end: first + count }
 }
 
+/** The `keyBytes` of the tree of each type. */
+export const orders = { list: keyBytesOf.none, sortedSet: keyBytesOf.item, stream: keyBytesOf.id } as const
+
 export abstract class Sequence<Element> extends Collection<Element> {
   protected readonly tree: Tree
 
-  constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined, type: 'list' | 'sortedSet') {
+  /** `treeIn` finds the tree in a head that has more than that. */
+  constructor(
+    store: CollectionStore,
+    key: Uint8Array,
+    entry: Entry | undefined,
+    type: keyof typeof orders,
+    treeIn?: (opened: TreeState) => TreeState
+  ) {
     super(store, key, entry, type)
-    this.tree = new Tree(this, this.opened, type === 'sortedSet')
+    this.tree = new Tree(this, treeIn?.(this.opened) ?? this.opened, orders[type])
   }
 
   get size(): number {
@@ -53,6 +64,12 @@ export abstract class Sequence<Element> extends Collection<Element> {
       count += items.length
       return items.map((item) => this.elementOf(item))
     })
+  }
+
+  /** The cursor is a rank. */
+  scan(cursor: number, count: number): Scanned<Element> {
+    const elements = cursor < this.size ? this.tree.read(cursor, count).map((item) => this.elementOf(item)) : []
+    return { elements, cursor: cursor + elements.length < this.size ? cursor + elements.length : 0 }
   }
 
   /** Removes and returns the first or last element. */
@@ -93,9 +110,10 @@ export abstract class Sequence<Element> extends Collection<Element> {
   /** The element has left the tree. */
   protected removed(_: Element): void {}
 
-  /** @see Tree.remove */
+  /** Long items are read only if `removed` needs them. @see Tree.remove */
   protected removeSome(rank: number, countMax: number): number {
-    return this.#take(rank, countMax, false).length
+    if (this.hasMembers) return this.#take(rank, countMax, false).length
+    return this.step(() => this.tree.remove(this.tree.seek(rank), countMax))
   }
 
   protected get content(): Buffer {

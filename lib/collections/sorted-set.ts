@@ -130,7 +130,7 @@ export class SortedSet extends Sequence<Scored> {
     return { start, end: Math.max(start, rankAt(max, true)) }
   }
 
-  scan(cursor: number, count: number): Scanned<Scored> {
+  override scan(cursor: number, count: number): Scanned<Scored> {
     if (this.id === undefined)
       return { elements: this.size === 0 ? [] : this.tree.read(0, this.size).map(scoredOf), cursor: 0 }
     const scanned = this.members.scan(cursor, count)

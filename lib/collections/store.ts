@@ -17,6 +17,8 @@ export interface Thresholds {
   readonly setEntries: number
   readonly sortedSetEntries: number
   readonly sortedSetValueBytes: number
+  /** The number of entries that an approximate trim of a stream removes at once. */
+  readonly streamNodeEntries: number
 }
 
 export const defaultThresholds: Thresholds = {
@@ -24,7 +26,8 @@ export const defaultThresholds: Thresholds = {
   hashValueBytes: 64,
   setEntries: 512,
   sortedSetEntries: 128,
-  sortedSetValueBytes: 64
+  sortedSetValueBytes: 64,
+  streamNodeEntries: 100
 }
 
 /** One key space for the heads, and the system space for the parts. `flags` are `putFlags`. */
@@ -124,6 +127,22 @@ export const readerOf = <Element>(
     if (store.isSliceOver) yield
     return yield* fetched(store, read)
   }
+
+/** Like `drain`, for visits that read the store. Each is a step of `repeat`. */
+export function* visitEach<Element>(
+  store: CollectionStore,
+  reader: Reader<Element>,
+  visit: (element: Element) => unknown
+): Steps<void> {
+  let goesOn = true
+  while (goesOn) {
+    const elements = yield* reader()
+    if (elements === undefined) return
+    yield* each(store, elements, (element) => {
+      goesOn &&= visit(element) !== false
+    })
+  }
+}
 
 /** Visits all elements of a reader, until a visit returns false. A visit must not read the store. */
 export function* drain<Element>(reader: Reader<Element>, visit: (element: Element) => unknown): Steps<void> {

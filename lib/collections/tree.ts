@@ -94,17 +94,18 @@ export class Tree {
   content: Buffer
   size: number
   readonly #owner: PageOwner
-  readonly #isOrdered: boolean
+  readonly #keyBytes: number
   #level: number
   #edge: Edge
 
-  constructor(owner: PageOwner, { isPacked, content, size, nextPage }: TreeState, isOrdered: boolean) {
-    this.pages = new Pages(owner, nextPage)
+  /** `keyBytes`: one of `keyBytesOf`. The trees of one collection share their `pages`. */
+  constructor(owner: PageOwner, { isPacked, content, size, nextPage }: TreeState, keyBytes: number, pages?: Pages) {
+    this.pages = pages ?? new Pages(owner, nextPage)
     this.isPacked = isPacked
     this.content = content
     this.size = size
     this.#owner = owner
-    this.#isOrdered = isOrdered
+    this.#keyBytes = keyBytes
     this.#level = isPacked ? 0 : (content[0] as number)
   }
 
@@ -163,8 +164,19 @@ export class Tree {
     return place
   }
 
+  /** The item before a place that `search` has found; undefined if there is none. */
+  before({ path, leaf, first, rank }: Place): Place | undefined {
+    return rank === first ? undefined : { path, leaf, first, rank: rank - 1, at: skip(leaf, rank - 1 - first) }
+  }
+
   itemAt({ leaf, at }: Place): Buffer {
     return this.#itemAt(leaf, at)
+  }
+
+  /** The item, or of a long one only what its leaf has. */
+  beginningAt({ leaf, at }: Place): Buffer {
+    this.#checked(leaf, endOf(leaf, at) - 1)
+    return bytesAt(leaf, at)
   }
 
   /** From the item at `rank` on, in either direction: at least one item, and at most `countMax` and those of one leaf. */
@@ -201,6 +213,19 @@ export class Tree {
     writeItem(changed, at, stored, isLong)
     this.#edge = rank === this.size ? 'back' : rank === 0 ? 'front' : undefined
     this.#replaceLeaf(place, changed, 1)
+  }
+
+  /** REQUIRES: the item keeps its place in the order. */
+  replace(place: Place, item: Uint8Array): void {
+    const { leaf, at, rank } = place
+    const [start, end] = [startOf(leaf, at), endOf(leaf, at)]
+    this.#edge = undefined
+    if (!isReference(leaf, at) && end - start === item.length) {
+      this.#replaceLeaf(place, spliced(leaf, start, end, item), 0)
+      return
+    }
+    this.insert(place, item)
+    this.remove(this.seek(rank + 1), 1)
   }
 
   /** Removes items from a place on: at least one, and at most `countMax` and those of one leaf. Returns their number. */
@@ -259,7 +284,7 @@ export class Tree {
   #referenceTo(item: Uint8Array): Buffer {
     const number = this.pages.next++
     this.pages.set(number, item instanceof Buffer ? item : Buffer.from(item.buffer, item.byteOffset, item.length))
-    const kept = this.#isOrdered ? prefixBytes : 0
+    const kept = Math.min(this.#keyBytes, prefixBytes)
     const reference = allocatePage(kept + numberBytes)
     writeUint48(reference, copy(item, 0, kept, reference, 0), number)
     return reference
@@ -288,7 +313,7 @@ export class Tree {
       const isInRoot = path.above === undefined
       const fits = leaf.length <= leafBytesMax && leaf.length >= (isInRoot || added > 0 ? 1 : leafBytesMax / 3)
       // No search looks at the first item of the front in the root.
-      const keepsFirst = !this.#isOrdered || at > 0 || (isInRoot && path.at === rootStart)
+      const keepsFirst = this.#keyBytes === 0 || at > 0 || (isInRoot && path.at === rootStart)
       const [number, count] = [pageAt(path.page, path.at), countAt(path.page, path.at) + added]
       if (fits && keepsFirst) this.#recount(path, leaf, added)
       else this.#changeRoot(first, () => this.#put(number, leaf, 0, count))
@@ -406,7 +431,7 @@ export class Tree {
     if (split === 0) {
       if (bytes.length > 0) this.#checked(bytes, endOf(bytes, level === 0 ? 0 : firstItemAt) - 1)
       this.pages.set(number, bytes.length === 0 ? undefined : bytes)
-      return bytes.length === 0 ? noBytes : childOf(number, count, bytes, level, this.#isOrdered)
+      return bytes.length === 0 ? noBytes : childOf(number, count, bytes, level, this.#keyBytes)
     }
     const left = bytes.subarray(0, split)
     const leftCount = countIn(left, level)
@@ -418,7 +443,7 @@ export class Tree {
 
   #bytesMax(level: number): number {
     if (level === 0) return leafBytesMax
-    return this.#isOrdered ? innerBytesMax.ordered : innerBytesMax.unordered
+    return this.#keyBytes > 0 ? innerBytesMax.ordered : innerBytesMax.unordered
   }
 }
 

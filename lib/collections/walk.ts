@@ -24,7 +24,7 @@ export class Walk {
   pages = 0
   readonly #owner: PageOwner
   readonly #nextPage: number
-  readonly #isOrdered: boolean
+  readonly #keyBytes: number
   readonly #onFault: (fault: string) => void
   /** The next one is the last. */
   readonly #unread: Unread[] = []
@@ -32,11 +32,11 @@ export class Walk {
   readonly #masks = new Map<number, number>()
 
   /** If `onFault` returns, the walk goes on with what can be read. */
-  constructor(owner: PageOwner, state: TreeState, isOrdered: boolean, onFault: (fault: string) => void) {
+  constructor(owner: PageOwner, state: TreeState, keyBytes: number, onFault: (fault: string) => void) {
     this.reader = readerOf(owner.store, () => this.#next())
     this.#owner = owner
     this.#nextPage = state.nextPage
-    this.#isOrdered = isOrdered
+    this.#keyBytes = keyBytes
     this.#onFault = onFault
     const { content, isPacked, size } = state
     if (isPacked) this.#enter(content, 0)
@@ -87,7 +87,7 @@ export class Walk {
     if (page.length === 0 || countIn(page, level) !== countAt(child, 0)) return false
     if (isFront === true) return true
     const isWhole = endOf(page, level === 0 ? 0 : firstItemAt) <= page.length
-    return isWhole && childOf(pageAt(child, 0), countAt(child, 0), page, level, this.#isOrdered).equals(child)
+    return isWhole && childOf(pageAt(child, 0), countAt(child, 0), page, level, this.#keyBytes).equals(child)
   }
 
   #enter(page: Buffer, level: number): void {

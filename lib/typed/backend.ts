@@ -2,7 +2,7 @@
 // has only bytes, numbers and flags, so it can also be sent to another thread.
 
 /** The types of collections. */
-export type CollectionType = 'hash' | 'list' | 'set' | 'sortedSet'
+export type CollectionType = 'hash' | 'list' | 'set' | 'sortedSet' | 'stream'
 
 /** The type of what a key holds. 'string' is a value that `put` has stored, in any encoding. */
 export type KeyType = CollectionType | 'string'

@@ -2,10 +2,11 @@
 import native from '#native'
 import { isCorruption } from '../../base/errors.ts'
 import type { Entry, Page, PageRange, Pair, Steps } from '../../base/source.ts'
-import { collectionOf, verifyCollection } from '../../collections/any.ts'
+import { collectionOf } from '../../collections/any.ts'
 import { damaged, idBytes, idOf, knownTypeOf, sizeAt } from '../../collections/head.ts'
 import { allOwners, allParts, allPartsOf, ownerKey, ownerOf } from '../../collections/parts.ts'
 import { fetched } from '../../collections/store.ts'
+import { verifyCollection } from '../../collections/verify.ts'
 import type { Snapshot } from '../../read/snapshot.ts'
 import { systemSpace } from '../../write/space-records.ts'
 import type { KnownSpace } from '../../write/spaces.ts'
@@ -21,7 +22,7 @@ export interface DamagedCollection {
   readonly space: string
   readonly key: Buffer
   /** Left out if its head cannot be read. */
-  readonly type?: 'hash' | 'list' | 'set' | 'sortedSet'
+  readonly type?: 'hash' | 'list' | 'set' | 'sortedSet' | 'stream'
   /** The number of members that its head counts. */
   readonly size: number
   /** A description of the damage. */

@@ -4,7 +4,7 @@ import { invalid } from '../../base/errors.ts'
 import type { Steps } from '../../base/source.ts'
 import { shownKey } from '../../bytes/explained.ts'
 import { combine, type Operation } from '../../collections/algebra.ts'
-import { type AnyCollection, classes, deletePartsAt } from '../../collections/any.ts'
+import { classes, deletePartsAt, type PlainCollection } from '../../collections/any.ts'
 import { Hash } from '../../collections/hash.ts'
 import { typeOf } from '../../collections/head.ts'
 import { List } from '../../collections/list.ts'
@@ -55,7 +55,7 @@ export function isBounded({ name, items }: Request): boolean {
 /** Whether a write may create a collection. */
 export const creates = ({ name }: Request): boolean => name === 'add' || name === 'increment'
 
-function open<Kind extends AnyCollection>(store: CollectionStore, { type, keys }: Request, key = keys[0]): Kind {
+function open<Kind extends PlainCollection>(store: CollectionStore, { type, keys }: Request, key = keys[0]): Kind {
   return new classes[type](store, key, store.get(key, true)) as Kind
 }
 
@@ -88,7 +88,7 @@ function lookUp<Found>(store: CollectionStore, request: Request, read: (item: Bu
 }
 
 /** Makes `count` steps and saves. The answer is the number of steps that returned true, or the size of a list. */
-function change(collection: AnyCollection, count: number, step: (index: number) => boolean): Outcome<number> {
+function change(collection: PlainCollection, count: number, step: (index: number) => boolean): Outcome<number> {
   const answer = (counted: number): number => (collection instanceof List ? collection.size : counted)
   if (count === 1) return answer(saved(collection, Number(step(0))))
   return (function* () {
@@ -99,7 +99,7 @@ function change(collection: AnyCollection, count: number, step: (index: number) 
   })()
 }
 
-function saved<Answer>(collection: AnyCollection, answer: Answer): Answer {
+function saved<Answer>(collection: PlainCollection, answer: Answer): Answer {
   collection.save()
   return answer
 }
@@ -124,7 +124,7 @@ function ranksOf(sequence: List | SortedSet, request: Request): Ranks {
 const memberBound = (bound: Item, isExclusive: boolean): MemberBound =>
   typeof bound !== 'number' ? { value: bound, isExclusive } : bound < 0 ? 'start' : 'end'
 
-function rangeReader(collection: AnyCollection, request: Request): Reader<Element> {
+function rangeReader(collection: PlainCollection, request: Request): Reader<Element> {
   if (collection instanceof Hash || collection instanceof MemberSet) return collection.reader()
   return collection.reader(ranksOf(collection, request), request.flags.isLast)
 }

@@ -1,19 +1,13 @@
 // The reads and writes that operations need, the chances of random members, and the operations on whole collections.
 import { describe, expect, it } from 'vitest'
 import { type Combination, combine, combineInto, inOrder } from '../../../lib/collections/algebra.ts'
-import {
-  type AnyCollection,
-  classes,
-  collectionOf,
-  copyTo,
-  putMoved,
-  verifyCollection
-} from '../../../lib/collections/any.ts'
+import { type AnyCollection, classes, collectionOf, copyTo, putMoved } from '../../../lib/collections/any.ts'
 import { type CollectionType, collectionTypes } from '../../../lib/collections/head.ts'
 import type { List } from '../../../lib/collections/list.ts'
 import type { Scored } from '../../../lib/collections/scores.ts'
 import type { SortedSet } from '../../../lib/collections/sorted-set.ts'
 import { sweepStep } from '../../../lib/collections/sweep.ts'
+import { verifyCollection } from '../../../lib/collections/verify.ts'
 import { all, finish, MemoryStore } from './support/store.ts'
 
 const bytes = (text: string | number) => Buffer.from(String(text))

@@ -2,13 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { VarveError } from '../../../lib/base/errors.ts'
 import type { Entry } from '../../../lib/base/source.ts'
-import {
-  type AnyCollection,
-  classes,
-  collectionOf,
-  deletePartsAt,
-  verifyCollection
-} from '../../../lib/collections/any.ts'
+import { classes, collectionOf, deletePartsAt, type PlainCollection } from '../../../lib/collections/any.ts'
 import type { Collection } from '../../../lib/collections/collection.ts'
 import { Hash } from '../../../lib/collections/hash.ts'
 import { type CollectionType, collectionTypes } from '../../../lib/collections/head.ts'
@@ -17,6 +11,7 @@ import { rebuild } from '../../../lib/collections/rebuild.ts'
 import { MemberSet } from '../../../lib/collections/set.ts'
 import { SortedSet } from '../../../lib/collections/sorted-set.ts'
 import { type SweptStore, sweepStep } from '../../../lib/collections/sweep.ts'
+import { verifyCollection } from '../../../lib/collections/verify.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
 import { all, finish, MemoryStore, retried } from './support/store.ts'
 
@@ -36,8 +31,10 @@ class WatchedStore extends MemoryStore {
   }
 }
 
-const opened = (store: MemoryStore, type: CollectionType): AnyCollection =>
-  new classes[type](store, key, store.get(key))
+type PlainType = Exclude<CollectionType, 'stream'>
+const plainTypes = collectionTypes.filter((type) => type !== 'stream')
+
+const opened = (store: MemoryStore, type: PlainType): PlainCollection => new classes[type](store, key, store.get(key))
 const elementsOf = (collection: Collection<unknown>): unknown[] => all(collection.reader())
 
 function nameOf(element: unknown): string {
@@ -48,7 +45,7 @@ function nameOf(element: unknown): string {
 /** Every tenth name is too long for a page. */
 const nameAt = (n: number): Buffer => Buffer.from(`${n}`.padEnd(n % 10 === 0 ? 300 : 100, '.'))
 
-function add(collection: AnyCollection, store: WatchedStore): void {
+function add(collection: PlainCollection, store: WatchedStore): void {
   const name = nameAt(store.below(2_000))
   if (collection instanceof List) collection.insertAt(store.below(collection.size + 1), name)
   else if (collection instanceof SortedSet) collection.add(name, store.below(100))
@@ -56,7 +53,7 @@ function add(collection: AnyCollection, store: WatchedStore): void {
   else collection.insert(name)
 }
 
-function remove(collection: AnyCollection, store: WatchedStore): void {
+function remove(collection: PlainCollection, store: WatchedStore): void {
   const [name, start, choice] = [nameAt(store.below(2_000)), store.below(collection.size), store.below(4)]
   if (collection instanceof Hash || collection instanceof MemberSet) collection.remove(name)
   else if (choice === 0) finish(collection.popMany(5, start % 2 === 0, () => {}))
@@ -65,7 +62,7 @@ function remove(collection: AnyCollection, store: WatchedStore): void {
   else collection.remove(name)
 }
 
-function change(store: WatchedStore, type: CollectionType, count: number, addedShare: number): void {
+function change(store: WatchedStore, type: PlainType, count: number, addedShare: number): void {
   const collection = opened(store, type)
   for (let i = 0; i < count; i++) (store.random() < addedShare ? add : remove)(collection, store)
   finish(collection.saveInSlices())
@@ -77,7 +74,7 @@ interface State {
 }
 
 /** The states of a collection that grows to three levels, and then changes. */
-function historyOf(type: CollectionType): State[] {
+function historyOf(type: PlainType): State[] {
   const store = new WatchedStore(seed)
   return [100, 200, 20, 20, 3, 1].map((count, i) => {
     change(store, type, count, i < 2 ? 1 : 0.7)
@@ -124,7 +121,7 @@ function isRefused(call: () => unknown): boolean {
 }
 
 /** It can be changed and emptied, and no part stays. */
-function expectWell(store: WatchedStore, type: CollectionType): void {
+function expectWell(store: WatchedStore, type: PlainType): void {
   change(store, type, 30, 0.6)
   const collection = opened(store, type)
   if (collection.size > 0) finish(verifyCollection(collection))
@@ -135,7 +132,7 @@ function expectWell(store: WatchedStore, type: CollectionType): void {
   expect([store.heads.size, store.parts.size]).toEqual([0, 0])
 }
 
-describe.each(collectionTypes)('a damaged %s', (type) => {
+describe.each(plainTypes)('a damaged %s', (type) => {
   const history = historyOf(type)
   const numbers = Array.from({ length: cases }, (_, i) => i)
 

@@ -1,11 +1,12 @@
 // Random operations on each type, compared with arrays and maps. Reads fail at random, so each step has to be repeatable.
 import { describe, expect, it } from 'vitest'
-import { type AnyCollection, collectionOf, verifyCollection } from '../../../lib/collections/any.ts'
+import { type AnyCollection, collectionOf } from '../../../lib/collections/any.ts'
 import { Hash } from '../../../lib/collections/hash.ts'
 import { List } from '../../../lib/collections/list.ts'
 import type { Scored } from '../../../lib/collections/scores.ts'
 import { MemberSet } from '../../../lib/collections/set.ts'
 import { SortedSet } from '../../../lib/collections/sorted-set.ts'
+import { verifyCollection } from '../../../lib/collections/verify.ts'
 import { campaign } from '../../support/campaign.ts'
 import { all, finish, MemoryStore, retried } from './support/store.ts'
 

@@ -1,0 +1,211 @@
+// The commands that add, read and remove the entries of a stream, as in Redis.
+import { limitedRanks } from '../../../lib/collections/sequence.ts'
+import {
+  compareIds,
+  highestId,
+  idAtTime,
+  idInMillisecond,
+  isLowest,
+  parseId,
+  type StreamId
+} from '../../../lib/collections/streams/ids.ts'
+import type { Stream } from '../../../lib/collections/streams/stream.ts'
+import { addAndTrim, excessOf, removeOldest, type Trim } from '../../../lib/collections/streams/trim.ts'
+import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { emptyArray, integerReply, missing, missingArray, ok, type Reply } from '../../protocol/reply.ts'
+import { integerAt, refuse } from '../base/arguments.ts'
+import { change, save, saveInSlices } from '../base/collections.ts'
+import type { Command } from '../base/command.ts'
+import { replyWith } from '../base/elements.ts'
+import { notANumber, syntaxError } from '../base/expiry.ts'
+import type { Keyspace, Outcome, Steps } from '../base/keyspace.ts'
+import { wholeNumberOf } from '../base/number.ts'
+import { entries, idOf, idReply, idTextOf, intervalEndOf, invalidId, isSign } from './ids.ts'
+import { adds, reads, removes, streams } from './streams.ts'
+
+interface Options {
+  readonly trim: Trim | undefined
+  readonly creates: boolean
+  /** The index of the first argument that is no option. */
+  readonly end: number
+}
+
+function notNegative(args: Arguments, index: number, name: string): number {
+  const number = integerAt(args, index)
+  return number >= 0 ? number : refuse(`The ${name} argument must be >= 0.`)
+}
+
+/** The options of XADD and XTRIM, in any order. */
+function optionsOf(args: Arguments, isAdding: boolean): Options {
+  let [keep, limit]: [Trim['keep'] | undefined, number | undefined] = [undefined, undefined]
+  let [isApproximate, creates, at] = [false, true, 1]
+  for (; at < args.length && !isSign(argument(args, at), '*'); at++) {
+    const [word, left] = [wordOf(argument(args, at)), args.length - 1 - at]
+    if ((word === 'MAXLEN' || word === 'MINID') && left > 0) {
+      if (keep !== undefined) refuse('syntax error, MAXLEN and MINID options at the same time are not compatible')
+      isApproximate = left > 1 && isSign(argument(args, at + 1), '~')
+      at += isApproximate || (left > 1 && isSign(argument(args, at + 1), '=')) ? 2 : 1
+      keep = word === 'MAXLEN' ? notNegative(args, at, word) : idOf(argument(args, at))
+    } else if (word === 'LIMIT' && left > 0) limit = notNegative(args, ++at, word)
+    else if (word === 'NOMKSTREAM' && isAdding) creates = false
+    else break
+  }
+  if (at < args.length && !isAdding) refuse(syntaxError)
+  if (at < args.length) askedIdOf(argument(args, at))
+  if (limit && keep === undefined) refuse('syntax error, LIMIT cannot be used without specifying a trimming strategy')
+  if (keep === undefined && !isAdding) refuse('syntax error, XTRIM must be called with a trimming strategy')
+  if (limit !== undefined && !isApproximate) refuse('syntax error, LIMIT cannot be used without the special ~ option')
+  return { trim: keep === undefined ? undefined : { keep, isApproximate, limit }, creates, end: at }
+}
+
+/** Undefined for `*`. `5-*` is the first id of that millisecond, and not exact. */
+function askedIdOf(bytes: Buffer): { readonly id: StreamId; readonly isExact: boolean } | undefined {
+  if (isSign(bytes, '*')) return undefined
+  const text = idTextOf(bytes)
+  const isExact = !text.endsWith('-*')
+  return { id: parseId(isExact ? text : `${text.slice(0, -1)}0`) ?? refuse(invalidId), isExact }
+}
+
+function add(db: Keyspace, args: Arguments): Outcome {
+  const { trim, creates, end } = optionsOf(args, true)
+  const fields = args.slice(end + 1)
+  if (fields.length === 0 || fields.length % 2 === 1) refuse("wrong number of arguments for 'xadd' command")
+  const asked = askedIdOf(argument(args, end))
+  if (asked?.isExact === true && isLowest(asked.id)) refuse('The ID specified in XADD must be greater than 0-0')
+  const stream = streams.get(db, argument(args, 0))
+  if (!creates && !stream.exists) return missing
+  const { lastId } = stream
+  if (compareIds(lastId, highestId) === 0)
+    refuse('The stream has exhausted the last possible ID, unable to add more items')
+  const id = asked === undefined ? idAtTime(lastId, db.nowMs) : asked.isExact ? asked.id : idInMillisecond(lastId, asked.id)
+  if (id === undefined || compareIds(id, lastId) <= 0)
+    refuse('The ID specified in XADD is equal or smaller than the target stream top item')
+  const excess = trim === undefined ? 0 : excessOf(stream, trim, id)
+  if (excess > 0) return trimming(db, stream, addAndTrim(stream, { id, fields }, excess), id)
+  stream.insert({ id, fields })
+  save(db, stream, 'xadd')
+  return idReply(id)
+}
+
+function* trimming(db: Keyspace, stream: Stream, steps: Steps<void>, id: StreamId): Steps<Reply> {
+  yield* steps
+  yield* saveInSlices(db, stream, 'xadd')
+  db.notify('xtrim', stream.key)
+  return idReply(id)
+}
+
+const trimUsage = '(MAXLEN | MINID) [= | ~] threshold [LIMIT count]'
+
+const xadd: Command = {
+  ...adds('RW update', 'fast'),
+  name: 'XADD',
+  arity: -5,
+  summary: 'Adds an entry to a stream, and returns its id.',
+  usage: `key [NOMKSTREAM] [${trimUsage}] (* | id) field value [field value ...]`,
+  run: add
+}
+
+const xtrim: Command = {
+  ...removes('RW delete'),
+  name: 'XTRIM',
+  arity: -4,
+  summary: 'Removes the oldest entries of a stream, and returns their number.',
+  usage: `key ${trimUsage}`,
+  *run(db, args) {
+    const { trim } = optionsOf(args, false)
+    const stream = streams.get(db, argument(args, 0))
+    const excess = excessOf(stream, trim as Trim)
+    yield* removeOldest(stream, excess)
+    yield* saveInSlices(db, stream, 'xtrim')
+    return integerReply(excess)
+  }
+}
+
+const xdel: Command = {
+  ...removes('RW delete', 'fast'),
+  name: 'XDEL',
+  arity: -3,
+  summary: 'Removes entries of a stream, and returns how many of them existed.',
+  usage: 'key id [id ...]',
+  run: (db, args) => {
+    const stream = streams.get(db, argument(args, 0))
+    const ids = stream.exists ? args.slice(1).map(idOf) : []
+    return change(db, stream, { count: ids.length, event: 'xdel' }, (i) => stream.remove(ids[i] as StreamId))
+  }
+}
+
+const xlen: Command = {
+  ...reads('RO', 'fast'),
+  name: 'XLEN',
+  arity: 2,
+  summary: 'Returns the number of entries in a stream.',
+  usage: 'key',
+  run: (db, args) => integerReply(streams.read(db, argument(args, 0)).size)
+}
+
+const rangeCommand = (name: string, isReverse: boolean): Command => ({
+  ...reads('RO access'),
+  name,
+  arity: -4,
+  summary: `Returns the entries of a stream between two ids, the ${isReverse ? 'newest' : 'oldest'} first.`,
+  usage: `key ${isReverse ? 'end start' : 'start end'} [COUNT count]`,
+  run: (db, args) => {
+    const first = intervalEndOf(argument(args, isReverse ? 2 : 1), false)
+    const last = intervalEndOf(argument(args, isReverse ? 1 : 2), true)
+    let count = -1
+    for (let at = 3; at < args.length; at += 2) {
+      if (wordOf(argument(args, at)) !== 'COUNT' || at + 1 === args.length) return syntaxError
+      count = Math.max(0, integerAt(args, at + 1))
+    }
+    const stream = streams.read(db, argument(args, 0))
+    if (!stream.exists) return emptyArray
+    if (count === 0) return missingArray
+    const ranks = limitedRanks(stream.ranksOfIds(first, last), 0, count, isReverse)
+    return replyWith(db, entries, ranks.end - ranks.start, stream.reader(ranks, isReverse))
+  }
+})
+
+const xsetid: Command = {
+  ...adds('RW update', 'fast'),
+  name: 'XSETID',
+  arity: -3,
+  summary: 'Sets the last id of a stream, and what it remembers of removed entries.',
+  usage: 'key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]',
+  run: (db, args) => {
+    const lastId = idOf(argument(args, 1))
+    let [entriesAdded, maxDeletedId]: [bigint | undefined, StreamId | undefined] = [undefined, undefined]
+    for (let at = 2; at < args.length; at += 2) {
+      const [word, value] = [wordOf(argument(args, at)), args[at + 1] ?? refuse(syntaxError)]
+      if (word === 'ENTRIESADDED') entriesAdded = wholeNumberOf(value) ?? refuse(notANumber)
+      else maxDeletedId = word === 'MAXDELETEDID' ? idOf(value) : refuse(syntaxError)
+      if (entriesAdded !== undefined && entriesAdded < 0n) refuse('entries_added must be positive')
+      if (maxDeletedId !== undefined && compareIds(lastId, maxDeletedId) < 0)
+        refuse('The ID specified in XSETID is smaller than the provided max_deleted_entry_id')
+    }
+    const stream = streams.get(db, argument(args, 0))
+    if (!stream.exists) refuse('no such key')
+    if (compareIds(lastId, stream.maxDeletedId) < 0)
+      refuse('The ID specified in XSETID is smaller than current max_deleted_entry_id')
+    if (stream.size > 0 && compareIds(lastId, stream.idAt(stream.size - 1)) < 0)
+      refuse('The ID specified in XSETID is smaller than the target stream top item')
+    if (entriesAdded !== undefined && entriesAdded < stream.size)
+      refuse('The entries_added specified in XSETID is smaller than the target stream length')
+    stream.setHistory({
+      lastId,
+      entriesAdded: entriesAdded ?? stream.entriesAdded,
+      maxDeletedId: maxDeletedId === undefined || isLowest(maxDeletedId) ? stream.maxDeletedId : maxDeletedId
+    })
+    save(db, stream, 'xsetid')
+    return ok
+  }
+}
+
+export const streamEntries: readonly Command[] = [
+  xadd,
+  xtrim,
+  xdel,
+  xlen,
+  rangeCommand('XRANGE', false),
+  rangeCommand('XREVRANGE', true),
+  xsetid
+]

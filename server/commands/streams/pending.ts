@@ -1,0 +1,184 @@
+// The commands that list, acknowledge and claim the pending entries of a consumer group, as in Redis.
+import { each, fetched, visitEach } from '../../../lib/collections/store.ts'
+import { type Claim, claim, claimIdle } from '../../../lib/collections/streams/delivery.ts'
+import type { StreamEntry } from '../../../lib/collections/streams/entries.ts'
+import { findGroup, type Group } from '../../../lib/collections/streams/group.ts'
+import type { Consumer, Pending } from '../../../lib/collections/streams/group-records.ts'
+import { compareIds, lowestId, parseId, type StreamId } from '../../../lib/collections/streams/ids.ts'
+import { type Arguments, argument, shownText, wordOf } from '../../protocol/description.ts'
+import { arrayReply, emptyArray, integerReply, missing, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
+import { integerAt, refuse } from '../base/arguments.ts'
+import { change, saveInSlices } from '../base/collections.ts'
+import type { Command } from '../base/command.ts'
+import { replyWithAll, singles } from '../base/elements.ts'
+import { syntaxError } from '../base/expiry.ts'
+import type { Keyspace, Outcome, Steps } from '../base/keyspace.ts'
+import { bytesOfNumber, wholeNumberOf } from '../base/number.ts'
+import { entryReply, idOf, idReply, idTextOf, intervalEndOf } from './ids.ts'
+import { groupOf, meet, reads, removes, streams } from './streams.ts'
+
+const xack: Command = {
+  ...removes('RW update', 'fast'),
+  name: 'XACK',
+  arity: -4,
+  summary: 'Acknowledges entries of a group, and returns how many of them were pending.',
+  usage: 'key group id [id ...]',
+  run: (db, args) => {
+    const stream = streams.get(db, argument(args, 0))
+    const group = findGroup(stream, argument(args, 1))
+    if (group === undefined) return integerReply(0)
+    const ids = args.slice(2).map(idOf)
+    return change(db, stream, { count: ids.length }, (i) => group.acknowledge(ids[i] as StreamId))
+  }
+}
+
+function* summaryOf(group: Group): Steps<Reply> {
+  const { count } = group.pending()
+  if (count === 0) return arrayReply([integerReply(0), missing, missing, missingArray])
+  const ends = [false, true].map((isLast) => idReply((group.outerPending(lowestId, isLast) as Pending).id))
+  const counts: Reply[] = []
+  yield* visitEach(group.stream.store, group.consumers().reader, (consumer) => {
+    const { count } = group.pending({ consumer })
+    if (count > 0) counts.push(arrayReply([valueReply(consumer.name), valueReply(bytesOfNumber(count))]))
+  })
+  return arrayReply([integerReply(count), ...ends, arrayReply(counts)])
+}
+
+/** key group [IDLE ms] start end count [consumer] */
+function listPending(db: Keyspace, args: Arguments): Outcome {
+  if (args.length < 5 || args.length > 8) return syntaxError
+  const hasIdle = wordOf(argument(args, 2)) === 'IDLE'
+  const [minIdleMs, at] = hasIdle ? [integerAt(args, 3), 4] : [0, 2]
+  if (args.length < at + 3) return syntaxError
+  const countMax = Math.max(0, integerAt(args, at + 2))
+  const [first, last] = [intervalEndOf(argument(args, at), false), intervalEndOf(argument(args, at + 1), true)]
+  const group = groupOf(streams.read(db, argument(args, 0)), argument(args, 1))
+  const name = args[at + 3]
+  const consumer = name && group.consumer(name)
+  if (countMax === 0 || (name !== undefined && consumer === undefined)) return emptyArray
+  const nowMs = Math.floor(db.nowMs)
+  const range = { first, last, consumer, countMax: minIdleMs === 0 ? countMax : undefined }
+  return replyWithAll<Reply>(db, singles((row) => row), function* (visit) {
+    const { reader } = yield* fetched(db.collections, () => group.pending(range))
+    let left = countMax
+    yield* visitEach(db.collections, reader, (pending) => {
+      const idleMs = nowMs - pending.deliveredAt
+      if (minIdleMs !== 0 && idleMs < minIdleMs) return true
+      const owner = valueReply(name ?? group.ownerOf(pending))
+      visit(arrayReply([idReply(pending.id), owner, integerReply(Math.max(0, idleMs)), deliveriesReply(pending)]))
+      return --left > 0
+    })
+  })
+}
+
+export const deliveriesReply = ({ deliveries }: Pending): Reply => integerReply(BigInt.asIntN(64, deliveries))
+
+const xpending: Command = {
+  ...reads('RO access'),
+  name: 'XPENDING',
+  arity: -3,
+  summary: 'Counts or lists the entries that a group has delivered and that are not acknowledged.',
+  usage: 'key group [[IDLE min-idle-time] start end count [consumer]]',
+  run: (db, args) =>
+    args.length > 2
+      ? listPending(db, args)
+      : summaryOf(groupOf(streams.read(db, argument(args, 0)), argument(args, 1)))
+}
+
+/** The consumer is created only when it gets an entry. */
+function claimant(db: Keyspace, group: Group, name: Buffer): Claim['consumer'] {
+  let consumer: Consumer | undefined
+  return () => {
+    consumer ??= meet(db, group, name)
+    return consumer
+  }
+}
+
+interface ClaimOptions extends Pick<Claim, 'isIdOnly' | 'isForced' | 'deliveredAt' | 'deliveries'> {
+  readonly lastId: StreamId
+}
+
+function claimOptionsOf(args: Arguments, from: number, nowMs: number): ClaimOptions {
+  let [isIdOnly, isForced, deliveredAt, deliveries, lastId] = [false, false, nowMs, -1n, lowestId]
+  for (let at = from; at < args.length; at++) {
+    const word = wordOf(argument(args, at))
+    const fault = `Invalid ${word} option argument for XCLAIM`
+    const option = word === 'FORCE' || word === 'JUSTID' || at + 1 < args.length ? word : undefined
+    if (option === 'FORCE') isForced = true
+    else if (option === 'JUSTID') isIdOnly = true
+    else if (option === 'IDLE') deliveredAt = nowMs - integerAt(args, ++at, fault)
+    else if (option === 'TIME') deliveredAt = integerAt(args, ++at, fault)
+    else if (option === 'RETRYCOUNT') deliveries = wholeNumberOf(argument(args, ++at)) ?? refuse(fault)
+    else if (option === 'LASTID') lastId = idOf(argument(args, ++at))
+    else refuse(`Unrecognized XCLAIM option '${shownText(argument(args, at), 128)}'`)
+  }
+  if (deliveredAt < 0 || deliveredAt > nowMs) deliveredAt = nowMs
+  return { isIdOnly, isForced, deliveredAt, deliveries: deliveries < 0n ? undefined : deliveries, lastId }
+}
+
+const claimedReply = (entry: StreamEntry, isIdOnly: boolean): Reply => (isIdOnly ? idReply(entry.id) : entryReply(entry))
+
+const xclaim: Command = {
+  ...removes('RW update', 'fast'),
+  name: 'XCLAIM',
+  arity: -6,
+  summary: 'Passes pending entries to a consumer, and returns them.',
+  usage:
+    'key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] ' +
+    '[JUSTID] [LASTID id]',
+  *run(db, args) {
+    const stream = streams.get(db, argument(args, 0))
+    const group = groupOf(stream, argument(args, 1))
+    const [minIdleMs, nowMs] = [integerAt(args, 3, 'Invalid min-idle-time argument for XCLAIM'), Math.floor(db.nowMs)]
+    const ids: StreamId[] = []
+    for (const bytes of args.slice(4)) {
+      const id = parseId(idTextOf(bytes))
+      if (id === undefined) break
+      ids.push(id)
+    }
+    const { lastId, ...given } = claimOptionsOf(args, 4 + ids.length, nowMs)
+    const options = { ...given, nowMs, minIdleMs, consumer: claimant(db, group, argument(args, 2)) }
+    if (compareIds(lastId, group.lastId) > 0) group.moveTo({ lastId, entriesRead: group.entriesRead })
+    const array = db.array()
+    yield* each(db.collections, ids, (id) => {
+      const entry = claim(group, id, options)
+      if (typeof entry === 'object') array.add(claimedReply(entry, options.isIdOnly))
+    })
+    yield* saveInSlices(db, stream)
+    return array.end()
+  }
+}
+
+/** Redis refuses more. */
+const claimedMax = 2 ** 59
+
+const xautoclaim: Command = {
+  ...removes('RW delete', 'fast'),
+  name: 'XAUTOCLAIM',
+  arity: -6,
+  summary: 'Passes entries that have been pending for some time to a consumer, and returns them with a cursor.',
+  usage: 'key group consumer min-idle-time start [COUNT count] [JUSTID]',
+  *run(db, args) {
+    const minIdleMs = integerAt(args, 3, 'Invalid min-idle-time argument for XAUTOCLAIM')
+    const from = intervalEndOf(argument(args, 4), false)
+    let [count, isIdOnly] = [100, false]
+    for (let at = 5; at < args.length; at++) {
+      const word = wordOf(argument(args, at))
+      if (word === 'JUSTID') isIdOnly = true
+      else if (word === 'COUNT' && at + 1 < args.length) count = integerAt(args, ++at, 'COUNT must be > 0')
+      else return syntaxError
+      if (count < 1 || count > claimedMax) refuse('COUNT must be > 0')
+    }
+    const stream = streams.get(db, argument(args, 0))
+    const group = groupOf(stream, argument(args, 1))
+    const options = { nowMs: Math.floor(db.nowMs), minIdleMs, isIdOnly, consumer: claimant(db, group, argument(args, 2)) }
+    const [claimed, deleted] = [db.array(), db.array()]
+    const next = yield* claimIdle(group, from, count, options, (id, entry) =>
+      entry === 'deleted' ? deleted.add(idReply(id)) : claimed.add(claimedReply(entry, isIdOnly))
+    )
+    yield* saveInSlices(db, stream)
+    return arrayReply([idReply(next), claimed.end(), deleted.end()])
+  }
+}
+
+export const pendingCommands: readonly Command[] = [xack, xpending, xclaim, xautoclaim]

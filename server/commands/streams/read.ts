@@ -1,0 +1,190 @@
+// XREAD and XREADGROUP: read the entries after an id from several streams, and may wait for them, as in Redis.
+import { each, fetched } from '../../../lib/collections/store.ts'
+import { deliverAgain, deliverNew } from '../../../lib/collections/streams/delivery.ts'
+import type { Group } from '../../../lib/collections/streams/group.ts'
+import type { StreamId } from '../../../lib/collections/streams/ids.ts'
+import type { Stream } from '../../../lib/collections/streams/stream.ts'
+import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { arrayReply, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
+import { integerAt, refuse } from '../base/arguments.ts'
+import { saveInSlices } from '../base/collections.ts'
+import type { Blocking, Command } from '../base/command.ts'
+import { replyWith } from '../base/elements.ts'
+import { syntaxError } from '../base/expiry.ts'
+import { type Keyspace, Refusal, type Steps } from '../base/keyspace.ts'
+import { bytesOfNumber } from '../base/number.ts'
+import { entries, entryReply, idBytesOf, idOf, idReply, isSign } from './ids.ts'
+import { groupOf, meet, streams } from './streams.ts'
+
+interface Read {
+  readonly countMax: number
+  /** The index of the timeout; undefined without BLOCK. */
+  readonly timeoutAt: number | undefined
+  /** The names of group and consumer. */
+  readonly names: readonly [Buffer, Buffer] | undefined
+  readonly needsAcknowledgement: boolean
+  readonly keys: readonly Buffer[]
+  readonly ids: readonly Buffer[]
+}
+
+function timeoutAtIndex(args: Arguments, at: number): number {
+  const ms = integerAt(args, at, 'timeout is not an integer or out of range')
+  if (ms < 0) refuse('timeout is negative')
+  return ms || Number.POSITIVE_INFINITY
+}
+
+function readOf(args: Arguments, name: string, isInScript = false): Read {
+  const forGroups = (word: string): unknown =>
+    name === 'XREADGROUP' || refuse(`The ${word} option is only supported by XREADGROUP. You called XREAD instead.`)
+  let [count, needsAcknowledgement] = [0, true]
+  let [timeoutAt, names]: [Read['timeoutAt'], Read['names']] = [undefined, undefined]
+  for (let at = 0; at < args.length; at++) {
+    const [word, left] = [wordOf(argument(args, at)), args.length - 1 - at]
+    if (word === 'STREAMS' && left > 0) {
+      if (left % 2 === 1)
+        refuse(`Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.`)
+      if (name === 'XREADGROUP' && names === undefined) refuse('Missing GROUP option for XREADGROUP')
+      const [keys, ids] = [args.slice(at + 1, -left / 2), args.slice(-left / 2)]
+      return { countMax: count > 0 ? count : Number.POSITIVE_INFINITY, timeoutAt, names, needsAcknowledgement, keys, ids }
+    }
+    if (word === 'BLOCK' && left > 0) {
+      if (isInScript) refuse(`${name.toLowerCase()} command is not allowed with BLOCK option from scripts`)
+      timeoutAt = ++at
+      timeoutAtIndex(args, at)
+    } else if (word === 'COUNT' && left > 0) count = integerAt(args, ++at)
+    else if (word === 'GROUP' && left > 1 && forGroups(word)) names = [argument(args, ++at), argument(args, ++at)]
+    else if (word === 'NOACK' && forGroups(word)) needsAcknowledgement = false
+    else break
+  }
+  return refuse(syntaxError)
+}
+
+/** Undefined if the arguments are invalid. */
+function validReadOf(args: Arguments, name: string): Read | undefined {
+  try {
+    return readOf(args, name)
+  } catch (error) {
+    if (error instanceof Refusal) return undefined
+    throw error
+  }
+}
+
+const blockingOf = (name: string): Blocking => ({
+  timeoutOf: (args) => {
+    const at = validReadOf(args, name)?.timeoutAt
+    return at === undefined ? undefined : timeoutAtIndex(args, at)
+  },
+  withTimeout: (args, ms) =>
+    args.with(readOf(args, name).timeoutAt as number, bytesOfNumber(Number.isFinite(ms) ? Math.max(1, Math.ceil(ms)) : 0)),
+  timeoutReply: missingArray
+})
+
+/** The entries of each stream under its key: a map in RESP3, and pairs in RESP2. */
+function* streamsReply<Found extends { readonly stream: Stream }>(
+  db: Keyspace,
+  all: readonly Found[],
+  entriesOf: (found: Found) => Steps<Reply>
+): Steps<Reply> {
+  const outer = db.version === 3 ? db.array(2 * all.length, 'map') : db.array(all.length)
+  for (const found of all) {
+    const pair = db.version === 3 ? outer : db.array(2)
+    pair.add(valueReply(found.stream.key))
+    pair.add(yield* entriesOf(found))
+    if (pair !== outer) outer.add(pair.end())
+  }
+  return outer.end()
+}
+
+const notForXread =
+  'The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.'
+
+function* read(db: Keyspace, args: Arguments): Steps<Reply> {
+  const { keys, ids, countMax, timeoutAt } = readOf(args, 'XREAD', db.isInScript)
+  const found: { readonly stream: Stream; readonly start: number; readonly end: number }[] = []
+  const resolved: StreamId[] = []
+  yield* each(db.collections, keys, (key, i) => {
+    const [stream, given] = [streams.read(db, key), argument(ids, i)]
+    const after = isSign(given, '$') ? stream.lastId : isSign(given, '>') ? refuse(notForXread) : idOf(given)
+    const ranks = stream.ranksAfter(after, countMax)
+    if (ranks.start < ranks.end) found.push({ stream, ...ranks })
+    resolved.push(after)
+  })
+  if (found.length > 0)
+    return yield* streamsReply(db, found, (one) => replyWith(db, entries, one.end - one.start, one.stream.reader(one)))
+  if (timeoutAt === undefined) return missingArray
+  return db.waitFor({ keys, type: 'stream', args: [...args.slice(0, -ids.length), ...resolved.map(idBytesOf)] }, missingArray)
+}
+
+const notForGroups =
+  'The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying ' +
+  'a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.'
+
+interface GroupRead {
+  readonly stream: Stream
+  readonly group: Group
+  /** Undefined for new entries. */
+  readonly after: StreamId | undefined
+}
+
+function* deliver(db: Keyspace, options: Read, { stream, group, after }: GroupRead): Steps<Reply> {
+  const { names, countMax, needsAcknowledgement } = options
+  const consumer = yield* fetched(db.collections, () => meet(db, group, names?.[1] as Buffer))
+  const array = db.array()
+  if (after === undefined)
+    yield* deliverNew(group, { consumer, countMax }, needsAcknowledgement, (entry) => array.add(entryReply(entry)))
+  else
+    yield* deliverAgain(group, { consumer, countMax }, after, (id, entry) =>
+      array.add(entry === undefined ? arrayReply([idReply(id), missingArray]) : entryReply(entry))
+    )
+  yield* saveInSlices(db, stream)
+  return array.end()
+}
+
+function* readAsGroup(db: Keyspace, args: Arguments): Steps<Reply> {
+  const options = readOf(args, 'XREADGROUP', db.isInScript)
+  const { keys, ids, names, timeoutAt } = options
+  const found: GroupRead[] = []
+  /** A key that is named twice has to be changed through one object. */
+  const groups = new Map<string, Group>()
+  yield* each(db.collections, keys, (key, i) => {
+    const [name, given] = [key.toString('latin1'), argument(ids, i)]
+    const group =
+      groups.get(name) ?? groupOf(streams.get(db, key), names?.[0] as Buffer, ' in XREADGROUP with GROUP option')
+    const after = isSign(given, '>') ? undefined : isSign(given, '$') ? refuse(notForGroups) : idOf(given)
+    const { stream } = group
+    if (after !== undefined || stream.rankOf(group.lastId, true) < stream.size) found.push({ stream, group, after })
+    groups.set(name, group)
+  })
+  if (found.length > 0) return yield* streamsReply(db, found, (one) => deliver(db, options, one))
+  return timeoutAt === undefined ? missingArray : db.waitFor({ keys, type: 'stream' }, missingArray)
+}
+
+const common = (name: string, from: number): Pick<Command, 'name' | 'group' | 'keysIn' | 'keysAfter' | 'blocking'> => ({
+  name,
+  group: 'stream',
+  keysIn: (args) => validReadOf(args, name)?.keys ?? [],
+  keysAfter: { word: 'STREAMS', from },
+  blocking: blockingOf(name)
+})
+
+const xread: Command = {
+  ...common('XREAD', 1),
+  arity: -4,
+  flags: ['read', 'blocking'],
+  keyFlags: ['RO access'],
+  summary: 'Returns the entries of streams after given ids, or waits for some.',
+  usage: '[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]',
+  run: read
+}
+
+const xreadgroup: Command = {
+  ...common('XREADGROUP', 4),
+  arity: -7,
+  flags: ['write', 'allow_oom', 'blocking'],
+  keyFlags: ['RW access update'],
+  summary: 'Delivers new or pending entries of streams to a consumer of a group, or waits for new ones.',
+  usage: 'GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]',
+  run: readAsGroup
+}
+
+export const streamReads: readonly Command[] = [xread, xreadgroup]

@@ -1,0 +1,36 @@
+// What the commands of streams share: opening a stream and finding a group in it.
+import { findGroup, type Group } from '../../../lib/collections/streams/group.ts'
+import type { Consumer } from '../../../lib/collections/streams/group-records.ts'
+import type { Stream } from '../../../lib/collections/streams/stream.ts'
+import { shownText } from '../../protocol/description.ts'
+import { errorReply } from '../../protocol/reply.ts'
+import { refuse } from '../base/arguments.ts'
+import { basicsOf, openerOf } from '../base/collections.ts'
+import type { Keyspace } from '../base/keyspace.ts'
+
+export const streams = openerOf('stream')
+export const { reads, adds, removes } = basicsOf('stream')
+
+export const keyAfterWord = { first: 2, last: 2, step: 1 } as const
+
+const shownBytesMax = 256
+const shown = (bytes: Uint8Array): string => shownText(Buffer.from(bytes.subarray(0, shownBytesMax)))
+
+/** For the commands of consumers. `context` ends the error. */
+export function groupOf(stream: Stream, name: Buffer, context = ''): Group {
+  const refusal = () => `No such key '${shown(stream.key)}' or consumer group '${shown(name)}'${context}`
+  return findGroup(stream, name) ?? refuse(errorReply(refusal(), 'NOGROUP'))
+}
+
+/** For XGROUP and XINFO. */
+export function managedGroupOf(stream: Stream, name: Buffer): Group {
+  const refusal = () => `No such consumer group '${shown(name)}' for key name '${shown(stream.key)}'`
+  return findGroup(stream, name) ?? refuse(errorReply(refusal(), 'NOGROUP'))
+}
+
+/** Finds or creates the consumer that reads or claims. */
+export function meet(db: Keyspace, group: Group, name: Buffer): Consumer {
+  const { consumer, isNew } = group.meet(name, Math.floor(db.nowMs))
+  if (isNew) db.notify('xgroup-createconsumer', group.stream.key)
+  return consumer
+}
