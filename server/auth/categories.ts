@@ -21,6 +21,7 @@ const groupCategories: Readonly<Record<Group, Category | undefined>> = {
   list: 'list',
   set: 'set',
   'sorted-set': 'sortedset',
+  stream: 'stream',
   connection: 'connection',
   transactions: 'transaction',
   scripting: 'scripting',

@@ -12,7 +12,7 @@ export const collectionReads: readonly string[] =
   `TYPE HLEN HMGET HEXISTS HRANDFIELD HSCAN LLEN LPOS LRANGE SCARD SMISMEMBER SMEMBERS SRANDMEMBER SSCAN SUNION
    SINTER SDIFF ZCARD ZMSCORE ZRANK ZREVRANK ZRANGE ZCOUNT ZLEXCOUNT ZRANDMEMBER`.split(/\s+/)
 
-const sizeCommands = { hash: 'HLEN', list: 'LLEN', set: 'SCARD', sortedSet: 'ZCARD' } as const
+const sizeCommands = { hash: 'HLEN', list: 'LLEN', set: 'SCARD', sortedSet: 'ZCARD', stream: 'XLEN' } as const
 const rangeWords = { rank: 'BYRANK', score: 'BYSCORE', member: 'BYLEX' } as const
 const words = { new: 'NX', existing: 'XX', up: 'GT', down: 'LT' } as const
 

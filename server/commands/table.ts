@@ -59,6 +59,11 @@ import { sortedSetAlgebra } from './sorted-sets/algebra.ts'
 import { sortedSetMembers } from './sorted-sets/members.ts'
 import { sortedSetPops } from './sorted-sets/pops.ts'
 import { sortedSetRanges } from './sorted-sets/ranges.ts'
+import { streamEntries } from './streams/entries.ts'
+import { xgroup } from './streams/groups.ts'
+import { xinfo } from './streams/info.ts'
+import { pendingCommands } from './streams/pending.ts'
+import { streamReads } from './streams/read.ts'
 import { cas } from './strings/cas.ts'
 import { get, mget } from './strings/get.ts'
 import { getdel, getex, getset } from './strings/get-change.ts'
@@ -77,6 +82,7 @@ const slices = [strlen, getrange, substr, append, setrange, lcs]
 const lists = [...listEnds, ...listPositions]
 const sets = [...setMembers, ...setAlgebra]
 const sortedSets = [...sortedSetMembers, ...sortedSetPops, ...sortedSetRanges, ...sortedSetAlgebra]
+const streams = [...streamEntries, ...streamReads, ...pendingCommands, xgroup, xinfo]
 const generic = [del, unlink, exists, touch, type, rename, renamenx, scan, keys, randomkey, dbsize, flushdb, flushall]
 const transfers = [copy, move, swapdb, dump, restore, migrate]
 const expiry = [expire, pexpire, expireat, pexpireat, persist, ttl, pttl, expiretime, pexpiretime]
@@ -110,6 +116,7 @@ const all: readonly Command[] = [
   ...lists,
   ...sets,
   ...sortedSets,
+  ...streams,
   ...generic,
   ...sortCommands,
   ...transfers,

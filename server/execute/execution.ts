@@ -330,7 +330,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     })
   }
 
-  array(count: number, asked: Shape = 'array'): ArrayReply {
+  array(count = 0, asked: Shape = 'array'): ArrayReply {
     const { execution } = this
     const shape = this.version === 2 ? 'array' : asked
     if (execution.mode === 'streaming') {

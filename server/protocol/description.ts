@@ -33,6 +33,8 @@ export interface CommandDescription {
   readonly keysIn?: (args: Arguments) => readonly Uint8Array[]
   /** The position of an argument that counts the keys after it, of which there is at least one. */
   readonly keyCountAt?: number
+  /** A word at the position `from` or later. The first half of the arguments after it are keys. */
+  readonly keysAfter?: { readonly word: string; readonly from: number }
   /** Finds the key ranges that the request reads or removes. */
   readonly rangesIn?: (args: Arguments) => readonly Range[]
   /** How it uses its keys (auth/key-flags.ts). By default a write needs grants to read and to write them. */
@@ -110,6 +112,7 @@ export type Group =
   | 'list'
   | 'set'
   | 'sorted-set'
+  | 'stream'
   | 'connection'
   | 'server'
   | 'transactions'
@@ -129,6 +132,8 @@ export interface KeyPositions {
 }
 
 export const oneKey: KeyPositions = { first: 1, last: 1, step: 1 }
+/** The key of a subcommand. */
+export const keyAfterWord: KeyPositions = { first: 2, last: 2, step: 1 }
 export const allButLast: KeyPositions = { first: 1, last: -2, step: 1 }
 export const allKeys: KeyPositions = { first: 1, last: -1, step: 1 }
 

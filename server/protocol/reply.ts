@@ -60,6 +60,8 @@ export type ErrorCode =
   | 'NOTBUSY'
   | 'NOSCRIPT'
   | 'BUSYKEY'
+  | 'BUSYGROUP'
+  | 'NOGROUP'
   | 'OOM'
   | 'IOERR'
   | 'TOO_LARGE'

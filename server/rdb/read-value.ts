@@ -64,7 +64,7 @@ const compact = (type: CollectionType, items: Items): Encoding => ({ type, isCou
 
 export const stringType = 0
 /** The plain encodings, which every version of Redis from 4.0 on reads. */
-export const plainTypes = { list: 1, set: 2, hash: 4, sortedSet: 5 } as const
+export const plainTypes = { list: 1, set: 2, hash: 4, sortedSet: 5, stream: 19 } as const
 
 const encodings: Readonly<Record<number, Encoding>> = {
   [plainTypes.list]: counted('list', single),

@@ -137,6 +137,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands/lists': forCommands,
   'server/commands/sets': forCommands,
   'server/commands/sorted-sets': forCommands,
+  'server/commands/streams': forCommands,
   'server/commands/keys': [...forCommands, 'server/net', 'server/rdb'],
   'server/commands/sessions': forCommands,
   'server/commands/pubsub': forCommands,
@@ -149,7 +150,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands': [
     ...forCommands,
     ...commands(
-      'strings hashes lists sets sorted-sets keys sessions pubsub cluster transactions scripting server connection'
+      'strings hashes lists sets sorted-sets streams keys sessions pubsub cluster transactions scripting server connection'
     )
   ],
   'server/execute': [...forCommands, 'lib/write', ...server('lua commands commands/sessions commands/connection')],

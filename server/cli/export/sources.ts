@@ -47,6 +47,7 @@ export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace
     const { value, expiresAt } = entry
     const found = collectionOf(store, key, entry)
     if (found === undefined) return [{ key, value, expiresAt }]
+    if (found.type === 'stream') throw new Error('Streams cannot be exported.')
     async function* portions() {
       for (let cursor: number | undefined; cursor !== 0; ) {
         const portion = await inTurns(portionOf(found as NonNullable<typeof found>, cursor ?? 0))

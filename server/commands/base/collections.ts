@@ -1,4 +1,4 @@
-// What the commands of hashes, lists, sets and sorted sets share: opening a collection, changing it and notifying.
+// What the commands of all types of collections share: opening a collection, changing it and notifying.
 import { type AnyCollection, classes, deletePartsAt, putMoved, saveOver } from '../../../lib/collections/any.ts'
 import type { Collection } from '../../../lib/collections/collection.ts'
 import { type CollectionType, typeOf } from '../../../lib/collections/head.ts'
@@ -69,15 +69,15 @@ export function basicsOf(group: Group): Record<'reads' | 'adds' | 'removes', (us
   return { reads: of(['read']), adds: of(['write']), removes: of(['write', 'allow_oom']) }
 }
 
-/** Saves the changes of a few steps, if there are any, and notifies of them. */
-export function save(db: Keyspace, collection: Collection<unknown>, event: string): void {
+/** Saves the changes of a few steps, if there are any, and notifies of the event. */
+export function save(db: Keyspace, collection: Collection<unknown>, event?: string): void {
   if (!collection.isChanged) return
   collection.save()
   db.saved = collection
   notify(db, collection, event)
 }
 
-export function* saveInSlices(db: Keyspace, collection: Collection<unknown>, event: string): Steps<void> {
+export function* saveInSlices(db: Keyspace, collection: Collection<unknown>, event?: string): Steps<void> {
   if (!collection.isChanged) return
   yield* collection.saveInSlices()
   notify(db, collection, event)
@@ -90,9 +90,9 @@ export function deleteAll(db: Keyspace, collection: Collection<unknown>, event: 
   db.notify('del', collection.key)
 }
 
-function notify(db: Keyspace, { key, size }: Collection<unknown>, event: string): void {
-  db.notify(event, key)
-  if (size === 0) db.notify('del', key)
+function notify(db: Keyspace, { key, exists }: Collection<unknown>, event: string | undefined): void {
+  if (event !== undefined) db.notify(event, key)
+  if (!exists) db.notify('del', key)
 }
 
 /** Up to this number of steps a command is no generator, which is faster. After a Fetch it runs again as a whole. */
@@ -102,7 +102,7 @@ const fewStepsMax = 4
 export function change(
   db: Keyspace,
   collection: Collection<unknown>,
-  { count, event, reply = integerReply }: { count: number; event: string; reply?: (counted: number) => Reply },
+  { count, event, reply = integerReply }: { count: number; event?: string; reply?: (counted: number) => Reply },
   step: (index: number) => boolean
 ): Outcome {
   let counted = 0

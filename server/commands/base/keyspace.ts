@@ -70,8 +70,11 @@ export interface Keyspace {
   swap(database: number): void
   /** Delays an effect until the command has succeeded and its writes are stored. */
   afterWrite(call: () => void, bytes?: number): void
-  /** Begins an array as the reply. A long one is sent in pieces while the command runs. */
-  array(count: number, shape?: Shape): ArrayReply
+  /**
+   * Begins an array as the reply, or as the next item of the one that was begun last. A long one is sent in pieces while
+   * the command runs. Commands that write are never sent so, and need no `count` for a plain array.
+   */
+  array(count?: number, shape?: Shape): ArrayReply
   /**
    * Stores the writes so far, so that a large result need not fit into one batch. No other write comes between the
    * batches. In a transaction or script it does nothing. The command cannot run again afterwards, so it has to read

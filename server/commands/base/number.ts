@@ -31,7 +31,8 @@ export function wholeNumberOf(bytes: Uint8Array): bigint | undefined {
   return /^-?[1-9]\d*$/.test(text) && isInt64(BigInt(text)) ? BigInt(text) : undefined
 }
 
-export function bytesOfNumber(number: number | bigint): Buffer {
+/** It also takes the text of a number. */
+export function bytesOfNumber(number: number | bigint | string): Buffer {
   const text = String(number)
   const bytes = Buffer.allocUnsafe(text.length)
   for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i)

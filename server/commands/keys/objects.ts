@@ -2,7 +2,7 @@
 // terms of Redis.
 
 import { collectionOf } from '../../../lib/collections/any.ts'
-import { argument, wordOf } from '../../protocol/description.ts'
+import { argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, missing, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { embeddedBytesMax } from '../../services/key-usage.ts'
 import type { Entry } from '../../store/store.ts'
@@ -12,7 +12,6 @@ import { notANumber, syntaxError } from '../base/expiry.ts'
 import type { Keyspace } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 
-const keyAfterWord = { first: 2, last: 2, step: 1 } as const
 /** The approximate overhead of an entry for sequence, kind and lengths. */
 const entryOverheadBytes = 16
 
@@ -79,7 +78,8 @@ const encodings = {
   hash: ['hashtable', 'listpack'],
   list: ['quicklist', 'quicklist'],
   set: ['hashtable', 'intset'],
-  sortedSet: ['skiplist', 'listpack']
+  sortedSet: ['skiplist', 'listpack'],
+  stream: ['stream', 'stream']
 } as const
 
 const untracked = errorReply(

@@ -7,6 +7,7 @@ import type { Scored } from '../../../lib/collections/scores.ts'
 import { MemberSet } from '../../../lib/collections/set.ts'
 import type { SortedSet } from '../../../lib/collections/sorted-set.ts'
 import { type CollectionStore, drain, each, type Reader, readerOf } from '../../../lib/collections/store.ts'
+import { Stream } from '../../../lib/collections/streams/stream.ts'
 import { canAccessRange } from '../../auth/access.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, type Reply, valueOrMissing } from '../../protocol/reply.ts'
@@ -182,7 +183,7 @@ function* run(db: Keyspace, args: Arguments, mayStore: boolean): Steps<Reply> {
   const key = argument(args, 0)
   const entry = db.readAny(key)
   const source = entry === undefined ? lists.create(db, key) : collectionOf(db.collections, key, entry)
-  if (source === undefined || source instanceof Hash) return wrongType
+  if (source === undefined || source instanceof Hash || source instanceof Stream) return wrongType
   const [elements, count] = yield* selected(db, source, options)
   const gets = options.gets.length > 0 ? options.gets : [Buffer.from('#')]
   const values = valuesOf(db, elements, gets)

@@ -40,34 +40,51 @@ const mapOf = (pairs: readonly (readonly [string, Reply])[]): Reply => ({
 
 /** If the keys have different flags, the first key has a specification of its own. */
 function keySpecs(command: CommandDescription): Reply[] {
-  const { keys, keyCountAt } = command
+  const { keys, keyCountAt, keysAfter } = command
   const flags = keyFlagsOf(command)
   const specs: Reply[] = []
-  const add = (index: number, type: string, spec: Readonly<Record<string, number>>): void => {
+  const add = (begin: Reply, type: string, spec: Readonly<Record<string, number>>): void => {
     const used = setOf(flagsAt(flags, specs.length).split(' '))
     specs.push(
       mapOf([
         ['flags', used],
-        ['begin_search', search('index', { index })],
+        ['begin_search', begin],
         ['find_keys', search(type, spec)]
       ])
     )
   }
   // `lastkey` is relative to the first key; a negative value counts from the end.
   const addRange = ({ first, last, step }: KeyPositions): void =>
-    add(first, 'range', { lastkey: last < 0 ? last : last - first, keystep: step, limit: 0 })
+    add(search('index', { index: first }), 'range', {
+      lastkey: last < 0 ? last : last - first,
+      keystep: step,
+      limit: 0
+    })
   if (keys !== undefined && flags.length > 1 && keys.last !== keys.first) {
     addRange({ ...keys, last: keys.first })
     addRange({ ...keys, first: keys.first + keys.step })
   } else if (keys !== undefined) addRange(keys)
-  if (keyCountAt !== undefined) add(keyCountAt, 'keynum', { keynumidx: 0, firstkey: 1, keystep: 1 })
+  if (keyCountAt !== undefined)
+    add(search('index', { index: keyCountAt }), 'keynum', { keynumidx: 0, firstkey: 1, keystep: 1 })
+  if (keysAfter !== undefined) {
+    const begin = search('keyword', { keyword: keysAfter.word, startfrom: keysAfter.from })
+    add(begin, 'range', { lastkey: -1, keystep: 1, limit: 2 })
+  }
   return specs
 }
 
-const search = (type: string, spec: Readonly<Record<string, number>>): Reply =>
+const search = (type: string, spec: Readonly<Record<string, number | string>>): Reply =>
   mapOf([
     ['type', textValue(type)],
-    ['spec', mapOf(Object.entries(spec).map(([name, number]) => [name, integerReply(number)]))]
+    [
+      'spec',
+      mapOf(
+        Object.entries(spec).map(([name, value]) => [
+          name,
+          typeof value === 'string' ? textValue(value) : integerReply(value)
+        ])
+      )
+    ]
   ])
 
 export function docsOf(command: CommandDescription): Reply {

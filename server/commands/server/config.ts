@@ -70,7 +70,7 @@ function threshold(name: string, field: keyof Thresholds): [string, Parameter][]
     get: ({ activity }) => activity.thresholds[field],
     set: { min: 0, max: Number.MAX_SAFE_INTEGER, assign }
   }
-  return [name, name.replace('listpack', 'ziplist')].map((each) => [each, parameter])
+  return [...new Set([name, name.replace('listpack', 'ziplist')])].map((each) => [each, parameter])
 }
 
 const listTuning = (field: 'size' | 'compressDepth', min: number): Parameter => ({
@@ -157,6 +157,7 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
   ],
   ['unixsocket', { get: ({ socket }) => socket?.path ?? '' }],
   ['unixsocketperm', { get: ({ socket }) => (socket?.mode ?? 0).toString(8) }],
+  ...threshold('stream-node-max-entries', 'streamNodeEntries'),
   ...threshold('zset-max-listpack-entries', 'sortedSetEntries'),
   ...threshold('zset-max-listpack-value', 'sortedSetValueBytes')
 ])

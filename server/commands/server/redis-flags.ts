@@ -42,7 +42,9 @@ export const redisFlagsOf = (command: CommandDescription): string[] =>
   command.subcommands === undefined ? Object.keys(commandFlags).filter((flag) => commandFlags[flag]?.(command)) : []
 
 const tips: Readonly<Record<string, Test>> = {
-  nondeterministic_output: among('HRANDFIELD HSCAN SPOP SRANDMEMBER SSCAN ZRANDMEMBER ZSCAN'),
+  nondeterministic_output: among(
+    'HRANDFIELD HSCAN SPOP SRANDMEMBER SSCAN XADD XAUTOCLAIM XCLAIM XPENDING XTRIM ZRANDMEMBER ZSCAN'
+  ),
   nondeterministic_output_order: among('HGETALL HKEYS HVALS SDIFF SINTER SMEMBERS SUNION')
 }
 

@@ -77,7 +77,8 @@ function add(db: Keyspace, args: Arguments): Outcome {
   const { lastId } = stream
   if (compareIds(lastId, highestId) === 0)
     refuse('The stream has exhausted the last possible ID, unable to add more items')
-  const id = asked === undefined ? idAtTime(lastId, db.nowMs) : asked.isExact ? asked.id : idInMillisecond(lastId, asked.id)
+  const id =
+    asked === undefined ? idAtTime(lastId, db.nowMs) : asked.isExact ? asked.id : idInMillisecond(lastId, asked.id)
   if (id === undefined || compareIds(id, lastId) <= 0)
     refuse('The ID specified in XADD is equal or smaller than the target stream top item')
   const excess = trim === undefined ? 0 : excessOf(stream, trim, id)

@@ -1,7 +1,7 @@
 // XGROUP: creates, changes and deletes consumer groups and their consumers, as in Redis.
 import { addGroup, findGroup } from '../../../lib/collections/streams/group.ts'
 import type { Stream } from '../../../lib/collections/streams/stream.ts'
-import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { type Arguments, argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, ok } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
 import { save, saveInSlices } from '../base/collections.ts'
@@ -11,7 +11,7 @@ import { notANumber } from '../base/expiry.ts'
 import type { Keyspace } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { boundOf, idOf, isSign } from './ids.ts'
-import { adds, keyAfterWord, managedGroupOf, removes, streams } from './streams.ts'
+import { adds, managedGroupOf, removes, streams } from './streams.ts'
 
 export const badSubcommand = (name: string, word: string): string =>
   `unknown subcommand or wrong number of arguments for '${word}'. Try ${name} HELP.`

@@ -1,6 +1,13 @@
 // Stream ids in arguments, and ids and entries in replies.
 import type { StreamEntry } from '../../../lib/collections/streams/entries.ts'
-import { highestId, lowestId, neighbourOf, parseId, type StreamId, textOfId } from '../../../lib/collections/streams/ids.ts'
+import {
+  highestId,
+  lowestId,
+  neighbourOf,
+  parseId,
+  type StreamId,
+  textOfId
+} from '../../../lib/collections/streams/ids.ts'
 import { arrayReply, type Reply, valueReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
 import { type Form, singles } from '../base/elements.ts'

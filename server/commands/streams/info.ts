@@ -5,7 +5,7 @@ import { type Group, groupsOf, type Listing } from '../../../lib/collections/str
 import type { Consumer } from '../../../lib/collections/streams/group-records.ts'
 import type { Stream } from '../../../lib/collections/streams/stream.ts'
 import { trimStepOf } from '../../../lib/collections/streams/trim.ts'
-import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { type Arguments, argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
 import { arrayReply, integerReply, mapReply, missing, type Reply, textValue, valueReply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
@@ -15,7 +15,7 @@ import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { badSubcommand } from './groups.ts'
 import { entries, entryReply, idReply } from './ids.ts'
 import { deliveriesReply } from './pending.ts'
-import { keyAfterWord, managedGroupOf, reads, streams } from './streams.ts'
+import { managedGroupOf, reads, streams } from './streams.ts'
 
 type Fields = Readonly<Record<string, Reply>>
 
@@ -46,7 +46,11 @@ const positionFields = (group: Group): Fields => ({
 })
 
 /** An array with a reply for each element. `replyOf` is one step. */
-function* listReply<Element>(db: Keyspace, list: () => Listing<Element>, replyOf: (element: Element) => Reply): Steps<Reply> {
+function* listReply<Element>(
+  db: Keyspace,
+  list: () => Listing<Element>,
+  replyOf: (element: Element) => Reply
+): Steps<Reply> {
   const { count, reader } = yield* fetched(db.collections, list)
   const array = db.array(count)
   yield* visitEach(db.collections, reader, (element) => array.add(replyOf(element)))
@@ -100,9 +104,14 @@ function fullGroup(db: Keyspace, group: Group, countMax: number): Steps<Reply> {
   const pending = listReply(
     db,
     () => group.pending({ countMax }),
-    (one) => arrayReply([idReply(one.id), valueReply(group.ownerOf(one)), integerReply(one.deliveredAt), deliveriesReply(one)])
+    (one) =>
+      arrayReply([idReply(one.id), valueReply(group.ownerOf(one)), integerReply(one.deliveredAt), deliveriesReply(one)])
   )
-  const consumers = nestedReply(db, () => group.consumers(), (consumer) => fullConsumer(db, group, consumer, countMax))
+  const consumers = nestedReply(
+    db,
+    () => group.consumers(),
+    (consumer) => fullConsumer(db, group, consumer, countMax)
+  )
   return longMap(db, fields, { pending, consumers })
 }
 
@@ -123,13 +132,18 @@ const ofStream: Command = {
       return mapReply({ ...streamFields(stream), groups, 'first-entry': entryAt(0), 'last-entry': entryAt(-1) })
     }
     const hasCount = args.length === 4 && wordOf(argument(args, 2)) === 'COUNT'
-    if (wordOf(argument(args, 1)) !== 'FULL' || (args.length !== 2 && !hasCount)) refuse(badSubcommand('XINFO', 'STREAM'))
+    if (wordOf(argument(args, 1)) !== 'FULL' || (args.length !== 2 && !hasCount))
+      refuse(badSubcommand('XINFO', 'STREAM'))
     const asked = hasCount ? integerAt(args, 3) : defaultCount
     const countMax = asked < 0 ? defaultCount : asked || Number.POSITIVE_INFINITY
     const end = Math.min(countMax, stream.size)
     return longMap(db, () => streamFields(stream), {
       entries: replyWith(db, entries, end, stream.reader({ start: 0, end })),
-      groups: nestedReply(db, () => groupsOf(stream), (group) => fullGroup(db, group, countMax))
+      groups: nestedReply(
+        db,
+        () => groupsOf(stream),
+        (group) => fullGroup(db, group, countMax)
+      )
     })
   }
 }

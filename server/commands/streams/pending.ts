@@ -6,7 +6,15 @@ import { findGroup, type Group } from '../../../lib/collections/streams/group.ts
 import type { Consumer, Pending } from '../../../lib/collections/streams/group-records.ts'
 import { compareIds, lowestId, parseId, type StreamId } from '../../../lib/collections/streams/ids.ts'
 import { type Arguments, argument, shownText, wordOf } from '../../protocol/description.ts'
-import { arrayReply, emptyArray, integerReply, missing, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
+import {
+  arrayReply,
+  emptyArray,
+  integerReply,
+  missing,
+  missingArray,
+  type Reply,
+  valueReply
+} from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
 import { change, saveInSlices } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
@@ -58,17 +66,21 @@ function listPending(db: Keyspace, args: Arguments): Outcome {
   if (countMax === 0 || (name !== undefined && consumer === undefined)) return emptyArray
   const nowMs = Math.floor(db.nowMs)
   const range = { first, last, consumer, countMax: minIdleMs === 0 ? countMax : undefined }
-  return replyWithAll<Reply>(db, singles((row) => row), function* (visit) {
-    const { reader } = yield* fetched(db.collections, () => group.pending(range))
-    let left = countMax
-    yield* visitEach(db.collections, reader, (pending) => {
-      const idleMs = nowMs - pending.deliveredAt
-      if (minIdleMs !== 0 && idleMs < minIdleMs) return true
-      const owner = valueReply(name ?? group.ownerOf(pending))
-      visit(arrayReply([idReply(pending.id), owner, integerReply(Math.max(0, idleMs)), deliveriesReply(pending)]))
-      return --left > 0
-    })
-  })
+  return replyWithAll<Reply>(
+    db,
+    singles((row) => row),
+    function* (visit) {
+      const { reader } = yield* fetched(db.collections, () => group.pending(range))
+      let left = countMax
+      yield* visitEach(db.collections, reader, (pending) => {
+        const idleMs = nowMs - pending.deliveredAt
+        if (minIdleMs !== 0 && idleMs < minIdleMs) return true
+        const owner = valueReply(name ?? group.ownerOf(pending))
+        visit(arrayReply([idReply(pending.id), owner, integerReply(Math.max(0, idleMs)), deliveriesReply(pending)]))
+        return --left > 0
+      })
+    }
+  )
 }
 
 export const deliveriesReply = ({ deliveries }: Pending): Reply => integerReply(BigInt.asIntN(64, deliveries))
@@ -80,9 +92,7 @@ const xpending: Command = {
   summary: 'Counts or lists the entries that a group has delivered and that are not acknowledged.',
   usage: 'key group [[IDLE min-idle-time] start end count [consumer]]',
   run: (db, args) =>
-    args.length > 2
-      ? listPending(db, args)
-      : summaryOf(groupOf(streams.read(db, argument(args, 0)), argument(args, 1)))
+    args.length > 2 ? listPending(db, args) : summaryOf(groupOf(streams.read(db, argument(args, 0)), argument(args, 1)))
 }
 
 /** The consumer is created only when it gets an entry. */
@@ -116,7 +126,8 @@ function claimOptionsOf(args: Arguments, from: number, nowMs: number): ClaimOpti
   return { isIdOnly, isForced, deliveredAt, deliveries: deliveries < 0n ? undefined : deliveries, lastId }
 }
 
-const claimedReply = (entry: StreamEntry, isIdOnly: boolean): Reply => (isIdOnly ? idReply(entry.id) : entryReply(entry))
+const claimedReply = (entry: StreamEntry, isIdOnly: boolean): Reply =>
+  isIdOnly ? idReply(entry.id) : entryReply(entry)
 
 const xclaim: Command = {
   ...removes('RW update', 'fast'),
@@ -171,7 +182,12 @@ const xautoclaim: Command = {
     }
     const stream = streams.get(db, argument(args, 0))
     const group = groupOf(stream, argument(args, 1))
-    const options = { nowMs: Math.floor(db.nowMs), minIdleMs, isIdOnly, consumer: claimant(db, group, argument(args, 2)) }
+    const options = {
+      nowMs: Math.floor(db.nowMs),
+      minIdleMs,
+      isIdOnly,
+      consumer: claimant(db, group, argument(args, 2))
+    }
     const [claimed, deleted] = [db.array(), db.array()]
     const next = yield* claimIdle(group, from, count, options, (id, entry) =>
       entry === 'deleted' ? deleted.add(idReply(id)) : claimed.add(claimedReply(entry, isIdOnly))

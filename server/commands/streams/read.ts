@@ -45,7 +45,14 @@ function readOf(args: Arguments, name: string, isInScript = false): Read {
         refuse(`Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.`)
       if (name === 'XREADGROUP' && names === undefined) refuse('Missing GROUP option for XREADGROUP')
       const [keys, ids] = [args.slice(at + 1, -left / 2), args.slice(-left / 2)]
-      return { countMax: count > 0 ? count : Number.POSITIVE_INFINITY, timeoutAt, names, needsAcknowledgement, keys, ids }
+      return {
+        countMax: count > 0 ? count : Number.POSITIVE_INFINITY,
+        timeoutAt,
+        names,
+        needsAcknowledgement,
+        keys,
+        ids
+      }
     }
     if (word === 'BLOCK' && left > 0) {
       if (isInScript) refuse(`${name.toLowerCase()} command is not allowed with BLOCK option from scripts`)
@@ -75,7 +82,10 @@ const blockingOf = (name: string): Blocking => ({
     return at === undefined ? undefined : timeoutAtIndex(args, at)
   },
   withTimeout: (args, ms) =>
-    args.with(readOf(args, name).timeoutAt as number, bytesOfNumber(Number.isFinite(ms) ? Math.max(1, Math.ceil(ms)) : 0)),
+    args.with(
+      readOf(args, name).timeoutAt as number,
+      bytesOfNumber(Number.isFinite(ms) ? Math.max(1, Math.ceil(ms)) : 0)
+    ),
   timeoutReply: missingArray
 })
 
@@ -95,8 +105,7 @@ function* streamsReply<Found extends { readonly stream: Stream }>(
   return outer.end()
 }
 
-const notForXread =
-  'The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.'
+const notForXread = 'The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.'
 
 function* read(db: Keyspace, args: Arguments): Steps<Reply> {
   const { keys, ids, countMax, timeoutAt } = readOf(args, 'XREAD', db.isInScript)
@@ -112,7 +121,10 @@ function* read(db: Keyspace, args: Arguments): Steps<Reply> {
   if (found.length > 0)
     return yield* streamsReply(db, found, (one) => replyWith(db, entries, one.end - one.start, one.stream.reader(one)))
   if (timeoutAt === undefined) return missingArray
-  return db.waitFor({ keys, type: 'stream', args: [...args.slice(0, -ids.length), ...resolved.map(idBytesOf)] }, missingArray)
+  return db.waitFor(
+    { keys, type: 'stream', args: [...args.slice(0, -ids.length), ...resolved.map(idBytesOf)] },
+    missingArray
+  )
 }
 
 const notForGroups =

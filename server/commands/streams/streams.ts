@@ -11,8 +11,6 @@ import type { Keyspace } from '../base/keyspace.ts'
 export const streams = openerOf('stream')
 export const { reads, adds, removes } = basicsOf('stream')
 
-export const keyAfterWord = { first: 2, last: 2, step: 1 } as const
-
 const shownBytesMax = 256
 const shown = (bytes: Uint8Array): string => shownText(Buffer.from(bytes.subarray(0, shownBytesMax)))
 

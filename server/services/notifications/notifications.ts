@@ -29,6 +29,7 @@ const eventsByClass: Readonly<Record<string, string>> = {
   s: 'sadd srem spop sinterstore sunionstore sdiffstore schange',
   h: 'hset hdel hincrby hincrbyfloat hchange',
   z: 'zadd zincr zrem zpopmin zpopmax zremrangebyrank zremrangebyscore zremrangebylex zrangestore zinterstore zunionstore zdiffstore zchange',
+  t: 'xadd xtrim xdel xsetid xgroup-create xgroup-setid xgroup-destroy xgroup-createconsumer xgroup-delconsumer xchange',
   x: 'expired',
   m: 'keymiss',
   n: 'new'
@@ -37,7 +38,7 @@ const classes: ReadonlyMap<string, string> = new Map(
   Object.entries(eventsByClass).flatMap(([flag, names]) => names.split(' ').map((name) => [name, flag] as const))
 )
 /** For the changes that a program makes through the library, in the order of `collectionTypes`. */
-const collectionEvents = ['hchange', 'lchange', 'schange', 'zchange']
+const collectionEvents = ['hchange', 'lchange', 'schange', 'zchange', 'xchange']
 const classOf = (name: string): string => classes.get(name) ?? 'g'
 
 export const isNotificationSetting = (text: string): boolean => /^[Ag$lshzxeKEtmdn]*$/.test(text)
