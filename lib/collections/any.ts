@@ -1,4 +1,5 @@
 // What can be done with a collection of any type: open, replace, move and copy it.
+import { isCorruption } from '../base/errors.ts'
 import { type Entry, putFlags, type Steps } from '../base/source.ts'
 import type { Collection } from './collection.ts'
 import { Hash } from './hash.ts'
@@ -26,11 +27,21 @@ export function collectionOf(
   return type === undefined || type === 'string' ? undefined : new classes[type](store, key, entry)
 }
 
+/** Like `collectionOf`, but undefined for a head that cannot be read. Its parts are left to the sweep. */
+export function readableCollectionOf(store: CollectionStore, key: Uint8Array, head: Entry): AnyCollection | undefined {
+  try {
+    return knownTypeOf(head.value) && collectionOf(store, key, head)
+  } catch (error) {
+    if (isCorruption(error)) return undefined
+    throw error
+  }
+}
+
 /** Deletes the parts of the collection at a key, if there is one. Returns whether the key exists. It is one step. */
 export function deletePartsAt(store: CollectionStore, key: Uint8Array): boolean {
   const entry = store.get(key, false)
   const head = entry?.isTyped === true ? store.get(key, true) : undefined
-  if (head !== undefined && knownTypeOf(head.value) !== undefined) collectionOf(store, key, head)?.deleteParts()
+  if (head !== undefined) readableCollectionOf(store, key, head)?.deleteParts()
   return entry !== undefined
 }
 

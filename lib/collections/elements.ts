@@ -4,21 +4,33 @@ import type { Collection } from './collection.ts'
 import type { Scored } from './scores.ts'
 import { Sequence } from './sequence.ts'
 import { fetched, type Scanned } from './store.ts'
+import { type StreamElement, wordsOfElement } from './streams/elements.ts'
+import { Stream } from './streams/stream.ts'
+import { elementCountOf, streamPortionOf } from './streams/transfer.ts'
 
 /** A value of a list or a member of a set, a field with its value, or a member with its score. */
-export type AnyElement = Buffer | Pair | Scored
+export type PlainElement = Buffer | Pair | Scored
+export type AnyElement = PlainElement | StreamElement
 
-export const itemsOf = (element: AnyElement): readonly (Buffer | number)[] =>
-  element instanceof Uint8Array ? [element] : 'score' in element ? [element.member, element.score] : element
+export function itemsOf(element: AnyElement): readonly (Buffer | number)[] {
+  if (element instanceof Uint8Array) return [element]
+  if ('kind' in element) return wordsOfElement(element)
+  return 'score' in element ? [element.member, element.score] : element
+}
+
+/** The number of elements in all portions. It is one step. */
+export const portionedCountOf = (collection: Collection<unknown>): number =>
+  collection instanceof Stream ? elementCountOf(collection) : collection.size
 
 const portionMax = { elements: 1_000, bytes: 2 ** 18 } as const
 const scannedAtOnce = 256
 
 /**
- * The next elements from a cursor on, which begins with 0. Those of a list or sorted set are in their order. Each comes
+ * The next elements from a cursor on, which begins with 0. Those of a list, stream or sorted set are in their order. Each comes
  * once if the collection does not change meanwhile.
  */
 export function* portionOf(collection: Collection<unknown>, from: number): Steps<Scanned<AnyElement>> {
+  if (collection instanceof Stream) return yield* streamPortionOf(collection, from, portionMax)
   const { store, size } = collection
   const reader = collection instanceof Sequence ? collection.reader({ start: from, end: size }) : undefined
   const elements: unknown[] = []

@@ -6,17 +6,21 @@ import { deleteAllParts } from './parts.ts'
 import { scoreBytes, scoredOf } from './scores.ts'
 import { orders } from './sequence.ts'
 import { SortedSet } from './sorted-set.ts'
+import { rebuildStream } from './streams/mending.ts'
+import { Stream } from './streams/stream.ts'
 import { Walk } from './walk.ts'
 
 /**
- * Replaces the collection, or deletes it if no member is left. Returns the number of members. The old parts stay until
- * the last batch, so an interrupted call can be repeated. `keepsParts`: they belong to another head.
+ * Replaces the collection, or deletes it if no member is left and it is no stream. Returns the number of members. The old
+ * parts stay until the last batch, so an interrupted call can be repeated.
+ * `keepsParts`: they belong to another head.
  */
 export function* rebuild(source: AnyCollection, keepsParts = false): Steps<number> {
   const { store, key, id, type } = source
   const target: Collection<unknown> = new classes[type](store, key, undefined)
   const items = () => new Walk(source, source.opened, type === 'list' ? orders.list : orders.sortedSet, () => {}).reader
-  yield* target.addAll(type === 'list' ? items() : source.scanner())
+  if (source instanceof Stream) yield* rebuildStream(source, target as Stream)
+  else yield* target.addAll(type === 'list' ? items() : source.scanner())
   if (target instanceof SortedSet) {
     // The tree has the members whose own entries are lost.
     yield* target.fill(items(), (item) => {

@@ -11,7 +11,7 @@ import { SortedSet } from './sorted-set.ts'
 import { drain, each, fetched, repeat } from './store.ts'
 import { entryOfItem } from './streams/entries.ts'
 import { compareIds, lowestId } from './streams/ids.ts'
-import { recordOf } from './streams/records.ts'
+import { recordCheckOf } from './streams/mending.ts'
 import { Stream, treesOf } from './streams/stream.ts'
 import type { TreeState } from './tree.ts'
 import { Walk } from './walk.ts'
@@ -68,9 +68,8 @@ function* verifyStream(stream: Stream): Steps<number> {
     const isInOrder = compareIds(item, before) > 0 && compareIds(item, stream.lastId) <= 0
     return isInOrder ? undefined : `the id of its entry with the rank ${rank} does not match its place`
   })
-  const check: Check = (item, before) =>
-    before && recordOf(before).key.compare(recordOf(item).key) >= 0 ? 'its groups are out of order' : undefined
-  return pages + (yield* verifyTree(stream, records, keyBytesOf.item, check))
+  if (stream.entriesAdded < stream.size) throw damaged(stream.key, 'it has more entries than were ever added')
+  return pages + (yield* verifyTree(stream, records, keyBytesOf.item, recordCheckOf(stream)))
 }
 
 function* verifyPageCount({ store, key, id }: AnyCollection, reached: number): Steps<void> {

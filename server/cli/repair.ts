@@ -3,6 +3,7 @@ import { Command } from 'commander'
 import { isPartKey } from '../../lib/collections/parts.ts'
 import type { DamagedFile, KeyBound, Lost, RepairedCollection } from '../../lib/index.ts'
 import { copying, type JsonFlag, plural } from './support/copying.ts'
+import { entriesOf } from './support/copying.ts'
 import { CollectionProgress, collectionJson, collectionText, keyText } from './support/damaged-collections.ts'
 import { exitCodes } from './support/exit.ts'
 import { examples, print, printJson, say } from './support/output.ts'
@@ -45,10 +46,13 @@ function lineOf(collection: RepairedCollection): string {
   const { action, size, sizeKept } = collection
   if (sizeKept === undefined)
     return `damaged  ${collectionText(collection)}: it would be rebuilt from its readable members`
+  const isStream = collection.type === 'stream'
+  const countOf = (count: number): string => (isStream ? entriesOf(count) : plural(count, 'member'))
+  const doubt = `${isStream ? 'entries, groups and pending entries' : 'members'} may be missing or older`
   const outcome = {
-    rebuilt: `it has ${plural(sizeKept, 'member')}, and its head counted ${size}; members may be missing or older`,
-    removed: `none of its ${plural(size, 'member')} can be read`,
-    kept: 'members may be missing or older'
+    rebuilt: `it has ${countOf(sizeKept)}, and its head counted ${size}; ${doubt}`,
+    removed: `none of its ${countOf(size)} can be read`,
+    kept: doubt
   }[action]
   return `${action.padEnd(9)}${collectionText(collection)}: ${outcome}`
 }

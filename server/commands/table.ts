@@ -61,6 +61,7 @@ import { sortedSetPops } from './sorted-sets/pops.ts'
 import { sortedSetRanges } from './sorted-sets/ranges.ts'
 import { streamEntries } from './streams/entries.ts'
 import { xgroup } from './streams/groups.ts'
+import { ximport } from './streams/import.ts'
 import { xinfo } from './streams/info.ts'
 import { pendingCommands } from './streams/pending.ts'
 import { streamReads } from './streams/read.ts'
@@ -82,7 +83,7 @@ const slices = [strlen, getrange, substr, append, setrange, lcs]
 const lists = [...listEnds, ...listPositions]
 const sets = [...setMembers, ...setAlgebra]
 const sortedSets = [...sortedSetMembers, ...sortedSetPops, ...sortedSetRanges, ...sortedSetAlgebra]
-const streams = [...streamEntries, ...streamReads, ...pendingCommands, xgroup, xinfo]
+const streams = [...streamEntries, ...streamReads, ...pendingCommands, xgroup, xinfo, ximport]
 const generic = [del, unlink, exists, touch, type, rename, renamenx, scan, keys, randomkey, dbsize, flushdb, flushall]
 const transfers = [copy, move, swapdb, dump, restore, migrate]
 const expiry = [expire, pexpire, expireat, pexpireat, persist, ttl, pttl, expiretime, pexpiretime]

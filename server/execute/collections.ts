@@ -24,13 +24,13 @@ interface View extends Omit<Keyspace, 'collections'> {
 }
 
 const notFinalized = errorReply(
-  'hashes, lists, sets and sorted sets need cluster version 3: upgrade all members, then run `varve cluster upgrade finalize`'
+  'hashes, lists, sets, sorted sets and streams need cluster version 3: upgrade all members, then run `varve cluster upgrade finalize`'
 )
 
 /** A leader of varve 0.2.0 does not know the commands of collections. Its refusal gets the advice of this version. */
 export const withUpgradeAdvice = (reply: Reply): Reply =>
   reply.kind === 'error' &&
-  /^varve holds strings only, and (?!GEO)\w+ is for a (hash|list|set|sorted)/.test(reply.message)
+  /^varve holds strings only, and (?!GEO)\w+ is for a (hash|list|set|sorted|stream)/.test(reply.message)
     ? notFinalized
     : reply
 

@@ -1,6 +1,6 @@
 // The names of the types of collections in replies and in exported files, which are those of TYPE in Redis.
 
-export const redisTypes = ['hash', 'list', 'set', 'zset'] as const
+export const redisTypes = ['hash', 'list', 'set', 'zset', 'stream'] as const
 export type RedisType = (typeof redisTypes)[number]
 
 export const isRedisType = (name: unknown): name is RedisType => redisTypes.includes(name as RedisType)

@@ -73,18 +73,24 @@ export class RdbInput {
     return yield* this.#lengthFrom(yield* this.byte())
   }
 
+  /** A length of up to 64 bits, without rounding. */
+  *uint64(): Steps<bigint> {
+    const first = yield* this.byte()
+    return first === 0x81 ? (yield* this.take(8)).readBigUInt64BE() : BigInt(yield* this.#lengthFrom(first))
+  }
+
   *string(): Steps<Buffer> {
     const first = yield* this.byte()
     const width = integerBytes[first - firstInteger]
     if (width !== undefined) return Buffer.from(String((yield* this.take(width)).readIntLE(0, width)))
     if (first !== compressed) {
       const bytes = yield* this.take(yield* this.#lengthFrom(first))
-      this.#count(bytes.length)
+      this.count(bytes.length)
       return bytes
     }
     const storedBytes = yield* this.length()
     const length = yield* this.length()
-    this.#count(length)
+    this.count(length)
     if (length > storedBytes * expansionMax) malformed(wrongLzf)
     return yield* decompress(yield* this.take(storedBytes), length)
   }
@@ -96,7 +102,8 @@ export class RdbInput {
     return first === 0x81 ? Number((yield* this.take(8)).readBigUInt64BE()) : malformed('a length has an unknown form')
   }
 
-  #count(bytes: number): void {
+  /** Counts bytes of the value against the limit. */
+  count(bytes: number): void {
     this.#bytesLeft -= bytes
     if (this.#bytesLeft < 0) throw new RdbFault('tooLarge', 'the value is too large')
   }

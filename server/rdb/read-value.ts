@@ -1,21 +1,24 @@
-// Reads a value of the RDB format, in every encoding that Redis has had for strings, hashes, lists, sets and sorted sets.
+// Reads a value of the RDB format, in every encoding that Redis has had for strings, hashes, lists, sets, sorted sets and streams.
 // A byte before the value names its type and encoding. New versions add numbers, and leave the old ones as they are.
 //
 //   plain       count · elements, each as one or two strings; the score of a sorted set is a double or a short text
 //   compact     one string with all elements (compact.ts)
 //   quicklist   count · ziplists; from Redis 7.0 on, count · { 1 · one element | 2 · listpack }
+//   stream      see read-stream.ts
 import type { Steps } from '../../lib/base/source.ts'
 import type { Collection } from '../../lib/collections/collection.ts'
-import type { AnyElement } from '../../lib/collections/elements.ts'
+import type { PlainElement } from '../../lib/collections/elements.ts'
 import type { CollectionType } from '../../lib/collections/head.ts'
 import type { Reader } from '../../lib/collections/store.ts'
+import type { Stream } from '../../lib/collections/streams/stream.ts'
 import { type Items, intsetItems, listpackItems, ziplistItems, zipmapItems } from './compact.ts'
 import { malformed, RdbFault, type RdbInput } from './input.ts'
+import { type RdbStreamElement, streamFillerOf, streamReaderOf, streamTypes } from './read-stream.ts'
 
 /** The reader has to reach its end before the input is used again. It throws an RdbFault for bad bytes. */
 export interface RdbCollection {
   readonly type: CollectionType
-  readonly reader: Reader<AnyElement>
+  readonly reader: Reader<PlainElement | RdbStreamElement>
 }
 
 /** Reads one string, or one element of several strings, and returns the items in it. A number is a score. */
@@ -64,7 +67,7 @@ const compact = (type: CollectionType, items: Items): Encoding => ({ type, isCou
 
 export const stringType = 0
 /** The plain encodings, which every version of Redis from 4.0 on reads. */
-export const plainTypes = { list: 1, set: 2, hash: 4, sortedSet: 5, stream: 19 } as const
+export const plainTypes = { list: 1, set: 2, hash: 4, sortedSet: 5 } as const
 
 const encodings: Readonly<Record<number, Encoding>> = {
   [plainTypes.list]: counted('list', single),
@@ -84,11 +87,12 @@ const encodings: Readonly<Record<number, Encoding>> = {
   20: compact('set', listpackItems)
 }
 
-const otherTypes = { 'types of modules': [6, 7], streams: [15, 19, 21], 'expiry of hash fields': [22, 23, 24, 25] }
+const otherTypes = { 'types of modules': [6, 7], 'expiry of hash fields': [22, 23, 24, 25] }
 
 /** Returns a string, or the reader of a collection. @throws RdbFault */
 export function* readValue(input: RdbInput, type: number): Steps<Buffer | RdbCollection> {
   if (type === stringType) return yield* input.string()
+  if (Object.values<number>(streamTypes).includes(type)) return { type: 'stream', reader: streamReaderOf(input, type) }
   const encoding = encodings[type]
   if (encoding === undefined) {
     const [name] = Object.entries(otherTypes).find(([, types]) => types.includes(type)) ?? []
@@ -100,12 +104,12 @@ export function* readValue(input: RdbInput, type: number): Steps<Buffer | RdbCol
 /** One call of a reader handles about this many nodes and items, or this many bytes. */
 const readMax = { steps: 256, bytes: 2 ** 18 } as const
 
-function elementsOf(input: RdbInput, { type, node }: Encoding, nodeCount: number): Reader<AnyElement> {
+function elementsOf(input: RdbInput, { type, node }: Encoding, nodeCount: number): Reader<PlainElement> {
   let nodesLeft = nodeCount
   let items: Iterator<Buffer | number> | undefined
   return function* () {
     if (items === undefined && nodesLeft === 0) return undefined
-    const elements: AnyElement[] = []
+    const elements: PlainElement[] = []
     for (let steps = 0, bytes = 0; steps < readMax.steps && bytes < readMax.bytes; steps++) {
       const first = items?.next().value as Buffer | undefined
       if (first === undefined) {
@@ -139,15 +143,16 @@ const numberOf = (text: string): number =>
 
 /**
  * Adds the elements to a collection that was opened without an entry. The caller saves it, or deletes its parts after an
- * error. @throws RdbFault, also for a member that occurs twice, and if there is none.
+ * error. @throws RdbFault, also for a member that occurs twice, and if there is none and it is no stream.
  */
-export function* fillFrom(target: Collection<unknown>, { reader }: RdbCollection): Steps<void> {
+export function* fillFrom(target: Collection<unknown>, { type, reader }: RdbCollection): Steps<void> {
   const { store } = target
-  const paced: Reader<AnyElement> = function* () {
+  const paced: RdbCollection['reader'] = function* () {
     if (store.isSliceOver) yield
     store.spend(readMax.steps)
     return yield* reader()
   }
+  if (type === 'stream') return yield* target.build(paced as Reader<RdbStreamElement>, streamFillerOf(target as Stream))
   yield* target.fillAsWhole(paced, (element) => {
     const { size } = target
     target.insert(element)

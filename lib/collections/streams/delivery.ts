@@ -14,7 +14,7 @@ function hasGapFrom({ size, maxDeletedId }: Stream, firstId: StreamId, id: Strea
 }
 
 /** How many of all entries that were ever added come up to an id. It is known only at the ends of a stream. */
-function addedUpTo(stream: Stream, firstId: StreamId, id: StreamId): bigint | undefined {
+export function addedUpTo(stream: Stream, firstId: StreamId, id: StreamId): bigint | undefined {
   const { size, lastId, entriesAdded } = stream
   const toLast = compareIds(id, lastId)
   if (entriesAdded === 0n || toLast === 0 || (size === 0 && toLast < 0)) return entriesAdded

@@ -32,6 +32,28 @@ export const consumerKey = (group: number, consumer: number, kind: number, rest:
 export const restOf = (key: Buffer): Buffer =>
   viewOf(key, key[numberBytes] === recordKinds.ofConsumer ? consumerRestAt : restAt)
 
+/** The number of the consumer in the key of its name or of one of its pending entries. */
+export const consumerNumberOf = (key: Buffer): number => uint48At(key, restAt)
+
+const valueBytes = { group: numberBytes + streamIdBytes + 8, consumer: numberBytes + 8, pending: numberBytes + 16 }
+
+/** The five forms above, in their order. */
+export type RecordShape = 'group' | 'consumer' | 'pending' | 'name' | 'owned'
+
+/** Undefined if the record is malformed. */
+export function shapeOf({ key, value }: StoredRecord): RecordShape | undefined {
+  const kind = key[numberBytes]
+  if (kind === undefined || (kind === recordKinds.group) !== (uint48At(key, 0) === 0)) return undefined
+  if (kind === recordKinds.group) return value.length === valueBytes.group ? 'group' : undefined
+  if (kind === recordKinds.consumer) return value.length === valueBytes.consumer ? 'consumer' : undefined
+  if (kind === recordKinds.pending)
+    return value.length === valueBytes.pending && key.length === restAt + streamIdBytes ? 'pending' : undefined
+  if (kind !== recordKinds.ofConsumer || value.length > 0) return undefined
+  const second = key[consumerRestAt - 1]
+  if (second === consumerKinds.name) return 'name'
+  return second === consumerKinds.pending && key.length === consumerRestAt + streamIdBytes ? 'owned' : undefined
+}
+
 export interface GroupPosition {
   /** The id of the last entry that was delivered. */
   readonly lastId: StreamId
@@ -45,9 +67,9 @@ export interface GroupRecord extends GroupPosition {
 }
 
 export function groupValue(number: number, { lastId, entriesRead = -1n }: GroupPosition): Buffer {
-  const value = allocateKey(numberBytes + streamIdBytes + 8)
+  const value = allocateKey(valueBytes.group)
   writeUint48(value, 0, number)
-  value.writeBigInt64BE(entriesRead, copy(lastId, 0, streamIdBytes, value, numberBytes))
+  value.writeBigInt64BE(BigInt.asIntN(64, entriesRead), copy(lastId, 0, streamIdBytes, value, numberBytes))
   return value
 }
 
@@ -69,7 +91,7 @@ export interface Consumer {
 }
 
 export function consumerValue({ number, seenAt }: Consumer): Buffer {
-  const value = allocateKey(numberBytes + 8)
+  const value = allocateKey(valueBytes.consumer)
   writeUint48(value, 0, number)
   value.writeDoubleBE(seenAt, numberBytes)
   return value
@@ -91,7 +113,7 @@ export interface Pending {
 }
 
 export function pendingValue({ consumer, deliveredAt, deliveries }: Pending): Buffer {
-  const value = allocateKey(numberBytes + 16)
+  const value = allocateKey(valueBytes.pending)
   writeUint48(value, 0, consumer)
   value.writeBigUInt64BE(BigInt.asUintN(64, deliveries), value.writeDoubleBE(deliveredAt, numberBytes))
   return value

@@ -18,11 +18,13 @@ import {
   type Pending,
   pendingOf,
   pendingValue,
+  type RecordShape,
   recordKey,
   recordKinds,
-  restOf
+  restOf,
+  shapeOf
 } from './group-records.ts'
-import { highestId, lowestId, type StreamId } from './ids.ts'
+import { compareIds, highestId, lowestId, type StreamId } from './ids.ts'
 import type { Records, StoredRecord } from './records.ts'
 import type { Stream } from './stream.ts'
 
@@ -31,45 +33,43 @@ const groupKey = (name: Uint8Array): Buffer => recordKey(0, recordKinds.group, n
 const ranksOfKind = ({ records }: Stream, group: number, kind: number): Ranks =>
   records.ranksOf(recordKey(group, kind), recordKey(group, kind + 1))
 
-/** Records may be changed meanwhile, but not added or removed. */
-function recordReader<Element>(
-  { store, records }: Stream,
-  { start, end }: Ranks,
-  elementOf: (record: StoredRecord) => Element
-): Reader<Element> {
-  let rank = start
-  return readerOf(store, () => {
-    if (rank >= end) return undefined
-    const elements = records.read(rank, end - rank).map(elementOf)
-    rank += elements.length
-    return elements
-  })
+/** At least one record. A damaged tree can have records of another shape at these ranks. */
+function readRecords({ records, key }: Stream, shape: RecordShape, rank: number, countMax: number): StoredRecord[] {
+  const found = records.read(rank, countMax)
+  if (found.every((record) => shapeOf(record) === shape)) return found
+  throw damaged(key, 'the records of its groups are not where its pages count them')
 }
 
-/** Some records that follow each other. */
+/** Some records that follow each other. They may be changed while they are read, but not added or removed. */
 export interface Listing<Element> {
   readonly count: number
   readonly reader: Reader<Element>
+  /** A reader of up to `countMax` of them, after the first `skipped`. */
+  from(skipped: number, countMax?: number): Reader<Element>
 }
 
 function listingOf<Element>(
   stream: Stream,
+  shape: RecordShape,
   { start, end }: Ranks,
-  countMax: number,
   elementOf: (record: StoredRecord) => Element
 ): Listing<Element> {
-  const count = Math.min(countMax, end - start)
-  return { count, reader: recordReader(stream, { start, end: start + count }, elementOf) }
+  const from = (skipped: number, countMax = end): Reader<Element> => {
+    let rank = start + skipped
+    const last = Math.min(end, rank + countMax)
+    return readerOf(stream.store, () => {
+      if (rank >= last) return undefined
+      const elements = readRecords(stream, shape, rank, last - rank).map(elementOf)
+      rank += elements.length
+      return elements
+    })
+  }
+  return { count: end - start, reader: from(0), from }
 }
 
 /** In the order of their names. */
 export const groupsOf = (stream: Stream): Listing<Group> =>
-  listingOf(
-    stream,
-    ranksOfKind(stream, 0, recordKinds.group),
-    Number.POSITIVE_INFINITY,
-    (record) => new Group(stream, groupOf(record))
-  )
+  listingOf(stream, 'group', ranksOfKind(stream, 0, recordKinds.group), (record) => new Group(stream, groupOf(record)))
 
 export function findGroup(stream: Stream, name: Uint8Array): Group | undefined {
   const key = groupKey(name)
@@ -125,7 +125,7 @@ export class Group implements GroupRecord {
   /** In the order of their names. */
   consumers(): Listing<Consumer> {
     const ranks = ranksOfKind(this.stream, this.number, recordKinds.consumer)
-    return listingOf(this.stream, ranks, Number.POSITIVE_INFINITY, consumerOf)
+    return listingOf(this.stream, 'consumer', ranks, consumerOf)
   }
 
   consumer(name: Uint8Array): Consumer | undefined {
@@ -161,7 +161,7 @@ export class Group implements GroupRecord {
     announce(stream.store, 10 * count)
     yield* repeat(stream.store, () => {
       const { start, end } = this.#ranksOf({ consumer })
-      const [record] = start < end ? this.#records.read(start, 1) : []
+      const [record] = start < end ? readRecords(stream, 'owned', start, 1) : []
       if (record !== undefined && !this.acknowledge(restOf(record.key))) throw this.#mismatch()
       return record !== undefined
     })
@@ -179,7 +179,7 @@ export class Group implements GroupRecord {
     const keyOf = (kind: number): Buffer => consumerKey(this.number, consumer, kind)
     const { start, end } = this.#records.ranksOf(keyOf(consumerKinds.name), keyOf(consumerKinds.pending))
     if (start === end) throw this.#mismatch()
-    return restOf((this.#records.read(start, 1)[0] as StoredRecord).key)
+    return restOf((readRecords(this.stream, 'name', start, 1)[0] as StoredRecord).key)
   }
 
   pendingAt(id: StreamId): Pending | undefined {
@@ -190,7 +190,9 @@ export class Group implements GroupRecord {
   /** In the order of their ids. */
   pending(range: PendingRange = {}): Listing<Pending> {
     const { consumer, countMax = Number.POSITIVE_INFINITY } = range
-    return listingOf(this.stream, this.#ranksOf(range), countMax, ({ key, value }) => {
+    const { start, end } = this.#ranksOf(range)
+    const ranks = { start, end: Math.min(end, start + countMax) }
+    return listingOf(this.stream, consumer === undefined ? 'pending' : 'owned', ranks, ({ key, value }) => {
       const pending = consumer === undefined ? pendingOf(restOf(key), value) : this.pendingAt(restOf(key))
       if (pending === undefined) throw this.#mismatch()
       return pending
@@ -200,7 +202,8 @@ export class Group implements GroupRecord {
   /** The first or last pending entry from an id on. */
   outerPending(first: StreamId, isLast = false): Pending | undefined {
     const { start, end } = this.#ranksOf({ first })
-    const [record] = start < end ? this.#records.read(isLast ? end - 1 : start, 1) : []
+    const [record] = start < end ? readRecords(this.stream, 'pending', isLast ? end - 1 : start, 1) : []
+    if (record !== undefined && compareIds(restOf(record.key), first) < 0) throw this.#mismatch()
     return record && pendingOf(restOf(record.key), record.value)
   }
 

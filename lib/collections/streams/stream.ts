@@ -27,6 +27,9 @@ const recordCountAt = lastNumberAt + numberBytes
 const recordBytesAt = recordCountAt + 4
 const rootsAt = recordBytesAt + 4
 
+/** The mean size of the two records of a pending entry. */
+const recordBytes = 40
+
 const blank = Buffer.alloc(rootsAt)
 
 /** What a stream remembers of its past. */
@@ -93,7 +96,8 @@ export class Stream extends Sequence<StreamEntry> implements StreamHistory {
   /** The number of entries before an id; with `isAfterEqual`, up to and including it. */
   rankOf(id: StreamId, isAfterEqual = false): number {
     if (compareIds(id, this.lastId) >= (isAfterEqual ? 0 : 1)) return this.size
-    return this.tree.search(new IdPosition(id, isAfterEqual)).rank
+    // Damaged pages can have more entries than the head counts.
+    return Math.min(this.size, this.tree.search(new IdPosition(id, isAfterEqual)).rank)
   }
 
   ranksOfIds(first: StreamId, last: StreamId): Ranks {
@@ -161,6 +165,11 @@ export class Stream extends Sequence<StreamEntry> implements StreamHistory {
     })
   }
 
+  /** The highest number that a group or consumer has got. */
+  get lastNumber(): number {
+    return this.#lastNumber
+  }
+
   /** For a new group or consumer. */
   newNumber(): number {
     return ++this.#lastNumber
@@ -177,6 +186,16 @@ export class Stream extends Sequence<StreamEntry> implements StreamHistory {
 
   bytesOf({ fields }: StreamEntry): number {
     return fields.reduce((sum, field) => sum + field.length, streamIdBytes)
+  }
+
+  /** Includes the groups, their consumers and their pending entries. */
+  override *estimateBytes(): Steps<number> {
+    const { isPacked, size } = this.records.tree
+    return (yield* this.estimateEntryBytes()) + (isPacked ? 0 : size * recordBytes)
+  }
+
+  estimateEntryBytes(): Steps<number> {
+    return super.estimateBytes()
   }
 
   protected elementOf(item: Buffer): StreamEntry {
@@ -207,6 +226,8 @@ export class Stream extends Sequence<StreamEntry> implements StreamHistory {
   }
 
   #idIn(place: Place): StreamId {
-    return this.tree.beginningAt(place).subarray(0, streamIdBytes)
+    const beginning = this.tree.beginningAt(place)
+    if (beginning.length < streamIdBytes) throw damaged(this.key, 'an entry is malformed')
+    return beginning.subarray(0, streamIdBytes)
   }
 }

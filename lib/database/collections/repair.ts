@@ -1,20 +1,15 @@
 // Repairs the collections of a database whose files are intact. It writes only if the check has found something.
-import { Fetch, type Source, type Steps } from '../../base/source.ts'
-import { collectionOf } from '../../collections/any.ts'
+import type { Steps } from '../../base/source.ts'
+import { readableCollectionOf } from '../../collections/any.ts'
 import { allPartsOf, deleteAllParts, ownsParts } from '../../collections/parts.ts'
 import { rebuild } from '../../collections/rebuild.ts'
 import { fetched } from '../../collections/store.ts'
 import type { KeyBound, LostKeys } from '../../copies/repair/lost.ts'
 import { systemSpace } from '../../write/space-records.ts'
-import type { KnownSpace } from '../../write/spaces.ts'
-import { Workspace } from '../../write/workspace.ts'
-import { addWrite } from '../../write/write-set.ts'
 import { Database } from '../database.ts'
-import type { Parts } from '../parts.ts'
-import type { StoredSource } from '../stored-source.ts'
+import { writeAlone } from './alone.ts'
 import { type CheckOptions, checkCollections, type DamagedCollection, isOwned } from './check.ts'
-import { runInSlices } from './running.ts'
-import { LocalStore, sourceOf } from './store.ts'
+import type { LocalStore } from './store.ts'
 
 /** A collection that a repair has found damaged. */
 export interface RepairedCollection extends DamagedCollection {
@@ -60,7 +55,7 @@ export async function repairCollections(repair: CollectionRepair): Promise<Repai
     // It would delete the parts of a head whose owner record names a former key.
     parts.collectionSweeper.end()
     database.acceptAllWrites()
-    const mending = new Mending(parts, checkGoesOn)
+    const mending = new Mending(database, checkGoesOn)
     const repaired = await mending.rebuildAll(damaged)
     for (const id of ownerless) await mending.deleteParts(id)
     return [...repaired, ...kept]
@@ -86,49 +81,27 @@ function touches({ first, last }: LostKeys, id: Uint8Array): boolean {
   return (first === undefined || isBelow(first, lt)) && (last === undefined || !isBelow(last, gte))
 }
 
-/** Stores its writes at each flush, so that a collection may be larger than the memory. */
-class FlushingStore extends LocalStore {
-  commit: () => Promise<void> = async () => {}
-
-  override *flush(): Steps<void> {
-    yield new Fetch(this.commit)
-  }
-}
+type Outcome = Required<Pick<RepairedCollection, 'action' | 'sizeKept'>>
 
 class Mending {
-  readonly #parts: Parts
+  readonly #database: Database<unknown, unknown>
   readonly #checkGoesOn: () => void
-  readonly #workspace: Workspace
-  /** A snapshot of the state after the last commit. Closing the database closes it. */
-  #stored: StoredSource
 
-  constructor(parts: Parts, checkGoesOn: () => void) {
-    this.#parts = parts
+  constructor(database: Database<unknown, unknown>, checkGoesOn: () => void) {
+    this.#database = database
     this.#checkGoesOn = checkGoesOn
-    this.#stored = sourceOf(parts, parts.snapshot(repairCollections))
-    const latest: Source = {
-      nowMs: this.#stored.nowMs,
-      get: (...asked) => this.#stored.get(...asked),
-      page: (...asked) => this.#stored.page(...asked),
-      prefetch: (...asked) => this.#stored.prefetch(...asked),
-      forget: () => this.#stored.forget()
-    }
-    this.#workspace = new Workspace(latest)
   }
 
   /** A lost RENAME leaves two heads with the same parts. The one that does not own them gets a copy first. */
   async rebuildAll(damaged: readonly DamagedCollection[]): Promise<RepairedCollection[]> {
-    const sizes = new Map<DamagedCollection, number>()
+    const outcomes = new Map<DamagedCollection, Outcome>()
     for (const isSharing of [true, false]) {
-      for (const one of damaged.filter((one) => !sizes.has(one))) {
-        const size = await this.#write(one.space, (store) => this.#rebuild(store, one, isSharing))
-        if (size !== undefined) sizes.set(one, size)
+      for (const one of damaged.filter((one) => !outcomes.has(one))) {
+        const outcome = await this.#write(one.space, (store) => this.#rebuild(store, one, isSharing))
+        if (outcome !== undefined) outcomes.set(one, outcome)
       }
     }
-    return damaged.map((one) => {
-      const sizeKept = sizes.get(one) ?? 0
-      return { ...one, action: sizeKept === 0 ? 'removed' : 'rebuilt', sizeKept }
-    })
+    return damaged.map((one) => ({ ...one, ...(outcomes.get(one) as Outcome) }))
   }
 
   deleteParts(id: Buffer): Promise<void> {
@@ -136,37 +109,24 @@ class Mending {
   }
 
   /** Undefined if `isSharing` does not apply to the collection. */
-  *#rebuild(store: LocalStore, { key, type }: DamagedCollection, isSharing: boolean): Steps<number | undefined> {
-    const collection = type && (yield* fetched(store, () => collectionOf(store, key, store.get(key))))
+  *#rebuild(store: LocalStore, { key, type }: DamagedCollection, isSharing: boolean): Steps<Outcome | undefined> {
+    const head = yield* fetched(store, () => store.get(key))
+    const collection = head && readableCollectionOf(store, key, head)
     if (collection === undefined) {
       store.delHead(key)
-      return 0
+      return { action: 'removed', sizeKept: 0 }
     }
     const { id } = collection
     const sharesParts = (): boolean =>
-      id !== undefined && isOwned(this.#parts, this.#workspace, id) === true && !ownsParts(store, key, id)
+      id !== undefined &&
+      isOwned(Database.partsOf(this.#database), store.workspace, id) === true &&
+      !ownsParts(store, key, id)
     if (isSharing && !(yield* fetched(store, sharesParts))) return undefined
-    return yield* rebuild(collection, isSharing)
+    const sizeKept = yield* rebuild(collection, isSharing)
+    return { action: sizeKept === 0 && type !== 'stream' ? 'removed' : 'rebuilt', sizeKept }
   }
 
-  async #write<Result>(spaceName: string, begin: (store: LocalStore) => Steps<Result>): Promise<Result> {
-    const { spaces, turn } = this.#parts
-    const space: KnownSpace = spaceName === '' ? spaces.default : spaces.of(spaceName)
-    const store = new FlushingStore(this.#parts, space, this.#workspace)
-    const empty = this.#workspace.savepoint()
-    store.commit = async () => {
-      this.#checkGoesOn()
-      const writes = this.#workspace.logged()
-      if (writes.length === 0) return
-      await spaces.write((batch) => {
-        for (const write of writes) addWrite(batch, write.space, write)
-      }, false)
-      this.#workspace.rollback(empty)
-      this.#stored.close()
-      this.#stored = sourceOf(this.#parts, this.#parts.snapshot(repairCollections))
-    }
-    const result = (await runInSlices(store, turn, () => begin(store))) as Result
-    await store.commit()
-    return result
+  #write<Result>(spaceName: string, begin: (store: LocalStore) => Steps<Result>): Promise<Result> {
+    return writeAlone(this.#database, spaceName, begin, this.#checkGoesOn)
   }
 }

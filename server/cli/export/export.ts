@@ -39,7 +39,7 @@ export function exportCommand(): Command {
     .option('--dir <dir>', 'read this data directory, which no process may have open, instead of a server')
     .option('--space <name>', 'with --dir: read this space')
     .option('--raw', 'in a CSV file, put no apostrophe before cells that a spreadsheet would compute, such as =1+2')
-    .option('--skip-collections', 'leave out hashes, lists, sets and sorted sets, which CSV cannot hold')
+    .option('--skip-collections', 'leave out hashes, lists, sets, sorted sets and streams, which CSV cannot hold')
     .addHelpText(
       'after',
       examples(
@@ -178,7 +178,7 @@ async function* textsOf(
       const { key, collection, expiresAt } = entry
       if (collection === undefined) text += format.lineOf(entry)
       else {
-        const { type, size } = collection
+        const { type, elementCount: size } = collection
         let offset = 0
         for await (const elements of collection.portions()) {
           if (elements.length > 0) text += format.lineOfPart(entry, { type, size, offset, elements })

@@ -33,7 +33,7 @@ const pageLimits = { entriesMax: 256, bytesMax: 2 ** 20 } as const
 
 /** The database closes the snapshot. */
 export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace): Promise<Pages> {
-  const [{ collectionOf }, { portionOf }, { collectionsIn, inTurns }] = await Promise.all([
+  const [{ collectionOf }, { portionedCountOf, portionOf }, { collectionsIn, inTurns }] = await Promise.all([
     import('../../../lib/collections/any.ts'),
     import('../../../lib/collections/elements.ts'),
     import('../../store/snapshot-collections.ts')
@@ -47,7 +47,6 @@ export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace
     const { value, expiresAt } = entry
     const found = collectionOf(store, key, entry)
     if (found === undefined) return [{ key, value, expiresAt }]
-    if (found.type === 'stream') throw new Error('Streams cannot be exported.')
     async function* portions() {
       for (let cursor: number | undefined; cursor !== 0; ) {
         const portion = await inTurns(portionOf(found as NonNullable<typeof found>, cursor ?? 0))
@@ -55,9 +54,8 @@ export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace
         cursor = portion.cursor
       }
     }
-    return [
-      { key, value: undefined, expiresAt, collection: { type: redisNameOf(found.type), size: found.size, portions } }
-    ]
+    const collection = { type: redisNameOf(found.type), size: found.size, elementCount: portionedCountOf(found), portions }
+    return [{ key, value: undefined, expiresAt, collection }]
   }
   return async function* ({ from, to, limit }) {
     let rest: PageRange | undefined = { gte: from, ...(to.length === 0 ? {} : { lt: to }), collections: true }

@@ -1,5 +1,6 @@
-// Reads the records of hashes, lists, sets and sorted sets, as an export writes them (`jsonPart`).
+// Reads the records of hashes, lists, sets, sorted sets and streams, as an export writes them (`jsonPart`).
 import type { AnyElement } from '../../../lib/collections/elements.ts'
+import { elementAt, formOf } from '../../../lib/collections/streams/elements.ts'
 import { isRedisType, type RedisType } from '../../protocol/type-names.ts'
 import { type Part, scoreOf } from '../support/collections.ts'
 import { printable } from '../support/range.ts'
@@ -22,7 +23,8 @@ const forms: Readonly<Record<RedisType, string>> = {
   hash: '["field", "value"]',
   list: 'a text or {"base64": …}',
   set: 'a text or {"base64": …}',
-  zset: '["member", score]'
+  zset: '["member", score]',
+  stream: 'an object such as {"id": "5-0", "fields": [["field", "value"]]}'
 }
 
 /** REQUIRES: `isCollectionRecord`. */
@@ -37,20 +39,35 @@ export function partOf(json: ExactJson, fields: Fields, line: number, reading: R
     const text = (item as Fields | null)?.['base64']
     return typeof text === 'string' ? bytesOf(text, 'base64', line, reading) : misshapen()
   }
+  const pairOf = (pair: unknown): unknown[] => (Array.isArray(pair) && pair.length === 2 ? pair : misshapen())
   const elements = given.map((element): AnyElement => {
     if (type === 'list' || type === 'set') return itemOf(element)
-    const [first, second] = Array.isArray(element) && element.length === 2 ? (element as unknown[]) : misshapen()
+    if (type === 'stream') {
+      if (typeof element !== 'object' || element === null || Array.isArray(element)) misshapen()
+      const found = elementAt(streamItemsOf(element as Fields, pairOf).map(itemOf), 0)
+      return typeof found === 'string' ? refuse(found) : found[0]
+    }
+    const [first, second] = pairOf(element)
     if (type === 'hash') return [itemOf(first), itemOf(second)]
     const score = scoreOf(json.textOf(second))
     if (Number.isNaN(score)) refuse('a score must be a number, "inf" or "-inf"')
     return { member: itemOf(first), score }
   })
-  if (elements.length === 0) refuse('a collection needs at least one element')
+  if (elements.length === 0 && (type !== 'stream' || 'size' in fields)) refuse('a collection needs at least one element')
   const numberAt = (name: string, otherwise: number): number =>
     fields[name] === undefined ? otherwise : Number(/^\d{1,10}$/.exec(json.textOf(fields[name]))?.[0])
   const [offset, size] = [numberAt('offset', 0), numberAt('size', elements.length)]
   if (!(offset + elements.length <= size)) refuse('"offset" and "size" do not fit the number of elements')
   return { type, elements, offset, size }
+}
+
+/** The values of an element in the order of its words. They end before one that is missing. */
+function streamItemsOf(element: Fields, pairOf: (pair: unknown) => unknown[]): unknown[] {
+  const { kind = 'entry', id = '', fields } = element
+  if (kind === 'entry') return Array.isArray(fields) ? [kind, id, fields.length, ...fields.flatMap(pairOf)] : [kind, id]
+  const form = (typeof kind === 'string' && formOf(kind)) || []
+  const values = form.map(([name, type]) => element[name] ?? (type === 'countOrUnknown' ? -1 : undefined))
+  return [kind, ...(values.includes(undefined) ? values.slice(0, values.indexOf(undefined)) : values)]
 }
 
 /** Checks that the parts of each collection follow each other, so that none is imported incomplete unnoticed. */

@@ -213,6 +213,7 @@ function refusal({ line, error }: Failure, file: string, stored: number): unknow
     const reason = messageOf(error).replace(/\.$/, '')
     return storedBefore(bad(file, line, `the entries from this line on are refused. ${reason}`), stored)
   }
+  if (codeOf(error) === 'ERR_ELEMENT') return storedBefore(bad(file, line, messageOf(error)), stored)
   if (codeOf(error) !== 'ERR_REPLY') return error
   return storedBefore(bad(file, line, `the server answered: ${messageOf(error)}`), stored)
 }

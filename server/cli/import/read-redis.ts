@@ -12,6 +12,7 @@ export interface FileCommand {
 
 const isKeyAt = {
   first: (at) => at === 0,
+  second: (at) => at === 1,
   two: (at) => at < 2,
   all: () => true,
   pairs: (at) => at % 2 === 0,
@@ -30,13 +31,15 @@ const keyPlaces: Readonly<Record<string, keyof typeof isKeyAt>> = {
       ...['EXPIRE', 'PEXPIRE', 'EXPIREAT', 'PEXPIREAT', 'PERSIST', 'RESTORE'],
       ...['HSET', 'HSETNX', 'HMSET', 'HDEL', 'HINCRBY', 'HINCRBYFLOAT', 'SADD', 'SREM', 'SPOP'],
       ...['LPUSH', 'RPUSH', 'LPUSHX', 'RPUSHX', 'LPOP', 'RPOP', 'LSET', 'LINSERT', 'LREM', 'LTRIM'],
-      ...['ZADD', 'ZINCRBY', 'ZREM', 'ZPOPMIN', 'ZPOPMAX', 'ZREMRANGEBYRANK', 'ZREMRANGEBYSCORE', 'ZREMRANGEBYLEX']
+      ...['ZADD', 'ZINCRBY', 'ZREM', 'ZPOPMIN', 'ZPOPMAX', 'ZREMRANGEBYRANK', 'ZREMRANGEBYSCORE', 'ZREMRANGEBYLEX'],
+      ...['XADD', 'XDEL', 'XTRIM', 'XSETID', 'XACK', 'XCLAIM', 'XAUTOCLAIM']
     ].map((name) => [name, 'first'])
   ),
   ...Object.fromEntries(['DEL', 'UNLINK', 'RENAME', 'RENAMENX'].map((name) => [name, 'all'])),
   ...Object.fromEntries(['SUNIONSTORE', 'SINTERSTORE', 'SDIFFSTORE'].map((name) => [name, 'all'])),
   ...Object.fromEntries(['LMOVE', 'RPOPLPUSH', 'SMOVE', 'ZRANGESTORE'].map((name) => [name, 'two'])),
   ...Object.fromEntries(['ZUNIONSTORE', 'ZINTERSTORE', 'ZDIFFSTORE'].map((name) => [name, 'stored'])),
+  XGROUP: 'second',
   LMPOP: 'counted',
   ZMPOP: 'counted',
   MSET: 'pairs',
@@ -91,7 +94,7 @@ function* checked({ line, words }: FileCommand, prefix: string, { file, report }
     throw bad(
       file,
       line,
-      `${shown} cannot be imported; commands that write keys can: SET, MSET, HSET, RPUSH, SADD, ZADD, DEL, EXPIRE and others`
+      `${shown} cannot be imported; commands that write keys can: SET, MSET, HSET, RPUSH, SADD, ZADD, XADD, DEL, EXPIRE and others`
     )
   }
   const start = Buffer.from(prefix)

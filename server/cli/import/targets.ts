@@ -3,6 +3,7 @@ import { setImmediate } from 'node:timers/promises'
 import type { Pair } from '../../../lib/base/source.ts'
 import { type AnyElement, itemsOf } from '../../../lib/collections/elements.ts'
 import type { Scored } from '../../../lib/collections/scores.ts'
+import type { StreamElement } from '../../../lib/collections/streams/elements.ts'
 import type { Database } from '../../../lib/index.ts'
 import { ReplyError } from '../../protocol/resp-replies.ts'
 import type { RequestPart } from '../../protocol/resp-requests.ts'
@@ -65,12 +66,9 @@ export class ServerTarget implements Target {
     await setImmediate()
   }
 
-  /**
-   * The first part of a collection replaces the key. Each part sets the expiry, because the key may have expired since
-   * the one before.
-   */
+  /** The first part of a collection replaces the key. */
   #store(entry: FileEntry): Promise<unknown> {
-    const { key, part, expiresAt } = entry
+    const [{ key, part }, expiresAt] = [entry, expiryOfPart(entry)]
     if (part === undefined) return this.#wire.request(setOf(entry))
     const requests: (readonly RequestPart[])[] = [[adders[part.type], key, ...part.elements.flatMap(wordsOf)]]
     if (expiresAt !== undefined) requests.push(['PEXPIREAT', key, expiresAt])
@@ -82,7 +80,14 @@ export class ServerTarget implements Target {
   }
 }
 
-const adders = { hash: 'HSET', list: 'RPUSH', set: 'SADD', zset: 'ZADD' } as const
+const adders = { hash: 'HSET', list: 'RPUSH', set: 'SADD', zset: 'ZADD', stream: 'XIMPORT' } as const
+
+/**
+ * Each part sets the expiry, because the key may have expired since the one before. The parts of a stream refer to
+ * earlier ones, so it must not expire before its last.
+ */
+const expiryOfPart = (entry: FileEntry): number | undefined =>
+  entry.part?.type === 'stream' && !isLastPart(entry) ? undefined : entry.expiresAt
 
 const wordsOf = (element: AnyElement): readonly RequestPart[] =>
   'score' in element ? [scoreText(element.score), element.member] : itemsOf(element)
@@ -105,6 +110,7 @@ export class SpaceTarget implements Target {
   #count = 0
   #bytes = 0
   #line = 0
+  #isWritingStream = false
   #writes: Promise<void>[] = []
 
   constructor(database: Database<Buffer, Buffer>, space: KeySpace) {
@@ -113,7 +119,7 @@ export class SpaceTarget implements Target {
   }
 
   async room(): Promise<void> {
-    if (this.#count >= batchEntriesMax || this.#bytes >= batchBytesMax) await this.settled()
+    if (this.#isWritingStream || this.#count >= batchEntriesMax || this.#bytes >= batchBytesMax) await this.settled()
   }
 
   send(item: Item): void {
@@ -135,12 +141,18 @@ export class SpaceTarget implements Target {
   settled(): Promise<unknown> {
     this.#writeBatch()
     this.#count = this.#bytes = 0
+    this.#isWritingStream = false
     return Promise.all(this.#writes.splice(0))
   }
 
   /** The database executes calls in their order. @see ServerTarget for the meaning of the parts */
   #sendPart(space: KeySpace, key: Buffer, entry: FileEntry, part: Part): void {
     const { line, expiresAt } = entry
+    if (part.type === 'stream') {
+      this.#follow(this.#writeStream(space, key, entry, part), line, Number(isLastPart(entry)))
+      this.#isWritingStream = true
+      return
+    }
     this.#writeBatch()
     const calls = [
       part.offset === 0 && space.del(key),
@@ -150,6 +162,16 @@ export class SpaceTarget implements Target {
     this.#follow(Promise.all(calls), line, Number(isLastPart(entry)))
     this.#count += part.elements.length
     for (const item of part.elements.flatMap(itemsOf)) this.#bytes += typeof item === 'number' ? 8 : item.length
+  }
+
+  /** No other write may run meanwhile. */
+  async #writeStream(space: KeySpace, key: Buffer, entry: FileEntry, { offset, elements }: Part): Promise<void> {
+    const [{ addToStream }] = await Promise.all([import('./streams.ts'), this.settled()])
+    if (this.failure !== undefined) throw this.failure.error
+    if (offset === 0) await space.del(key)
+    await addToStream(this.#database, space.name, key, elements as readonly StreamElement[])
+    const expiresAt = expiryOfPart(entry)
+    if (expiresAt !== undefined) await space.touch(key, { expiresAt })
   }
 
   #writeBatch(): void {

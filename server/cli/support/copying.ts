@@ -89,4 +89,6 @@ async function withRunningServer<Result>(
   }
 }
 
+export const entriesOf = (count: number): string => (count === 1 ? '1 entry' : `${count} entries`)
+
 export const plural = (count: number, one: string): string => `${count} ${count === 1 ? one : `${one}s`}`

@@ -88,7 +88,7 @@ const zero = Buffer.alloc(1)
 
 function collectionIn(
   wire: Wire,
-  [name, typeName, size]: readonly ReplyValue[],
+  [name, typeName, size, elementCount = size]: readonly ReplyValue[],
   packed: ReplyValue | undefined
 ): { readonly key: Buffer; readonly collection: StoredCollection } {
   const [key, type] = [bytesIn(name) ?? zero, String(typeName) as RedisType]
@@ -100,7 +100,7 @@ function collectionIn(
     }
   }
   const portions = Array.isArray(packed) ? () => [elementsIn(type, packed)] : fromServer
-  return { key, collection: { type, size: Number(size), portions } }
+  return { key, collection: { type, size: Number(size), elementCount: Number(elementCount), portions } }
 }
 
 /** Whether a server is too old for an option of PAGE. */

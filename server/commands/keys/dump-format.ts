@@ -10,8 +10,9 @@ import { valueBytesForMemory } from '../../protocol/long-arguments.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import { bytesPerStep, checksumOf } from '../../rdb/checksum.ts'
 import { BytesInMemory, malformed, RdbFault, RdbInput } from '../../rdb/input.ts'
+import { RdbOutput } from '../../rdb/output.ts'
 import { fillFrom, type RdbCollection, readValue } from '../../rdb/read-value.ts'
-import { RdbOutput, typeByteOf, writtenVersion } from '../../rdb/write-value.ts'
+import { typeByteOf, writeValue, writtenVersion } from '../../rdb/write-value.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Steps } from '../base/keyspace.ts'
 
@@ -28,17 +29,23 @@ const overLimit = (bytesMax: number): Reply =>
     'TOO_LARGE'
   )
 
-/** @throws Refusal if the payload of a collection would be longer than `bytesMax`. */
+/** @throws Refusal if the payload of a collection or its content would be longer than `bytesMax`. */
 export function* encodeDump(value: Uint8Array | Collection<unknown>, bytesMax = valueBytesMax): Steps<Buffer> {
   const pieces: Uint8Array[] = []
-  let bytes = footerBytes
+  const counter = (): ((bytes: number) => void) => {
+    let sum = footerBytes
+    return (bytes) => {
+      sum += bytes
+      if (sum > bytesMax && !(value instanceof Uint8Array)) refuse(overLimit(bytesMax))
+    }
+  }
+  const [countWritten, countContent] = [counter(), counter()]
   const output = new RdbOutput((piece) => {
     pieces.push(piece)
-    bytes += piece.length
-    if (bytes > bytesMax && !(value instanceof Uint8Array)) refuse(overLimit(bytesMax))
-  })
+    countWritten(piece.length)
+  }, countContent)
   output.byte(typeByteOf(value))
-  yield* output.value(value)
+  yield* writeValue(output, value)
   output.flush()
   return yield* withFooter(pieces)
 }

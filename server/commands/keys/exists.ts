@@ -38,7 +38,7 @@ export const type: Command = {
   keyFlags: ['RO'],
   keys: oneKey,
   group: 'generic',
-  summary: 'The type of a key: string, hash, list, set or zset, or none where there is no such key.',
+  summary: 'The type of a key: string, hash, list, set, zset or stream, or none where there is no such key.',
   usage: 'key',
   run: (db, args) => {
     const key = argument(args, 0)

@@ -4,8 +4,9 @@
 // The reply begins with 1 if there may be more entries, else 0. Then come keys and values; with KEYS only the keys;
 // with TIMES each key has its value and its expiry time in milliseconds since 1970 (-1: it does not expire).
 //
-// Only with COLLECTIONS it includes hashes, lists, sets and sorted sets. In the place of its key, a collection has the
-// list key, type, size, and its value is nil. With TIMES, the value of a packed one is the list of its elements.
+// Only with COLLECTIONS it includes hashes, lists, sets, sorted sets and streams. In the place of its key, a collection has
+// the list key, type, size, and its value is nil. With TIMES, the value of a packed one is the list of its elements, and the
+// list of a stream ends with the number of its elements, which are more than its entries.
 // ELEMENTS key cursor returns the next cursor and some elements of any collection in the snapshot of the connection.
 //
 // Pages are small whatever the size of the range. A client continues from the last key of the previous page. With PIN,
@@ -14,7 +15,7 @@
 
 import type { Pair, Steps } from '../../../lib/base/source.ts'
 import { collectionOf } from '../../../lib/collections/any.ts'
-import { type AnyElement, itemsOf, portionOf } from '../../../lib/collections/elements.ts'
+import { type AnyElement, itemsOf, portionedCountOf, portionOf } from '../../../lib/collections/elements.ts'
 import { type CollectionStore, fetched } from '../../../lib/collections/store.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import {
@@ -132,7 +133,8 @@ function* pageReply(store: CollectionStore, entries: readonly Pair[], options: O
       if (values) items.push(valueOrMissing(times ? entry?.value : value))
     } else {
       const { type, size, id } = collection
-      items.push(arrayReply([valueReply(key), textValue(redisNameOf(type)), integerReply(size)]))
+      const counts = times && type === 'stream' ? [size, yield* fetched(store, () => portionedCountOf(collection))] : [size]
+      items.push(arrayReply([valueReply(key), textValue(redisNameOf(type)), ...counts.map(integerReply)]))
       if (times && id === undefined) items.push(elementsReply((yield* portionOf(collection, 0)).elements))
       else if (values) items.push(missing)
       store.spend(id === undefined ? size : 1)

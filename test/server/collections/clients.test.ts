@@ -4,7 +4,7 @@ import { commands } from '../../../server/commands/table.ts'
 import { stopClock } from '../../support/clock.ts'
 import { usersWith } from '../support/users.ts'
 import { type Call, outcomeOf, type Words } from './support/call.ts'
-import { examplesOf } from './support/examples.ts'
+import { examplesOf, needsNoRoom } from './support/examples.ts'
 import {
   add,
   count,
@@ -63,11 +63,11 @@ test('WATCH sees each change of a member, and no command that changes nothing', 
   }
   await eachSample(async (sample) => {
     const { key, type } = sample
-    const absent = { hash: ['HDEL', key], list: ['LREM', key, 0], set: ['SREM', key], zset: ['ZREM', key] }[type]
-    expect(await isAborted(key, read(sample), [...absent, 'absent'], ['COPY', key, 'copy', 'REPLACE'])).toBe(false)
+    const absent = { hash: ['HDEL', key], list: ['LREM', key, 0], set: ['SREM', key], zset: ['ZREM', key], stream: ['XDEL', key] }[type]
+    expect(await isAborted(key, read(sample), [...absent, '7-7'], ['COPY', key, 'copy', 'REPLACE'])).toBe(false)
     expect([await isAborted(key, add(sample)), await isAborted(key, pop(sample))]).toEqual([true, true])
     // The size stays the same.
-    const update = { hash: ['HSET', key, 'm001', 1], list: ['LSET', key, 2, 1], zset: ['ZINCRBY', key, 1, 'm001'] }
+    const update = { hash: ['HSET', key, 'm001', 1], list: ['LSET', key, 2, 1], zset: ['ZINCRBY', key, 1, 'm001'], stream: ['XACK', key, 'g', '2-0'] }
     if (type !== 'set') expect(await isAborted(key, update[type])).toBe(true)
     expect(await isAborted('missing', verbs[type].add('missing', sample.members), ['DEL', 'missing'])).toBe(true)
   })
@@ -86,7 +86,7 @@ test('scripts and functions, short and long', async () => {
     const inResp3 =
       "redis.setresp(3) local all = redis.call(unpack(ARGV)) return all.map and 'map' or all.set and 'set'"
     expect(await call('EVAL', inResp3, 0, ...read(sample))).toBe(
-      { hash: 'map', set: 'set', list: null, zset: null }[type]
+      { hash: 'map', set: 'set', list: null, zset: null, stream: null }[type]
     )
     expect(await call('EVAL_RO', relay, 0, ...pop(sample))).toMatch(/^-ERR Write commands are not allowed/)
     expect(await call('EVAL', relay, 0, 'GET', key)).toMatch(/^-WRONGTYPE/)
@@ -104,7 +104,7 @@ test.each([2, 3])('client sessions in RESP%i: a repeated push or pop happens onc
   const id = (await call('VARVE.SESSION', 'OPEN')) as string
   let number = 0
   await eachSample(async (sample) => {
-    const many = { hash: ['HDEL', 'm001', 'm002'], list: ['RPOP', 2], set: ['SPOP', 2], zset: ['ZPOPMAX', 2] }
+    const many = { hash: ['HDEL', 'm001', 'm002'], list: ['RPOP', 2], set: ['SPOP', 2], zset: ['ZPOPMAX', 2], stream: ['XDEL', '2-0', '3-0'] }
     const [name, ...rest] = many[sample.type]
     const requests = [add(sample), pop(sample), [name as string, sample.key, ...rest]]
     for (const [i, words] of requests.entries()) {
@@ -126,7 +126,7 @@ test('the roles of users that varve 0.2.0 has stored, and the categories, cover 
     const replies = await Promise.all(requests.map((words) => call('ACL', 'DRYRUN', 'ada', ...words)))
     return namesOf(requests.filter((_, i) => replies[i] === 'OK'))
   }
-  const changing = /SET|DEL|INCR|PUSH|POP|MOVE|INSERT|TRIM|ADD|STORE|^[LSZ]REM/
+  const changing = /SET|DEL|INCR|PUSH|POP|MOVE|INSERT|TRIM|ADD|STORE|^[LSZ]REM|^X(READ)?GROUP|XACK|CLAIM/
   expect(await allowedBy('+@read')).toEqual(namesOf(requests).filter((name) => !changing.test(name)))
   expect([await allowedBy('+@write'), await allowedBy('+@string')]).toEqual([namesOf(requests), []])
   // A role without rules is all that a record of version 1 has.
@@ -151,7 +151,7 @@ test('grants', async () => {
     expect(await ada('EVAL', 'return redis.call(unpack(ARGV))', 0, ...read(sample))).toMatch(/^-NOPERM/)
     expect(await ada('SCAN', 0, 'TYPE', type, 'MATCH', `${type}:*`)).toEqual(['0', []])
     await grant(`%R~${key}`)
-    const isReading = ([name]: Words) => /STORE$/.test(`${name}`) || commands.get(`${name}`)?.flags.includes('read')
+    const isReading = ([name]: Words) => /STORE$|XINFO/.test(`${name}`) || commands.get(`${name}`)?.flags.includes('read')
     expect(await outcomesOf(ada, all)).toEqual(all.map((words) => (isReading(words) ? done : denied)))
     expect(
       await outcomesOf(ada, [
@@ -163,8 +163,8 @@ test('grants', async () => {
     await expectAt(call, sample)
     await grant(`%W~${key}`)
     const requests = [add(sample), count(sample), read(sample), ['COPY', key, 'own:copy'], pop(sample)]
-    // HDEL returns no stored value.
-    expect(await outcomesOf(ada, requests)).toEqual([done, done, denied, denied, type === 'hash' ? done : denied])
+    // HDEL and XDEL return no stored value.
+    expect(await outcomesOf(ada, requests)).toEqual([done, done, denied, denied, /^.DEL/.test(`${pop(sample)[0]}`) ? done : denied])
   })
 })
 
@@ -199,7 +199,7 @@ test('over maxmemory, nothing is added, and pops and deletes go on', async () =>
     const { key, type } = sample
     expect(await outcomesOf(call, [add(sample), ['COPY', key, 'copy'], pop(sample)])).toEqual(['-OOM', '-OOM', 'done'])
     expect(await call(...count(sample))).toBe(sizeOf(sample) - 1)
-    const removals = examplesOf(verbs[type].group, key).filter(([name]) => /DEL|POP(?!L)|REM|TRIM/.test(`${name}`))
+    const removals = examplesOf(verbs[type].group, key).filter(needsNoRoom)
     expect(new Set(await outcomesOf(call, [...removals, ['DEL', key]]))).toEqual(new Set(['done']))
   })
   expect(await call('DBSIZE')).toBe(0)
@@ -245,15 +245,16 @@ test('notifications', async () => {
       letter,
       events: [added, popped]
     } = verbs[type]
-    await call('CONFIG', 'SET', 'notify-keyspace-events', `K${'hlsz$'.replace(letter, '')}`)
+    await call('CONFIG', 'SET', 'notify-keyspace-events', `K${'hlszt$'.replace(letter, '')}`)
     await call(...add(sample))
     expect(await events()).toEqual([])
     await call('CONFIG', 'SET', 'notify-keyspace-events', `K${letter}gn`)
     const requests = [pop(sample), ['RENAME', key, 'moved'], ['DEL', 'moved'], verbs[type].add(key, members)]
-    await outcomesOf(call, [...requests, verbs[type].add('one', ['m000']), verbs[type].pop('one')])
+    await outcomesOf(call, [...requests, verbs[type].add('one', ['m000']), verbs[type].pop('one'), ['DEL', 'one']].slice(0, type === 'stream' ? undefined : -1))
     expect(await events()).toEqual([
       ...[`${key} ${popped}`, 'moved new', `${key} rename_from`, 'moved rename_to', 'moved del'],
-      ...[`${key} new`, `${key} ${added}`, 'one new', `one ${added}`, `one ${popped}`, 'one del']
+      ...[`${key} new`, `${key} ${type === 'stream' ? 'xchange' : added}`, 'one new', `one ${added}`, `one ${popped}`],
+      'one del'
     ])
     await Promise.all([call('CONFIG', 'SET', 'notify-keyspace-events', ''), call('EXPIRE', key, 1)])
   })

@@ -37,7 +37,8 @@ const encodings = {
   hash: ['listpack', 'hashtable'],
   list: ['quicklist', 'quicklist'],
   set: ['hashtable', 'hashtable'],
-  zset: ['listpack', 'skiplist']
+  zset: ['listpack', 'skiplist'],
+  stream: ['stream', 'stream']
 }
 
 /** After each row, no parts may be left without their head. */
@@ -50,11 +51,14 @@ const rows: Record<string, (call: Call, sample: Sample) => Promise<void>> = {
       expect.any(Number)
     ])
   },
-  'MEMORY USAGE': async (call, { key, members }) => {
+  'MEMORY USAGE': async (call, { key, type, members }) => {
     const bytes = members.join('').length
     const usage = await call('MEMORY', 'USAGE', key)
     expect(usage).toBeGreaterThan(bytes)
-    expect(usage).toBeLessThan(20 * bytes)
+    expect(usage).toBeLessThan((type === 'stream' ? 50 : 20) * bytes)
+    if (type !== 'stream') return
+    await call('XGROUP', 'DELCONSUMER', key, 'g', 'c')
+    expect(await call('MEMORY', 'USAGE', key)).toBeLessThan((usage as number) - 60 * members.length)
   },
   'WRONGTYPE for the commands of strings': async (call, sample) => {
     const { key } = sample
@@ -93,7 +97,14 @@ const rows: Record<string, (call: Call, sample: Sample) => Promise<void>> = {
     await call(...add(sample))
     await expectAt(call, { ...sample, members: ['m900'] })
   },
-  'the removal of the last member deletes the key': async (call, { key, type, members }) => {
+  'the removal of the last member deletes the key, except that of a stream': async (call, { key, type, members }) => {
+    if (type === 'stream') {
+      await Promise.all([call('XTRIM', key, 'MAXLEN', 0), call('COPY', key, 'copy', 'REPLACE'), call('RENAME', 'copy', key)])
+      expect([await call('TYPE', key), await call('XLEN', key)]).toEqual(['stream', 0])
+      expect(await call('XPENDING', key, 'g')).toContain(members.length)
+      expect(await call('XADD', key, '2-0', 'f', 1)).toMatch(/equal or smaller/)
+      return
+    }
     const remove = { hash: 'HDEL', set: 'SREM', zset: 'ZREM' }
     await (type === 'list' ? call('RPOP', key, members.length) : call(remove[type], key, ...members))
     expect(await call('TYPE', key)).toBe('none')
@@ -169,7 +180,7 @@ test.each(Object.entries(rows))('%s', async (_, row) => {
 
 test('the large samples have parts, and the packed ones have none', async () => {
   const { store, call } = await filledWorld()
-  expect(await idsOfHeads(store)).toHaveLength(4)
+  expect(await idsOfHeads(store)).toHaveLength(types.length)
   await call('DEL', ...samples.flatMap(({ key, isLarge }) => (isLarge ? key : [])))
   expect(await idsOfHeads(store)).toEqual([])
 })
@@ -198,7 +209,7 @@ test('expiry', async () => {
     await expectAt(call, { ...sample, members: ['m900'] })
     expect(await call('TTL', sample.key)).toBe(-1)
   })
-  expect(await call('INFO', 'stats')).toContain('expired_keys:8\r')
+  expect(await call('INFO', 'stats')).toContain('expired_keys:10\r')
 })
 
 test('SET, MSET and APPLY replace a collection', async () => {
@@ -236,11 +247,11 @@ test('SCAN with TYPE, KEYS, RANDOMKEY, DBSIZE and INFO count each collection as 
   const { call } = await filledWorld()
   await Promise.all([call('SET', 'text', 1), call('EXPIRE', 'set:large', 3_600)])
   const all = [...sampleKeys, 'text'].sort()
-  expect([await call('KEYS', '*'), await call('SCAN', 0), await call('DBSIZE')]).toEqual([all, ['0', all], 9])
+  expect([await call('KEYS', '*'), await call('SCAN', 0), await call('DBSIZE')]).toEqual([all, ['0', all], 11])
   for (const type of types)
     expect(await call('SCAN', 0, 'TYPE', type)).toEqual(['0', [`${type}:large`, `${type}:packed`]])
   expect(await call('SCAN', 0, 'TYPE', 'string')).toEqual(['0', ['text']])
-  expect(await call('INFO', 'keyspace')).toMatch(/^# Keyspace\r\ndb0:keys=9,expires=1,avg_ttl=\d+\r\n$/)
+  expect(await call('INFO', 'keyspace')).toMatch(/^# Keyspace\r\ndb0:keys=11,expires=1,avg_ttl=\d+\r\n$/)
   await call('DEL', 'text')
   expect(sampleKeys).toContain(await call('RANDOMKEY'))
 })
@@ -259,6 +270,6 @@ test('a program for strings sees neither heads nor parts', async () => {
   expect(replies.map(outcomeOf)).toEqual(sampleKeys.flatMap(() => ['done', '-WRONGTYPE']))
   const line = await clientOf(server)
   line.send(`${sampleKeys.map((key) => `GET ${key}\n`).join('')}SCAN a zzz\nQUIT\n`)
-  expect(await line.rest()).toMatch(/^(-WRONGTYPE .*\n){8}a 1\nm 2\nzz 3\n/)
+  expect(await line.rest()).toMatch(/^(-WRONGTYPE .*\n){10}a 1\nm 2\nzz 3\n/)
   expect((await store.database.iterator().all()).flat().map(String)).toEqual(strings)
 })

@@ -12,7 +12,7 @@ import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { run as varve } from '../cli/support/in-process.ts'
 import { atEnd, databaseStore, temporaryDirectory } from '../support/served.ts'
 import { type Call, outcomeOf } from './support/call.ts'
-import { examplesOf } from './support/examples.ts'
+import { examplesOf, needsNoRoom } from './support/examples.ts'
 import {
   add,
   count,
@@ -84,7 +84,7 @@ test('a backup has the collections of its moment, and its restore makes other id
   const restored = await worldOn(await databaseStore(join(directory, 'restored')))
   await expectSpread(restored)
   for (const { call } of [world, restored]) await eachSample(({ key }) => call('COPY', key, `new ${key}`))
-  expect(new Set([...(await idsOfHeads(store)), ...(await idsOfHeads(restored.store))]).size).toBe(8 + 2 * 4)
+  expect(new Set([...(await idsOfHeads(store)), ...(await idsOfHeads(restored.store))]).size).toBe(10 + 2 * 5)
 })
 
 test('export and import', async () => {
@@ -152,7 +152,7 @@ test('on a full disk, nothing is added, and pops and deletes go on', async () =>
     const replies = await Promise.all([add(sample), pop(sample), add(sample)].map((words) => call(...words)))
     expect(replies.map(outcomeOf)).toEqual(['-MISCONF', 'done', '-MISCONF'])
     expect(await call(...count(sample))).toBe(sizeOf(sample) - 1)
-    const removals = examplesOf(verbs[type].group, key).filter(([name]) => /DEL|POP(?!L)|REM|TRIM/.test(`${name}`))
+    const removals = examplesOf(verbs[type].group, key).filter(needsNoRoom)
     for (const words of [...removals, ['DEL', key]]) expect(outcomeOf(await call(...words)), `${words}`).toBe('done')
   })
   expect(await call('DBSIZE')).toBe(0)

@@ -16,8 +16,8 @@ const long = 'k'.repeat(65_536)
 export const differences: readonly Difference[] = [
   {
     name: 'missing commands',
-    reason: 'varve has no streams, and says so whatever the key has and however the request is written',
-    example: [['XLEN', 'absent']]
+    reason: 'varve has no bitmaps, and says so whatever the key has and however the request is written',
+    example: [['BITCOUNT', 'absent']]
   },
   {
     name: 'order of keys',

@@ -6,7 +6,6 @@ import { runAtOnce } from '../support/steps.ts'
 
 test.each([
   ['no content', '', /Bad data/],
-  ['a stream', '130100', /varve has no streams/],
   ['a module', '0700', /varve has no types of modules/],
   ['a hash whose fields expire', '1900', /varve has no expiry of hash fields/],
   ['a short string', '000561', /Bad data/],

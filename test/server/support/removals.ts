@@ -7,8 +7,12 @@ export const filling: readonly (readonly string[])[] = [
   ['HSET', 'hash', ...members.flatMap((member) => [member, 'value'])],
   ['SADD', 'set', ...members],
   ['SADD', 'last', at(0)],
-  ['ZADD', 'zset', ...members.flatMap((member, i) => [`${i}`, member])]
+  ['ZADD', 'zset', ...members.flatMap((member, i) => [`${i}`, member])],
+  ['XIMPORT', 'stream', ...members.flatMap((member, i) => ['entry', `${i + 1}-0`, '1', 'f', member])],
+  ['XGROUP', 'CREATE', 'stream', 'g', '0']
 ]
+
+const entriesOf = (count: number): string => `${members.slice(0, count).map((member, i) => `${i + 1}-0,f,${member}`)}`
 
 export const removals: readonly (readonly [request: readonly string[], reply: string])[] = [
   [['LPOP', 'list'], at(0)],
@@ -21,5 +25,11 @@ export const removals: readonly (readonly [request: readonly string[], reply: st
   [['ZPOPMIN', 'zset'], `${at(0)},0`],
   [['ZREM', 'zset', ...members.filter((_, i) => i % 3 === 1)], '100'],
   [['ZREMRANGEBYSCORE', 'zset', '100', '(250'], '100'],
-  [['DEL', 'hash', 'set', 'zset'], '3']
+  [['XREADGROUP', 'GROUP', 'g', 'new', 'COUNT', '100', 'STREAMS', 'stream', '>'], `stream,${entriesOf(100)}`],
+  [['XCLAIM', 'stream', 'g', 'other', '0', '1-0'], entriesOf(1)],
+  [['XACK', 'stream', 'g', '1-0', '50-0'], '2'],
+  [['XDEL', 'stream', '150-0'], '1'],
+  [['XTRIM', 'stream', 'MAXLEN', '100'], '199'],
+  [['XGROUP', 'DELCONSUMER', 'stream', 'g', 'new'], '98'],
+  [['DEL', 'hash', 'set', 'zset', 'stream'], '4']
 ]

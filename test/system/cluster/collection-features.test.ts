@@ -37,6 +37,8 @@ test('before cluster version 3, every member refuses to create a collection, and
       expect(await fill(call, sample)).toMatch(/^-ERR .* need cluster version 3: .* `varve cluster upgrade finalize`$/)
       expect([await call(...count(sample)), outcomeOf(await call(...pop(sample)))]).toEqual([0, 'done'])
     })
+    expect(await call('XGROUP', 'CREATE', 's', 'g', '$', 'MKSTREAM')).toMatch(/need cluster version 3/)
+    expect(await call('XADD', 's', '*', 'f', 1)).toMatch(/need cluster version 3/)
     expect(await call('DBSIZE')).toBe(0)
   }
 })
@@ -50,11 +52,11 @@ test.each([2, 3])('in RESP%i, a follower answers each command like the leader', 
     const answer = async (call: Call, words: readonly unknown[]) => {
       await leader('COPY', key, 'twin', 'REPLACE')
       const reply = await call(...(words as string[]))
-      // Copies differ in the order of their members.
-      const isArbitrary = /RAND|SPOP|SCAN|^H(GETALL|KEYS|VALS)|^S(MEMBERS|UNION|INTER|DIFF)$/.test(`${words[0]}`)
+      // Copies differ in the order of their members, and consumers in their idle time.
+      const isArbitrary = /RAND|SPOP|SCAN|^H(GETALL|KEYS|VALS)|^S(MEMBERS|UNION|INTER|DIFF)$/.test(`${words[0]}`) || words[1] === 'CONSUMERS'
       return { words, type: call.lastType(), reply: isArbitrary ? outcomeOf(reply) : reply }
     }
-    const pops = { hash: [], list: [['LPOP', 'twin', 2]], set: [['SPOP', 'twin', 2]], zset: [['ZPOPMAX', 'twin', 2]] }
+    const pops = { hash: [], list: [['LPOP', 'twin', 2]], set: [['SPOP', 'twin', 2]], zset: [['ZPOPMAX', 'twin', 2]], stream: [['XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 'twin', '>']] }
     for (const words of [...examplesOf(verbs[type].group, 'twin'), ...pops[type]])
       expect(await answer(follower, words)).toEqual(await answer(leader, words))
     const replies = await Promise.all(
@@ -120,7 +122,7 @@ test('a member that was away gets the collections in a snapshot, leads with them
   await cluster.pass(30)
   for (const { store, member } of members.nodes) {
     const ids = await idsOfHeads(store as NonNullable<typeof store>)
-    expect([ids.length, await idsOfParts((member as NonNullable<typeof member>).database)]).toEqual([4, ids])
+    expect([ids.length, await idsOfParts((member as NonNullable<typeof member>).database)]).toEqual([5, ids])
   }
 })
 
@@ -131,7 +133,7 @@ test('processes: long replies through a follower, notifications, tracking, a kil
   const [writer, reader] = [await callOf(one.port), await callOf(other.port)]
   await fillAll(writer)
   await Promise.all([reader('HELLO', 3), reader('CLIENT', 'TRACKING', 'on'), expectAll(reader)])
-  await Promise.all([reader('CONFIG', 'SET', 'notify-keyspace-events', 'Khlsz$'), reader('PSUBSCRIBE', '__keyspace*')])
+  await Promise.all([reader('CONFIG', 'SET', 'notify-keyspace-events', 'Khlszt$'), reader('PSUBSCRIBE', '__keyspace*')])
   const pushed = () => reader.pushes.map((push) => (push as unknown[]).slice(-2).join(' '))
   await expect.poll(async () => (await writer('SET', 'heard', 1)) && pushed()).toContain('__keyspace@0__:heard set')
   await eachSample(async (sample) => {

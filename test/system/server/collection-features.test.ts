@@ -106,7 +106,7 @@ test.each(types)('a long %s reaches a slow reader in pieces, as it was when the 
   await once(socket, 'readable')
 
   expect(outcomeOf(await call(...pop(sample)))).toBe('done')
-  expect([await call('DEL', 'long'), await fill(call, { ...sample, members: ['m900'] })]).toEqual([1, 1])
+  expect([await call('DEL', 'long'), await fill(call, { ...sample, members: ['m900'] })]).toEqual([1, type === 'stream' ? '901-0' : 1])
   await expectAll(call)
   for (let i = 0; i < 500; i++) await setImmediate()
   expect(pieces.bytes).toBeLessThan(16 * mebibyte)
@@ -140,7 +140,7 @@ test('the sweep deletes the parts of replaced, flushed and expired collections, 
   await send('DELRANGE range/ range0', 'SELECT 4', 'FLUSHDB', 'SELECT 0', 'SWAPDB 0 3')
   pass(1_000)
   const ids = await idsOfHeads(store)
-  expect(ids).toHaveLength(4)
+  expect(ids).toHaveLength(types.length)
   await expect.poll(() => idsOfParts(store.database), { interval: 10 }).toEqual(ids)
   await expectAll(call)
 })

@@ -35,8 +35,9 @@ async function list(query) {
   byId('next').onclick = handler(() => list({ ...query, after: keys.at(-1).id }))
 }
 
+const nouns = { hash: ['field', 'fields'], list: ['value', 'values'], stream: ['entry', 'entries'] }
 const summaryOf = ({ type, size: count }) =>
-  `${type} with ${count.toLocaleString()} ${type === 'hash' ? 'field' : type === 'list' ? 'value' : 'member'}${count === 1 ? '' : 's'}`
+  `${type} with ${count.toLocaleString()} ${(nouns[type] ?? ['member', 'members'])[count === 1 ? 0 : 1]}`
 
 function itemOf(key, database) {
   const { id, text } = key

@@ -1,8 +1,8 @@
-// The eight samples of the table of features: each type of collection, packed and large.
+// The ten samples of the table of features: each type of collection, packed and large.
 import { expect } from 'vitest'
 import type { Call, Words } from './call.ts'
 
-export type TypeName = 'hash' | 'list' | 'set' | 'zset'
+export type TypeName = 'hash' | 'list' | 'set' | 'zset' | 'stream'
 
 export interface Sample {
   /** Such as `hash:large`. */
@@ -25,6 +25,20 @@ interface Verbs {
 }
 
 const firstMember = 'm000'
+
+export const idOf = (member: string): string => `${Math.ceil(scoreOf(member))}-0`
+const pendingOf = (members: readonly string[]): string[] =>
+  members[1] === 'm001' ? members.filter((member) => member < 'm900').map(idOf) : []
+
+/** The entries of a sample are pending for the consumer `c` of the group `g`. */
+function addToStream(key: string, members: readonly string[]): Words {
+  const [first = '', ...more] = members
+  if (more.length === 0) return ['XADD', key, idOf(first), 'f', first]
+  const ids = pendingOf(members)
+  const group = ids.length === 0 ? [] : ['group', 'g', ids.at(-1) as string, ids.length, 'consumer', 'g', 'c', 1]
+  const entries = members.flatMap((member) => ['entry', idOf(member), 1, 'f', member])
+  return ['XIMPORT', key, ...entries, ...group, ...ids.flatMap((id) => ['pending', 'g', 'c', id, 1, 2])]
+}
 
 export const verbs: Readonly<Record<TypeName, Verbs>> = {
   hash: {
@@ -62,6 +76,15 @@ export const verbs: Readonly<Record<TypeName, Verbs>> = {
     pop: (key) => ['ZPOPMIN', key],
     read: (key) => ['ZRANGE', key, 0, -1, 'WITHSCORES'],
     events: ['zadd', 'zpopmin']
+  },
+  stream: {
+    group: 'stream',
+    letter: 't',
+    count: 'XLEN',
+    add: addToStream,
+    pop: (key) => ['XDEL', key, idOf(firstMember)],
+    read: (key) => ['XRANGE', key, '-', '+'],
+    events: ['xadd', 'xdel']
   }
 }
 
@@ -82,7 +105,7 @@ export const fill = (call: Call, { key, type, members }: Sample, at = key): Prom
   call(...verbs[type].add(at, members))
 
 export async function fillAll(call: Call): Promise<void> {
-  expect(await Promise.all(samples.map((sample) => fill(call, sample)))).toEqual(samples.map(sizeOf))
+  expect(await Promise.all(samples.map((sample) => fill(call, sample)))).toEqual(samples.map((sample) => (sample.type === 'stream' ? 'OK' : sizeOf(sample))))
 }
 
 export const sizeOf = ({ members }: Sample): number => members.length
@@ -94,6 +117,7 @@ export const count = ({ key, type }: Sample, at = key): Words => [verbs[type].co
 /** The elements in a reply to `read`, in either version of RESP. Those of a hash or set are sorted. */
 export function elementsIn(type: TypeName, reply: unknown): string[] {
   if (!Array.isArray(reply)) throw new Error(`The reply is no list: ${reply}`)
+  if (type === 'stream') return reply.map((entry) => entry.flat().join(' '))
   const items = reply.flat().map(String)
   const elements =
     type === 'list' || type === 'set'
@@ -103,13 +127,20 @@ export function elementsIn(type: TypeName, reply: unknown): string[] {
 }
 
 export const elementsOf = ({ type, members }: Pick<Sample, 'type' | 'members'>): string[] =>
-  members.map((member) =>
-    type === 'hash' ? `${member}=of ${member}` : type === 'zset' ? `${member}=${scoreOf(member)}` : member
-  )
+  members.map((member) => {
+    if (type === 'stream') return `${idOf(member)} f ${member}`
+    return type === 'hash' ? `${member}=of ${member}` : type === 'zset' ? `${member}=${scoreOf(member)}` : member
+  })
 
 /** Expects the key to hold exactly the sample. */
 export async function expectAt(call: Call, sample: Sample, at = sample.key): Promise<void> {
-  const [all, size] = await Promise.all([call(...read(sample, at)), call(...count(sample, at))])
+  const ids = sample.type === 'stream' ? pendingOf(sample.members) : []
+  const [all, size, pending] = await Promise.all([
+    call(...read(sample, at)),
+    call(...count(sample, at)),
+    ids.length === 0 ? [] : call('XPENDING', at, 'g', '-', '+', 1_000)
+  ])
+  expect(pending).toEqual(ids.map((id) => [id, 'c', expect.any(Number), 2]))
   expect(elementsIn(sample.type, all)).toEqual(elementsOf(sample))
   expect(size).toBe(sizeOf(sample))
 }

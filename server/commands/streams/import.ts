@@ -1,0 +1,37 @@
+// XIMPORT key [element …]: adds what ELEMENTS has returned of a stream. The commands of Redis cannot set all of that: the
+// time at which a consumer was seen, or a pending entry that is gone from the stream.
+import { repeat } from '../../../lib/collections/store.ts'
+import { elementAt } from '../../../lib/collections/streams/elements.ts'
+import { addElement } from '../../../lib/collections/streams/transfer.ts'
+import { argument } from '../../protocol/description.ts'
+import { ok } from '../../protocol/reply.ts'
+import { refuse } from '../base/arguments.ts'
+import { saveInSlices } from '../base/collections.ts'
+import type { Command } from '../base/command.ts'
+import { adds, streams } from './streams.ts'
+
+export const ximport: Command = {
+  ...adds('RW insert'),
+  group: 'varve',
+  name: 'XIMPORT',
+  arity: -2,
+  summary: 'Adds entries, groups, consumers and pending entries to a stream, as ELEMENTS returns them.',
+  usage: 'key [element ...]',
+  *run(db, args) {
+    const stream = streams.get(db, argument(args, 0))
+    if (!stream.exists) stream.create()
+    let at = 1
+    yield* repeat(db.collections, () => {
+      if (at === args.length) return false
+      const found = elementAt(args, at)
+      const [element, end] = typeof found === 'string' ? refuse(found) : found
+      const fault = addElement(stream, element)
+      if (fault !== undefined) refuse(fault)
+      db.collections.spend(2)
+      at = end
+      return true
+    })
+    yield* saveInSlices(db, stream, 'xchange')
+    return ok
+  }
+}

@@ -1,0 +1,99 @@
+// RdbOutput: writes the lengths and strings of which the RDB format of Redis consists (input.ts).
+import { firstInteger, integerBytes } from './input.ts'
+
+/** Short strings are gathered in pieces of up to this size. Longer ones are pieces of their own, and are not copied. */
+const pieceBytesMax = 2 ** 16
+const integerDigitsMax = 11
+
+export class RdbOutput {
+  /** Is called with the size of what `RdbInput` counts against its limit, before that is written. */
+  readonly count: (bytes: number) => void
+  readonly #write: (piece: Uint8Array) => void
+  #piece = Buffer.allocUnsafe(128)
+  #at = 0
+
+  constructor(write: (piece: Uint8Array) => void, count: (bytes: number) => void = () => {}) {
+    this.count = count
+    this.#write = write
+  }
+
+  byte(byte: number): void {
+    const at = this.#reserve(1)
+    this.#piece[at] = byte
+  }
+
+  length(length: number): void {
+    const width = length < 2 ** 6 ? 1 : length < 2 ** 14 ? 2 : 5
+    const at = this.#reserve(width)
+    this.#piece.writeUIntBE(length + (width === 1 ? 0 : width === 2 ? 0x4000 : 0x80 * 2 ** 32), at, width)
+  }
+
+  /** A length of up to 64 bits. */
+  uint64(number: bigint): void {
+    if (number < 2n ** 32n) this.length(Number(number))
+    else {
+      this.byte(0x81)
+      const at = this.#reserve(8)
+      this.#piece.writeBigUInt64BE(number, at)
+    }
+  }
+
+  double(number: number): void {
+    const at = this.#reserve(8)
+    this.#piece.writeDoubleLE(number, at)
+  }
+
+  time(ms: number): void {
+    const at = this.#reserve(8)
+    this.#piece.writeBigInt64LE(BigInt(Math.floor(ms)), at)
+  }
+
+  string(bytes: Uint8Array): void {
+    if (this.#integer(bytes)) return
+    this.count(bytes.length)
+    this.length(bytes.length)
+    this.raw(bytes)
+  }
+
+  raw(bytes: Uint8Array): void {
+    if (bytes.length < pieceBytesMax) {
+      const at = this.#reserve(bytes.length)
+      this.#piece.set(bytes, at)
+      return
+    }
+    this.flush()
+    this.#write(bytes)
+  }
+
+  /** Passes on the bytes that are gathered. */
+  flush(): void {
+    if (this.#at > 0) this.#write(this.#piece.subarray(0, this.#at))
+    this.#piece = this.#piece.subarray(this.#at)
+    this.#at = 0
+  }
+
+  /** Returns false unless the bytes are the decimal form of a 32-bit integer. */
+  #integer(bytes: Uint8Array): boolean {
+    if (bytes.length > integerDigitsMax || (bytes[0] ?? 0xff) > 0x39) return false
+    const text = String.fromCharCode(...bytes)
+    const number = Number(text) | 0
+    if (String(number) !== text) return false
+    const kind = number === (number << 24) >> 24 ? 0 : number === (number << 16) >> 16 ? 1 : 2
+    const width = integerBytes[kind] as number
+    this.byte(firstInteger + kind)
+    const at = this.#reserve(width)
+    this.#piece.writeIntLE(number, at, width)
+    return true
+  }
+
+  /** Returns a position in the piece, which it may have replaced. */
+  #reserve(count: number): number {
+    if (this.#at + count > this.#piece.length) {
+      const bytes = Math.min(pieceBytesMax, 4 * (this.#piece.length + count))
+      this.flush()
+      this.#piece = Buffer.allocUnsafe(bytes)
+    }
+    this.#at += count
+    return this.#at - count
+  }
+}
