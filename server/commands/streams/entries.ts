@@ -185,8 +185,6 @@ const xsetid: Command = {
     }
     const stream = streams.get(db, argument(args, 0))
     if (!stream.exists) refuse('no such key')
-    if (compareIds(lastId, stream.maxDeletedId) < 0)
-      refuse('The ID specified in XSETID is smaller than current max_deleted_entry_id')
     if (stream.size > 0 && compareIds(lastId, stream.idAt(stream.size - 1)) < 0)
       refuse('The ID specified in XSETID is smaller than the target stream top item')
     if (entriesAdded !== undefined && entriesAdded < stream.size)

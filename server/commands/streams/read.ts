@@ -154,18 +154,19 @@ function* deliver(db: Keyspace, options: Read, { stream, group, after }: GroupRe
 
 function* readAsGroup(db: Keyspace, args: Arguments): Steps<Reply> {
   const options = readOf(args, 'XREADGROUP', db.isInScript)
-  const { keys, ids, names, timeoutAt } = options
+  const { keys, ids, names, countMax, timeoutAt } = options
   const found: GroupRead[] = []
-  /** A key that is named twice has to be changed through one object. */
-  const groups = new Map<string, Group>()
+  /** A key that is named twice is changed through one object. `unread` counts the entries that are left for it. */
+  const groups = new Map<string, { readonly group: Group; readonly unread: number }>()
   yield* each(db.collections, keys, (key, i) => {
     const [name, given] = [key.toString('latin1'), argument(ids, i)]
     const group =
-      groups.get(name) ?? groupOf(streams.get(db, key), names?.[0] as Buffer, ' in XREADGROUP with GROUP option')
+      groups.get(name)?.group ?? groupOf(streams.get(db, key), names?.[0] as Buffer, ' in XREADGROUP with GROUP option')
     const after = isSign(given, '>') ? undefined : isSign(given, '$') ? refuse(notForGroups) : idOf(given)
     const { stream } = group
-    if (after !== undefined || stream.rankOf(group.lastId, true) < stream.size) found.push({ stream, group, after })
-    groups.set(name, group)
+    const unread = groups.get(name)?.unread ?? stream.size - stream.rankOf(group.lastId, true)
+    if (after !== undefined || unread > 0) found.push({ stream, group, after })
+    groups.set(name, { group, unread: after === undefined ? unread - countMax : unread })
   })
   if (found.length > 0) return yield* streamsReply(db, found, (one) => deliver(db, options, one))
   return timeoutAt === undefined ? missingArray : db.waitFor({ keys, type: 'stream' }, missingArray)

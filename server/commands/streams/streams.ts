@@ -11,7 +11,7 @@ import type { Keyspace } from '../base/keyspace.ts'
 export const streams = openerOf('stream')
 export const { reads, adds, removes } = basicsOf('stream')
 
-const shownBytesMax = 256
+const shownBytesMax = 1_024
 const shown = (bytes: Uint8Array): string => shownText(Buffer.from(bytes.subarray(0, shownBytesMax)))
 
 /** For the commands of consumers. `context` ends the error. */

@@ -28,6 +28,17 @@ const shownWords = (words: Words): string => JSON.stringify(words.slice(0, 14).m
 const ask = (peer: RespPeer, commands: readonly Words[]): Promise<string[]> =>
   peer.ask(commands.map((words) => requestOf(...words)))
 
+/** The messages that a listener on all channels has not read yet. */
+export async function eventsOf(peer: RespPeer, listener: RespPeer): Promise<string[]> {
+  await ask(peer, [['PUBLISH', 'end', '']])
+  const events: string[] = []
+  while (events.at(-1) !== 'end ') {
+    const [message = ''] = await listener.ask([], 1)
+    events.push(partsOf(message).values.slice(2).map(textOf).join(' '))
+  }
+  return events
+}
+
 export class Rounds {
   /** The number of commands that each server has received. */
   count = 0
@@ -108,15 +119,7 @@ export class Rounds {
   /** The notifications around the first that differs, if there is one. */
   async #notifications(): Promise<string[]> {
     const [theirs = [], ours = []] = await Promise.all(
-      (['redis', 'varve'] as const).map(async (side) => {
-        await ask(this.#pair[side], [['PUBLISH', 'end', '']])
-        const events: string[] = []
-        while (events.at(-1) !== 'end ') {
-          const [message = ''] = await this.#listeners[side].ask([], 1)
-          events.push(partsOf(message).values.slice(2).map(textOf).join(' '))
-        }
-        return events
-      })
+      (['redis', 'varve'] as const).map((side) => eventsOf(this.#pair[side], this.#listeners[side]))
     )
     const at = theirs.findIndex((event, i) => event !== ours[i])
     const around = (events: string[]): string => events.slice(Math.max(0, at - 2), at + 3).join(', ')

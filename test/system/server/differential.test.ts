@@ -15,11 +15,13 @@ import { type RedisServer, startRedis } from '../../server/support/redis-server.
 import { type Request, RespPeer, requestOf } from '../../server/support/resp-peer.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
-import { type Pair, Rounds } from './collection-rounds.ts'
+import { eventsOf, type Pair, Rounds } from './collection-rounds.ts'
+import { comparable, StreamRound } from './stream-rounds.ts'
 
 const seed = seedOf('differential')
 const commandsMin = campaign('differential', { short: 40_000, long: 5_000_000, instrumented: 10_000 })
 const collectionCommandsMin = campaign('differential collections', { short: 0, long: 1_000_000 })
+const streamCommandsMin = campaign('differential streams', { short: 20_000, long: 1_000_000, instrumented: 5_000 })
 const batchMin = 400
 
 const wordsOf = (request: Request): string[] => request.map((word) => word.toString('latin1'))
@@ -161,6 +163,36 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
         expect(names.filter((name) => !rounds.succeeded.has(name.toUpperCase()))).toEqual([])
       }
       report('differential collections', { commands: rounds.count })
+      await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '')])
+      for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
+    })
+
+    test('answer random commands for streams alike, also in scripts and with notifications', async () => {
+      const random = randomOf(seed)
+      const [pair, listeners] = [await connectBoth(), await connectBoth()]
+      await askBoth(listeners, [requestOf('PSUBSCRIBE', '*')])
+      await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', 'Kt')])
+      for (let [i, count] = [0, 0]; count < streamCommandsMin; i++) {
+        const span = [4, 20, 400][i % 3] as number
+        const round = new StreamRound(random, span, [0, 300, 60, 0][i % 4] as number)
+        await askBoth(pair, [
+          requestOf('HELLO', String(2 + (i % 2))),
+          requestOf('FLUSHALL'),
+          requestOf('SET', 'string', 's')
+        ])
+        const commands = [...Array.from({ length: 600 + 8 * span }, () => round.next()), ...round.contents()]
+        const requests = commands.map((words) => [
+          ...(random.below(15) === 0 ? callingScript : []),
+          ...requestOf(...words)
+        ])
+        const replies = await askBoth(pair, requests)
+        for (const [at, words] of commands.entries()) {
+          const [theirs, ours] = replies.map((all) => comparable(words, all[at] as string))
+          if (ours !== theirs) expect(ours, `seed ${seed}, round ${i}: ${words.map(shown).join(' ')}`).toBe(theirs)
+        }
+        expect(await eventsOf(pair.varve, listeners.varve)).toEqual(await eventsOf(pair.redis, listeners.redis))
+        count += commands.length
+      }
       await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '')])
       for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
     })
