@@ -1,0 +1,41 @@
+// The commands of streams where a comparison with Redis sees nothing: grants, long replies and long runs.
+import { expect, test } from 'vitest'
+import { Users } from '../../../server/auth/users.ts'
+import { rules } from '../auth/support/records.ts'
+import { connectTo } from '../support/ask.ts'
+import { requestOf } from '../support/resp-peer.ts'
+import { databaseStore, served } from '../support/served.ts'
+
+test('reading needs a grant for each stream, and reading as a group also one to write', async () => {
+  const store = await databaseStore()
+  const users = await Users.open({ records: store.records })
+  await users.seed('default', Buffer.from('secret'))
+  expect(await users.change('ada', rules('on >ada +@stream %R~r* %W~w* ~b*'))).toBeUndefined()
+  const ask = await connectTo((await served({ store, users })).address)
+  await ask('AUTH ada ada')
+  const allowed = [
+    'XADD w * f v',
+    'XGROUP CREATE b g $ MKSTREAM',
+    'XREAD STREAMS r b 0 0',
+    'XREADGROUP GROUP g n STREAMS b >'
+  ]
+  for (const line of allowed) expect(await ask(line), line).not.toMatch(/^-/)
+  const refused = ['XADD r * f v', 'XREAD STREAMS r w 0 0', 'XREADGROUP GROUP STREAMS c STREAMS r >', 'XINFO STREAM w']
+  // Claims return entries, so a user that may only write must not make them.
+  for (const line of [...refused, 'XCLAIM w g c 0 1', 'XAUTOCLAIM w g c 0 0', 'XREADGROUP GROUP g c STREAMS w >'])
+    expect(await ask(line), line).toMatch(/^-NOPERM/)
+})
+
+test.each([2, 3])('nested replies of more than 1 MiB are complete in RESP%i', async (version) => {
+  const ask = await connectTo((await served({ store: await databaseStore() })).address)
+  await ask(`HELLO ${version}`)
+  const [count, value] = [1_200, 'v'.repeat(1_000)]
+  await ask.peer.ask(Array.from({ length: count }, (_, i) => requestOf('XADD', 's', `${i + 1}`, 'f', value)))
+  await ask('XGROUP CREATE s g 0')
+  const lines = ['XREADGROUP GROUP g c STREAMS s >', 'XREAD STREAMS s s 0 0', 'XINFO STREAM s FULL COUNT 0', 'XLEN s']
+  const replies = await ask.peer.ask(lines.map((line) => requestOf(...line.split(' '))))
+  expect(replies.map((reply) => reply.split(value).length - 1)).toEqual([count, 2 * count, count, 0])
+  // The last id is also the stream's, the group's, and pending in the group and its consumer.
+  expect(replies[2]?.split(`\n${count}-0\r`).length).toBe(6)
+  expect(replies[3]).toBe(`:${count}\r\n`)
+})
