@@ -130,7 +130,7 @@ const claimedReply = (entry: StreamEntry, isIdOnly: boolean): Reply =>
   isIdOnly ? idReply(entry.id) : entryReply(entry)
 
 const xclaim: Command = {
-  ...removes('RW access update', 'fast'),
+  ...removes('RW update', 'fast'),
   name: 'XCLAIM',
   arity: -6,
   summary: 'Passes pending entries to a consumer, and returns them.',
@@ -164,7 +164,7 @@ const xclaim: Command = {
 const claimedMax = 2 ** 59
 
 const xautoclaim: Command = {
-  ...removes('RW access delete', 'fast'),
+  ...removes('RW delete', 'fast'),
   name: 'XAUTOCLAIM',
   arity: -6,
   summary: 'Passes entries that have been pending for some time to a consumer, and returns them with a cursor.',

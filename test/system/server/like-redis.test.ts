@@ -93,6 +93,19 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       return expectSame(({ peer }) => peer.ask(requestsOf(lines.join(';'))))
     })
 
+    test('COMMAND describes the commands of streams', () => {
+      // XREADGROUP needs a grant to write, and Redis has a remark on the key of XADD.
+      const names =
+        'XTRIM XDEL XLEN XRANGE XREVRANGE XSETID XREAD XACK XPENDING XCLAIM XAUTOCLAIM XGROUP|CREATE XINFO|STREAM'
+      const lines = [
+        ...names.split(' ').map((name) => `COMMAND INFO ${name}`),
+        'COMMAND GETKEYSANDFLAGS XADD a * f v',
+        'COMMAND GETKEYS XREAD COUNT 1 STREAMS a b 0 0',
+        'COMMAND GETKEYS XREADGROUP GROUP STREAMS c NOACK STREAMS a >'
+      ]
+      return expectSame(({ peer }) => peer.ask(requestsOf(lines.join(';'))))
+    })
+
     test('Redis counts the same writes as a change of a watched key', async () => {
       const clients = [await connectTo({ path: redis.path }), await connectTo({ path: redis.path })] as const
       const shared = watchCases.filter(({ isOwn }) => isOwn !== true)
