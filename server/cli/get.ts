@@ -24,7 +24,13 @@ export const getCommand = (): Command =>
       })
     )
 
-const readers: Readonly<Record<string, string>> = { hash: 'HGETALL', list: 'LRANGE', set: 'SMEMBERS', zset: 'ZRANGE', stream: 'XRANGE' }
+const readers: Readonly<Record<string, string>> = {
+  hash: 'HGETALL',
+  list: 'LRANGE',
+  set: 'SMEMBERS',
+  zset: 'ZRANGE',
+  stream: 'XRANGE'
+}
 
 async function explain(error: unknown, wire: Wire, key: string): Promise<never> {
   if (!isReplyError(error) || error.word !== 'WRONGTYPE') throw error

@@ -26,7 +26,10 @@ export function scanCommand(): Command {
     .description('print the entries of a key range, one per line: key, tab, value; with --json as JSON lines')
     .option('--reverse', 'in descending key order')
     .option('--keys-only', 'print keys without values')
-    .option('--collections', 'also print the keys of hashes, lists, sets, sorted sets and streams, with their type and size')
+    .option(
+      '--collections',
+      'also print the keys of hashes, lists, sets, sorted sets and streams, with their type and size'
+    )
     .addHelpText(
       'after',
       examples(

@@ -75,7 +75,8 @@ export function streamFillerOf(stream: Stream): (element: RdbStreamElement) => n
   const faultOf = (element: RdbStreamElement): string | undefined => {
     if (element.kind === 'entry' || element.kind === 'history') return addElement(stream, element)
     if (element.kind === 'group' || element.kind === 'uncountedGroup') {
-      const entriesRead = 'entriesRead' in element ? element.entriesRead : addedUpTo(stream, stream.firstId, element.lastId)
+      const entriesRead =
+        'entriesRead' in element ? element.entriesRead : addedUpTo(stream, stream.firstId, element.lastId)
       group = undefined
       return addElement(stream, { ...element, kind: 'group', entriesRead })
     }

@@ -61,7 +61,7 @@ const textOf = (word: Buffer | undefined): string =>
 const isCount = (text: string): boolean => /^\d+$/.test(text) && BigInt(text) < 2n ** 64n
 
 /** Null if the word is invalid. */
-function valueOf(kind: ValueKind, word: Buffer | undefined): Values[ValueKind] | null {
+function valueIn(kind: ValueKind, word: Buffer | undefined): Values[ValueKind] | null {
   if (kind === 'name') return word ?? null
   const text = textOf(word)
   if (kind === 'id') return parseId(text) ?? null
@@ -84,7 +84,7 @@ export function elementAt(words: readonly Buffer[], at: number): readonly [Strea
   if (form === undefined) return 'the kind of an element must be entry, history, group, consumer or pending'
   const element: Record<string, unknown> = { kind }
   for (const [i, [name, valueKind]] of form.entries()) {
-    element[name] = valueOf(valueKind, words[at + 1 + i])
+    element[name] = valueIn(valueKind, words[at + 1 + i])
     if (element[name] === null) return `an element of the kind ${kind} needs a valid ${name}`
   }
   return [element as StreamElement, at + 1 + form.length]

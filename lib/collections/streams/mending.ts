@@ -110,7 +110,9 @@ function* rebuildGroups(source: Stream, target: Stream): Steps<StreamId> {
     const id = restOf(key)
     if (group.pendingAt(id) !== undefined) return
     const old =
-      shape === 'pending' ? pendingOf(id, value) : { id, consumer: consumerNumberOf(key), deliveredAt: 0, deliveries: 1n }
+      shape === 'pending'
+        ? pendingOf(id, value)
+        : { id, consumer: consumerNumberOf(key), deliveredAt: 0, deliveries: 1n }
     group.setPending({ ...old, consumer: consumerIn(group, consumers.get(old.consumer) ?? heirName).number })
     if (compareIds(id, lastId) > 0) lastId = id
   })

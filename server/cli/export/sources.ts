@@ -54,7 +54,12 @@ export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace
         cursor = portion.cursor
       }
     }
-    const collection = { type: redisNameOf(found.type), size: found.size, elementCount: portionedCountOf(found), portions }
+    const collection = {
+      type: redisNameOf(found.type),
+      size: found.size,
+      elementCount: portionedCountOf(found),
+      portions
+    }
     return [{ key, value: undefined, expiresAt, collection }]
   }
   return async function* ({ from, to, limit }) {

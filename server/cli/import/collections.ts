@@ -53,7 +53,8 @@ export function partOf(json: ExactJson, fields: Fields, line: number, reading: R
     if (Number.isNaN(score)) refuse('a score must be a number, "inf" or "-inf"')
     return { member: itemOf(first), score }
   })
-  if (elements.length === 0 && (type !== 'stream' || 'size' in fields)) refuse('a collection needs at least one element')
+  if (elements.length === 0 && (type !== 'stream' || 'size' in fields))
+    refuse('a collection needs at least one element')
   const numberAt = (name: string, otherwise: number): number =>
     fields[name] === undefined ? otherwise : Number(/^\d{1,10}$/.exec(json.textOf(fields[name]))?.[0])
   const [offset, size] = [numberAt('offset', 0), numberAt('size', elements.length)]

@@ -133,7 +133,8 @@ function* pageReply(store: CollectionStore, entries: readonly Pair[], options: O
       if (values) items.push(valueOrMissing(times ? entry?.value : value))
     } else {
       const { type, size, id } = collection
-      const counts = times && type === 'stream' ? [size, yield* fetched(store, () => portionedCountOf(collection))] : [size]
+      const counts =
+        times && type === 'stream' ? [size, yield* fetched(store, () => portionedCountOf(collection))] : [size]
       items.push(arrayReply([valueReply(key), textValue(redisNameOf(type)), ...counts.map(integerReply)]))
       if (times && id === undefined) items.push(elementsReply((yield* portionOf(collection, 0)).elements))
       else if (values) items.push(missing)

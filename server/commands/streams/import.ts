@@ -4,7 +4,7 @@ import { repeat } from '../../../lib/collections/store.ts'
 import { elementAt } from '../../../lib/collections/streams/elements.ts'
 import { addElement } from '../../../lib/collections/streams/transfer.ts'
 import { argument } from '../../protocol/description.ts'
-import { ok } from '../../protocol/reply.ts'
+import { integerReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
 import { saveInSlices } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
@@ -15,7 +15,7 @@ export const ximport: Command = {
   group: 'varve',
   name: 'XIMPORT',
   arity: -2,
-  summary: 'Adds entries, groups, consumers and pending entries to a stream, as ELEMENTS returns them.',
+  summary: 'Adds what ELEMENTS has returned of a stream, and returns the number of its entries.',
   usage: 'key [element ...]',
   *run(db, args) {
     const stream = streams.get(db, argument(args, 0))
@@ -32,6 +32,6 @@ export const ximport: Command = {
       return true
     })
     yield* saveInSlices(db, stream, 'xchange')
-    return ok
+    return integerReply(stream.size)
   }
 }

@@ -12,24 +12,8 @@ import { MemberSet } from '../../../lib/collections/set.ts'
 import { SortedSet } from '../../../lib/collections/sorted-set.ts'
 import { type SweptStore, sweepStep } from '../../../lib/collections/sweep.ts'
 import { verifyCollection } from '../../../lib/collections/verify.ts'
-import { campaign, seedOf } from '../../support/campaign.ts'
+import { cases, damagedOf, isRefused, key, type State, seed, storeWith, WatchedStore } from './support/damage.ts'
 import { all, finish, MemoryStore, retried } from './support/store.ts'
-
-const key = Buffer.from('key')
-const cases = campaign('damaged collections', { short: 10, long: 1_000 })
-const seed = seedOf('damaged collections')
-const readsMax = 200_000
-
-/** Ends a loop that reads for ever. */
-class WatchedStore extends MemoryStore {
-  override spend(): void {
-    if (++this.counts.reads > readsMax) throw new Error('It reads without end.')
-  }
-
-  below(count: number): number {
-    return Math.floor(this.random() * count)
-  }
-}
 
 type PlainType = Exclude<CollectionType, 'stream'>
 const plainTypes = collectionTypes.filter((type) => type !== 'stream')
@@ -68,11 +52,6 @@ function change(store: WatchedStore, type: PlainType, count: number, addedShare:
   finish(collection.saveInSlices())
 }
 
-interface State {
-  readonly head: Entry
-  readonly parts: ReadonlyMap<string, Buffer>
-}
-
 /** The states of a collection that grows to three levels, and then changes. */
 function historyOf(type: PlainType): State[] {
   const store = new WatchedStore(seed)
@@ -80,44 +59,6 @@ function historyOf(type: PlainType): State[] {
     change(store, type, count, i < 2 ? 1 : 0.7)
     return { head: store.get(key) as Entry, parts: new Map(store.parts) }
   })
-}
-
-function storeWith({ head, parts }: State, number = 1): WatchedStore {
-  const store = new WatchedStore(seed + number)
-  store.heads.set('key', head)
-  for (const [name, value] of parts) store.parts.set(name, value)
-  return store
-}
-
-/** The last state, in which the head or a run of parts is missing or older. */
-function damagedOf(history: readonly State[], number: number): WatchedStore {
-  const last = history.at(-1) as State
-  const store = storeWith(last, number)
-  const older = history[store.below(history.length - 1)] as State
-  if (number % 5 === 0) store.heads.set('key', older.head)
-  else {
-    const names = [...new Set([...last.parts.keys(), ...older.parts.keys()])].sort()
-    const differing = number % 5 === 1 ? names : names.filter((name) => last.parts.get(name) !== older.parts.get(name))
-    const start = store.below(differing.length)
-    for (const name of differing.slice(start, start + (number % 2 === 0 ? 1 : 20))) {
-      const value = number % 5 === 1 ? undefined : older.parts.get(name)
-      if (value === undefined) store.parts.delete(name)
-      else store.parts.set(name, value)
-    }
-  }
-  return store
-}
-
-/** Whether the call has reported damage. It may throw nothing else. */
-function isRefused(call: () => unknown): boolean {
-  try {
-    call()
-    return false
-  } catch (error) {
-    if (!(error instanceof VarveError) || error.code !== 'VARVE_CORRUPTION') throw error
-    expect(error.message).toContain("the key 'key' is damaged")
-    return true
-  }
 }
 
 /** It can be changed and emptied, and no part stays. */

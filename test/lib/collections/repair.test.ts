@@ -7,7 +7,10 @@ import { putFlags } from '../../../lib/base/source.ts'
 import { idOf } from '../../../lib/collections/head.ts'
 import { pageKey } from '../../../lib/collections/pages.ts'
 import { ownerKey, partKinds, partsOfKind } from '../../../lib/collections/parts.ts'
+import type { StreamElement } from '../../../lib/collections/streams/elements.ts'
+import { streamIdOf } from '../../../lib/collections/streams/ids.ts'
 import { type Database, open, repair, verify } from '../../../lib/index.ts'
+import { addToStream } from '../../../server/cli/import/streams.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { connectTo } from '../../server/support/ask.ts'
@@ -128,6 +131,33 @@ describe('repair', () => {
       'unknown removed 0'
     ])
     expect(await verify(path)).toMatchObject({ ok: true, collections: { count: 6, orphans: 0 } })
+  })
+
+  test('keeps a stream without readable entries with its groups, and removes one whose head is too short', async () => {
+    const path = await databaseAfter(async (db) => {
+      const elements: StreamElement[] = [
+        ...names.map((name, i) => ({
+          kind: 'entry' as const,
+          id: streamIdOf(i + 1, 0),
+          fields: [name, name].map((text) => Buffer.from(text))
+        })),
+        { kind: 'group', group: Buffer.from('g'), lastId: streamIdOf(7, 0), entriesRead: 7n }
+      ]
+      await addToStream(db as never, '', Buffer.from('stream'), elements)
+      const all = partsOfKind(await idAt(db, 'stream'), partKinds.page)
+      await db.writeBatch((batch) => batch.deleteRange(0, all.gte, all.lt), false)
+      await putHead(db, 'short', { value: '\x05\0\0\0\0\0' })
+    })
+    expect((await varve(['verify', path])).stdout).toMatch(
+      /stream "short": .*too short.*\nDAMAGED {2}stream "stream": /
+    )
+    expect((await varve(['repair', path])).stdout).toMatch(
+      /removed {2}stream "short".*\nrebuilt {2}stream "stream": it has 0 entries, and its head counted 100; entries, groups/
+    )
+    expect(await verify(path)).toMatchObject({ ok: true, collections: { count: 6, orphans: 0 } })
+    expect((await varve(['export', '-', '--dir', path, '--prefix', 'stream'])).stdout).toContain(
+      '"lastId":"100-0","maxDeletedId":"0-0","entriesAdded":100},{"kind":"group","group":"g","lastId":"7-0"'
+    )
   })
 
   test('rebuilds in several batches, and completes a repair that was aborted', async () => {

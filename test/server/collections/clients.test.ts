@@ -63,11 +63,22 @@ test('WATCH sees each change of a member, and no command that changes nothing', 
   }
   await eachSample(async (sample) => {
     const { key, type } = sample
-    const absent = { hash: ['HDEL', key], list: ['LREM', key, 0], set: ['SREM', key], zset: ['ZREM', key], stream: ['XDEL', key] }[type]
+    const absent = {
+      hash: ['HDEL', key],
+      list: ['LREM', key, 0],
+      set: ['SREM', key],
+      zset: ['ZREM', key],
+      stream: ['XDEL', key]
+    }[type]
     expect(await isAborted(key, read(sample), [...absent, '7-7'], ['COPY', key, 'copy', 'REPLACE'])).toBe(false)
     expect([await isAborted(key, add(sample)), await isAborted(key, pop(sample))]).toEqual([true, true])
     // The size stays the same.
-    const update = { hash: ['HSET', key, 'm001', 1], list: ['LSET', key, 2, 1], zset: ['ZINCRBY', key, 1, 'm001'], stream: ['XACK', key, 'g', '2-0'] }
+    const update = {
+      hash: ['HSET', key, 'm001', 1],
+      list: ['LSET', key, 2, 1],
+      zset: ['ZINCRBY', key, 1, 'm001'],
+      stream: ['XACK', key, 'g', '2-0']
+    }
     if (type !== 'set') expect(await isAborted(key, update[type])).toBe(true)
     expect(await isAborted('missing', verbs[type].add('missing', sample.members), ['DEL', 'missing'])).toBe(true)
   })
@@ -104,7 +115,13 @@ test.each([2, 3])('client sessions in RESP%i: a repeated push or pop happens onc
   const id = (await call('VARVE.SESSION', 'OPEN')) as string
   let number = 0
   await eachSample(async (sample) => {
-    const many = { hash: ['HDEL', 'm001', 'm002'], list: ['RPOP', 2], set: ['SPOP', 2], zset: ['ZPOPMAX', 2], stream: ['XDEL', '2-0', '3-0'] }
+    const many = {
+      hash: ['HDEL', 'm001', 'm002'],
+      list: ['RPOP', 2],
+      set: ['SPOP', 2],
+      zset: ['ZPOPMAX', 2],
+      stream: ['XDEL', '2-0', '3-0']
+    }
     const [name, ...rest] = many[sample.type]
     const requests = [add(sample), pop(sample), [name as string, sample.key, ...rest]]
     for (const [i, words] of requests.entries()) {
@@ -151,7 +168,8 @@ test('grants', async () => {
     expect(await ada('EVAL', 'return redis.call(unpack(ARGV))', 0, ...read(sample))).toMatch(/^-NOPERM/)
     expect(await ada('SCAN', 0, 'TYPE', type, 'MATCH', `${type}:*`)).toEqual(['0', []])
     await grant(`%R~${key}`)
-    const isReading = ([name]: Words) => /STORE$|XINFO/.test(`${name}`) || commands.get(`${name}`)?.flags.includes('read')
+    const isReading = ([name]: Words) =>
+      /STORE$|XINFO/.test(`${name}`) || commands.get(`${name}`)?.flags.includes('read')
     expect(await outcomesOf(ada, all)).toEqual(all.map((words) => (isReading(words) ? done : denied)))
     expect(
       await outcomesOf(ada, [
@@ -164,7 +182,13 @@ test('grants', async () => {
     await grant(`%W~${key}`)
     const requests = [add(sample), count(sample), read(sample), ['COPY', key, 'own:copy'], pop(sample)]
     // HDEL and XDEL return no stored value.
-    expect(await outcomesOf(ada, requests)).toEqual([done, done, denied, denied, /^.DEL/.test(`${pop(sample)[0]}`) ? done : denied])
+    expect(await outcomesOf(ada, requests)).toEqual([
+      done,
+      done,
+      denied,
+      denied,
+      /^.DEL/.test(`${pop(sample)[0]}`) ? done : denied
+    ])
   })
 })
 
@@ -216,7 +240,7 @@ test('tracking invalidates the key of a collection when a member changes, and wh
   await expectAll(reader)
   pass(2_000)
   await expect.poll(() => reader.pushes.flat(2), { interval: 5 }).toEqual(expect.arrayContaining(sampleKeys))
-  expect(invalidated().sort()).toEqual(sampleKeys)
+  expect(invalidated().sort()).toEqual(sampleKeys.toSorted())
   await eachSample(async (sample) => {
     await fill(call, sample)
     for (const words of [add(sample), pop(sample), ['DEL', sample.key]]) {
@@ -250,7 +274,13 @@ test('notifications', async () => {
     expect(await events()).toEqual([])
     await call('CONFIG', 'SET', 'notify-keyspace-events', `K${letter}gn`)
     const requests = [pop(sample), ['RENAME', key, 'moved'], ['DEL', 'moved'], verbs[type].add(key, members)]
-    await outcomesOf(call, [...requests, verbs[type].add('one', ['m000']), verbs[type].pop('one'), ['DEL', 'one']].slice(0, type === 'stream' ? undefined : -1))
+    await outcomesOf(
+      call,
+      [...requests, verbs[type].add('one', ['m000']), verbs[type].pop('one'), ['DEL', 'one']].slice(
+        0,
+        type === 'stream' ? undefined : -1
+      )
+    )
     expect(await events()).toEqual([
       ...[`${key} ${popped}`, 'moved new', `${key} rename_from`, 'moved rename_to', 'moved del'],
       ...[`${key} new`, `${key} ${type === 'stream' ? 'xchange' : added}`, 'one new', `one ${added}`, `one ${popped}`],
@@ -261,5 +291,5 @@ test('notifications', async () => {
   await call('CONFIG', 'SET', 'notify-keyspace-events', 'Kx')
   pass(2_000)
   await expect.poll(() => subscriber.pushes.length, { interval: 5 }).toBe(sampleKeys.length)
-  expect((await events()).sort()).toEqual(sampleKeys.map((key) => `${key} expired`))
+  expect((await events()).sort()).toEqual(sampleKeys.map((key) => `${key} expired`).sort())
 })

@@ -99,7 +99,11 @@ const rows: Record<string, (call: Call, sample: Sample) => Promise<void>> = {
   },
   'the removal of the last member deletes the key, except that of a stream': async (call, { key, type, members }) => {
     if (type === 'stream') {
-      await Promise.all([call('XTRIM', key, 'MAXLEN', 0), call('COPY', key, 'copy', 'REPLACE'), call('RENAME', 'copy', key)])
+      await Promise.all([
+        call('XTRIM', key, 'MAXLEN', 0),
+        call('COPY', key, 'copy', 'REPLACE'),
+        call('RENAME', 'copy', key)
+      ])
       expect([await call('TYPE', key), await call('XLEN', key)]).toEqual(['stream', 0])
       expect(await call('XPENDING', key, 'g')).toContain(members.length)
       expect(await call('XADD', key, '2-0', 'f', 1)).toMatch(/equal or smaller/)
@@ -247,10 +251,14 @@ test('SCAN with TYPE, KEYS, RANDOMKEY, DBSIZE and INFO count each collection as 
   const { call } = await filledWorld()
   await Promise.all([call('SET', 'text', 1), call('EXPIRE', 'set:large', 3_600)])
   const all = [...sampleKeys, 'text'].sort()
-  expect([await call('KEYS', '*'), await call('SCAN', 0), await call('DBSIZE')]).toEqual([all, ['0', all], 11])
+  expect([await call('KEYS', '*'), await call('SCAN', 0, 'COUNT', 20), await call('DBSIZE')]).toEqual([
+    all,
+    ['0', all],
+    11
+  ])
   for (const type of types)
-    expect(await call('SCAN', 0, 'TYPE', type)).toEqual(['0', [`${type}:large`, `${type}:packed`]])
-  expect(await call('SCAN', 0, 'TYPE', 'string')).toEqual(['0', ['text']])
+    expect(await call('SCAN', 0, 'TYPE', type, 'COUNT', 20)).toEqual(['0', [`${type}:large`, `${type}:packed`]])
+  expect(await call('SCAN', 0, 'TYPE', 'string', 'COUNT', 20)).toEqual(['0', ['text']])
   expect(await call('INFO', 'keyspace')).toMatch(/^# Keyspace\r\ndb0:keys=11,expires=1,avg_ttl=\d+\r\n$/)
   await call('DEL', 'text')
   expect(sampleKeys).toContain(await call('RANDOMKEY'))

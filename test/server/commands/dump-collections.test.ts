@@ -1,12 +1,13 @@
-// The payloads of hashes, lists, sets and sorted sets: every encoding, damaged ones, and what RESTORE leaves in the store.
+// The payloads of hashes, lists, sets, sorted sets and streams: every encoding, damaged ones, and what RESTORE leaves in the store.
 import { expect, test } from 'vitest'
-import { classes } from '../../../lib/collections/any.ts'
+import { type AnyCollection, classes, collectionOf } from '../../../lib/collections/any.ts'
 import type { Collection } from '../../../lib/collections/collection.ts'
-import { type AnyElement, itemsOf } from '../../../lib/collections/elements.ts'
+import { itemsOf, portionOf } from '../../../lib/collections/elements.ts'
+import { verifyCollection } from '../../../lib/collections/verify.ts'
 import { Wire } from '../../../server/cli/support/wire.ts'
 import { decodeDump, encodeDump } from '../../../server/commands/keys/dump-format.ts'
 import { checksumOf } from '../../../server/rdb/checksum.ts'
-import { all, finish, MemoryStore } from '../../lib/collections/support/store.ts'
+import { finish, MemoryStore } from '../../lib/collections/support/store.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { type LocalServer, startServer } from '../cli/support/local-server.ts'
@@ -24,19 +25,57 @@ function restored(payload: Buffer, bytesMax?: number): Collection<unknown> | str
   if ('kind' in value) return (value as { message: string }).message
   const target: Collection<unknown> = new classes[value.type](new MemoryStore(), Buffer.from('k'), undefined)
   const fault = finish(value.fill(target))
-  if (fault === undefined) target.save()
-  return fault === undefined ? target : (fault as { message: string }).message
+  if (fault !== undefined) return (fault as { message: string }).message
+  finish(target.saveInSlices())
+  const stored = collectionOf(target.store, target.key, target.store.get(target.key)) as AnyCollection
+  finish(verifyCollection(stored))
+  return stored
 }
 
 const textOf = (value: Collection<unknown> | string): string =>
   typeof value === 'string'
     ? value
-    : `${value.type}: ${(all(value.reader()) as AnyElement[]).flatMap(itemsOf).join(' ')}`
+    : `${value.type}: ${finish(portionOf(value, 0)).elements.flatMap(itemsOf).join(' ')}`
 
 const ziplist = '11 11000000 0d000000 0200 000161 03fe80 ff'
 const integers = '28 28000000 1d000000 0600 00f1 02fd 02c0ff7f 04f0000080 05d0ffffff7f'
 
+const rawId = (ms: number, sequence = 0): string =>
+  [ms, sequence].map((half) => half.toString(16).padStart(16, '0')).join('')
+const time = '0700000000000000'
+/** 5-1 has the base field f, 5-2 is deleted, and 6-0 has the field g. */
+const entries = '0201 0001 0001 816102 0401 0301 0001 0101 816202 0401 0001 0101 dfff02 0101 816702 0701 0601'
+const nodeOf = (counts = '0201 0101', rest = entries): string => {
+  const items = `${counts} 0101 816602 0001 ${rest} ff`
+  const length = (6 + hex(items).length).toString(16)
+  return `10 ${rawId(5, 1)} 40${length} ${length}000000 ffff ${items}`
+}
+const streamOf = (groups: string, node = nodeOf()): string => `13 01 ${node} 02 0900 0501 0502 04 ${groups}`
+const pending = `${rawId(5, 2)} ${time} 03`
+const consumerOf = (...ids: string[]): string => `0163 ${time} 0${ids.length} ${ids.join('')}`
+const groupOf = (rest: string): string => `0167 0600 03 ${rest}`
+const stored = 'stream: entry 5-1 1 f a entry 6-0 1 g 7 history 9-0'
+const ofGroup = 'consumer g c 7 pending g c 5-2 7 3'
+const allBits = '81 ffffffffffffffff'
+
 const valid = [
+  ['stream: history 0-0 0-0 0', '13 00 00 0000 0000 0000 00 00'],
+  [
+    `stream: history ${2n ** 64n - 1n}-1 0-0 0 group g 0-0 -1`,
+    `13 00 00 ${allBits} 01 0000 0000 00 01 0167 0000 ${allBits} 00 00`
+  ],
+  [
+    `${stored} 0-0 2 group g 9-0 2 ${ofGroup}`,
+    `0f 01 ${nodeOf()} 02 0900 01 0167 0900 01 ${pending} 01 ${consumerOf(rawId(5, 2))}`
+  ],
+  [
+    `${stored} 5-2 4 group g 6-0 3 ${ofGroup}`,
+    streamOf(`01 ${groupOf(`01 ${pending} 01 ${consumerOf(rawId(5, 2))}`)}`)
+  ],
+  [
+    `${stored} 5-2 4 group g 6-0 3 ${ofGroup}`,
+    `15${streamOf(`01 ${groupOf(`01 ${pending} 01 0163 ${time} ffffffffffffffff 01 ${rawId(5, 2)}`)}`).slice(2)}`
+  ],
   ['list: a 7', '01 02 0161 c007'],
   ['set: a b', '02 02 0161 0162'],
   ['sortedSet: c -Infinity a 1.5 b Infinity', '03 03 0161 03312e35 0162 fe 0163 ff'],
@@ -80,6 +119,22 @@ test.each([
   ['a wrong backward length', '14 0a 0a000000 0100 816103 ff'],
   ['an intset out of order', '0b 0c 02000000 02000000 0500 feff'],
   ['a node of an unknown kind', '12 01 03 0161'],
+  ['a stream of another length', `13 01 ${nodeOf()} 03 0900 0501 0502 04 00`],
+  ['a last id below an entry', `13 01 ${nodeOf()} 02 0509 0501 0502 04 00`],
+  ['fewer entries added than there are', `13 01 ${nodeOf()} 02 0900 0501 0502 01 00`],
+  ['a node twice', `13 02 ${nodeOf()} ${nodeOf()} 04 0900 0501 0502 04 00`],
+  ['a wrong number of deleted entries', streamOf('00', nodeOf('0101 0201'))],
+  ['a wrong number of items in an entry', streamOf('00', nodeOf(undefined, entries.replace(/0601$/, '0501')))],
+  ['surplus items in a node', streamOf('00', nodeOf(undefined, `${entries} 0001`))],
+  ['2^63 announced groups', streamOf(`81 8000000000000000 ${groupOf('00 00')}`)],
+  ['a group twice', streamOf(`02 ${groupOf('00 00').repeat(2)}`)],
+  ['a consumer twice', streamOf(`01 ${groupOf(`00 02 ${consumerOf().repeat(2)}`)}`)],
+  ['a pending entry without a consumer', streamOf(`01 ${groupOf(`01 ${pending} 01 ${consumerOf()}`)}`)],
+  ['a consumer of an entry that is not pending', streamOf(`01 ${groupOf(`01 ${pending} 01 ${consumerOf(rawId(1))}`)}`)],
+  [
+    'a pending entry twice',
+    streamOf(`01 ${groupOf(`02 ${pending} ${pending} 01 ${consumerOf(rawId(5, 2), rawId(5, 2))}`)}`)
+  ],
   ['surplus bytes', '02 01 0161 00']
 ])('a payload with %s is refused', (_, content) => {
   expect(restored(signed(content))).toBe('Bad data format')
@@ -93,6 +148,15 @@ test('a collection over the limit is refused in both directions', () => {
   const list = restored(payload) as Collection<unknown>
   expect(finish(encodeDump(list, 800)).length).toBeLessThan(800)
   expect(() => finish(encodeDump(list, 700))).toThrow()
+})
+
+test('the fields that the entries of a stream share count towards the limit in both directions', () => {
+  const stream = new classes.stream(new MemoryStore(), Buffer.from('k'), undefined)
+  for (let i = 1; i <= 20; i++) stream.insert({ id: hex(rawId(i)), fields: [Buffer.alloc(100, 'f'), hex('61')] })
+  const payload = finish(encodeDump(stream, 2_500))
+  expect([payload.length < 500, textOf(restored(payload, 2_500))]).toEqual([true, textOf(stream)])
+  expect(restored(payload, 2_000)).toMatch(/^a payload holds at most 2000 bytes/)
+  expect(() => finish(encodeDump(stream, 2_000))).toThrow()
 })
 
 test('a changed payload is refused, or yields a collection that can be written again', () => {

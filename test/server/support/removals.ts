@@ -9,7 +9,7 @@ export const filling: readonly (readonly string[])[] = [
   ['SADD', 'last', at(0)],
   ['ZADD', 'zset', ...members.flatMap((member, i) => [`${i}`, member])],
   ['XIMPORT', 'stream', ...members.flatMap((member, i) => ['entry', `${i + 1}-0`, '1', 'f', member])],
-  ['XGROUP', 'CREATE', 'stream', 'g', '0']
+  ['XIMPORT', 'stream', 'group', 'g', '0-0', '0']
 ]
 
 const entriesOf = (count: number): string => `${members.slice(0, count).map((member, i) => `${i + 1}-0,f,${member}`)}`

@@ -53,10 +53,18 @@ test.each([2, 3])('in RESP%i, a follower answers each command like the leader', 
       await leader('COPY', key, 'twin', 'REPLACE')
       const reply = await call(...(words as string[]))
       // Copies differ in the order of their members, and consumers in their idle time.
-      const isArbitrary = /RAND|SPOP|SCAN|^H(GETALL|KEYS|VALS)|^S(MEMBERS|UNION|INTER|DIFF)$/.test(`${words[0]}`) || words[1] === 'CONSUMERS'
+      const isArbitrary =
+        /RAND|SPOP|SCAN|^H(GETALL|KEYS|VALS)|^S(MEMBERS|UNION|INTER|DIFF)$/.test(`${words[0]}`) ||
+        words[1] === 'CONSUMERS'
       return { words, type: call.lastType(), reply: isArbitrary ? outcomeOf(reply) : reply }
     }
-    const pops = { hash: [], list: [['LPOP', 'twin', 2]], set: [['SPOP', 'twin', 2]], zset: [['ZPOPMAX', 'twin', 2]], stream: [['XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 'twin', '>']] }
+    const pops = {
+      hash: [],
+      list: [['LPOP', 'twin', 2]],
+      set: [['SPOP', 'twin', 2]],
+      zset: [['ZPOPMAX', 'twin', 2]],
+      stream: [['XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 'twin', '>']]
+    }
     for (const words of [...examplesOf(verbs[type].group, 'twin'), ...pops[type]])
       expect(await answer(follower, words)).toEqual(await answer(leader, words))
     const replies = await Promise.all(

@@ -106,7 +106,10 @@ test.each(types)('a long %s reaches a slow reader in pieces, as it was when the 
   await once(socket, 'readable')
 
   expect(outcomeOf(await call(...pop(sample)))).toBe('done')
-  expect([await call('DEL', 'long'), await fill(call, { ...sample, members: ['m900'] })]).toEqual([1, type === 'stream' ? '901-0' : 1])
+  expect([await call('DEL', 'long'), await fill(call, { ...sample, members: ['m900'] })]).toEqual([
+    1,
+    type === 'stream' ? '901-0' : 1
+  ])
   await expectAll(call)
   for (let i = 0; i < 500; i++) await setImmediate()
   expect(pieces.bytes).toBeLessThan(16 * mebibyte)

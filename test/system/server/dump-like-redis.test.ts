@@ -79,3 +79,79 @@ test.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the Deb
     }
   }
 )
+
+const highest = `${2n ** 64n - 1n}`
+const ids = [...new Set(['0', ...integers.filter((text) => text[0] !== '-'), highest])]
+const parsed = (...lines: string[]): string[][] => lines.map((line) => line.split(' '))
+
+const streams: Readonly<Record<string, readonly (readonly (string | number | Buffer)[])[]>> = {
+  empty: parsed('XGROUP CREATE s g $ MKSTREAM', 'XGROUP CREATECONSUMER s g idle'),
+  emptied: parsed('XADD s 5-1 f 1', 'XGROUP CREATE s g 0', 'XREADGROUP GROUP g c STREAMS s >', 'XDEL s 5-1'),
+  'wide ids': ids.flatMap((ms) => ids.slice(1).map((sequence) => ['XADD', 's', `${ms}-${sequence}`, 'f', sequence])),
+  'long fields': [['a'], [...integers, ...odd], ...texts.map((text) => [text]), range(40_000)].map((fields) => [
+    ...['XADD', 's', '*'],
+    ...fields.flatMap((field) => [field, field])
+  ]),
+  groups: [
+    ...range(3_000).map((i) => [
+      'XADD',
+      's',
+      `${1 + (i >> 2)}-*`,
+      i % 7 === 0 ? 'rare' : 'f',
+      i,
+      'g',
+      odd[i % 5] as string
+    ]),
+    ...parsed(
+      'XGROUP CREATE s 7 0',
+      'XGROUP CREATE s late 100 ENTRIESREAD 397',
+      `XGROUP CREATE s ${'n'.repeat(300)} $`
+    ),
+    ...range(25).map((i) => ['XREADGROUP', 'GROUP', 7, `c${i % 4}`, 'COUNT', 100, 'STREAMS', 's', '>']),
+    ...parsed('XCLAIM s 7 other 0 200-1 TIME 1234 RETRYCOUNT 5000000000', 'XACK s 7 300-0', 'XDEL s 200-2 700-0'),
+    ...parsed(
+      'XTRIM s MINID 30-2',
+      'XREADGROUP GROUP late c COUNT 3 STREAMS s >',
+      'XSETID s 9000-9 ENTRIESADDED 5000000000'
+    )
+  ]
+}
+
+/** All but the numbers of nodes. */
+async function streamIn(wire: Wire): Promise<string> {
+  const full = (await wire.call('XINFO', 'STREAM', 's', 'FULL', 'COUNT', 0)) as unknown[]
+  const items = full.toSpliced(2, 4).flat(9)
+  return items.map((item) => (Buffer.isBuffer(item) ? item.toString('latin1') : item)).join()
+}
+
+test.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the Debian package of this name'))(
+  'streams are the same after their way to varve and back, and Redis can go on with them',
+  async () => {
+    const other = await startRedisOnPort('--sanitize-dump-payload', 'yes')
+    try {
+      await using server = await startServer()
+      await using varve = await Wire.connect({ host: '127.0.0.1', port: server.port })
+      await using redis = await Wire.connect({ host: '127.0.0.1', port: other.port })
+      for (const [name, requests] of Object.entries(streams)) {
+        await Promise.all([['DEL', 's'], ...requests].map((words) => redis.request(words)))
+        const content = await streamIn(redis)
+        await redis.call('MIGRATE', '127.0.0.1', server.port, 's', 0, 30_000, 'REPLACE')
+        expect((await streamIn(varve)) === content, name).toBe(true)
+        await varve.call('MIGRATE', '127.0.0.1', other.port, 's', 0, 30_000, 'COPY')
+        expect((await streamIn(redis)) === content, name).toBe(true)
+        const further = parsed(
+          `XADD s ${2n ** 63n}-0 f 1`,
+          'XREVRANGE s + - COUNT 150',
+          'XTRIM s MAXLEN 9',
+          'XRANGE s - +'
+        )
+        for (const words of name === 'wide ids' ? further.slice(1) : further)
+          expect(String(await redis.request(words)) === String(await varve.request(words)), `${name}: ${words}`).toBe(
+            true
+          )
+      }
+    } finally {
+      await other.stop()
+    }
+  }
+)

@@ -105,7 +105,7 @@ export const fill = (call: Call, { key, type, members }: Sample, at = key): Prom
   call(...verbs[type].add(at, members))
 
 export async function fillAll(call: Call): Promise<void> {
-  expect(await Promise.all(samples.map((sample) => fill(call, sample)))).toEqual(samples.map((sample) => (sample.type === 'stream' ? 'OK' : sizeOf(sample))))
+  expect(await Promise.all(samples.map((sample) => fill(call, sample)))).toEqual(samples.map(sizeOf))
 }
 
 export const sizeOf = ({ members }: Sample): number => members.length
