@@ -82,7 +82,13 @@ export type { RangeOptions } from './read/bounds.ts'
 export type { Iterator } from './read/items.ts'
 export type { CollectionsOption, IteratorOptions } from './read/iterator.ts'
 export type { Snapshot } from './read/snapshot.ts'
-export type { CollectionCallOptions, CollectionReadOptions, CollectionWriteOptions, KeyType } from './typed/backend.ts'
+export type {
+  CollectionCallOptions,
+  CollectionReadOptions,
+  CollectionWaitOptions,
+  CollectionWriteOptions,
+  KeyType
+} from './typed/backend.ts'
 export type { CollectionIterator, RandomOptions } from './typed/handle.ts'
 export type { Hash } from './typed/hash.ts'
 export type { List, ListDeleteOptions, MoveOptions } from './typed/list.ts'

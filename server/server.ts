@@ -37,7 +37,7 @@ import { type SlowEntry, SlowLog } from './services/slow-log.ts'
 import { Statistics } from './services/statistics/statistics.ts'
 import { TrackingTable } from './services/tracking/table.ts'
 import { trackers } from './services/tracking/tracker.ts'
-import { Waiters } from './services/waiters.ts'
+import { Waits } from './services/waits.ts'
 import type { ReadConsistency, Store } from './store/store.ts'
 
 /** Where a server listens. */
@@ -168,7 +168,11 @@ export class Server {
 
   #serve(store: Store): void {
     this.#stopSweeps = this.#clock.everySecond(() => this.#sweep())
-    this.#stopWatchingUsers = this.#users.onChange(() => closeRevokedSubscribers(this.#callers.values()))
+    this.#stopWatchingUsers = this.#users.onChange(() => {
+      closeRevokedSubscribers(this.#callers.values())
+      this.#view.waits.checkAccess()
+    })
+    this.#activity.pause.onEnd = () => this.#view.waits.wakeAll()
     this.#stopCountingExpiries = this.#statistics.expiring.watch(store, this.#clock.nowMs)
     this.#statistics.samples.take(this.#view)
   }
@@ -254,6 +258,7 @@ export class Server {
     for (const connection of this.#connections.values()) connection.sweep(nowMs)
     this.#clusterClients?.sweep()
     this.#activity.sweep()
+    this.#view.waits.plan()
     this.#memory.tick()
     this.#statistics.expiring.sweep()
     this.#statistics.samples.take(this.#view)
@@ -261,8 +266,8 @@ export class Server {
 
   async #stop(graceMs: number): Promise<void> {
     this.#stopSweeps()
+    this.#view.waits.close()
     this.#activity.pause.close()
-    this.#view.waiters.close()
     const scriptsClosed = this.#view.scripts.close()
     this.#stopWatchingUsers()
     this.#stopCountingExpiries()
@@ -277,6 +282,7 @@ export class Server {
     }, graceMs)
     await Promise.all(connections.map((connection) => connection.stop()))
     clearTimeout(timer)
+    this.#view.waits.detach()
     this.#activity.close()
     this.#clusterClients?.close()
     await Promise.all([closed, scriptsClosed, this.#activity.expiries.idle()])
@@ -414,7 +420,7 @@ export class Server {
       scripts: new Scripts(store, this.#limits.scriptMs, onScriptLog),
       trackingTable: new TrackingTable(store.changes, this.#activity.expiries),
       observers: observersOf([monitors, trackers, notifications, usage, this.#statistics, slowLog, indexesOf(store)]),
-      waiters: new Waiters(this.#timers()),
+      waits: new Waits(store, this.#timers()),
       store,
       ...readsOf(store, reads),
       exec,

@@ -19,14 +19,19 @@ export function unlessAborted<Result>(
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(abortedError(what, signal))
     if (signal.aborted) abort()
-    const waiting = waitingCalls.get(signal) ?? new Set()
-    waitingCalls.set(signal, waiting.add(abort))
-    signal.addEventListener('abort', abortAll)
-    void work.then(resolve, reject).then(() => {
-      waiting.delete(abort)
-      if (waiting.size === 0) signal.removeEventListener('abort', abortAll)
-    })
+    void work.then(resolve, reject).then(onAbort(signal, abort))
   })
+}
+
+/** Calls `abort` when the signal is aborted, until the returned function is called. */
+export function onAbort(signal: AbortSignal, abort: () => void): () => void {
+  const waiting = waitingCalls.get(signal) ?? new Set()
+  waitingCalls.set(signal, waiting.add(abort))
+  signal.addEventListener('abort', abortAll)
+  return () => {
+    waiting.delete(abort)
+    if (waiting.size === 0) signal.removeEventListener('abort', abortAll)
+  }
 }
 
 // All calls with one signal share a listener, because Node.js warns of a leak if a signal has more than ten.

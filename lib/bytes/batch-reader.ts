@@ -16,14 +16,23 @@ export type LoggedOperation = { readonly space: number } & (
   | { readonly type: 'deleteRange'; readonly range: { readonly gte: Uint8Array; readonly lt?: Uint8Array } }
 )
 
+/** The key lies in this part of the bytes, without its space. */
+export type KeyFilter = (bytes: Uint8Array, start: number, end: number) => boolean
+
 const batchHeaderBytes = 8
 const kinds = { putExpiring: 2, tombstone: 3, rangeTombstone: 4, expire: 5, typed: 9, typedExpiring: 10 } as const
 
 /**
- * Keys and values are views of `payload`. The first `skipped` operations are passed without being decoded.
+ * Keys and values are views of `payload`. The first `skipped` operations are passed without being decoded, and so are
+ * those of single keys that `isWanted` rejects.
  * REQUIRES: the engine has accepted the payload.
  */
-export function* operationsOf(payload: Uint8Array, withValues = false, skipped = 0): Generator<LoggedOperation, void> {
+export function* operationsOf(
+  payload: Uint8Array,
+  withValues = false,
+  skipped = 0,
+  isWanted?: KeyFilter
+): Generator<LoggedOperation, void> {
   const numbers = new DataView(payload.buffer, payload.byteOffset, payload.length)
   let at = 0
   let toSkip = skipped
@@ -40,18 +49,22 @@ export function* operationsOf(payload: Uint8Array, withValues = false, skipped =
     const length = passField()
     return payload.subarray(at - length, at)
   }
+  const hasWanted = (keyBytes: number, filter: KeyFilter): boolean => {
+    let start = at - keyBytes
+    while ((payload[start] as number) >= 128) start++
+    return filter(payload, start + 1, at)
+  }
   while (at < payload.length) {
     const batchEnd = at + batchHeaderBytes + numbers.getUint32(at, true)
     for (at += batchHeaderBytes; at < batchEnd; ) {
       const kind = payload[at++]
-      if (toSkip > 0) {
-        toSkip--
-        passField()
+      const keyBytes = passField()
+      if (toSkip-- > 0 || (isWanted !== undefined && kind !== kinds.rangeTombstone && !hasWanted(keyBytes, isWanted))) {
         if (kind === kinds.expire || kind === kinds.putExpiring || kind === kinds.typedExpiring) at += 8
         if (kind !== kinds.expire && kind !== kinds.tombstone) passField()
         continue
       }
-      const { space, key } = splitKey(field())
+      const { space, key } = splitKey(payload.subarray(at - keyBytes, at))
       if (kind === kinds.tombstone) yield { type: 'del', space, key }
       else if (kind === kinds.expire) {
         at += 8

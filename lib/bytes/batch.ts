@@ -49,6 +49,7 @@ export class Batch {
   #batchStart = -1
   #batchOperations = 0
   #puts = 0
+  #mayHaveHeads = false
 
   constructor(bytes = 16 << 10) {
     this.#bytes = Buffer.allocUnsafeSlow(bytes)
@@ -65,6 +66,11 @@ export class Batch {
   /** Number of operations that store a value. A full disk refuses these, but not deletes. */
   get puts(): number {
     return this.#puts
+  }
+
+  /** False if no put stores the head of a collection. */
+  get mayHaveHeads(): boolean {
+    return this.#mayHaveHeads
   }
 
   get payloadBytes(): number {
@@ -102,7 +108,10 @@ export class Batch {
     const start = this.#end
     try {
       if ((flags & putFlags.typed) === 0) this.#key(expiresAtMs === 0 ? kindPut : kindPutExpiring, space, key)
-      else this.#key(expiresAtMs === 0 ? kindPutTyped : kindPutTypedExpiring, space, key)
+      else {
+        this.#key(expiresAtMs === 0 ? kindPutTyped : kindPutTypedExpiring, space, key)
+        this.#mayHaveHeads = true
+      }
       if (expiresAtMs !== 0) this.#fixed64(expiresAtMs)
       this.#value(value)
     } catch (error) {
@@ -196,6 +205,7 @@ export class Batch {
     this.#batchStart = -1
     this.#batchOperations = 0
     this.#puts = 0
+    this.#mayHaveHeads = false
   }
 
   /** Gives up the memory without waiting for the garbage collector. The batch cannot be used again. */

@@ -3,6 +3,7 @@
 
 import { invalid, VarveError } from '../base/errors.ts'
 import { encodingsOf } from '../bytes/encodings.ts'
+import type { Waiters } from '../waits/waiters.ts'
 import type { TapListener } from '../write/tap.ts'
 import { Database } from './database.ts'
 import type { Parts } from './parts.ts'
@@ -10,6 +11,7 @@ import type { Parts } from './parts.ts'
 export class Loan {
   /** The same database with keys and values as bytes. */
   readonly database: Database<Buffer, Buffer>
+  readonly waiters: Waiters
   readonly #parts: Parts
 
   /** Throws if the database cannot be served. */
@@ -31,6 +33,7 @@ export class Loan {
     }
     parts.writer.tap.listener = listener
     this.#parts = parts
+    this.waiters = parts.collections.waits.open()
     this.database = new Database(parts, encodingsOf({ keyEncoding: 'buffer', valueEncoding: 'buffer' }, parts.settings))
   }
 

@@ -8,8 +8,8 @@ import type { IdleMaintenance } from '../compaction/idle-maintenance.ts'
 import type { Pins } from '../read/pins.ts'
 import { Alarm } from '../tree/alarm.ts'
 import type { Sweeper } from '../tree/sweeper.ts'
-import { operandsInSlices } from './collection-messages.ts'
-import { HostedCalls, type HostedCallsContext } from './hosted-calls.ts'
+import { type Operands, operandsInSlices } from './collection-messages.ts'
+import { HostedCalls, type HostedCallsContext, type Request } from './hosted-calls.ts'
 import { HostedSource } from './hosted-source.ts'
 import {
   type Answer,
@@ -18,6 +18,7 @@ import {
   type Requests,
   type Result,
   type SentError,
+  type SentWait,
   sentError
 } from './messages.ts'
 
@@ -41,6 +42,8 @@ export class Host {
   readonly #port: native.Port
   readonly #attached = new Set<number>()
   readonly #replying = new Set<Promise<void>>()
+  /** The waits of each thread, by their questions. */
+  readonly #waits = new Map<number, Map<number, AbortController>>()
   readonly #alarm = new Alarm(() => this.#tick())
   #starting: Promise<void> = Promise.resolve()
   #isClosed = false
@@ -59,6 +62,8 @@ export class Host {
       if (text === '') {
         this.#attached.delete(from)
         this.#source.forget(from)
+        for (const wait of this.#waits.get(from)?.values() ?? []) wait.abort()
+        this.#waits.delete(from)
         continue
       }
       this.#attached.add(from)
@@ -82,12 +87,21 @@ export class Host {
     const results: (Promise<Result | SentError> | SentError)[] = []
     let start = 0
     for (const [call, sync, end, isShrinking] of calls) {
+      if (call.type === 'endWait') {
+        this.#waits.get(from)?.get(call.question)?.abort()
+        results.push(Promise.resolve(null))
+        start = end
+        continue
+      }
       const request = { call, sync, isShrinking, names, payload: bytes.subarray(start, end) }
       try {
         const long = end - start > shortBatchBytesMax ? call.type : undefined
         const copied = long === 'write' || long === 'commit' ? await this.#calls.copy(request) : undefined
         const operands = long === 'collection' ? await operandsInSlices(request.payload, this.#context.turn) : undefined
-        results.push(this.#calls.run(request, copied, operands).then(resultOf, sentError))
+        const wait = call.type === 'collection' ? call.wait : undefined
+        const ran =
+          wait === undefined ? this.#calls.run(request, copied, operands) : this.#wait(from, wait, request, operands)
+        results.push(ran.then(resultOf, sentError))
       } catch (error) {
         results.push(sentError(error))
       }
@@ -101,6 +115,29 @@ export class Host {
       this.#replying.delete(replying)
     })
     this.#replying.add(replying)
+  }
+
+  /** Resolves when the first run of the call is visible. */
+  async #wait(from: number, { question, waitMs }: SentWait, request: Request, operands?: Operands): Promise<void> {
+    if (!this.#attached.has(from)) return
+    const ending = new AbortController()
+    const waits = this.#waits.get(from) ?? new Map<number, AbortController>()
+    const limits = { waitMs: waitMs ?? Number.POSITIVE_INFINITY, signal: ending.signal }
+    // The wait must not keep the bytes of the whole message.
+    const replying: Promise<void> = this.#calls
+      .run({ ...request, payload: Buffer.from(request.payload) }, undefined, operands, limits)
+      .then(
+        (result) => ({ result: result as string }),
+        (error: unknown) => ({ error: sentError(error) })
+      )
+      .then((outcome) => {
+        waits.delete(question)
+        native.postMessage(this.#port, from, JSON.stringify({ question, ...outcome } satisfies Answer), noBytes)
+        this.#replying.delete(replying)
+      })
+    this.#waits.set(from, waits.set(question, ending))
+    this.#replying.add(replying)
+    await this.#context.writer.settle()?.catch(() => undefined)
   }
 
   // Attached threads release views and snapshots without a message.

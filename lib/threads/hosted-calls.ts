@@ -16,6 +16,11 @@ import type { Writer } from '../write/writer.ts'
 import { type Operands, operandsAtOnce, sentAnswer } from './collection-messages.ts'
 import { type Call, type Requests, receivedCheck } from './messages.ts'
 
+interface WaitLimits {
+  readonly waitMs: number
+  readonly signal: AbortSignal
+}
+
 export interface HostedCallsContext {
   readonly writer: Writer
   readonly spaces: Spaces
@@ -24,13 +29,16 @@ export interface HostedCallsContext {
   readonly time: Time
   readonly turn: Turn
   readonly allowsCollections: boolean
-  readonly collections: { write(space: KnownSpace, request: CollectionRequest, sync: boolean): Promise<unknown> }
+  readonly collections: {
+    write(space: KnownSpace, request: CollectionRequest, sync: boolean): Promise<unknown>
+    wait(space: KnownSpace, request: CollectionRequest, sync: boolean, limits: WaitLimits): Promise<unknown>
+  }
   checkWritable(): void
   prepareCollections(): Promise<void>
 }
 
-interface Request {
-  readonly call: Call
+export interface Request {
+  readonly call: Exclude<Call, { type: 'endWait' }>
   readonly sync: boolean
   readonly isShrinking: boolean
   readonly names: Requests['names']
@@ -55,7 +63,7 @@ export class HostedCalls {
   }
 
   /** May throw instead of rejecting. */
-  run(request: Request, copied: Copied | undefined, operands?: Operands): Promise<unknown> {
+  run(request: Request, copied: Copied | undefined, operands?: Operands, limits?: WaitLimits): Promise<unknown> {
     const { writer, spaces, conditional } = this.#context
     const { call, sync } = request
     this.#context.checkWritable()
@@ -63,11 +71,9 @@ export class HostedCalls {
     if (call.type === 'commit') return this.#commit(request, call, copied)
     if (call.type === 'collection') {
       const { space, ...bytes } = operands ?? operandsAtOnce(request.payload)
-      const written = this.#context.collections.write(
-        this.#spaceOf(space, request),
-        { ...call.request, ...bytes },
-        sync
-      )
+      const { collections } = this.#context
+      const given = [this.#spaceOf(space, request), { ...call.request, ...bytes }, sync] as const
+      const written = limits === undefined ? collections.write(...given) : collections.wait(...given, limits)
       return written.then(sentAnswer)
     }
     if (call.type === 'drop') return spaces.drop(call.name, sync)

@@ -49,6 +49,8 @@ export class Link {
   /** The callers of the unanswered messages, by the ids of these. */
   readonly #sent = new Map<number, Waiter[]>()
   readonly #asked = new Map<number, OpenQuestion>()
+  readonly #later = new Map<number, OpenQuestion>()
+  #whenNoneLater: (() => void) | undefined
   #nextQuestion = 0
   #answered: Promise<unknown> = Promise.resolve()
   #refusal: Error | undefined
@@ -93,6 +95,25 @@ export class Link {
     return answer as Promise<[Answer, Buffer]>
   }
 
+  /**
+   * Lets `send` make a request whose outcome comes later, as the answer to a question. The requests after it do not wait for
+   * that outcome, but `close` does.
+   */
+  later<Answer>(send: (question: number) => Promise<unknown>): Promise<Answer> {
+    const question = this.#nextQuestion++
+    const sent = send(question)
+    const answer = new Promise<[unknown, Buffer]>((resolve, reject) => {
+      this.#later.set(question, { resolve, reject, keepsAlive: true })
+      sent.catch((error: Error) => {
+        this.#later.delete(question)
+        reject(error)
+        if (this.#refusal === undefined) this.#afterAnswers()
+        else if (this.#later.size === 0) this.#whenNoneLater?.()
+      })
+    })
+    return answer.then(([result]) => result as Answer)
+  }
+
   /** Tells the owner the name behind a provisional id. REQUIRES: called by `each` of a request. */
   name(id: number, name: string): void {
     this.#open.names[id] = name
@@ -121,21 +142,27 @@ export class Link {
 
   receive(): void {
     const { port } = this.#options
-    if (this.#refusal !== undefined && this.#sent.size === 0) return
+    if (this.#refusal !== undefined && this.#sent.size + this.#later.size === 0) return
     for (const { text, bytes } of native.takeMessages(port)) {
       const message = text === '' ? undefined : (JSON.parse(text) as Replies | SourceAnswer)
       if (message === undefined) this.#abandon()
       else if ('question' in message) this.#answerQuestion(message, bytes)
       else this.#answer(message)
     }
-    if (this.#sent.size > 0) return
+    this.#afterAnswers()
+  }
+
+  #afterAnswers(): void {
+    if (this.#later.size === 0) this.#whenNoneLater?.()
+    if (this.#sent.size + this.#later.size > 0) return
     for (const { keepsAlive } of this.#asked.values()) if (keepsAlive) return
-    native.refPort(port, false)
+    native.refPort(this.#options.port, false)
   }
 
   #answerQuestion({ question, result, error }: SourceAnswer, bytes: Buffer): void {
-    const open = this.#asked.get(question)
+    const open = this.#asked.get(question) ?? this.#later.get(question)
     this.#asked.delete(question)
+    this.#later.delete(question)
     if (error === undefined) open?.resolve([result, bytes])
     else open?.reject(receivedError(error))
   }
@@ -159,6 +186,8 @@ export class Link {
     this.#refusal = ownerClosed()
     for (const { reject } of [...this.#sent.values(), this.#waiters.splice(0)].flat()) reject(this.#refusal)
     this.#sent.clear()
+    for (const { reject } of this.#later.values()) reject(this.#refusal)
+    this.#later.clear()
     this.#rejectQuestions(this.#refusal)
     this.#options.onOwnerClosed()
   }
@@ -168,5 +197,6 @@ export class Link {
     this.#refusal ??= new VarveError('VARVE_CLOSED', 'The database is closed.')
     this.#rejectQuestions(this.#refusal)
     await this.settle()
+    if (this.#later.size > 0) await new Promise<void>((resolve) => (this.#whenNoneLater = resolve))
   }
 }

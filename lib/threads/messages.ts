@@ -17,12 +17,19 @@ export type SentCheck =
   | [space: number, key: string, sequence: number | null]
   | [space: number, start: string | null, end: string | null, sequence: number, entries: number, withHeads: boolean]
 
+/** The call is answered when it has begun. Its outcome follows as the answer to this question. null: no time limit. */
+export interface SentWait {
+  readonly question: number
+  readonly waitMs: number | null
+}
+
 /** The calls from `writeIf` on concern the key of the first operation of their batch. */
 export type Call =
   | { readonly type: 'attach' }
   | { readonly type: 'prepareCollections' }
   | { readonly type: 'write' }
-  | { readonly type: 'collection'; readonly request: SentRequest }
+  | { readonly type: 'collection'; readonly request: SentRequest; readonly wait?: SentWait }
+  | { readonly type: 'endWait'; readonly question: number }
   | { readonly type: 'commit'; readonly checks: readonly SentCheck[]; readonly timeMs: number }
   | { readonly type: 'drop'; readonly name: string }
   | { readonly type: 'writeIf'; readonly expected: SentExpected }
@@ -82,7 +89,7 @@ export interface Question {
 
 export interface Answer {
   readonly question: number
-  readonly result?: SourceGreeting | SentSlice | undefined
+  readonly result?: SourceGreeting | SentSlice | string | undefined
   readonly error?: SentError
 }
 

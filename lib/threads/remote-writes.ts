@@ -58,13 +58,13 @@ export class RemoteWriter extends Writer {
 }
 
 export class RemoteSpaces extends Spaces {
-  readonly #link: Link
+  readonly link: Link
   /** A transaction may have used the provisional id of a space that has its stored id by the time of the commit. */
   readonly #provisionalIds = new WeakMap<KnownSpace, number>()
 
   constructor(context: SpacesContext, link: Link) {
     super(context)
-    this.#link = link
+    this.link = link
   }
 
   override of(name: unknown): KnownSpace {
@@ -79,16 +79,16 @@ export class RemoteSpaces extends Spaces {
 
   /** `write` for any call. `each` also calls `into` for the spaces that the call only reads. */
   request<Answer>(call: Call, each: Each, sync: boolean, prepared?: Batch): Promise<Answer> {
-    return this.#link.request(call, sync, (batch) => each(batch, this.#into), prepared)
+    return this.link.request(call, sync, (batch) => each(batch, this.#into), prepared)
   }
 
   readonly #into = (space: KnownSpace): void => {
     checkNotDropped(space)
     const id = this.#provisionalIds.get(space)
-    if (id !== undefined) this.#link.name(id, space.name)
+    if (id !== undefined) this.link.name(id, space.name)
   }
 
   override drop(name: unknown, sync: boolean): Promise<void> {
-    return this.#link.request({ type: 'drop', name: this.of(name).name }, sync)
+    return this.link.request({ type: 'drop', name: this.of(name).name }, sync)
   }
 }

@@ -116,6 +116,14 @@ export interface CollectionWriteOptions extends CollectionCallOptions {
   readonly sync?: boolean
 }
 
+/** Options of the calls that take elements, and can wait for them. Not in a transaction. */
+export interface CollectionWaitOptions extends Omit<CollectionWriteOptions, 'signal'> {
+  /** If there is no element, waits this long for one. Infinity waits without a limit. Default: 0. */
+  readonly waitMs?: number
+  /** Ends the wait, and rejects the call. A call that has already taken an element resolves to it. */
+  readonly signal?: AbortSignal
+}
+
 /** The pages of an iteration. @internal */
 export interface Cursor {
   /** A page may be empty. Undefined at the end. */
@@ -132,6 +140,14 @@ export interface Backend {
   readonly writeOptions: readonly string[]
   read<Name extends keyof Reads>(request: Request<Name>, options?: CollectionReadOptions): Promise<Reads[Name]>
   write<Name extends keyof Writes>(request: Request<Name>, options?: CollectionWriteOptions): Promise<Writes[Name]>
+  /**
+   * Runs the request until its answer is neither undefined nor an empty array, for `waitMs` at most. It may resolve to
+   * undefined in place of an empty array. A transaction does not have this.
+   */
+  wait?<Name extends keyof Answers>(
+    request: Request<Name>,
+    options: CollectionWaitOptions & { readonly waitMs: number }
+  ): Promise<Answers[Name] | undefined>
   iterate(request: Request<'range'>, options?: CollectionReadOptions): Cursor
   /** Like `read`, but it may answer with a cursor on a snapshot, so that the bytes of all elements are never in memory. */
   readRange?(request: Request<'range'>, options?: CollectionReadOptions): Promise<Elements | Cursor>

@@ -4,6 +4,7 @@ import type {
   Coder,
   CollectionReadOptions,
   CollectionType,
+  CollectionWaitOptions,
   CollectionWriteOptions,
   Elements,
   Flags,
@@ -31,6 +32,7 @@ const sliceElements = 500
 /** Nothing else bounds the memory of such a result. */
 const repeatedMax = 1_000_000
 const noFlags: Flags = {}
+const waitOptions = ['waitMs', 'signal']
 const none: readonly never[] = []
 
 /** @internal */
@@ -76,6 +78,41 @@ export class Handle {
     const { backend } = this.place
     if (options !== undefined) this.checkOptions(options, backend.writeOptions, others)
     return backend.write({ name, type: this.#type, keys, items, flags }, options)
+  }
+
+  /** `write` with the options `waitMs` and `signal`. Resolves to undefined when the time is over. */
+  wait<Name extends keyof Writes>(
+    name: Name,
+    items: Items,
+    options: CollectionWaitOptions | undefined,
+    flags = noFlags,
+    others: readonly string[] = none,
+    keys = this.#keys
+  ): Promise<Writes[Name] | undefined> {
+    if (options === undefined) return this.write(name, items, options, flags, others, keys)
+    const { backend } = this.place
+    this.checkOptions(options, backend.writeOptions, [
+      ...others,
+      ...waitOptions.filter((o) => !backend.writeOptions.includes(o))
+    ])
+    const request = { name, type: this.#type, keys, items, flags }
+    const { waitMs = 0, signal } = options
+    if (typeof waitMs !== 'number' || !(waitMs >= 0))
+      throw this.invalid(`takes a number of at least 0, or Infinity, as waitMs, not ${String(waitMs)}`)
+    if (signal !== undefined && typeof signal?.aborted !== 'boolean')
+      throw this.invalid('takes an AbortSignal as signal')
+    if (backend.wait !== undefined) return backend.wait(request, { ...options, waitMs })
+    if (waitMs === 0 && signal === undefined) return backend.write(request)
+    throw this.invalid(
+      'takes neither waitMs nor signal in a transaction, which cannot see later writes. Wait outside of it'
+    )
+  }
+
+  /** Removes up to `count` elements of a list or sorted set. */
+  pop(count: number, options: CollectionWaitOptions | undefined, flags: Flags): Promise<Elements> {
+    if (options === undefined) return this.write('pop', [count], options, flags)
+    const given = count === 0 && (options?.waitMs ?? 0) > 0 ? { ...options, waitMs: 0 } : options
+    return this.wait('pop', [count], given, flags).then((elements) => elements ?? none)
   }
 
   iterate<Element>(

@@ -1,6 +1,14 @@
 // List: the public class of a list, in the library and in the client.
 import type { Input } from '../bytes/input.ts'
-import type { Coder, CollectionReadOptions, CollectionWriteOptions, Flags, Items, Place } from './backend.ts'
+import type {
+  Coder,
+  CollectionReadOptions,
+  CollectionWaitOptions,
+  CollectionWriteOptions,
+  Flags,
+  Items,
+  Place
+} from './backend.ts'
 import { type CollectionIterator, type Decode, firstOf, Handle, itemBy } from './handle.ts'
 
 /** Options of `delete` of a list. */
@@ -12,7 +20,7 @@ export interface ListDeleteOptions extends CollectionWriteOptions {
 }
 
 /** Options of `moveTo`. */
-export interface MoveOptions extends CollectionWriteOptions {
+export interface MoveOptions extends CollectionWaitOptions {
   /** Where the value is taken. Default: 'start'. */
   readonly from?: 'start' | 'end'
   /** Where the value is added. Default: 'end'. */
@@ -29,7 +37,7 @@ const ends = ['start', 'end'] as const
  * @example
  * const jobs = db.list('jobs', { valueEncoding: 'json' })
  * await jobs.push({ mail: 'ada@example.com' })
- * const job = await jobs.shift()
+ * const job = await jobs.shift({ waitMs: 5000 })
  */
 export class List<Value = string> {
   readonly #handle: Handle
@@ -69,25 +77,25 @@ export class List<Value = string> {
   }
 
   /** Removes the last value and resolves to it, or to undefined if the list is empty. */
-  async pop(options?: CollectionWriteOptions): Promise<Value | undefined> {
-    return firstOf(this.#value, await this.#handle.write('pop', [1], options, atEnd))
+  async pop(options?: CollectionWaitOptions): Promise<Value | undefined> {
+    return firstOf(this.#value, await this.#handle.pop(1, options, atEnd))
   }
 
   /** Removes up to `count` values at the end. Resolves to them, the last one first. */
-  async popMany(count: number, options?: CollectionWriteOptions): Promise<Value[]> {
+  async popMany(count: number, options?: CollectionWaitOptions): Promise<Value[]> {
     const handle = this.#handle
-    return handle.decodeAll(this.#value, await handle.write('pop', [handle.count(count)], options, atEnd))
+    return handle.decodeAll(this.#value, await handle.pop(handle.count(count), options, atEnd))
   }
 
   /** Removes the first value and resolves to it, or to undefined if the list is empty. */
-  async shift(options?: CollectionWriteOptions): Promise<Value | undefined> {
-    return firstOf(this.#value, await this.#handle.write('pop', [1], options, atStart))
+  async shift(options?: CollectionWaitOptions): Promise<Value | undefined> {
+    return firstOf(this.#value, await this.#handle.pop(1, options, atStart))
   }
 
   /** Removes up to `count` values at the start, and resolves to them. */
-  async shiftMany(count: number, options?: CollectionWriteOptions): Promise<Value[]> {
+  async shiftMany(count: number, options?: CollectionWaitOptions): Promise<Value[]> {
     const handle = this.#handle
-    return handle.decodeAll(this.#value, await handle.write('pop', [handle.count(count)], options, atStart))
+    return handle.decodeAll(this.#value, await handle.pop(handle.count(count), options, atStart))
   }
 
   /** Moves the first value to the end of another list, or of this one. Resolves to it; undefined if there is none. */
@@ -96,7 +104,7 @@ export class List<Value = string> {
     const keys = handle.keysWith([target instanceof List ? target.#handle : undefined])
     const isLast = handle.oneOf('from', options?.from, ends) === 'end'
     const isToLast = handle.oneOf('to', options?.to, ends) !== 'start'
-    const moved = await handle.write('move', [], options, { isLast, isToLast }, ['from', 'to'], keys)
+    const moved = await handle.wait('move', [], options, { isLast, isToLast }, ['from', 'to'], keys)
     return moved && this.#values.decode(moved)
   }
 

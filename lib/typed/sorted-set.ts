@@ -1,6 +1,14 @@
 // SortedSet: the public class of a sorted set, in the library and in the client.
 import type { Input } from '../bytes/input.ts'
-import type { Coder, CollectionReadOptions, CollectionWriteOptions, Flags, Item, Place } from './backend.ts'
+import type {
+  Coder,
+  CollectionReadOptions,
+  CollectionWaitOptions,
+  CollectionWriteOptions,
+  Flags,
+  Item,
+  Place
+} from './backend.ts'
 import { type CollectionIterator, type Decode, firstOf, Handle, itemBy, type RandomOptions } from './handle.ts'
 
 /** A member with its score. */
@@ -139,25 +147,25 @@ export class SortedSet<Member = string> {
   }
 
   /** Removes the member with the lowest score and resolves to it, or to undefined if the set is empty. */
-  async popMin(options?: CollectionWriteOptions): Promise<ScoredMember<Member> | undefined> {
-    return firstOf(this.#scored, await this.#handle.write('pop', [1], options, lowest))
+  async popMin(options?: CollectionWaitOptions): Promise<ScoredMember<Member> | undefined> {
+    return firstOf(this.#scored, await this.#handle.pop(1, options, lowest))
   }
 
   /** Removes the member with the highest score and resolves to it, or to undefined if the set is empty. */
-  async popMax(options?: CollectionWriteOptions): Promise<ScoredMember<Member> | undefined> {
-    return firstOf(this.#scored, await this.#handle.write('pop', [1], options, highest))
+  async popMax(options?: CollectionWaitOptions): Promise<ScoredMember<Member> | undefined> {
+    return firstOf(this.#scored, await this.#handle.pop(1, options, highest))
   }
 
   /** Removes up to `count` members with the lowest scores, and resolves to them. */
-  async popMinMany(count: number, options?: CollectionWriteOptions): Promise<ScoredMember<Member>[]> {
+  async popMinMany(count: number, options?: CollectionWaitOptions): Promise<ScoredMember<Member>[]> {
     const handle = this.#handle
-    return handle.decodeAll(this.#scored, await handle.write('pop', [handle.count(count)], options, lowest))
+    return handle.decodeAll(this.#scored, await handle.pop(handle.count(count), options, lowest))
   }
 
   /** Removes up to `count` members with the highest scores. Resolves to them, the highest first. */
-  async popMaxMany(count: number, options?: CollectionWriteOptions): Promise<ScoredMember<Member>[]> {
+  async popMaxMany(count: number, options?: CollectionWaitOptions): Promise<ScoredMember<Member>[]> {
     const handle = this.#handle
-    return handle.decodeAll(this.#scored, await handle.write('pop', [handle.count(count)], options, highest))
+    return handle.decodeAll(this.#scored, await handle.pop(handle.count(count), options, highest))
   }
 
   /** Resolves to the number of members that `score` or `member` selects, without reading them. */

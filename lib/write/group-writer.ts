@@ -81,7 +81,7 @@ export class GroupWriter {
       log.expect(group.isDurable)
       this.tap.expect(batch, group.isOwn)
       const memtableBytes = await outcome(native.writeJob(engine, frame, payloadBytes, operations, clock()))
-      if (this.tap.listener !== undefined) await this.tap.showExpected()
+      if (this.tap.isExpecting) await this.tap.showExpected()
       this.tap.cancel()
       batch.free()
       return () => {

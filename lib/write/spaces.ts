@@ -84,6 +84,7 @@ export interface SpacesContext {
 }
 
 export class Spaces {
+  onDrop: ((name: string) => void) | undefined
   readonly parked: ParkedWrites
   readonly #context: SpacesContext
   readonly #known: KnownSpaces<KnownSpace>
@@ -345,6 +346,7 @@ export class Spaces {
     const written = isWritten ? this.#writeDrop(space, sync) : Promise.resolve()
     this.#setState(space, 'dropped')
     this.#known.delete(space)
+    this.onDrop?.(name)
     if (!isWritten) return written
     this.#dropping.set(name, space)
     void written.then(

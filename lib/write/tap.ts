@@ -1,8 +1,8 @@
 // WriteTap: shows every operation that reaches the log to one listener, in order, whichever thread has made the write.
-// An operation is shown once it is visible, and before a decision can run on it.
+// An operation is shown once it is visible, and before a decision can run on it. A watcher sees those of some keys.
 
 import type { Batch } from '../bytes/batch.ts'
-import { type LoggedOperation, operationsOf } from '../bytes/batch-reader.ts'
+import { type KeyFilter, type LoggedOperation, operationsOf } from '../bytes/batch-reader.ts'
 import { frameStartBytes } from '../bytes/frame.ts'
 import type { Turn } from '../read/turn.ts'
 
@@ -13,13 +13,32 @@ export interface TapListener {
   written(operations: readonly LoggedOperation[], isOwn: boolean): void
 }
 
+/** It does not see what is written within `Writer.own`. */
+export interface TapWatcher {
+  wants(batch: Batch): boolean
+  readonly mayWant: KeyFilter
+  /** It must not throw or use the database. */
+  written(operations: Iterable<LoggedOperation>): void
+}
+
+interface Rest {
+  readonly operations: Iterator<LoggedOperation, void>
+  readonly isOwn: boolean
+  readonly listener: TapListener | undefined
+  readonly watcher: TapWatcher | undefined
+}
+
+const payloadOf = ({ frame, payloadBytes }: Batch): Uint8Array =>
+  frame.subarray(frameStartBytes, frameStartBytes + payloadBytes)
+
 const sliceOperations = 200
 
 export class WriteTap {
   listener: TapListener | undefined
+  watcher: TapWatcher | undefined
   readonly #turn: Turn
   /** What is left to show of the last group. */
-  #rest: { readonly operations: Iterator<LoggedOperation, void>; readonly isOwn: boolean } | undefined
+  #rest: Rest | undefined
 
   constructor(turn: Turn) {
     this.#turn = turn
@@ -27,17 +46,32 @@ export class WriteTap {
 
   /** Shows a group that was written on the event loop. */
   show(batch: Batch, isOwn: boolean): void {
+    const watcher = this.#watcherOf(batch, isOwn)
+    watcher?.written(operationsOf(payloadOf(batch), false, 0, watcher.mayWant))
     if (this.listener === undefined) return
-    this.expect(batch, isOwn)
+    this.#expect(batch, isOwn, undefined)
     while (this.#rest !== undefined) this.#showSlice()
   }
 
   /** Announces the group that a thread writes. `cancel` has to follow before its batch is freed. */
-  expect({ frame, payloadBytes }: Batch, isOwn: boolean): void {
+  expect(batch: Batch, isOwn: boolean): void {
+    this.#expect(batch, isOwn, this.#watcherOf(batch, isOwn))
+  }
+
+  get isExpecting(): boolean {
+    return this.#rest !== undefined
+  }
+
+  #expect(batch: Batch, isOwn: boolean, watcher: TapWatcher | undefined): void {
     // A synchronous read writes later groups before the event loop has heard that the thread is done.
     while (this.#rest !== undefined) this.#showSlice()
-    if (this.listener?.isListening !== true) return
-    this.#rest = { operations: operationsOf(frame.subarray(frameStartBytes, frameStartBytes + payloadBytes)), isOwn }
+    const listener = this.listener?.isListening === true ? this.listener : undefined
+    if (listener !== undefined || watcher !== undefined)
+      this.#rest = { operations: operationsOf(payloadOf(batch)), isOwn, listener, watcher }
+  }
+
+  #watcherOf(batch: Batch, isOwn: boolean): TapWatcher | undefined {
+    return !isOwn && this.watcher?.wants(batch) === true ? this.watcher : undefined
   }
 
   /** Lets the event loop continue between slices. */
@@ -61,6 +95,7 @@ export class WriteTap {
       if (next.done === true) this.#rest = undefined
       else slice.push(next.value)
     }
-    if (slice.length > 0) this.listener?.written(slice, rest.isOwn)
+    if (slice.length > 0 && rest.listener === this.listener) this.listener?.written(slice, rest.isOwn)
+    rest.watcher?.written(slice)
   }
 }

@@ -3,7 +3,7 @@
 //
 // 1. Writes keep their order, and each of them is logged, because change feeds show every write. Only a merged put
 //    (`putFlags`) is left out if a later write of the same atomic unit replaces it.
-// 2. `rollback` takes back everything since a savepoint: writes, swaps and calls for `afterWrite`.
+// 2. `rollback` takes back everything since a savepoint: writes, swaps and calls for `afterWrite`, whose `undo` it calls.
 // 3. Keys and values are not copied. They must not change until the writes are stored.
 // 4. Writes carry the number that their space has in the source. A swap only changes `order`.
 import {
@@ -45,6 +45,8 @@ export class Workspace implements Source {
   readonly #set: WriteSet
   readonly #checkRoom: WorkspaceOptions['checkRoom']
   readonly #calls: (() => void)[] = []
+  /** With the position of their call. */
+  #undos: (readonly [at: number, undo: (error: unknown) => void])[] | undefined
   #called = 0
   #bytes = 0
   #isRead = false
@@ -189,9 +191,27 @@ export class Workspace implements Source {
     this.#order = order
   }
 
-  /** Delays a call, such as the delivery of a message, until `written`. */
-  afterWrite(call: () => void): void {
+  /**
+   * Delays a call, such as the delivery of a message, until `written`. `undo` is called in its place by `failed`, or
+   * without an error by `rollback`.
+   */
+  afterWrite(call: () => void, undo?: (error: unknown) => void): void {
+    if (undo !== undefined) {
+      this.#undos ??= []
+      this.#undos.push([this.#calls.length, undo])
+    }
     this.#calls.push(call)
+  }
+
+  /** Has to be called if the writes could not be stored. */
+  failed(error: unknown): void {
+    this.#undo(this.#called, error)
+  }
+
+  #undo(start: number, error: unknown): void {
+    const undos = this.#undos
+    if (undos === undefined) return
+    for (const [, undo] of undos.splice(undos.findLastIndex(([at]) => at < start) + 1)) undo(error)
   }
 
   /** Has to be called once the writes are stored. Makes up to `countMax` calls, and returns whether there are more. */
@@ -216,18 +236,22 @@ export class Workspace implements Source {
     this.#set.truncate(writes)
     if (this.#growsAt >= writes) this.#growsAt = never
     if (this.#calls.length > calls) this.#calls.length = calls
+    this.#undo(calls, undefined)
     this.#bytes = bytes
     this.#order = order
   }
 
   /**
    * Takes over all that another workspace has done. REQUIRES: its source showed what this workspace shows, and this one has
-   * no swap.
+   * no swap. `spaceOf` translates the numbers of its spaces.
    */
-  absorb(other: Workspace): void {
+  absorb(other: Workspace, spaceOf?: (space: number) => number): void {
     if (other.grows) this.#checkRoom?.(this.bytes + other.bytes)
     if (other.grows) this.#growsAt = Math.min(this.#growsAt, this.writes.length + other.#growsAt)
-    for (const write of other.writes) this.#set.add(write)
+    for (const write of other.writes) {
+      const space = spaceOf?.(write.space) ?? write.space
+      this.#set.add(space === write.space ? write : { ...write, space })
+    }
     for (const call of other.#calls) this.#calls.push(call)
     this.#bytes += other.#bytes
     this.#order = other.#order

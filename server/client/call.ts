@@ -16,6 +16,8 @@ export class Call {
   readonly request: Buffer
   /** What is sent: the request, with its session and number if it has them. */
   bytes: Buffer
+  /** Makes the request anew whenever it is sent. */
+  remake: (() => Buffer) | undefined
   /** See `windowOf` in session.ts. */
   window = 0
   session: ClientSession | undefined

@@ -98,7 +98,10 @@ export class Client<Key = string, Value = string> {
   readonly #settings: Settings
   readonly #router: Router
   readonly #deciding: Deciding
-  readonly #collections = new ClientBackend((parts, isRead, options) => this.send(parts, isRead, options))
+  readonly #collections = new ClientBackend(
+    (parts, isRead, options) => this.send(parts, isRead, options),
+    (...request) => this.#router.waits.run(...request)
+  )
   /** Is called by `close`. @internal */
   onClose: (() => void) | undefined
 

@@ -3,6 +3,7 @@ import type { Answers, Elements, Item, KeyType, Request } from '../../lib/typed/
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestPart } from '../protocol/resp-requests.ts'
 import { bytesOrNone, listOf, numberOf } from './answers.ts'
+import type { WaitingParts } from './waits.ts'
 
 export type Command<Answer> = readonly [parts: readonly RequestPart[], answerOf: (reply: ReplyValue) => Answer]
 type Commands = { readonly [Name in keyof Answers]: (request: Request) => Command<Answers[Name]> }
@@ -88,6 +89,19 @@ function add(request: Request): Command<number> {
 
 const nothing = (): undefined => undefined
 const sideOf = (isLast = false): string => (isLast ? 'RIGHT' : 'LEFT')
+
+/** The blocking command for a `pop` or a `move`. */
+export function waitingCommandOf(request: Request): readonly [WaitingParts, (reply: ReplyValue) => unknown] {
+  const { name, type, keys, items, flags } = request
+  const seconds = (ms: number): string => String(ms / 1_000)
+  if (name === 'move')
+    return [(ms) => ['BLMOVE', ...keys, sideOf(flags.isLast), sideOf(flags.isToLast), seconds(ms)], bytesOrNone]
+  const [command, end] = type === 'list' ? ['BLMPOP', sideOf(flags.isLast)] : ['BZMPOP', flags.isLast ? 'MAX' : 'MIN']
+  return [
+    (ms) => [command, seconds(ms), 1, keys[0], end, 'COUNT', partOf(items.at(0))],
+    (reply) => elementsOf(request, listOf(reply)[1])
+  ]
+}
 
 const commands: Commands = {
   type: ({ keys }) => [

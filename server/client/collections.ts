@@ -5,6 +5,7 @@ import type {
   Backend,
   Coder,
   CollectionCallOptions,
+  CollectionWaitOptions,
   CollectionWriteOptions,
   Cursor,
   Elements,
@@ -17,9 +18,10 @@ import type {
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestPart } from '../protocol/resp-requests.ts'
 import { listOf } from './answers.ts'
-import { commandOf, elementsOf } from './collection-commands.ts'
+import { commandOf, elementsOf, waitingCommandOf } from './collection-commands.ts'
 import { decodeValue, encodeValue, type ValueEncoding } from './encoding.ts'
 import { ClientError, invalid } from './errors.ts'
+import type { Waits } from './waits.ts'
 
 type Send = (parts: readonly RequestPart[], isRead: boolean, options?: CollectionCallOptions) => Promise<ReplyValue>
 
@@ -35,9 +37,11 @@ export class ClientBackend implements Backend {
   readonly writeOptions = ['sync', ...this.readOptions]
   readonly invalid = invalid
   readonly #send: Send
+  readonly #wait: Waits['run']
   #decoded = 0
 
-  constructor(send: Send) {
+  constructor(send: Send, wait: Waits['run']) {
+    this.#wait = wait
     this.#send = send
   }
 
@@ -58,6 +62,25 @@ export class ClientBackend implements Backend {
     const answer = this.#run(request, false, options)
     if (options?.sync !== true) return answer
     return (await Promise.all([answer, this.#send(['APPLY', 'SYNC'], false, options)]))[0]
+  }
+
+  /** The first attempt does not wait, and keeps its place among the calls of the client. */
+  async wait<Name extends keyof Answers>(
+    request: Request<Name>,
+    { waitMs, signal, sync = false, ...limits }: CollectionWaitOptions & { readonly waitMs: number }
+  ): Promise<Answers[Name] | undefined> {
+    // Once the request is sent, the signal of a wait must not drop its reply.
+    const isAbortable = signal !== undefined && (waitMs === 0 || signal.aborted)
+    const options = { ...limits, sync, ...(isAbortable && { signal }) }
+    const first = (await this.write(request as Request<keyof Writes>, options)) as Answers[Name]
+    if (waitMs === 0 || !(first === undefined || (Array.isArray(first) && first.length === 0))) return first
+    const [partsOf, answerOf] = waitingCommandOf(request)
+    const reply = await this.#wait(partsOf, false, { ...limits, waitMs, ...(signal && { signal }) }).catch((error) =>
+      Promise.reject(explained(error, request))
+    )
+    if (reply === null) return undefined
+    if (sync) await this.#send(['APPLY', 'SYNC'], false, limits)
+    return answerOf(reply) as Answers[Name]
   }
 
   iterate(request: Request<'range'>, options?: CollectionCallOptions): Cursor {

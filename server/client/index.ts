@@ -10,6 +10,7 @@
 export type {
   CollectionCallOptions,
   CollectionReadOptions,
+  CollectionWaitOptions,
   CollectionWriteOptions,
   KeyType
 } from '../../lib/typed/backend.ts'

@@ -107,12 +107,19 @@ export class Pool {
     this.#move(undefined, true)
   }
 
-  /** `window`: see `windowOf` in session.ts. */
-  submit(bytes: Buffer, isRead: boolean, options: CallOptions = {}, window = 0): Promise<ReplyValue> {
+  /** `window`: see `windowOf` in session.ts. `remake`: see `Call`. */
+  submit(
+    bytes: Buffer,
+    isRead: boolean,
+    options: CallOptions = {},
+    window = 0,
+    remake?: () => Buffer
+  ): Promise<ReplyValue> {
     const refusal = this.#refusal(bytes, options)
     if (refusal !== undefined) return Promise.reject(refusal)
     const call = new Call(bytes, isRead)
     call.window = window
+    call.remake = remake
     call.order = ++this.#lastOrder
     this.#limit(call, options)
     const connection = this.#waiting.isEmpty ? this.#choose(call) : undefined
@@ -122,6 +129,11 @@ export class Pool {
       this.#wait(call)
     }
     return call.promise
+  }
+
+  /** Ends this side of the write connection. The calls that the server leaves unanswered then count as lost. */
+  hangUp(): void {
+    if (this.#writeConnection?.unanswered) void this.#writeConnection.close()
   }
 
   /** Closes the connections after all calls are answered. Calls that wait without any connection are rejected. */
@@ -201,6 +213,7 @@ export class Pool {
       this.#writeConnection = this.#slots.find(({ connection }) => connection !== undefined)?.connection
     const writeConnection = this.#writeConnection
     if (writeConnection === undefined) return undefined
+    if (call.isRead && call.remake !== undefined) call.bytes = call.remake()
     if (call.isRead && writeConnection.unansweredWrites === 0) return this.#leastBusy()
     if (!this.#hasRoom(writeConnection)) return undefined
     return call.isRead || this.#sessions.prepare(call, writeConnection) ? writeConnection : undefined

@@ -1,5 +1,5 @@
 // Router: the connections of a client. It sends each request to the leader's pool or to that of a follower, and gives
-// each change feed a pool of its own.
+// each change feed and each wait a pool of its own.
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import { encodeRequest, type RequestPart } from '../protocol/resp-requests.ts'
 import type { CallOptions } from './call.ts'
@@ -7,6 +7,7 @@ import { collectionReads } from './collection-commands.ts'
 import type { Settings } from './options.ts'
 import { Pool } from './pool.ts'
 import { windowOf } from './session.ts'
+import { Waits } from './waits.ts'
 
 const followerCommands: ReadonlySet<RequestPart | undefined> = new Set([
   'GET',
@@ -24,11 +25,13 @@ export class Router {
   /** The number of requests so far that may write. */
   writeCount = 0
   isClosed = false
+  readonly waits: Waits
   readonly #settings: Settings
   readonly #leader: Pool
   readonly #follower: Pool | undefined
 
   private constructor(settings: Settings, leader: Pool, follower: Pool | undefined) {
+    this.waits = new Waits(settings)
     this.#settings = settings
     this.#leader = leader
     this.#follower = follower
@@ -60,6 +63,6 @@ export class Router {
   async close(): Promise<void> {
     this.isClosed = true
     for (const end of this.feeds) end()
-    await Promise.all([this.#leader.close(), this.#follower?.close()])
+    await Promise.all([this.waits.close(), this.#leader.close(), this.#follower?.close()])
   }
 }

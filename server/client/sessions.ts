@@ -49,7 +49,8 @@ export class Sessions {
       call.session = session
       call.number = number
     }
-    call.bytes = session?.wrap(call.request, call.number) ?? call.request
+    const request = call.remake?.() ?? call.request
+    call.bytes = session?.wrap(request, call.number) ?? request
     this.#lastUsed = session
     return true
   }

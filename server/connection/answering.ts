@@ -29,7 +29,7 @@ const singlesMax = 32
 const oneByOne = { readsMax: 1, writesMax: 1 }
 
 export interface AnsweringContext {
-  readonly holder: Holder
+  readonly holder: Holder & { setWaiting(isWaiting: boolean): void }
   readonly writer: ReplyWriter
   readonly limits: Limits
   readonly memory: Memory
@@ -132,6 +132,21 @@ export class Answering implements Output {
     // A client that takes its reply slowly must not keep others from reading.
     this.#endLookup()
     return this.#context.writer.stream(pieces)
+  }
+
+  async wait<Result>(ended: Promise<Result>): Promise<Result> {
+    const { holder, writer } = this.#context
+    const ranMs = performance.now() - this.#beganMs
+    this.#caller.tracking?.answered()
+    holder.setWaiting(true)
+    try {
+      await writer.stream([])
+      return await ended
+    } finally {
+      holder.setWaiting(false)
+      // The time of waiting does not count as the time of the request.
+      this.#beganMs = performance.now() - ranMs
+    }
   }
 
   #endLookup(): void {

@@ -46,6 +46,10 @@ type Wait = Promise<Reply[] | undefined> | BarrierNeeded
 /** Longer chunks are worth a lookup of their own and do not join the common lookup of a turn. */
 const preparedBytesMax = 512
 
+/** A connection is closed if this much input arrives while it waits. A chunk takes some memory besides its bytes. */
+const waitedBytesMax = 64 * 2 ** 20
+const chunkBytes = 200
+
 export class ClientConnection implements Link, Writing, BarrierWaiter {
   readonly caller: Caller
   readonly address: string
@@ -66,6 +70,8 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
   /** Decoded requests, not all of them answered. */
   #requests: Requests | undefined
   #isServing = false
+  /** While a request waits for a write: the approximate memory of the input that has arrived since. */
+  #waitedBytes: number | undefined
   #stage: Stage = stages.open
   /** Input has arrived since the last sweep. */
   #isActive = false
@@ -130,7 +136,7 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
   }
 
   get isServing(): boolean {
-    return this.#isServing
+    return this.#isServing && this.#waitedBytes === undefined
   }
 
   get codec(): Codec | undefined {
@@ -223,6 +229,14 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
     this.#endsWithReply = true
   }
 
+  /** A connection that waits goes on reading, because it would not notice its closing otherwise. */
+  setWaiting(isWaiting: boolean): void {
+    this.#waitedBytes = isWaiting ? this.#reader.undecodedBytes : undefined
+    if (!isWaiting) return
+    this.#requests?.own()
+    if (this.#socket.isPaused()) this.#socket.resume()
+  }
+
   /** Closes the connection at once. */
   destroy(): void {
     this.#socket.destroy()
@@ -268,6 +282,12 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
     this.#isActive = true
     this.#context.server.statistics.counts.bytesReceived += chunk.length
     this.#context.server.statistics.counts.socketReads++
+    if (this.#waitedBytes !== undefined) {
+      this.#waitedBytes += chunk.length + chunkBytes
+      if (this.#waitedBytes > waitedBytesMax) this.destroy()
+      else this.#reader.keep(chunk)
+      return
+    }
     this.#reader.push(chunk)
     if (this.#isServing) this.#socket.pause()
     else {
@@ -374,7 +394,7 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
 
   #drain(): void {
     this.#advance(stages.draining)
-    this.#context.server.waiters.release(this.caller)
+    this.#context.server.waits.of(this.caller)?.end('release')
     if (!this.#isServing) this.#end()
   }
 

@@ -2,7 +2,7 @@
 // plain text, see text-input.ts), and decodes the bytes piece by piece, because decoded requests take several times the
 // memory of their bytes. It reports the memory of undecoded input and unfinished requests to `Memory`.
 import type { Caller } from '../commands/base/caller.ts'
-import type { Codec, Decoded } from '../protocol/request.ts'
+import { type Codec, type Decoded, ownCopies } from '../protocol/request.ts'
 import { RespCodec } from '../protocol/resp.ts'
 import { Inbox } from './inbox.ts'
 import { earlyLimits, type Limits } from './limits.ts'
@@ -49,6 +49,10 @@ export class RequestReader {
     return this.decoder.heldBytes + this.#pieceBytes
   }
 
+  get undecodedBytes(): number {
+    return this.#inbox.bytes
+  }
+
   /** The codec for the replies to the present requests. Undefined until the first byte has been decoded. */
   get codec(): Codec | undefined {
     return this.#codec
@@ -61,6 +65,12 @@ export class RequestReader {
 
   push(chunk: Buffer): void {
     this.#inbox.push(chunk)
+  }
+
+  /** `push` for input that may stay for long. */
+  keep(chunk: Buffer): void {
+    this.#inbox.push(ownCopies([chunk])[0] as Buffer)
+    this.#memory.input(this.#holder, this.decoder.heldBytes + this.#inbox.bytes)
   }
 
   /** Drops the input that is not decoded yet. */

@@ -3,9 +3,9 @@
 import type { Caller } from '../commands/base/caller.ts'
 import type { Request } from '../commands/base/command.ts'
 import { accept } from '../execute/accept.ts'
-import { joins } from '../execute/dispatch.ts'
+import { joins, standsAlone } from '../execute/dispatch.ts'
 import { admitRun } from '../execute/fast-path.ts'
-import type { Decoded } from '../protocol/request.ts'
+import { type Decoded, ownCopies } from '../protocol/request.ts'
 import { type Run, requestsOf } from '../protocol/resp-runs.ts'
 
 export interface GroupSizes {
@@ -21,6 +21,7 @@ export class Requests {
   readonly #caller: Caller
   readonly #language: 'resp' | 'line'
   #at = 0
+  #isOwn = false
   /** The run that was admitted last, ahead of its turn. */
   #admitted: Run | undefined
   /** Accepted requests that have not run yet, in order. They come before the decoded ones. */
@@ -53,7 +54,7 @@ export class Requests {
     this.#admitted = undefined
     if (isRun) return this.#decoded[this.#at++] as Run
     const first = this.#ahead[0] ?? this.#accept()
-    const countMax = first.kind === 'serve' ? 1 : first.kind === 'read' ? readsMax : writesMax
+    const countMax = standsAlone(first) ? 1 : first.kind === 'read' ? readsMax : writesMax
     let count = 1
     while (count < countMax && (count < this.#ahead.length || this.#mayJoin(first))) {
       if (!joins(first, this.#ahead[count] ?? this.#accept())) break
@@ -62,6 +63,18 @@ export class Requests {
     const group = this.#ahead
     this.#ahead = count === group.length ? [] : group.splice(count)
     return group
+  }
+
+  /** Drops the requests that are taken, and copies the bytes of the others, so that no shared buffer is kept. */
+  own(): void {
+    if (this.#isOwn) return
+    this.#isOwn = true
+    const rest = this.#decoded
+      .slice(this.#at)
+      .flatMap<Decoded>((item) => (item.kind === 'run' ? requestsOf(item) : item))
+    this.#decoded.length = this.#at = 0
+    for (const item of rest)
+      this.#decoded.push(item.kind === 'request' ? { ...item, args: ownCopies(item.args) } : item)
   }
 
   /** Returns requests that did not run; they come next. */

@@ -36,7 +36,7 @@ export type Origin = 'resp' | 'line' | ScriptOrigin
 /** Stands in for the command of a request that has none. */
 export const unknown: Command = { name: '', arity: -1, flags: [], group: 'server', summary: '' }
 
-const noAuth = errorReply('Authentication required.', 'NOAUTH')
+export const noAuth = errorReply('Authentication required.', 'NOAUTH')
 const notInScripts = errorReply('This Redis command is not allowed from script')
 const shownBytesMax = 128
 

@@ -11,19 +11,28 @@ import { errorReplyTo, repeatable, replaced } from './errors.ts'
 import { Job } from './job.ts'
 import type { Output } from './long-run.ts'
 import { wrapOnce } from './once.ts'
+import { mayWait, runWaiting } from './waiting.ts'
 
 /** Whether a request can be in one group with the first one. A `serve` request may change the meaning of the next. */
 export const joins = (first: Request, next: Request): boolean =>
-  first.kind === next.kind && first.kind !== 'serve' && first.ticket?.id === next.ticket?.id
+  first.kind === next.kind && !standsAlone(first) && first.ticket?.id === next.ticket?.id && !mayWait(next)
+
+/** Whether the next request must not even be admitted before this one is answered. */
+export const standsAlone = (request: Request): boolean => request.kind === 'serve' || mayWait(request)
 
 /** Returns the replies to the first requests, at least one, also if the store fails. */
 export function dispatch(requests: readonly Request[], caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {
   const first = requests[0] as Request
   if (first.kind === 'answered') return requests.map(({ reply }) => reply as Reply)
   if (needsLeader(first) && caller.forwardsWrites) return forward(requests, caller)
-  const replies = first.kind === 'serve' ? serve(first, caller) : new Job(requests, caller, output).run()
+  const replies = first.kind === 'serve' ? serve(first, caller) : run(requests, caller, output)
   if (Array.isArray(replies) || caller.server.forwarding === undefined || !needsLeader(first)) return replies
   return replies.then((late) => forwardRefused(late, () => requests, caller))
+}
+
+function run(requests: readonly Request[], caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {
+  const first = requests[0] as Request
+  return mayWait(first) ? runWaiting(first, caller, output) : new Job(requests, caller, output).run()
 }
 
 const needsLeader = ({ kind, command: { flags } }: Request): boolean =>

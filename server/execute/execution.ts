@@ -51,11 +51,13 @@ const keptDrawsMax = 1_000
 /** The parts of an execution that depend on its job. */
 export interface Runner {
   readonly caller: Caller
+  readonly first: Request
   /** Whether pieces of a reply can be sent before it is complete. */
   readonly canStream: boolean
   /** The random numbers that earlier attempts have drawn. */
   readonly draws: number[]
-  waitFor(database: number, wait: Wait): void
+  /** @see Waiting */
+  readonly waiting: { onWait(wait: Wait, isInOrder: boolean): void; readonly readyKey?: Buffer } | undefined
   runScript(db: DatabaseView, invocation: Invocation, isReadOnly: boolean): Outcome
 }
 
@@ -199,7 +201,8 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   database: number
   version: 2 | 3
   saved: Keyspace['saved']
-  readyKey: Buffer | undefined
+  /** The command has called `waitFor`, so its reply does not count. */
+  isWaiting = false
   #collections: CollectionStore | undefined
 
   constructor(execution: Execution, database: number, within: DatabaseView['within']) {
@@ -229,6 +232,10 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
 
   get heldBytes(): number {
     return this.execution.bytes
+  }
+
+  get readyKey(): Buffer | undefined {
+    return this.execution.runner.waiting?.readyKey
   }
 
   get isInScript(): boolean {
@@ -278,8 +285,6 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     this.countWrite(canAccessKey(this.caller.access, key, needs.write), key.length + value.length)
     for (const observer of this.caller.server.observers.putting) observer.putting(key, this)
     this.workspace.put(this.database, key, value, expiresAt, flags)
-    const { database, caller } = this
-    if (flags !== 0) this.afterWrite(() => caller.server.waiters.wake(database, key))
   }
 
   del(key: Key, event = 'del'): void {
@@ -360,8 +365,20 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   waitFor(wait: Wait, reply: Reply): Reply {
-    if (this.within === undefined) this.execution.runner.waitFor(this.database, wait)
+    const { runner, mode } = this.execution
+    if (!this.#mayWait) return reply
+    runner.waiting?.onWait(wait, mode === 'short' && runner.first.kind === 'write')
+    this.isWaiting = true
     return reply
+  }
+
+  get #mayWait(): boolean {
+    return (this.within === undefined || this.within === 'session') && this.execution.runner.waiting !== undefined
+  }
+
+  isAwaited(key: Key, line: string): boolean {
+    const { waits } = this.caller.server
+    return this.#mayWait && this.readyKey === undefined && waits.waiters.isBusy(waits.spaceOf(this.database), key, line)
   }
 
   runScript(invocation: Invocation, isReadOnly: boolean): Outcome {

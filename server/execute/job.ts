@@ -14,7 +14,6 @@ import { isSteps, type Steps, type Wait } from '../commands/base/keyspace.ts'
 import { keysOf } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { SessionStep } from '../services/sessions/ticket.ts'
-import type { Waiter } from '../services/waiters.ts'
 import { type Decision, type DecisionView, type Key, StoreError } from '../store/store.ts'
 import { errorReplyTo } from './errors.ts'
 import { DatabaseView, Execution, execute, tooLong } from './execution.ts'
@@ -48,6 +47,14 @@ interface Fetches {
   stalls: number
 }
 
+/** For a job of one request that may wait. */
+export interface Waiting {
+  /** The request has found nothing. `isInOrder`: its run has seen all writes that the store has ordered. */
+  onWait(wait: Wait, isInOrder: boolean): void
+  /** Set if it has waited: the key that was written. */
+  readonly readyKey?: Buffer
+}
+
 function refuse(): never {
   throw new Error('A command that uses keys needs the flag read or write.')
 }
@@ -59,6 +66,7 @@ export class Job implements Decision<Reply[]>, LongJob {
   readonly database: number
   readonly first: Request
   readonly output: Output | undefined
+  readonly waiting: Waiting | undefined
   readonly runScript = runScript
   readonly draws: number[] = []
   units = 0
@@ -68,22 +76,24 @@ export class Job implements Decision<Reply[]>, LongJob {
   #bytes: number | undefined
   #fetches: Fetches | undefined
   #isSpent = false
-  #wait: { readonly waiter: Waiter; readonly timeoutMs: number } | undefined
+  /** Its writes may have woken waiters that are served after its batch. */
+  #leavesWaiters = false
 
   /** REQUIRES: the requests have the same kind, which is `local`, `read` or `write`, and the same client session. */
-  constructor(requests: readonly Request[], caller: Caller, output?: Output) {
+  constructor(requests: readonly Request[], caller: Caller, output?: Output, waiting?: Waiting) {
     this.#requests = requests
     this.first = requests[0] as Request
     this.caller = caller
     this.database = caller.database
     this.output = output
+    this.waiting = waiting
   }
 
   /** Never rejects. Completes within the call if the requests only read what is in memory. */
   run(): Reply[] | Promise<Reply[]> {
-    if (this.first.kind === 'local') return this.#attempt(new Workspace(noSource))
-    const replies = this.#runOnce()
-    return Array.isArray(replies) && this.#wait === undefined ? replies : this.#complete(replies)
+    if (this.first.kind === 'local') return this.attempt(new Workspace(noSource))
+    const replies = this.#begin()
+    return Array.isArray(replies) ? replies : this.#complete(replies)
   }
 
   get keys(): readonly Key[] {
@@ -113,18 +123,11 @@ export class Job implements Decision<Reply[]>, LongJob {
 
   decide({ workspace }: DecisionView): Reply[] {
     try {
-      return this.#attempt(workspace)
+      return this.attempt(workspace)
     } catch (error) {
       if (!(error instanceof Fetch)) throw error
       throw !error.isLong && this.#beginFetch(error, workspace) ? needsFetch : tooLong
     }
-  }
-
-  waitFor(database: number, { keys }: Wait): void {
-    const { command, args } = this.#requests[this.#begun - 1] as Request
-    const timeoutMs = command.blocking?.timeoutOf(args) as number
-    this.#wait?.waiter.cancel()
-    this.#wait = { waiter: this.caller.server.waiters.add(this.caller, database, keys), timeoutMs }
   }
 
   *steps(execution: Execution, requests = [this.first] as readonly Request[]): Steps<Reply[]> {
@@ -143,27 +146,37 @@ export class Job implements Decision<Reply[]>, LongJob {
         if (reply === undefined) {
           const outcome = request.reply ?? execute(db, request)
           reply = isSteps(outcome) ? yield* outcome : outcome
-          // A request that waits gets a job of its own, so that the replies before it are sent.
-          if (this.#wait !== undefined && replies.length > 0) throw tooLong
+          if (db.isWaiting) return [reply]
           for (const observer of caller.server.observers.executed) observer.executed(execution, caller)
           if (request.ticket !== undefined) reply = session?.executed(request.ticket, reply) as Reply
         }
         replies.push(reply)
       } catch (error) {
-        this.#cancelWait()
         if (replies.length === 0) throw error
         execution.workspace.rollback(savepoint)
         this.#begun = replies.length
         break
       }
       // A swap ends its batch, so that watches see each one.
-      if (execution.isSpent || isAlone || this.#wait !== undefined || execution.workspace.order !== undefined) break
+      const isLast = isAlone || execution.workspace.order !== undefined
+      if (first.kind === 'write' && caller.server.waits.waiters.count > 0) this.#serveWaiters(execution, isLast)
+      if (isLast || execution.isSpent || this.#leavesWaiters) break
     }
     session?.save()
     return replies
   }
 
-  #attempt(workspace: Workspace): Reply[] {
+  #serveWaiters(execution: Execution, isLast: boolean): void {
+    // What a waiter writes is served by its line.
+    if (this.waiting?.readyKey !== undefined) return
+    const { workspace, firstWrite, mode } = execution
+    const units = isLast || mode !== 'short' ? undefined : this.caller.server.waits.serveAfter(workspace, firstWrite)
+    execution.units += units ?? 0
+    this.#leavesWaiters = units === undefined
+  }
+
+  /** Runs within the call. Throws whatever it cannot wait for. */
+  attempt(workspace: Workspace): Reply[] {
     const execution = new Execution(this, workspace, 'short')
     try {
       return execution.finish(this.steps(execution, this.#requests))
@@ -173,9 +186,7 @@ export class Job implements Decision<Reply[]>, LongJob {
     }
   }
 
-  #runOnce(): Reply[] | Promise<Reply[]> {
-    this.#begun = 0
-    this.#fetches = undefined
+  #begin(): Reply[] | Promise<Reply[]> {
     try {
       const prepared = this.#prepare()
       if (this.first.kind === 'write')
@@ -204,7 +215,7 @@ export class Job implements Decision<Reply[]>, LongJob {
     const { output, first } = this
     try {
       const workspace = new Workspace(this.caller.reads.latest(output?.hasRoom === false))
-      const replies = this.#attempt(workspace)
+      const replies = this.attempt(workspace)
       workspace.written()
       // The other clients get a turn after a slice of work.
       return this.#isSpent ? setImmediate(replies) : replies
@@ -255,32 +266,18 @@ export class Job implements Decision<Reply[]>, LongJob {
     return this.#write()
   }
 
-  /** Turns a failure into replies, and runs a request that waits again whenever it is woken. */
-  async #complete(pending: Reply[] | Promise<Reply[]>): Promise<Reply[]> {
+  /** Turns a failure into replies. The next request of the client must not see what waiters are about to take. */
+  async #complete(pending: Promise<Reply[]>): Promise<Reply[]> {
     const { caller } = this
     try {
-      let replies = await pending
-      const endMs = this.#wait && caller.server.nowMs() + this.#wait.timeoutMs
-      while (this.#wait !== undefined && !caller.link.isDraining) {
-        await this.output?.send([])
-        const isWoken = await this.#wait.waiter.wait((endMs as number) - caller.server.nowMs())
-        if (!isWoken || caller.link.isDraining) break
-        this.#cancelWait()
-        replies = await this.#runOnce()
-      }
-      return this.#wait === undefined ? replies : [this.first.command.blocking?.timeoutReply as Reply]
+      const replies = await pending
+      if (this.#leavesWaiters) await caller.server.waits.served()
+      return replies
     } catch (error) {
       // If the store refused the job as a whole, it would refuse each request after the same wait.
       const failed = this.#begun === 0 ? this.#requests : this.#requests.slice(0, this.#begun)
       return failed.map((request) => errorReplyTo(request, error, caller))
-    } finally {
-      this.#cancelWait()
     }
-  }
-
-  #cancelWait(): void {
-    this.#wait?.waiter.cancel()
-    this.#wait = undefined
   }
 }
 

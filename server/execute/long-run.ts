@@ -7,7 +7,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { Fetch, type Source } from '../../lib/base/source.ts'
 import { Workspace } from '../../lib/write/workspace.ts'
-import type { Request } from '../commands/base/command.ts'
 import type { Steps } from '../commands/base/keyspace.ts'
 import type { Supervision } from '../lua/scripts.ts'
 import type { Reply } from '../protocol/reply.ts'
@@ -26,10 +25,11 @@ export interface Output {
   lookUp<Result>(isLong: boolean, read: () => Promise<Result>): Promise<Result>
   /** Sends the next parts of a reply. Resolves when the client is ready for more. */
   send(pieces: Reply[]): Promise<void>
+  /** Sends the replies so far, and resolves like `ended`. The connection counts as blocked meanwhile. */
+  wait<Result>(ended: Promise<Result>): Promise<Result>
 }
 
 export interface LongJob extends Runner {
-  readonly first: Request
   readonly database: number
   readonly sync: boolean
   readonly output: Output | undefined

@@ -47,6 +47,8 @@ export type Reply =
   /** Several replies to one request (SUBSCRIBE a b), or none. */
   | { readonly kind: 'many'; readonly replies: readonly Reply[] }
 
+export const isNil = ({ kind }: Reply): boolean => kind === 'missing' || kind === 'missing-array'
+
 /** The first word of an error reply, which programs compare. */
 export type ErrorCode =
   | 'ERR'
@@ -63,6 +65,7 @@ export type ErrorCode =
   | 'OOM'
   | 'IOERR'
   | 'TOO_LARGE'
+  | 'UNBLOCKED'
   | 'NOT_LEADER'
   | 'NO_LEADER'
   | 'TIMEOUT'

@@ -7,6 +7,7 @@ export type PauseMode = 'ALL' | 'WRITE'
 const pauseMsMax = 2 ** 31 - 1
 
 export class Pause {
+  onEnd: () => void = () => {}
   readonly #timers: Timers
   readonly #waiting = new Map<object, (value: undefined) => void>()
   #mode: PauseMode | undefined
@@ -40,6 +41,7 @@ export class Pause {
 
   end(): void {
     this.#cancel?.()
+    if (this.#mode !== undefined) this.onEnd()
     this.#mode = undefined
     this.#untilMs = 0
     for (const client of this.#waiting.keys()) this.release(client)

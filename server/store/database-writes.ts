@@ -40,7 +40,7 @@ export class DatabaseWrites implements QueuedDatabase {
   }
 
   #shareSlots(order: readonly number[]): void {
-    if (this.#library !== undefined) this.#library.slots = order.map((database) => this.databases.slotOf(database))
+    this.#library?.setSlots(order.map((database) => this.databases.slotOf(database)))
   }
 
   refusalOf(): Error | undefined {

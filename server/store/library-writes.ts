@@ -6,6 +6,7 @@
 import type { Source } from '../../lib/base/source.ts'
 import type { LoggedOperation } from '../../lib/bytes/batch-reader.ts'
 import { Loan } from '../../lib/database/loan.ts'
+import type { Waiters } from '../../lib/waits/waiters.ts'
 import type { TapListener } from '../../lib/write/tap.ts'
 import { type Change, Changes } from './changes.ts'
 import { spaceNameOf, systemSpace } from './databases.ts'
@@ -21,12 +22,25 @@ export class LibraryWrites implements TapListener {
   readonly allChanges = new Changes()
   /** Only the writes of the program, without its records of expiries. */
   readonly changes = new Changes()
-  /** The slot of each database at the end of the log. */
-  slots = databaseIndexes
   readonly #isolations = new Set<Isolation>()
+  /** The slot of each database at the end of the log. */
+  #slots = databaseIndexes
 
   constructor(database: unknown) {
     this.loan = new Loan(database, this)
+  }
+
+  get waiters(): Waiters {
+    return this.loan.waiters
+  }
+
+  setSlots(slots: readonly number[]): void {
+    this.#slots = slots
+    this.waiters.regroup()
+  }
+
+  spaceOf(database: number): string {
+    return spaceNames[this.#slots[database] as number] as string
   }
 
   get hasIndexes(): boolean {
@@ -61,7 +75,7 @@ export class LibraryWrites implements TapListener {
     return operations.flatMap((operation) => {
       const { space } = operation
       const database =
-        databases.get(space) ?? this.slots.indexOf(spaceNames.findIndex((name) => this.loan.isSpace(name, space)))
+        databases.get(space) ?? this.#slots.indexOf(spaceNames.findIndex((name) => this.loan.isSpace(name, space)))
       databases.set(space, database)
       return database < 0 ? [] : { ...operation, database, timeMs }
     })

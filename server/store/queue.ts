@@ -9,6 +9,9 @@
 // needs the disk, after a swap of databases, and when it has no more room. The other decisions are postponed until it is
 // written, and all later calls wait for them. A batch also ends after a slice of work, but then the others wait only for
 // the next turn of the event loop. The commands of clients do not hold up the queue for the disk (execute/job.ts).
+//
+// An observer may put an urgent decision before the next one, unless the write lock is held by then.
+import { noop } from '../../lib/base/empty.ts'
 import { Fetch, type Source } from '../../lib/base/source.ts'
 import type { Spans } from '../../lib/base/spans.ts'
 import { fetchesMax } from '../../lib/write/decisions.ts'
@@ -66,6 +69,7 @@ interface Waiting {
   readonly decision: Decision
   readonly resolve: (result: unknown) => void
   readonly reject: (error: unknown) => void
+  readonly isUrgent?: true
 }
 
 type Placed = Omit<Waiting, 'decision'> & { readonly puts: Spans }
@@ -288,6 +292,7 @@ export class DecisionQueue {
       }
     } catch (error) {
       if (ran === undefined) this.#heldBytes -= bytesIn(waiting)
+      ran?.workspace.failed(error)
       for (const { reject } of waiting) reject(error)
     }
     if (!blocks) return
@@ -313,14 +318,15 @@ export class DecisionQueue {
     return this.#resume(sync, 0)
   }
 
-  /** Runs decisions until the batch has to end. */
-  #runAll(source: Source, waiting: readonly Waiting[], unitsLeft: number): Ran {
+  /** Runs decisions until the batch has to end. It inserts the urgent ones into `waiting`. */
+  #runAll(source: Source, waiting: Waiting[], unitsLeft: number): Ran {
     const workspace = new Workspace(source, { checkRoom: roomCheckOf(this.#database) })
     const roomBytes = this.#database.roomBytes()
     const outcomes: Outcome[] = []
     const ends: number[] = []
     let fetched: Ran['fetched']
     let isSpent = false
+    this.#insertUrgent(waiting, 0)
     for (const { decision } of waiting) {
       const from = workspace.writes.length
       const outcome = runDecision(workspace, decision)
@@ -333,6 +339,7 @@ export class DecisionQueue {
         ends.push(workspace.writes.length)
         this.#show(workspace.writes, from, workspace.writes.length)
       }
+      if (decision.lock === undefined) this.#insertUrgent(waiting, outcomes.length)
       if (workspace.order !== undefined || workspace.bytes >= roomBytes) break
       unitsLeft -= decision.units ?? decision.count ?? 1
       isSpent = unitsLeft <= 0
@@ -345,6 +352,15 @@ export class DecisionQueue {
     const hasResults = outcomes.some((outcome) => 'result' in outcome)
     const batch = { writes: workspace.logged(), bytes, byDecision, order, hasResults, isRead }
     return { workspace, outcomes, fetched, isSpent, batch }
+  }
+
+  #insertUrgent(waiting: Waiting[], at: number): void {
+    const next = waiting[at]
+    if (next?.isUrgent === true || next?.decision.draft !== undefined) return
+    for (const observer of this.#observers) {
+      const decision = observer.urgent?.()
+      if (decision !== undefined) waiting.splice(at, 0, { decision, resolve: noop, reject: noop, isUrgent: true })
+    }
   }
 
   #show(writes: readonly Write[], start: number, end: number): void {

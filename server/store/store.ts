@@ -11,6 +11,7 @@
 import type { Entry, PageLimits, PageRange, Pair, Range, Source } from '../../lib/base/source.ts'
 import type { Spans } from '../../lib/base/spans.ts'
 import type { Stats } from '../../lib/index.ts'
+import type { Waiters } from '../../lib/waits/waiters.ts'
 import type { Workspace } from '../../lib/write/workspace.ts'
 import type { Write } from '../../lib/write/write-set.ts'
 import type { ClusterView } from '../topology/view.ts'
@@ -191,6 +192,8 @@ export interface WriteObserver {
   written(writes: readonly Write[] | Spans): void
   /** Database `i` gets the content of database `order[i]`. */
   reordered?(order: readonly number[]): void
+  /** A decision that has to run before all others. It is asked for again after each decision, and must not throw. */
+  urgent?(): Decision | undefined
 }
 
 export interface BasicStore {
@@ -224,6 +227,10 @@ export interface StoredDatabases {
 export interface Library {
   readonly changes: Changes
   readonly hasIndexes: boolean
+  /** The lines in which both the program and the clients wait. */
+  readonly waiters: Waiters
+  /** The name of a database's space at the end of the log. */
+  spaceOf(database: number): string
   isolate(snapshot: Source): Isolation
 }
 

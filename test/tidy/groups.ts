@@ -45,6 +45,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib/compaction',
     'lib/read'
   ],
+  'lib/waits': ['lib/base', 'lib/write'],
   'lib/indexes': ['lib/base', 'lib/bytes', 'lib/disk', 'lib/log', 'lib/read', 'lib/write'],
   'lib/changes': ['lib/base', 'lib/bytes', 'lib/disk', 'lib/log', 'lib/tree', 'lib/read', 'lib/write', 'lib/indexes'],
   'lib/threads': [
@@ -61,6 +62,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib/write'
   ],
   'lib/database': [
+    'lib/waits',
     'lib/collections',
     'lib/typed',
     'lib/threads',
@@ -112,6 +114,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/backup': ['lib'],
   'server/config': ['lib/base', 'server/net'],
   'server/store': [
+    'lib/waits',
     'lib/collections',
     'lib',
     'lib/base',
@@ -124,7 +127,14 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/auth': ['lib/base', ...server('net protocol store')],
   'server/client': ['lib/base', 'lib/typed', 'lib/write', ...server('net protocol store')],
   'server/lua': server('protocol store'),
-  'server/services': ['lib', 'lib/base', 'lib/collections', 'lib/write', ...server('auth protocol store topology')],
+  'server/services': [
+    'lib',
+    'lib/base',
+    'lib/collections',
+    'lib/waits',
+    'lib/write',
+    ...server('auth protocol store topology')
+  ],
   'server/commands/base': [
     'lib',
     'lib/base',
@@ -152,7 +162,12 @@ const layers: Readonly<Record<string, readonly string[]>> = {
       'strings hashes lists sets sorted-sets keys sessions pubsub cluster transactions scripting server connection'
     )
   ],
-  'server/execute': [...forCommands, 'lib/write', ...server('lua commands commands/sessions commands/connection')],
+  'server/execute': [
+    ...forCommands,
+    'lib/waits',
+    'lib/write',
+    ...server('lua commands commands/sessions commands/connection')
+  ],
   'server/connection': server('net protocol store services commands commands/base execute'),
   'server/cluster/forwarding': server(
     'protocol store topology services commands/base commands/cluster execute connection'

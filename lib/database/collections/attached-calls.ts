@@ -1,13 +1,29 @@
 // AttachedCalls: the calls of collections in an attached thread. It reads from snapshots. The owner runs its writes, so
 // they have no conflicts, however many threads use a collection.
+import { abortedError, checkSignal, onAbort } from '../../base/abort.ts'
+import { noop } from '../../base/empty.ts'
+import type { VarveError } from '../../base/errors.ts'
 import { Batch } from '../../bytes/batch.ts'
 import { addItem, addKeys, receivedAnswer } from '../../threads/collection-messages.ts'
+import type { SentWait } from '../../threads/messages.ts'
 import type { RemoteSpaces } from '../../threads/remote-writes.ts'
-import type { Item } from '../../typed/backend.ts'
-import { checkNotDropped } from '../../write/spaces.ts'
+import type { Item, Request } from '../../typed/backend.ts'
+import { checkNotDropped, type KnownSpace } from '../../write/spaces.ts'
 import { type Call, CollectionCalls } from './calls.ts'
+import { closedWhileWaiting, type WaitLimits } from './waits.ts'
 
 export class AttachedCalls extends CollectionCalls {
+  /** They ask the owner to end the waits of this thread. */
+  readonly #ends = new Set<() => void>()
+
+  override wait(space: KnownSpace, request: Request, sync: boolean, wait: WaitLimits): Promise<unknown> {
+    return this.write(space, request, sync, { wait })
+  }
+
+  override endWaits(): void {
+    for (const end of this.#ends) end()
+  }
+
   protected override start(call: Call): boolean {
     const { items } = call.request
     if (call.kind === 'write') {
@@ -37,18 +53,43 @@ export class AttachedCalls extends CollectionCalls {
     this.#send(call, [], batch)
   }
 
-  #send({ space, request, sync, resolve, reject }: Call, items: readonly Item[], prepared?: Batch): void {
+  #send({ space, request, sync, wait, resolve, reject }: Call, items: readonly Item[], prepared?: Batch): void {
     const { name, type, keys, flags } = request
-    const answered = (this.parts.spaces as RemoteSpaces).request<string>(
-      { type: 'collection', request: { name, type, flags } },
-      (batch, into) => {
-        into(space)
-        for (const item of items) addItem(batch, item)
-        addKeys(batch, space.id, keys)
-      },
-      sync,
-      prepared
-    )
+    const send = (sentWait?: SentWait): Promise<string> =>
+      (this.parts.spaces as RemoteSpaces).request<string>(
+        { type: 'collection', request: { name, type, flags }, ...(sentWait && { wait: sentWait }) },
+        (batch, into) => {
+          into(space)
+          for (const item of items) addItem(batch, item)
+          addKeys(batch, space.id, keys)
+        },
+        sync,
+        prepared
+      )
+    const answered = wait === undefined ? send() : this.#wait(wait, send)
     answered.then((text) => resolve(receivedAnswer(text)), reject)
+  }
+
+  /** Only the owner can end a wait, because only it knows whether the call has taken something. */
+  async #wait({ waitMs, signal }: WaitLimits, send: (wait: SentWait) => Promise<unknown>): Promise<string> {
+    checkSignal('The call', signal)
+    if (this.parts.isClosed) throw closedWhileWaiting()
+    const { link } = this.parts.spaces as RemoteSpaces
+    let end = noop
+    const answered = link.later<string>((question) => {
+      end = () => void link.request({ type: 'endWait', question }, false).catch(noop)
+      return send({ question, waitMs: Number.isFinite(waitMs) ? waitMs : null })
+    })
+    const stopListening = signal && onAbort(signal, end)
+    this.#ends.add(end)
+    try {
+      return await answered
+    } catch (error) {
+      if ((error as VarveError).code !== 'VARVE_ABORTED') throw error
+      throw signal?.aborted === true ? abortedError('The wait', signal) : closedWhileWaiting()
+    } finally {
+      stopListening?.()
+      this.#ends.delete(end)
+    }
   }
 }

@@ -1,4 +1,5 @@
 // The backends of the library: one for a space, and one for a space within a transaction.
+import { checkSignal } from '../../base/abort.ts'
 import { invalid } from '../../base/errors.ts'
 import { Snapshot } from '../../read/snapshot.ts'
 import type { Backend, CollectionReadOptions } from '../../typed/backend.ts'
@@ -25,6 +26,13 @@ export function spaceBackend(parts: Parts, space: KnownSpace): Backend {
       parts.checkWritable()
       checkNotDropped(space)
       return parts.collections.write(space, request, options?.sync === true) as Promise<never>
+    },
+    wait: (request, { waitMs, signal, sync }) => {
+      parts.checkWritable()
+      checkNotDropped(space)
+      checkSignal('The call', signal)
+      if (waitMs === 0) return parts.collections.write(space, request, sync === true) as Promise<never>
+      return parts.collections.wait(space, request, sync === true, { waitMs, signal }) as Promise<never>
     },
     iterate: (request, options) => parts.collections.iterate(space, request, snapshotOf(options)),
     spend: (count) => parts.turn.spend(count),

@@ -5,6 +5,8 @@
 //    the event loop, or if it writes and needs the disk.
 // 3. A long write is parked. It runs on a snapshot, and later writes of its key wait for it, so it rarely has a conflict.
 // 4. A read that is long or needs the disk continues on a snapshot, and delays nothing.
+// 5. The waiters whose keys were written are served before the next call runs.
+import { noBytes, noop } from '../../base/empty.ts'
 import { Fetch } from '../../base/source.ts'
 import { Snapshot } from '../../read/snapshot.ts'
 import type { Cursor, Elements, Request } from '../../typed/backend.ts'
@@ -20,6 +22,7 @@ import { begin, creates, isBounded } from './operations.ts'
 import { runAtOnce, runInSlices, slicesAtOnceMax, tooLong } from './running.ts'
 import { SharedBatch } from './shared-batch.ts'
 import { LocalStore, sourceOf } from './store.ts'
+import { LibraryWaits, type WaitLimits } from './waits.ts'
 
 export interface Call {
   /** `range`: a read that may resolve to a cursor. `snapshot`: it resolves to a snapshot of its place in the order. */
@@ -29,6 +32,10 @@ export interface Call {
   readonly sync: boolean
   readonly resolve: (answer: unknown) => void
   readonly reject: (error: unknown) => void
+  /** Takes the place of its operation, unless the write is long. */
+  readonly begin?: typeof begin | undefined
+  /** For a call of an attached thread that waits. */
+  readonly wait?: WaitLimits
 }
 
 /** The cost of a call in point reads. */
@@ -40,6 +47,7 @@ const lateCallsMax = 100
 const settled = Promise.resolve()
 
 export class CollectionCalls {
+  readonly waits: LibraryWaits
   protected readonly parts: CollectionsContext
   #batch: SharedBatch | undefined
   /** The last calls in the lane, while further ones may join them. */
@@ -52,6 +60,7 @@ export class CollectionCalls {
 
   constructor(parts: CollectionsContext) {
     this.parts = parts
+    this.waits = new LibraryWaits(parts, this)
   }
 
   read(space: KnownSpace, request: Request, snapshot: Snapshot | undefined): Promise<unknown> {
@@ -59,8 +68,25 @@ export class CollectionCalls {
     return this.#readAt(space, request, snapshot)
   }
 
-  write(space: KnownSpace, request: Request, sync: boolean): Promise<unknown> {
-    return this.#call('write', space, request, sync)
+  write(space: KnownSpace, request: Request, sync: boolean, more?: Pick<Call, 'begin' | 'wait'>): Promise<unknown> {
+    return this.#call('write', space, request, sync, more)
+  }
+
+  /** Runs a request, and again until it finds something. Resolves to undefined when the time is over. */
+  wait(space: KnownSpace, request: Request, sync: boolean, limits: WaitLimits): Promise<unknown> {
+    return this.waits.run(space, request, sync, limits)
+  }
+
+  /** Ends all waits, also later ones, because the database closes. */
+  endWaits(): void {
+    this.waits.close()
+  }
+
+  /** Serves the ready waiters, before later calls and ahead of parked ones. */
+  serveWaiters(): void {
+    const request: Request = { name: 'size', type: 'list', keys: [noBytes], items: [], flags: {} }
+    const space = this.parts.spaces.default
+    this.start({ kind: 'write', space, request, sync: false, resolve: noop, reject: noop, begin: noop })
   }
 
   readRange(space: KnownSpace, request: Request, snapshot: Snapshot | undefined): Promise<Elements | Cursor> {
@@ -136,9 +162,16 @@ export class CollectionCalls {
     return new LocalStore(this.parts, space, new Workspace(sourceOf(this.parts, snapshot)))
   }
 
-  #call(kind: Call['kind'], space: KnownSpace, request: Request, sync: boolean): Promise<unknown> {
+  #call(
+    kind: Call['kind'],
+    space: KnownSpace,
+    request: Request,
+    sync: boolean,
+    more?: Partial<Call>
+  ): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      const call = { kind, space, request, sync, resolve, reject }
+      const call: Call = { kind, space, request, sync, resolve, reject }
+      if (more !== undefined) Object.assign(call, more)
       const { parked } = space
       const isBehind =
         parked !== undefined &&
@@ -178,11 +211,18 @@ export class CollectionCalls {
     try {
       checkNotDropped(call.space)
       if (call.kind === 'write') return this.#write(call, slicesMax, mayBlock)
+      if (this.waits.isReady && !this.#serveBeforeRead(mayBlock)) return tooLong
       this.#read(call)
     } catch (error) {
       call.reject(error)
     }
     return undefined
+  }
+
+  /** Returns whether all is served and visible. */
+  #serveBeforeRead(mayBlock: boolean): boolean {
+    const isServed = this.waits.serve(this.#batch ?? this.#openBatch(false, mayBlock))
+    return this.parts.writer.settle() === undefined && isServed
   }
 
   #read(call: Call): void {
@@ -206,12 +246,15 @@ export class CollectionCalls {
     const isOther = this.#batch !== undefined && (this.#batch.sync !== sync || this.#batch.mayBlock !== mayBlock)
     if (isOther && parts.writer.settle() !== undefined) return tooLong
     const batch = this.#batch ?? this.#openBatch(sync, mayBlock)
+    const { waits } = this
+    if (waits.isReady && !waits.serve(batch)) return tooLong
     const { length } = batch.workspace.writes
     const store = new LocalStore(parts, space, batch.workspace)
-    const answer = runAtOnce(store, () => begin(store, request), slicesMax, mayBlock)
+    const answer = runAtOnce(store, () => (call.begin ?? begin)(store, request), slicesMax, mayBlock)
     if (answer === tooLong || answer instanceof Fetch) return answer
     batch.answerLater(call.resolve, call.reject, answer)
     if (batch.workspace.writes.length > length) batch.spaces.add(space)
+    waits.serveAfter(batch, space, length)
     // A new space exists from the call on.
     if (batch.isFull || space.state !== 'stored') parts.writer.interrupt()
     return undefined

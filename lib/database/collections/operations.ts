@@ -55,6 +55,13 @@ export function isBounded({ name, items }: Request): boolean {
 /** Whether a write may create a collection. */
 export const creates = ({ name }: Request): boolean => name === 'add' || name === 'increment'
 
+/** How a request waits at its first key. The server has the same names of lines. @see Wait */
+export const lineOf = ({ type }: Request): { line: string; needsKey: boolean; takes: boolean } => ({
+  line: type,
+  needsKey: false,
+  takes: true
+})
+
 function open<Kind extends AnyCollection>(store: CollectionStore, { type, keys }: Request, key = keys[0]): Kind {
   return new classes[type](store, key, store.get(key, true)) as Kind
 }

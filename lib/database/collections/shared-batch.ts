@@ -42,9 +42,11 @@ export class SharedBatch {
     if (waiting.length === 0) return
     this.#submit().then(
       () => {
+        this.workspace.written()
         for (const { resolve, answer } of waiting) resolve(answer)
       },
       (error) => {
+        this.workspace.failed(error)
         for (const { reject } of waiting) reject(error)
       }
     )

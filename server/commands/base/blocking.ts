@@ -1,7 +1,8 @@
 // The pops that wait for an element. Each is a plain pop and a timeout in seconds, as in Redis.
-import type { CollectionType } from '../../../lib/collections/head.ts'
+import { type CollectionType, typeOf } from '../../../lib/collections/head.ts'
 import { type Arguments, argument } from '../../protocol/description.ts'
-import { missingArray, type Reply } from '../../protocol/reply.ts'
+import { isNil, missingArray, type Reply } from '../../protocol/reply.ts'
+import type { Entry } from '../../store/store.ts'
 import { refuse } from './arguments.ts'
 import type { Command } from './command.ts'
 import { isSteps, type Keyspace, type Outcome, type Steps } from './keyspace.ts'
@@ -55,14 +56,21 @@ export function blockingPop(
       const { keys, run } = popOf(timeoutAt === 0 ? args.slice(1) : args.slice(0, -1))
       const timeout = timeoutIn(args)
       if (typeof timeout === 'string') refuse(timeout)
-      const orWait = (reply: Reply): Reply => (isNil(reply) ? db.waitFor({ keys, type }, reply) : reply)
-      const outcome = run(db, db.readyKey === undefined ? keys : [db.readyKey])
+      const { readyKey } = db
+      const orWait = (reply: Reply): Reply =>
+        isNil(reply) ? db.waitFor({ keys, lines: keys.map(() => type) }, reply) : reply
+      if (readyKey !== undefined && !holds(db, readyKey, type)) return orWait(missingArray)
+      const tried = readyKey === undefined ? keys.filter((key) => !db.isAwaited(key, type)) : [readyKey]
+      const outcome = tried.length === 0 ? missingArray : run(db, tried)
       return isSteps(outcome) ? then(outcome, orWait) : orWait(outcome)
     }
   }
 }
 
-const isNil = ({ kind }: Reply): boolean => kind === 'missing' || kind === 'missing-array'
+/** A key of another type does not end a wait. The entry may be a long string, so its value is read last. */
+export function holds(db: Keyspace, key: Buffer, type: CollectionType): boolean {
+  return db.getAny(key, false)?.isTyped === true && typeOf(db.getAny(key) as Entry) === type
+}
 
 function* then(steps: Steps<Reply>, next: (reply: Reply) => Reply): Steps<Reply> {
   return next(yield* steps)

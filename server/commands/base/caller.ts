@@ -16,7 +16,7 @@ import type { SlowLog } from '../../services/slow-log.ts'
 import type { Statistics } from '../../services/statistics/statistics.ts'
 import type { TrackingTable } from '../../services/tracking/table.ts'
 import type { Tracker } from '../../services/tracking/tracker.ts'
-import type { Waiters } from '../../services/waiters.ts'
+import type { Waits } from '../../services/waits.ts'
 import { type Watched, WatchedKeys } from '../../services/watched-keys.ts'
 import type { Reads, Store, StoreStatus } from '../../store/store.ts'
 import type { ClusterPorts } from '../../topology/cluster-ports.ts'
@@ -166,11 +166,11 @@ export class Caller implements Subscriber, ObservedClient {
 
   /** Ends its subscriptions, its tracking, its watches and all else that the server keeps for it. */
   leave(): void {
-    const { broker, activity, waiters } = this.server
+    const { broker, activity, waits } = this.server
     broker.leave(this)
     activity.monitors.clients.delete(this)
     activity.pause.release(this)
-    waiters.release(this)
+    waits.of(this)?.end('release')
     this.tracking?.stop()
     this.watched.clear()
     void this.keptSnapshot?.close()
@@ -197,7 +197,7 @@ export interface ServerView {
   readonly scripts: Scripts
   readonly trackingTable: TrackingTable
   readonly observers: Observers
-  readonly waiters: Waiters
+  readonly waits: Waits
   readonly store: Store
   /** The reads of clients, and those of clients that sent READONLY. */
   readonly reads: Reads

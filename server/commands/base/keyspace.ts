@@ -4,7 +4,6 @@
 // A command that may take long is a generator. It yields whenever `isSliceOver`, and the helpers below do that for it.
 import { Fetch, type Page, type PageLimits, type PageRange, type Pair, type Steps } from '../../../lib/base/source.ts'
 import type { Collection } from '../../../lib/collections/collection.ts'
-import type { CollectionType } from '../../../lib/collections/head.ts'
 import type { CollectionStore } from '../../../lib/collections/store.ts'
 import type { Workspace } from '../../../lib/write/workspace.ts'
 import type { Invocation } from '../../lua/host.ts'
@@ -80,16 +79,20 @@ export interface Keyspace {
   flush(): Steps<void>
   /**
    * Ends a command that has found nothing and written nothing. It runs again, with `readyKey`, when it is the first in
-   * line for a key that was written. `reply` is for transactions and scripts, which do not wait. @see Blocking
+   * line for a key that was written. `reply` is nil; transactions and scripts get it at once. @see Blocking
    */
   waitFor(wait: Wait, reply: Reply): Reply
+  /** Whether earlier waiters in this line are about to be served. A command that may wait then treats the key as empty. */
+  isAwaited(key: Key, line: string): boolean
   runScript(invocation: Invocation, isReadOnly: boolean): Outcome
 }
 
 export interface Wait {
   readonly keys: readonly Buffer[]
-  /** A key of another type does not end the wait. */
-  readonly type: CollectionType
+  /** The name of its line at each key. If a waiter finds nothing, those behind it in its line are not tried. */
+  readonly lines: readonly string[]
+  /** Whether it also runs when a key is deleted or gets a string. */
+  readonly needsKey?: boolean
   /** The arguments for its next runs, if they differ from those of the request. */
   readonly args?: Arguments
 }

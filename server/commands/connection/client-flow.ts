@@ -1,10 +1,11 @@
 // CLIENT REPLY, CLIENT PAUSE and CLIENT UNPAUSE: hold back the replies of one connection, or the requests of all.
+// CLIENT UNBLOCK ends the wait of a connection.
 
 import { argument, wordOf } from '../../protocol/description.ts'
-import { errorReply, ok } from '../../protocol/reply.ts'
+import { errorReply, integerReply, ok } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
 import { notInTransaction } from '../base/command.ts'
-import { syntaxError } from '../base/expiry.ts'
+import { notANumber, syntaxError } from '../base/expiry.ts'
 import { wholeNumberOf } from '../base/number.ts'
 
 /** The replies that each mode drops, including the reply to CLIENT REPLY itself. */
@@ -65,5 +66,26 @@ export const clientUnpause: Command = {
   serve: ({ server }) => {
     server.activity.pause.end()
     return ok
+  }
+}
+
+export const clientUnblock: Command = {
+  name: 'CLIENT UNBLOCK',
+  arity: -3,
+  flags: ['admin', 'dangerous'],
+  group: 'connection',
+  usage: '<clientid> [TIMEOUT|ERROR]',
+  summary: 'Ends the blocking command of a connection, as if its time were over or with an error.',
+  serve: ({ server }, args) => {
+    if (args.length > 2)
+      return errorReply("unknown subcommand or wrong number of arguments for 'UNBLOCK'. Try CLIENT HELP.")
+    const reason = args.length === 2 ? wordOf(argument(args, 1)) : 'TIMEOUT'
+    if (reason !== 'TIMEOUT' && reason !== 'ERROR')
+      return errorReply('CLIENT UNBLOCK reason should be TIMEOUT or ERROR')
+    const id = wholeNumberOf(argument(args, 0))
+    if (id === undefined) return notANumber
+    const client = server.clients.get(Number(id))
+    const wait = client && server.waits.of(client)
+    return integerReply(wait?.end(reason === 'ERROR' ? 'error' : 'timeout') === true ? 1 : 0)
   }
 }

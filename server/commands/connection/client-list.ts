@@ -54,6 +54,7 @@ function flagsOf(caller: Caller): string {
   let flags = caller.server.activity.monitors.clients.has(caller) ? 'O' : ''
   if (subscriptionsOf(caller) > 0) flags += 'P'
   if (caller.transaction !== undefined) flags += 'x'
+  if (caller.server.waits.of(caller) !== undefined) flags += 'b'
   if (caller.tracking !== undefined) flags += caller.tracking.options.mode === 'bcast' ? 'tB' : 't'
   if (caller.link.socketPath !== undefined) flags += 'U'
   if (caller.isEvictionExempt) flags += 'e'

@@ -5,7 +5,7 @@ import { errorReply, integerReply, missing, ok, type Reply, textValue } from '..
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { syntaxError } from '../base/expiry.ts'
-import { clientPause, clientReply, clientUnpause } from './client-flow.ts'
+import { clientPause, clientReply, clientUnblock, clientUnpause } from './client-flow.ts'
 import { clientKill } from './client-kill.ts'
 import { clientInfo, clientList } from './client-list.ts'
 import { trackingCommands } from './client-tracking.ts'
@@ -104,5 +104,6 @@ export const client = container({ name: 'CLIENT', group: 'connection', summary: 
   clientReply,
   clientPause,
   clientUnpause,
+  clientUnblock,
   ...trackingCommands
 ])

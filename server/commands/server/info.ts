@@ -59,7 +59,8 @@ function clients(view: ServerView): Fields {
     ['maxclients', view.limits.connectionsMax],
     ['client_recent_max_input_buffer', samples.recentPeak('inputBytes', view)],
     ['client_recent_max_output_buffer', samples.recentPeak('outputBytes', view)],
-    ['blocked_clients', view.activity.pause.waitingCount + view.waiters.count],
+    ['blocked_clients', view.activity.pause.waitingCount + view.waits.count],
+    ['clients_in_timeout_table', view.waits.timedCount],
     ['tracking_clients', sumOf(view, ({ tracking }) => (tracking === undefined ? 0 : 1))],
     ['cluster_connections', view.cluster?.view.peers.filter(({ isConnected }) => isConnected).length ?? 0]
   ]

@@ -1,0 +1,154 @@
+// runWaiting: executes a request that may wait. If its first run finds nothing, it stands in the lines of its keys, and runs
+// again in the batch of each write that makes it the first of a ready line.
+//
+// A wait that the server cannot continue gets no reply, and its connection closes. Clients then send the request again,
+// whereas they would take an empty reply for a timeout, and log an error reply.
+import type { Numbers, Outcome, Waiter, Wait as WaitInLine, Work } from '../../lib/waits/waiters.ts'
+import type { Workspace } from '../../lib/write/workspace.ts'
+import { noAccess } from '../auth/access.ts'
+import { isRefusal, refusalOf } from '../auth/permission.ts'
+import { refuse } from '../commands/base/arguments.ts'
+import type { Caller } from '../commands/base/caller.ts'
+import type { Blocking, Request } from '../commands/base/command.ts'
+import type { Wait } from '../commands/base/keyspace.ts'
+import { recordDenial } from '../commands/connection/denials.ts'
+import { errorReply, isNil, type Reply, unanswered } from '../protocol/reply.ts'
+import { ownCopies } from '../protocol/request.ts'
+import type { ClientWait, Ending } from '../services/waits.ts'
+import { systemDatabase, writtenNothing } from '../store/store.ts'
+import { noAuth } from './admit.ts'
+import { errorReplyTo } from './errors.ts'
+import { Job } from './job.ts'
+import type { Output } from './long-run.ts'
+
+export const unblocked = errorReply('client unblocked via CLIENT UNBLOCK', 'UNBLOCKED')
+
+/** A waiter enters and leaves all its lines at once. */
+const keysMax = 10_000
+
+export const mayWait = ({ command, args, reply }: Request): boolean =>
+  command.blocking !== undefined && reply === undefined && command.blocking.timeoutOf(args) !== undefined
+
+/** Never rejects. REQUIRES: `mayWait`. */
+export function runWaiting(request: Request, caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {
+  let waiting: WaitingRequest | undefined
+  const onWait = (wait: Wait, isInOrder: boolean): void => {
+    if (wait.keys.length > keysMax) refuse(`a command can wait for at most ${keysMax} keys`)
+    waiting ??= new WaitingRequest(request, caller, wait, isInOrder)
+  }
+  const next = (replies: Reply[]) => waiting?.complete(replies[0] as Reply, output) ?? replies
+  const replies = new Job([request], caller, output, { onWait }).run()
+  return Array.isArray(replies) ? next(replies) : replies.then(next)
+}
+
+class WaitingRequest implements WaitInLine<Reply>, ClientWait {
+  readonly keys: readonly Buffer[]
+  readonly lines: readonly string[]
+  readonly needsKey: boolean
+  readonly takes: boolean
+  readonly numbers: Numbers
+  readonly hasTimeout: boolean
+  readonly #request: Request
+  readonly #caller: Caller
+  readonly #waiter: Waiter<Reply>
+  readonly #unregister: () => void
+
+  constructor(request: Request, caller: Caller, wait: Wait, isInOrder: boolean) {
+    const { waits } = caller.server
+    const timeoutMs = (request.command.blocking as Blocking).timeoutOf(request.args) as number
+    // The arguments lie in a buffer that connections share, which a long wait must not keep.
+    Object.assign(request.args, ownCopies(request.args))
+    this.#request = wait.args === undefined ? request : { ...request, args: ownCopies(wait.args) }
+    this.#caller = caller
+    this.keys = ownCopies(wait.keys)
+    this.lines = wait.lines
+    this.needsKey = wait.needsKey === true
+    this.takes = request.kind === 'write'
+    this.numbers = { heads: caller.database, parts: systemDatabase }
+    this.hasTimeout = Number.isFinite(timeoutMs)
+    this.#waiter = waits.waiters.add(this, isInOrder)
+    this.#unregister = waits.add(caller, this, timeoutMs)
+    if (caller.link.isDraining) this.end('release')
+  }
+
+  /** `first` is the reply of the first run, whose batch may have failed. */
+  async complete(first: Reply, output: Output | undefined): Promise<Reply[]> {
+    if (!isNil(first)) this.#waiter.end({ answer: first })
+    let reply: Reply
+    try {
+      reply = await (output?.wait(this.#waiter.result) ?? this.#waiter.result)
+    } finally {
+      this.#unregister()
+    }
+    // A session has to record that the request has ended.
+    const isRecorded = this.#request.ticket === undefined || !(isNil(reply) || reply === unblocked)
+    return isRecorded ? [reply] : new Job([{ ...this.#request, reply }], this.#caller).run()
+  }
+
+  end(ending: Ending): boolean {
+    const { timeoutReply } = this.#request.command.blocking as Blocking
+    return this.#waiter.end({ answer: { release: unanswered, timeout: timeoutReply, error: unblocked }[ending] })
+  }
+
+  checkAccess(): void {
+    const refusal = this.#refusal()
+    if (refusal !== undefined && this.#waiter.end({ answer: refusal }) && isRefusal(refusal))
+      recordDenial(this.#caller, refusal.denial)
+  }
+
+  space(): string {
+    return this.#caller.server.waits.spaceOf(this.numbers.heads)
+  }
+
+  plan(): void {
+    this.#caller.server.waits.plan()
+  }
+
+  attempt(workspace: Workspace, readyKey: Buffer, work: Work): Reply | undefined {
+    // A waiter that has ended here has left its lines.
+    if (this.#caller.link.isDraining) return void this.end('release')
+    if (this.#refusal() !== undefined) return void this.checkAccess()
+    if (this.#isPaused) return undefined
+    const { job, replyOf } = this.#jobFor(readyKey)
+    try {
+      return replyOf(job.attempt(workspace))
+    } finally {
+      work.units += job.units
+    }
+  }
+
+  async runAlone(readyKey: Buffer): Promise<Reply | undefined> {
+    if (this.#caller.link.isDraining) return unanswered
+    if (this.#isPaused) return undefined
+    const { job, replyOf } = this.#jobFor(readyKey)
+    return this.#refusal() ?? replyOf(await job.run())
+  }
+
+  failed(error: unknown): Outcome<Reply> | undefined {
+    return writtenNothing(error) ? undefined : { answer: errorReplyTo(this.#request, error, this.#caller) }
+  }
+
+  get #isPaused(): boolean {
+    const { mode } = this.#caller.server.activity.pause
+    return mode === 'ALL' || (mode === 'WRITE' && this.takes)
+  }
+
+  #refusal(): Reply | undefined {
+    const { access } = this.#caller
+    return access === noAccess ? noAuth : refusalOf(access, this.#request.command, this.#request.args)
+  }
+
+  #jobFor(readyKey: Buffer): { job: Job; replyOf(replies: Reply[]): Reply | undefined } {
+    let waits = false
+    const onWait = (): void => {
+      waits = true
+    }
+    const replyOf = ([reply]: Reply[]): Reply | undefined => {
+      if (waits && isNil(reply as Reply)) return undefined
+      // An invalidation of its keys has to follow the reply.
+      this.#caller.tracking?.admitted(this.#request)
+      return reply
+    }
+    return { job: new Job([this.#request], this.#caller, undefined, { onWait, readyKey }), replyOf }
+  }
+}

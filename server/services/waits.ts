@@ -1,0 +1,184 @@
+// Waits: the clients that wait in a blocking command, and the connection between their lines (lib/waits/) and the store.
+// It sees the writes in their order, and puts a decision that serves the ready lines before all other decisions.
+import { afterAnyTime } from '../../lib/base/deadline.ts'
+import type { Spans } from '../../lib/base/spans.ts'
+import { type OpenBatch, Waiters } from '../../lib/waits/waiters.ts'
+import type { Workspace } from '../../lib/write/workspace.ts'
+import { isHead, type Write } from '../../lib/write/write-set.ts'
+import {
+  type Decision,
+  databaseIndexes,
+  type Key,
+  type Store,
+  systemDatabase,
+  type WriteObserver
+} from '../store/store.ts'
+import type { Timers } from './timers.ts'
+
+/** `release`: the connection closes without a reply. `timeout` and `error` are the replies of CLIENT UNBLOCK. */
+export type Ending = 'release' | 'timeout' | 'error'
+
+/** The wait of one client. */
+export interface ClientWait {
+  readonly hasTimeout: boolean
+  /** Returns false if it is too late, because the client is being served. */
+  end(ending: Ending): boolean
+  /** Ends the wait if its user may no longer send the request. */
+  checkAccess(): void
+}
+
+/** The work of one decision that serves waiters. */
+const servingUnitsMax = 1_000
+/** Under load, some waiter may always be running alone. */
+const roundsMax = 8
+const nothing: Decision<void> = { keys: [], decide: () => {} }
+const ownSpaces = databaseIndexes.map(String)
+
+export class Waits implements WriteObserver {
+  readonly waiters: Waiters
+  readonly #store: Store
+  readonly #timers: Timers
+  readonly #clients = new Map<object, ClientWait>()
+  /** For each database, whether it has the space of a name. */
+  readonly #isSpace = databaseIndexes.map((database) => (space: string) => space === this.spaceOf(database))
+  #isPlanned = false
+  #isClosed = false
+
+  constructor(store: Store, timers: Timers) {
+    this.#store = store
+    this.#timers = timers
+    this.waiters = store.library?.waiters ?? new Waiters()
+    store.writeObservers.add(this)
+  }
+
+  get count(): number {
+    return this.#clients.size
+  }
+
+  get timedCount(): number {
+    let count = 0
+    for (const { hasTimeout } of this.#clients.values()) if (hasTimeout) count++
+    return count
+  }
+
+  of(client: object): ClientWait | undefined {
+    return this.#clients.get(client)
+  }
+
+  /** Registers a wait until the returned function is called, and ends it after `timeoutMs`, which may be infinite. */
+  add(client: object, wait: ClientWait, timeoutMs: number): () => void {
+    const cancel = wait.hasTimeout ? afterAnyTime(this.#timers.after, timeoutMs, () => wait.end('timeout')) : undefined
+    this.#clients.set(client, wait)
+    if (this.#isClosed) wait.end('release')
+    return () => {
+      cancel?.()
+      if (this.#clients.get(client) === wait) this.#clients.delete(client)
+    }
+  }
+
+  /** The name under which the waiters of a database stand in line. */
+  spaceOf(database: number): string {
+    return this.#store.library?.spaceOf(database) ?? (ownSpaces[database] as string)
+  }
+
+  checkAccess(): void {
+    for (const wait of this.#clients.values()) wait.checkAccess()
+  }
+
+  /** Lets the first of each line run. */
+  wakeAll(): void {
+    this.waiters.rangeWritten(() => true, {})
+    this.plan()
+  }
+
+  /** Makes sure that the ready lines are served, if the batch that is being built does not do that. */
+  plan(): void {
+    if (this.#isPlanned || !this.waiters.isReady) return
+    this.#isPlanned = true
+    queueMicrotask(() => {
+      this.#isPlanned = false
+      // If the store refuses it, the server's next sweep tries again.
+      if (this.waiters.isReady) this.#store.decide(nothing).catch(() => undefined)
+    })
+  }
+
+  /** Resolves when the lines that are ready have been served, or when the store refuses that. */
+  async served(): Promise<void> {
+    for (let round = 0; round < roundsMax; round++) {
+      await this.waiters.alone
+      await this.#store.decide(nothing).catch(() => undefined)
+      if (this.waiters.alone === undefined) return
+    }
+  }
+
+  /** Serves the waiters for the writes from `start` on. Returns the work, or undefined if some have to be served later. */
+  serveAfter(workspace: Workspace, start: number): number | undefined {
+    const { waiters } = this
+    const { aloneRuns } = waiters
+    for (let at = start; at < workspace.writes.length; at++) this.#note(workspace.writes[at] as Write)
+    if (!waiters.isReady) return 0
+    const units = waiters.serve(this.#batchOf(workspace), servingUnitsMax)
+    return waiters.isReady || waiters.aloneRuns !== aloneRuns ? undefined : units
+  }
+
+  urgent(): Decision | undefined {
+    if (!this.waiters.isReady) return undefined
+    const decision = {
+      keys: [],
+      units: 0,
+      decide: ({ workspace }: { workspace: Workspace }): void => {
+        decision.units = 1 + this.waiters.serve(this.#batchOf(workspace), servingUnitsMax)
+      }
+    }
+    return decision
+  }
+
+  written(writes: readonly Write[] | Spans): void {
+    const { waiters } = this
+    if (waiters.count === 0) return
+    if (!('spans' in writes)) for (const write of writes) this.#note(write)
+    else if (waiters.needsAllWrites) {
+      const { source, spans, from, count } = writes
+      for (let i = from; i < count; i++) {
+        const start = spans[4 * i] as number
+        const end = start + (spans[4 * i + 1] as number)
+        if (waiters.mayHave(source, start, end)) this.#mark(0, source.subarray(start, end))
+      }
+    }
+    this.plan()
+  }
+
+  reordered(): void {
+    this.wakeAll()
+  }
+
+  /** Releases all waits, also later ones. */
+  close(): void {
+    this.#isClosed = true
+    for (const wait of this.#clients.values()) wait.end('release')
+  }
+
+  /** REQUIRES: all connections have ended. */
+  detach(): void {
+    this.#store.writeObservers.delete(this)
+  }
+
+  #note(write: Write): void {
+    const isSpace = this.#isSpace[write.space]
+    if (isSpace === undefined || !(this.waiters.needsAllWrites || (write.type === 'put' && isHead(write)))) return
+    if (write.type === 'deleteRange') this.waiters.rangeWritten(isSpace, write.range)
+    else this.waiters.written(isSpace, write.key)
+  }
+
+  #mark(database: number, key: Key): void {
+    this.waiters.written(this.#isSpace[database] as (space: string) => boolean, key)
+  }
+
+  #batchOf(workspace: Workspace): OpenBatch {
+    const numbersOf = (space: string) => {
+      const heads = this.#isSpace.findIndex((isSpace) => isSpace(space))
+      return heads < 0 ? undefined : { heads, parts: systemDatabase }
+    }
+    return { workspace, numbersOf }
+  }
+}
