@@ -206,6 +206,10 @@ export class Server {
     return this.#connections.size
   }
 
+  get blockedConnections(): number {
+    return this.#view.waits.count
+  }
+
   get statistics(): Statistics {
     return this.#statistics
   }

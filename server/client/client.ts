@@ -81,6 +81,7 @@ type In<Asked extends ValueEncoding, Otherwise> = [Asked] extends [never] ? Othe
 /** Commands that change the state of their connection. They are not allowed, because calls share the connections. */
 const stateful =
   /^(MULTI|EXEC|DISCARD|WATCH|UNWATCH|[PS]?(UN)?SUBSCRIBE|MONITOR|CLIENT REPLY|SELECT|HELLO|AUTH|QUIT|RESET|READONLY)$/i
+const blocking = /^B(LPOP|RPOP|LMOVE|RPOPLPUSH|LMPOP|ZPOPMIN|ZPOPMAX|ZMPOP)$/i
 
 /**
  * A client with a pool of connections, which it reopens when they are lost. Calls need not be awaited one by one: calls
@@ -397,7 +398,7 @@ export class Client<Key = string, Value = string> {
 
   /**
    * Sends any other command and returns its reply, with bytes as Buffers. Commands that change the state of the
-   * connection (MULTI, SUBSCRIBE, SELECT) are not allowed, because calls share the connections.
+   * connection (MULTI, SUBSCRIBE, SELECT) and blocking pops are not allowed, because calls share the connections.
    *
    * @example
    * const encoding = await client.call(['OBJECT', 'ENCODING', 'hello'])
@@ -407,10 +408,12 @@ export class Client<Key = string, Value = string> {
     if (typeof name !== 'string' || stateful.test(/^CLIENT$/i.test(name) ? `${name} ${word}` : name)) {
       throw invalid(`call takes a command that leaves its connection as it was, not ${String(name)}.`)
     }
+    if (blocking.test(name))
+      throw invalid(`${name} would hold up all other calls. Use the option waitMs of list(key) or sortedSet(key).`)
     return this.send(parts, false, options)
   }
 
-  /** Closes the connections after all calls are answered. Idempotent. */
+  /** Ends all waits, and closes the connections after all other calls are answered. Idempotent. */
   close(): Promise<void> {
     this.onClose?.()
     return this.#router.close()

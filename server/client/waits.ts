@@ -62,7 +62,7 @@ export class Waits {
         reply = await this.#step(pool, partsOf, isRead, { ...options, waitMs: Math.min(endMs - nowMs(), stepMs) })
         if (reply === null) this.#checkWanted(options)
       } while (reply === null && nowMs() < endMs)
-      isUsable = true
+      isUsable = options.signal?.aborted !== true
       return reply
     } catch (error) {
       if (error instanceof ClientError && error.code === 'ABORTED') this.#checkWanted(options)
@@ -78,7 +78,8 @@ export class Waits {
     const { waitMs, signal, timeoutMs = this.#settings.timeoutMs } = options
     const givingUp = new AbortController()
     let endMs = environment.nowMs() + waitMs
-    let [isSent, cancelTimer]: [boolean, (() => void)?] = [false]
+    let isSent = false
+    let cancelTimer: (() => void) | undefined
     const bytesOf = (): Buffer => encodeRequest(partsOf(Math.max(1, Math.ceil(endMs - environment.nowMs()))))
     const remake = (): Buffer => {
       isSent = true

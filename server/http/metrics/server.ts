@@ -6,6 +6,8 @@ import type { Exposition, Histogram } from './exposition.ts'
 /** The sources of the server metrics. */
 export interface ServerFigures {
   readonly activeConnections: number
+  /** The connections that wait in a blocking command. */
+  readonly blockedConnections?: number
   readonly isStopping: boolean
   readonly statistics?: StatisticsView
   /** Undefined if the server is not a member of a cluster. */
@@ -37,8 +39,12 @@ interface TallyView {
   readonly durations: Readonly<Uint32Array>
 }
 
-export function exposeServer(to: Exposition, { activeConnections, statistics }: ServerFigures): void {
+export function exposeServer(
+  to: Exposition,
+  { activeConnections, blockedConnections = 0, statistics }: ServerFigures
+): void {
   to.gauge('varve_connections', 'Open connections.', activeConnections)
+  to.gauge('varve_blocked_connections', 'Connections that wait in a blocking command.', blockedConnections)
   if (statistics === undefined) return
   const { counts, tallies, errors } = statistics
   to.counter('varve_connections_received_total', 'Connections that came.', counts.connectionsReceived)
