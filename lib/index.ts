@@ -101,6 +101,26 @@ export type {
   SortedSetRange,
   SortedSetSelection
 } from './typed/sorted-set.ts'
+export type {
+  ClaimIdleOptions,
+  ClaimOptions,
+  Consumer,
+  ConsumerFollowOptions,
+  ConsumerReadOptions,
+  ReadPendingOptions
+} from './typed/streams/consumer.ts'
+export type { FollowOptions } from './typed/streams/following.ts'
+export type { ConsumerGroup, GroupCreateOptions, PendingRange } from './typed/streams/group.ts'
+export type { IdRange, StreamEntry } from './typed/streams/handle.ts'
+export type { ConsumerInfo, GroupInfo, PendingEntry, StreamInfo } from './typed/streams/requests.ts'
+export type {
+  Stream,
+  StreamAddOptions,
+  StreamPosition,
+  StreamRange,
+  StreamReadOptions,
+  StreamTrim
+} from './typed/streams/stream.ts'
 export type { ExpiryOptions } from './write/expiry.ts'
 export type { AnyOperation, BatchOperation, KeyOperation } from './write/operations.ts'
 export type { TransactionOptions } from './write/transactions.ts'

@@ -23,6 +23,7 @@ export const errorCodes = {
   VARVE_TRANSACTION_TOO_LARGE: 'A transaction read more entries than it may.',
   VARVE_DUPLICATE_KEY: 'Two entries would have the same key in a unique index.',
   VARVE_WRONG_TYPE: 'The key holds another type than the call works on.',
+  VARVE_NO_GROUP: 'The stream or its consumer group does not exist.',
   VARVE_HISTORY_GONE: 'A change feed needs changes that were removed from the log, or that belong to another history.',
   VARVE_ENCODING_MISMATCH: 'Stored bytes do not fit the encoding that they are read with.',
   VARVE_MISSING_PACKAGE: 'An encoding needs a package that could not be loaded.',

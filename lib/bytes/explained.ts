@@ -66,6 +66,6 @@ export function decodeValueAt(key: string | Uint8Array, encoding: Encoding, byte
 export function holdsCollection(key: string | Uint8Array): VarveError {
   return new VarveError(
     'VARVE_WRONG_TYPE',
-    `The key ${shownKey(key)} holds a collection, not a value. Use it with hash(), list(), set() or sortedSet(), or replace it with put().`
+    `The key ${shownKey(key)} holds a collection, not a value. Use it with hash(), list(), set(), sortedSet() or stream(), or replace it with put().`
   )
 }

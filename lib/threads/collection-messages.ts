@@ -59,6 +59,7 @@ export function operandsAtOnce(payload: Uint8Array): Operands {
 
 const sent = (answer: unknown): unknown => {
   if (Array.isArray(answer)) return answer.map(sent)
+  if (typeof answer === 'string') return `s${answer}`
   if (answer instanceof Uint8Array) return `b${textOf(answer)}`
   return typeof answer === 'number' ? `n${textOfNumber(answer)}` : (answer ?? null)
 }
@@ -66,6 +67,7 @@ const sent = (answer: unknown): unknown => {
 const received = (answer: unknown): unknown => {
   if (Array.isArray(answer)) return answer.map(received)
   if (typeof answer !== 'string') return answer ?? undefined
+  if (answer[0] === 's') return answer.slice(1)
   return answer[0] === 'b' ? bytesOf(answer.slice(1)) : Number(answer.slice(1))
 }
 

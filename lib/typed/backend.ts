@@ -1,5 +1,6 @@
 // Backend: what the classes of collections need of the library or of a client. A request names one atomic operation, and
 // has only bytes, numbers and flags, so it can also be sent to another thread.
+import type { Row, StreamArguments, StreamReads, StreamWrites } from './streams/requests.ts'
 
 /** The types of collections. */
 export type CollectionType = 'hash' | 'list' | 'set' | 'sortedSet' | 'stream'
@@ -17,14 +18,14 @@ export interface Items {
 }
 
 /** Elements in a row. An element of a hash is a field and a value, and one of a sorted set a member and a score. @internal */
-export type Elements = readonly Item[]
+export type Elements = readonly (Item | Row)[]
 
 /**
  * The operations that read, with their items and answers. A `range` is minimum, maximum, offset and limit (-1 for none).
  * Ranks are inclusive and count from the end if they are negative. A missing bound of members is an infinite number.
  * @internal
  */
-export interface Reads {
+export interface Reads extends StreamReads {
   type: KeyType | undefined
   size: number
   /** Fields or members → their values or scores. */
@@ -45,7 +46,7 @@ export interface Reads {
 }
 
 /** The operations that write. @internal */
-export interface Writes {
+export interface Writes extends StreamWrites {
   clear: undefined
   /** Elements → how many are new; for a list, its size. */
   add: number
@@ -84,6 +85,7 @@ export interface Flags {
   readonly excludesMin?: boolean
   readonly excludesMax?: boolean
   readonly repeats?: boolean
+  readonly stream?: StreamArguments
 }
 
 /** @internal */
@@ -153,6 +155,10 @@ export interface Backend {
   readRange?(request: Request<'range'>, options?: CollectionReadOptions): Promise<Elements | Cursor>
   /** Counts decoded elements. Returns a promise if the event loop has to continue first. */
   spend(count: number): Promise<void> | undefined
+  /** A monotonic clock. */
+  nowMs(): number
+  /** Whether a write that has failed in this way may have been executed, and the caller can go on. */
+  isReplyLost?(error: unknown): boolean
   /** The error for an invalid argument. */
   invalid(message: string): Error
 }

@@ -1,6 +1,7 @@
 // Handle: what the classes of collections share: checking options, encoding arguments, and decoding answers in slices.
 // It holds no state of the collection, so making one reads nothing.
 import type {
+  Answers,
   Coder,
   CollectionReadOptions,
   CollectionType,
@@ -80,16 +81,15 @@ export class Handle {
     return backend.write({ name, type: this.#type, keys, items, flags }, options)
   }
 
-  /** `write` with the options `waitMs` and `signal`. Resolves to undefined when the time is over. */
-  wait<Name extends keyof Writes>(
+  /** A call with the options `waitMs` and `signal`. Resolves to undefined when the time is over. */
+  wait<Name extends keyof Answers>(
     name: Name,
     items: Items,
-    options: CollectionWaitOptions | undefined,
+    options: CollectionWaitOptions = {},
     flags = noFlags,
     others: readonly string[] = none,
     keys = this.#keys
-  ): Promise<Writes[Name] | undefined> {
-    if (options === undefined) return this.write(name, items, options, flags, others, keys)
+  ): Promise<Answers[Name] | undefined> {
     const { backend } = this.place
     this.checkOptions(options, backend.writeOptions, [
       ...others,
@@ -102,7 +102,8 @@ export class Handle {
     if (signal !== undefined && typeof signal?.aborted !== 'boolean')
       throw this.invalid('takes an AbortSignal as signal')
     if (backend.wait !== undefined) return backend.wait(request, { ...options, waitMs })
-    if (waitMs === 0 && signal === undefined) return backend.write(request)
+    if (waitMs === 0 && signal === undefined)
+      return backend.write(request as Request<keyof Writes>) as Promise<Answers[Name]>
     throw this.invalid(
       'takes neither waitMs nor signal in a transaction, which cannot see later writes. Wait outside of it'
     )

@@ -66,16 +66,25 @@ function entryOf(reply: ReplyValue): Entry | undefined {
 }
 
 /**
- * The reply of STATUS: a map, or a flat list in RESP2.
+ * A map, or a flat list in RESP2.
  * @internal
  */
-export function statusOf(reply: ReplyValue): ServerStatus {
+export function mapOf(reply: ReplyValue): ReadonlyMap<string, ReplyValue> {
   const pairs = new Map<string, ReplyValue>()
   if (reply instanceof Map) for (const [name, value] of reply) pairs.set(String(name), value as ReplyValue)
   else {
     const items = listOf(reply)
     for (let i = 0; i + 1 < items.length; i += 2) pairs.set(String(items[i]), items[i + 1] ?? null)
   }
+  return pairs
+}
+
+/**
+ * The reply of STATUS.
+ * @internal
+ */
+export function statusOf(reply: ReplyValue): ServerStatus {
+  const pairs = mapOf(reply)
   return {
     nodeId: numberOf(pairs.get('node_id')),
     role: String(pairs.get('role')) === 'LEADER' ? 'LEADER' : 'FOLLOWER',

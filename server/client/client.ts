@@ -1,10 +1,11 @@
 // Client: the API of varve/client, with the calls of a database over the network.
-import type { KeyType, Place } from '../../lib/typed/backend.ts'
+import type { Coder, KeyType, Place } from '../../lib/typed/backend.ts'
 import { Handle } from '../../lib/typed/handle.ts'
 import { Hash } from '../../lib/typed/hash.ts'
 import { List } from '../../lib/typed/list.ts'
 import { MemberSet } from '../../lib/typed/set.ts'
 import { SortedSet } from '../../lib/typed/sorted-set.ts'
+import { Stream } from '../../lib/typed/streams/stream.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestPart } from '../protocol/resp-requests.ts'
 import {
@@ -63,7 +64,7 @@ export interface IterationOptions<Key> extends RangeOptions<Key>, CallOptions {
 }
 
 export interface KeysOptions<Key> extends IterationOptions<Key> {
-  /** true: includes the keys that hold a hash, a list, a set or a sorted set. */
+  /** true: includes the keys that hold a collection. */
   readonly collections?: boolean
 }
 
@@ -101,7 +102,8 @@ export class Client<Key = string, Value = string> {
   readonly #deciding: Deciding
   readonly #collections = new ClientBackend(
     (parts, isRead, options) => this.send(parts, isRead, options),
-    (...request) => this.#router.waits.run(...request)
+    (...request) => this.#router.waits.run(...request),
+    () => this.#settings.environment.nowMs()
   )
   /** Is called by `close`. @internal */
   onClose: (() => void) | undefined
@@ -364,12 +366,25 @@ export class Client<Key = string, Value = string> {
     return new SortedSet(place, coderOf(place, 'sortedSet', options, 'memberEncoding', 'utf8'))
   }
 
+  /** Returns the stream at a key. The values of its fields have the encoding of the client. */
+  stream<V extends ValueEncoding = never>(
+    key: Input<Key>,
+    options?: { readonly valueEncoding?: V }
+  ): Stream<Record<string, In<V, Value>>>
+  /** Returns the stream at a key, with an explicit type: `client.stream<Order>('orders', { valueEncoding: 'json' })`. */
+  stream<Fields extends object>(key: Input<Key>, options?: { readonly valueEncoding?: ValueEncoding }): Stream<Fields>
+  stream(key: Input<Key>, options: object = {}): Stream<object> {
+    const place = this.#place(key)
+    const values = coderOf(place, 'stream', options, 'valueEncoding', this.#settings.valueEncoding)
+    return new Stream(place, coderOf(place, 'stream', {}, 'fieldEncoding', 'utf8') as Coder<string>, values)
+  }
+
   /** Returns the type of what a key holds, or undefined if the key does not exist. */
   async type(key: Input<Key>, options?: CallOptions): Promise<KeyType | undefined> {
     return new Handle(this.#place(key), 'hash').read('type', [], options)
   }
 
-  /** Follows the changes of a range, and reports a write to a hash, a list, a set or a sorted set as 'collection'. */
+  /** Follows the changes of a range, and reports a write to a collection of any type as 'collection'. */
   changes<K extends KeyEncoding = never, V extends ValueEncoding = never>(
     options: ChangesOptions<[K] extends [never] ? Key : Input<KeyOf<K>>, K, V> & { readonly collections: boolean }
   ): ChangeFeed<

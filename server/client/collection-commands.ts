@@ -3,6 +3,7 @@ import type { Answers, Elements, Item, KeyType, Request } from '../../lib/typed/
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestPart } from '../protocol/resp-requests.ts'
 import { bytesOrNone, listOf, numberOf } from './answers.ts'
+import { streamCommands, streamRange, waitingStreamCommandOf } from './stream-commands.ts'
 import type { WaitingParts } from './waits.ts'
 
 export type Command<Answer> = readonly [parts: readonly RequestPart[], answerOf: (reply: ReplyValue) => Answer]
@@ -11,7 +12,9 @@ type Commands = { readonly [Name in keyof Answers]: (request: Request) => Comman
 /** The commands that any member of a cluster can answer. */
 export const collectionReads: readonly string[] =
   `TYPE HLEN HMGET HEXISTS HRANDFIELD HSCAN LLEN LPOS LRANGE SCARD SMISMEMBER SMEMBERS SRANDMEMBER SSCAN SUNION
-   SINTER SDIFF ZCARD ZMSCORE ZRANK ZREVRANK ZRANGE ZCOUNT ZLEXCOUNT ZRANDMEMBER`.split(/\s+/)
+   SINTER SDIFF ZCARD ZMSCORE ZRANK ZREVRANK ZRANGE ZCOUNT ZLEXCOUNT ZRANDMEMBER XLEN XRANGE XREVRANGE XREAD`.split(
+    /\s+/
+  )
 
 const sizeCommands = { hash: 'HLEN', list: 'LLEN', set: 'SCARD', sortedSet: 'ZCARD', stream: 'XLEN' } as const
 const rangeWords = { rank: 'BYRANK', score: 'BYSCORE', member: 'BYLEX' } as const
@@ -62,6 +65,7 @@ function boundsOf({ items, flags }: Request): [RequestPart, RequestPart] {
 
 function range(request: Request): Command<Elements> {
   const { type, keys, items, flags } = request
+  if (type === 'stream') return streamRange(request)
   // The reply of HGETALL is a map, whose keys the parser turns into text. A count of at least the size gives all fields.
   if (type === 'hash') return elements(request, ['HRANDFIELD', keys[0], 2 ** 32, 'WITHVALUES'])
   if (type === 'set') return elements(request, ['SMEMBERS', keys[0]])
@@ -90,9 +94,10 @@ function add(request: Request): Command<number> {
 const nothing = (): undefined => undefined
 const sideOf = (isLast = false): string => (isLast ? 'RIGHT' : 'LEFT')
 
-/** The blocking command for a `pop` or a `move`. */
+/** The blocking command for a request that may wait. */
 export function waitingCommandOf(request: Request): readonly [WaitingParts, (reply: ReplyValue) => unknown] {
   const { name, type, keys, items, flags } = request
+  if (type === 'stream') return waitingStreamCommandOf(request)
   const seconds = (ms: number): string => String(ms / 1_000)
   if (name === 'move')
     return [(ms) => ['BLMOVE', ...keys, sideOf(flags.isLast), sideOf(flags.isToLast), seconds(ms)], bytesOrNone]
@@ -104,6 +109,7 @@ export function waitingCommandOf(request: Request): readonly [WaitingParts, (rep
 }
 
 const commands: Commands = {
+  ...streamCommands,
   type: ({ keys }) => [
     ['TYPE', keys[0]],
     (reply) => (reply === 'none' ? undefined : reply === 'zset' ? 'sortedSet' : (reply as KeyType))

@@ -15,12 +15,14 @@ import type {
   Request,
   Writes
 } from '../../lib/typed/backend.ts'
+import type { Row } from '../../lib/typed/streams/requests.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestPart } from '../protocol/resp-requests.ts'
 import { listOf } from './answers.ts'
 import { commandOf, elementsOf, waitingCommandOf } from './collection-commands.ts'
 import { decodeValue, encodeValue, type ValueEncoding } from './encoding.ts'
 import { ClientError, invalid } from './errors.ts'
+import { afterRefusal, rangeAfter } from './stream-commands.ts'
 import type { Waits } from './waits.ts'
 
 type Send = (parts: readonly RequestPart[], isRead: boolean, options?: CollectionCallOptions) => Promise<ReplyValue>
@@ -36,11 +38,13 @@ export class ClientBackend implements Backend {
   readonly readOptions = ['timeoutMs', 'signal']
   readonly writeOptions = ['sync', ...this.readOptions]
   readonly invalid = invalid
+  readonly nowMs: () => number
   readonly #send: Send
   readonly #wait: Waits['run']
   #decoded = 0
 
-  constructor(send: Send, wait: Waits['run']) {
+  constructor(send: Send, wait: Waits['run'], nowMs: () => number) {
+    this.nowMs = nowMs
     this.#wait = wait
     this.#send = send
   }
@@ -72,11 +76,14 @@ export class ClientBackend implements Backend {
     // Once the request is sent, the signal of a wait must not drop its reply.
     const isAbortable = signal !== undefined && (waitMs === 0 || signal.aborted)
     const options = { ...limits, sync, ...(isAbortable && { signal }) }
-    const first = (await this.write(request as Request<keyof Writes>, options)) as Answers[Name]
+    const isRead = request.name === 'readAfter'
+    const first = (await (isRead
+      ? this.#run(request, true, options)
+      : this.write(request as Request<keyof Writes>, options))) as Answers[Name]
     if (waitMs === 0 || !(first === undefined || (Array.isArray(first) && first.length === 0))) return first
     const [partsOf, answerOf] = waitingCommandOf(request)
-    const reply = await this.#wait(partsOf, false, { ...limits, waitMs, ...(signal && { signal }) }).catch((error) =>
-      Promise.reject(explained(error, request))
+    const reply = await this.#wait(partsOf, isRead, { ...limits, waitMs, ...(signal && { signal }) }).catch(
+      (error) => answerAfter(error, request) as null
     )
     if (reply === null) return undefined
     if (sync) await this.#send(['APPLY', 'SYNC'], false, limits)
@@ -85,8 +92,16 @@ export class ClientBackend implements Backend {
 
   iterate(request: Request<'range'>, options?: CollectionCallOptions): Cursor {
     const isScanned = request.type === 'hash' || request.type === 'set'
-    const pages = isScanned ? this.#scanned(request, options) : this.#paged(request, options)
+    const pages = isScanned
+      ? this.#scanned(request, options)
+      : request.type === 'stream'
+        ? this.#byIds(request, options)
+        : this.#paged(request, options)
     return { next: async () => (await pages.next()).value ?? undefined, close: noop }
+  }
+
+  isReplyLost(error: unknown): boolean {
+    return error instanceof ClientError && (error.code === 'REPLY_LOST' || error.code === 'OUTCOME_UNKNOWN')
   }
 
   spend(count: number): Promise<void> | undefined {
@@ -109,9 +124,7 @@ export class ClientBackend implements Backend {
     try {
       return answerOf(await this.#send(parts, isRead, options))
     } catch (error) {
-      const isMissing = error instanceof ClientError && /^(no such key|index out of range)/.test(error.message)
-      if (name === 'replace' && isMissing) return false as Answers[Name]
-      throw explained(error, request)
+      return answerAfter(error, request) as Answers[Name]
     }
   }
 
@@ -123,7 +136,7 @@ export class ClientBackend implements Backend {
   ): Promise<Elements> {
     const all: Item[] = []
     for (let start = 0; start < members.length; start += sliceElements) {
-      const items = members.slice(start, start + sliceElements)
+      const items = members.slice(start, start + sliceElements) as Item[]
       const scores = await this.#run({ ...request, name: 'get', items }, true, options)
       for (const [i, score] of scores.entries()) if (score !== undefined) all.push(items[i] as Item, score)
     }
@@ -140,6 +153,15 @@ export class ClientBackend implements Backend {
       cursor = String(next)
       yield elementsOf(request, elements)
     } while (cursor !== '0')
+  }
+
+  async *#byIds(request: Request<'range'>, options: CollectionCallOptions | undefined): AsyncGenerator<Elements, void> {
+    for (let rest: Request<'range'> | undefined = request; rest !== undefined; ) {
+      const stream = { ...rest.flags.stream, limit: Math.min(pageElements, rest.flags.stream?.limit ?? pageElements) }
+      const page = (await this.#run({ ...rest, flags: { ...rest.flags, stream } }, true, options)) as readonly Row[]
+      yield page
+      rest = page.length < pageElements ? undefined : rangeAfter(rest, page)
+    }
   }
 
   async *#paged(request: Request<'range'>, options: CollectionCallOptions | undefined): AsyncGenerator<Elements, void> {
@@ -195,6 +217,15 @@ function atKey<Result>(key: Buffer, convert: () => Result): Result {
     if (!(error instanceof ClientError)) throw error
     throw new ClientError(error.code, `${error.message} The key of the collection is ${shown(key)}.`, { cause: error })
   }
+}
+
+/** Some refusals stand for an answer. It throws for all others. */
+function answerAfter(error: unknown, request: Request): unknown {
+  if (!(error instanceof ClientError)) throw error
+  if (request.name === 'replace' && /^(no such key|index out of range)/.test(error.message)) return false
+  const outcome = request.type === 'stream' ? afterRefusal(error, request, shown(request.keys[0])) : undefined
+  if (outcome === undefined) throw explained(error, request)
+  return outcome.answer
 }
 
 function explained(error: unknown, { type, keys }: Request): unknown {

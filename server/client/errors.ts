@@ -15,6 +15,7 @@ export const clientErrorCodes = {
   DENIED: 'The server does not know the user or the password, or does not let this user do this.',
   REFUSED: 'The server answered with an error.',
   WRONG_TYPE: 'The key holds another type than the call is for; nothing was written.',
+  NO_GROUP: 'The stream or its consumer group does not exist; nothing was written.',
   NOT_LEADER: 'The server is not the leader, so it takes no writes; nothing was written.',
   NO_LEADER: 'The cluster has no leader now; nothing was written.',
   HISTORY_GONE: 'The server does not have the changes that a feed needs next.',
@@ -62,7 +63,7 @@ export function forStrings(error: unknown, keys: readonly (string | Uint8Array)[
   const shown = keys.slice(0, 5).map((key) => `'${Buffer.from(key).toString('utf8', 0, 200)}'`)
   const which =
     keys.length === 1 ? `The key ${shown[0]}` : `One of the keys ${shown.join(', ')}${keys.length > 5 ? ', …' : ''}`
-  const advice = 'Ask type(key), and use hash(key), list(key), set(key) or sortedSet(key).'
+  const advice = 'Ask type(key), and use hash(key), list(key), set(key), sortedSet(key) or stream(key).'
   return new ClientError('WRONG_TYPE', `${which} holds a collection, not a string. ${advice}`, {
     cause: error,
     reply: error.reply

@@ -26,6 +26,26 @@ export type {
   SortedSetRange,
   SortedSetSelection
 } from '../../lib/typed/sorted-set.ts'
+export type {
+  ClaimIdleOptions,
+  ClaimOptions,
+  Consumer,
+  ConsumerFollowOptions,
+  ConsumerReadOptions,
+  ReadPendingOptions
+} from '../../lib/typed/streams/consumer.ts'
+export type { FollowOptions } from '../../lib/typed/streams/following.ts'
+export type { ConsumerGroup, GroupCreateOptions, PendingRange } from '../../lib/typed/streams/group.ts'
+export type { IdRange, StreamEntry } from '../../lib/typed/streams/handle.ts'
+export type { ConsumerInfo, GroupInfo, PendingEntry, StreamInfo } from '../../lib/typed/streams/requests.ts'
+export type {
+  Stream,
+  StreamAddOptions,
+  StreamPosition,
+  StreamRange,
+  StreamReadOptions,
+  StreamTrim
+} from '../../lib/typed/streams/stream.ts'
 export type { Push, ReplyValue } from '../protocol/resp-replies.ts'
 export { ReplyError } from '../protocol/resp-replies.ts'
 export type { RequestPart } from '../protocol/resp-requests.ts'

@@ -86,6 +86,10 @@ const provocations: Readonly<Record<ErrorCode, () => Promise<unknown>>> = {
     await putHead(db, 'a')
     return await db.get('a')
   },
+  async VARVE_NO_GROUP() {
+    await using db = await open(scratch())
+    return await db.stream('a').group('g').pending()
+  },
   async VARVE_HISTORY_GONE() {
     await using db = await open((await closedDatabase(/^CURRENT$/)).path)
     return db.changes({ since: 0 })

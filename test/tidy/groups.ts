@@ -27,7 +27,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/bytes': ['lib/base'],
   'lib/collections': ['lib/base', 'lib/bytes'],
   // The classes of collections that users hold, also in `varve/client`.
-  'lib/typed': ['lib/bytes'],
+  'lib/typed': ['lib/base', 'lib/bytes', 'lib/collections'],
   'lib/disk': ['lib/base'],
   'lib/options': ['lib/base', 'lib/bytes'],
   'lib/log': ['lib/base', 'lib/bytes', 'lib/disk'],

@@ -2,7 +2,7 @@
 import type { Steps } from '../../base/source.ts'
 import { announce, fetched, repeat, visitEach } from '../store.ts'
 import type { StreamEntry } from './entries.ts'
-import type { Group } from './group.ts'
+import type { Group, PendingRange } from './group.ts'
 import type { Consumer, GroupPosition, Pending } from './group-records.ts'
 import { compareIds, isLowest, lowestId, neighbourOf, type StreamId } from './ids.ts'
 import type { Stream } from './stream.ts'
@@ -30,6 +30,9 @@ export function lagOf({ stream, lastId, entriesRead }: Group): bigint | undefine
   const read = isCounted ? entriesRead : addedUpTo(stream, firstId, lastId)
   return read === undefined ? undefined : entriesAdded - read
 }
+
+/** Whether the stream has entries that the group has not delivered yet. */
+export const hasNew = ({ stream, lastId }: Group): boolean => stream.rankOf(lastId, true) < stream.size
 
 export interface Delivery {
   /** Its `seenAt` is the time of the delivery. */
@@ -81,6 +84,31 @@ export function* deliverAgain(
     if (entry !== undefined)
       group.setPending({ ...pending, deliveredAt: consumer.seenAt, deliveries: pending.deliveries + 1n })
     visit(pending.id, entry)
+  })
+}
+
+export interface IdleRange extends PendingRange {
+  readonly countMax: number
+  readonly nowMs: number
+  /** Only entries that were delivered at least so long ago count. */
+  readonly minIdleMs: number
+}
+
+/** Visits pending entries with the name of their consumer, and the time since their delivery. */
+export function* visitPending(
+  group: Group,
+  { countMax, nowMs, minIdleMs, ...range }: IdleRange,
+  visit: (pending: Pending, owner: Buffer, idleMs: number) => void
+): Steps<void> {
+  const { store } = group.stream
+  if (countMax === 0) return
+  const { reader } = yield* fetched(store, () => group.pending(minIdleMs === 0 ? { ...range, countMax } : range))
+  let left = countMax
+  yield* visitEach(store, reader, (pending) => {
+    const idleMs = nowMs - pending.deliveredAt
+    if (minIdleMs !== 0 && idleMs < minIdleMs) return true
+    visit(pending, range.consumer?.name ?? group.ownerOf(pending), Math.max(0, idleMs))
+    return --left > 0
   })
 }
 

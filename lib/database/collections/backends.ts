@@ -1,11 +1,13 @@
 // The backends of the library: one for a space, and one for a space within a transaction.
 import { checkSignal } from '../../base/abort.ts'
 import { invalid } from '../../base/errors.ts'
+import { timers } from '../../base/timers.ts'
 import { Snapshot } from '../../read/snapshot.ts'
 import type { Backend, CollectionReadOptions } from '../../typed/backend.ts'
 import type { Attempt } from '../../write/attempt.ts'
 import { checkNotDropped, type KnownSpace } from '../../write/spaces.ts'
 import type { Parts } from '../parts.ts'
+import { waitToRead } from './read-waits.ts'
 import { TransactionCalls } from './transaction-calls.ts'
 
 export function spaceBackend(parts: Parts, space: KnownSpace): Backend {
@@ -28,6 +30,7 @@ export function spaceBackend(parts: Parts, space: KnownSpace): Backend {
       return parts.collections.write(space, request, options?.sync === true) as Promise<never>
     },
     wait: (request, { waitMs, signal, sync }) => {
+      if (request.name === 'readAfter') return waitToRead(parts, space, request, { waitMs, signal }) as Promise<never>
       parts.checkWritable()
       checkNotDropped(space)
       checkSignal('The call', signal)
@@ -36,6 +39,7 @@ export function spaceBackend(parts: Parts, space: KnownSpace): Backend {
     },
     iterate: (request, options) => parts.collections.iterate(space, request, snapshotOf(options)),
     spend: (count) => parts.turn.spend(count),
+    nowMs: () => timers.nowMs(),
     invalid
   }
 }
@@ -55,6 +59,7 @@ export function transactionBackend(parts: Parts, space: KnownSpace, attempt: Att
     write: (request) => calls().run(space, request, true) as Promise<never>,
     iterate: (request) => calls().iterate(space, request),
     spend: (count) => parts.turn.spend(count),
+    nowMs: () => timers.nowMs(),
     invalid
   }
 }

@@ -41,8 +41,8 @@ export interface Call {
 /** The cost of a call in point reads. */
 const callWeight = 4
 /** A call may need several blocks for each of its elements. */
-const fetchesMaxOf = ({ name, items }: Request): number =>
-  fetchesMax * (4 + (name === 'pop' ? (items.at(0) as number) : items.length))
+const fetchesMaxOf = ({ name, items, flags }: Request): number =>
+  fetchesMax * (4 + (name === 'pop' ? (items.at(0) as number) : (flags.stream?.limit ?? items.length)))
 const lateCallsMax = 100
 const settled = Promise.resolve()
 

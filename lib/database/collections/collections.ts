@@ -1,4 +1,4 @@
-// Collections: the calls that return a hash, list, set or sorted set. Spaces and transactions inherit them.
+// Collections: the calls that return a hash, list, set, sorted set or stream. Spaces and transactions inherit them.
 import { invalid, VarveError } from '../../base/errors.ts'
 import { keyBytesMax } from '../../base/keys.ts'
 import { checkOptions } from '../../base/known-options.ts'
@@ -24,6 +24,7 @@ import { Hash } from '../../typed/hash.ts'
 import { List } from '../../typed/list.ts'
 import { MemberSet } from '../../typed/set.ts'
 import { SortedSet } from '../../typed/sorted-set.ts'
+import { Stream } from '../../typed/streams/stream.ts'
 
 /** The encoding of fields or members: any encoding of keys or values. */
 export type MemberEncoding = KeyEncoding | ValueEncoding
@@ -115,6 +116,22 @@ export class Collections<Key, Value> {
     checkOptions('sortedSet', options, ['memberEncoding'])
     const place = this.#place(key)
     return new SortedSet(place, membersOf(place, 'member', options.memberEncoding))
+  }
+
+  /** Returns the stream at a key. The values of its fields have the encoding of the space. */
+  stream<AskedValue extends ValueEncoding = ValueEncoding>(
+    key: Input<Key>,
+    options?: { readonly valueEncoding?: AskedValue }
+  ): Stream<Record<string, ValueOf<AskedValue, Value>>>
+  /** Returns the stream at a key, with an explicit type: `db.stream<Order>('orders', { valueEncoding: 'json' })`. */
+  stream<Fields extends object>(
+    key: Input<Key>,
+    ...options: OptionsFor<ValuesFor<Exclude<Fields[keyof Fields], undefined>, Value>>
+  ): Stream<Fields>
+  stream(key: unknown, options: Given = {}): Stream<object> {
+    checkOptions('stream', options, ['valueEncoding'])
+    const place = this.#place(key)
+    return new Stream(place, membersOf(place, 'field', undefined) as Coder<string>, this.#values(place, options))
   }
 
   /** Resolves to the type of what a key holds, or to undefined if the key is missing. */

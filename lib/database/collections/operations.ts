@@ -14,24 +14,26 @@ import { MemberSet } from '../../collections/set.ts'
 import { type MemberBound, SortedSet } from '../../collections/sorted-set.ts'
 import { type CollectionStore, drain, each, fetched, type Reader } from '../../collections/store.ts'
 import type { Answers, Elements, Item, Request } from '../../typed/backend.ts'
+import type { Row } from '../../typed/streams/requests.ts'
+import { rowsOfRange, streamOperations, type TimedStore } from './stream-operations.ts'
 
 type Outcome<Answer> = Answer | Steps<Answer>
 type Operations = {
-  readonly [Name in keyof Answers]: (store: CollectionStore, request: Request) => Outcome<Answers[Name]>
+  readonly [Name in keyof Answers]: (store: TimedStore, request: Request) => Outcome<Answers[Name]>
 }
-type Element = Buffer | Scored | readonly [Buffer, Buffer, ...unknown[]]
+type Element = Buffer | Scored | Row | readonly [Buffer, Buffer, ...unknown[]]
 type Keyed = Hash | MemberSet | SortedSet
 
 export const isSteps = (outcome: unknown): outcome is Steps<unknown> =>
   typeof outcome === 'object' && outcome !== null && 'next' in outcome
 
-export const begin = (store: CollectionStore, request: Request): unknown => operations[request.name](store, request)
+export const begin = (store: TimedStore, request: Request): unknown => operations[request.name](store, request)
 
 /** The reader of a `range`. */
 export function readerFor(store: CollectionStore, request: Request): () => Steps<Elements | undefined> {
-  const reader = rangeReader(open(store, request), request)
+  const reader = rangeReader(store, request)
   return function* () {
-    const page: Item[] = []
+    const page: (Item | Row)[] = []
     const elements = yield* reader()
     for (const element of elements ?? []) append(page, element)
     store.spend(page.length)
@@ -43,24 +45,27 @@ const fewItemsMax = 128
 const fewBytesMax = 2 ** 20
 
 /** Whether a write takes a short time, however large its collection is. */
-export function isBounded({ name, items }: Request): boolean {
+export function isBounded({ name, items, flags }: Request): boolean {
   if (!Array.isArray(items) || items.length > fewItemsMax) return false
   if (name === 'pop') return items[0] <= fewItemsMax
   if (name === 'insert' || name === 'remove' || name === 'trim' || name === 'deleteRange') return false
+  const { keep, limit = 0 } = flags.stream ?? {}
+  if (keep !== undefined || limit > fewItemsMax || name === 'deleteGroup' || name === 'deleteConsumer') return false
   let bytes = 0
   for (const item of items as Item[]) bytes += typeof item === 'number' ? 0 : item.length
   return bytes <= fewBytesMax
 }
 
 /** Whether a write may create a collection. */
-export const creates = ({ name }: Request): boolean => name === 'add' || name === 'increment'
+export const creates = ({ name }: Request): boolean =>
+  name === 'add' || name === 'increment' || name === 'addEntry' || name === 'createGroup'
 
 /** How a request waits at its first key. The server has the same names of lines. @see Wait */
-export const lineOf = ({ type }: Request): { line: string; needsKey: boolean; takes: boolean } => ({
-  line: type,
-  needsKey: false,
-  takes: true
-})
+export function lineOf({ type, flags: { stream } }: Request): { line: string; needsKey: boolean; takes: boolean } {
+  if (stream === undefined) return { line: type, needsKey: false, takes: true }
+  if (stream.group === undefined) return { line: `after ${stream.after}`, needsKey: false, takes: false }
+  return { line: `group ${Buffer.from(stream.group).toString('latin1')}`, needsKey: true, takes: true }
+}
 
 function open<Kind extends PlainCollection>(store: CollectionStore, { type, keys }: Request, key = keys[0]): Kind {
   return new classes[type](store, key, store.get(key, true)) as Kind
@@ -69,14 +74,15 @@ function open<Kind extends PlainCollection>(store: CollectionStore, { type, keys
 const bytesAt = ({ items }: Request, index: number): Buffer => items.at(index) as Buffer
 const numberAt = ({ items }: Request, index: number): number => items.at(index) as number
 
-function append(all: Item[], element: Element): void {
+function append(all: (Item | Row)[], element: Element): void {
   if (element instanceof Uint8Array) all.push(element)
   else if ('score' in element) all.push(element.member, element.score)
-  else all.push(element[0], element[1])
+  else if (typeof element[0] === 'string') all.push(element as Row)
+  else all.push(element[0], element[1] as Buffer)
 }
 
 function* collect(store: CollectionStore, reader: Reader<Element>): Steps<Elements> {
-  const all: Item[] = []
+  const all: (Item | Row)[] = []
   yield* drain(reader, (element) => {
     store.spend(1)
     append(all, element)
@@ -131,7 +137,9 @@ function ranksOf(sequence: List | SortedSet, request: Request): Ranks {
 const memberBound = (bound: Item, isExclusive: boolean): MemberBound =>
   typeof bound !== 'number' ? { value: bound, isExclusive } : bound < 0 ? 'start' : 'end'
 
-function rangeReader(collection: PlainCollection, request: Request): Reader<Element> {
+function rangeReader(store: CollectionStore, request: Request): Reader<Element> {
+  if (request.type === 'stream') return rowsOfRange(store, request)
+  const collection = open(store, request)
   if (collection instanceof Hash || collection instanceof MemberSet) return collection.reader()
   return collection.reader(ranksOf(collection, request), request.flags.isLast)
 }
@@ -226,6 +234,7 @@ function* removeRanks(sequence: List | SortedSet, ranges: readonly Ranks[]): Ste
 }
 
 const operations: Operations = {
+  ...streamOperations,
   type(store, { keys: [key] }) {
     const entry = store.get(key, false)
     return entry && typeOf(entry.isTyped ? (store.get(key, true) ?? entry) : entry)
@@ -246,7 +255,7 @@ const operations: Operations = {
     const rank = sequence.rankOf(bytesAt(request, 0))
     return isLast && rank !== undefined ? sequence.size - 1 - rank : rank
   },
-  range: (store, request) => collect(store, rangeReader(open(store, request), request)),
+  range: (store, request) => collect(store, rangeReader(store, request)),
   count(store, request) {
     const { start, end } = ranksOf(open<SortedSet>(store, request), request)
     return end - start

@@ -50,6 +50,10 @@ export class LocalStore implements CollectionStore {
     return this.#space.name
   }
 
+  get nowMs(): number {
+    return this.workspace.nowMs
+  }
+
   get isSliceOver(): boolean {
     return this.units >= sliceUnits
   }

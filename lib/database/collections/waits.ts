@@ -40,9 +40,11 @@ const servingUnitsMax = 300
 export const closedWhileWaiting = (): VarveError =>
   new VarveError('VARVE_CLOSED', 'The database was closed while the call waited. The call has taken nothing.')
 
-const somethingOf = (answer: unknown): unknown => (Array.isArray(answer) && answer.length === 0 ? undefined : answer)
+export const somethingOf = (answer: unknown): unknown =>
+  Array.isArray(answer) && answer.length === 0 ? undefined : answer
 
-function after(ms: number, call: () => void): () => void {
+/** Its timer keeps the process alive. */
+export function after(ms: number, call: () => void): () => void {
   const timer = timers.after(ms, call, true)
   return () => timers.cancel(timer)
 }

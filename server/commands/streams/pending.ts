@@ -1,6 +1,6 @@
 // The commands that list, acknowledge and claim the pending entries of a consumer group, as in Redis.
-import { each, fetched, visitEach } from '../../../lib/collections/store.ts'
-import { type Claim, claim, claimIdle } from '../../../lib/collections/streams/delivery.ts'
+import { each, visitEach } from '../../../lib/collections/store.ts'
+import { type Claim, claim, claimIdle, visitPending } from '../../../lib/collections/streams/delivery.ts'
 import type { StreamEntry } from '../../../lib/collections/streams/entries.ts'
 import { findGroup, type Group } from '../../../lib/collections/streams/group.ts'
 import type { Consumer, Pending } from '../../../lib/collections/streams/group-records.ts'
@@ -64,22 +64,14 @@ function listPending(db: Keyspace, args: Arguments): Outcome {
   const name = args[at + 3]
   const consumer = name && group.consumer(name)
   if (countMax === 0 || (name !== undefined && consumer === undefined)) return emptyArray
-  const nowMs = Math.floor(db.nowMs)
-  const range = { first, last, consumer, countMax: minIdleMs === 0 ? countMax : undefined }
+  const range = { first, last, consumer, countMax, minIdleMs, nowMs: Math.floor(db.nowMs) }
   return replyWithAll<Reply>(
     db,
     singles((row) => row),
-    function* (visit) {
-      const { reader } = yield* fetched(db.collections, () => group.pending(range))
-      let left = countMax
-      yield* visitEach(db.collections, reader, (pending) => {
-        const idleMs = nowMs - pending.deliveredAt
-        if (minIdleMs !== 0 && idleMs < minIdleMs) return true
-        const owner = valueReply(name ?? group.ownerOf(pending))
-        visit(arrayReply([idReply(pending.id), owner, integerReply(Math.max(0, idleMs)), deliveriesReply(pending)]))
-        return --left > 0
-      })
-    }
+    (visit) =>
+      visitPending(group, range, (pending, owner, idleMs) =>
+        visit(arrayReply([idReply(pending.id), valueReply(owner), integerReply(idleMs), deliveriesReply(pending)]))
+      )
   )
 }
 

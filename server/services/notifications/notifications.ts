@@ -96,7 +96,7 @@ export class Notifications implements Observer {
       this.#stopExpiries = undefined
     }
     this.#stopLibraryChanges?.()
-    if (/[$glshz]/.test(this.#flags))
+    if (/[$glshzt]/.test(this.#flags))
       this.#stopLibraryChanges = this.#libraryChanges?.listen((changes) => this.#publishChanges(changes))
     this.#announce()
   }
