@@ -52,6 +52,8 @@ class WaitingRequest implements WaitInLine<Reply>, ClientWait {
   readonly #caller: Caller
   readonly #waiter: Waiter<Reply>
   readonly #unregister: () => void
+  /** The timer for the first expiry of its keys, which no write announces. */
+  #expiry: { readonly atMs: number; readonly cancel: () => void } | undefined
 
   constructor(request: Request, caller: Caller, wait: Wait, isInOrder: boolean) {
     const { waits } = caller.server
@@ -68,6 +70,7 @@ class WaitingRequest implements WaitInLine<Reply>, ClientWait {
     this.hasTimeout = Number.isFinite(timeoutMs)
     this.#waiter = waits.waiters.add(this, isInOrder)
     this.#unregister = waits.add(caller, this, timeoutMs)
+    this.#expect(wait)
     if (caller.link.isDraining) this.end('release')
   }
 
@@ -79,6 +82,8 @@ class WaitingRequest implements WaitInLine<Reply>, ClientWait {
       reply = await (output?.wait(this.#waiter.result) ?? this.#waiter.result)
     } finally {
       this.#unregister()
+      // Those behind it in its lines may not know of the expiry.
+      if (this.#expiry !== undefined) this.#wake()
     }
     // A session has to record that the request has ended.
     const isRecorded = this.#request.ticket === undefined || !(isNil(reply) || reply === unblocked)
@@ -128,6 +133,20 @@ class WaitingRequest implements WaitInLine<Reply>, ClientWait {
     return writtenNothing(error) ? undefined : { answer: errorReplyTo(this.#request, error, this.#caller) }
   }
 
+  #expect({ expiresInMs = Number.POSITIVE_INFINITY }: Wait): void {
+    const { waits, nowMs } = this.#caller.server
+    const atMs = nowMs() + expiresInMs
+    if (atMs >= (this.#expiry?.atMs ?? Number.POSITIVE_INFINITY)) return
+    this.#expiry?.cancel()
+    this.#expiry = { atMs, cancel: waits.after(Math.max(1, expiresInMs), () => this.#wake()) }
+  }
+
+  #wake(): void {
+    this.#expiry?.cancel()
+    this.#expiry = undefined
+    this.#caller.server.waits.wake(this.numbers.heads, this.keys)
+  }
+
   get #isPaused(): boolean {
     const { mode } = this.#caller.server.activity.pause
     return mode === 'ALL' || (mode === 'WRITE' && this.takes)
@@ -140,8 +159,9 @@ class WaitingRequest implements WaitInLine<Reply>, ClientWait {
 
   #jobFor(readyKey: Buffer): { job: Job; replyOf(replies: Reply[]): Reply | undefined } {
     let waits = false
-    const onWait = (): void => {
+    const onWait = (wait: Wait): void => {
       waits = true
+      this.#expect(wait)
     }
     const replyOf = ([reply]: Reply[]): Reply | undefined => {
       if (waits && isNil(reply as Reply)) return undefined

@@ -67,13 +67,18 @@ export class Waits implements WriteObserver {
 
   /** Registers a wait until the returned function is called, and ends it after `timeoutMs`, which may be infinite. */
   add(client: object, wait: ClientWait, timeoutMs: number): () => void {
-    const cancel = wait.hasTimeout ? afterAnyTime(this.#timers.after, timeoutMs, () => wait.end('timeout')) : undefined
+    const cancel = wait.hasTimeout ? this.after(timeoutMs, () => wait.end('timeout')) : undefined
     this.#clients.set(client, wait)
     if (this.#isClosed) wait.end('release')
     return () => {
       cancel?.()
       if (this.#clients.get(client) === wait) this.#clients.delete(client)
     }
+  }
+
+  /** @see afterAnyTime */
+  after(ms: number, call: () => void): () => void {
+    return afterAnyTime(this.#timers.after, ms, call)
   }
 
   /** The name under which the waiters of a database stand in line. */
@@ -83,6 +88,12 @@ export class Waits implements WriteObserver {
 
   checkAccess(): void {
     for (const wait of this.#clients.values()) wait.checkAccess()
+  }
+
+  /** Lets the first of each line at these keys run. */
+  wake(database: number, keys: readonly Key[]): void {
+    for (const key of keys) this.mark(database, key)
+    this.plan()
   }
 
   /** Lets the first of each line run. */
@@ -142,7 +153,7 @@ export class Waits implements WriteObserver {
       for (let i = from; i < count; i++) {
         const start = spans[4 * i] as number
         const end = start + (spans[4 * i + 1] as number)
-        if (waiters.mayHave(source, start, end)) this.#mark(0, source.subarray(start, end))
+        if (waiters.mayHave(source, start, end)) this.mark(0, source.subarray(start, end))
       }
     }
     this.plan()
@@ -170,7 +181,7 @@ export class Waits implements WriteObserver {
     else this.waiters.written(isSpace, write.key)
   }
 
-  #mark(database: number, key: Key): void {
+  mark(database: number, key: Key): void {
     this.waiters.written(this.#isSpace[database] as (space: string) => boolean, key)
   }
 

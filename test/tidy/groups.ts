@@ -147,6 +147,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands/lists': forCommands,
   'server/commands/sets': forCommands,
   'server/commands/sorted-sets': forCommands,
+  'server/commands/streams': forCommands,
   'server/commands/keys': [...forCommands, 'server/net', 'server/rdb'],
   'server/commands/sessions': forCommands,
   'server/commands/pubsub': forCommands,
@@ -159,7 +160,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands': [
     ...forCommands,
     ...commands(
-      'strings hashes lists sets sorted-sets keys sessions pubsub cluster transactions scripting server connection'
+      'strings hashes lists sets sorted-sets streams keys sessions pubsub cluster transactions scripting server connection'
     )
   ],
   'server/execute': [

@@ -69,8 +69,11 @@ export interface Keyspace {
   swap(database: number): void
   /** Delays an effect until the command has succeeded and its writes are stored. */
   afterWrite(call: () => void, bytes?: number): void
-  /** Begins an array as the reply. A long one is sent in pieces while the command runs. */
-  array(count: number, shape?: Shape): ArrayReply
+  /**
+   * Begins an array as the reply, or as the next item of the one that was begun last. A long one is sent in pieces while
+   * the command runs. Commands that write are never sent so, and need no `count` for a plain array.
+   */
+  array(count?: number, shape?: Shape): ArrayReply
   /**
    * Stores the writes so far, so that a large result need not fit into one batch. No other write comes between the
    * batches. In a transaction or script it does nothing. The command cannot run again afterwards, so it has to read
@@ -93,6 +96,8 @@ export interface Wait {
   readonly lines: readonly string[]
   /** Whether it also runs when a key is deleted or gets a string. */
   readonly needsKey?: boolean
+  /** It also runs after this time, when one of the keys expires. Of a later `waitFor`, only this property counts. */
+  readonly expiresInMs?: number
   /** The arguments for its next runs, if they differ from those of the request. */
   readonly args?: Arguments
 }
