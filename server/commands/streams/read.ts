@@ -1,12 +1,13 @@
 // XREAD and XREADGROUP: read the entries after an id from several streams, and may wait for them, as in Redis.
 import { each, fetched } from '../../../lib/collections/store.ts'
 import { deliverAgain, deliverNew } from '../../../lib/collections/streams/delivery.ts'
-import type { Group } from '../../../lib/collections/streams/group.ts'
+import { findGroup, type Group } from '../../../lib/collections/streams/group.ts'
 import type { StreamId } from '../../../lib/collections/streams/ids.ts'
 import type { Stream } from '../../../lib/collections/streams/stream.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
-import { arrayReply, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
+import { arrayReply, errorReply, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
+import { holds } from '../base/blocking.ts'
 import { saveInSlices } from '../base/collections.ts'
 import type { Blocking, Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
@@ -105,10 +106,29 @@ function* streamsReply<Found extends { readonly stream: Stream }>(
   return outer.end()
 }
 
+/** Without COUNT, a request that has waited gets at most this many entries. */
+const wokenCountMax = 1_000
+
+/** A request that has waited reads only the stream that was written. */
+function narrowed({ readyKey }: Keyspace, options: Read): Read {
+  if (readyKey === undefined) return options
+  const id = argument(
+    options.ids,
+    options.keys.findIndex((key) => key.equals(readyKey))
+  )
+  const countMax = Number.isFinite(options.countMax) ? options.countMax : wokenCountMax
+  return { ...options, keys: [readyKey], ids: [id], countMax }
+}
+
+/** The request keeps the lines of its first run. */
+const waitAgain = (db: Keyspace): Reply => db.waitFor({ keys: [], lines: [] }, missingArray)
+
 const notForXread = 'The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.'
 
 function* read(db: Keyspace, args: Arguments): Steps<Reply> {
-  const { keys, ids, countMax, timeoutAt } = readOf(args, 'XREAD', db.isInScript)
+  const options = readOf(args, 'XREAD', db.isInScript)
+  const { keys, ids, countMax, timeoutAt } = narrowed(db, options)
+  if (db.readyKey !== undefined && !holds(db, db.readyKey, 'stream')) return waitAgain(db)
   const found: { readonly stream: Stream; readonly start: number; readonly end: number }[] = []
   const resolved: StreamId[] = []
   yield* each(db.collections, keys, (key, i) => {
@@ -121,10 +141,9 @@ function* read(db: Keyspace, args: Arguments): Steps<Reply> {
   if (found.length > 0)
     return yield* streamsReply(db, found, (one) => replyWith(db, entries, one.end - one.start, one.stream.reader(one)))
   if (timeoutAt === undefined) return missingArray
-  return db.waitFor(
-    { keys, type: 'stream', args: [...args.slice(0, -ids.length), ...resolved.map(idBytesOf)] },
-    missingArray
-  )
+  if (db.readyKey !== undefined) return waitAgain(db)
+  const lines = resolved.map((id) => `after ${idBytesOf(id)}`)
+  return db.waitFor({ keys, lines, args: [...args.slice(0, -ids.length), ...resolved.map(idBytesOf)] }, missingArray)
 }
 
 const notForGroups =
@@ -152,9 +171,20 @@ function* deliver(db: Keyspace, options: Read, { stream, group, after }: GroupRe
   return array.end()
 }
 
+const keyIsGone = errorReply('the stream key no longer exists', 'UNBLOCKED')
+const groupIsGone = errorReply('the consumer group this client was blocked on no longer exists', 'NOGROUP')
+
+function checkStillThere(db: Keyspace, key: Buffer, group: Buffer): void {
+  if (!holds(db, key, 'stream')) refuse(keyIsGone)
+  if (findGroup(streams.get(db, key), group) === undefined) refuse(groupIsGone)
+}
+
 function* readAsGroup(db: Keyspace, args: Arguments): Steps<Reply> {
-  const options = readOf(args, 'XREADGROUP', db.isInScript)
+  const options = narrowed(db, readOf(args, 'XREADGROUP', db.isInScript))
   const { keys, ids, names, countMax, timeoutAt } = options
+  const line = `group ${names?.[0].toString('latin1')}`
+  let expiresAt = Number.POSITIVE_INFINITY
+  if (db.readyKey !== undefined) checkStillThere(db, db.readyKey, names?.[0] as Buffer)
   const found: GroupRead[] = []
   /** A key that is named twice is changed through one object. `unread` counts the entries that are left for it. */
   const groups = new Map<string, { readonly group: Group; readonly unread: number }>()
@@ -165,11 +195,16 @@ function* readAsGroup(db: Keyspace, args: Arguments): Steps<Reply> {
     const after = isSign(given, '>') ? undefined : isSign(given, '$') ? refuse(notForGroups) : idOf(given)
     const { stream } = group
     const unread = groups.get(name)?.unread ?? stream.size - stream.rankOf(group.lastId, true)
-    if (after !== undefined || unread > 0) found.push({ stream, group, after })
+    expiresAt = Math.min(expiresAt, stream.expiresAt ?? expiresAt)
+    if (after !== undefined || (unread > 0 && !db.isAwaited(key, line))) found.push({ stream, group, after })
     groups.set(name, { group, unread: after === undefined ? unread - countMax : unread })
   })
   if (found.length > 0) return yield* streamsReply(db, found, (one) => deliver(db, options, one))
-  return timeoutAt === undefined ? missingArray : db.waitFor({ keys, type: 'stream' }, missingArray)
+  if (timeoutAt === undefined) return missingArray
+  return db.waitFor(
+    { keys, lines: keys.map(() => line), needsKey: true, expiresInMs: expiresAt - db.nowMs },
+    missingArray
+  )
 }
 
 const common = (name: string, from: number): Pick<Command, 'name' | 'group' | 'keysIn' | 'keysAfter' | 'blocking'> => ({
