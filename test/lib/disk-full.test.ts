@@ -199,7 +199,7 @@ test('on a full disk, value files are collected within the reserve for little ga
 
 /** Each type with `add`, which stores about 3 KB, and `remove`, which takes one element or many. */
 const collectionsOf = (db: Database) => {
-  const [list, hash, set, board] = [db.list('c'), db.hash('c'), db.set('c'), db.sortedSet('c')]
+  const [list, hash, set, board, stream] = [db.list('c'), db.hash('c'), db.set('c'), db.sortedSet('c'), db.stream('c')]
   const namesAt = (i: number): string[] => Array.from({ length: 16 }, (_, n) => noise(i * 16 + n, 190))
   return {
     list: { handle: list, add: (i: number) => list.pushMany(namesAt(i)), remove: () => list.trim(16) },
@@ -217,6 +217,19 @@ const collectionsOf = (db: Database) => {
       handle: board,
       add: (i: number) => board.addMany(namesAt(i).map((name) => [name, i])),
       remove: (i: number) => (i % 2 === 0 ? board.popMinMany(16) : board.deleteMany(namesAt(i)))
+    },
+    stream: {
+      handle: stream,
+      add: (i: number) =>
+        db.transaction(async (transaction) => {
+          await transaction.stream('c').group('g').create()
+          for (const name of namesAt(i)) await transaction.stream('c').add({ name })
+        }),
+      remove: async () => {
+        const entries = await stream.group('g').consumer('new').read({ limit: 16 })
+        await stream.group('g').acknowledgeMany(entries.map(({ id }) => id))
+        await stream.trim({ maxSize: (await stream.size()) - entries.length })
+      }
     }
   }
 }
@@ -226,6 +239,7 @@ test.each([
   ['hash', 'removals'],
   ['set', 'clear'],
   ['sortedSet', 'removals'],
+  ['stream', 'removals'],
   ['list', 'del']
 ] as const)('a %s that has filled the disk gives its space back after %s', async (type, way) => {
   const filling = await Filling.open(3 << 19, {})

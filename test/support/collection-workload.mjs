@@ -18,14 +18,25 @@ export function* operationsOf(seed) {
   }
 }
 
-export const emptyState = { queue: [], done: [], board: [], tasks: [], taken: [] }
+export const emptyState = {
+  queue: [],
+  done: [],
+  board: [],
+  tasks: [],
+  taken: [],
+  log: [],
+  added: 0,
+  delivered: 0,
+  pending: []
+}
 
 const handlesOf = (db, prefix) => ({
   queue: db.list(`${prefix}queue`),
   done: db.list(`${prefix}done`),
   board: db.sortedSet(`${prefix}board`),
   tasks: db.hash(`${prefix}tasks`),
-  taken: db.set(`${prefix}taken`)
+  taken: db.set(`${prefix}taken`),
+  log: db.stream(`${prefix}log`)
 })
 
 const scored = ({ names, score }) => names.map((name, i) => [name, (score + i * 7) % 100])
@@ -47,7 +58,44 @@ export function perform(db, prefix, operation, options) {
     const values = await within.queue.shiftMany(25)
     await within.tasks.setMany(values.map((value) => [value, `${number}`]))
     await within.taken.addMany(values)
+    await record(within.log, values)
   }, options)
+}
+
+const [logSize, readCount] = [40, 20]
+const isAcknowledged = (id) => id % 4 === 0
+
+/** The entries get the ids 1-0, 2-0 and so on. A consumer falls behind, and leaves most of its entries pending. */
+async function record(log, values) {
+  const group = log.group('g')
+  await group.create()
+  const added = Number.parseInt((await log.info()).lastId, 10)
+  await Promise.all(values.map((value, i) => log.add({ value }, { id: `${added + i + 1}-0` })))
+  const ids = (await group.consumer('c').read({ limit: readCount })).map(({ id }) => id)
+  await group.acknowledgeMany(ids.filter((id) => isAcknowledged(Number.parseInt(id, 10))))
+  await log.trim({ maxSize: logSize })
+}
+
+function afterRecord({ log, added, delivered, pending }, values) {
+  const all = [...log, ...values.map((value, i) => [added + i + 1, value])]
+  const ids = all.flatMap(([id]) => (id > delivered ? id : [])).slice(0, readCount)
+  return {
+    log: all.slice(-logSize),
+    added: added + values.length,
+    delivered: ids.at(-1) ?? delivered,
+    pending: [...pending, ...ids.filter((id) => !isAcknowledged(id))]
+  }
+}
+
+async function stateOfLog(log) {
+  const numberOf = (id = '0') => Number.parseInt(id, 10)
+  const [group] = await log.groups()
+  return {
+    log: (await log.toArray()).map(({ id, fields }) => [numberOf(id), fields.value]),
+    added: numberOf((await log.info())?.lastId),
+    delivered: numberOf(group?.lastDeliveredId),
+    pending: (group === undefined ? [] : await log.group('g').pending()).map(({ id }) => numberOf(id))
+  }
 }
 
 const merged = (pairs, more) => [...new Map([...pairs, ...more])].sort(byName)
@@ -69,18 +117,20 @@ export function after(state, operation) {
     ...state,
     queue: queue.slice(25),
     tasks: merged(tasks, added),
-    taken: [...new Set([...taken, ...values])].sort()
+    taken: [...new Set([...taken, ...values])].sort(),
+    ...afterRecord(state, values)
   }
 }
 
 export async function stateIn(db, prefix) {
-  const { queue, done, board, tasks, taken } = handlesOf(db, prefix)
+  const { queue, done, board, tasks, taken, log } = handlesOf(db, prefix)
   return {
     queue: await queue.toArray(),
     done: await done.toArray(),
     board: await board.toArray(),
     tasks: (await tasks.toArray()).sort(byName),
-    taken: (await taken.toArray()).sort()
+    taken: (await taken.toArray()).sort(),
+    ...(await stateOfLog(log))
   }
 }
 

@@ -13,6 +13,7 @@ import { adds, streams } from './streams.ts'
 export const ximport: Command = {
   ...adds('RW insert'),
   group: 'varve',
+  category: ['stream', 'varve'],
   name: 'XIMPORT',
   arity: -2,
   summary: 'Adds what ELEMENTS has returned of a stream, and returns the number of its entries.',

@@ -212,7 +212,9 @@ describe('repair', () => {
 })
 
 async function contentsOf(db: Database): Promise<Record<string, string>> {
-  return Object.fromEntries(Object.entries(await stateIn(db, '')).map(([key, all]) => [key, String(all)]))
+  const { log, added, delivered, pending, ...others } = await stateIn(db, '')
+  const contents = { ...others, log: [log, added, delivered, pending] }
+  return Object.fromEntries(Object.entries(contents).map(([key, all]) => [key, String(all)]))
 }
 
 test.each([false, true])('a collection in a damaged table can be deleted (cold: %s)', async (isCold) => {

@@ -10,6 +10,7 @@ import {
   elementsOf,
   expectAt,
   fill,
+  idOf,
   type Sample,
   sampleKeys,
   scoreOf,
@@ -18,6 +19,7 @@ import {
 import { filledWorld } from './support/world.ts'
 
 function handleOf(db: Database, { key, type }: Sample) {
+  if (type === 'stream') return db.stream(key)
   return type === 'zset'
     ? db.sortedSet(key)
     : type === 'hash'
@@ -27,14 +29,29 @@ function handleOf(db: Database, { key, type }: Sample) {
         : db.list(key)
 }
 
+/** The entries of a sample are delivered twice, and stay pending. */
+async function addToStream(db: Database, key: string, members: readonly string[]): Promise<void> {
+  const stream = db.stream(key)
+  await Promise.all(members.map((f) => stream.add({ f }, { id: idOf(f) })))
+  if (members.length === 1) return
+  await stream.group('g').create()
+  await stream.group('g').consumer('c').read({ limit: members.length })
+  await stream.group('g').consumer('c').readPending({ limit: members.length })
+}
+
 function addTo(db: Database, { key, type, members }: Sample): Promise<unknown> {
+  if (type === 'stream') return addToStream(db, key, members)
   if (type === 'hash') return db.hash(key).setMany(members.map((member) => [member, `of ${member}`] as const))
   if (type === 'zset') return db.sortedSet(key).addMany(members.map((member) => [member, scoreOf(member)] as const))
   return type === 'set' ? db.set(key).addMany(members) : db.list(key).pushMany(members)
 }
 
 async function expectIn(db: Database, sample: Sample): Promise<void> {
-  expect(elementsIn(sample.type, await handleOf(db, sample).toArray())).toEqual(elementsOf(sample))
+  const all = await handleOf(db, sample).toArray()
+  const reply = all.map((one) =>
+    typeof one === 'object' && 'id' in one ? [one.id, ...Object.entries(one.fields)] : one
+  )
+  expect(elementsIn(sample.type, reply)).toEqual(elementsOf(sample))
 }
 
 const grown = (sample: Sample, ...more: string[]): Sample => ({ ...sample, members: [...sample.members, ...more] })
@@ -43,7 +60,7 @@ test('serve({ db }): each side reads and changes what the other wrote, and clien
   const db = await opened()
   const server = await served({ db, port: 0 })
   const call = await callOf(server.port as number)
-  await Promise.all([call('HELLO', 3), call('CONFIG', 'SET', 'notify-keyspace-events', 'Khlsz')])
+  await Promise.all([call('HELLO', 3), call('CONFIG', 'SET', 'notify-keyspace-events', 'Khlszt')])
   await eachSample(async (sample) => {
     const { key, type } = sample
     await addTo(db, sample)
@@ -62,7 +79,7 @@ test('serve({ db }): each side reads and changes what the other wrote, and clien
     expect((await Promise.all([call('MULTI'), call('DEL', key), call('EXEC')]))[2]).toBe(null)
     expect(call.pushes.splice(0).map(String).sort()).toEqual([
       `invalidate,${key}`,
-      `message,${channel},${verbs[type].letter}change`
+      `message,${channel},${type === 'stream' ? 'x' : verbs[type].letter}change`
     ])
     await Promise.all([
       call('CLIENT', 'TRACKING', 'off'),

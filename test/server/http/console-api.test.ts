@@ -173,4 +173,6 @@ test('a collection is listed with its type and size, and shows no bytes', async 
   const summary = { type: 'sorted set', size: 1 }
   expect((await call('keys', { prefix: 'sco' }, token)).keys).toEqual([{ id, text: 'scores', ...summary }])
   expect(await call('entry', { id }, token)).toEqual({ status: 200, ...summary })
+  await local.store.database.stream(Buffer.from('scores2')).group('g').create()
+  expect((await call('keys', { prefix: 'scores2' }, token)).keys).toMatchObject([{ type: 'stream', size: 0 }])
 })

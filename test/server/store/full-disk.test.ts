@@ -75,7 +75,10 @@ test('collections shrink on a full disk, and do not grow', async () => {
       else {
         await expect.poll(() => store.database.health, { timeout: 30_000, interval: 5 }).toBe('stopped')
         for (const [name = '', key = ''] of filling)
-          expect(await call([name, key, '1', 'new']), name).toContain('The disk is nearly full')
+          expect(
+            await call(name === 'XIMPORT' ? ['XADD', key, '*', '1', 'new'] : [name, key, '1', 'new']),
+            name
+          ).toContain('The disk is nearly full')
         for (const [request, reply] of removals) expect(await call(request), request[0]).toBe(reply)
       }
     } finally {

@@ -14,7 +14,8 @@ function writesOf({ id }: Node): string[][] {
     ['HSET', 'hash', member, 'value'],
     ['RPUSH', 'list', member],
     ['SADD', 'set', member],
-    ['ZADD', 'zset', `${id}`, member]
+    ['ZADD', 'zset', `${id}`, member],
+    ['XADD', 'stream', '*', 'field', member]
   ]
 }
 
@@ -41,12 +42,15 @@ export async function expectCollectionsRefused(node: Node): Promise<void> {
 export async function expectCollectionsServed(nodes: readonly Node[]): Promise<void> {
   for (const node of nodes) {
     await using wire = await Wire.connect({ host: '127.0.0.1', port: node.port })
-    for (const request of writesOf(node)) expect(Number(await wire.call(...request))).toBeGreaterThan(0)
+    for (const request of writesOf(node))
+      expect(Number.parseInt(String(await wire.call(...request)), 10)).toBeGreaterThan(0)
   }
   for (const node of nodes) {
     await using wire = await Wire.connect({ host: '127.0.0.1', port: node.port })
-    const sizes = ['HLEN hash', 'LLEN list', 'SCARD set', 'ZCARD zset'].map((line) => wire.call(...line.split(' ')))
-    expect((await Promise.all(sizes)).map(Number)).toEqual([3, 3, 3, 3])
+    const sizes = ['HLEN hash', 'LLEN list', 'SCARD set', 'ZCARD zset', 'XLEN stream'].map((line) =>
+      wire.call(...line.split(' '))
+    )
+    expect((await Promise.all(sizes)).map(Number)).toEqual([3, 3, 3, 3, 3])
     expect(formatOf(node)).toBe(3)
   }
 }
