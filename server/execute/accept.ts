@@ -18,7 +18,7 @@ export function accept(decoded: Single, caller: Caller, language: 'resp' | 'line
 }
 
 /** Permissions, statistics and observers see the inner command of VARVE.ONCE. */
-function admitted(sent: CommandRequest, caller: Caller, language: 'resp' | 'line'): Request {
+export function admitted(sent: CommandRequest, caller: Caller, language: 'resp' | 'line'): Request {
   const request = admit(sent, caller, language)
   return request.command === varveOnce && request.reply === undefined
     ? unwrapOnce(request, caller, sent.clientName)

@@ -23,7 +23,7 @@ interface View extends Omit<Keyspace, 'collections'> {
   countWrite(isGranted: boolean, bytes: number): void
 }
 
-const notFinalized = errorReply(
+export const notFinalized = errorReply(
   'hashes, lists, sets and sorted sets need cluster version 3: upgrade all members, then run `varve cluster upgrade finalize`'
 )
 

@@ -2,7 +2,7 @@
 //
 // A member can lose the leadership between the admission of a write and its execution, as in every handover. The store then
 // refuses the write, and it goes to the new leader like the writes after it.
-import type { Caller } from '../commands/base/caller.ts'
+import type { Caller, Forwarding } from '../commands/base/caller.ts'
 import type { Request } from '../commands/base/command.ts'
 import type { CommandRequest } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
@@ -20,14 +20,27 @@ export const joins = (first: Request, next: Request): boolean =>
 export function dispatch(requests: readonly Request[], caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {
   const first = requests[0] as Request
   if (first.kind === 'answered') return requests.map(({ reply }) => reply as Reply)
+  const { forwarding } = caller.server
+  const waitsAt = forwarding === undefined || first.kind !== 'write' ? -1 : requests.findIndex(mayBlock)
+  if (waitsAt === 0) return wait(first, caller, output)
+  if (waitsAt > 0) return dispatch(requests.slice(0, waitsAt), caller, output)
   if (needsLeader(first) && caller.forwardsWrites) return forward(requests, caller)
   const replies = first.kind === 'serve' ? serve(first, caller) : new Job(requests, caller, output).run()
-  if (Array.isArray(replies) || caller.server.forwarding === undefined || !needsLeader(first)) return replies
+  if (Array.isArray(replies) || forwarding === undefined || !needsLeader(first)) return replies
   return replies.then((late) => forwardRefused(late, () => requests, caller))
 }
 
 const needsLeader = ({ kind, command: { flags } }: Request): boolean =>
   kind === 'write' || (kind === 'serve' && flags.includes('write') && !flags.includes('local'))
+
+const mayBlock = ({ command, args, reply }: Request): boolean =>
+  reply === undefined && command.blocking?.timeoutOf(args) !== undefined
+
+async function wait(request: Request, caller: Caller, output?: Output): Promise<Reply[]> {
+  // The client may need the earlier replies in order to end the wait.
+  await output?.send([])
+  return [await (caller.server.forwarding as Forwarding).wait(request, caller)]
+}
 
 export function serve(request: Request, caller: Caller, isInTransaction = false): Reply[] | Promise<Reply[]> {
   const reply = request.command.serve?.(caller, request.args, isInTransaction) as Reply | Promise<Reply>
@@ -52,7 +65,7 @@ export async function forwardRefused(
 }
 
 async function forward(requests: readonly Request[], caller: Caller): Promise<Reply[]> {
-  const forwarding = caller.server.forwarding as NonNullable<Caller['server']['forwarding']>
+  const forwarding = caller.server.forwarding as Forwarding
   const sentOf = (request: Request): CommandRequest => {
     const { command, name, args, ticket, reply } = request
     const sent = (reply === undefined && command.forwardedAs?.(request, caller)) || { name, args }

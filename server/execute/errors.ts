@@ -14,7 +14,7 @@ import { slotOf } from '../topology/slots.ts'
 
 export function errorReplyTo({ command, args, ticket }: Request, error: unknown, caller: Caller): Reply {
   // A full disk refuses the record of a session. The client then sends its writes without, so that deletes succeed.
-  if (ticket !== undefined && codeOf(error) === 'VARVE_DISK_FULL')
+  if (ticket !== undefined && ticket.step === undefined && codeOf(error) === 'VARVE_DISK_FULL')
     return errorReply('the disk has no room for the session', 'NOSESSION')
   const key = ticket === undefined ? (keysOf(command, args)[0] ?? command.rangesIn?.(args)[0]?.gte) : undefined
   const leader = error instanceof StoreError && error.code === 'NOT_LEADER' ? error.leader : undefined

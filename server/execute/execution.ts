@@ -360,7 +360,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   waitFor(wait: Wait, reply: Reply): Reply {
-    if (this.within === undefined) this.execution.runner.waitFor(this.database, wait)
+    if (this.within === undefined || this.within === 'session') this.execution.runner.waitFor(this.database, wait)
     return reply
   }
 

@@ -15,7 +15,9 @@ export type Request = readonly string[]
 
 export interface ClientConnection {
   /** Sends the requests at once. Resolves with undefined if the connection ends or not all replies come in time. */
-  ask(requests: readonly Request[]): Promise<readonly ReplyValue[] | undefined>
+  ask(requests: readonly Request[], timeoutMs?: number): Promise<readonly ReplyValue[] | undefined>
+  /** Whether the process of its server has ended since it connected. */
+  hasServerEnded?(): boolean
 }
 
 /** What the clients of servers do, and its history. */

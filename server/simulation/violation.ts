@@ -18,6 +18,8 @@ export type Guarantee =
   | 'nothing acknowledged is lost'
   | 'equal contents'
   | 'whole collections'
+  | 'each element goes to one client'
+  | 'waits last their time'
   | 'entries expire by log time'
   | 'decisions see what is before them'
 

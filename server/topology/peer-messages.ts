@@ -19,7 +19,9 @@ const peerMessageKinds = [
   'cluster-port',
   'settling',
   'handover',
-  'deliveries'
+  'deliveries',
+  'waits',
+  'waited'
 ] as const
 type PeerMessageKind = (typeof peerMessageKinds)[number]
 

@@ -7,6 +7,7 @@
 // 2. The requests of one message run in order, and a connection sends its messages one after the other.
 // 3. A transaction is one decision on the leader. The follower itself makes the replies of commands that concern the
 //    client's connection.
+// 4. Blocking writes take another way (waits/), on which they can be sent again.
 
 import type { Forwarding, ServerView } from '../../commands/base/caller.ts'
 import { Caller } from '../../commands/base/caller.ts'
@@ -16,7 +17,7 @@ import { dispatchAll } from '../../execute/dispatch.ts'
 import { isRefused, repeatable, replaced } from '../../execute/errors.ts'
 import { aborted, transact } from '../../execute/transaction.ts'
 import type { CommandRequest } from '../../protocol/description.ts'
-import { errorReply, missingArray, type Reply, unknownOutcome } from '../../protocol/reply.ts'
+import { missingArray, type Reply, unknownOutcome } from '../../protocol/reply.ts'
 import { endAll, isTouched, type Watched } from '../../services/watched-keys.ts'
 import { LeaderQueue } from '../../store/leader-queue.ts'
 import type { Store } from '../../store/store.ts'
@@ -33,8 +34,12 @@ import {
   type ForwardResponse,
   hasLongArray,
   plain,
-  replyCountOf
+  queuedBytesMax,
+  refused,
+  replyCountOf,
+  tooLarge
 } from './messages.ts'
+import { ClusterWaits } from './waits/cluster-waits.ts'
 
 export interface ForwarderContext {
   readonly view: ClusterView
@@ -56,8 +61,6 @@ interface PendingRequest {
   readonly resolve: (replies: readonly Reply[]) => void
 }
 
-/** The limit for bytes queued to a member, and for the length of one message. */
-const queuedBytesMax = 64 * 2 ** 20
 /** After this time without an answer, the outcome is reported as unknown. */
 const answerTimeoutMs = 5_000
 /** The same after a change of leader. A member that has handed over answers at once. */
@@ -65,11 +68,6 @@ const formerLeaderMs = 1_000
 /** The pause before a refused request is sent again. */
 const retryDelayMs = 50
 
-const refused = errorReply('no leader has taken the write; try again', 'NO_LEADER')
-const tooLarge = errorReply(
-  `a follower forwards at most ${queuedBytesMax} bytes at once; send the request to the leader`,
-  'TOO_LARGE'
-)
 const repeated = (reply: Reply, count: number): readonly Reply[] => Array.from({ length: count }, () => reply)
 
 const senderOf = ({ user, link: { language }, version, database }: Caller) => ({ user, language, version, database })
@@ -77,6 +75,7 @@ const senderOf = ({ user, link: { language }, version, database }: Caller) => ({
 export class Forwarder implements Forwarding {
   readonly #context: ForwarderContext
   readonly #leaderQueue: LeaderQueue
+  readonly #waits: ClusterWaits
   readonly #pending = new Map<number, PendingRequest>()
   readonly #stops: (() => void)[]
   /** Functions that end the current pauses between attempts. */
@@ -90,6 +89,7 @@ export class Forwarder implements Forwarding {
     this.#context = context
     this.#leads = leads(view)
     this.#leaderQueue = new LeaderQueue({ isReady: () => leaderOf(view) !== undefined, nowMs, after })
+    this.#waits = new ClusterWaits(context)
     const stopMessages = view.peerMessages?.onMessage((from, message) => this.#receive(from, message)) ?? (() => {})
     this.#stops = [stopMessages, view.onChange(() => this.#leaderChanged())]
   }
@@ -107,6 +107,10 @@ export class Forwarder implements Forwarding {
 
   forward(requests: readonly CommandRequest[], caller: Caller): Promise<readonly Reply[]> {
     return this.#request({ ...senderOf(caller), requests })
+  }
+
+  wait(request: Request, caller: Caller): Promise<Reply> {
+    return this.#waits.run(request, caller, this.#leads || this.serves(caller))
   }
 
   async exec(requests: readonly CommandRequest[], watched: readonly Watched[], caller: Caller): Promise<Reply> {
@@ -128,6 +132,7 @@ export class Forwarder implements Forwarding {
   sweep(): void {
     const nowMs = this.#context.nowMs()
     this.#abandon(({ untilMs }) => nowMs >= untilMs)
+    this.#waits.sweep()
   }
 
   /** Settles all requests: sent ones with an unknown outcome, others as refused. Nothing is sent afterwards. */
@@ -135,6 +140,7 @@ export class Forwarder implements Forwarding {
     this.#isClosed = true
     for (const stop of this.#stops) stop()
     this.#leaderQueue.close()
+    this.#waits.close()
     this.#abandon(() => true)
     for (const end of this.#pauses) end()
   }
@@ -196,6 +202,7 @@ export class Forwarder implements Forwarding {
     const kind = peerMessageKindOf(message)
     if (kind === 'forward') this.#receiveRequest(from, message)
     else if (kind === 'forwarded') this.#receiveResponse(from, message)
+    else this.#waits.receive(from, message)
   }
 
   #receiveRequest(from: string, message: Buffer): void {
@@ -222,6 +229,7 @@ export class Forwarder implements Forwarding {
     this.#abandon(({ to }) => to !== leader?.id && !connected.includes(to))
     for (const pending of this.#pending.values())
       if (pending.to !== leader?.id) pending.untilMs = Math.min(pending.untilMs, nowMs() + formerLeaderMs)
+    this.#waits.leaderChanged()
     this.#leaderQueue.release()
     for (const end of this.#pauses) end()
   }

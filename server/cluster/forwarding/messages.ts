@@ -4,10 +4,19 @@
 import { setImmediate } from 'node:timers/promises'
 import type { CommandRequest } from '../../protocol/description.ts'
 import { piecesOf, respPartsOf } from '../../protocol/pieces.ts'
-import type { Reply } from '../../protocol/reply.ts'
+import { errorReply, type Reply } from '../../protocol/reply.ts'
 import { encodeResp } from '../../protocol/resp-encoder.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import { decodePeerMessage, encodePeerMessage } from '../../topology/peer-messages.ts'
+
+/** The limit for bytes queued to a member, and for the length of one message. */
+export const queuedBytesMax = 64 * 2 ** 20
+
+export const refused = errorReply('no leader has taken the write; try again', 'NO_LEADER')
+export const tooLarge = errorReply(
+  `a follower forwards at most ${queuedBytesMax} bytes at once; send the request to the leader`,
+  'TOO_LARGE'
+)
 
 /** The body of a request to the leader. */
 export interface ForwardRequest {
@@ -131,17 +140,18 @@ type Fields = {
     | 'kind']?: unknown
 }
 
-const isObject = (value: unknown): value is Fields => typeof value === 'object' && value !== null
+export const isObject = (value: unknown): value is Fields => typeof value === 'object' && value !== null
 
-function bodyOf(message: Buffer): Fields {
+export function bodyOf(message: Buffer): Fields {
   const body = decodePeerMessage(message)?.body
   return isObject(body) ? body : {}
 }
 
-const isListOf = (value: unknown, is: (item: unknown) => boolean): boolean => Array.isArray(value) && value.every(is)
-const isDatabase = (value: unknown = 0): boolean => databaseIndexes.includes(value as number)
+export const isListOf = (value: unknown, is: (item: unknown) => boolean): boolean =>
+  Array.isArray(value) && value.every(is)
+export const isDatabase = (value: unknown = 0): boolean => databaseIndexes.includes(value as number)
 const isBytes = (value: unknown): boolean => Buffer.isBuffer(value)
-const isRequest = (value: unknown): boolean =>
+export const isRequest = (value: unknown): boolean =>
   isObject(value) &&
   typeof value.name === 'string' &&
   isListOf(value.args, isBytes) &&
@@ -151,4 +161,4 @@ const isWatched = (value: unknown): boolean =>
   isDatabase(value.database) &&
   isBytes(value.key) &&
   (value.sequence === null || typeof value.sequence === 'number')
-const isReply = (value: unknown): boolean => isObject(value) && typeof value.kind === 'string'
+export const isReply = (value: unknown): boolean => isObject(value) && typeof value.kind === 'string'

@@ -236,6 +236,8 @@ export interface Forwarding {
   isNeededFor(caller: Caller): boolean
   /** Returns one reply for each request, in order. Never rejects. */
   forward(requests: readonly CommandRequest[], caller: Caller): Promise<readonly Reply[]>
+  /** Executes a write that may block, at whichever member leads. Never rejects. */
+  wait(request: ObservedRequest, caller: Caller): Promise<Reply>
   /** Forwards a transaction. The reply has nil in the place of each request that the caller has to serve itself. */
   exec(requests: readonly CommandRequest[], watched: readonly Watched[], caller: Caller): Promise<Reply>
 }

@@ -17,7 +17,20 @@ export interface Ticket {
   readonly floor: number
   readonly user: string
   readonly version: 2 | 3
+  /** Set in the session of a member (member-session.ts). */
+  readonly step?: (workspace: Workspace) => Step
 }
+
+/** The writes of one session within one decision. */
+export interface Step {
+  /** The reply to a write that must not be executed. Undefined: execute it, and call `executed`. */
+  check(ticket: Ticket): Reply | undefined
+  executed(ticket: Ticket, reply: Reply): Reply
+  save(): void
+}
+
+export const stepOf = (workspace: Workspace, ticket: Ticket): Step =>
+  ticket.step?.(workspace) ?? new SessionStep(workspace, ticket)
 
 export const noSession = errorReply('the session has ended: open another with VARVE.SESSION OPEN', 'NOSESSION')
 export const invalidId = errorReply('this is not an id that VARVE.SESSION OPEN returns')
@@ -25,7 +38,7 @@ const tooEarly = errorReply('an earlier write of the session is missing: send it
 const tooLate = errorReply('this number is below the floor of the session')
 
 /** The list distinguishes an error of the write, which is final, from an error of one attempt to send it. */
-const envelope = (reply: Reply): Reply => ({ kind: 'array', items: [reply], isEnvelope: true })
+export const envelope = (reply: Reply): Reply => ({ kind: 'array', items: [reply], isEnvelope: true })
 
 /** The writes of a pipeline all have the same id, so it is checked once. */
 let lastId = '0-0000000000000000'
@@ -64,8 +77,7 @@ export function ticketOf(args: Arguments, { user, version }: Pick<Ticket, 'user'
   return errorReply(`number and floor count from 1, and number is from floor to floor + ${sessionWindow - 1}`)
 }
 
-/** The writes of one session within one decision. */
-export class SessionStep {
+export class SessionStep implements Step {
   readonly #system: DecisionView
   readonly #key: Buffer
   readonly #record: SessionRecord | undefined
@@ -77,7 +89,6 @@ export class SessionStep {
     this.#record = record?.owner.equals(ownerOf(id, user)) === true ? record : undefined
   }
 
-  /** The reply to a write that must not be executed. Undefined: execute it, and call `executed`. */
   check({ number, floor }: Ticket): Reply | undefined {
     const record = this.#record
     if (record === undefined) return noSession

@@ -55,8 +55,8 @@ export interface ProductionTuning {
   readonly checksExpiry?: boolean
   /** The number of clients that send transactions and scripts to the servers of the nodes. */
   readonly transactionClients?: number
-  /** Those clients work on collections instead. */
-  readonly usesCollections?: boolean
+  /** What those clients work on instead. */
+  readonly workload?: 'collections' | 'queues'
   readonly keepEntries?: number
   readonly faultEveryMs?: number
   readonly voters?: number

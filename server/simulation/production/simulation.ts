@@ -44,6 +44,8 @@ export interface ProductionTotals {
   /** Number of operations that went through a server, and of the transactions with WATCH among them that were executed. */
   readonly served: number
   readonly watched: number
+  /** Number of elements that blocking pops have delivered. */
+  readonly delivered: number
   readonly faults: number
   readonly elections: number
   readonly powerCuts: number
@@ -128,8 +130,8 @@ class Run {
       settings
     })
     this.#clients = new Clients(this.#cluster, settings.client, random.stream('clients'))
-    const { usesCollections = false } = this.#seedClass.tuning
-    this.#transactions = new TransactionClients(this.#cluster, random.stream('transactions'), usesCollections)
+    const { workload } = this.#seedClass.tuning
+    this.#transactions = new TransactionClients(this.#cluster, random.stream('transactions'), workload)
     this.#expiry = new ExpiryChecks(this.#cluster, random.stream('expiry'))
     const { weights } = this.#seedClass
     const drawn = plan ?? drawPlan(random.stream('faults'), productionFaultKinds, weights, settings.faultEveryMs)
@@ -176,6 +178,7 @@ class Run {
       acknowledged: receipts.size,
       served: workload.operations,
       watched: 'committed' in workload.counts ? workload.counts.committed : 0,
+      delivered: 'delivered' in workload.counts ? workload.counts.delivered : 0,
       verified: this.#verified,
       faults: this.#faults.happened,
       ...counts,

@@ -1,29 +1,34 @@
-// TransactionClients: run the workload of transactions.ts or collections.ts on the servers of all nodes, over the virtual
-// network. A client stays with its node until an operation fails, and then takes any other.
+// TransactionClients: run the workload of transactions.ts, collections.ts or queues.ts on the servers of all nodes, over the
+// virtual network. A client stays with its node until an operation fails, and then takes any other.
 import { Collections } from '../collections.ts'
+import { Queues } from '../queues.ts'
 import { pickOf, type Random } from '../random.ts'
 import { type ClientConnection, Transactions } from '../transactions.ts'
 import type { ProductionCluster } from './cluster.ts'
 import type { ProductionNode } from './node.ts'
 import type { MemoryConnection } from './served.ts'
+import type { ProductionTuning } from './settings.ts'
 
 const thinkMsMax = 20
 const timeoutMs = 1_500
 const reconnectMs = 50
+/** The time in which servers put back the elements of closed connections, although some messages are lost. */
+const puttingBackMs = 6_000
 
 export class TransactionClients {
-  readonly workload: Transactions | Collections
+  readonly workload: Transactions | Collections | Queues
   isStopped = false
   readonly #cluster: ProductionCluster
   readonly #random: Random
   #working = 0
 
-  constructor(cluster: ProductionCluster, random: Random, usesCollections: boolean) {
+  constructor(cluster: ProductionCluster, random: Random, kind: ProductionTuning['workload']) {
     this.#cluster = cluster
     this.#random = random
     const now = (): number => cluster.scheduler.events
     const context = { random, groupsInUse: 3, now, think: () => this.#think(), hasLongScripts: false }
-    this.workload = usesCollections ? new Collections(context) : new Transactions(context)
+    if (kind === 'queues') this.workload = new Queues({ random, nowMs: () => cluster.scheduler.nowMs })
+    else this.workload = kind === 'collections' ? new Collections(context) : new Transactions(context)
   }
 
   get isIdle(): boolean {
@@ -31,11 +36,22 @@ export class TransactionClients {
   }
 
   start(count: number): void {
-    for (let i = 0; i < count; i++)
-      void this.#work(
+    const { workload } = this
+    const clients = Array.from({ length: count }, () =>
+      this.#work(
         () => this.isStopped,
-        (connection) => this.workload.perform(connection)
+        (connection) => workload.perform(connection)
       )
+    )
+    if (workload instanceof Queues) void this.#settle(workload, clients)
+  }
+
+  async #settle(queues: Queues, clients: readonly Promise<void>[]): Promise<void> {
+    this.#working++
+    await Promise.all(clients)
+    await this.#pass(puttingBackMs)
+    queues.settled()
+    this.#working--
   }
 
   /** Reads every group once. */
@@ -68,12 +84,22 @@ export class TransactionClients {
 
   #clientOf(node: ProductionNode, connection: MemoryConnection): ClientConnection {
     const { scheduler, network, trace } = this.#cluster
+    const { server } = node
     return {
-      ask: (requests) =>
+      hasServerEnded: () => node.server !== server,
+      ask: (requests, withinMs = timeoutMs) =>
         new Promise((resolve) => {
-          scheduler.after(timeoutMs, () => resolve(undefined))
+          let isAnswered = false
+          const onClose = (): void => resolve(undefined)
+          // A paused process that ends drops its input, and never answers it.
+          if (this.workload instanceof Queues) connection.once('close', onClose)
+          // An element must not get lost in a reply that is on its way, so such a client reads to the end of its connection.
+          const close = (): void => node.operate(() => isAnswered || connection.destroy())
+          scheduler.after(withinMs, this.workload instanceof Queues ? close : () => resolve(undefined))
           const send = (): void =>
             connection.ask(requests, (replies) => {
+              isAnswered = true
+              connection.off('close', onClose)
               trace.note('replies', node.id, replies?.length ?? 0)
               scheduler.after(network.delayMs(), () => resolve(replies))
             })

@@ -1,0 +1,224 @@
+// MemberWaits: the blocking writes of this member's clients. Each goes to the leader, which may be this member, under the
+// member's session (services/sessions/member-session.ts), and again to each next leader until its outcome is known.
+//
+// 1. A client gets an empty reply only if a leader has confirmed that the wait took nothing.
+// 2. A wait that has to end early is cancelled at the leader, and may have taken an element by then. If its client has
+//    gone, the element is put back.
+// 3. If no leader answers for long, the connection closes. The wait stays for an hour, so that its element can be put back.
+import type { Caller } from '../../../commands/base/caller.ts'
+import type { Blocking, Request } from '../../../commands/base/command.ts'
+import { notFinalized } from '../../../execute/collections.ts'
+import { errorReplyTo, isRefused } from '../../../execute/errors.ts'
+import { wrapOnce } from '../../../execute/once.ts'
+import type { CommandRequest } from '../../../protocol/description.ts'
+import { type Reply, unanswered, unknownOutcome } from '../../../protocol/reply.ts'
+import { ownCopies } from '../../../protocol/request.ts'
+import { idleMsMax } from '../../../services/sessions/record.ts'
+import type { Ticket } from '../../../services/sessions/ticket.ts'
+import { leaderWaitMs } from '../../../store/waiting-list.ts'
+import type { ForwarderContext } from '../forwarding.ts'
+import { queuedBytesMax, refused, tooLarge } from '../messages.ts'
+import { type LinkedWait, MemberLink } from './member-link.ts'
+import type { Calls, Outcome, SentWait } from './messages.ts'
+import { putBackOf } from './put-back.ts'
+
+/** The connections of waiting clients close after this many seconds without an answer of a leader. */
+export const silentSweepsMax = 10
+/** The same for a wait that is cancelled, or whose time is over. */
+const cancelledSweepsMax = 4
+/** The leader ends a wait at its time. The member cancels one that is this much later. */
+const overdueMs = 500
+const retryDelayMs = 50
+/** The most waits that are kept without a client. */
+const orphansMax = 20_000
+
+type Sender = Pick<SentWait, 'user' | 'version' | 'database'>
+
+class Wait implements LinkedWait {
+  readonly number: number
+  readonly sender: Sender
+  readonly request: CommandRequest
+  readonly beganMs: number
+  readonly #nowMs: () => number
+  /** Undefined for the write that puts elements back. */
+  blocking: Blocking | undefined
+  timeoutMs = Number.POSITIVE_INFINITY
+  /** Set if the client has a session of its own. */
+  ticket: Ticket | undefined
+  /** Undefined once nobody waits for the outcome. */
+  client: { readonly caller: Caller; readonly resolve: (reply: Reply) => void } | undefined
+  wasSent = false
+  isOnLink = false
+  sentCount = 0
+  /** Set when it is cancelled: the reply if it has taken nothing. */
+  ending: Reply | undefined
+  /** The sweeps since it was cancelled. */
+  sweeps = 0
+
+  constructor(number: number, sender: Sender, { name, args }: CommandRequest, nowMs: () => number) {
+    this.number = number
+    this.sender = sender
+    this.request = { name, args: ownCopies(args) }
+    this.beganMs = nowMs()
+    this.#nowMs = nowMs
+  }
+
+  get ageMs(): number {
+    return Math.max(0, Math.floor(this.#nowMs() - this.beganMs))
+  }
+
+  get remainingMs(): number {
+    return this.timeoutMs - this.ageMs
+  }
+
+  toSent(): SentWait {
+    const { number, sender, ageMs, ticket } = this
+    const { name, args } = this.request
+    const timed = { name, args: this.blocking?.withTimeout(args, Math.max(1, this.timeoutMs - ageMs)) ?? args }
+    const request = ticket === undefined ? timed : wrapOnce(timed, ticket)
+    this.sentCount++
+    return { number, ...sender, request, ageMs, isCancelled: this.ending !== undefined }
+  }
+}
+
+const isNil = ({ kind }: Reply): boolean => kind === 'missing' || kind === 'missing-array'
+const unwrapped = (reply: Reply): Reply => (reply.kind === 'array' && reply.isEnvelope && reply.items[0]) || reply
+
+export class MemberWaits {
+  readonly link: MemberLink
+  readonly #context: ForwarderContext
+  readonly #waits = new Map<number, Wait>()
+  readonly #orphans = new Set<Wait>()
+  #lastNumber = 0
+  #isClosed = false
+
+  constructor(context: ForwarderContext, send: (to: string, calls: Calls) => boolean) {
+    this.#context = context
+    const waits = () => this.#waits.values()
+    this.link = new MemberLink(context, { waits, finished: (outcome) => this.#finished(outcome), send })
+  }
+
+  /** `mayFollow`: the request may begin while another member leads. Never rejects. */
+  async run(request: Request, caller: Caller, mayFollow: boolean): Promise<Reply> {
+    const { view, store } = this.#context
+    try {
+      if (!mayFollow) await store.decide({ keys: [], decide: () => undefined })
+      // A leader of varve 0.2.0 would drop the messages.
+      if ((view.version ?? 3) < 3) await store.reads.barrier()
+    } catch (error) {
+      return errorReplyTo(request, error, caller)
+    }
+    if ((view.version ?? 3) < 3) return notFinalized
+    if (request.args.reduce((bytes, { length }) => bytes + length, 0) > queuedBytesMax) return tooLarge
+    if (this.#isClosed || caller.link.isDraining) return unanswered
+    const { user, version, database, server } = caller
+    const wait = this.#add({ user, version, database }, request)
+    wait.blocking = request.command.blocking as Blocking
+    wait.timeoutMs = wait.blocking.timeoutOf(request.args) as number
+    wait.ticket = request.ticket
+    const waiter = server.waiters.add(caller, database, [])
+    void waiter.wait(Number.POSITIVE_INFINITY).then(() => this.#cancel(wait, unanswered))
+    const reply = await new Promise<Reply>((resolve) => {
+      wait.client = { caller, resolve }
+      this.link.send(wait)
+    })
+    waiter.cancel()
+    return reply
+  }
+
+  sweep(): void {
+    this.link.sweep(this.#waits.size > 0)
+    const isSilent = this.link.silentSweeps > silentSweepsMax
+    for (const wait of this.#waits.values()) {
+      if (wait.client === undefined) {
+        if (++wait.sweeps * 1_000 >= idleMsMax || this.#orphans.size > orphansMax) this.#remove(wait)
+      } else if (wait.ending !== undefined || wait.blocking === undefined) {
+        if (++wait.sweeps > cancelledSweepsMax) this.#giveUp(wait)
+      } else if (!wait.wasSent) {
+        if (wait.ageMs >= leaderWaitMs) this.#cancel(wait, refused)
+      } else if (isSilent) this.#giveUp(wait)
+      else if (wait.remainingMs < -overdueMs) this.#cancel(wait, wait.blocking.timeoutReply)
+    }
+  }
+
+  /** Closes the connections that still wait. */
+  close(): void {
+    this.#isClosed = true
+    this.link.close()
+    for (const wait of this.#waits.values()) this.#settle(wait, unknownOutcome)
+  }
+
+  #add(sender: Sender, request: CommandRequest): Wait {
+    const wait = new Wait(++this.#lastNumber, sender, request, this.#context.nowMs)
+    this.#waits.set(wait.number, wait)
+    return wait
+  }
+
+  #remove(wait: Wait): void {
+    this.#waits.delete(wait.number)
+    this.#orphans.delete(wait)
+    this.link.forget(wait)
+  }
+
+  #settle(wait: Wait, reply: Reply): void {
+    this.#remove(wait)
+    wait.client?.resolve(reply)
+  }
+
+  #cancel(wait: Wait, ending: Reply): void {
+    if (wait.ending !== undefined || !this.#waits.has(wait.number)) return
+    wait.ending = ending
+    if (wait.wasSent) this.link.cancel(wait)
+    else this.#settle(wait, ending)
+  }
+
+  #giveUp(wait: Wait): void {
+    wait.client?.resolve(unknownOutcome)
+    wait.client = undefined
+    this.#orphans.add(wait)
+    if (wait.blocking !== undefined) this.#cancel(wait, unknownOutcome)
+  }
+
+  #finished({ number, reply: sent }: Outcome): void {
+    const wait = this.#waits.get(number)
+    if (wait?.isOnLink !== true) return
+    wait.isOnLink = false
+    const reply = unwrapped(sent)
+    if (isRefused(sent) || sent.kind === 'unknown-outcome' || sent.kind === 'unanswered') this.#retry(wait)
+    else if (wait.ticket !== undefined)
+      this.#settle(wait, isNil(reply) && wait.ending === unanswered ? unanswered : sent)
+    else if (reply.kind === 'encoded') this.#took(wait, reply)
+    else if (isNil(reply)) {
+      if (wait.ending !== undefined || wait.remainingMs <= 0) this.#settle(wait, wait.ending ?? reply)
+      else this.#retry(wait)
+    } else if (reply !== sent || wait.sentCount === 1) this.#settle(wait, reply)
+    else {
+      // The store has refused this attempt, which says nothing about the earlier ones.
+      wait.ending ??= reply
+      this.#retry(wait)
+    }
+  }
+
+  #retry(wait: Wait): void {
+    this.#context.after(retryDelayMs, () => {
+      if (this.#waits.has(wait.number)) this.link.send(wait)
+    })
+  }
+
+  #took(wait: Wait, reply: Extract<Reply, { kind: 'encoded' }>): void {
+    const { client } = wait
+    const isWanted = client !== undefined && !client.caller.link.isDraining
+    const request = isWanted ? undefined : putBackOf(wait.request, reply.bytes)
+    this.link.acknowledge(wait.number)
+    if (request === undefined) {
+      this.#settle(wait, reply)
+      return
+    }
+    const back = this.#add(wait.sender, request)
+    // A server that stops waits for its connections, and so for this write.
+    if (client === undefined) this.#orphans.add(back)
+    else back.client = { caller: client.caller, resolve: () => client.resolve(unanswered) }
+    this.#remove(wait)
+    this.link.send(back)
+  }
+}

@@ -1,0 +1,105 @@
+// The session under which a member sends the waits of its clients to the leader. It lasts as long as the process and is
+// never opened. Waits end in any order, so each reply is an entry of the system space, written in the batch of its pop:
+//
+//   client:wait:<run>:<number>   version u8 (1) · storedMs u48 LE · RESP
+//
+// A wait that has taken nothing has no entry, so waiting writes nothing. An entry is deleted when the member reports that
+// it has the reply. Those whose report never comes are deleted after `keptMs`.
+import { putFlags } from '../../../lib/base/source.ts'
+import type { Workspace } from '../../../lib/write/workspace.ts'
+import { type Reply, sizeOf } from '../../protocol/reply.ts'
+import { encodeResp } from '../../protocol/resp-encoder.ts'
+import { type Decision, type Key, type Store, StoreError, systemDatabase } from '../../store/store.ts'
+import { idleMsMax } from './record.ts'
+import { envelope, type Step, type Ticket } from './ticket.ts'
+
+const formatVersion = 1
+const headBytes = 7
+const prefix = 'client:wait:'
+const allKeys = { gte: Buffer.from(prefix), lt: Buffer.from('client:wait;') }
+const pageLimits = { entriesMax: 256, bytesMax: 2 ** 20 }
+
+/** A member asks for the outcome of a wait for `idleMsMax` at most. */
+const keptMs = 2 * idleMsMax
+
+const keyOf = (run: string, number: number): Buffer => Buffer.from(`${prefix}${run}:${number}`, 'latin1')
+
+/** One time that a member has sent a wait. */
+export interface Attempt {
+  /** The reply in place of any further execution; undefined while the wait may take an element. */
+  refusal(): Reply | undefined
+  /** The longest reply that can reach the member. */
+  readonly replyBytesMax: number
+}
+
+export function memberTicket(run: string, number: number, { user, version }: Sender, attempt: Attempt): Ticket {
+  const key = keyOf(run, number)
+  return { id: run, number, floor: number, user, version, step: (workspace) => new MemberStep(workspace, key, attempt) }
+}
+
+type Sender = Pick<Ticket, 'user' | 'version'>
+
+class MemberStep implements Step {
+  readonly #workspace: Workspace
+  readonly #key: Buffer
+  readonly #attempt: Attempt
+
+  constructor(workspace: Workspace, key: Buffer, attempt: Attempt) {
+    this.#workspace = workspace
+    this.#key = key
+    this.#attempt = attempt
+  }
+
+  check(): Reply | undefined {
+    const stored = this.#workspace.get(systemDatabase, this.#key)?.value
+    const reply = stored === undefined ? this.#attempt.refusal() : encoded(stored.subarray(headBytes))
+    return reply && envelope(reply)
+  }
+
+  executed({ version }: Ticket, reply: Reply): Reply {
+    if (reply.kind === 'error' || reply.kind === 'missing' || reply.kind === 'missing-array') return envelope(reply)
+    const { replyBytesMax } = this.#attempt
+    if (sizeOf([reply]) > replyBytesMax)
+      throw new StoreError(
+        'TOO_LARGE',
+        `the reply is longer than ${replyBytesMax} bytes; send the request to the leader`
+      )
+    const head = Buffer.alloc(headBytes, formatVersion)
+    head.writeUIntLE(Math.floor(this.#workspace.nowMs), 1, 6)
+    const bytes = encodeResp([reply], version)
+    // A full disk must not refuse the pops that would free it.
+    this.#workspace.put(systemDatabase, this.#key, Buffer.concat([head, bytes]), undefined, putFlags.shrinking)
+    return envelope(encoded(bytes))
+  }
+
+  save(): void {}
+}
+
+const encoded = (bytes: Buffer): Reply => ({ kind: 'encoded', bytes, count: 1 })
+
+function deletion(keysAt: (nowMs: number) => readonly Key[], count: number): Decision<void> {
+  const decide: Decision<void>['decide'] = (view) => {
+    for (const key of keysAt(view.nowMs)) view.del(key)
+  }
+  return { keys: [], database: systemDatabase, count, decide }
+}
+
+export function deleteReplies(store: Store, run: string, numbers: readonly number[]): Promise<void> {
+  return store.decide(deletion(() => numbers.map((number) => keyOf(run, number)), numbers.length))
+}
+
+export async function deleteOldReplies(store: Store): Promise<void> {
+  const pinned = store.pin(systemDatabase)
+  try {
+    for (let gte: Uint8Array = allKeys.gte; ; ) {
+      const entries = await pinned.page({ ...allKeys, gte }, pageLimits)
+      const last = entries.at(-1)
+      if (last === undefined) return
+      const oldAt = (nowMs: number) => entries.filter(([, value]) => nowMs - value.readUIntLE(1, 6) >= keptMs)
+      await store.decide(deletion((nowMs) => oldAt(nowMs).map(([key]) => key), entries.length))
+      gte = Buffer.concat([last[0], Buffer.of(0)])
+    }
+  } finally {
+    await pinned.close()
+  }
+}
