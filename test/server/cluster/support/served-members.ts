@@ -5,6 +5,7 @@ import { MemberView } from '../../../../server/cluster/member/view.ts'
 import type { NodeId } from '../../../../server/cluster/raft/types.ts'
 import type { Clock } from '../../../../server/net/server-clock.ts'
 import type { Server, ServerOptions } from '../../../../server/server.ts'
+import { peerMessageKindOf } from '../../../../server/topology/peer-messages.ts'
 import { connectTo } from '../../support/ask.ts'
 import { atEnd, served } from '../../support/served.ts'
 import { Members, type MembersOptions } from './members.ts'
@@ -39,8 +40,12 @@ class TickClock implements Clock {
   }
 }
 
+/** Returns true to keep a peer message, which `deliver` then delivers late. */
+export type Interceptor = (message: { from: NodeId; to: NodeId; kind: string; deliver: () => void }) => boolean
+
 export class ServedMembers {
   readonly members: Members
+  intercepts: Interceptor = () => false
   readonly #servers: ReadonlyMap<NodeId, Server>
 
   private constructor(members: Members, servers: ReadonlyMap<NodeId, Server>) {
@@ -64,16 +69,16 @@ export class ServedMembers {
     atEnd(() => members.close())
     await members.elected()
     const servers = new Map<NodeId, Server>()
+    const started = new ServedMembers(members, servers)
     for (const id of ids) {
       const store = members.store(id)
       const clock = new TickClock()
-      const view = viewOf(members, id, clock, views, version)
+      const view = viewOf(started, id, clock, views, version)
       clocks.set(id, clock)
       views.set(id, view)
       store.cluster = view
       servers.set(id, await served({ store, clock, forwardsWrites: 'auto', ...serverOptions }))
     }
-    const started = new ServedMembers(members, servers)
     await started.pass(2)
     return started
   }
@@ -92,12 +97,13 @@ export class ServedMembers {
 }
 
 function viewOf(
-  members: Members,
+  cluster: ServedMembers,
   id: NodeId,
   clock: TickClock,
   views: ReadonlyMap<NodeId, MemberView>,
   version: number
 ): MemberView {
+  const { members } = cluster
   const store = members.store(id)
   const roster = ids.map((one) => ({
     id: one,
@@ -118,7 +124,9 @@ function viewOf(
     transfer: (to) => store.handover.begin(to),
     sendPeerMessage: (to, message) => {
       if (members.isCut(id, to)) return false
-      setImmediate(() => views.get(to)?.peerMessageReceived(id, Buffer.from(message)))
+      const bytes = Buffer.from(message)
+      const deliver = () => views.get(to)?.peerMessageReceived(id, bytes)
+      if (!cluster.intercepts({ from: id, to, kind: String(peerMessageKindOf(bytes)), deliver })) setImmediate(deliver)
       return true
     }
   })
