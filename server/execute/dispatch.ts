@@ -24,13 +24,19 @@ export const standsAlone = (request: Request): boolean => request.kind === 'serv
 export function dispatch(requests: readonly Request[], caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {
   const first = requests[0] as Request
   if (first.kind === 'answered') return requests.map(({ reply }) => reply as Reply)
+  const { forwarding } = caller.server
+  if (forwarding !== undefined && first.kind === 'write' && mayWait(first)) {
+    const reply = forwarding.wait(first, caller)
+    return (output?.wait(reply) ?? reply).then((late) => [late])
+  }
   if (needsLeader(first) && caller.forwardsWrites) return forward(requests, caller)
   const replies = first.kind === 'serve' ? serve(first, caller) : run(requests, caller, output)
-  if (Array.isArray(replies) || caller.server.forwarding === undefined || !needsLeader(first)) return replies
+  if (Array.isArray(replies) || forwarding === undefined || !needsLeader(first)) return replies
   return replies.then((late) => forwardRefused(late, () => requests, caller))
 }
 
-function run(requests: readonly Request[], caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {
+/** Executes requests on this server. */
+export function run(requests: readonly Request[], caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {
   const first = requests[0] as Request
   return mayWait(first) ? runWaiting(first, caller, output) : new Job(requests, caller, output).run()
 }

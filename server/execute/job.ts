@@ -13,7 +13,7 @@ import type { Request } from '../commands/base/command.ts'
 import { isSteps, type Steps, type Wait } from '../commands/base/keyspace.ts'
 import { keysOf } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
-import { SessionStep } from '../services/sessions/ticket.ts'
+import { stepOf } from '../services/sessions/ticket.ts'
 import { type Decision, type DecisionView, type Key, StoreError } from '../store/store.ts'
 import { errorReplyTo } from './errors.ts'
 import { DatabaseView, Execution, execute, tooLong } from './execution.ts'
@@ -132,7 +132,7 @@ export class Job implements Decision<Reply[]>, LongJob {
 
   *steps(execution: Execution, requests = [this.first] as readonly Request[]): Steps<Reply[]> {
     const { caller, first } = this
-    const session = first.ticket && new SessionStep(execution.workspace, first.ticket)
+    const session = first.ticket && stepOf(execution.workspace, first.ticket)
     const db = new DatabaseView(execution, this.database, session && 'session')
     // An index of the program may refuse a write, which must not take other requests with it.
     const isAlone = first.kind === 'write' && caller.server.store.library?.hasIndexes === true

@@ -125,7 +125,9 @@ class WaitingRequest implements WaitInLine<Reply>, ClientWait {
   }
 
   failed(error: unknown): Outcome<Reply> | undefined {
-    return writtenNothing(error) ? undefined : { answer: errorReplyTo(this.#request, error, this.#caller) }
+    return writtenNothing(error) || !this.takes
+      ? undefined
+      : { answer: errorReplyTo(this.#request, error, this.#caller) }
   }
 
   get #isPaused(): boolean {

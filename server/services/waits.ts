@@ -3,7 +3,7 @@
 import { afterAnyTime } from '../../lib/base/deadline.ts'
 import type { Spans } from '../../lib/base/spans.ts'
 import { type OpenBatch, Waiters } from '../../lib/waits/waiters.ts'
-import type { Workspace } from '../../lib/write/workspace.ts'
+import { Workspace } from '../../lib/write/workspace.ts'
 import { isHead, type Write } from '../../lib/write/write-set.ts'
 import {
   type Decision,
@@ -17,6 +17,11 @@ import type { Timers } from './timers.ts'
 
 /** `release`: the connection closes without a reply. `timeout` and `error` are the replies of CLIENT UNBLOCK. */
 export type Ending = 'release' | 'timeout' | 'error'
+
+interface Client {
+  /** The address is empty if the client has no connection to this server. */
+  readonly link: { readonly address: string }
+}
 
 /** The wait of one client. */
 export interface ClientWait {
@@ -36,9 +41,11 @@ const ownSpaces = databaseIndexes.map(String)
 
 export class Waits implements WriteObserver {
   readonly waiters: Waiters
+  /** Set on a member that does not lead, and so cannot decide. It has to call `serveReads`. */
+  serveInstead: (() => void) | undefined
   readonly #store: Store
   readonly #timers: Timers
-  readonly #clients = new Map<object, ClientWait>()
+  readonly #clients = new Map<Client, ClientWait>()
   /** For each database, whether it has the space of a name. */
   readonly #isSpace = databaseIndexes.map((database) => (space: string) => space === this.spaceOf(database))
   #isPlanned = false
@@ -52,21 +59,24 @@ export class Waits implements WriteObserver {
   }
 
   get count(): number {
-    return this.#clients.size
+    return this.#ofConnections.length
   }
 
   get timedCount(): number {
-    let count = 0
-    for (const { hasTimeout } of this.#clients.values()) if (hasTimeout) count++
-    return count
+    return this.#ofConnections.filter(({ hasTimeout }) => hasTimeout).length
   }
 
-  of(client: object): ClientWait | undefined {
+  /** A leader also has the waits that members have sent it. Each is counted by the member of its connection. */
+  get #ofConnections(): ClientWait[] {
+    return [...this.#clients].flatMap(([{ link }, wait]) => (link.address === '' ? [] : wait))
+  }
+
+  of(client: Client): ClientWait | undefined {
     return this.#clients.get(client)
   }
 
   /** Registers a wait until the returned function is called, and ends it after `timeoutMs`, which may be infinite. */
-  add(client: object, wait: ClientWait, timeoutMs: number): () => void {
+  add(client: Client, wait: ClientWait, timeoutMs: number): () => void {
     const cancel = wait.hasTimeout ? afterAnyTime(this.#timers.after, timeoutMs, () => wait.end('timeout')) : undefined
     this.#clients.set(client, wait)
     if (this.#isClosed) wait.end('release')
@@ -97,9 +107,20 @@ export class Waits implements WriteObserver {
     this.#isPlanned = true
     queueMicrotask(() => {
       this.#isPlanned = false
+      if (!this.waiters.isReady) return
       // If the store refuses it, the server's next sweep tries again.
-      if (this.waiters.isReady) this.#store.decide(nothing).catch(() => undefined)
+      if (this.serveInstead === undefined) this.#store.decide(nothing).catch(() => undefined)
+      else this.serveInstead()
     })
+  }
+
+  /** Serves the ready lines from the applied state. REQUIRES: no waiter can take anything. */
+  serveReads(): void {
+    const source = this.#store.reads.latest()
+    const workspace = new Workspace(source)
+    this.waiters.serve(this.#batchOf(workspace), servingUnitsMax)
+    workspace.written()
+    if (this.waiters.isReady) setImmediate(() => this.plan())
   }
 
   /** Resolves when the lines that are ready have been served, or when the store refuses that. */
@@ -142,7 +163,7 @@ export class Waits implements WriteObserver {
       for (let i = from; i < count; i++) {
         const start = spans[4 * i] as number
         const end = start + (spans[4 * i + 1] as number)
-        if (waiters.mayHave(source, start, end)) this.#mark(0, source.subarray(start, end))
+        if (waiters.mayHave(source, start, end)) this.mark(0, source.subarray(start, end))
       }
     }
     this.plan()
@@ -170,7 +191,7 @@ export class Waits implements WriteObserver {
     else this.waiters.written(isSpace, write.key)
   }
 
-  #mark(database: number, key: Key): void {
+  mark(database: number, key: Key): void {
     this.waiters.written(this.#isSpace[database] as (space: string) => boolean, key)
   }
 

@@ -26,6 +26,8 @@ interface ClusterClientsContext extends ForwarderContext {
 
 /** The time that clients get to move to another member. A member that is removed stays connected for longer. */
 const drainMs = 1_000
+/** A member becomes stale after about 4 seconds, so its clients wait for about 10. */
+const staleSweepsMax = 7
 
 const followsRedirects = ({ isClusterClient, link, knowsRedirect }: Caller): boolean =>
   isClusterClient || link.isOnClusterPort || knowsRedirect
@@ -48,6 +50,8 @@ export class ClusterClients {
   readonly #freshness: Freshness
   readonly #settling: Settling
   readonly #notices: SentinelNotices
+  #isDrained = false
+  #staleSweeps = 0
 
   constructor(context: ClusterClientsContext) {
     const { view, broker, masterName, nowMs } = context
@@ -90,6 +94,7 @@ export class ClusterClients {
    */
   async drain(): Promise<void> {
     const { connections, after } = this.#context
+    this.#context.server().waits.close()
     const all = [...connections.values()].filter(({ language }) => language === 'resp')
     for (const connection of all)
       if (!connection.isOnClusterPort && !connection.caller.knowsRedirect) connection.endWithReply()
@@ -109,6 +114,7 @@ export class ClusterClients {
     this.deliveries.sweep()
     this.#freshness.sweep()
     if (this.#freshness.isStale) this.#tellListeners()
+    this.#releaseWaits()
   }
 
   close(): void {
@@ -126,6 +132,19 @@ export class ClusterClients {
     if (this.watch.isLeaderless || activity.notifications.reportsExpiries) this.#disconnectSubscribers()
   }
 
+  /**
+   * Closes the connections of waiting clients, so that they go on with another member: once when this member is drained, and
+   * as long as it is cut off. A client that comes back to a drained member may wait there, because it has no other address.
+   */
+  #releaseWaits(): void {
+    const { view, connections, server } = this.#context
+    const wasDrained = this.#isDrained
+    this.#isDrained = view.drains?.member?.id === view.ownId
+    this.#staleSweeps = this.#freshness.isStale ? this.#staleSweeps + 1 : 0
+    if ((wasDrained || !this.#isDrained) && this.#staleSweeps < staleSweepsMax) return
+    for (const { caller } of connections.values()) server().waits.of(caller)?.end('release')
+  }
+
   #disconnectSubscribers(): void {
     for (const connection of this.#context.connections.values())
       if (listensToOthers(connection.caller)) void connection.stop()
@@ -133,15 +152,16 @@ export class ClusterClients {
 
   /**
    * Disconnects the clients that have no other way to find the new leader. Forwarding is such a way after a handover.
-   * Without one, this member may be cut off from the others.
+   * Without one, this member may be cut off from the others. A wait follows the leader by itself.
    */
   #disconnect(): void {
-    const { connections, view } = this.#context
+    const { connections, view, server } = this.#context
     for (const connection of connections.values()) {
       const isTold =
         connection.language === 'line' || followsRedirects(connection.caller) || listensToSentinels(connection.caller)
       const isForwarded = view.isHandingOver === true && this.forwarder.serves(connection.caller)
-      if (!isTold && !isForwarded && !isTransferring(connection.caller)) connection.leave()
+      const isWaiting = server().waits.of(connection.caller) !== undefined
+      if (!isTold && !isForwarded && !isWaiting && !isTransferring(connection.caller)) connection.leave()
     }
   }
 }

@@ -61,7 +61,9 @@ export class Settling {
     for (let round = 0; round < 2; round++) {
       // The first turn reads the requests that have arrived, and the second one sends the replies.
       await nextTurn()
-      const connections = [...this.#context.connections.values()].filter(({ caller }) => !caller.isSentinelClient)
+      const connections = [...this.#context.connections.values()].filter(
+        ({ caller, isServing }) => isServing && !caller.isSentinelClient
+      )
       await Promise.all(connections.map((connection) => connection.whenServed()))
       await nextTurn()
     }

@@ -7,7 +7,7 @@
 // it has the reply. Those whose report never comes are deleted after `keptMs`.
 import { putFlags } from '../../../lib/base/source.ts'
 import type { Workspace } from '../../../lib/write/workspace.ts'
-import { type Reply, sizeOf } from '../../protocol/reply.ts'
+import { isNil, type Reply, sizeOf } from '../../protocol/reply.ts'
 import { encodeResp } from '../../protocol/resp-encoder.ts'
 import { type Decision, type Key, type Store, StoreError, systemDatabase } from '../../store/store.ts'
 import { idleMsMax } from './record.ts'
@@ -57,7 +57,7 @@ class MemberStep implements Step {
   }
 
   executed({ version }: Ticket, reply: Reply): Reply {
-    if (reply.kind === 'error' || reply.kind === 'missing' || reply.kind === 'missing-array') return envelope(reply)
+    if (reply.kind === 'error' || isNil(reply)) return envelope(reply)
     const { replyBytesMax } = this.#attempt
     if (sizeOf([reply]) > replyBytesMax)
       throw new StoreError(

@@ -157,14 +157,17 @@ describe('a change of leader', () => {
     expect(await ask(2, 'LLEN jobs')).toBe(':1')
   })
 
-  test.each(['auto', false] as const)('keeps the waits of clients that get redirects, with writes %s', async (forwardsWrites) => {
-    const { cluster, ask, wait } = await waitingCluster({}, { forwardsWrites })
-    const all = [await wait(1, 'CLIENT CAPA REDIRECT', 'BLPOP jobs 0'), await wait(1, 'ASKING', 'BLPOP jobs 0')]
-    await cluster.server(1).cluster?.view.transferLeadership('2')
-    await ask(2, 'RPUSH jobs a b')
-    expect(await Promise.all(all.map(({ done }) => done))).toEqual([popped('jobs', 'a'), popped('jobs', 'b')])
-    expect(await all[0]?.client('BLPOP jobs 0')).toBe('-REDIRECT member-2:6379')
-  })
+  test.each(['auto', false] as const)(
+    'keeps the waits of clients that get redirects, with writes %s',
+    async (forwardsWrites) => {
+      const { cluster, ask, wait } = await waitingCluster({}, { forwardsWrites })
+      const all = [await wait(1, 'CLIENT CAPA REDIRECT', 'BLPOP jobs 0'), await wait(1, 'ASKING', 'BLPOP jobs 0')]
+      await cluster.server(1).cluster?.view.transferLeadership('2')
+      await ask(2, 'RPUSH jobs a b')
+      expect(await Promise.all(all.map(({ done }) => done))).toEqual([popped('jobs', 'a'), popped('jobs', 'b')])
+      expect(await all[0]?.client('BLPOP jobs 0')).toBe('-REDIRECT member-2:6379')
+    }
+  )
 
   test('keeps a wait in the session of a client', async () => {
     const { cluster, ask, wait } = await waitingCluster()

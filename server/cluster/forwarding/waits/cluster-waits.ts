@@ -8,6 +8,7 @@ import type { Reply } from '../../../protocol/reply.ts'
 import { encodePeerMessage, peerMessageKindOf } from '../../../topology/peer-messages.ts'
 import type { ForwarderContext } from '../forwarding.ts'
 import { queuedBytesMax } from '../messages.ts'
+import { AppliedWrites } from './applied-writes.ts'
 import { LeaderWaits } from './leader-waits.ts'
 import { MemberWaits } from './member-waits.ts'
 import { decodeAnswers, decodeCalls } from './messages.ts'
@@ -15,9 +16,13 @@ import { decodeAnswers, decodeCalls } from './messages.ts'
 export class ClusterWaits {
   readonly #member: MemberWaits
   readonly #leader: LeaderWaits
+  readonly #applied: AppliedWrites
 
   constructor(context: ForwarderContext) {
     const { ownId, peerMessages } = context.view
+    this.#applied = new AppliedWrites(context)
+    // The server is not complete yet.
+    queueMicrotask(() => this.#applied.leaderChanged())
     this.#member = new MemberWaits(context, (to, calls) => {
       if (to !== ownId) return peerMessages?.send(to, encodePeerMessage('waits', calls), queuedBytesMax) === true
       this.#leader.receive(to, calls)
@@ -47,15 +52,18 @@ export class ClusterWaits {
   leaderChanged(): void {
     this.#leader.leaderChanged()
     this.#member.link.leaderChanged()
+    this.#applied.leaderChanged()
   }
 
   sweep(): void {
     this.#leader.sweep()
     this.#member.sweep()
+    this.#applied.sweep()
   }
 
   close(): void {
     this.#member.close()
     this.#leader.close()
+    this.#applied.close()
   }
 }

@@ -6,8 +6,8 @@
 import { Caller } from '../../../commands/base/caller.ts'
 import type { Request } from '../../../commands/base/command.ts'
 import { accept, admitted } from '../../../execute/accept.ts'
-import { Job } from '../../../execute/job.ts'
-import { missingArray, type Reply, sizeOf } from '../../../protocol/reply.ts'
+import { run } from '../../../execute/dispatch.ts'
+import { missingArray, type Reply, sizeOf, unanswered, unknownOutcome } from '../../../protocol/reply.ts'
 import { deleteOldReplies, deleteReplies, memberTicket } from '../../../services/sessions/member-session.ts'
 import { leaderOf } from '../../../topology/view.ts'
 import type { ForwarderContext } from '../forwarding.ts'
@@ -156,8 +156,11 @@ export class LeaderWaits {
   #cancel(attempt: Attempt | undefined): void {
     if (attempt === undefined) return
     attempt.isCancelled = true
-    if (attempt.caller !== undefined) this.#context.server().waiters.release(attempt.caller)
-    else if (!attempt.link.isEnded) this.#start(attempt)
+    const { caller, link } = attempt
+    if (caller !== undefined) {
+      Object.assign(caller.link, { isDraining: true })
+      caller.server.waits.of(caller)?.end('release')
+    } else if (!link.isEnded) this.#start(attempt)
   }
 
   #gathered(): void {
@@ -189,16 +192,18 @@ export class LeaderWaits {
     const server = this.#context.server()
     const { link, wait } = attempt
     const caller = Caller.detached(server, server.users.identityOf(wait.user), wait.version, wait.database)
-    Object.defineProperty(caller.link, 'isDraining', { get: () => attempt.isCancelled })
     attempt.caller = caller
     const request = this.#requestOf(attempt, caller)
     const finish = ([reply]: readonly Reply[]): void => {
       if (link.isEnded) return
       link.attempts.delete(wait.number)
-      link.outcomes.push({ number: wait.number, reply: plain(reply as Reply) })
+      const isEmpty = attempt.isCancelled && reply === unanswered
+      link.outcomes.push({ number: wait.number, reply: isEmpty ? missingArray : plain(reply as Reply) })
       this.#answerSoon(link)
     }
-    void Promise.resolve(new Job([request], caller).run()).then(finish)
+    // A client with a session of its own asks for the outcome itself.
+    if (attempt.isCancelled && request.ticket?.step === undefined) finish([unknownOutcome])
+    else void Promise.resolve(run([request], caller)).then(finish)
   }
 
   /** A refusal comes after the check of the session, because an earlier leader may have executed the request. */
@@ -209,8 +214,11 @@ export class LeaderWaits {
       ? admitted(wait.request, caller, 'resp')
       : accept({ ...wait.request, kind: 'request' }, caller, 'resp')
     const refusal = (): Reply | undefined => {
-      if (!this.#isReachable(link)) this.#end(link)
-      return attempt.isCancelled ? missingArray : undefined
+      if (attempt.isCancelled) return missingArray
+      if (this.#isReachable(link)) return undefined
+      // The waiter is running, and must not be ended within its run.
+      queueMicrotask(() => this.#end(link))
+      return missingArray
     }
     const replyBytesMax = isOwn ? Number.POSITIVE_INFINITY : queuedBytesMax
     const ticket = request.ticket ?? memberTicket(link.run, wait.number, wait, { refusal, replyBytesMax })

@@ -10,11 +10,13 @@ import type { Blocking, Request } from '../../../commands/base/command.ts'
 import { notFinalized } from '../../../execute/collections.ts'
 import { errorReplyTo, isRefused } from '../../../execute/errors.ts'
 import { wrapOnce } from '../../../execute/once.ts'
+import { unblocked } from '../../../execute/waiting.ts'
 import type { CommandRequest } from '../../../protocol/description.ts'
-import { type Reply, unanswered, unknownOutcome } from '../../../protocol/reply.ts'
+import { isNil, type Reply, unanswered, unknownOutcome } from '../../../protocol/reply.ts'
 import { ownCopies } from '../../../protocol/request.ts'
 import { idleMsMax } from '../../../services/sessions/record.ts'
-import type { Ticket } from '../../../services/sessions/ticket.ts'
+import { envelope, type Ticket } from '../../../services/sessions/ticket.ts'
+import type { Ending } from '../../../services/waits.ts'
 import { leaderWaitMs } from '../../../store/waiting-list.ts'
 import type { ForwarderContext } from '../forwarding.ts'
 import { queuedBytesMax, refused, tooLarge } from '../messages.ts'
@@ -23,7 +25,7 @@ import type { Calls, Outcome, SentWait } from './messages.ts'
 import { putBackOf } from './put-back.ts'
 
 /** The connections of waiting clients close after this many seconds without an answer of a leader. */
-export const silentSweepsMax = 10
+const silentSweepsMax = 10
 /** The same for a wait that is cancelled, or whose time is over. */
 const cancelledSweepsMax = 4
 /** The leader ends a wait at its time. The member cancels one that is this much later. */
@@ -81,7 +83,6 @@ class Wait implements LinkedWait {
   }
 }
 
-const isNil = ({ kind }: Reply): boolean => kind === 'missing' || kind === 'missing-array'
 const unwrapped = (reply: Reply): Reply => (reply.kind === 'array' && reply.isEnvelope && reply.items[0]) || reply
 
 export class MemberWaits {
@@ -116,14 +117,15 @@ export class MemberWaits {
     wait.blocking = request.command.blocking as Blocking
     wait.timeoutMs = wait.blocking.timeoutOf(request.args) as number
     wait.ticket = request.ticket
-    const waiter = server.waiters.add(caller, database, [])
-    void waiter.wait(Number.POSITIVE_INFINITY).then(() => this.#cancel(wait, unanswered))
-    const reply = await new Promise<Reply>((resolve) => {
+    const reply = new Promise<Reply>((resolve) => {
       wait.client = { caller, resolve }
-      this.link.send(wait)
     })
-    waiter.cancel()
-    return reply
+    const end = (ending: Ending): boolean => this.#end(wait, ending)
+    // The leader checks the rights of the user.
+    const registered = { hasTimeout: Number.isFinite(wait.timeoutMs), end, checkAccess: () => {} }
+    const unregister = server.waits.add(caller, registered, wait.timeoutMs + overdueMs)
+    if (wait.ending === undefined) this.link.send(wait)
+    return reply.finally(unregister)
   }
 
   sweep(): void {
@@ -133,11 +135,10 @@ export class MemberWaits {
       if (wait.client === undefined) {
         if (++wait.sweeps * 1_000 >= idleMsMax || this.#orphans.size > orphansMax) this.#remove(wait)
       } else if (wait.ending !== undefined || wait.blocking === undefined) {
-        if (++wait.sweeps > cancelledSweepsMax) this.#giveUp(wait)
+        if (++wait.sweeps > cancelledSweepsMax || isSilent) this.#giveUp(wait)
       } else if (!wait.wasSent) {
         if (wait.ageMs >= leaderWaitMs) this.#cancel(wait, refused)
       } else if (isSilent) this.#giveUp(wait)
-      else if (wait.remainingMs < -overdueMs) this.#cancel(wait, wait.blocking.timeoutReply)
     }
   }
 
@@ -165,11 +166,19 @@ export class MemberWaits {
     wait.client?.resolve(reply)
   }
 
-  #cancel(wait: Wait, ending: Reply): void {
-    if (wait.ending !== undefined || !this.#waits.has(wait.number)) return
+  #end(wait: Wait, ending: Ending): boolean {
+    const isUntried = !wait.wasSent && wait.remainingMs <= 0
+    const timeout = isUntried ? refused : (wait.blocking as Blocking).timeoutReply
+    return this.#cancel(wait, { release: unanswered, error: unblocked, timeout }[ending])
+  }
+
+  /** Returns false if the wait has ended or is cancelled already. */
+  #cancel(wait: Wait, ending: Reply): boolean {
+    if (wait.ending !== undefined || !this.#waits.has(wait.number)) return false
     wait.ending = ending
     if (wait.wasSent) this.link.cancel(wait)
     else this.#settle(wait, ending)
+    return true
   }
 
   #giveUp(wait: Wait): void {
@@ -184,9 +193,11 @@ export class MemberWaits {
     if (wait?.isOnLink !== true) return
     wait.isOnLink = false
     const reply = unwrapped(sent)
-    if (isRefused(sent) || sent.kind === 'unknown-outcome' || sent.kind === 'unanswered') this.#retry(wait)
-    else if (wait.ticket !== undefined)
-      this.#settle(wait, isNil(reply) && wait.ending === unanswered ? unanswered : sent)
+    const isOpen = isRefused(sent) || sent.kind === 'unknown-outcome' || sent.kind === 'unanswered'
+    if (wait.ticket !== undefined && wait.ending !== undefined && (isOpen || isNil(reply)))
+      this.#settle(wait, isOpen || wait.ending === unanswered ? unanswered : envelope(wait.ending))
+    else if (isOpen) this.#retry(wait)
+    else if (wait.ticket !== undefined) this.#settle(wait, sent)
     else if (reply.kind === 'encoded') this.#took(wait, reply)
     else if (isNil(reply)) {
       if (wait.ending !== undefined || wait.remainingMs <= 0) this.#settle(wait, wait.ending ?? reply)

@@ -64,5 +64,6 @@ test('what is popped for a client that has just closed its connection is put bac
   for (const deliver of late) deliver()
   await cluster.pass(0.3)
   for (const key of 'abcd') expect(await ask(1, `LRANGE ${key} 0 -1`)).toBe('*3 $1 1 $1 2 $1 3')
-  for (const key of 'ef') expect(await ask(1, `ZMSCORE ${key} x y z`)).toMatch(/^\*3 \$4 -inf \$\d+ 0\.10* ?\d* \$3 inf$/)
+  for (const key of 'ef')
+    expect(await ask(1, `ZMSCORE ${key} x y z`)).toMatch(/^\*3 \$4 -inf \$\d+ 0\.10* ?\d* \$3 inf$/)
 })

@@ -15,7 +15,10 @@ export interface Waiting {
   seconds: number
 }
 
-export async function waitingCluster(options: MembersOptions & { version?: number } = {}, server?: Partial<ServerOptions>) {
+export async function waitingCluster(
+  options: MembersOptions & { version?: number } = {},
+  server?: Partial<ServerOptions>
+) {
   const cluster = await ServedMembers.start(seedOf('waits'), { version: 3, ...options }, server)
   const { members } = cluster
   const ask = async (id: number, line: string, ...more: string[]): Promise<string> => {
