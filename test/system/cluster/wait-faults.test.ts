@@ -192,3 +192,67 @@ test.each(['drain', 'stop'] as const)('a %s closes the connections of waiting cl
   await ask(1, 'RPUSH jobs a')
   expect(await ask(1, 'LLEN jobs')).toBe(':1')
 })
+
+describe('streams', () => {
+  const entry = (id: string) => `*1 *2 $6 events *1 *2 $3 ${id} *2 $1 a $1 b`
+
+  test('XREAD is woken on each member, whichever leads, and keeps the id of $', async () => {
+    const { members, ask, wait, successor } = await waitingCluster()
+    const readers = async () => Promise.all([1, 2, 3].map((id) => wait(id, 'XREAD BLOCK 0 STREAMS events $')))
+    const before = await readers()
+    await ask(2, 'XADD events 1-1 a b')
+    for (const { done } of before) expect(await done).toBe(entry('1-1'))
+    const after = await readers()
+    members.isolate(1)
+    await ask(await successor(), 'XADD events 2-1 a b')
+    members.mend()
+    for (const { done } of after) expect(await done).toBe(entry('2-1'))
+  })
+
+  test('XREAD is not woken by an entry that its leader cannot commit', async () => {
+    const { members, ask, wait, successor } = await waitingCluster()
+    const { done } = await wait(1, 'XREAD BLOCK 0 STREAMS events $')
+    members.isolate(1)
+    await wait(1, 'XADD events 1-1 a b')
+    await ask(await successor(), 'XADD events 2-1 a b')
+    members.mend()
+    expect(await done).toBe(entry('2-1'))
+  })
+
+  test('XREAD is woken by a snapshot, and released by a member that stays cut off', async () => {
+    const { members, ask, wait } = await waitingCluster()
+    const { done } = await wait(2, 'XREAD BLOCK 0 STREAMS events $')
+    members.isolate(2)
+    await ask(1, 'XADD events 1-1 a b')
+    await members.cutLog(members.node(1), members.store(1).raftStatus.lastIndex - 1)
+    members.mend()
+    expect([await done, members.installed.length]).toEqual([entry('1-1'), 1])
+    const cutOff = await wait(2, 'XREAD BLOCK 0 STREAMS events $')
+    members.isolate(2)
+    expect([await cutOff.done, cutOff.seconds > 8, cutOff.seconds < 13]).toEqual(['closed', true, true])
+  })
+
+  test('XREADGROUP gets the entry that the former leader has delivered to it, and no other', async () => {
+    const { cluster, members, ask, wait } = await waitingCluster()
+    await ask(1, 'XGROUP CREATE events workers $ MKSTREAM')
+    const { done } = await wait(2, 'XREADGROUP GROUP workers ada BLOCK 0 STREAMS events >')
+    cluster.intercepts = ({ kind, from }) => kind === 'waited' && from === 1
+    for (const id of ['1-1', '2-1']) await ask(1, `XADD events ${id} a b`)
+    members.isolate(1)
+    expect(await done).toBe(entry('1-1'))
+    expect(await ask(2, 'XPENDING events workers')).toMatch(/^\*4 :1 /)
+  })
+
+  test('ids do not go back under a leader with an earlier clock', async () => {
+    let behindMs = 0
+    const { cluster, ask } = await waitingCluster({ wallMs: (id, trueMs) => trueMs - (id === 1 ? 0 : behindMs) })
+    const add = async (id: number) => (await ask(id, 'XADD events * a b')).split(/[ -]/).slice(1).map(Number)
+    const [ms = 0, sequence = 0] = await add(1)
+    await ask(1, 'XTRIM events MAXLEN 0')
+    behindMs = 3_600_000
+    await cluster.pass(3)
+    await cluster.server(1).cluster?.view.transferLeadership('2')
+    const [nextMs = 0, nextSequence = 0] = await add(2)
+    expect(nextMs > ms || (nextMs === ms && nextSequence > sequence)).toBe(true)
+  })
+})
