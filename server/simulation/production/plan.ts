@@ -120,6 +120,29 @@ export const productionClasses: readonly [ProductionClass, ...ProductionClass[]]
     tuning: { faultEveryMs: 300, bulkEvery: 3, memtableBytes: 16 * 1024, paddingBytesMax: 2_000 },
     weights: { damage: 12, transfer: 4, kill: 3, power: 3, powerAll: 1, isolate: 2, leaveBehind: 1 }
   },
+  // Pushes and blocking pops on the servers of all nodes. Few processes end, because that excuses lost elements.
+  {
+    name: 'queues',
+    tuning: {
+      transactionClients: 10,
+      workload: 'queues',
+      faultEveryMs: 300,
+      bulkEvery: 50,
+      memtableBytes: 16 * 1024,
+      client: { count: 2, thinkMsMax: 150, attemptTimeoutMs: 400, readPercent: 25 }
+    },
+    weights: {
+      ...partitions,
+      transfer: 6,
+      handback: 6,
+      leaveBehind: 2,
+      pause: 3,
+      slowDisk: 2,
+      storm: 2,
+      kill: 2,
+      power: 1
+    }
+  },
   {
     name: 'members',
     tuning: { faultEveryMs: 200, bulkEvery: 3, memtableBytes: 16 * 1024, paddingBytesMax: 2_000 },
@@ -190,29 +213,6 @@ export const productionClasses: readonly [ProductionClass, ...ProductionClass[]]
       power: 2,
       powerAll: 2,
       failSync: 1
-    }
-  },
-  // Pushes and blocking pops on the servers of all nodes. Few processes end, because that excuses lost elements.
-  {
-    name: 'queues',
-    tuning: {
-      transactionClients: 10,
-      workload: 'queues',
-      faultEveryMs: 300,
-      bulkEvery: 50,
-      memtableBytes: 16 * 1024,
-      client: { count: 2, thinkMsMax: 150, attemptTimeoutMs: 400, readPercent: 25 }
-    },
-    weights: {
-      ...partitions,
-      transfer: 6,
-      handback: 6,
-      leaveBehind: 2,
-      pause: 3,
-      slowDisk: 2,
-      storm: 2,
-      kill: 2,
-      power: 1
     }
   }
 ]

@@ -84,6 +84,11 @@ describe('simulation of production code', () => {
     async (seed) => expect((await simulateProduction({ seed, steps, seedClass: 'members' })).violation).toBeUndefined()
   )
 
+  // The short form of the first campaign has no seed of this class.
+  test('lost disks and old copies violate no guarantee', async () => {
+    await checkedRun({ seed: 1, steps, seedClass: 'losses' })
+  })
+
   test('entries expire by log time while clocks jump', async () => {
     const { expired } = await checkedRun({ seed: 1, steps, seedClass: 'clocks' })
     expect(expired).toBeGreaterThan(20)
@@ -114,6 +119,16 @@ describe('simulation of production code', () => {
     expect(sum?.interruptedBuilds).toBeGreaterThan(seeds / 2)
     expect(sum?.verified).toBeGreaterThan(10 * seeds)
     expect(sum?.undecided).toBeLessThanOrEqual(seeds / 20)
+  })
+
+  test('blocking pops deliver each element once and last their time, although leaders change', async () => {
+    const seeds = campaign('simulation of queues', { short: 1, long: 500 })
+    const first = seedOf('simulation of queues')
+    let sum: Sum | undefined
+    for (let seed = first; seed < first + seeds; seed++)
+      sum = add(sum, await checkedRun({ seed, steps, seedClass: 'queues' }))
+    report('simulation of queues', { seeds, totals: sum })
+    expect(sum?.delivered).toBeGreaterThan(50 * seeds)
   })
 
   test('without faults, EXEC aborts only after a write of a watched key', async () => {

@@ -273,6 +273,44 @@ export const productionMutants: readonly SimulatedMutant[] = [
         replace: '  yield* fetched(store, () => deletePartsAt(store, key))\n  yield* target.addAll(source.reader())\n'
       }
     ]
+  },
+  {
+    name: 'sends a wait again without looking for its stored reply',
+    seedClass: 'queues',
+    edits: [
+      {
+        file: 'server/services/sessions/member-session.ts',
+        find: 'stored === undefined ?',
+        replace: 'stored !== null ?'
+      }
+    ]
+  },
+  {
+    name: 'drops an element that was popped for a closed connection',
+    seedClass: 'queues',
+    edits: [
+      {
+        file: 'server/cluster/forwarding/waits/member-waits.ts',
+        find: 'isWanted ? undefined : putBackOf(wait.request, reply.bytes)',
+        replace: 'undefined'
+      }
+    ]
+  },
+  {
+    name: 'ends a wait with nil when its leader is lost',
+    seedClass: 'queues',
+    edits: [
+      {
+        file: 'server/cluster/forwarding/waits/member-link.ts',
+        find: 'wait.isOnLink = false',
+        replace: "this.#owner.finished({ number: wait.number, reply: { kind: 'missing' } })"
+      },
+      {
+        file: 'server/cluster/forwarding/waits/member-waits.ts',
+        find: 'wait.ending !== undefined || wait.remainingMs <= 0',
+        replace: 'true'
+      }
+    ]
   }
 ]
 
