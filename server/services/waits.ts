@@ -77,13 +77,18 @@ export class Waits implements WriteObserver {
 
   /** Registers a wait until the returned function is called, and ends it after `timeoutMs`, which may be infinite. */
   add(client: Client, wait: ClientWait, timeoutMs: number): () => void {
-    const cancel = wait.hasTimeout ? afterAnyTime(this.#timers.after, timeoutMs, () => wait.end('timeout')) : undefined
+    const cancel = wait.hasTimeout ? this.after(timeoutMs, () => wait.end('timeout')) : undefined
     this.#clients.set(client, wait)
     if (this.#isClosed) wait.end('release')
     return () => {
       cancel?.()
       if (this.#clients.get(client) === wait) this.#clients.delete(client)
     }
+  }
+
+  /** @see afterAnyTime */
+  after(ms: number, call: () => void): () => void {
+    return afterAnyTime(this.#timers.after, ms, call)
   }
 
   /** The name under which the waiters of a database stand in line. */
@@ -93,6 +98,12 @@ export class Waits implements WriteObserver {
 
   checkAccess(): void {
     for (const wait of this.#clients.values()) wait.checkAccess()
+  }
+
+  /** Lets the first of each line at these keys run. */
+  wake(database: number, keys: readonly Key[]): void {
+    for (const key of keys) this.mark(database, key)
+    this.plan()
   }
 
   /** Lets the first of each line run. */
