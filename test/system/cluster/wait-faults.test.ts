@@ -220,11 +220,13 @@ describe('streams', () => {
   })
 
   test('XREAD is woken by a snapshot, and released by a member that stays cut off', async () => {
-    const { members, ask, wait } = await waitingCluster()
+    const { members, ask, wait } = await waitingCluster({ engine: { memtableBytes: 64 << 10 } })
     const { done } = await wait(2, 'XREAD BLOCK 0 STREAMS events $')
     members.isolate(2)
     await ask(1, 'XADD events 1-1 a b')
-    await members.cutLog(members.node(1), members.store(1).raftStatus.lastIndex - 1)
+    // The log is truncated only in whole segments.
+    for (let i = 0; i < 10; i++) await ask(1, 'SET filler', 'v'.repeat(20_000))
+    await members.cutLog(members.node(1), members.store(2).raftStatus.lastIndex + 2)
     members.mend()
     expect([await done, members.installed.length]).toEqual([entry('1-1'), 1])
     const cutOff = await wait(2, 'XREAD BLOCK 0 STREAMS events $')
@@ -252,7 +254,6 @@ describe('streams', () => {
     behindMs = 3_600_000
     await cluster.pass(3)
     await cluster.server(1).cluster?.view.transferLeadership('2')
-    const [nextMs = 0, nextSequence = 0] = await add(2)
-    expect(nextMs > ms || (nextMs === ms && nextSequence > sequence)).toBe(true)
+    expect(await add(2)).toEqual([ms, sequence + 1])
   })
 })
