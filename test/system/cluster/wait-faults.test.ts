@@ -1,5 +1,6 @@
 // Tests waits on members in memory under lost and late messages, partitions, handovers and stops.
 import { describe, expect, test } from 'vitest'
+import native from '#native'
 import { deleteOldReplies } from '../../../server/services/sessions/member-session.ts'
 import { popped, waitingCluster } from '../../server/cluster/support/waits.ts'
 import { requestOf } from '../../server/support/resp-peer.ts'
@@ -81,6 +82,24 @@ describe('a wait on a follower', () => {
     const waiting = await wait(2, 'BLPOP jobs 0')
     expect(await waiting.done).toBe(popped('jobs', 'a'))
     expect(waiting.seconds).toBeGreaterThan(2)
+  })
+
+  test('pops although all disks are full', async () => {
+    let freeBytes: number | undefined
+    const engine = { memtableBytes: 256 << 10, tableBytes: 256 << 10, limits: { diskReserveBytes: 256 << 10 } }
+    const { cluster, members, ask } = await waitingCluster({ engine, freeBytes: () => freeBytes })
+    await ask(1, 'RPUSH jobs a b')
+    freeBytes = 0
+    for (const { fs, member } of members.nodes) {
+      native.memoryCapacity(fs, 1)
+      member?.checkSpace()
+    }
+    await cluster.pass(2)
+    expect(await ask(2, 'RPUSH jobs c')).toMatch(/^-MISCONF/)
+    expect([await ask(2, 'BLPOP jobs 0'), await ask(1, 'BLPOP jobs 0')]).toEqual([
+      popped('jobs', 'a'),
+      popped('jobs', 'b')
+    ])
   })
 
   test('is refused before the cluster has version 3', async () => {
