@@ -9,7 +9,7 @@
 //    client's connection.
 // 4. Blocking writes take another way (waits/), on which they can be sent again.
 
-import type { Forwarding, ServerView } from '../../commands/base/caller.ts'
+import type { Forwarding } from '../../commands/base/caller.ts'
 import { Caller } from '../../commands/base/caller.ts'
 import type { Request } from '../../commands/base/command.ts'
 import { accept } from '../../execute/accept.ts'
@@ -20,10 +20,10 @@ import type { CommandRequest } from '../../protocol/description.ts'
 import { missingArray, type Reply, unknownOutcome } from '../../protocol/reply.ts'
 import { endAll, isTouched, type Watched } from '../../services/watched-keys.ts'
 import { LeaderQueue } from '../../store/leader-queue.ts'
-import type { Store } from '../../store/store.ts'
 import { leaderWaitMs } from '../../store/waiting-list.ts'
 import { encodePeerMessage, peerMessageKindOf } from '../../topology/peer-messages.ts'
-import { type ClusterView, leaderOf, leads } from '../../topology/view.ts'
+import { leaderOf, leads } from '../../topology/view.ts'
+import type { ForwarderContext } from './context.ts'
 import {
   decodeForwardRequest,
   decodeForwardResponse,
@@ -40,19 +40,6 @@ import {
   tooLarge
 } from './messages.ts'
 import { ClusterWaits } from './waits/cluster-waits.ts'
-
-export interface ForwarderContext {
-  readonly view: ClusterView
-  readonly store: Store
-  readonly server: () => ServerView
-  /**
-   * Whether this member forwards the writes of its clients. `auto`: those of RESP clients that have not asked for
-   * redirects. It always executes writes that other members forward to it.
-   */
-  readonly forwards: boolean | 'auto'
-  readonly nowMs: () => number
-  readonly after: (ms: number, call: () => void) => () => void
-}
 
 interface PendingRequest {
   readonly to: string

@@ -2,7 +2,7 @@
 // so they need no leader and keep the ids for which `$` stood. A leader wakes them like all other waiters.
 import type { Change } from '../../../store/changes.ts'
 import { leaderOf } from '../../../topology/view.ts'
-import type { ForwarderContext } from '../forwarding.ts'
+import type { ForwarderContext } from '../context.ts'
 
 export class AppliedWrites {
   readonly #context: ForwarderContext

@@ -10,7 +10,7 @@ import { run } from '../../../execute/dispatch.ts'
 import { missingArray, type Reply, sizeOf, unanswered, unknownOutcome } from '../../../protocol/reply.ts'
 import { deleteOldReplies, deleteReplies, memberTicket } from '../../../services/sessions/member-session.ts'
 import { leaderOf } from '../../../topology/view.ts'
-import type { ForwarderContext } from '../forwarding.ts'
+import type { ForwarderContext } from '../context.ts'
 import { plain, queuedBytesMax } from '../messages.ts'
 import { type Answers, type Calls, itemBytesMax, itemsMax, type Outcome, type SentWait } from './messages.ts'
 

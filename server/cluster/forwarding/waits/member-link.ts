@@ -1,7 +1,7 @@
 // MemberLink: a member's side of its link to the leader (messages.ts). It opens the next link when the leader changes or a
 // message is missing, and then asks its owner to send all waits again.
 import { leaderOf } from '../../../topology/view.ts'
-import type { ForwarderContext } from '../forwarding.ts'
+import type { ForwarderContext } from '../context.ts'
 import { type Answers, type Calls, itemBytesMax, itemsMax, type Outcome, type SentWait } from './messages.ts'
 
 export interface LinkedWait {
