@@ -71,14 +71,14 @@ async function measure(quiet, busy, sockets) {
     ...sockets.map((one) => once(one, 'data'))
   ])
   const allMs = hundredths(performance.now() - startMs)
-  const { gapMaxMs } = await busy.ask('gaps')
+  const { maxMs } = await busy.ask('gaps')
   await busy.load(length, (i) => ['XGROUP', 'CREATE', `stream:${i}`, 'g', '$', 'MKSTREAM'])
   await block((i) => ['XREADGROUP', 'GROUP', 'g', 'c', 'BLOCK', '0', 'STREAMS', `stream:${i}`, '>'])
   sets.push(await setCost('XREADGROUP', quiet, busy))
   const serving = [
     { name: 'from a push to the reply of its waiter, median', ms: replyMs },
     { name: `one push that serves ${length} waiters`, ms: allMs },
-    { name: 'the longest gap of the event loop meanwhile', ms: gapMaxMs }
+    { name: 'the longest gap of the event loop meanwhile', ms: maxMs }
   ]
   printRows(sets)
   printRows(serving)
