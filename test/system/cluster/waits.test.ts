@@ -1,6 +1,7 @@
-// Waits with ioredis on the members of a real cluster, while leaders are killed, drained and stopped.
+// Waits with ioredis and varve/client on the members of a real cluster, while leaders are killed, drained and stopped.
 import { Redis } from 'ioredis'
 import { expect, onTestFinished, test } from 'vitest'
+import { Client } from '../../../server/client/index.ts'
 import { campaign, report } from '../../support/campaign.ts'
 import { ClusterProcesses, type Node } from './support/nodes.ts'
 
@@ -18,6 +19,8 @@ async function blockedOn(redis: Redis): Promise<number> {
 test('the waits on followers outlast killed leaders, and a drain or a stop closes their connections', async () => {
   const kills = campaign('waits through kills', { short: 2, long: 30 })
   await using cluster = await ClusterProcesses.start()
+  const addresses = cluster.nodes.map(({ port }) => `127.0.0.1:${port}`)
+  await using client = await Client.connect({ addresses, timeoutMs: 120_000 })
   let delivered = 0
   for (let round = 0; round < kills; round++) {
     const leader = await cluster.leader()
@@ -27,7 +30,11 @@ test('the waits on followers outlast killed leaders, and a drain or a stop close
       for (let job = await redis.blpop(key, 0); job?.[1] !== 'end'; job = await redis.blpop(key, 0))
         taken.push(Number(job?.[1]))
     }
-    const workers = [...followers, ...followers, ...followers].map((node) => work(connect(node)))
+    const workInSession = async (): Promise<void> => {
+      const shift = () => client.list(key).shift({ waitMs: 600_000 })
+      for (let job = await shift(); job !== 'end'; job = await shift()) taken.push(Number(job))
+    }
+    const workers = [workInSession(), ...[...followers, ...followers, ...followers].map((node) => work(connect(node)))]
     const reader = connect(followers[0] as Node)
     const read = reader.xread('BLOCK', 0, 'STREAMS', `events:${round}`, '0')
     const jobs = Array.from({ length: 300 }, (_, i) => i)
