@@ -83,10 +83,10 @@ export class Channel<Request extends { readonly bytes: Buffer }> {
     return this.#outgoing.length > 0
   }
 
-  /** REQUIRES: isOpen. */
-  send(request: Request): void {
+  /** With `mayWait` the server may be silent for any time. REQUIRES: isOpen. */
+  send(request: Request, mayWait = false): void {
     this.unansweredBytes += request.bytes.length
-    if (this.#sent.isEmpty) this.#watch()
+    if (this.#sent.isEmpty && !mayWait) this.#watch()
     this.#sent.push(request)
     // process.nextTick runs after the pending microtasks, so all requests of this turn share one write.
     if (this.#outgoing.push(request.bytes) === 1) nextTick(() => this.#flush())

@@ -4,6 +4,7 @@ import { nearest } from '../../../lib/base/nearest.ts'
 import { lineCommands } from '../../commands/line.ts'
 import { commands } from '../../commands/table.ts'
 import { endpointText } from '../../net/addresses.ts'
+import { acceptsCount } from '../../protocol/description.ts'
 import { ReplyError, type ReplyValue } from '../../protocol/resp-replies.ts'
 import { codeOf, connectionExit, messageOf } from '../support/exit.ts'
 import { print, printJson, say } from '../support/output.ts'
@@ -61,7 +62,7 @@ export class Shell {
     }
   }
 
-  /** Ends SUBSCRIBE or MONITOR. Returns false if neither is running. */
+  /** Ends SUBSCRIBE, MONITOR or a blocking command. Returns false if none is running. */
   stopListening(): boolean {
     this.#listening?.abort()
     return this.#listening !== undefined
@@ -94,12 +95,15 @@ export class Shell {
   async #ask(words: readonly Buffer[]): Promise<Outcome> {
     const wire = await this.connect()
     const wasOpen = wire.isOpen
+    const waiting = mayWait(words) && !this.#state.isInTransaction ? new AbortController() : undefined
+    this.#listening = waiting
     try {
-      const reply = await wire.call(...words)
+      const reply = await (waiting === undefined ? wire.request(words) : wire.wait(words, waiting.signal))
       this.#state.note(words, reply)
       this.#show(words, reply)
       return 'done'
     } catch (error) {
+      if (waiting?.signal.aborted === true) return 'done'
       // A server confirms SHUTDOWN by closing the connection.
       if (nameOf(words) === 'SHUTDOWN' && wasOpen && codeOf(error) === 'ERR_CLOSED') {
         this.#lose()
@@ -111,6 +115,9 @@ export class Shell {
       const meant = suggestionFor(words, error.message)
       if (meant !== undefined) say(`Did you mean ${meant}?`)
       return 'failed'
+    } finally {
+      this.#listening = undefined
+      if (waiting?.signal.aborted === true) this.#wire = undefined
     }
   }
 
@@ -198,6 +205,11 @@ export class Shell {
     const keys = items.map((item): unknown => (Array.isArray(item) ? item[0] : item))
     return keys.flatMap((key) => (Buffer.isBuffer(key) && !/[\s"'\\]/.test(printable(key)) ? key.toString() : []))
   }
+}
+
+function mayWait([name, ...args]: readonly Buffer[]): boolean {
+  const command = commands.get(String(name).toUpperCase())
+  return command !== undefined && acceptsCount(command, args) && command.blocking?.timeoutOf(args) !== undefined
 }
 
 /** The command that was probably meant, if the error says that the server does not know it. */

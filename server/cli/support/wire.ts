@@ -90,6 +90,13 @@ export class Wire {
     return new Promise((resolve, reject) => this.#channel.send({ bytes: encodeRequest(parts), resolve, reject }))
   }
 
+  /** `request` for a blocking command, without a time limit. The signal closes the connection. */
+  async wait(parts: readonly RequestPart[], signal: AbortSignal): Promise<ReplyValue> {
+    if (this.#end !== undefined) throw this.#end
+    signal.addEventListener('abort', () => void this.close(), { once: true })
+    return new Promise((resolve, reject) => this.#channel.send({ bytes: encodeRequest(parts), resolve, reject }, true))
+  }
+
   /**
    * Sends a last request, such as SUBSCRIBE, and passes on all that arrives. Closes the connection and resolves when the
    * signal is aborted, and rejects if the connection ends before.

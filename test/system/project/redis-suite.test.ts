@@ -15,13 +15,13 @@ test('the row "all" is the sum of the units, and each unit with other failures l
 
 test('a failure has a reason only if its command is missing or its name is listed for its unit', () => {
   const results = [
-    { name: 'waits', outcome: 'lacking', detail: 'BLPOP' },
+    { name: 'sets a bit', outcome: 'lacking', detail: 'SETBIT' },
     { name: 'Try trick global protection 2', outcome: 'failed', detail: 'an error' },
     { name: 'CONFIG GET hidden configs', outcome: 'failed', detail: 'an error' },
     { name: 'Script ACL check', outcome: 'passed' }
   ] as const
   const { failures, outdated } = judge('scripting', [...results], known)
-  expect(failures.map(({ reason }) => reason)).toEqual(['needs BLPOP', expect.stringContaining('0.2.0'), undefined])
+  expect(failures.map(({ reason }) => reason)).toEqual(['needs SETBIT', expect.stringContaining('0.2.0'), undefined])
   expect(outdated).toContain('"Script ACL check" does not fail')
   expect(outdated).toContain('the row should be | scripting | 1 | 1 | 2 | 0 |')
 })
