@@ -73,7 +73,7 @@ interface Entry {
 }
 
 /** The work of an attempt besides its reads and writes, with the delivery of its answer. */
-const attemptUnits = 20
+const attemptUnits = 40
 
 export class Waiters {
   readonly #lines = new Lines<Entry>()
@@ -169,7 +169,10 @@ export class Waiters {
     const work = { units: 0 }
     for (const line of this.#ready) {
       for (let entry = line.first?.waiter; entry?.state === 'waiting'; entry = line.first?.waiter) {
-        if (work.units >= unitsMax) return work.units
+        if (work.units >= unitsMax) {
+          entry.wait.plan()
+          return work.units
+        }
         work.units += attemptUnits + entry.places.length
         if (!this.#attempt(entry, line, batch, work)) break
       }
@@ -182,8 +185,8 @@ export class Waiters {
   #attempt(entry: Entry, { at: { space, key } }: Line<Entry>, batch: OpenBatch, work: Work): boolean {
     const { wait } = entry
     const { workspace } = batch
-    const numbers = batch.numbersOf(space)
     try {
+      const numbers = batch.numbersOf(space)
       if (numbers === undefined) throw otherSpace
       const inBatch = (number: number): number => (number === wait.numbers.parts ? numbers.parts : numbers.heads)
       const own = new Workspace(renumbered(workspace, inBatch))

@@ -45,7 +45,10 @@ export class CommandCollections implements CollectionStore {
 
   get spaceName(): string {
     const { caller, workspace, database } = this.#db
-    return caller.server.store.databases.nameOf(workspace.order?.[database] ?? database)
+    const { library, databases } = caller.server.store
+    const stored = workspace.order?.[database] ?? database
+    // A waiter may run in a batch of the program, which a read of the slots would end.
+    return library?.spaceOf(stored) ?? databases.nameOf(stored)
   }
 
   get thresholds(): Thresholds {

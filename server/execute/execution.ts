@@ -376,9 +376,10 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     return (this.within === undefined || this.within === 'session') && this.execution.runner.waiting !== undefined
   }
 
-  isAwaited(key: Key, line: string): boolean {
-    const { waits } = this.caller.server
-    return this.#mayWait && this.readyKey === undefined && waits.waiters.isBusy(waits.spaceOf(this.database), key, line)
+  mustWait(key: Key, line: string): boolean {
+    if (!this.#mayWait || this.readyKey !== undefined) return false
+    const { server, link } = this.caller
+    return link.isDraining || server.waits.waiters.isBusy(server.waits.spaceOf(this.database), key, line)
   }
 
   runScript(invocation: Invocation, isReadOnly: boolean): Outcome {

@@ -35,7 +35,7 @@ interface Calls {
 
 /** The answer of a waiter whose time is over. */
 const timedOut = Symbol('timed out')
-const servingUnitsMax = 300
+const servingUnitsMax = 1_000
 
 export const closedWhileWaiting = (): VarveError =>
   new VarveError('VARVE_CLOSED', 'The database was closed while the call waited. The call has taken nothing.')

@@ -60,7 +60,7 @@ export function blockingPop(
       const orWait = (reply: Reply): Reply =>
         isNil(reply) ? db.waitFor({ keys, lines: keys.map(() => type) }, reply) : reply
       if (readyKey !== undefined && !holds(db, readyKey, type)) return orWait(missingArray)
-      const tried = readyKey === undefined ? keys.filter((key) => !db.isAwaited(key, type)) : [readyKey]
+      const tried = readyKey === undefined ? keys.filter((key) => !db.mustWait(key, type)) : [readyKey]
       const outcome = tried.length === 0 ? missingArray : run(db, tried)
       return isSteps(outcome) ? then(outcome, orWait) : orWait(outcome)
     }

@@ -85,8 +85,8 @@ export interface Keyspace {
    * line for a key that was written. `reply` is nil; transactions and scripts get it at once. @see Blocking
    */
   waitFor(wait: Wait, reply: Reply): Reply
-  /** Whether earlier waiters in this line are about to be served. A command that may wait then treats the key as empty. */
-  isAwaited(key: Key, line: string): boolean
+  /** Whether the command has to treat the key as empty: earlier waiters are about to be served, or its client is leaving. */
+  mustWait(key: Key, line: string): boolean
   runScript(invocation: Invocation, isReadOnly: boolean): Outcome
 }
 

@@ -196,7 +196,7 @@ function* readAsGroup(db: Keyspace, args: Arguments): Steps<Reply> {
     const { stream } = group
     const unread = groups.get(name)?.unread ?? stream.size - stream.rankOf(group.lastId, true)
     expiresAt = Math.min(expiresAt, stream.expiresAt ?? expiresAt)
-    if (after !== undefined || (unread > 0 && !db.isAwaited(key, line))) found.push({ stream, group, after })
+    if (after !== undefined || (unread > 0 && !db.mustWait(key, line))) found.push({ stream, group, after })
     groups.set(name, { group, unread: after === undefined ? unread - countMax : unread })
   })
   if (found.length > 0) return yield* streamsReply(db, found, (one) => deliver(db, options, one))

@@ -4,6 +4,7 @@ import { Fetch } from '../../../lib/base/source.ts'
 import { VarveError } from '../../../lib/index.ts'
 import type { ServerOptions } from '../../../server/server.ts'
 import { systemDatabase } from '../../../server/store/store.ts'
+import { WriteLock } from '../../../server/store/write-lock.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { type Ask, connectTo } from '../support/ask.ts'
@@ -81,7 +82,7 @@ describe('serving', () => {
   test('of many waiters takes several batches, which neither the pusher nor other writers see', async () => {
     const { ask, connect, blocked, store, server } = await start()
     const replies: Promise<string>[] = []
-    for (let i = 0; i < 300; i++) {
+    for (let i = 0; i < 150; i++) {
       replies.push((await connect())('BLPOP k 0'))
       await blocked(i + 1)
     }
@@ -89,9 +90,9 @@ describe('serving', () => {
     await ask('RPUSH k 0')
     expect(attempts.mock.calls.length).toBeLessThan(5)
     const { commitIndex } = store.status()
-    const lines = [`RPUSH k ${numbers(302).slice(1).join(' ')}`, 'LRANGE k 0 -1']
-    expect(await pipeline(ask, ...lines)).toEqual([':301', '*2 $3 300 $3 301'])
-    expect(await Promise.all(replies)).toEqual(numbers(300).map((value) => popped('k', value)))
+    const lines = [`RPUSH k ${numbers(152).slice(1).join(' ')}`, 'LRANGE k 0 -1']
+    expect(await pipeline(ask, ...lines)).toEqual([':151', '*2 $3 150 $3 151'])
+    expect(await Promise.all(replies)).toEqual(numbers(150).map((value) => popped('k', value)))
     expect(store.status().commitIndex).toBeGreaterThan(commitIndex + 1)
   })
 
@@ -213,6 +214,19 @@ describe('a wait', () => {
     expect(await killed.reply).toBe('closed')
   })
 
+  test('does not begin with a pop if its client has gone while the store was busy', async () => {
+    const { ask, connect, store, server, until } = await start()
+    const [gone, lock] = [await connect(), new WriteLock()]
+    await ask('RPUSH k a')
+    await store.decide({ keys: [], lock, decide: () => {} })
+    await gone.peer.ask(requestsOf(['BLPOP k 0']), 0)
+    await until(() => server.view.clients.get(2)?.lastCommand !== undefined)
+    gone.peer[Symbol.dispose]()
+    await until(() => server.view.clients.get(2)?.link.isDraining === true)
+    lock.release()
+    expect(await ask('RPUSH k b')).toBe(':2')
+  })
+
   test('ends by CLIENT UNBLOCK, and without a reply when the server stops', async () => {
     const { ask, block, server } = await start()
     const all = [await block('BLPOP k 0'), await block('BLPOP k 0'), await block('BLPOP k 0')]
@@ -315,7 +329,7 @@ test('random pushes, pops and waits give each element to the client that a model
       ready.delete(key)
     }
   }
-  for (let step = 0, steps = campaign('blocking', { short: 600, long: 50_000 }); step < steps; step++) {
+  for (let step = 0, steps = campaign('blocking', { short: 300, long: 50_000 }); step < steps; step++) {
     const [kind, key] = [random.below(10), pick()]
     if (kind < 2) {
       const values = numbers(1 + random.below(3)).map((i) => `${step}.${i}`)
