@@ -430,6 +430,7 @@ export class Tree {
     const split = bytes.length > this.#bytesMax(level) ? splitOf(bytes, level, mayBeAtEdge ? this.#edge : undefined) : 0
     if (split === 0) {
       if (bytes.length > 0) this.#checked(bytes, endOf(bytes, level === 0 ? 0 : firstItemAt) - 1)
+      else if (count > 0) this.#checked(bytes, 0)
       this.pages.set(number, bytes.length === 0 ? undefined : bytes)
       return bytes.length === 0 ? noBytes : childOf(number, count, bytes, level, this.#keyBytes)
     }
