@@ -254,6 +254,32 @@ test.each([
   await filling.reopen({})
 })
 
+test('the consumers of a stream that has filled the disk go on, and a trim gives its space back', async () => {
+  const filling = await Filling.open(3 << 19, {})
+  const { machine, db } = filling
+  const stream = db.stream('c')
+  const group = stream.group('g')
+  await machine.run(group.create())
+  const refusal = await failureOf(async () => {
+    for (let i = 0; ; i++) {
+      await machine.run(stream.add({ text: noise(i, 6_000) }))
+      await filling.letCatchUp()
+    }
+  })
+  const ids = (await machine.run(group.consumer('dead').read({ limit: 10 }))).map(({ id }) => id)
+  const claimed = await machine.run(group.consumer('heir').claimIdle({ idleMs: 0 }))
+  expect([refusal.code, claimed.length, await machine.run(group.acknowledgeMany(ids))]).toEqual([
+    'VARVE_DISK_FULL',
+    10,
+    10
+  ])
+  await machine.run(stream.trim({ maxSize: 1 }))
+  await filling.sleep(60_000)
+  await filling.untilResumed()
+  await machine.run(stream.add({ text: 'again' }))
+  await filling.reopen({})
+})
+
 describe('a database that is stopped by a full disk', () => {
   /** Fills the disk up to the reserve, and records the events. */
   async function stopped() {

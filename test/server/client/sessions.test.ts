@@ -43,7 +43,9 @@ async function oldServer(): Promise<FakeServer> {
 }
 
 test('the client uses a session for every command that the server takes in one', () => {
-  const taken = [...commands.values()].filter(takesTicket).map(({ name }) => name)
+  const taken = [...commands.values()]
+    .filter((command) => [command, ...(command.subcommands?.values() ?? [])].some(takesTicket))
+    .map(({ name }) => name)
   // Servers of version 0.2.0 refuse RESTORE in a session.
   expect(new Set([...sessionCommands, 'RESTORE'])).toEqual(new Set(taken))
   expect(windowOf('RESTORE')).toBe(0)

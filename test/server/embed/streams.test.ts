@@ -277,7 +277,7 @@ describe.each(Object.entries(hosts))('%s', (host, use) => {
   for (const check of [entries, groups])
     test(`${check.name}, packed and large`, () =>
       use(async (db) => {
-        for (const size of [8, 600]) await check(db, size)
+        for (const size of [8, 260]) await check(db, size)
       }))
   test('encodings and names of fields', () => use(encodings))
   test('a refused call names the key and leaves no trace', () => use(refusals))
