@@ -1,5 +1,6 @@
 // Converts replies of the server to the expected types. A reply of another type is a PROTOCOL error.
 import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
+import type { RequestPart } from '../protocol/resp-requests.ts'
 import type { Entry } from '../store/store.ts'
 import { ClientError, errorOfReply } from './errors.ts'
 
@@ -11,6 +12,9 @@ export interface ServerStatus {
   readonly commitIndex: number
   readonly activeConnections: number
 }
+
+/** A request with the conversion of its reply. @internal */
+export type Command<Answer> = readonly [parts: readonly RequestPart[], answerOf: (reply: ReplyValue) => Answer]
 
 /** @internal */
 export function bytesOrNone(reply: ReplyValue | undefined): Buffer | undefined {

@@ -84,6 +84,19 @@ const stateful =
   /^(MULTI|EXEC|DISCARD|WATCH|UNWATCH|[PS]?(UN)?SUBSCRIBE|MONITOR|CLIENT REPLY|SELECT|HELLO|AUTH|QUIT|RESET|READONLY)$/i
 const blocking = /^B(LPOP|RPOP|LMOVE|RPOPLPUSH|LMPOP|ZPOPMIN|ZPOPMAX|ZMPOP)$/i
 
+/** Whether it is XREAD or XREADGROUP with BLOCK. */
+function isBlockingRead([name, ...args]: readonly RequestPart[]): boolean {
+  if (!/^XREAD(GROUP)?$/i.test(String(name))) return false
+  for (let at = 0; at < args.length; at++) {
+    const word = Buffer.from(typeof args[at] === 'number' ? '' : (args[at] as string | Uint8Array))
+      .toString()
+      .toUpperCase()
+    if (word === 'BLOCK' || word === 'STREAMS') return word === 'BLOCK'
+    if (word === 'GROUP') at += 2
+  }
+  return false
+}
+
 /**
  * A client with a pool of connections, which it reopens when they are lost. Calls need not be awaited one by one: calls
  * of one turn of the event loop are sent together and executed in the order in which they were made, and a read sees
@@ -413,7 +426,7 @@ export class Client<Key = string, Value = string> {
 
   /**
    * Sends any other command and returns its reply, with bytes as Buffers. Commands that change the state of the
-   * connection (MULTI, SUBSCRIBE, SELECT) and blocking pops are not allowed, because calls share the connections.
+   * connection (MULTI, SUBSCRIBE, SELECT) and blocking commands are not allowed, because calls share the connections.
    *
    * @example
    * const encoding = await client.call(['OBJECT', 'ENCODING', 'hello'])
@@ -423,8 +436,10 @@ export class Client<Key = string, Value = string> {
     if (typeof name !== 'string' || stateful.test(/^CLIENT$/i.test(name) ? `${name} ${word}` : name)) {
       throw invalid(`call takes a command that leaves its connection as it was, not ${String(name)}.`)
     }
-    if (blocking.test(name))
-      throw invalid(`${name} would hold up all other calls. Use the option waitMs of list(key) or sortedSet(key).`)
+    if (blocking.test(name) || isBlockingRead(parts))
+      throw invalid(
+        `${name} would hold up all other calls. Use the option waitMs of list(key), sortedSet(key) or stream(key).`
+      )
     return this.send(parts, false, options)
   }
 

@@ -2,11 +2,10 @@
 import type { Answers, Elements, Item, KeyType, Request } from '../../lib/typed/backend.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestPart } from '../protocol/resp-requests.ts'
-import { bytesOrNone, listOf, numberOf } from './answers.ts'
+import { bytesOrNone, type Command, listOf, numberOf } from './answers.ts'
 import { streamCommands, streamRange, waitingStreamCommandOf } from './stream-commands.ts'
 import type { WaitingParts } from './waits.ts'
 
-export type Command<Answer> = readonly [parts: readonly RequestPart[], answerOf: (reply: ReplyValue) => Answer]
 type Commands = { readonly [Name in keyof Answers]: (request: Request) => Command<Answers[Name]> }
 
 /** The commands that any member of a cluster can answer. */

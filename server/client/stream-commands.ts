@@ -10,8 +10,7 @@ import {
 } from '../../lib/typed/streams/requests.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestPart } from '../protocol/resp-requests.ts'
-import { bytesOrNone, listOf, mapOf, numberOf } from './answers.ts'
-import type { Command } from './collection-commands.ts'
+import { bytesOrNone, type Command, listOf, mapOf, numberOf } from './answers.ts'
 import { ClientError } from './errors.ts'
 import type { WaitingParts } from './waits.ts'
 

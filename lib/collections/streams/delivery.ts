@@ -107,6 +107,7 @@ export function* visitPending(
   yield* visitEach(store, reader, (pending) => {
     const idleMs = nowMs - pending.deliveredAt
     if (minIdleMs !== 0 && idleMs < minIdleMs) return true
+    store.spend(10)
     visit(pending, range.consumer?.name ?? group.ownerOf(pending), Math.max(0, idleMs))
     return --left > 0
   })

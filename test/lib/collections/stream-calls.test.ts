@@ -124,7 +124,7 @@ test('each call reads what it needs from the disk, and long ones let the event l
       await check(() => stream.deleteMany(ids), 999, true)
       await check(() => group.delete(), true)
     },
-    { blockCacheBytes: 0 }
+    { blockCacheBytes: 1 << 16 }
   ))
 
 test('a consumer takes over an entry only when it has been idle, and looks for it without writing', () =>

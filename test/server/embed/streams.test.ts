@@ -305,6 +305,15 @@ test('a server and its program share a stream and its groups, wake each other, a
   expect(await stream.group('g').consumer('c').readPending()).toEqual([{ id: added, fields: { b: 'ü', c: '' } }])
 })
 
+test('call() of a client refuses a read that would hold up its connection', async () => {
+  const client = await (await served()).client()
+  await client.stream('block').group('block').create()
+  const parts = ['XREADGROUP', 'GROUP', 'block', 'block', 'STREAMS', 'block', '>']
+  expect(await client.call(parts)).toBeNull()
+  for (const given of [parts.toSpliced(4, 0, 'BLOCK', '0'), ['xread', 'block', 0, 'streams', 's', '$']])
+    await expect(client.call(given)).rejects.toMatchObject(failure('INVALID_ARGUMENT', 'waitMs'))
+})
+
 test.each([true, false])('the loop of a consumer outlasts a lost reply; exactlyOnce: %s', async (exactlyOnce) => {
   const db = await opened()
   const proxy = await LossyProxy.listen((await served({ db, port: 0 })).port)
