@@ -8,8 +8,9 @@ import { noBytes } from '../base/empty.ts'
 import { allocatePage, viewOf } from './memory.ts'
 
 export const numberBytes = 6
-/** Up to this length a loop copies faster than a call into the runtime. */
-const loopBytesMax = 48
+/** Up to these lengths a loop copies faster than a call into the runtime, which needs a view for a part of a buffer. */
+const wholeInLoopMax = 8
+const partInLoopMax = 40
 
 /** The position of the bytes of the item at `at`. */
 export function startOf(bytes: Buffer, at: number): number {
@@ -60,28 +61,45 @@ export function writeItem(target: Buffer, at: number, item: Uint8Array, isLong =
 
 /** Returns the position after the copy. */
 export function copy(source: Uint8Array, start: number, end: number, target: Buffer, at: number): number {
-  if (end - start <= loopBytesMax) for (let i = start; i < end; i++) target[at + i - start] = source[i] as number
-  else if (end - start === source.length) target.set(source, at)
-  else target.set(new Uint8Array(source.buffer, source.byteOffset + start, end - start), at)
-  return at + end - start
+  const length = end - start
+  if (length > wholeInLoopMax && length === source.length) target.set(source, at)
+  else if (length > partInLoopMax) target.set(viewOf(source, start, end), at)
+  else for (let i = 0; i < length; i++) target[at + i] = source[start + i] as number
+  return at + length
+}
+
+export function copyOf(bytes: Buffer): Buffer {
+  const result = allocatePage(bytes.length)
+  result.set(bytes)
+  return result
+}
+
+export function concatenated(all: readonly Buffer[]): Buffer {
+  let size = 0
+  for (const bytes of all) size += bytes.length
+  const result = allocatePage(size)
+  let at = 0
+  for (const bytes of all) at = copy(bytes, 0, bytes.length, result, at)
+  return result
 }
 
 /** A copy in which the bytes from `start` to `end` are replaced by `length` bytes that the caller has to fill. */
 export function withGap(bytes: Buffer, start: number, end: number, length: number): Buffer {
   const size = bytes.length - (end - start) + length
-  if (size === 0) return noBytes
-  const result = allocatePage(size)
-  if (size >= bytes.length) {
-    copy(bytes, 0, bytes.length, result, 0)
-    if (size > bytes.length && end < bytes.length) result.copyWithin(start + length, end, bytes.length)
-  } else {
-    copy(bytes, 0, start, result, 0)
-    copy(bytes, end, bytes.length, result, start + length)
-  }
-  return result
+  const result = allocatePage(Math.max(size, bytes.length))
+  result.set(bytes)
+  if (size !== bytes.length && end < bytes.length) result.copyWithin(start + length, end, bytes.length)
+  return size < bytes.length ? viewOf(result, 0, size) : result
+}
+
+/** The bytes before `start` and those from `end` on. A pop copies nothing. */
+export function without(bytes: Buffer, start: number, end: number): Buffer {
+  if (start === 0) return end === bytes.length ? noBytes : viewOf(bytes, end)
+  return end === bytes.length ? viewOf(bytes, 0, start) : withGap(bytes, start, end, 0)
 }
 
 export function spliced(bytes: Buffer, start: number, end: number, inserted: Uint8Array): Buffer {
+  if (inserted.length === 0) return without(bytes, start, end)
   const result = withGap(bytes, start, end, inserted.length)
   copy(inserted, 0, inserted.length, result, start)
   return result

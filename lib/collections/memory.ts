@@ -3,7 +3,8 @@ import { SlabBuffer } from '../bytes/codec.ts'
 
 /** Uninitialised bytes from slabs, each of which stays in memory as long as any of its buffers. */
 function allocatorOf(slabBytes: number): (size: number) => Buffer {
-  let [slab, used] = [new ArrayBuffer(0), slabBytes]
+  let slab = new ArrayBuffer(0)
+  let used = slabBytes
   return (size) => {
     if (size > slabBytes / 8) return Buffer.allocUnsafe(size)
     if (used + size > slabBytes) {

@@ -4,7 +4,7 @@
 //
 // That item is the key of the first item below the child: the bytes by which the tree is ordered.
 import { copy, endOf, numberBytes, startOf, uint32At, uint48At, writeUint32, writeUint48 } from './items.ts'
-import { allocatePage } from './memory.ts'
+import { allocatePage, viewOf } from './memory.ts'
 
 /** How many bytes at the start of an item are its key, in a tree without order, one by id and one by whole items. */
 export const keyBytesOf = { none: 0, id: 16, item: 2 ** 30 - 1 } as const
@@ -15,14 +15,22 @@ export const firstItemAt = 4 + numberBytes
 export const countAt = uint32At
 export const pageAt = (bytes: Buffer, at: number): number => uint48At(bytes, at + 4)
 export const childEnd = (bytes: Buffer, at: number): number => endOf(bytes, at + firstItemAt)
-export const childAt = (bytes: Buffer, at: number): Buffer => bytes.subarray(at, childEnd(bytes, at))
+export const childAt = (bytes: Buffer, at: number): Buffer => viewOf(bytes, at, childEnd(bytes, at))
 
 export const isOneChild = (bytes: Buffer): boolean => bytes.length > 0 && childEnd(bytes, 0) === bytes.length
 
-export function childrenOf(bytes: Buffer): Buffer[] {
+export function childrenOf(bytes: Buffer, start = 0): Buffer[] {
   const children: Buffer[] = []
-  for (let at = 0; at < bytes.length; at = childEnd(bytes, at)) children.push(childAt(bytes, at))
+  for (let at = start; at < bytes.length; at = childEnd(bytes, at)) children.push(childAt(bytes, at))
   return children
+}
+
+/** The position of the last child. */
+export function lastChildAt(bytes: Buffer, keyBytes: number): number {
+  if (keyBytes !== keyBytesOf.item) return Math.max(0, bytes.length - (firstItemAt + 1 + keyBytes))
+  let at = 0
+  for (let next = childEnd(bytes, 0); next < bytes.length; next = childEnd(bytes, at)) at = next
+  return at
 }
 
 /** The child that refers to a page with these bytes. */
@@ -50,6 +58,21 @@ export function countIn(bytes: Buffer, level: number): number {
   return count
 }
 
+/** The result of the last call of `findStarts`. */
+export const starts: number[] = []
+
+/**
+ * Puts the positions of the records from `start` on into `starts`, and after them their end. Returns their number.
+ * `itemAt` is the position of the item in a record.
+ */
+export function findStarts(bytes: Buffer, start: number, itemAt: number): number {
+  let count = 0
+  let at = start
+  for (; at < bytes.length; at = endOf(bytes, at + itemAt)) starts[count++] = at
+  starts[count] = at
+  return count
+}
+
 /** The end of a tree at which an item is added. */
 export type Edge = 'front' | 'back' | undefined
 
@@ -58,12 +81,11 @@ export type Edge = 'front' | 'back' | undefined
  * that pushes leave full pages behind.
  */
 export function splitOf(bytes: Buffer, level: number, edge: Edge): number {
-  const starts: number[] = []
-  for (let at = 0; at < bytes.length; at = level === 0 ? endOf(bytes, at) : childEnd(bytes, at)) starts.push(at)
+  const count = findStarts(bytes, 0, level === 0 ? 0 : firstItemAt)
   const least = level === 0 ? 1 : 2
-  if (starts.length < 2 * least) return 0
-  if (edge !== undefined) return starts.at(edge === 'front' ? 1 : -1) as number
+  if (count < 2 * least) return 0
+  if (edge !== undefined) return starts[edge === 'front' ? 1 : count - 1] as number
   let index = least
-  while (index < starts.length - least && (starts[index] as number) < bytes.length / 2) index++
+  while (index < count - least && (starts[index] as number) < bytes.length / 2) index++
   return starts[index] as number
 }

@@ -20,10 +20,13 @@ interface Page {
   key: Buffer | undefined
 }
 
-const keptMax = 16
+const keptSlots = 32
+/** `set` looks among so many changes of the step for an earlier one of its page. */
+const recentMax = 16
 /** Further changed pages are copied, because each could keep a whole slab in memory (memory.ts). */
 const inSlabsMax = 256
-const movedBytesMax = 4096
+/** Longer pages and items are neither copied nor kept. */
+const shortBytesMax = 4096
 
 export function pageKey(id: Uint8Array, number: number): Buffer {
   const key = partKey(id, partKinds.page, numberBytes)
@@ -40,8 +43,8 @@ export class Pages {
   /** The changes of the last step, in order. Most commands have one step, and so need no map. */
   #step: Page[] = []
   #changed: Map<number, Buffer | undefined> | undefined
-  /** The stored pages that were read or written last. */
-  #kept: Page[] = []
+  /** Stored pages that were read or written lately, each in the slot of its number. */
+  #kept: (Page | undefined)[] | undefined
 
   constructor(owner: PageOwner, next: number) {
     this.#owner = owner
@@ -55,21 +58,21 @@ export class Pages {
 
   /** `isKept`: it will probably be read again. */
   get(number: number, isKept = true): Buffer {
-    const found = find(this.#step, number)?.bytes ?? this.#changed?.get(number) ?? find(this.#kept, number)?.bytes
+    const found = find(this.#step, number)?.bytes ?? this.#changed?.get(number) ?? this.#keptOf(number)?.bytes
     if (found !== undefined) return found
     const { store, id } = this.#owner
     const key = id && pageKey(id, number)
     const bytes = key && store.getPart(key, true)
     if (bytes === undefined) throw damaged(this.#owner.key, `its page ${number} is missing`)
-    if (isKept && this.#kept.push({ number, bytes, key }) > keptMax) this.#kept.shift()
+    if (isKept) this.#keep({ number, bytes, key })
     return bytes
   }
 
   set(number: number, bytes: Buffer | undefined): void {
     const step = this.#step
-    let index = Math.max(0, step.length - keptMax)
+    let index = Math.max(0, step.length - recentMax)
     while (index < step.length && (step[index] as Page).number !== number) index++
-    step[index] = { number, bytes, key: find(this.#kept, number)?.key }
+    step[index] = { number, bytes, key: this.#keptOf(number)?.key }
   }
 
   /** Keeps the changes so far, whatever becomes of the following ones. */
@@ -83,7 +86,7 @@ export class Pages {
       else
         this.#changed.set(
           number,
-          isMany && bytes !== undefined && bytes.length <= movedBytesMax ? Buffer.from(bytes) : bytes
+          isMany && bytes !== undefined && bytes.length <= shortBytesMax ? Buffer.from(bytes) : bytes
         )
     }
     this.#step = []
@@ -105,7 +108,6 @@ export class Pages {
         this.#changed.delete(number)
       }
     }
-    this.#kept = this.#step
     this.#step = []
     this.#changed = undefined
     this.#firstNew = this.next
@@ -117,6 +119,17 @@ export class Pages {
     page.key ??= pageKey(id as Uint8Array, page.number)
     if (page.bytes === undefined) store.delPart(page.key)
     else store.putPart(page.key, page.bytes, flags)
+    this.#keep(page)
+  }
+
+  #keptOf(number: number): Page | undefined {
+    const page = this.#kept?.[number % keptSlots]
+    return page?.number === number ? page : undefined
+  }
+
+  #keep(page: Page): void {
+    this.#kept ??= new Array(keptSlots)
+    this.#kept[page.number % keptSlots] = (page.bytes?.length ?? 0) > shortBytesMax ? undefined : page
   }
 }
 

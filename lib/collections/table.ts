@@ -4,7 +4,7 @@ import { noBytes } from '../base/empty.ts'
 import type { Entry, Pair } from '../base/source.ts'
 import { Collection } from './collection.ts'
 import { damaged } from './head.ts'
-import { bytesAt, endOf, isAt, sizeOfItem, withGap, writeItem } from './items.ts'
+import { bytesAt, endOf, isAt, sizeOfItem, withGap, without, writeItem } from './items.ts'
 import { sample } from './random.ts'
 import type { CollectionStore, Reader, Scanned } from './store.ts'
 import { packedMax } from './tree.ts'
@@ -34,7 +34,7 @@ export abstract class Table<Element> extends Collection<Element> {
     if (this.id === undefined) {
       const at = this.#find(member)
       if (at < 0) return false
-      this.content = withGap(this.content, at, this.#endOf(at), 0)
+      this.content = without(this.content, at, this.#endOf(at))
     } else {
       const key = this.members.keyOf(member)
       if (!this.members.has(key)) return false
@@ -109,7 +109,7 @@ export abstract class Table<Element> extends Collection<Element> {
       if (this.#hasValues) writeItem(this.content, next, value)
       return
     }
-    this.content = withGap(this.content, start, end, 0)
+    this.content = without(this.content, start, end)
     this.becomeLarge()
     for (const [name, bytes] of [...this.#packed(), [member, value] as const])
       this.members.put(this.members.keyOf(name), name, bytes, this.flags)

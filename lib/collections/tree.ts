@@ -10,7 +10,9 @@ import { noBytes } from '../base/empty.ts'
 import { damaged } from './head.ts'
 import {
   bytesAt,
+  concatenated,
   copy,
+  copyOf,
   endOf,
   isReference,
   numberBytes,
@@ -19,11 +21,12 @@ import {
   startOf,
   uint48At,
   withGap,
+  without,
   writeItem,
   writeUint32,
   writeUint48
 } from './items.ts'
-import { allocatePage } from './memory.ts'
+import { allocatePage, viewOf } from './memory.ts'
 import {
   childAt,
   childEnd,
@@ -32,10 +35,13 @@ import {
   countAt,
   countIn,
   type Edge,
+  findStarts,
   firstItemAt,
   isOneChild,
+  lastChildAt,
   pageAt,
-  splitOf
+  splitOf,
+  starts
 } from './nodes.ts'
 import { type PageOwner, Pages } from './pages.ts'
 
@@ -87,6 +93,8 @@ const readBytesMax = 256 * 2 ** 10
 
 /** Where the first child lies in the content of a large tree. */
 const rootStart = 1
+/** Leads to the last leaf. */
+const lastRank = -1
 
 export class Tree {
   readonly pages: Pages
@@ -131,8 +139,9 @@ export class Tree {
       const page = place.leaf
       let at = place.path === undefined ? rootStart : 0
       for (let next = childEnd(page, at); next < page.length; next = childEnd(page, at)) {
-        if (rank < place.first + countAt(page, at)) break
-        place.first += countAt(page, at)
+        const end = place.first + countAt(page, at)
+        if (rank < end) break
+        place.first = end
         at = next
       }
       level = this.#descend(place, at, level)
@@ -147,20 +156,15 @@ export class Tree {
     const place = this.#top()
     for (let level = this.#height; level > 0; ) {
       const page = place.leaf
-      let at = place.path === undefined ? rootStart : 0
-      for (let next = childEnd(page, at); next < page.length; next = childEnd(page, at)) {
-        if (!this.#isBefore(page, next + firstItemAt, probe)) break
-        place.first += countAt(page, at)
-        at = next
-      }
-      level = this.#descend(place, at, level)
+      const count = findStarts(page, place.path === undefined ? rootStart : 0, firstItemAt)
+      const index = this.#firstAfter(page, 1, count, firstItemAt, probe) - 1
+      for (let i = 0; i < index; i++) place.first += countAt(page, starts[i] as number)
+      level = this.#descend(place, starts[index] as number, level)
     }
-    const { leaf } = place
-    let [rank, at, last] = [place.first, 0, -1]
-    for (; at < leaf.length && this.#isBefore(leaf, at, probe); at = endOf(leaf, at), rank++) last = at
-    if (isAtItem && last < 0) throw damaged(this.#owner.key, 'a member is missing in the order of the scores')
-    place.rank = isAtItem ? rank - 1 : rank
-    place.at = isAtItem ? last : at
+    const index = this.#firstAfter(place.leaf, 0, findStarts(place.leaf, 0, 0), 0, probe) - (isAtItem ? 1 : 0)
+    if (index < 0) throw damaged(this.#owner.key, 'a member is missing in the order of the scores')
+    place.rank = place.first + index
+    place.at = starts[index] as number
     return place
   }
 
@@ -231,7 +235,8 @@ export class Tree {
   /** Removes items from a place on: at least one, and at most `countMax` and those of one leaf. Returns their number. */
   remove(place: Place, countMax: number): number {
     const { leaf, at } = place
-    let [end, count] = [this.#checked(leaf, at), 0]
+    let end = this.#checked(leaf, at)
+    let count = 0
     for (; end < leaf.length && count < countMax; count++) {
       const isLong = isReference(leaf, end)
       end = endOf(leaf, end)
@@ -239,7 +244,7 @@ export class Tree {
     }
     this.#edge = undefined
     this.#checked(leaf, end - 1)
-    this.#replaceLeaf(place, withGap(leaf, at, end, 0), -count)
+    this.#replaceLeaf(place, without(leaf, at, end), -count)
     return count
   }
 
@@ -260,14 +265,22 @@ export class Tree {
     return path === undefined ? this.#levelAt(at) : level - 1
   }
 
-  #isBefore(bytes: Buffer, at: number, probe: Probe): boolean {
-    const start = startOf(bytes, at)
-    const order = probe.compareStart(bytes, start)
-    return order === 0 ? this.#isWholeBefore(bytes, at, probe) : order < 0
+  /** A binary search among `starts`, from the index `from` up to `to`, for the first record that is after the probe. */
+  #firstAfter(page: Buffer, from: number, to: number, itemAt: number, probe: Probe): number {
+    let low = from
+    for (let high = to; low < high; ) {
+      const middle = (low + high) >>> 1
+      const at = (starts[middle] as number) + itemAt
+      const order = probe.compareStart(page, startOf(page, at))
+      if (order === 0 ? this.#isWholeBefore(page, at, probe) : order < 0) low = middle + 1
+      else high = middle
+    }
+    return low
   }
 
   #isWholeBefore(bytes: Buffer, at: number, probe: Probe): boolean {
-    const [start, end] = [startOf(bytes, at), endOf(bytes, at)]
+    const start = startOf(bytes, at)
+    const end = endOf(bytes, at)
     if (!isReference(bytes, at)) return probe.isAfter(bytes, start, end, true) as boolean
     const byPrefix = probe.isAfter(bytes, start, end - numberBytes, false)
     if (byPrefix !== undefined) return byPrefix
@@ -303,20 +316,19 @@ export class Tree {
   #unpack(): void {
     this.#edge = undefined
     this.isPacked = false
-    this.#setRoot(childrenOf(this.#put(this.pages.next++, this.content, 0, this.size)), noBytes, [])
+    this.#setRoot(this.#put(this.pages.next++, this.content, 0, this.size), noBytes, noBytes)
   }
 
   #replaceLeaf({ path, at, first }: Place, leaf: Buffer, added: number): void {
     if (this.isPacked) this.content = leaf
-    else if (path === undefined) this.#setRoot([this.#put(this.pages.next++, leaf, 0, added)], noBytes, [])
+    else if (path === undefined) this.#setRoot(this.#put(this.pages.next++, leaf, 0, added), noBytes, noBytes)
     else {
       const isInRoot = path.above === undefined
       const fits = leaf.length <= leafBytesMax && leaf.length >= (isInRoot || added > 0 ? 1 : leafBytesMax / 3)
       // No search looks at the first item of the front in the root.
       const keepsFirst = this.#keyBytes === 0 || at > 0 || (isInRoot && path.at === rootStart)
-      const [number, count] = [pageAt(path.page, path.at), countAt(path.page, path.at) + added]
       if (fits && keepsFirst) this.#recount(path, leaf, added)
-      else this.#changeRoot(first, () => this.#put(number, leaf, 0, count))
+      else this.#changeRoot(first, leaf, added)
     }
     this.size += added
   }
@@ -327,50 +339,65 @@ export class Tree {
     for (let parent: Path | undefined = path; parent !== undefined; parent = parent.above) {
       const { page, at } = parent
       this.pages.set(pageAt(page, at), bytes)
-      bytes = withGap(page, 0, 0, 0)
+      bytes = copyOf(page)
       writeUint32(bytes, at, countAt(page, at) + added)
     }
     this.content = bytes
   }
 
-  #changeRoot(rank: number, edit: LeafEdit): void {
+  /** Replaces the leaf that has the item of this rank. */
+  #changeRoot(rank: number, leaf: Buffer, added: number): void {
     const { content } = this
-    let [at, end, index, position] = [rootStart, childEnd(content, rootStart), rank, 0]
-    for (; end < content.length && index >= countAt(content, at); position++) {
+    let at = rootStart
+    let end = childEnd(content, at)
+    let index = rank
+    for (; end < content.length && index >= countAt(content, at); end = childEnd(content, at)) {
       index -= countAt(content, at)
       at = end
-      end = childEnd(content, at)
     }
     const level = this.#levelAt(at)
-    const children = this.#rewrite(content, at, level, index, edit)
+    const children = this.#rewrite(content, at, level, index, (parent, at) =>
+      this.#put(pageAt(parent, at), leaf, 0, countAt(parent, at) + added)
+    )
     if (isOneChild(children) && (level === 0 || !isOneChild(this.pages.get(pageAt(children, 0))))) {
       this.content = spliced(content, at, end, children)
       return
     }
-    const all = childrenOf(content.subarray(rootStart)).map((child, i) => (i === position ? children : child))
-    const [front, middle, back] = all.length === 3 ? all : [all[0], noBytes, all[1] ?? noBytes]
-    this.#setRoot(childrenOf(front as Buffer), middle as Buffer, childrenOf(back as Buffer))
+    const all = childrenOf(content, rootStart)
+    all[at === rootStart ? 0 : end < content.length ? 1 : all.length - 1] = children
+    const back = all.length > 1 ? (all.pop() as Buffer) : noBytes
+    this.#setRoot(all[0] as Buffer, all[1] ?? noBytes, back)
   }
 
-  /** Moves leaves into or out of the middle, until there is one at each end. */
-  #setRoot(front: Buffer[], given: Buffer, back: Buffer[]): void {
-    let middle = this.#joined(given)
-    const editAt = (rank: number, edit: (leaf: Buffer) => Buffer[]): void => {
-      const children = this.#rewrite(middle, 0, this.#level, rank, (parent, at) =>
-        Buffer.concat(edit(childAt(parent, at)))
-      )
-      middle = this.#joined(children)
-    }
-    const take = (into: Buffer[]) => (leaf: Buffer) => into.splice(0, 0, leaf)
+  /** Each argument has any number of children. Moves leaves into or out of the middle, until there is one at each end. */
+  #setRoot(givenFront: Buffer, givenMiddle: Buffer, givenBack: Buffer): void {
+    let front = givenFront
+    let middle = this.#joined(givenMiddle)
+    let back = givenBack
     if (middle.length === 0) {
-      front.push(...back.splice(0))
-      if (front.length > 1) back.push(front.pop() as Buffer)
-      middle = this.#joined(Buffer.concat(front.splice(1)))
-    } else if (front.length > 1) editAt(0, (leaf) => [...front.splice(1), leaf])
-    else if (front.length === 0) editAt(0, take(front))
-    else if (back.length > 1) editAt(countAt(middle, 0) - 1, (leaf) => [leaf, ...back.splice(0, back.length - 1)])
-    else if (back.length === 0) editAt(countAt(middle, 0) - 1, take(back))
-    this.content = Buffer.concat([Buffer.of(this.#level), ...front, middle, ...back])
+      const leaves = childrenOf(concatenated([front, back]))
+      front = leaves.shift() ?? noBytes
+      back = leaves.pop() ?? noBytes
+      middle = this.#joined(concatenated(leaves))
+    } else if (!isOneChild(front)) {
+      middle = this.#editEnd(middle, 0, (leaf) => {
+        const leaves = concatenated([front, leaf])
+        front = childAt(leaves, 0)
+        return without(leaves, 0, front.length)
+      })
+    } else if (!isOneChild(back)) {
+      middle = this.#editEnd(middle, lastRank, (leaf) => {
+        const leaves = concatenated([leaf, back])
+        back = viewOf(leaves, lastChildAt(leaves, this.#keyBytes))
+        return without(leaves, leaves.length - back.length, leaves.length)
+      })
+    }
+    this.content = concatenated([Buffer.of(this.#level), front, middle, back])
+  }
+
+  /** Replaces the child of the first or last leaf of the middle, and returns the new middle. */
+  #editEnd(middle: Buffer, rank: number, edit: (child: Buffer) => Buffer): Buffer {
+    return this.#joined(this.#rewrite(middle, 0, this.#level, rank, (parent, at) => edit(childAt(parent, at)), false))
   }
 
   /** Makes one child, or none, of the children at the top of the middle, and adjusts its level. */
@@ -387,12 +414,18 @@ export class Tree {
     return children
   }
 
-  /** Returns the children that replace the one at `at` in `parent`. A rank at its end leads to its last leaf. */
-  #rewrite(parent: Buffer, at: number, level: number, rank: number, edit: LeafEdit): Buffer {
+  /**
+   * Returns the children that replace the one at `at` in `parent`. Pages at an end need no merge: pops empty them, and
+   * pushes fill them.
+   */
+  #rewrite(parent: Buffer, at: number, level: number, rank: number, edit: LeafEdit, merges = true): Buffer {
     if (level === 0) return edit(parent, at)
     const number = pageAt(parent, at)
     const page = this.pages.get(number)
-    let [before, start, end, index] = [-1, 0, childEnd(page, 0), rank]
+    let before = -1
+    let start = rank === lastRank ? lastChildAt(page, this.#keyBytes) : 0
+    let end = childEnd(page, start)
+    let index = rank
     while (end < page.length && index >= countAt(page, start)) {
       index -= countAt(page, start)
       before = start
@@ -400,10 +433,10 @@ export class Tree {
       end = childEnd(page, start)
     }
     this.#checked(page, end - 1)
-    const children = this.#rewrite(page, start, level - 1, index, edit)
+    const children = this.#rewrite(page, start, level - 1, index, edit, merges)
     const added = countIn(children, 1) - countAt(page, start)
     let changed = spliced(page, start, end, children)
-    if (added < 0 && isOneChild(children) && this.#isSparse(children, level - 1)) {
+    if (merges && added < 0 && isOneChild(children) && this.#isSparse(children, level - 1)) {
       const withFormer = before < 0 ? undefined : this.#merged(changed, before, level - 1)
       changed = withFormer ?? (end < page.length ? this.#merged(changed, start, level - 1) : undefined) ?? changed
     }
@@ -421,7 +454,7 @@ export class Tree {
     if (left.length + right.length > this.#bytesMax(level)) return undefined
     this.pages.set(pageAt(parent, next), undefined)
     const count = countAt(parent, at) + countAt(parent, next)
-    const child = this.#put(pageAt(parent, at), Buffer.concat([left, right]), level, count)
+    const child = this.#put(pageAt(parent, at), concatenated([left, right]), level, count)
     return spliced(parent, at, childEnd(parent, next), child)
   }
 
@@ -433,11 +466,11 @@ export class Tree {
       this.pages.set(number, bytes.length === 0 ? undefined : bytes)
       return bytes.length === 0 ? noBytes : childOf(number, count, bytes, level, this.#keyBytes)
     }
-    const left = bytes.subarray(0, split)
+    const left = viewOf(bytes, 0, split)
     const leftCount = countIn(left, level)
-    return Buffer.concat([
+    return concatenated([
       this.#put(number, left, level, leftCount, false),
-      this.#put(this.pages.next++, bytes.subarray(split), level, count - leftCount, false)
+      this.#put(this.pages.next++, viewOf(bytes, split), level, count - leftCount, false)
     ])
   }
 
