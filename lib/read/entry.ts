@@ -1,6 +1,7 @@
 // EntryReader: reads an entry with its sequence and expiry.
 
 import native from '#native'
+import { toVarveError } from '../base/errors.ts'
 import { SlabBuffer } from '../bytes/codec.ts'
 import { attempt } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'
@@ -26,7 +27,16 @@ type Request = [space: number, key: string | Uint8Array, sequence: number, nowMs
 const left = -16
 const none = Buffer.alloc(0)
 const facts = new Float64Array(3)
-let slabs: Slabs | undefined
+let ownSlabs: Slabs | undefined
+let systemSlabs: Slabs | undefined
+
+/** The system space, whose id is 0, has the pages of collections. Only a few of them would fit into a usual slab. */
+function slabsOf(space: number): Slabs {
+  ownSlabs ??= new Slabs()
+  if (space !== 0) return ownSlabs
+  systemSlabs ??= new Slabs(64 * 2 ** 10)
+  return systemSlabs
+}
 
 export class EntryReader {
   readonly #engine: native.Engine
@@ -50,15 +60,20 @@ export class EntryReader {
     wantsValue: boolean,
     isShortOnly = false
   ): Found | typeof longValue {
-    slabs ??= new Slabs()
+    const slabs = slabsOf(space)
     slabs.reserve(slabValueBytesMax / 4)
     for (let room = wantsValue ? slabs.slab : none; ; ) {
-      const [into, offset] = [room, room === slabs.slab ? slabs.offset : 0]
-      const size = attempt(() => native.getEntry(this.#engine, space, key, sequence, nowMs, tier, facts, into, offset))
+      const isInSlab = room === slabs.slab
+      const offset = isInSlab ? slabs.offset : 0
+      let size: number
+      try {
+        size = native.getEntry(this.#engine, space, key, sequence, nowMs, tier, facts, room, offset)
+      } catch (error) {
+        throw toVarveError(error)
+      }
       if (size === missing) return undefined
       if (size === wouldBlock) return diskNeeded
       if (size >= 0) {
-        const isInSlab = room === slabs.slab
         if (isInSlab) slabs.offset += size
         const value = isInSlab ? new SlabBuffer(slabs.buffer, offset, size) : wantsValue ? room.subarray(0, size) : none
         return {

@@ -18,15 +18,22 @@ export function newSlab(bytes = slabBytes): Buffer {
 
 /** The slab that point reads share, and the offset of its free part. */
 export class Slabs {
-  slab = newSlab()
+  slab: Buffer
   /** `slab.buffer`, which is a call into the runtime. */
-  buffer = this.slab.buffer
+  buffer: ArrayBufferLike
   offset = 0
+  readonly #bytes: number
+
+  constructor(bytes = slabBytes) {
+    this.#bytes = bytes
+    this.slab = newSlab(bytes)
+    this.buffer = this.slab.buffer
+  }
 
   /** Starts a new slab if less than `room` bytes are free. */
   reserve(room: number): void {
-    if (slabBytes - this.offset >= room) return
-    this.slab = newSlab()
+    if (this.#bytes - this.offset >= room) return
+    this.slab = newSlab(this.#bytes)
     this.buffer = this.slab.buffer
     this.offset = 0
   }
