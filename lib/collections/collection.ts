@@ -52,6 +52,7 @@ export abstract class Collection<Element> {
   readonly opened: TreeState
   /** The head that `save` has written. */
   #saved: Buffer | undefined
+  #isPostponed = false
   #isStored: boolean
   #hasOwner: boolean
   #hasGrown = false
@@ -113,7 +114,7 @@ export abstract class Collection<Element> {
 
   /** Writes the changes, if there are any. After more than a few steps, use `saveInSlices`. */
   save(): void {
-    if (!this.isChanged) return
+    if (!this.isChanged && !this.#isPostponed) return
     const { store, key, id, exists } = this
     this.pages?.write(this.flags)
     if (exists && id !== undefined && !this.#hasOwner) putOwner(store, id, key, this.flags)
@@ -123,11 +124,23 @@ export abstract class Collection<Element> {
     else if (this.#isStored) store.delHead(key)
     this.#isStored = exists
     this.#hasOwner = exists && id !== undefined
-    this.isChanged = this.#hasGrown = false
+    this.isChanged = this.#isPostponed = this.#hasGrown = false
+  }
+
+  /**
+   * Leaves the changes to a later `save`, so that the next command can add its own. Returns false, without an effect, if
+   * they create or delete the key.
+   */
+  postpone(): boolean {
+    if (!this.#isStored || !this.exists) return false
+    this.isChanged = false
+    this.#isPostponed = true
+    return true
   }
 
   /** Whether the entry is the one that `save` has written, so that the next command can go on with this object. */
   isSavedAs(key: Uint8Array, entry: Entry): boolean {
+    if (this.#isPostponed) return false
     if (entry.value !== this.#saved || this.isChanged || entry.expiresAt !== this.expiresAt) return false
     let length = key.length === this.key.length ? key.length : -1
     while (length > 0 && key[length - 1] === this.key[length - 1]) length--

@@ -203,6 +203,8 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   saved: Keyspace['saved']
   /** The command has called `waitFor`, so its reply does not count. */
   isWaiting = false
+  isContinued = false
+  postponed: Keyspace['postponed']
   #collections: CollectionStore | undefined
 
   constructor(execution: Execution, database: number, within: DatabaseView['within']) {

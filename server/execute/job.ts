@@ -2,16 +2,21 @@
 // request has a savepoint of its own. A job answers its first requests, as many as fit into one short attempt; the others
 // come again in the next job.
 //
+// Consecutive requests with the same command and key save their collection once, and so share a savepoint. If one of them
+// fails, they run again, each with its own save.
+//
 // A job that writes waits for the disk outside of the store's queue, and is then decided again, so the writes of other
 // clients overtake it. Those of its own client cannot: a client has one job at a time.
 import { setImmediate } from 'node:timers/promises'
 import { Fetch, type Source } from '../../lib/base/source.ts'
 import { fetchesMax } from '../../lib/write/decisions.ts'
+import { compareKeys } from '../../lib/write/key-index.ts'
 import { Workspace } from '../../lib/write/workspace.ts'
 import type { Caller } from '../commands/base/caller.ts'
+import { savePostponed } from '../commands/base/collections.ts'
 import type { Request } from '../commands/base/command.ts'
 import { isSteps, type Steps, type Wait } from '../commands/base/keyspace.ts'
-import { keysOf } from '../protocol/description.ts'
+import { argument, keysOf, oneKey } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { SessionStep } from '../services/sessions/ticket.ts'
 import { type Decision, type DecisionView, type Key, StoreError } from '../store/store.ts'
@@ -137,16 +142,21 @@ export class Job implements Decision<Reply[]>, LongJob {
     // An index of the program may refuse a write, which must not take other requests with it.
     const isAlone = first.kind === 'write' && caller.server.store.library?.hasIndexes === true
     const replies: Reply[] = []
-    for (const request of requests) {
-      const savepoint = execution.workspace.savepoint()
+    let sharesSaves = first.kind === 'write' && session === undefined && !isAlone
+    let savepoint = execution.workspace.savepoint()
+    let saved = 0
+    while (replies.length < requests.length) {
+      const request = requests[replies.length] as Request
       this.#begun = replies.length + 1
       execution.beginRequest()
+      db.isContinued = sharesSaves && this.#isContinued(request, requests[replies.length + 1])
       try {
         let reply = request.ticket && session?.check(request.ticket)
         if (reply === undefined) {
           const outcome = request.reply ?? execute(db, request)
           reply = isSteps(outcome) ? yield* outcome : outcome
           if (db.isWaiting) return [reply]
+          if (!db.isContinued || execution.isSpent) savePostponed(db)
           for (const observer of caller.server.observers.executed) observer.executed(execution, caller)
           if (request.ticket !== undefined) reply = session?.executed(request.ticket, reply) as Reply
         }
@@ -155,15 +165,32 @@ export class Job implements Decision<Reply[]>, LongJob {
         if (replies.length === 0) throw error
         execution.workspace.rollback(savepoint)
         this.#begun = replies.length
-        break
+        if (saved === replies.length) break
+        replies.length = saved
+        db.postponed = undefined
+        sharesSaves = false
+        continue
       }
+      if (db.postponed !== undefined) continue
       // A swap ends its batch, so that watches see each one.
       const isLast = isAlone || execution.workspace.order !== undefined
       if (first.kind === 'write' && caller.server.waits.waiters.count > 0) this.#serveWaiters(execution, isLast)
       if (isLast || execution.isSpent || this.#leavesWaiters) break
+      savepoint = execution.workspace.savepoint()
+      saved = replies.length
     }
     session?.save()
     return replies
+  }
+
+  /** A waiter on the key has to be served between the two requests. */
+  #isContinued({ command, args }: Request, next: Request | undefined): boolean {
+    if (next?.command !== command || command.keys !== oneKey) return false
+    const { waiters } = this.caller.server.waits
+    const key = argument(args, 0)
+    return (
+      compareKeys(key, argument(next.args, 0)) === 0 && (waiters.count === 0 || !waiters.mayHave(key, 0, key.length))
+    )
   }
 
   #serveWaiters(execution: Execution, isLast: boolean): void {

@@ -31,6 +31,7 @@ export function openerOf<Type extends CollectionType>(type: Type): Opener<Of<Typ
   return {
     read: (db, key) => open(db, key, db.readAny(key)),
     get: (db, key) => {
+      if (db.postponed !== undefined) return db.postponed as Of<Type>
       const [entry, { saved }] = [db.getAny(key), db]
       return entry !== undefined && saved?.type === type && saved.isSavedAs(key, entry)
         ? (saved as Of<Type>)
@@ -72,19 +73,27 @@ export function basicsOf(group: Group): Record<'reads' | 'adds' | 'removes', (us
 /** Saves the changes of a few steps, if there are any, and notifies of the event. */
 export function save(db: Keyspace, collection: Collection<unknown>, event?: string): void {
   if (!collection.isChanged) return
-  collection.save()
+  db.postponed = db.isContinued && collection.postpone() ? collection : undefined
+  if (db.postponed === undefined) collection.save()
   db.saved = collection
   notify(db, collection, event)
 }
 
 export function* saveInSlices(db: Keyspace, collection: Collection<unknown>, event?: string): Steps<void> {
   if (!collection.isChanged) return
+  db.postponed = undefined
   yield* collection.saveInSlices()
   notify(db, collection, event)
 }
 
+export function savePostponed(db: Keyspace): void {
+  db.postponed?.save()
+  db.postponed = undefined
+}
+
 /** Deletes a collection of which a command removes all elements. */
 export function deleteAll(db: Keyspace, collection: Collection<unknown>, event: string): void {
+  savePostponed(db)
   collection.delete()
   db.notify(event, collection.key)
   db.notify('del', collection.key)

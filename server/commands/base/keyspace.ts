@@ -48,6 +48,10 @@ export interface Keyspace {
   saved: Collection<unknown> | undefined
   /** Set while a command that has waited runs again: the key that was written. */
   readonly readyKey: Buffer | undefined
+  /** The next request has the same command and key, so one save can do for both. */
+  readonly isContinued: boolean
+  /** The collection of that key, if the requests before have left their changes unsaved. */
+  postponed: Collection<unknown> | undefined
   /** The entry of a key that the client asks for. It counts as a hit or a miss. With a value, it has to be a string. */
   read(key: Key, wantsValue?: boolean): Entry | undefined
   /** The entry of a key that the command is going to write. With a value, it has to be a string. */

@@ -1,0 +1,109 @@
+// Consecutive requests with the same command and key share work. Nothing but their speed may show it.
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { Fetch } from '../../../lib/base/source.ts'
+import { Collection } from '../../../lib/collections/collection.ts'
+import { CommandCollections } from '../../../server/execute/collections.ts'
+import { StoreError } from '../../../server/store/store.ts'
+import { type Ask, connectTo } from '../support/ask.ts'
+import { requestOf } from '../support/resp-peer.ts'
+import { databaseStore, served } from '../support/served.ts'
+
+async function start() {
+  const server = await served({ store: await databaseStore() })
+  return () => connectTo(server.address)
+}
+
+const pipelined = async ({ peer }: Ask, lines: readonly string[]): Promise<string[]> =>
+  (await peer.ask(lines.map((line) => requestOf(...line.split(' '))))).map((reply) =>
+    reply.slice(0, -2).replaceAll('\r\n', ' ')
+  )
+
+const times = (count: number, lineOf: (i: number) => string): string[] =>
+  Array.from({ length: count }, (_, i) => lineOf(i))
+const long = (i: number): string => String(i).padStart(100, '0')
+
+/** Each type becomes large, has requests that change nothing or are refused, and is deleted in the middle of a series. */
+const lines = [
+  ...times(40, (i) => `LPUSH l ${long(i)} a b c`),
+  ...times(9, (i) => `LSET l ${i === 4 ? 999 : 15 * i} x`),
+  ...times(20, (i) => (i === 7 ? 'RPOP l x' : `RPOP l${i % 3 === 0 ? ' 30' : ''}`)),
+  ...times(40, (i) => `HSET h ${i % 30} ${long(i)}`),
+  ...times(35, (i) => `HGET h ${i}`),
+  ...times(35, (i) => `HDEL h ${i % 20} ${i}`),
+  ...times(40, (i) => `ZADD z ${i === 33 ? 'x' : (7 * i) % 11} ${long(i % 30)} ${i % 30} ${long(100 + (i % 30))}`),
+  ...times(35, (i) => `ZRANK z ${long(i)}`),
+  ...times(9, (i) => `ZREMRANGEBYRANK z ${i} ${i}`),
+  ...times(60, () => 'ZPOPMIN z'),
+  ...times(40, (i) => `XADD x MAXLEN 25 ${i === 30 ? 1 : i + 1} f ${long(i)}`),
+  ...['XRANGE x - +', 'SADD s a b c', 'SADD s a', 'SADD s d', 'DBSIZE']
+]
+
+test.each([0, 7])(
+  'a pipeline has the replies and events of single requests; a read in %i needs the disk',
+  async (cold) => {
+    const connect = await start()
+    const [ask, listener] = [await connect(), await connect()]
+    await ask('CONFIG SET notify-keyspace-events KAn')
+    await listener('PSUBSCRIBE *')
+    const events = async (): Promise<string[]> => {
+      await ask('PUBLISH end end')
+      const all = [await listener.next()]
+      while (!all.at(-1)?.endsWith('end')) all.push(await listener.next())
+      return all
+    }
+    const replies: string[] = []
+    for (const line of lines) replies.push(await ask(line))
+    const expected = { replies, events: await events() }
+    await ask('FLUSHALL')
+    const { getPart } = CommandCollections.prototype
+    let reads = 0
+    const spy = vi.spyOn(CommandCollections.prototype, 'getPart')
+    onTestFinished(() => spy.mockRestore())
+    spy.mockImplementation(function (this: CommandCollections, key, wantsValue) {
+      if (++reads % cold === 0) throw new Fetch(async () => {})
+      return getPart.call(this, key, wantsValue)
+    })
+    expect({ replies: await pipelined(ask, lines), events: await events() }).toEqual(expected)
+  }
+)
+
+test('a series saves its collection once', async () => {
+  const ask = await (await start())()
+  await ask('RPUSH l a')
+  const saves = vi.spyOn(Collection.prototype, 'save')
+  onTestFinished(() => saves.mockRestore())
+  expect(await pipelined(ask, ['RPUSH l b', 'RPUSH l c', 'RPUSH l d'])).toEqual([':2', ':3', ':4'])
+  expect(saves).toHaveBeenCalledTimes(1)
+})
+
+test('a command that deletes all members also deletes those that the series has left unsaved', async () => {
+  const ask = await (await start())()
+  await ask('SADD s a b c')
+  const replies = await pipelined(ask, ['SPOP s', 'SPOP s 2', 'SPOP s', 'EXISTS s'])
+  expect(replies.join(' ').match(/[abc]/g)?.sort()).toEqual(['a', 'b', 'c'])
+  expect(replies.slice(2)).toEqual(['$-1', ':0'])
+})
+
+test('if the save of a series is refused, no request of it has succeeded', async () => {
+  const ask = await (await start())()
+  await ask('RPUSH l a')
+  const spy = vi.spyOn(CommandCollections.prototype, 'putHead')
+  onTestFinished(() => spy.mockRestore())
+  spy.mockImplementation(() => {
+    throw new StoreError('TOO_LARGE', 'no room')
+  })
+  const replies = await pipelined(ask, ['RPUSH l b', 'RPUSH l c', 'RPUSH l d', 'LLEN l'])
+  expect(replies.map((reply) => reply[0])).toEqual(['-', '-', '-', ':'])
+  expect(replies[3]).toBe(':1')
+})
+
+test('a waiter is served between the requests of a series', async () => {
+  const connect = await start()
+  const [ask, reader] = [await connect(), await connect()]
+  await ask('XADD x 1 f v')
+  await ask('XGROUP CREATE x g 1')
+  const delivery = reader('XREADGROUP GROUP g c BLOCK 0 STREAMS x >')
+  await expect.poll(() => ask('INFO clients'), { interval: 1 }).toContain('blocked_clients:1')
+  await pipelined(ask, ['XADD x 2 f v', 'XADD x 3 f v'])
+  expect((await delivery).match(/\d-0/g)).toEqual(['2-0'])
+})
