@@ -98,12 +98,17 @@ export function each<Item>(
 
 /** Resolves the Fetches of one read. */
 export function* fetched<Result>(store: CollectionStore, read: () => Result): Steps<Result> {
-  let result: Result | undefined
-  yield* repeat(store, () => {
-    result = read()
-    return false
-  })
-  return result as Result
+  for (;;) {
+    try {
+      const result = read()
+      store.forget()
+      return result
+    } catch (error) {
+      if (!(error instanceof Fetch)) throw error
+      yield error
+    }
+    if (store.isSliceOver) yield
+  }
 }
 
 export interface Scanned<Element> {
@@ -116,14 +121,16 @@ export interface Scanned<Element> {
 export type Reader<Element> = () => Steps<readonly Element[] | undefined>
 
 /** `read` returns the next elements. It may throw a Fetch before it has moved on. */
-export const readerOf = <Element>(
-  store: CollectionStore,
-  read: () => readonly Element[] | undefined
-): Reader<Element> =>
-  function* () {
-    if (store.isSliceOver) yield
-    return yield* fetched(store, read)
-  }
+export const readerOf =
+  <Element>(store: CollectionStore, read: () => readonly Element[] | undefined): Reader<Element> =>
+  () =>
+    fetchedInSlice(store, read)
+
+/** It is no closure, because V8 makes a prototype and a hidden class for each one of a generator function. */
+function* fetchedInSlice<Result>(store: CollectionStore, read: () => Result): Steps<Result> {
+  if (store.isSliceOver) yield
+  return yield* fetched(store, read)
+}
 
 /** Visits all elements of a reader, until a visit returns false. A visit must not read the store. */
 export function* drain<Element>(reader: Reader<Element>, visit: (element: Element) => unknown): Steps<void> {

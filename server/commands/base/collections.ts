@@ -98,24 +98,37 @@ function notify(db: Keyspace, { key, size }: Collection<unknown>, event: string)
 /** Up to this number of steps a command is no generator, which is faster. After a Fetch it runs again as a whole. */
 const fewStepsMax = 4
 
+interface Changes {
+  readonly count: number
+  readonly event: string
+  readonly reply?: (counted: number) => Reply
+}
+
 /** Makes `count` steps, saves, and replies with what `reply` makes of the number of steps that returned true. */
 export function change(
   db: Keyspace,
   collection: Collection<unknown>,
-  { count, event, reply = integerReply }: { count: number; event: string; reply?: (counted: number) => Reply },
+  changes: Changes,
   step: (index: number) => boolean
 ): Outcome {
+  const { count, event, reply = integerReply } = changes
+  if (count > fewStepsMax) return changeInSlices(db, collection, changes, step)
   let counted = 0
-  if (count <= fewStepsMax) {
-    for (let i = 0; i < count; i++) if (step(i)) counted++
-    save(db, collection, event)
-    return reply(counted)
-  }
-  return (function* () {
-    yield* each(db.collections, { length: count }, (_, i) => step(i) && counted++)
-    yield* saveInSlices(db, collection, event)
-    return reply(counted)
-  })()
+  for (let i = 0; i < count; i++) if (step(i)) counted++
+  save(db, collection, event)
+  return reply(counted)
+}
+
+function* changeInSlices(
+  db: Keyspace,
+  collection: Collection<unknown>,
+  { count, event, reply = integerReply }: Changes,
+  step: (index: number) => boolean
+): Steps<Reply> {
+  let counted = 0
+  yield* each(db.collections, { length: count }, (_, i) => step(i) && counted++)
+  yield* saveInSlices(db, collection, event)
+  return reply(counted)
 }
 
 /** Saves the result of a STORE command in place of what its key holds, and replies with its size. */
