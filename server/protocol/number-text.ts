@@ -3,12 +3,11 @@
 /** `printf('%.*g', precision, value)` */
 export function numberText(value: number, precision: number): string {
   const size = Math.abs(value)
-  if (Number.isSafeInteger(value) && value !== 0 && size < (precision === 17 ? 1e17 : precision === 14 ? 1e14 : 10)) {
+  if (Number.isSafeInteger(value) && size < (precision === 17 ? 1e17 : precision === 14 ? 1e14 : 10)) {
+    if (size < 1e9) return Object.is(value, -0) ? '-0' : String(value)
     // V8 is several times faster for integers of 31 bits.
     const high = Math.trunc(value / 1e9)
-    return size < 1e9 || size > 1e15
-      ? String(value)
-      : (high | 0) + String((size - Math.abs(high) * 1e9) | 0).padStart(9, '0')
+    return (high | 0) + String((size - Math.abs(high) * 1e9) | 0).padStart(9, '0')
   }
   const sign = (size > 0 ? value < 0 : hasSignBit(value)) ? '-' : ''
   if (!Number.isFinite(value)) return sign + (Number.isNaN(value) ? 'nan' : 'inf')
