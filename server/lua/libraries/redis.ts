@@ -1,11 +1,11 @@
 // The library `redis`, through which a script reaches the server.
 
-import { numberText } from '../../protocol/number-text.ts'
 import { ok } from '../../protocol/reply.ts'
 import { sha1Of } from '../cache.ts'
 import type { Host, Version } from '../host.ts'
 import { pushReply, withoutLineEnd } from '../replies.ts'
 import { type Library, places, type Stack, types } from '../stack.ts'
+import { Words } from '../words.ts'
 
 function pushError(stack: Stack, message: string): 1 {
   stack.pushTagged(places.err, `ERR ${message}`)
@@ -24,6 +24,7 @@ export class RedisLibrary {
   /** The version of RESP in which the script gets the replies of commands. */
   version: Version = 2
   #host = noHost
+  readonly #words = new Words()
 
   readonly functions: Library = {
     call: (stack) => (this.#ask('call', stack) ? stack.raise() : 1),
@@ -63,10 +64,9 @@ export class RedisLibrary {
   #ask(type: 'call' | 'check', stack: Stack): boolean {
     const words: Buffer[] = []
     for (let i = 1; i <= stack.count; i++) {
-      const slot = stack.slot(i)
-      if (stack.typeAt(slot) === types.string) words.push(stack.bytesAt(slot))
-      else if (stack.typeAt(slot) !== types.number) break
-      else words.push(Buffer.from(numberText(stack.valueAt(slot) as number, 17), 'latin1'))
+      const word = this.#words.at(stack, stack.slot(i))
+      if (word === undefined) break
+      words.push(word)
     }
     // The arguments may fill the stack.
     if (stack.count > 100) stack.c.lua_settop(stack.state, 0)
