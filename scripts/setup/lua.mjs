@@ -32,7 +32,7 @@ const imports = {
 }
 const importCount = 27
 /** They follow the globals that the module has. */
-const globals = { fuel: 4, heapBytes: 5, cardBits: 6 }
+const globals = { fuel: 4, heapBytes: 5, cardBits: 6, isMetered: 7 }
 
 const op = { loop: 0x03, if: 0x04, end: 0x0b, call: 0x10, drop: 0x1a, get: 0x20, set: 0x21, tee: 0x22, size: 0x3f }
 const [i32, i64, f32, f64] = [0x7f, 0x7e, 0x7d, 0x7c]
@@ -165,6 +165,12 @@ function withItems(section, items) {
   return [...leb(reader.number() + items.length), ...section.subarray(reader.at), ...items.flat()]
 }
 
+/**
+ * The whole memory that server/lua/sandbox.ts lays out. To grow it would detach its buffer, after which V8 adds a check to
+ * every access of a typed array in the thread.
+ */
+const pagesOf = ({ heapBytes }) => (heapBytes + (heapBytes >> cardBits) + 2 ** 24) / 2 ** 16 + 3
+
 function patched(module, options) {
   const sections = new Map()
   for (const reader = new Reader(module.subarray(8)); !reader.isAtEnd; ) sections.set(reader.number(), reader.take())
@@ -183,8 +189,10 @@ function patched(module, options) {
   for (const [name, [former]] of Object.entries(imports)) names = names.replace(named(former), named(name))
   const exported = Object.entries(globals).map(([name, index]) => [...sized(Buffer.from(name)), 0x03, index])
   exported.push([...sized(Buffer.from('callLibrary')), 0x00, imports.callLibrary[1]])
-  const values = [0, options.heapBytes, cardBits].map((value) => [i32, 1, ...constant(value), op.end])
+  const initial = [0, options.heapBytes, cardBits, Number(options.isMetered)]
+  const values = initial.map((value) => [i32, 1, ...constant(value), op.end])
   sections.set(2, Buffer.from(names, 'latin1'))
+  sections.set(5, [1, 1, ...leb(pagesOf(options)), ...leb(pagesOf(options))])
   sections.set(6, withItems(sections.get(6), values))
   sections.set(7, withItems(sections.get(7), exported))
   sections.set(10, Buffer.concat([Buffer.from(leb(bodies.length)), ...bodies]))

@@ -27,8 +27,10 @@ type CName =
   | ('malloc' | 'free' | 'stackSave' | 'stackRestore' | 'setThrew' | '__wasm_call_ctors' | 'callLibrary')
 
 /** The C API of Lua and the runtime of Emscripten. */
-export interface CApi extends Record<CName, CFunction>, Record<'fuel' | 'heapBytes' | 'cardBits', { value: number }> {
-  readonly memory: { readonly buffer: ArrayBuffer; grow(pages: number): number }
+export interface CApi
+  extends Record<CName, CFunction>,
+    Record<'fuel' | 'heapBytes' | 'cardBits' | 'isMetered', { value: number }> {
+  readonly memory: { readonly buffer: ArrayBuffer }
   readonly __indirect_function_table: { get(index: number): CFunction; grow(count: number, value: CFunction): number }
 }
 
@@ -68,12 +70,10 @@ export class Sandbox {
     const c: CApi = Object.create({ ...new WebAssembly.Instance<CApi>(module, this.#imports(callbacks)).exports })
     this.c = c
     this.heapBytes = c.heapBytes.value
-    // The heap of short scripts is the memory that the module declares.
-    this.isShort = this.heapBytes === c.memory.buffer.byteLength
+    this.isShort = c.isMetered.value === 1
     this.#cardBits = c.cardBits.value
     this.#scratch = this.heapBytes + (this.heapBytes >> this.#cardBits) + pageBytes
     this.#image = this.#scratch + pageBytes
-    c.memory.grow((this.#image + 2 ** 24 + pageBytes - c.memory.buffer.byteLength) / pageBytes)
     const { buffer } = c.memory
     this.bytes = Buffer.from(buffer)
     this.words = new Int32Array(buffer)
