@@ -56,7 +56,8 @@ export class List extends Sequence<Buffer> {
       const left = countMax - (size - this.size)
       if (left <= 0 || kept >= this.size) return false
       const first = isReverse ? this.size - 1 - kept : kept
-      const items = tree.read(first, this.size, isReverse)
+      // The value is often among the first, as that of a queue's oldest job is.
+      const items = tree.read(first, Math.max(left, 2 * kept, 4), isReverse)
       const found = items.flatMap((item, i) => (item.equals(value) ? [isReverse ? first - i : first + i] : []))
       // The highest rank goes first, so that the others stay valid.
       const ranks = found.slice(0, left).sort((a, b) => b - a)

@@ -114,6 +114,7 @@ export class SortedSet extends Sequence<Scored> {
   }
 
   ranksByScore(min: Bound<number>, max: Bound<number>): Ranks {
+    if (this.size === 0) return { start: 0, end: 0 }
     const rankAt = ({ value }: Bound<number>, isAfterEqual: boolean): number =>
       this.tree.search(new Position(itemOf(value, noBytes), 'score', isAfterEqual)).rank
     const start = rankAt(min, min.isExclusive)

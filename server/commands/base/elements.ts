@@ -52,7 +52,7 @@ export function* replyWith<Element>(
 ): Steps<Reply> {
   const array = db.array(count * form.width, form.shape)
   announce(db.collections, count)
-  yield* drain(reader, (element) => form.add(array, element))
+  if (count > 0) yield* drain(reader, (element) => form.add(array, element))
   return array.end()
 }
 

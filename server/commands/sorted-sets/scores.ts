@@ -7,9 +7,9 @@ import { type Form, pairs, singles } from '../base/elements.ts'
 import type { Keyspace } from '../base/keyspace.ts'
 import { isOutOfRange, numberTextOf, strtod, textBytesMax } from '../base/strtod.ts'
 
-const exactDigitsMax = 15
+const exactDigitsMax = 16
 
-/** The value of up to 15 digits; undefined for any other bytes. */
+/** The value of digits that a double holds exactly; undefined for any other bytes. */
 function digitsOf(bytes: Buffer): number | undefined {
   if (bytes.length === 0 || bytes.length > exactDigitsMax) return undefined
   let number = 0
@@ -18,7 +18,7 @@ function digitsOf(bytes: Buffer): number | undefined {
     if (digit < 0 || digit > 9) return undefined
     number = 10 * number + digit
   }
-  return number
+  return Number.isSafeInteger(number) ? number : undefined
 }
 
 /** A number that is too large or too small for a double is refused. */
@@ -32,7 +32,7 @@ export function scoreOf(bytes: Buffer, fault = 'value is not a valid float'): nu
 
 export function scoreBoundOf(bytes: Buffer): Bound<number> {
   const isExclusive = bytes[0] === 0x28
-  const value = strtod(numberTextOf(isExclusive ? bytes.subarray(1) : bytes))
+  const value = digitsOf(bytes) ?? strtod(numberTextOf(isExclusive ? bytes.subarray(1) : bytes))
   return { value: value ?? refuse('min or max is not a float'), isExclusive }
 }
 
