@@ -4,3 +4,11 @@ export function fnv1a(bytes: Uint8Array, start: number, end: number): number {
   for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193)
   return hash
 }
+
+export const slotCount = 64
+
+/** The place of a key in a small cache. Related keys differ in their length or at their end. */
+export function slotOf(key: Uint8Array): number {
+  const { length } = key
+  return length < 2 ? length : (13 * length + 5 * (key[length - 2] as number) + (key[length - 1] as number)) % slotCount
+}

@@ -50,7 +50,7 @@ export abstract class Collection<Element> {
   isChanged = false
   /** As it was opened. */
   readonly opened: TreeState
-  /** The head that `save` has written. */
+  /** The head from which it was opened, or which `save` has written. */
   #saved: Buffer | undefined
   #isStored: boolean
   #hasOwner: boolean
@@ -68,6 +68,7 @@ export abstract class Collection<Element> {
     this.isCompact = head === undefined || ((head[1] as number) & headFlags.compact) !== 0
     this.id = head && idOf(head)
     this.opened = head === undefined ? empty : stateOf(head)
+    this.#saved = head
     this.#isStored = head !== undefined
     this.#hasOwner = this.id !== undefined
   }
@@ -116,9 +117,10 @@ export abstract class Collection<Element> {
     this.isChanged = this.#hasGrown = false
   }
 
-  /** Whether the entry is the one that `save` has written, so that the next command can go on with this object. */
+  /** Whether the entry holds just what this object does, so that a later command can go on with it. */
   isSavedAs(key: Uint8Array, entry: Entry): boolean {
     if (entry.value !== this.#saved || this.isChanged || entry.expiresAt !== this.expiresAt) return false
+    if (key === this.key) return true
     let length = key.length === this.key.length ? key.length : -1
     while (length > 0 && key[length - 1] === this.key[length - 1]) length--
     return length === 0

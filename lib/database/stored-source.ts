@@ -3,6 +3,7 @@
 // whatever the caches hold.
 import native from '#native'
 import { isCorruption, type VarveError } from '../base/errors.ts'
+import { slotCount, slotOf } from '../base/hash.ts'
 import {
   type Entry,
   Fetch,
@@ -62,6 +63,12 @@ interface Fetched {
   isTaken: boolean
 }
 
+interface Recent {
+  readonly id: number
+  readonly key: Uint8Array
+  readonly entry: Entry | undefined
+}
+
 const encodings = { key: keyEncodingOf('buffer'), value: valueEncodingOf('buffer') }
 const keysOnly = { key: encodings.key, value: undefined }
 const noBytes = Buffer.alloc(0)
@@ -79,8 +86,8 @@ export class StoredSource implements Source {
   /** Earlier writes that a thread has not applied yet. */
   #unapplied: Promise<unknown> | undefined
   #fetched: Map<string, Fetched> | undefined
-  /** The head that was read last. Consecutive commands often use the same collection. */
-  #head: { readonly id: number; readonly key: Uint8Array; readonly entry: Entry } | undefined
+  /** Heads and missing keys that were read lately. Scripts and pipelines ask for the same few again and again. */
+  #recent: (Recent | undefined)[] | undefined
 
   constructor(parts: SourceContext, options: SourceOptions) {
     const { snapshot, mode, dueMs } = options
@@ -105,13 +112,17 @@ export class StoredSource implements Source {
       kept.isTaken = true
       return entry && entryOf(isTaken ? { ...entry, value: Buffer.from(entry.value) } : entry)
     }
-    const head = this.#head
-    if (head?.id === id && compareKeys(head.key, key) === 0) return head.entry
+    const slot = slotOf(key)
+    const recent = this.#recent?.[slot]
+    if (recent?.id === id && (recent.key === key || compareKeys(recent.key, key) === 0)) return recent.entry
     const isShortOnly = this.#options.mode === 'short'
     const entry = this.#reader.get(id, key, this.#sequence, this.#timeMs, this.#tier, wantsValue, isShortOnly)
     if (typeof entry !== 'symbol') {
       const found = entry && entryOf(entry)
-      if (wantsValue && found?.isTyped === true) this.#head = { id, key, entry: found }
+      if (found === undefined ? this.#options.snapshot === undefined : wantsValue && found.isTyped === true) {
+        this.#recent ??= new Array(slotCount)
+        this.#recent[slot] = { id, key, entry: found }
+      }
       return found
     }
     throw new Fetch(async () => {

@@ -4,6 +4,7 @@
 // An attempt is *short* if it runs within one call: on the latest state, or on the workspace of a batch. It is given up
 // after a few slices of work, and the request is then run as a *long* one (long-run.ts). Work is counted in units of
 // about a microsecond, so the choice does not depend on the speed of the machine.
+import { slotCount } from '../../lib/base/hash.ts'
 import { Fetch, type Page, type PageLimits, type PageRange } from '../../lib/base/source.ts'
 import type { CollectionStore } from '../../lib/collections/store.ts'
 import type { Workspace } from '../../lib/write/workspace.ts'
@@ -197,8 +198,9 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   readonly within: 'transaction' | 'script' | 'session' | undefined
   database: number
   version: 2 | 3
-  saved: Keyspace['saved']
   #collections: CollectionStore | undefined
+  #opened: Keyspace['opened'] | undefined
+  #forScripts: DatabaseView | undefined
 
   constructor(execution: Execution, database: number, within: DatabaseView['within']) {
     this.execution = execution
@@ -211,6 +213,11 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   get collections(): CollectionStore {
     this.#collections ??= new CommandCollections(this)
     return this.#collections
+  }
+
+  get opened(): Keyspace['opened'] {
+    this.#opened ??= new Array(slotCount)
+    return this.#opened
   }
 
   get workspace(): Workspace {
@@ -307,6 +314,13 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
 
   in(database: number): DatabaseView {
     return database === this.database ? this : new DatabaseView(this.execution, database, this.within)
+  }
+
+  /** The view for the next script. Scripts that follow each other share it, and so its opened collections. */
+  forScript(): DatabaseView {
+    this.#forScripts ??= new DatabaseView(this.execution, this.database, 'script')
+    this.#forScripts.select(this.database)
+    return this.#forScripts
   }
 
   select(database: number): void {

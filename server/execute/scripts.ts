@@ -8,7 +8,7 @@ import { acceptsCount, spellingOf } from '../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, sizeOf } from '../protocol/reply.ts'
 import { StoreError } from '../store/store.ts'
 import { admit, commandOf, type ScriptOrigin } from './admit.ts'
-import { DatabaseView, execute, heldBytesMax, retrying, tooLong } from './execution.ts'
+import { type DatabaseView, execute, heldBytesMax, retrying, tooLong } from './execution.ts'
 
 const logLevels = ['debug', 'debug', 'info', 'warn'] as const
 const logBytesMax = 4_096
@@ -24,7 +24,7 @@ export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnl
   const bytes = bytesOf(invocation.keys) + bytesOf(invocation.args)
   if (bytes > receivedBytesMax) return tooLarge
   const allowsOom = invocation.script.flags?.includes('allow-oom') === true
-  const calls = new Calls(new DatabaseView(execution, outer.database, 'script'), isReadOnly, allowsOom)
+  const calls = new Calls(outer.forScript(), isReadOnly, allowsOom)
   if (execution.mode !== 'short') return runLong(calls, invocation)
   if (bytes > shortBytesMax) throw tooLong
   const { lua } = caller.server.scripts

@@ -1,4 +1,5 @@
 // What the commands of hashes, lists, sets and sorted sets share: opening a collection, changing it and notifying.
+import { slotOf } from '../../../lib/base/hash.ts'
 import { type AnyCollection, classes, deletePartsAt, putMoved, saveOver } from '../../../lib/collections/any.ts'
 import type { Collection } from '../../../lib/collections/collection.ts'
 import { type CollectionType, typeOf } from '../../../lib/collections/head.ts'
@@ -24,18 +25,17 @@ export interface Opener<Kind> {
 
 export function openerOf<Type extends CollectionType>(type: Type): Opener<Of<Type>> {
   const Kind = classes[type]
-  const open = (db: Keyspace, key: Key, entry: Entry | undefined): Of<Type> =>
-    entry === undefined || typeOf(entry) === type
-      ? (new Kind(db.collections, key, entry) as Of<Type>)
-      : refuse(wrongType)
+  const open = (db: Keyspace, key: Key, entry: Entry | undefined): Of<Type> => {
+    if (entry === undefined) return new Kind(db.collections, key, undefined) as Of<Type>
+    if (typeOf(entry) !== type) refuse(wrongType)
+    const { opened } = db
+    const slot = slotOf(key)
+    if (opened[slot]?.isSavedAs(key, entry) !== true) opened[slot] = new Kind(db.collections, key, entry)
+    return opened[slot] as Of<Type>
+  }
   return {
     read: (db, key) => open(db, key, db.readAny(key)),
-    get: (db, key) => {
-      const [entry, { saved }] = [db.getAny(key), db]
-      return entry !== undefined && saved?.type === type && saved.isSavedAs(key, entry)
-        ? (saved as Of<Type>)
-        : open(db, key, entry)
-    },
+    get: (db, key) => open(db, key, db.getAny(key)),
     create: (db, key) => open(db, key, undefined)
   }
 }
@@ -73,7 +73,6 @@ export function basicsOf(group: Group): Record<'reads' | 'adds' | 'removes', (us
 export function save(db: Keyspace, collection: Collection<unknown>, event: string): void {
   if (!collection.isChanged) return
   collection.save()
-  db.saved = collection
   notify(db, collection, event)
 }
 

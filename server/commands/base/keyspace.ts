@@ -43,8 +43,8 @@ export interface Keyspace {
   readonly version: 2 | 3
   /** The store of collections in this database. It checks grants, but sends no notifications. */
   readonly collections: CollectionStore
-  /** The collection that the last command has saved. Pipelines often change the same one again. */
-  saved: Collection<unknown> | undefined
+  /** Collections of earlier commands, by `slotOf` their keys. Scripts and pipelines use the same few again and again. */
+  readonly opened: (Collection<unknown> | undefined)[]
   /** The entry of a key that the client asks for. It counts as a hit or a miss. With a value, it has to be a string. */
   read(key: Key, wantsValue?: boolean): Entry | undefined
   /** The entry of a key that the command is going to write. With a value, it has to be a string. */
