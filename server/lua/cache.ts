@@ -23,6 +23,17 @@ export interface Script {
 /** The Lua code of a script. A first line with flags is left empty, so that the numbers of the other lines stay. */
 export const codeOf = ({ source }: Script): string => source.replace(/^#![^\n]*/, '')
 
+const texts = new WeakMap<Script, WeakRef<Buffer>>()
+
+/** The source as bytes. Requests that are forwarded together get the same buffer, so their message has it only once. */
+export function textOf(script: Script): Buffer {
+  const known = texts.get(script)?.deref()
+  if (known !== undefined) return known
+  const text = Buffer.from(script.source, 'latin1')
+  texts.set(script, new WeakRef(text))
+  return text
+}
+
 export const sha1Of = (data: Buffer): string => createHash('sha1').update(data).digest('hex')
 
 export const knownFlags = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys']
@@ -48,6 +59,8 @@ export class ScriptCache {
   readonly #others = new Map<string, Entry>()
   /** Looking up a text is several times faster than computing its digest. */
   readonly #byText = new Map<string, Entry>()
+  /** Requests that were forwarded together have the same buffer. */
+  readonly #digests = new WeakMap<Buffer, string>()
   #pinnedBytes = 0
   #otherBytes = 0
 
@@ -67,14 +80,14 @@ export class ScriptCache {
   /** The cached script with this text, a new one that is not cached yet, or the reason why the text is refused. */
   parse(text: Buffer): Script | Reply {
     if (text.length > sourceBytesMax) return tooLarge
-    const source = text.latin1Slice(0, text.length)
-    const byText = text.length <= textKeyBytesMax ? used(this.#byText.get(source)) : undefined
-    if (byText !== undefined) return byText
-    const sha = sha1Of(text)
+    const isShort = text.length <= textKeyBytesMax
+    const known = isShort ? used(this.#byText.get(text.latin1Slice(0, text.length))) : this.get(this.#digestOf(text))
+    if (known !== undefined) return known
+    const [source, sha] = [text.latin1Slice(0, text.length), this.#digestOf(text)]
     const flags = flagsOf(source)
     if (typeof flags === 'string') return errorReply(flags)
     const script = { sha, source, isReadOnly: flags.includes('no-writes') }
-    return this.get(sha) ?? (source.startsWith('#!') ? { ...script, flags } : script)
+    return source.startsWith('#!') ? { ...script, flags } : script
   }
 
   add(script: Script): void {
@@ -104,6 +117,11 @@ export class ScriptCache {
     for (const entries of [this.#pinned, this.#others, this.#byText]) entries.clear()
     this.#pinnedBytes = 0
     this.#otherBytes = 0
+  }
+
+  #digestOf(text: Buffer): string {
+    if (!this.#digests.has(text)) this.#digests.set(text, sha1Of(text))
+    return this.#digests.get(text) as string
   }
 
   #insert(entries: Map<string, Entry>, script: Script): number {

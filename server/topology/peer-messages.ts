@@ -30,24 +30,29 @@ interface PeerMessage {
 
 const headBytes = 5
 
+/** Bytes from this length on are stored once if a body has the same object several times, such as the text of a script. */
+const sharedBytesMin = 256
+
+// A replacer and a reviver would be many times slower: JSON.stringify makes an array of numbers of each Buffer first.
 export function encodePeerMessage(kind: PeerMessageKind, body: unknown): Buffer {
   const parts: Uint8Array[] = []
+  const shared = new Map<Uint8Array, object>()
   let at = 0
-  const addPart = (bytes: Uint8Array) => {
+  const addPart = (bytes: Uint8Array): object => {
+    const place = { $bytes: [at, bytes.length] }
     parts.push(bytes)
     at += bytes.length
-    return { $bytes: [at - bytes.length, bytes.length] }
+    if (bytes.length >= sharedBytesMin) shared.set(bytes, place)
+    return place
   }
-  // JSON.stringify calls toJSON before the replacer, so a Buffer would arrive as an object. `this[name]` is the
-  // original value.
-  const text = JSON.stringify(body, function (this: Record<string, unknown>, name) {
-    const value = this[name]
-    if (value instanceof Uint8Array) return addPart(value)
+  const jsonOf = (value: unknown): unknown => {
     if (typeof value === 'bigint') return { $int: value.toString() }
     if (typeof value === 'number' && !Number.isFinite(value)) return { $number: String(value) }
-    return value
-  })
-  const json = Buffer.from(text)
+    if (typeof value !== 'object' || value === null) return value
+    if (value instanceof Uint8Array) return (value.length >= sharedBytesMin && shared.get(value)) || addPart(value)
+    return Array.isArray(value) ? value.map(jsonOf) : replaceFields({ ...value }, jsonOf)
+  }
+  const json = Buffer.from(JSON.stringify(jsonOf(body)))
   const head = Buffer.alloc(headBytes)
   head.writeUInt8(peerMessageKinds.indexOf(kind), 0)
   head.writeUInt32LE(json.length, 1)
@@ -88,13 +93,28 @@ export function refusalTo(message: Buffer): Buffer | undefined {
 
 /** Throws if the JSON or a reference into the parts is invalid. */
 function parse(text: string, parts: Buffer): unknown {
-  return JSON.parse(text, (_, value: unknown) => {
+  const shared = new Map<number, Buffer>()
+  const bytesOf = (place: unknown): Buffer => {
+    const bytes = partOf(parts, place)
+    if (bytes.length < sharedBytesMin) return bytes
+    if (shared.get(bytes.byteOffset)?.length !== bytes.length) shared.set(bytes.byteOffset, bytes)
+    return shared.get(bytes.byteOffset) as Buffer
+  }
+  const revived = (value: unknown): unknown => {
     if (typeof value !== 'object' || value === null) return value
+    if (Array.isArray(value)) return value.map(revived)
     const { $bytes, $int, $number } = value as { $bytes?: unknown; $int?: string; $number?: string }
-    if ($bytes !== undefined) return partOf(parts, $bytes)
+    if ($bytes !== undefined) return bytesOf($bytes)
     if ($int !== undefined) return BigInt($int)
-    return $number === undefined ? value : Number($number)
-  })
+    return $number === undefined ? replaceFields(value, revived) : Number($number)
+  }
+  return revived(JSON.parse(text))
+}
+
+function replaceFields(object: object, replace: (value: unknown) => unknown): object {
+  const fields = object as Record<string, unknown>
+  for (const name in fields) fields[name] = replace(fields[name])
+  return fields
 }
 
 function partOf(parts: Buffer, place: unknown): Buffer {
