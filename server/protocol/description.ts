@@ -181,11 +181,12 @@ export function argument(args: Arguments, index: number): Buffer {
 }
 
 /** Recent words. To compare the bytes is several times faster than to make two strings of them. */
-const spellings: { readonly name: string; readonly spelt: string }[] = []
+const spellings: { readonly name: string; readonly spelt: string }[] = new Array(1_024)
 
 /** A word as it is, and in upper case. It is cut off after 32 bytes, which is longer than any command or option. */
 export function spellingOf(bytes: Buffer): { readonly name: string; readonly spelt: string } {
-  const slot = (31 * bytes.length + 7 * (bytes[0] ?? 0) + 3 * (bytes[1] ?? 0) + (bytes[bytes.length - 1] ?? 0)) & 255
+  const start = (bytes[0] ?? 0) | ((bytes[1] ?? 0) << 8) | ((bytes[2] ?? 0) << 16)
+  const slot = Math.imul(start | (((bytes[bytes.length - 1] ?? 0) + bytes.length) << 24), 0x9e3779b1) >>> 22
   const known = spellings[slot]
   if (known !== undefined && spells(bytes, known.spelt)) return known
   const spelt = bytes.toString('latin1', 0, 32)
