@@ -124,8 +124,11 @@ export class Execution implements Executed {
   bytes = 0
   #slices = 0
   #drawn = 0
+  readonly #unitsMax: number
 
-  constructor(runner: Runner, workspace: Workspace, mode: Mode) {
+  /** A short attempt takes on further requests for one slice, or for its `share` of a batch that few clients need. */
+  constructor(runner: Runner, workspace: Workspace, mode: Mode, share = 0) {
+    this.#unitsMax = Math.max(sliceUnits, Math.min(share, (shortSlicesMax - 1) * sliceUnits))
     this.runner = runner
     this.workspace = workspace
     this.mode = mode
@@ -137,7 +140,7 @@ export class Execution implements Executed {
 
   /** Whether a short attempt has done enough for one call. */
   get isSpent(): boolean {
-    return this.#slices > 0 || this.isSliceOver
+    return this.totalUnits >= this.#unitsMax
   }
 
   get totalUnits(): number {

@@ -111,9 +111,9 @@ export class Job implements Decision<Reply[]>, LongJob {
     return this.output !== undefined && this.first.kind === 'read' && this.caller.repliesToDrop === 0
   }
 
-  decide({ workspace }: DecisionView): Reply[] {
+  decide({ workspace, share }: DecisionView): Reply[] {
     try {
-      return this.#attempt(workspace)
+      return this.#attempt(workspace, share)
     } catch (error) {
       if (!(error instanceof Fetch)) throw error
       throw !error.isLong && this.#beginFetch(error, workspace) ? needsFetch : tooLong
@@ -163,8 +163,8 @@ export class Job implements Decision<Reply[]>, LongJob {
     return replies
   }
 
-  #attempt(workspace: Workspace): Reply[] {
-    const execution = new Execution(this, workspace, 'short')
+  #attempt(workspace: Workspace, share = 0): Reply[] {
+    const execution = new Execution(this, workspace, 'short', share)
     try {
       return execution.finish(this.steps(execution, this.#requests))
     } finally {

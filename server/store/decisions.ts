@@ -17,10 +17,10 @@ import {
 export type Outcome = { readonly result: unknown } | { readonly error: unknown }
 
 /** A decision that throws leaves no trace. If it threw a Fetch, it has to run again. */
-export function runDecision(workspace: Workspace, decision: Decision): Outcome | Fetch {
+export function runDecision(workspace: Workspace, decision: Decision, share = 0): Outcome | Fetch {
   const savepoint = workspace.savepoint()
   try {
-    const result = decision.decide(new View(workspace, decision.database ?? 0))
+    const result = decision.decide(new View(workspace, decision.database ?? 0, share))
     if (decision.draft !== undefined) workspace.absorb(decision.draft)
     return { result }
   } catch (error) {
@@ -32,10 +32,12 @@ export function runDecision(workspace: Workspace, decision: Decision): Outcome |
 /** One database of a workspace. */
 export class View implements DecisionView {
   readonly workspace: Workspace
+  readonly share: number
   readonly #database: number
 
-  constructor(workspace: Workspace, database: number) {
+  constructor(workspace: Workspace, database: number, share = 0) {
     this.workspace = workspace
+    this.share = share
     this.#database = database
   }
 

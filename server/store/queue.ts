@@ -323,7 +323,7 @@ export class DecisionQueue {
     let isSpent = false
     for (const { decision } of waiting) {
       const from = workspace.writes.length
-      const outcome = runDecision(workspace, decision)
+      const outcome = runDecision(workspace, decision, Math.floor(unitsLeft / (waiting.length - outcomes.length)))
       if (outcome instanceof Fetch) {
         fetched = fetchFor(outcome, workspace, waiting.slice(outcomes.length))
         break

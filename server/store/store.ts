@@ -60,6 +60,8 @@ export interface DecisionView {
   readonly nowMs: number
   /** The workspace of the batch, whose spaces are the databases. @internal */
   readonly workspace: Workspace
+  /** The decision's share of the work that the batch may still do. @see Decision.units @internal */
+  readonly share: number
   /** Undefined if the entry does not exist or has expired. */
   get(key: Key): Entry | undefined
   put(key: Key, value: Uint8Array, expiresAt?: number): void
