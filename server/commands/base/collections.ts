@@ -1,4 +1,4 @@
-// What the commands of hashes, lists, sets and sorted sets share: opening a collection, changing it and notifying.
+// What the commands of all types of collections share: opening a collection, changing it and notifying.
 import { slotOf } from '../../../lib/base/hash.ts'
 import { type AnyCollection, classes, deletePartsAt, putMoved, saveOver } from '../../../lib/collections/any.ts'
 import type { Collection } from '../../../lib/collections/collection.ts'
@@ -69,14 +69,14 @@ export function basicsOf(group: Group): Record<'reads' | 'adds' | 'removes', (us
   return { reads: of(['read']), adds: of(['write']), removes: of(['write', 'allow_oom']) }
 }
 
-/** Saves the changes of a few steps, if there are any, and notifies of them. */
-export function save(db: Keyspace, collection: Collection<unknown>, event: string): void {
+/** Saves the changes of a few steps, if there are any, and notifies of the event. */
+export function save(db: Keyspace, collection: Collection<unknown>, event?: string): void {
   if (!collection.isChanged) return
   collection.save()
   notify(db, collection, event)
 }
 
-export function* saveInSlices(db: Keyspace, collection: Collection<unknown>, event: string): Steps<void> {
+export function* saveInSlices(db: Keyspace, collection: Collection<unknown>, event?: string): Steps<void> {
   if (!collection.isChanged) return
   yield* collection.saveInSlices()
   notify(db, collection, event)
@@ -89,9 +89,9 @@ export function deleteAll(db: Keyspace, collection: Collection<unknown>, event: 
   db.notify('del', collection.key)
 }
 
-function notify(db: Keyspace, { key, size }: Collection<unknown>, event: string): void {
-  db.notify(event, key)
-  if (size === 0) db.notify('del', key)
+function notify(db: Keyspace, { key, exists }: Collection<unknown>, event: string | undefined): void {
+  if (event !== undefined) db.notify(event, key)
+  if (!exists) db.notify('del', key)
 }
 
 /** Up to this number of steps a command is no generator, which is faster. After a Fetch it runs again as a whole. */
@@ -99,7 +99,7 @@ const fewStepsMax = 4
 
 interface Changes {
   readonly count: number
-  readonly event: string
+  readonly event?: string
   readonly reply?: (counted: number) => Reply
 }
 
