@@ -9,6 +9,5 @@ export const slotCount = 64
 
 /** The place of a key in a small cache. Related keys differ in their length or at their end. */
 export function slotOf(key: Uint8Array): number {
-  const { length } = key
-  return length < 2 ? length : (13 * length + 5 * (key[length - 2] as number) + (key[length - 1] as number)) % slotCount
+  return (fnv1a(key, Math.max(0, key.length - 4), key.length) + key.length) & (slotCount - 1)
 }

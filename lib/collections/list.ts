@@ -55,9 +55,11 @@ export class List extends Sequence<Buffer> {
       const first = isReverse ? this.size - 1 - kept : kept
       // The value is often among the first, as that of a queue's oldest job is.
       const items = tree.read(first, Math.max(left, 2 * kept, 4), isReverse)
-      const found = items.flatMap((item, i) => (item.equals(value) ? [isReverse ? first - i : first + i] : []))
+      const ranks: number[] = []
+      for (let i = 0; i < items.length && ranks.length < left; i++)
+        if (items[i]?.equals(value) === true) ranks.push(isReverse ? first - i : first + i)
       // The highest rank goes first, so that the others stay valid.
-      const ranks = found.slice(0, left).sort((a, b) => b - a)
+      if (!isReverse) ranks.reverse()
       if (ranks.length > 0) this.step(() => ranks.map((rank) => tree.remove(tree.seek(rank), 1)))
       kept += items.length - ranks.length
       return true

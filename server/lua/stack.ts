@@ -169,6 +169,11 @@ export class Stack {
     this.sandbox.release(start)
   }
 
+  /** Pushes a part of a string that is on the stack. */
+  pushPart(address: number, length: number): void {
+    this.c.lua_pushlstring(this.state, address, length)
+  }
+
   pushRegistered(place: number): void {
     this.c.lua_rawgeti(this.state, registryIndex, place)
   }

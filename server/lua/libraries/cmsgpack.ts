@@ -81,10 +81,13 @@ class Unpacker {
   at: number
   readonly #stack: Stack
   readonly #bytes: string
+  /** The address of the bytes, which are the first argument. */
+  readonly #start: number
 
   constructor(stack: Stack, bytes: string, at: number) {
     this.#stack = stack
     this.#bytes = bytes
+    this.#start = stack.word(stack.slot(1)) + 16
     this.at = at
   }
 
@@ -93,7 +96,7 @@ class Unpacker {
     const stack = this.#stack
     if (depth > unpackDepthMax) stack.fail('The input is nested too deeply.')
     if (depth === 0) stack.reserve(2)
-    const byte = this.#take(1).charCodeAt(0)
+    const byte = this.#bytes.charCodeAt(this.#skip(1))
     if (byte === 0xc0) stack.push(undefined)
     else if (byte === 0xc2 || byte === 0xc3) stack.push(byte === 0xc3)
     else if (byte === 0xca || byte === 0xcb) stack.push(floatFrom(this.#take(byte === 0xca ? 4 : 8)))
@@ -101,7 +104,8 @@ class Unpacker {
       const { type, size, number: fixed } = heads[byte] ?? stack.fail('Bad data format in input.')
       const number = size === 0 ? fixed : integerFrom(this.#take(size), type === 'signed' || size === 8)
       if (type === 'array' || type === 'map') this.#table(type, number, depth + 1)
-      else stack.push(type === 'string' ? this.#take(number) : number)
+      else if (type === 'string') stack.pushPart(this.#start + this.#skip(number), number)
+      else stack.push(number)
     }
   }
 
@@ -117,9 +121,14 @@ class Unpacker {
   }
 
   #take(length: number): string {
+    return this.#bytes.slice(this.#skip(length), this.at)
+  }
+
+  /** Returns the position of the skipped bytes. */
+  #skip(length: number): number {
     this.#stack.charge()
     this.at += length
     if (this.at > this.#bytes.length) this.#stack.fail('Missing bytes in input.')
-    return this.#bytes.slice(this.at - length, this.at)
+    return this.at - length
   }
 }
