@@ -31,3 +31,7 @@ export function pageAt(path: string): string {
 /** The code blocks of a page in the given language. */
 export const blocksOf = ({ text }: Page, language: string): readonly string[] =>
   [...text.matchAll(new RegExp(`^\`\`\`${language}\\n([\\s\\S]*?)^\`\`\``, 'gm'))].map(([, block]) => block ?? '')
+
+/** Replaces the ports that the manual gives to servers, 9000 to 9002. */
+export const withPorts = (text: string, ports: readonly number[]): string =>
+  text.replace(/\b900([0-2])\b/g, (_, i) => String(ports[Number(i)]))

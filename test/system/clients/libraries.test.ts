@@ -1,5 +1,5 @@
 // Libraries from npm that use Redis, unmodified and set up as their documentation says. connect-redis is tested in
-// express-session.test.ts, and @keyv/redis in keyv.test.ts.
+// express-session.test.ts, @keyv/redis in keyv.test.ts, and job queues in bullmq.test.ts and queue-workers.test.ts.
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import { createRequire } from 'node:module'
@@ -7,12 +7,15 @@ import type { AddressInfo } from 'node:net'
 import fastifyRateLimit from '@fastify/rate-limit'
 import { createKeyv } from '@keyv/redis'
 import { createAdapter, createShardedAdapter } from '@socket.io/redis-adapter'
+import { createAdapter as createStreamsAdapter } from '@socket.io/redis-streams-adapter'
+import Bottleneck from 'bottleneck'
 import { createCache } from 'cache-manager'
 import express from 'express'
 import { rateLimit } from 'express-rate-limit'
 import fastify from 'fastify'
 import { RedisPubSub } from 'graphql-redis-subscriptions'
 import { Redis } from 'ioredis'
+import { Redis as Redis5 } from 'ioredis5'
 import { RedisStore } from 'rate-limit-redis'
 import { RateLimiterRedis } from 'rate-limiter-flexible'
 import { createClient } from 'redis'
@@ -80,6 +83,69 @@ test.each([
   far.sockets.to('room').emit('news', { bytes: Buffer.of(0, 255) })
   expect(await received).toEqual({ bytes: Buffer.of(0, 255) })
   await expect.poll(async () => (await far.sockets.fetchSockets()).map(({ id }) => id), eventually).toEqual([client.id])
+})
+
+test.each([
+  ['ioredis', ioredis],
+  ['node-redis', nodeRedis]
+])('@socket.io/redis-streams-adapter broadcasts, and repeats what a client has missed: %s', async (_, connect) => {
+  const startNode = async () => {
+    const http = createServer()
+    const adapter = createStreamsAdapter(await connect(), { blockTimeInMs: hourMs })
+    const sockets = new SocketServer(http, { adapter, connectionStateRecovery: { maxDisconnectionDuration: hourMs } })
+    const address = await listen(http)
+    atEnd(() => sockets.close())
+    return { sockets, address }
+  }
+  const [near, far] = [await startNode(), await startNode()]
+  // An adapter reads only the entries that are added after it has begun to wait.
+  await expect.poll(() => ask('INFO clients'), eventually).toMatch(/blocked_clients:2\b/)
+  const client = io(near.address, { transports: ['websocket'], reconnection: false })
+  atEnd(() => void client.close())
+  const received: unknown[] = []
+  client.on('news', (news) => received.push(news))
+  await new Promise((resolve) => near.sockets.once('connection', (socket) => resolve(socket.join('room'))))
+  far.sockets.to('room').emit('news', Buffer.of(0, 255))
+  await expect.poll(() => received, eventually).toEqual([Buffer.of(0, 255)])
+
+  client.io.engine.close()
+  await expect.poll(() => ask('KEYS sio:session:*'), eventually).toMatch(/^\*1 /)
+  far.sockets.to('room').emit('news', 'missed')
+  await expect.poll(() => ask('XREVRANGE socket.io + - COUNT 1'), eventually).toContain('missed')
+  client.connect()
+  await expect.poll(() => received.slice(0, 2), eventually).toEqual([Buffer.of(0, 255), 'missed'])
+  expect(client.recovered).toBe(true)
+})
+
+test('bottleneck shares its concurrency and its reservoir between two limiters', async () => {
+  const limiters = times(2, () => {
+    const connection = new Bottleneck.IORedisConnection({ client: new Redis5(url, { connectTimeout: hourMs }) })
+    const timing = { heartbeatInterval: 50, clientTimeout: hourMs }
+    const limiter = new Bottleneck({ id: 'api', connection, maxConcurrent: 2, reservoir: 5, ...timing })
+    atEnd(async () => {
+      await limiter.disconnect()
+      await connection.disconnect(true)
+    })
+    return limiter
+  })
+  const [first, second] = limiters as [Bottleneck, Bottleneck]
+  await Promise.all(limiters.map((limiter) => limiter.ready()))
+  const running: (() => void)[] = []
+  const work = () => new Promise<void>((resolve) => running.push(resolve))
+  const all = Promise.all(limiters.flatMap((limiter) => times(3, () => limiter.schedule(work))))
+  for (let done = 0; done < 5; done++) {
+    const expected = Math.min(2, 5 - done)
+    await expect.poll(() => first.done(), eventually).toBe(done)
+    await expect.poll(() => running.length, eventually).toBe(expected)
+    expect(await second.running()).toBe(expected)
+    running.shift()?.()
+  }
+  await expect.poll(() => first.done(), eventually).toBe(5)
+  expect([running.length, await second.currentReservoir()]).toEqual([0, 0])
+  await second.incrementReservoir(1)
+  await expect.poll(() => running.length, eventually).toBe(1)
+  running.shift()?.()
+  await all
 })
 
 test('cache-manager computes a value once, and again after the cache is cleared', async () => {

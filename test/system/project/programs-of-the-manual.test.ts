@@ -1,13 +1,14 @@
 // The programs of the manual print what their comments say. Each is run as the reader would: in a directory
-// of its own where varve is installed. Only the port of those that need a server is another one.
+// of its own where varve is installed. Only the ports of those that need a server or a cluster are other ones.
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
 import { expect, test } from 'vitest'
 import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
-import { blocksOf, pages } from '../../support/pages.ts'
+import { blocksOf, pages, withPorts } from '../../support/pages.ts'
 import { root, runNode, temporaryDirectory } from '../../support/varve.ts'
+import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
 
 const withoutTypes = (text: string): string => ts.transpile(text, { target: ts.ScriptTarget.ES2022 })
 const programs = pages.flatMap((page) =>
@@ -25,14 +26,12 @@ test.each(programs)('%s', async (_, text) => {
   const cwd = directory.path
   mkdirSync(join(cwd, 'node_modules'))
   symlinkSync(root, join(cwd, 'node_modules', 'varve'), 'junction')
-  for (const peer of ['ioredis', 'keyv', 'unstorage']) {
+  for (const peer of ['bullmq', 'ioredis', 'keyv', 'unstorage']) {
     symlinkSync(join(root, 'node_modules', peer), join(cwd, 'node_modules', peer), 'junction')
   }
-  const served = text.includes('port: 9000') ? await serve(join(cwd, 'served')) : undefined
-  writeFileSync(
-    join(cwd, 'program.mjs'),
-    served === undefined ? text : text.replace('port: 9000', `port: ${served.port}`)
-  )
+  const start = text.includes('port: 9002') ? serveCluster : serve
+  const served = text.includes('port: 9000') ? await start(join(cwd, 'served')) : undefined
+  writeFileSync(join(cwd, 'program.mjs'), served === undefined ? text : withPorts(text, served.ports))
   const { code, stdout, stderr } = await runNode(['program.mjs'], { cwd })
   await served?.stop()
   const promised = [...text.matchAll(/^.*console\.log\(.*\/\/ (.*)$/gm)].map((match) => match[1])
@@ -40,13 +39,23 @@ test.each(programs)('%s', async (_, text) => {
   expect(stdout.trimEnd().split('\n')).toEqual(promised)
 })
 
+interface Served {
+  readonly ports: readonly number[]
+  stop(): Promise<void>
+}
+
 /** A server as `varve serve` starts one, on a port that the system chooses. */
-async function serve(directory: string): Promise<{ readonly port: number; stop(): Promise<void> }> {
+async function serve(directory: string): Promise<Served> {
   const store = await DatabaseStore.open(directory)
   const server = await Server.listen({ store, port: 0 })
   const stop = async () => {
     await server.stop()
     await store.close()
   }
-  return { port: server.address.port, stop }
+  return { ports: [server.address.port], stop }
+}
+
+async function serveCluster(): Promise<Served> {
+  const cluster = await ClusterProcesses.start(withoutElections)
+  return { ports: cluster.nodes.map(({ port }) => port), stop: () => cluster[Symbol.asyncDispose]() }
 }
