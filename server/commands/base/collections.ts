@@ -1,4 +1,5 @@
 // What the commands of all types of collections share: opening a collection, changing it and notifying.
+import { slotOf } from '../../../lib/base/hash.ts'
 import { type AnyCollection, classes, deletePartsAt, putMoved, saveOver } from '../../../lib/collections/any.ts'
 import type { Collection } from '../../../lib/collections/collection.ts'
 import { type CollectionType, typeOf } from '../../../lib/collections/head.ts'
@@ -24,19 +25,17 @@ export interface Opener<Kind> {
 
 export function openerOf<Type extends CollectionType>(type: Type): Opener<Of<Type>> {
   const Kind = classes[type]
-  const open = (db: Keyspace, key: Key, entry: Entry | undefined): Of<Type> =>
-    entry === undefined || typeOf(entry) === type
-      ? (new Kind(db.collections, key, entry) as Of<Type>)
-      : refuse(wrongType)
+  const open = (db: Keyspace, key: Key, entry: Entry | undefined): Of<Type> => {
+    if (entry === undefined) return new Kind(db.collections, key, undefined) as Of<Type>
+    if (typeOf(entry) !== type) refuse(wrongType)
+    const { opened } = db
+    const slot = slotOf(key)
+    if (opened[slot]?.isSavedAs(key, entry) !== true) opened[slot] = new Kind(db.collections, key, entry)
+    return opened[slot] as Of<Type>
+  }
   return {
     read: (db, key) => open(db, key, db.readAny(key)),
-    get: (db, key) => {
-      if (db.postponed !== undefined) return db.postponed as Of<Type>
-      const [entry, { saved }] = [db.getAny(key), db]
-      return entry !== undefined && saved?.type === type && saved.isSavedAs(key, entry)
-        ? (saved as Of<Type>)
-        : open(db, key, entry)
-    },
+    get: (db, key) => (db.postponed as Of<Type> | undefined) ?? open(db, key, db.getAny(key)),
     create: (db, key) => open(db, key, undefined)
   }
 }
@@ -75,7 +74,6 @@ export function save(db: Keyspace, collection: Collection<unknown>, event?: stri
   if (!collection.isChanged) return
   db.postponed = db.isContinued && collection.postpone() ? collection : undefined
   if (db.postponed === undefined) collection.save()
-  db.saved = collection
   notify(db, collection, event)
 }
 
@@ -107,24 +105,37 @@ function notify(db: Keyspace, { key, exists }: Collection<unknown>, event: strin
 /** Up to this number of steps a command is no generator, which is faster. After a Fetch it runs again as a whole. */
 const fewStepsMax = 4
 
+interface Changes {
+  readonly count: number
+  readonly event?: string
+  readonly reply?: (counted: number) => Reply
+}
+
 /** Makes `count` steps, saves, and replies with what `reply` makes of the number of steps that returned true. */
 export function change(
   db: Keyspace,
   collection: Collection<unknown>,
-  { count, event, reply = integerReply }: { count: number; event?: string; reply?: (counted: number) => Reply },
+  changes: Changes,
   step: (index: number) => boolean
 ): Outcome {
+  const { count, event, reply = integerReply } = changes
+  if (count > fewStepsMax) return changeInSlices(db, collection, changes, step)
   let counted = 0
-  if (count <= fewStepsMax) {
-    for (let i = 0; i < count; i++) if (step(i)) counted++
-    save(db, collection, event)
-    return reply(counted)
-  }
-  return (function* () {
-    yield* each(db.collections, { length: count }, (_, i) => step(i) && counted++)
-    yield* saveInSlices(db, collection, event)
-    return reply(counted)
-  })()
+  for (let i = 0; i < count; i++) if (step(i)) counted++
+  save(db, collection, event)
+  return reply(counted)
+}
+
+function* changeInSlices(
+  db: Keyspace,
+  collection: Collection<unknown>,
+  { count, event, reply = integerReply }: Changes,
+  step: (index: number) => boolean
+): Steps<Reply> {
+  let counted = 0
+  yield* each(db.collections, { length: count }, (_, i) => step(i) && counted++)
+  yield* saveInSlices(db, collection, event)
+  return reply(counted)
 }
 
 /** Saves the result of a STORE command in place of what its key holds, and replies with its size. */
