@@ -51,11 +51,19 @@ export interface Page {
   readonly rest: PageRange | undefined
 }
 
+/** @see Source.getMany */
+export type Values = readonly (Buffer | undefined | null)[]
+
 export interface Source {
   /** The time by which entries have expired, in milliseconds since 1970. */
   readonly nowMs: number
   /** Without `wantsValue`, the value of the entry may be empty. */
   get(space: number, key: Uint8Array, wantsValue: boolean): Entry | undefined
+  /**
+   * Reads several values in about half the time that `get` takes for them. A value is null if only `get` can read it, as
+   * one that is long or not in memory.
+   */
+  getMany?(space: number, keys: readonly Uint8Array[]): Values | undefined
   page(space: number, range: PageRange, limits: PageLimits): Page
   /** Loads the blocks of these keys from the disk, all at once. Never rejects. */
   prefetch(space: number, keys: readonly Uint8Array[]): Promise<unknown>

@@ -113,6 +113,14 @@ export abstract class Collection<Element> {
     })
   }
 
+  /** Before the value or score of a member is read: reads it together with those that `following` returns, if any. */
+  readAhead(member: Uint8Array, following: () => readonly Uint8Array[]): this {
+    if (this.id === undefined || this.members.isAhead(member)) return this
+    const others = following()
+    if (others.length > 0) this.members.readAhead([member, ...others])
+    return this
+  }
+
   /** Writes the changes, if there are any. After more than a few steps, use `saveInSlices`. */
   save(): void {
     if (!this.isChanged && !this.#isPostponed) return

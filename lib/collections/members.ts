@@ -7,7 +7,7 @@
 // therefore valid on every member of a cluster and after a restart.
 import { createHash } from 'node:crypto'
 import { isCorruption } from '../base/errors.ts'
-import type { PageRange, Pair } from '../base/source.ts'
+import type { PageRange, Pair, Values } from '../base/source.ts'
 import { copy, uint32At, writeUint32 } from './items.ts'
 import { viewOf } from './memory.ts'
 import { partKey, partKinds, partPrefixBytes, partsOfKind } from './parts.ts'
@@ -23,6 +23,8 @@ const windowMembers = 8
 export class Members {
   readonly #store: CollectionStore
   readonly #id: Uint8Array
+  /** The members that `readAhead` was given, their keys and what is stored under them, and the position of the next one. */
+  #ahead: { members: readonly Uint8Array[]; keys: Buffer[]; stored: Values | undefined; next: number } | undefined
 
   constructor(store: CollectionStore, id: Uint8Array) {
     this.#store = store
@@ -50,8 +52,27 @@ export class Members {
   }
 
   get(key: Buffer): Buffer | undefined {
-    const stored = this.#store.getPart(key, true)
-    return stored === undefined || !isDigest(key) ? stored : pairOf(key, stored)[1]
+    return valueIn(key, this.#store.getPart(key, true))
+  }
+
+  /** Reads members together, for calls of `find` in the same order. REQUIRES: nothing changes until then. */
+  readAhead(members: readonly Uint8Array[]): void {
+    const keys = members.map((member) => this.keyOf(member))
+    this.#ahead = { members, keys, stored: this.#store.getParts?.(keys), next: 0 }
+  }
+
+  isAhead(member: Uint8Array): boolean {
+    return this.#ahead?.members[this.#ahead.next] === member
+  }
+
+  /** The value of a member. */
+  find(member: Uint8Array): Buffer | undefined {
+    const ahead = this.#ahead
+    if (ahead === undefined || !this.isAhead(member)) return this.get(this.keyOf(member))
+    const key = ahead.keys[ahead.next] as Buffer
+    const stored = ahead.stored === undefined ? null : ahead.stored[ahead.next]
+    ahead.next++
+    return stored === null ? this.get(key) : valueIn(key, stored)
   }
 
   put(key: Buffer, member: Uint8Array, value: Uint8Array, flags: number): void {
@@ -135,5 +156,8 @@ function pairOf(key: Buffer, stored: Buffer): Pair {
   const end = 4 + uint32At(stored, 0)
   return [stored.subarray(4, end), stored.subarray(end)]
 }
+
+const valueIn = (key: Buffer, stored: Buffer | undefined): Buffer | undefined =>
+  stored === undefined || !isDigest(key) ? stored : pairOf(key, stored)[1]
 
 const pairsOf = (entries: readonly Pair[]): Pair[] => entries.map(([key, stored]) => pairOf(key, stored))

@@ -43,7 +43,9 @@ export class SortedSet extends Sequence<Scored> {
   }
 
   scoreOf(member: Uint8Array): number | undefined {
-    return this.#scoreOf(member, this.id && this.members.keyOf(member))
+    if (this.id === undefined) return this.#scoreOf(member, undefined)
+    const stored = this.members.find(member)
+    return stored && scoreAt(stored, 0)
   }
 
   rankOf(member: Uint8Array): number | undefined {

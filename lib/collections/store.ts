@@ -7,7 +7,8 @@ import {
   type PageLimits,
   type PageRange,
   type Range,
-  type Steps
+  type Steps,
+  type Values
 } from '../base/source.ts'
 
 /** The sizes up to which Redis keeps a collection in a compact encoding. */
@@ -49,6 +50,8 @@ export interface CollectionStore {
   putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void
   delHead(key: Uint8Array): void
   getPart(key: Uint8Array, wantsValue: boolean): Buffer | undefined
+  /** @see Source.getMany */
+  getParts?(keys: readonly Uint8Array[]): Values | undefined
   pageParts(range: PageRange, limits: PageLimits): Page
   putPart(key: Uint8Array, value: Uint8Array, flags: number): void
   delPart(key: Uint8Array): void

@@ -78,7 +78,7 @@ export abstract class Table<Element> extends Collection<Element> {
   }
 
   protected valueOfMember(member: Uint8Array): Buffer | undefined {
-    if (this.id !== undefined) return this.members.get(this.members.keyOf(member))
+    if (this.id !== undefined) return this.members.find(member)
     const at = this.#find(member)
     return at < 0 ? undefined : bytesAt(this.content, endOf(this.content, at))
   }

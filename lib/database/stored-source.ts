@@ -13,7 +13,8 @@ import {
   type PageRange,
   type Pair,
   rangeAfter,
-  type Source
+  type Source,
+  type Values
 } from '../base/source.ts'
 import { keyEncodingOf, valueEncodingOf } from '../bytes/encodings.ts'
 import type { Time } from '../log/time.ts'
@@ -131,6 +132,11 @@ export class StoredSource implements Source {
       this.#fetched ??= new Map()
       this.#fetched.set(nameOf(id, key, wantsValue), { entry: fetched, isTaken: false })
     }, entry === longValue)
+  }
+
+  getMany(space: number, keys: readonly Uint8Array[]): Values | undefined {
+    const id = this.#idOf(space)
+    return id === undefined ? undefined : this.#reader.getMany(id, keys, this.#sequence, this.#timeMs)
   }
 
   page(space: number, range: PageRange, limits: PageLimits): Page {

@@ -2,10 +2,11 @@
 
 import native from '#native'
 import { toVarveError } from '../base/errors.ts'
+import type { Values } from '../base/source.ts'
 import { SlabBuffer } from '../bytes/codec.ts'
 import { attempt } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'
-import { diskNeeded, missing, type Tier, wouldBlock } from './reader.ts'
+import { diskNeeded, missing, type Tier, tiers, wouldBlock } from './reader.ts'
 import { Slabs, slabValueBytesMax } from './slabs.ts'
 
 export interface StoredEntry {
@@ -27,6 +28,10 @@ type Request = [space: number, key: string | Uint8Array, sequence: number, nowMs
 const left = -16
 const none = Buffer.alloc(0)
 const facts = new Float64Array(3)
+const manyMax = 32
+const keyBytes = Buffer.allocUnsafeSlow(256 * manyMax)
+const keySizes = new Uint32Array(manyMax)
+const sizes = new Int32Array(manyMax)
 let ownSlabs: Slabs | undefined
 let systemSlabs: Slabs | undefined
 
@@ -88,6 +93,37 @@ export class EntryReader {
       if (isShort) slabs.reserve(left - size)
       room = isShort ? slabs.slab : Buffer.allocUnsafeSlow(left - size)
     }
+  }
+
+  /** @see Source.getMany */
+  getMany(space: number, keys: readonly Uint8Array[], sequence: number, nowMs: number): Values | undefined {
+    const count = Math.min(keys.length, manyMax)
+    let end = 0
+    for (let i = 0; i < count; i++) {
+      const key = keys[i] as Uint8Array
+      if (end + key.length > keyBytes.length) return undefined
+      keyBytes.set(key, end)
+      end += key.length
+      keySizes[i] = key.length
+    }
+    const slabs = slabsOf(space)
+    slabs.reserve(slabValueBytesMax)
+    const room = [new SlabBuffer(slabs.buffer, slabs.offset, slabs.slab.length - slabs.offset)]
+    const at = [sequence, nowMs, tiers.noWait] as const
+    let answer: number
+    try {
+      answer = native.getMany(this.#engine, space, keyBytes, keySizes, 0, count, ...at, room, slabValueBytesMax, sizes)
+    } catch {
+      // `get` reports the error for the key that has caused it.
+      return undefined
+    }
+    const answered = answer < 0 ? -answer - 1 : answer
+    return keys.map((_, i) => {
+      const size = i < answered ? (sizes[i] as number) : wouldBlock
+      if (size < 0) return size === missing ? undefined : null
+      slabs.offset += size
+      return new SlabBuffer(slabs.buffer, slabs.offset - size, size)
+    })
   }
 
   /** `get` on a read thread, which may wait for the disk. */

@@ -16,7 +16,8 @@ import {
   putFlags,
   type Range,
   rangeAfter,
-  type Source
+  type Source,
+  type Values
 } from '../base/source.ts'
 import { compareKeys } from './key-index.ts'
 import { isHead, type Put, type Write, WriteSet, writeBytes } from './write-set.ts'
@@ -115,6 +116,10 @@ export class Workspace implements Source {
       expiresAt: write.expiresAt,
       isTyped: isHead(write) || undefined
     }
+  }
+
+  getMany(space: number, keys: readonly Uint8Array[]): Values | undefined {
+    return this.writes.length === 0 ? this.#source.getMany?.(this.#inSource(space), keys) : undefined
   }
 
   page(space: number, range: PageRange, limits: PageLimits): Page {

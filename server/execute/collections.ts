@@ -7,7 +7,8 @@ import {
   type PageLimits,
   type PageRange,
   type Range,
-  type Steps
+  type Steps,
+  type Values
 } from '../../lib/base/source.ts'
 import { type CollectionStore, type Thresholds, unitsOfPage } from '../../lib/collections/store.ts'
 import type { Workspace } from '../../lib/write/workspace.ts'
@@ -91,6 +92,11 @@ export class CommandCollections implements CollectionStore {
     const value = this.#execution.workspace.get(systemDatabase, key, wantsValue)?.value
     this.#execution.units += value === undefined ? 1 : 1 + (value.length >>> 10)
     return value
+  }
+
+  getParts(keys: readonly Key[]): Values | undefined {
+    this.#execution.units += keys.length
+    return this.#execution.workspace.getMany(systemDatabase, keys)
   }
 
   pageParts(range: PageRange, limits: PageLimits): Page {

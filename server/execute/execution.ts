@@ -22,6 +22,7 @@ import {
   wrongType
 } from '../commands/base/keyspace.ts'
 import type { Invocation } from '../lua/host.ts'
+import type { Arguments } from '../protocol/description.ts'
 import { headOf, type Shape } from '../protocol/pieces.ts'
 import { arrayReply, type Reply, sizeOf } from '../protocol/reply.ts'
 import type { Executed, ObservedKeyspace } from '../services/observers.ts'
@@ -59,6 +60,8 @@ export interface Runner {
   readonly draws: number[]
   /** @see Waiting */
   readonly waiting: { onWait(wait: Wait, isInOrder: boolean): void; readonly readyKey?: Buffer } | undefined
+  /** @see Keyspace.following */
+  following(): readonly Arguments[]
   runScript(db: DatabaseView, invocation: Invocation, isReadOnly: boolean): Outcome
 }
 
@@ -252,6 +255,10 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
 
   get isInScript(): boolean {
     return this.within === 'script'
+  }
+
+  following(): readonly Arguments[] {
+    return this.within === undefined && this.execution.mode === 'short' ? this.execution.runner.following() : []
   }
 
   read(key: Key, wantsValue = true): Entry | undefined {

@@ -16,7 +16,7 @@ import type { Caller } from '../commands/base/caller.ts'
 import { savePostponed } from '../commands/base/collections.ts'
 import type { Request } from '../commands/base/command.ts'
 import { isSteps, type Steps, type Wait } from '../commands/base/keyspace.ts'
-import { argument, keysOf, oneKey } from '../protocol/description.ts'
+import { type Arguments, argument, keysOf, oneKey } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { SessionStep } from '../services/sessions/ticket.ts'
 import { type Decision, type DecisionView, type Key, StoreError } from '../store/store.ts'
@@ -27,6 +27,8 @@ import { runScript } from './scripts.ts'
 
 /** The keys of so many requests are prefetched when the first of them needs the disk. */
 const prefetchedRequests = 32
+/** A lookup of a member is done together with those of so many further requests. */
+const readAheadMax = 31
 /** A script that only reads is tried again so often after a Fetch, because long scripts wait for each other. */
 const scriptFetchesMax = 8
 
@@ -149,7 +151,7 @@ export class Job implements Decision<Reply[]>, LongJob {
       const request = requests[replies.length] as Request
       this.#begun = replies.length + 1
       execution.beginRequest()
-      db.isContinued = sharesSaves && this.#isContinued(request, requests[replies.length + 1])
+      db.isContinued = sharesSaves && this.#mayShareSave(request, requests[replies.length + 1])
       try {
         let reply = request.ticket && session?.check(request.ticket)
         if (reply === undefined) {
@@ -183,14 +185,20 @@ export class Job implements Decision<Reply[]>, LongJob {
     return replies
   }
 
+  following(): readonly Arguments[] {
+    const all: Arguments[] = []
+    const request = this.#requests[this.#begun - 1] as Request
+    for (let at = this.#begun; all.length < readAheadMax && continues(request, this.#requests[at]); at++)
+      all.push((this.#requests[at] as Request).args)
+    return all
+  }
+
   /** A waiter on the key has to be served between the two requests. */
-  #isContinued({ command, args }: Request, next: Request | undefined): boolean {
-    if (next?.command !== command || command.keys !== oneKey) return false
+  #mayShareSave(request: Request, next: Request | undefined): boolean {
+    if (!continues(request, next)) return false
     const { waiters } = this.caller.server.waits
-    const key = argument(args, 0)
-    return (
-      compareKeys(key, argument(next.args, 0)) === 0 && (waiters.count === 0 || !waiters.mayHave(key, 0, key.length))
-    )
+    const key = argument(request.args, 0)
+    return waiters.count === 0 || !waiters.mayHave(key, 0, key.length)
   }
 
   #serveWaiters(execution: Execution, isLast: boolean): void {
@@ -307,6 +315,9 @@ export class Job implements Decision<Reply[]>, LongJob {
     }
   }
 }
+
+const continues = ({ command, args }: Request, next: Request | undefined): boolean =>
+  next?.command === command && command.keys === oneKey && compareKeys(argument(args, 0), argument(next.args, 0)) === 0
 
 const keysIn = (requests: readonly Request[]): Key[] =>
   requests.flatMap(({ command, args, reply }) => (reply === undefined ? keysOf(command, args) : []))

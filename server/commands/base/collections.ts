@@ -4,7 +4,7 @@ import { type AnyCollection, classes, deletePartsAt, putMoved, saveOver } from '
 import type { Collection } from '../../../lib/collections/collection.ts'
 import { type CollectionType, typeOf } from '../../../lib/collections/head.ts'
 import { each } from '../../../lib/collections/store.ts'
-import { type Flag, type Group, oneKey } from '../../protocol/description.ts'
+import { type Arguments, argument, type Flag, type Group, oneKey } from '../../protocol/description.ts'
 import { integerReply, type Reply } from '../../protocol/reply.ts'
 import { redisNameOf } from '../../protocol/type-names.ts'
 import type { Entry, Key } from '../../store/store.ts'
@@ -17,6 +17,8 @@ type Of<Type extends CollectionType> = InstanceType<(typeof classes)[Type]>
 export interface Opener<Kind> {
   /** For a command that reads. It counts as a hit or a miss. */
   read(db: Keyspace, key: Key): Kind
+  /** `read` for a command whose arguments are the key and a member, of which it reads the value or score. */
+  lookUp(db: Keyspace, args: Arguments): Kind
   /** For a command that writes. */
   get(db: Keyspace, key: Key): Kind
   /** An empty collection, for `store`. */
@@ -35,6 +37,11 @@ export function openerOf<Type extends CollectionType>(type: Type): Opener<Of<Typ
   }
   return {
     read: (db, key) => open(db, key, db.readAny(key)),
+    lookUp: (db, args) => {
+      const key = argument(args, 0)
+      const following = () => db.following().map((next) => argument(next, 1))
+      return open(db, key, db.readAny(key)).readAhead(argument(args, 1), following) as Of<Type>
+    },
     get: (db, key) => (db.postponed as Of<Type> | undefined) ?? open(db, key, db.getAny(key)),
     create: (db, key) => open(db, key, undefined)
   }

@@ -52,6 +52,8 @@ export interface Keyspace {
   readonly isContinued: boolean
   /** The collection of that key, if the requests before have left their changes unsaved. */
   postponed: Collection<unknown> | undefined
+  /** The arguments of the next few requests that have the same command and key, if that only reads. */
+  following(): readonly Arguments[]
   /** The entry of a key that the client asks for. It counts as a hit or a miss. With a value, it has to be a string. */
   read(key: Key, wantsValue?: boolean): Entry | undefined
   /** The entry of a key that the command is going to write. With a value, it has to be a string. */

@@ -97,7 +97,7 @@ const hget: Command = {
   arity: 3,
   summary: 'The value of a field of a hash.',
   usage: 'key field',
-  run: (db, args) => valueOrMissing(hashes.read(db, argument(args, 0)).get(argument(args, 1)))
+  run: (db, args) => valueOrMissing(hashes.lookUp(db, args).get(argument(args, 1)))
 }
 
 const hmget: Command = {

@@ -131,7 +131,7 @@ const zscore: Command = {
   arity: 3,
   summary: 'The score of a member of a sorted set.',
   usage: 'key member',
-  run: (db, args) => scoreReply(sortedSets.read(db, argument(args, 0)).scoreOf(argument(args, 1)))
+  run: (db, args) => scoreReply(sortedSets.lookUp(db, args).scoreOf(argument(args, 1)))
 }
 
 const zmscore: Command = {
@@ -153,7 +153,7 @@ const rankCommand = (name: string, isReverse: boolean): Command => ({
   summary: `The rank of a member of a sorted set, counted from the ${isReverse ? 'highest' : 'lowest'} score.`,
   usage: 'key member',
   run: (db, args) => {
-    const set = sortedSets.read(db, argument(args, 0))
+    const set = sortedSets.lookUp(db, args)
     const rank = set.rankOf(argument(args, 1))
     return rank === undefined ? missing : integerReply(isReverse ? set.size - 1 - rank : rank)
   }

@@ -67,6 +67,24 @@ test.each([0, 7])(
   }
 )
 
+test('lookups that are done together return values of any length, from memory and from tables', async () => {
+  const store = await databaseStore()
+  const ask = await connectTo((await served({ store })).address)
+  // The values fill more than a slab. The last fields are stored under a digest.
+  const fields = times(50, (i) => `${i}`.padEnd(5 * i, 'f'))
+  const values = times(50, (i) => `${i}`.padEnd(i % 10 === 9 ? 5_000 : 4_000 * Math.sign(i), 'v'))
+  await ask('HSET h', ...fields.flatMap((field, i) => [field, values[i] as string]))
+  const lookups = fields.flatMap((field, i) => [`HGET h ${field}`, ...(i % 4 === 0 ? ['HGET h missing'] : [])])
+  const expected = values.flatMap((value, i) => [`$${value.length} ${value}`, ...(i % 4 === 0 ? ['$-1'] : [])])
+  const together = vi.spyOn(CommandCollections.prototype, 'getParts')
+  onTestFinished(() => together.mockRestore())
+  for (let round = 0; round < 3; round++) {
+    expect(await pipelined(ask, lookups)).toEqual(expected)
+    await store.database.flush()
+  }
+  expect(together.mock.results.flatMap(({ value }) => value).filter(Buffer.isBuffer).length).toBeGreaterThan(20)
+})
+
 test('a series saves its collection once', async () => {
   const ask = await (await start())()
   await ask('RPUSH l a')

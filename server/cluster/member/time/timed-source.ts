@@ -1,7 +1,7 @@
 // TimedSource: the entries of a member as clients see them, with expiry times by the clock of the majority. An entry has
 // expired only once a committed record has reached its time. Until then it is *due*, and a read that depends on it must
 // have such a record committed. So no member reports an entry as expired that another member could still return.
-import type { Entry, Page, PageLimits, PageRange, Source } from '../../../../lib/base/source.ts'
+import type { Entry, Page, PageLimits, PageRange, Source, Values } from '../../../../lib/base/source.ts'
 import { type Snapshot, systemDatabase } from '../../../store/store.ts'
 import type { LogTime } from './log-time.ts'
 
@@ -43,6 +43,11 @@ export class TimedSource implements Snapshot {
       return this.#leadMs === 0 ? entry : { ...entry, expiresAt: entry.expiresAt - this.#leadMs }
     this.#due.onDue()
     return undefined
+  }
+
+  /** Nothing in the system space expires. */
+  getMany(space: number, keys: readonly Uint8Array[]): Values | undefined {
+    return space === systemDatabase ? this.#source.getMany?.(space, keys) : undefined
   }
 
   page(space: number, range: PageRange, limits: PageLimits): Page {
