@@ -2,12 +2,12 @@
 import { SlabBuffer } from '../bytes/codec.ts'
 
 /** Uninitialised bytes from slabs, each of which stays in memory as long as any of its buffers. */
-function allocatorOf(slabBytes: number): (size: number) => Buffer {
+export function allocatorOf(slabBytes: number): (size: number) => Buffer {
   let slab = new ArrayBuffer(0)
   let used = slabBytes
   return (size) => {
     if (size > slabBytes / 8) return Buffer.allocUnsafe(size)
-    if (used + size > slabBytes) {
+    if (used + size >= slabBytes) {
       slab = Buffer.allocUnsafeSlow(slabBytes).buffer
       used = 0
     }
