@@ -1,4 +1,4 @@
-// Pages: the numbered parts of one collection, during one command. Changes stay here until `write`, so a page that many
+// Pages: the numbered parts of one opened collection. Changes stay here until `write`, so a page that many
 // steps change is written once. Bytes are never changed in place, so views of them stay valid.
 import { damaged } from './head.ts'
 import { numberBytes, writeUint48 } from './items.ts'
@@ -104,7 +104,7 @@ export class Pages {
       let count = 0
       for (const [number, bytes] of this.#changed) {
         if (count++ === countMax) return true
-        this.#put({ number, bytes, key: undefined }, flags)
+        this.#put({ number, bytes, key: this.#keptOf(number)?.key }, flags)
         this.#changed.delete(number)
       }
     }

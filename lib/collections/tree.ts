@@ -84,6 +84,8 @@ type LeafEdit = (parent: Buffer, at: number) => Buffer
 // Readers do not depend on these sizes.
 export const packedMax = { size: 128, bytes: 2048 } as const
 const leafBytesMax = 1024
+/** A leaf of a list grows further while it has few items, or pushes and pops would change its parents too often. */
+const longLeafMax = { size: 20, bytes: 2048 } as const
 const innerBytesMax = { ordered: 1024, unordered: 512 } as const
 const inlineBytesMax = 256
 /** So many bytes of a long item stay in an ordered tree. */
@@ -324,7 +326,8 @@ export class Tree {
     else if (path === undefined) this.#setRoot(this.#put(this.pages.next++, leaf, 0, added), noBytes, noBytes)
     else {
       const isInRoot = path.above === undefined
-      const fits = leaf.length <= leafBytesMax && leaf.length >= (isInRoot || added > 0 ? 1 : leafBytesMax / 3)
+      const bytesMax = this.#bytesMax(0, countAt(path.page, path.at) + added)
+      const fits = leaf.length <= bytesMax && leaf.length >= (isInRoot || added > 0 ? 1 : leafBytesMax / 3)
       // No search looks at the first item of the front in the root.
       const keepsFirst = this.#keyBytes === 0 || at > 0 || (isInRoot && path.at === rootStart)
       if (fits && keepsFirst) this.#recount(path, leaf, added)
@@ -460,7 +463,8 @@ export class Tree {
 
   /** Stores the bytes as no page, one or several. Returns their children. */
   #put(number: number, bytes: Buffer, level: number, count: number, mayBeAtEdge = true): Buffer {
-    const split = bytes.length > this.#bytesMax(level) ? splitOf(bytes, level, mayBeAtEdge ? this.#edge : undefined) : 0
+    const split =
+      bytes.length > this.#bytesMax(level, count) ? splitOf(bytes, level, mayBeAtEdge ? this.#edge : undefined) : 0
     if (split === 0) {
       if (bytes.length > 0) this.#checked(bytes, endOf(bytes, level === 0 ? 0 : firstItemAt) - 1)
       this.pages.set(number, bytes.length === 0 ? undefined : bytes)
@@ -474,8 +478,8 @@ export class Tree {
     ])
   }
 
-  #bytesMax(level: number): number {
-    if (level === 0) return leafBytesMax
+  #bytesMax(level: number, count = Number.POSITIVE_INFINITY): number {
+    if (level === 0) return this.#keyBytes === 0 && count <= longLeafMax.size ? longLeafMax.bytes : leafBytesMax
     return this.#keyBytes > 0 ? innerBytesMax.ordered : innerBytesMax.unordered
   }
 }

@@ -76,7 +76,9 @@ interface State {
 /** The states of a collection that grows to three levels, and then changes. */
 function historyOf(type: PlainType): State[] {
   const store = new WatchedStore(seed)
-  return [100, 200, 20, 20, 3, 1].map((count, i) => {
+  // The leaves of a list hold twice as many of these names.
+  const first = type === 'list' ? 200 : 100
+  return [first, 2 * first, 20, 20, 3, 1].map((count, i) => {
     change(store, type, count, i < 2 ? 1 : 0.7)
     return { head: store.get(key) as Entry, parts: new Map(store.parts) }
   })
