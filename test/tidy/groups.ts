@@ -239,9 +239,11 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server/client',
     'server/cluster/member',
     'server/config',
+    'server/connection',
     'server/http',
     'server/logging',
     'server/net',
+    'server/protocol',
     'server/store',
     'server/topology'
   ],

@@ -18,7 +18,7 @@ import { describe, expect, test } from 'vitest'
 import { serve } from '../../../server/embed/index.ts'
 import { eventually } from '../../server/scripts/support.ts'
 import { atEnd, temporaryDirectory } from '../../server/support/served.ts'
-import { ServerProcess } from '../../support/varve.ts'
+import { runNode, ServerProcess } from '../../support/varve.ts'
 import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
 import { steadyPorts } from '../cluster/support/ports.ts'
 
@@ -174,6 +174,27 @@ describe.each([
     await run(jobs)
     expect(jobs.errors).toEqual([])
   })
+})
+
+test('in one process, everything can be closed in any order while a job is active', async () => {
+  const program = `
+    import { once } from 'node:events'
+    import { FlowProducer, Queue, QueueEvents, Worker } from 'bullmq'
+    import { serve } from 'varve/server'
+    for (const order of ['server first', 'server last', 'together']) {
+      const server = await serve({ temporary: true })
+      const options = { connection: server.connection, runRetryDelay: 3_600_000 }
+      const worker = new Worker('jobs', () => new Promise((resolve) => worker.on('closing', resolve)), options)
+      const all = [worker, new Queue('jobs', options), new QueueEvents('jobs', options), new FlowProducer(options)]
+      await Promise.all([once(worker, 'active'), all[1].add('job', {}), ...all.map((one) => one.waitUntilReady())])
+      if (order !== 'server last') for (const one of all) one.on('error', () => {})
+      if (order === 'server first') await server.close()
+      await Promise.all([order === 'together' && server.close(), ...all.map((one) => one.close())])
+      await server.close()
+      console.log(order)
+    }`
+  const stdout = 'server first\nserver last\ntogether\n'
+  expect(await runNode(['--input-type=module', '-e', program])).toEqual({ code: 0, stdout, stderr: '' })
 })
 
 async function cluster(): Promise<ClusterProcesses> {

@@ -1,0 +1,31 @@
+// The refuser stands in for a closed server, for clients that would wait for it forever. It answers each command with an
+// error, and keeps the process alive only while an answer is due.
+//
+// BullMQ's workers are such clients. If their connection ends instead, `close()` of a worker with an active job repeats
+// its last command in an endless chain of microtasks, which stops the event loop.
+import { timers } from '../../lib/base/timers.ts'
+import { defaultLimits } from '../connection/limits.ts'
+import { MemorySocket } from '../net/memory-socket.ts'
+import { errorReply, ok } from '../protocol/reply.ts'
+import { RespCodec } from '../protocol/resp.ts'
+
+/** A worker that stays open asks again at once. */
+const delayMs = 100
+/** ioredis would connect again and again if these failed. */
+const accepted = ['HELLO', 'AUTH', 'SELECT', 'CLIENT', 'QUIT']
+const closed = errorReply('The server is closed. Start another one with serve().')
+
+export function dialRefuser(): MemorySocket {
+  const { client, server } = MemorySocket.pair()
+  const codec = new RespCodec(defaultLimits)
+  server.on('end', () => server.end())
+  server.on('data', (chunk: Buffer) => {
+    const names = codec.push(chunk).map((request) => (request.kind === 'request' ? request.name : ''))
+    const answer = (): void => {
+      if (server.writable) server.write(codec.encode(names.map((name) => (accepted.includes(name) ? ok : closed))))
+      if (names.includes('QUIT')) server.end()
+    }
+    timers.after(delayMs, answer, true)
+  })
+  return client.unref()
+}
