@@ -33,6 +33,7 @@ export const suites = {
   indexes: { file: './indexes.mjs', names: ['indexes'], entries: 1_000_000 },
   feeds: { file: './feeds.mjs', names: ['feeds'], entries: 4_000 },
   scripts: { file: './scripts.mjs', names: ['scripts'], entries: 4_000 },
+  queues: { file: './queues.mjs', names: ['queues'], entries: 20_000 },
   collections: { file: './collections.mjs', names: ['collections'], entries: 1_000_000 },
   collections_memory: { file: './collections-memory.mjs', names: ['collections_memory'], entries: 2_000_000 },
   threads: { file: './threads.mjs', names: ['threads'], entries: 1_000_000 },

@@ -23,7 +23,7 @@ async function trial(...args: string[]): Promise<{ readonly bench: string; reado
   return { ...JSON.parse(readFileSync(out, 'utf8')), stdout }
 }
 
-const withOwnTest = ['workloads', 'micro', 'gaps', 'compare', 'picture', 'server', 'outage', 'cluster']
+const withOwnTest = ['workloads', 'micro', 'gaps', 'compare', 'picture', 'server', 'outage', 'cluster', 'queues']
 const isLinux = process.platform === 'linux'
 /** The short form leaves out clusters and servers whose set-up other cases share, and does not link C++. */
 const isWhole = campaign('benchmarks, each in all its parts', { short: false, long: true })
@@ -75,6 +75,10 @@ test('compare, with varve as the other store', async () => {
 const hasRedis = hasCommand('redis-server') && hasCommand('redis-benchmark')
 test.runIf(skipUnless('redis-server', hasRedis, 'needs redis-server and redis-tools'))('server', async () => {
   expect(await trial('server', ...(isWhole ? [] : ['--only=million']))).toMatchObject({ bench: 'server' })
+})
+
+test.runIf(skipUnless('redis-server', hasRedis, 'needs redis-server and redis-tools'))('queues', async () => {
+  expect(await trial('queues', ...(isWhole ? [] : ['--only=connection']))).toMatchObject({ bench: 'queues' })
 })
 
 test('every file in bench/ belongs to a suite', () => {
