@@ -75,6 +75,16 @@ test('a peer message carries plain data, bytes and numbers of any size', () => {
   expect(decodePeerMessage(Buffer.concat([Buffer.of(200), bytes.subarray(1)]))).toBeUndefined()
 })
 
+test('a peer message has long bytes once if its body has them several times', () => {
+  const text = Buffer.alloc(10_000, 'script')
+  const body = { args: [text, text.subarray(0, 5_000), text, text] }
+  const message = encodePeerMessage('forward', body)
+  const { args } = (decodePeerMessage(message)?.body ?? {}) as typeof body
+  expect(message.length).toBeLessThan(16_000)
+  expect(args.map(String)).toEqual(body.args.map(String))
+  expect(args[3]).toBe(args[0])
+})
+
 test('invalid peer messages are dropped', async () => {
   const group = await servedGroup(seed)
   const random = randomOf(seed)

@@ -37,6 +37,27 @@ describe.each(threads)('on the %s thread', (_, prefix) => {
     expect(lines).toEqual([{ level: 'warn', user: 'default', text: 'hi 1' }])
   })
 
+  test('similar words reach their commands unchanged', async () => {
+    const { ask } = await start()
+    const script = `${prefix} for i = 0, 99 do
+      local word = ('\\0'):rep(i % 50) .. ARGV[1] .. ('\\0'):rep(i / 50)
+      for _ = 1, 2 do if redis.call('echo', word) ~= word then return i end end
+    end return 'same'`
+    for (const middle of ['', ...'abcdefgh']) expect(await ask('EVAL', script, 0, middle)).toBe('$4 same')
+  })
+
+  test('a script that fails or selects leaves nothing to the next one of its pipeline', async () => {
+    const { ask } = await start()
+    const scripts = [
+      "redis.call('rpush', 'l', 'a')",
+      "redis.call('llen', 'l') redis.call('select', 1) redis.call('rpush', 'l', 'other')",
+      `redis.call('rpush', 'l', 'b') ${prefix} redis.call('lset', 'l', 9, 'x')`,
+      "redis.call('rpush', 'l', 'c')"
+    ]
+    await ask.peer.ask(scripts.map((script) => requestOf('EVAL', script, '0')))
+    expect(await ask('LRANGE l 0 -1')).toBe('*3 $1 a $1 b $1 c')
+  })
+
   test('a transaction and its script see the writes of each other', async () => {
     const { ask } = await start()
     for (const line of ['WATCH w', 'MULTI', 'SET n 5']) await ask(line)
