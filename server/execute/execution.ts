@@ -206,6 +206,8 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   version: 2 | 3
   /** The command has called `waitFor`, so its reply does not count. */
   isWaiting = false
+  isContinued = false
+  postponed: Keyspace['postponed']
   #collections: CollectionStore | undefined
   #opened: Keyspace['opened'] | undefined
   #forScripts: DatabaseView | undefined

@@ -35,7 +35,7 @@ export function openerOf<Type extends CollectionType>(type: Type): Opener<Of<Typ
   }
   return {
     read: (db, key) => open(db, key, db.readAny(key)),
-    get: (db, key) => open(db, key, db.getAny(key)),
+    get: (db, key) => (db.postponed as Of<Type> | undefined) ?? open(db, key, db.getAny(key)),
     create: (db, key) => open(db, key, undefined)
   }
 }
@@ -72,18 +72,26 @@ export function basicsOf(group: Group): Record<'reads' | 'adds' | 'removes', (us
 /** Saves the changes of a few steps, if there are any, and notifies of the event. */
 export function save(db: Keyspace, collection: Collection<unknown>, event?: string): void {
   if (!collection.isChanged) return
-  collection.save()
+  db.postponed = db.isContinued && collection.postpone() ? collection : undefined
+  if (db.postponed === undefined) collection.save()
   notify(db, collection, event)
 }
 
 export function* saveInSlices(db: Keyspace, collection: Collection<unknown>, event?: string): Steps<void> {
   if (!collection.isChanged) return
+  db.postponed = undefined
   yield* collection.saveInSlices()
   notify(db, collection, event)
 }
 
+export function savePostponed(db: Keyspace): void {
+  db.postponed?.save()
+  db.postponed = undefined
+}
+
 /** Deletes a collection of which a command removes all elements. */
 export function deleteAll(db: Keyspace, collection: Collection<unknown>, event: string): void {
+  savePostponed(db)
   collection.delete()
   db.notify(event, collection.key)
   db.notify('del', collection.key)
