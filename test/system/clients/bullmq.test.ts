@@ -184,7 +184,8 @@ test('in one process, everything can be closed in any order while a job is activ
     for (const order of ['server first', 'server last', 'together']) {
       const server = await serve({ temporary: true })
       const options = { connection: server.connection, runRetryDelay: 3_600_000 }
-      const worker = new Worker('jobs', () => new Promise((resolve) => worker.on('closing', resolve)), options)
+      const worker = new Worker('jobs', () => closing, options)
+      const closing = new Promise((resolve) => worker.on('closing', resolve))
       const all = [worker, new Queue('jobs', options), new QueueEvents('jobs', options), new FlowProducer(options)]
       await Promise.all([once(worker, 'active'), all[1].add('job', {}), ...all.map((one) => one.waitUntilReady())])
       if (order !== 'server last') for (const one of all) one.on('error', () => {})
