@@ -24,7 +24,7 @@ interface View extends Omit<Keyspace, 'collections'> {
   countWrite(isGranted: boolean, bytes: number): void
 }
 
-const notFinalized = errorReply(
+export const notFinalized = errorReply(
   'hashes, lists, sets and sorted sets need cluster version 3: upgrade all members, then run `varve cluster upgrade finalize`'
 )
 
@@ -46,7 +46,10 @@ export class CommandCollections implements CollectionStore {
 
   get spaceName(): string {
     const { caller, workspace, database } = this.#db
-    return caller.server.store.databases.nameOf(workspace.order?.[database] ?? database)
+    const { library, databases } = caller.server.store
+    const stored = workspace.order?.[database] ?? database
+    // A waiter may run in a batch of the program, which a read of the slots would end.
+    return library?.spaceOf(stored) ?? databases.nameOf(stored)
   }
 
   get thresholds(): Thresholds {
