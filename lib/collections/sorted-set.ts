@@ -43,7 +43,9 @@ export class SortedSet extends Sequence<Scored> {
   }
 
   scoreOf(member: Uint8Array): number | undefined {
-    return this.#scoreOf(member, this.id && this.members.keyOf(member))
+    if (this.id === undefined) return this.#scoreOf(member, undefined)
+    const stored = this.members.find(member)
+    return stored && scoreAt(stored, 0)
   }
 
   rankOf(member: Uint8Array): number | undefined {
@@ -114,6 +116,7 @@ export class SortedSet extends Sequence<Scored> {
   }
 
   ranksByScore(min: Bound<number>, max: Bound<number>): Ranks {
+    if (this.size === 0) return { start: 0, end: 0 }
     const rankAt = ({ value }: Bound<number>, isAfterEqual: boolean): number =>
       this.tree.search(new Position(itemOf(value, noBytes), 'score', isAfterEqual)).rank
     const start = rankAt(min, min.isExclusive)
