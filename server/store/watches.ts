@@ -93,11 +93,15 @@ export class Watches {
 
   /**
    * Has to precede a decision that checks the watches. It examines the entries after `since` that were in the log before
-   * the watches began. A transaction from another member brings that member's `applied` as `since`.
+   * the watches began. A transaction from another member brings that member's `applied` as `since`. Returns undefined if there
+   * are none, so that the transaction keeps its place before the writes that have arrived after it.
    */
-  async catchUp(watches: readonly KeyWatch[], since = this.applied ?? 0): Promise<void> {
+  catchUp(watches: readonly KeyWatch[], since = this.applied ?? 0): Promise<void> | undefined {
     const last = watches.reduce((max, { logged }) => Math.max(max, logged), 0)
-    if (last <= since) return
+    return last <= since ? undefined : this.#replay(watches, since, last)
+  }
+
+  async #replay(watches: readonly KeyWatch[], since: number, last: number): Promise<void> {
     // These entries may be older than the watches of other clients, which they must not touch.
     const past = new Watches()
     const copies = watches.map(({ database, key }) => past.begin(database, key))

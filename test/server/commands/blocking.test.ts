@@ -166,6 +166,13 @@ describe('serving', () => {
 })
 
 describe('a wait', () => {
+  test('does not fail a transaction that arrives just before its push', async () => {
+    const { ask, block, connect } = await start()
+    const [watcher, { reply }] = [await connect(), await block('BRPOPLPUSH k to 0')]
+    await pipeline(watcher, 'WATCH to', 'MULTI', 'PING')
+    expect(await Promise.all([watcher('EXEC'), ask('LPUSH k a'), reply])).toEqual(['*1 +PONG', ':1', '$1 a'])
+  })
+
   test('ends with its time, is not idle, and never begins in a transaction or script', async () => {
     const { ask, block, clock, connect } = await start({ limits: { idleMs: 1_000 } })
     const all = [await block('BLMOVE k to LEFT LEFT 0.001'), await block('BZPOPMIN k 1e12')]
