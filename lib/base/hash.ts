@@ -4,3 +4,10 @@ export function fnv1a(bytes: Uint8Array, start: number, end: number): number {
   for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193)
   return hash
 }
+
+export const slotCount = 64
+
+/** The place of a key in a small cache. Related keys differ in their length or at their end. */
+export function slotOf(key: Uint8Array): number {
+  return (fnv1a(key, Math.max(0, key.length - 4), key.length) + key.length) & (slotCount - 1)
+}

@@ -50,8 +50,9 @@ export abstract class Collection<Element> {
   isChanged = false
   /** As it was opened. */
   readonly opened: TreeState
-  /** The head that `save` has written. */
+  /** The head from which it was opened, or which `save` has written. */
   #saved: Buffer | undefined
+  #isPostponed = false
   #isStored: boolean
   #hasOwner: boolean
   #hasGrown = false
@@ -68,6 +69,7 @@ export abstract class Collection<Element> {
     this.isCompact = head === undefined || ((head[1] as number) & headFlags.compact) !== 0
     this.id = head && idOf(head)
     this.opened = head === undefined ? empty : stateOf(head)
+    this.#saved = head
     this.#isStored = head !== undefined
     this.#hasOwner = this.id !== undefined
   }
@@ -111,9 +113,17 @@ export abstract class Collection<Element> {
     })
   }
 
+  /** Before the value or score of a member is read: reads it together with those that `following` returns, if any. */
+  readAhead(member: Uint8Array, following: () => readonly Uint8Array[]): this {
+    if (this.id === undefined || this.members.isAhead(member)) return this
+    const others = following()
+    if (others.length > 0) this.members.readAhead([member, ...others])
+    return this
+  }
+
   /** Writes the changes, if there are any. After more than a few steps, use `saveInSlices`. */
   save(): void {
-    if (!this.isChanged) return
+    if (!this.isChanged && !this.#isPostponed) return
     const { store, key, id, exists } = this
     this.pages?.write(this.flags)
     if (exists && id !== undefined && !this.#hasOwner) putOwner(store, id, key, this.flags)
@@ -123,12 +133,25 @@ export abstract class Collection<Element> {
     else if (this.#isStored) store.delHead(key)
     this.#isStored = exists
     this.#hasOwner = exists && id !== undefined
-    this.isChanged = this.#hasGrown = false
+    this.isChanged = this.#isPostponed = this.#hasGrown = false
   }
 
-  /** Whether the entry is the one that `save` has written, so that the next command can go on with this object. */
+  /**
+   * Leaves the changes to a later `save`, so that the next command can add its own. Returns false, without an effect, if
+   * they create or delete the key.
+   */
+  postpone(): boolean {
+    if (!this.#isStored || !this.exists) return false
+    this.isChanged = false
+    this.#isPostponed = true
+    return true
+  }
+
+  /** Whether the entry holds just what this object does, so that a later command can go on with it. */
   isSavedAs(key: Uint8Array, entry: Entry): boolean {
+    if (this.#isPostponed) return false
     if (entry.value !== this.#saved || this.isChanged || entry.expiresAt !== this.expiresAt) return false
+    if (key === this.key) return true
     let length = key.length === this.key.length ? key.length : -1
     while (length > 0 && key[length - 1] === this.key[length - 1]) length--
     return length === 0

@@ -7,7 +7,8 @@ import {
   type PageLimits,
   type PageRange,
   type Range,
-  type Steps
+  type Steps,
+  type Values
 } from '../base/source.ts'
 
 /** The sizes up to which Redis keeps a collection in a compact encoding. */
@@ -49,6 +50,8 @@ export interface CollectionStore {
   putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void
   delHead(key: Uint8Array): void
   getPart(key: Uint8Array, wantsValue: boolean): Buffer | undefined
+  /** @see Source.getMany */
+  getParts?(keys: readonly Uint8Array[]): Values | undefined
   pageParts(range: PageRange, limits: PageLimits): Page
   putPart(key: Uint8Array, value: Uint8Array, flags: number): void
   delPart(key: Uint8Array): void
@@ -101,12 +104,17 @@ export function each<Item>(
 
 /** Resolves the Fetches of one read. */
 export function* fetched<Result>(store: CollectionStore, read: () => Result): Steps<Result> {
-  let result: Result | undefined
-  yield* repeat(store, () => {
-    result = read()
-    return false
-  })
-  return result as Result
+  for (;;) {
+    try {
+      const result = read()
+      store.forget()
+      return result
+    } catch (error) {
+      if (!(error instanceof Fetch)) throw error
+      yield error
+    }
+    if (store.isSliceOver) yield
+  }
 }
 
 export interface Scanned<Element> {
@@ -119,14 +127,16 @@ export interface Scanned<Element> {
 export type Reader<Element> = () => Steps<readonly Element[] | undefined>
 
 /** `read` returns the next elements. It may throw a Fetch before it has moved on. */
-export const readerOf = <Element>(
-  store: CollectionStore,
-  read: () => readonly Element[] | undefined
-): Reader<Element> =>
-  function* () {
-    if (store.isSliceOver) yield
-    return yield* fetched(store, read)
-  }
+export const readerOf =
+  <Element>(store: CollectionStore, read: () => readonly Element[] | undefined): Reader<Element> =>
+  () =>
+    fetchedInSlice(store, read)
+
+/** It is no closure, because V8 makes a prototype and a hidden class for each one of a generator function. */
+function* fetchedInSlice<Result>(store: CollectionStore, read: () => Result): Steps<Result> {
+  if (store.isSliceOver) yield
+  return yield* fetched(store, read)
+}
 
 /** Like `drain`, for visits that read the store. Each is a step of `repeat`. */
 export function* visitEach<Element>(

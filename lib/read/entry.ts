@@ -1,10 +1,12 @@
 // EntryReader: reads an entry with its sequence and expiry.
 
 import native from '#native'
+import { toVarveError } from '../base/errors.ts'
+import type { Values } from '../base/source.ts'
 import { SlabBuffer } from '../bytes/codec.ts'
 import { attempt } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'
-import { diskNeeded, missing, type Tier, wouldBlock } from './reader.ts'
+import { diskNeeded, missing, type Tier, tiers, wouldBlock } from './reader.ts'
 import { Slabs, slabValueBytesMax } from './slabs.ts'
 
 export interface StoredEntry {
@@ -26,7 +28,20 @@ type Request = [space: number, key: string | Uint8Array, sequence: number, nowMs
 const left = -16
 const none = Buffer.alloc(0)
 const facts = new Float64Array(3)
-let slabs: Slabs | undefined
+const manyMax = 32
+const keyBytes = Buffer.allocUnsafeSlow(256 * manyMax)
+const keySizes = new Uint32Array(manyMax)
+const sizes = new Int32Array(manyMax)
+let ownSlabs: Slabs | undefined
+let systemSlabs: Slabs | undefined
+
+/** The system space, whose id is 0, has the pages of collections. Only a few of them would fit into a usual slab. */
+function slabsOf(space: number): Slabs {
+  ownSlabs ??= new Slabs()
+  if (space !== 0) return ownSlabs
+  systemSlabs ??= new Slabs(64 * 2 ** 10)
+  return systemSlabs
+}
 
 export class EntryReader {
   readonly #engine: native.Engine
@@ -50,15 +65,20 @@ export class EntryReader {
     wantsValue: boolean,
     isShortOnly = false
   ): Found | typeof longValue {
-    slabs ??= new Slabs()
+    const slabs = slabsOf(space)
     slabs.reserve(slabValueBytesMax / 4)
     for (let room = wantsValue ? slabs.slab : none; ; ) {
-      const [into, offset] = [room, room === slabs.slab ? slabs.offset : 0]
-      const size = attempt(() => native.getEntry(this.#engine, space, key, sequence, nowMs, tier, facts, into, offset))
+      const isInSlab = room === slabs.slab
+      const offset = isInSlab ? slabs.offset : 0
+      let size: number
+      try {
+        size = native.getEntry(this.#engine, space, key, sequence, nowMs, tier, facts, room, offset)
+      } catch (error) {
+        throw toVarveError(error)
+      }
       if (size === missing) return undefined
       if (size === wouldBlock) return diskNeeded
       if (size >= 0) {
-        const isInSlab = room === slabs.slab
         if (isInSlab) slabs.offset += size
         const value = isInSlab ? new SlabBuffer(slabs.buffer, offset, size) : wantsValue ? room.subarray(0, size) : none
         return {
@@ -73,6 +93,37 @@ export class EntryReader {
       if (isShort) slabs.reserve(left - size)
       room = isShort ? slabs.slab : Buffer.allocUnsafeSlow(left - size)
     }
+  }
+
+  /** @see Source.getMany */
+  getMany(space: number, keys: readonly Uint8Array[], sequence: number, nowMs: number): Values | undefined {
+    const count = Math.min(keys.length, manyMax)
+    let end = 0
+    for (let i = 0; i < count; i++) {
+      const key = keys[i] as Uint8Array
+      if (end + key.length > keyBytes.length) return undefined
+      keyBytes.set(key, end)
+      end += key.length
+      keySizes[i] = key.length
+    }
+    const slabs = slabsOf(space)
+    slabs.reserve(slabValueBytesMax)
+    const room = [new SlabBuffer(slabs.buffer, slabs.offset, slabs.slab.length - slabs.offset)]
+    const at = [sequence, nowMs, tiers.noWait] as const
+    let answer: number
+    try {
+      answer = native.getMany(this.#engine, space, keyBytes, keySizes, 0, count, ...at, room, slabValueBytesMax, sizes)
+    } catch {
+      // `get` reports the error for the key that has caused it.
+      return undefined
+    }
+    const answered = answer < 0 ? -answer - 1 : answer
+    return keys.map((_, i) => {
+      const size = i < answered ? (sizes[i] as number) : wouldBlock
+      if (size < 0) return size === missing ? undefined : null
+      slabs.offset += size
+      return new SlabBuffer(slabs.buffer, slabs.offset - size, size)
+    })
   }
 
   /** `get` on a read thread, which may wait for the disk. */

@@ -44,10 +44,16 @@ export interface Keyspace {
   readonly version: 2 | 3
   /** The store of collections in this database. It checks grants, but sends no notifications. */
   readonly collections: CollectionStore
-  /** The collection that the last command has saved. Pipelines often change the same one again. */
-  saved: Collection<unknown> | undefined
+  /** Collections of earlier commands, by `slotOf` their keys. Scripts and pipelines use the same few again and again. */
+  readonly opened: (Collection<unknown> | undefined)[]
   /** Set while a command that has waited runs again: the key that was written. */
   readonly readyKey: Buffer | undefined
+  /** The next request has the same command and key, so one save can do for both. */
+  readonly isContinued: boolean
+  /** The collection of that key, if the requests before have left their changes unsaved. */
+  postponed: Collection<unknown> | undefined
+  /** The arguments of the next few requests that have the same command and key, if that only reads. */
+  following(): readonly Arguments[]
   /** The entry of a key that the client asks for. It counts as a hit or a miss. With a value, it has to be a string. */
   read(key: Key, wantsValue?: boolean): Entry | undefined
   /** The entry of a key that the command is going to write. With a value, it has to be a string. */
