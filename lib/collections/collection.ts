@@ -39,17 +39,18 @@ const pagesPerStep = 256
 const elementsPerRead = 256
 
 export abstract class Collection<Element> {
-  readonly store: CollectionStore
-  readonly key: Uint8Array
-  readonly type: CollectionType
-  expiresAt: number | undefined
+  // With more than four subclasses, V8 calls its runtime to define each public field. So they are only assigned.
+  declare readonly store: CollectionStore
+  declare readonly key: Uint8Array
+  declare readonly type: CollectionType
+  declare expiresAt: number | undefined
   /** @see headFlags.compact */
-  isCompact: boolean
+  declare isCompact: boolean
   /** Undefined while the collection is packed. */
-  id: Uint8Array | undefined
-  isChanged = false
+  declare id: Uint8Array | undefined
+  declare isChanged: boolean
   /** As it was opened. */
-  readonly opened: TreeState
+  declare readonly opened: TreeState
   /** The head from which it was opened, or which `save` has written. */
   #saved: Buffer | undefined
   #isPostponed = false
@@ -68,6 +69,7 @@ export abstract class Collection<Element> {
     this.expiresAt = entry?.expiresAt
     this.isCompact = head === undefined || ((head[1] as number) & headFlags.compact) !== 0
     this.id = head && idOf(head)
+    this.isChanged = false
     this.opened = head === undefined ? empty : stateOf(head)
     this.#saved = head
     this.#isStored = head !== undefined
