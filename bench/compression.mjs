@@ -6,25 +6,16 @@
 
 import { join } from 'node:path'
 import { open } from '../dist/lib/index.js'
-import { each, keyOf, makeRandom, makeRandomBytes, shuffled } from './support/data.mjs'
+import { each, keyOf, makeOrders, makeRandom, makeRandomBytes, shuffled } from './support/data.mjs'
 import { fileBytes, hundredths, printRows } from './support/report.mjs'
 import { sized } from './support/trial.mjs'
 
 const rounds = sized(3, 1)
 const choices = ['none', 'lz4', 'zstd']
 const options = { valueEncoding: 'buffer', blockCacheBytes: 16 << 20 }
-const words = 'amount city country customer email invoice order paid phone price street total'.split(' ')
-
-/** Returns a function that makes orders as JSON, of about 1 KB each. */
 function makeDocuments(random) {
-  const word = () => words[random(words.length)]
-  const code = () => random(2 ** 31).toString(16)
-  const item = () => ({ sku: code(), title: `${word()} ${word()}`, price: random(10_000) / 100, quantity: random(9) })
-  return () => {
-    const customer = { name: `${word()} ${code()}`, email: `${code()}@example.com`, phone: String(random(1e9)) }
-    const items = Array.from({ length: 11 }, item)
-    return Buffer.from(JSON.stringify({ id: random(1e9), type: 'order', customer, items }))
-  }
+  const order = makeOrders(random)
+  return () => Buffer.from(JSON.stringify(order()))
 }
 
 const kinds = [

@@ -50,6 +50,20 @@ const partsOf = (pool, random, bytes) => () => {
   return pool.subarray(start, start + bytes)
 }
 
+const words = 'amount city country customer email invoice order paid phone price street total'.split(' ')
+
+/** Returns a function that makes the orders of a shop, each with about 1 KB of JSON. */
+export function makeOrders(random) {
+  const word = () => words[random(words.length)]
+  const code = () => random(2 ** 31).toString(16)
+  const item = () => ({ sku: code(), title: `${word()} ${word()}`, price: random(10_000) / 100, quantity: random(9) })
+  return () => {
+    const customer = { name: `${word()} ${code()}`, email: `${code()}@example.com`, phone: String(random(1e9)) }
+    const items = Array.from({ length: 11 }, item)
+    return { id: random(1e9), type: 'order', customer, items }
+  }
+}
+
 /** Element `i` of a random order of 0 … count - 1, without an array. Each step maps the numbers up to `mask` one to one. */
 export function scattered(i, count = 2 ** 30) {
   const bits = 32 - Math.clz32(count - 1)

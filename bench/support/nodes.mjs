@@ -24,29 +24,39 @@ export async function waitFor(what, find) {
 
 const objectOf = (list) => Object.fromEntries(list.flatMap((name, i) => (i % 2 === 0 ? [[name, list[i + 1]]] : [])))
 
-/** Runs the work with a new cluster of three nodes, and ends all nodes afterwards. */
-export async function withNodes(directory, work) {
-  const nodes = new Nodes(directory, await steadyPorts(8))
+/**
+ * Runs the work with a new cluster of three nodes, and ends all nodes afterwards. `directoryOf` returns the data directory of a
+ * node. `mayElect`: the work does not depend on which node leads.
+ */
+export async function withNodes(directory, work, options = {}) {
+  const nodes = new Nodes(directory, await steadyPorts(8), options)
   try {
-    for (const id of founders) nodes.start(id)
+    nodes.startAll()
     for (const id of founders) await waitFor(`node ${id}`, async () => (await nodes.status(id))?.leader)
     return await work(nodes)
   } catch (error) {
     for (const id of nodes.ids) console.error(`The log of node ${id} ends with:\n${nodes.log(id).slice(-2_000)}`)
     throw error
   } finally {
-    await Promise.all(nodes.ids.map((id) => nodes.kill(id, 'SIGTERM')))
+    await nodes.killAll('SIGTERM')
   }
 }
 
 class Nodes {
   #root
   #ports
+  #options
   #running = new Map()
 
-  constructor(root, ports) {
+  constructor(root, ports, options) {
     this.#root = root
     this.#ports = ports
+    this.#options = options
+  }
+
+  /** The settings of ioredis for the founders as Sentinels. */
+  get connection() {
+    return { name: 'varve', sentinels: founders.map((id) => ({ host: '127.0.0.1', port: this.port(id) })) }
   }
 
   /** The nodes that were started and not killed. */
@@ -59,11 +69,11 @@ class Nodes {
   }
 
   directory(id) {
-    return join(this.#root, `varve-${id}`)
+    return this.#options.directoryOf?.(id) ?? this.#fileOf(id, '')
   }
 
   log(id) {
-    return readFileSync(`${this.directory(id)}.log`, 'utf8')
+    return readFileSync(this.#fileOf(id, '.log'), 'utf8')
   }
 
   /** Only on Linux. */
@@ -73,25 +83,35 @@ class Nodes {
 
   start(id, joinToken) {
     const peerOf = (other) => ({ host: '127.0.0.1', port: this.#ports[other + 3] })
-    const directory = this.directory(id)
     const config = {
       node: { id, role: id === 1 ? 'leader' : 'follower' },
       server: { port: this.port(id) },
       replication: { port: peerOf(id).port },
       peers: founders.filter((other) => other !== id).map(peerOf),
-      storage: { data_dir: directory },
+      storage: { data_dir: this.directory(id) },
       // A trial shares its machine with other tests, which must not cause an election.
-      cluster: { join_token: joinToken, election_timeout_ms: sized(undefined, 2500) }
+      cluster: {
+        join_token: joinToken,
+        election_timeout_ms: this.#options.mayElect ? undefined : sized(undefined, 2500)
+      }
     }
-    writeFileSync(`${directory}.yaml`, JSON.stringify(config))
+    writeFileSync(this.#fileOf(id, '.yaml'), JSON.stringify(config))
     // VARVE_BENCH_NODE has options of Node.js for the nodes, for example to profile them.
     const options = (process.env.VARVE_BENCH_NODE ?? '').split(' ').filter((option) => option !== '')
-    const log = openSync(`${directory}.log`, 'a')
-    const child = spawn(process.execPath, [...options, cli, 'serve', '-f', `${directory}.yaml`], {
+    const log = openSync(this.#fileOf(id, '.log'), 'a')
+    const child = spawn(process.execPath, [...options, cli, 'serve', '-f', this.#fileOf(id, '.yaml')], {
       stdio: ['ignore', log, log]
     })
     closeSync(log)
     this.#running.set(id, { child, ended: once(child, 'exit') })
+  }
+
+  startAll() {
+    for (const id of founders) this.start(id)
+  }
+
+  killAll(signal) {
+    return Promise.all(this.ids.map((id) => this.kill(id, signal)))
   }
 
   async kill(id, signal = 'SIGKILL') {
@@ -125,6 +145,13 @@ class Nodes {
     })
   }
 
+  /** Waits until every node has applied what the leader has committed by now. */
+  async whole() {
+    const { commit_index: committed } = await waitFor('the leader', async () => this.status(await this.leader()))
+    for (const id of this.ids)
+      await waitFor(`node ${id}`, async () => (await this.status(id))?.applied_index >= committed)
+  }
+
   /** Repeats `step` at the leader while `goesOn`. After a failure it looks for the leader again. */
   async repeat(goesOn, step) {
     for (let failures = 0; goesOn(); ) {
@@ -137,5 +164,9 @@ class Nodes {
   /** Rejects unless all members have the same data. */
   async verify() {
     await promisify(execFile)(process.execPath, [cli, 'cluster', 'verify', '--port', this.port(await this.leader())])
+  }
+
+  #fileOf(id, ending) {
+    return join(this.#root, `varve-${id}${ending}`)
   }
 }

@@ -43,6 +43,8 @@ export const suites = {
   cluster: { file: './cluster.mjs', names: ['cluster'], entries: 300_000 },
   join: { file: './joining.mjs', names: ['join', 'join_failover'], entries: 100_000 },
   outage: { file: './outage.mjs', names: ['outage'], entries: 50_000 },
+  failover: { file: './failover.mjs', names: ['failover'], entries: 100_000 },
+  backlog: { file: './backlog.mjs', names: ['backlog'], entries: 10_000_000 },
   registry: { file: './registry.mjs', names: ['registry'], entries: 4_500_000 },
   sizes: { file: './sizes.mjs', names: ['sizes'], entries: 200_000 },
   churn: { file: './churn.mjs', names: ['churn'], entries: 250_000 },

@@ -1,5 +1,6 @@
 // A server that tells its parent (watched-server.mjs) its processor time, its memory and the gaps of its event loop.
 
+import { availableMemoryBytes } from '../../dist/lib/base/memory.js'
 import { serve } from '../../dist/server/embed/index.js'
 import { GapWatch } from './gaps.mjs'
 
@@ -8,7 +9,10 @@ let watch
 const answers = {
   usage: () => ({
     cpuUs: process.cpuUsage().user + process.cpuUsage().system,
-    residentBytes: process.memoryUsage.rss()
+    residentBytes: process.memoryUsage.rss(),
+    residentBytesMax: 1024 * process.resourceUsage().maxRSS,
+    availableBytes: availableMemoryBytes(),
+    readBytes: 512 * process.resourceUsage().fsRead
   }),
   watch: () => {
     watch = new GapWatch()

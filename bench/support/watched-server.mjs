@@ -47,6 +47,10 @@ class WatchedServer {
     this.redis = this.newClient()
   }
 
+  get port() {
+    return this.#port
+  }
+
   newClient() {
     this.#clients.push(new Redis(this.#port, '127.0.0.1', { retryStrategy: null }))
     return this.#clients.at(-1)

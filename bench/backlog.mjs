@@ -1,0 +1,150 @@
+// A backlog of BullMQ jobs that is far larger than the memory. All jobs are added, and then a worker completes them. Its rate
+// is compared with that for a short queue. The server needs a memory limit of 1 GB that includes the page cache, as in a
+// container.
+
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Queue, Worker } from 'bullmq'
+import { makeOrders, makeRandom } from './support/data.mjs'
+import { floor, hundredths, limit, printRows } from './support/report.mjs'
+import { isTrial, sized } from './support/trial.mjs'
+import { withServer } from './support/watched-server.mjs'
+
+const jobsAtOnce = 500
+const concurrency = 50
+const shortQueue = { jobs: sized(5_000, 100), warmUps: sized(3, 0), rounds: sized(10, 1) }
+/** The space has this long to come back. */
+const idleSeconds = sized(300, 0)
+const megabytes = (bytes) => Math.round(bytes / 1e6)
+
+const connectionTo = (server) => ({ host: '127.0.0.1', port: server.port })
+const markOf = async (server, jobs) => ({ jobs, ms: performance.now(), ...(await server.ask('usage')) })
+
+/** The figures for the periods between pairs of marks. */
+function figuresOf(periods) {
+  const sum = (name) => periods.reduce((total, [start, end]) => total + end[name] - start[name], 0)
+  return {
+    perSecond: Math.round((1000 * sum('jobs')) / sum('ms')),
+    serverUs: Math.round(sum('cpuUs') / sum('jobs')),
+    readKB: hundredths(sum('readBytes') / sum('jobs') / 1000)
+  }
+}
+
+/** Returns the marks before and after the jobs, and the size of their data. */
+async function add(server, queue, count, order) {
+  const start = await markOf(server, 0)
+  let [bytes, adding] = [0, undefined]
+  for (let first = 0; first < count; first += jobsAtOnce) {
+    const jobOf = (_, i) => ({ name: 'order', data: { number: first + i, order: order() } })
+    const jobs = Array.from({ length: Math.min(jobsAtOnce, count - first) }, jobOf)
+    bytes += JSON.stringify(jobs[0].data).length * jobs.length
+    await adding
+    adding = queue.addBulk(jobs)
+  }
+  await adding
+  return { period: [start, await markOf(server, count)], bytes }
+}
+
+/** Completes `count` jobs, and checks that each comes once. Returns the marks around each of the parts. */
+async function work(server, queue, count, parts, onPart = () => {}) {
+  const isSeen = new Uint8Array(count)
+  const run = async ({ data: { number, order } }) => {
+    if (isSeen[number]++ !== 0 || order.type !== 'order') throw new Error(`Job ${number} is wrong, or has come twice.`)
+  }
+  const worker = new Worker(queue.name, run, { connection: connectionTo(server), concurrency })
+  const marks = []
+  try {
+    await new Promise((resolve, reject) => {
+      let completed = 0
+      worker.on('error', reject).on('failed', (_, error) => reject(error))
+      worker.on('completed', () => {
+        // The first job marks the start, so that the time for connecting does not count.
+        if (++completed < Math.max(1, Math.round((count * marks.length) / parts))) return
+        marks.push(markOf(server, completed))
+        if (marks.length > 1) Promise.all(marks.slice(-2)).then(onPart, reject)
+        if (completed === count) resolve()
+      })
+    })
+  } finally {
+    await worker.close()
+  }
+  const left = await queue.getJobCountByTypes()
+  if (left !== 0) throw new Error(`The queue still has ${left} jobs.`)
+  return (await Promise.all(marks)).flatMap((mark, i, all) => (i === 0 ? [] : [[all[i - 1], mark]]))
+}
+
+async function measureShortQueue(server, queue, order) {
+  const [added, worked] = [[], []]
+  for (let round = 0; round < shortQueue.warmUps + shortQueue.rounds; round++) {
+    added.push((await add(server, queue, shortQueue.jobs, order)).period)
+    worked.push(...(await work(server, queue, shortQueue.jobs, 1)))
+  }
+  return { adding: figuresOf(added.slice(shortQueue.warmUps)), working: figuresOf(worked.slice(shortQueue.warmUps)) }
+}
+
+/** Waits until the files are below `bytes` and have stopped shrinking. Returns when they reached their final size. */
+async function waitForSpace(server, bytes) {
+  let least = { bytes: server.diskBytes(), seconds: 0 }
+  for (let seconds = 1; seconds <= idleSeconds && (least.bytes > bytes || seconds < least.seconds + 15); seconds++) {
+    await sleep(1000)
+    const now = server.diskBytes()
+    if (now < least.bytes) least = { bytes: now, seconds }
+  }
+  return { bytes: server.diskBytes(), seconds: least.seconds }
+}
+
+async function measure(server, queue, entries) {
+  const order = makeOrders(makeRandom())
+  const short = await measureShortQueue(server, queue, order)
+  console.log(`A short queue: ${short.working.perSecond} jobs a second. Adding ${entries} jobs …`)
+  let peakBytes = 0
+  const watch = setInterval(() => (peakBytes = Math.max(peakBytes, server.diskBytes())), 1000).unref()
+  const { period, bytes } = await add(server, queue, entries, order)
+  peakBytes = Math.max(peakBytes, server.diskBytes())
+  const progress = (part) => console.log(`${part[1].jobs} jobs are completed: ${JSON.stringify(figuresOf([part]))}`)
+  const tenths = await work(server, queue, entries, 10, progress)
+  clearInterval(watch)
+  const endBytes = server.diskBytes()
+  const idle = await waitForSpace(server, peakBytes / 20)
+
+  const [adding, working] = [figuresOf([period]), figuresOf(tenths)]
+  const parts = tenths.map((tenth, i) => ({ name: `backlog, tenth ${i + 1}`, ...figuresOf([tenth]) }))
+  const results = [
+    { name: 'short queue, adding', ...short.adding },
+    { name: 'backlog, adding', ...adding },
+    { name: 'short queue, working', ...short.working },
+    { name: 'backlog, working', ...working },
+    ...parts
+  ]
+  const sizesMB = {
+    'data of the jobs': megabytes(bytes),
+    'most resident memory of the server': megabytes((await server.ask('usage')).residentBytesMax),
+    'files at their largest': megabytes(peakBytes),
+    'files after the last job': megabytes(endBytes),
+    [`files ${idle.seconds} s later`]: megabytes(idle.bytes)
+  }
+  printRows(results)
+  printRows(Object.entries(sizesMB).map(([name, MB]) => ({ name, MB })))
+  const slowest = Math.min(...parts.map(({ perSecond }) => perSecond))
+  const limits = [
+    floor('adding, ratio to a short queue', hundredths(adding.perSecond / short.adding.perSecond), 0.5),
+    floor('working, ratio to a short queue', hundredths(working.perSecond / short.working.perSecond), 0.5),
+    floor('the same in the slowest tenth', hundredths(slowest / short.working.perSecond), 0.5),
+    limit('files in the end, of their largest size', hundredths((100 * idle.bytes) / peakBytes), 5, '%')
+  ]
+  return { results, sizesMB, limits }
+}
+
+export function run({ entries, directory, UsageError }) {
+  return withServer(join(directory, 'data'), async (server) => {
+    if ((await server.ask('usage')).availableBytes > 2 ** 30 && !isTrial())
+      throw new UsageError('Limit the memory to 1 GB: systemd-run --scope -p MemoryMax=1G npm run bench -- backlog')
+    const defaultJobOptions = { removeOnComplete: true }
+    const queue = new Queue('orders', { connection: connectionTo(server), defaultJobOptions })
+    try {
+      return await measure(server, queue, entries)
+    } finally {
+      await queue.close()
+    }
+  })
+}

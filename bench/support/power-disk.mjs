@@ -1,0 +1,44 @@
+// PowerDisk: an ext4 file system on a loop device that can lose all data that was not synced. It needs Linux and root.
+
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+
+const run = (program, ...args) => execFileSync(program, args, { stdio: 'pipe' })
+
+/** Node.js has no ioctl. This one is EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH, which writes nothing more. */
+const shutDown = `import fcntl, os, struct, sys
+for path in sys.argv[1:]: fcntl.ioctl(os.open(path, os.O_RDONLY), 0x8004587D, struct.pack('I', 2))`
+
+export class PowerDisk {
+  #path
+  #image
+
+  /** Mounts a new file system at the path. Throws if this machine does not allow it. */
+  constructor(path, bytes) {
+    this.#path = path
+    this.#image = `${path}.img`
+    mkdirSync(path, { recursive: true })
+    writeFileSync(this.#image, '')
+    truncateSync(this.#image, bytes)
+    run('mkfs.ext4', '-q', '-F', this.#image)
+    this.#mount()
+  }
+
+  /** Leaves the disks as they would be after a power cut and a restart. No file may be open. */
+  static cut(disks) {
+    run('python3', '-c', shutDown, ...disks.map((disk) => disk.#path))
+    for (const disk of disks) {
+      run('umount', disk.#path)
+      disk.#mount()
+    }
+  }
+
+  remove() {
+    run('umount', this.#path)
+    rmSync(this.#image)
+  }
+
+  #mount() {
+    run('mount', '-o', 'loop', this.#image, this.#path)
+  }
+}
