@@ -17,11 +17,11 @@ import { sized } from './support/trial.mjs'
 
 const addsInFlight = 50
 const workerCount = 2
-/** With the defaults, a job whose reply was lost returns to the queue after 30 to 60 seconds. */
-const workerOptions = {
-  concurrency: 25,
-  ...sized({}, { lockDuration: 1000, stalledInterval: 500, maxStalledCount: 100 })
-}
+/** With the default times, a job whose reply was lost returns to the queue after 30 to 60 seconds. */
+const workerOptions = sized(
+  { concurrency: 25 },
+  { concurrency: 2, lockDuration: 1000, stalledInterval: 500, maxStalledCount: 100 }
+)
 const diskBytes = 4 * 2 ** 30
 
 /** Each runs the work with three members, whose files are in the given directories. */
@@ -141,6 +141,7 @@ async function measure(members, disks, entries, kills) {
   const failures = Array.from({ length: kills }, () => ['kill', () => killLeader(members)])
   if (disks.length > 0) failures.push(['power cut', () => cutPower(members, disks)])
   const jobs = new Jobs(members.connection, entries)
+  process.once('exit', () => members.killAll())
   try {
     const pauses = { kill: [], 'power cut': [] }
     for (const [i, [name, fail]] of failures.entries()) {
@@ -167,6 +168,7 @@ async function withDisks(pathOf, work) {
   const removeAll = () => {
     for (const disk of disks.splice(0)) disk.remove()
   }
+  process.once('exit', removeAll)
   try {
     for (const id of [1, 2, 3]) disks.push(new PowerDisk(pathOf(id), diskBytes))
   } catch (error) {
@@ -181,6 +183,8 @@ export async function run({ entries, directory, only = Object.keys(systems), cou
   if (unknown !== undefined) throw new UsageError(`--only takes ${Object.keys(systems).join(', ')}, not ${unknown}.`)
   if (entries < 100 * count) throw new UsageError(`${count} kills need --entries=${100 * count} or more.`)
   const hasRedis = spawnSync('redis-server', ['--version']).status === 0
+  // An interrupted run must not leave its servers and mounts behind.
+  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
   const results = []
   for (const name of only) {
     const isMissing = name !== 'varve' && !hasRedis
@@ -189,7 +193,7 @@ export async function run({ entries, directory, only = Object.keys(systems), cou
     const pathOf = (id) => join(directory, `${name}-disk-${id}`)
     const directoryOf = (id) => join(pathOf(id), 'data')
     const outcome = await withDisks(pathOf, (disks) =>
-      systems[name](directory, directoryOf, (members) => measure(members, disks, entries, count))
+      systems[name](directory, directoryOf, (members) => measure(members, disks, sized(entries, 100 * count), count))
     )
     results.push({ name, ...outcome })
   }

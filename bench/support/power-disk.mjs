@@ -34,7 +34,7 @@ export class PowerDisk {
   }
 
   remove() {
-    run('umount', this.#path)
+    run('umount', '--lazy', this.#path)
     rmSync(this.#image)
   }
 
