@@ -20,7 +20,7 @@ import {
 } from '../tree/version.ts'
 import { pickCollection } from './collection.ts'
 import { type Compaction, outputBytesOf, type Picker, type PickerOptions, valueFileBytesOf } from './picker.ts'
-import { type Garbage, isLevel0Worth, nextExpiryMs, pickGarbage } from './reclaim.ts'
+import { type Garbage, inShortSteps, isLevel0Worth, nextExpiryMs, pickGarbage } from './reclaim.ts'
 
 const lastLevel = limits.levels - 1
 /** Tables below this share of `tableBytes` are small. */
@@ -31,9 +31,11 @@ const overLimitFactor = 2
 /** The most that this may add from one level, as a multiple of level 0. */
 const furtherFactor = 2
 /** A table is compacted even while the database is busy if at least half of its entries have expired. */
-const alwaysWorth: Garbage = { oneIn: 2, withTombstones: false }
-/** While the database is idle, an eighth of the entries is enough, and tombstones count as garbage too. */
-const idlyWorth: Garbage = { oneIn: 8, withTombstones: true }
+const alwaysWorth: Garbage = { oneIn: 2, withTombstones: false, withUnknown: false }
+/** So is one whose merge drops two thirds as deleted. Tombstones are small, so they hardly fill their level. */
+const mostlyDeleted: Garbage = { oneIn: 1.5, withTombstones: true, withUnknown: false }
+/** While the database is idle, an eighth of the entries is enough, and every kind of garbage counts. */
+const idlyWorth: Garbage = { oneIn: 8, withTombstones: true, withUnknown: true }
 
 export interface Targets {
   readonly base: number
@@ -221,7 +223,11 @@ export class LeveledPicker implements Picker {
       if (fits(picked, spaceBytes)) return picked
     }
     const expired = pickGarbage(version, busy, timeMs, oldestSnapshot, alwaysWorth)
-    return fits(expired, spaceBytes) ? expired : undefined
+    if (fits(expired, spaceBytes)) return expired
+    const deleted = pickGarbage(version, busy, timeMs, oldestSnapshot, mostlyDeleted)
+    // The tombstones may delete nothing, so there must be room for all inputs. A full disk is left to `reclaim`.
+    const inputs = deleted?.inputs.flatMap(({ tables }) => tables) ?? []
+    return deleted !== undefined && bytesOf(inputs) <= spaceBytes ? inShortSteps(deleted) : undefined
   }
 
   #collect(version: Version, busy: ReadonlySet<number>, garbage: number, spaceBytes: number): Compaction | undefined {

@@ -12,12 +12,18 @@ import { bytesOf, keyLevelsOf, overlaps, referredBytesOf, type TableFile, type V
 import type { Compaction } from './picker.ts'
 
 const lastLevel = limits.levels - 1
+/** A piece of a table overlaps about this many tables of the next level. */
+const tablesPerPiece = 8
+/** A table of a few blocks might not get smaller when it is cut, and would be selected for ever. */
+const pieceBytesMin = 32 << 10
 
 export interface Garbage {
   /** A merge is worthwhile if at least one in this many of the entries that it reads is garbage. */
   readonly oneIn: number
-  /** Whether tombstones, and versions that were kept for snapshots, count as garbage. */
+  /** Whether tombstones count as garbage. */
   readonly withTombstones: boolean
+  /** Whether garbage of unknown size suffices: that of range tombstones, of large values, and of closed snapshots. */
+  readonly withUnknown: boolean
 }
 
 /** Estimates the number of expired entries, assuming that the times of expiry are evenly distributed. */
@@ -38,8 +44,8 @@ const freesValues = (tombstones: number, tables: readonly TableFile[]): boolean 
  * unknown how much it deletes.
  */
 function isWorth(table: TableFile, below: readonly TableFile[], timeMs: number, garbage: Garbage): boolean {
-  if (garbage.withTombstones && table.rangeTombstones > 0) return true
-  if (garbage.withTombstones && freesValues(table.tombstones, [table, ...below])) return true
+  if (garbage.withUnknown && table.rangeTombstones > 0) return true
+  if (garbage.withUnknown && freesValues(table.tombstones, [table, ...below])) return true
   const tombstones = garbage.withTombstones ? 2 * table.tombstones : 0
   const gone = tombstones + expiredOf(table, timeMs)
   return gone > 0 && gone * garbage.oneIn >= table.entries + entriesOf(below)
@@ -56,7 +62,7 @@ export function pickGarbage(
   for (let level = lastLevel; level > 0; level--) {
     for (const table of version.levels[level] ?? []) {
       if (busy.has(table.number) || table.sequenceLast > oldestSnapshot) continue
-      if (garbage.withTombstones && table.snapshotSequenceLast > 0) return inPlace(table, level, 'kept')
+      if (garbage.withUnknown && table.snapshotSequenceLast > 0) return inPlace(table, level, 'kept')
       if (!isWorth(table, [], timeMs, garbage)) continue
       const reason = expiredOf(table, timeMs) > 0 ? 'expired' : 'tombstones'
       const touches = (other: TableFile): boolean =>
@@ -78,6 +84,22 @@ export function pickGarbage(
 
 function inPlace(table: TableFile, level: number, reason: Compaction['reason']): Compaction {
   return { reason, inputs: [{ level, tables: [table] }], outputLevel: level, isMove: false }
+}
+
+/**
+ * A table of tombstones can cover most of the next level, and level 0 would wait for all of that merge. So the table is
+ * first cut into pieces on its own level, which are then selected one at a time.
+ */
+export function inShortSteps(picked: Compaction): Compaction {
+  const [upper, lower] = picked.inputs
+  const table = upper?.tables[0]
+  if (upper === undefined || table === undefined || (lower?.tables.length ?? 0) <= 2 * tablesPerPiece) return picked
+  const pieces = Math.min(
+    Math.ceil((lower?.tables.length ?? 0) / tablesPerPiece),
+    Math.floor(table.fileBytes / pieceBytesMin)
+  )
+  if (pieces < 2) return picked
+  return { ...inPlace(table, upper.level, picked.reason), outputBytesMax: Math.ceil(table.fileBytes / pieces) }
 }
 
 /** Whether level 0 as a whole has enough garbage. */

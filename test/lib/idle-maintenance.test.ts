@@ -233,3 +233,20 @@ test.each([
   expect(await machine.run(db.get(`${keyOf(100)}+`))).toBe('moved')
   await machine.run(db.close())
 })
+
+test('the space of deleted entries also comes back while the writes go on', async () => {
+  const { machine, db } = await running({ ...options, memtableBytes: 16 << 10 })
+  const count = 4000
+  const inGroups = async (write: (i: number) => Promise<void>): Promise<void> => {
+    for (let first = 0; first < count; first += 100)
+      await machine.run(Promise.all(Array.from({ length: 100 }, (_, i) => write(first + i))))
+  }
+  await inGroups((i) => db.put(keyOf(i), textOf(1, i).repeat(4)))
+  const fullBytes = await tableBytes(machine)
+  await inGroups((i) => db.del(keyOf(i)))
+  // These bring the last tombstones out of level 0, and take no space themselves.
+  await inGroups((i) => db.put('tick', textOf(2, i)))
+  expect(db.stats().upkeep.reclaims).toBe(0)
+  expect(await tableBytes(machine)).toBeLessThan(fullBytes / 4)
+  await machine.run(db.close())
+})

@@ -161,6 +161,19 @@ test('tombstones are merged down to the entries that they delete, and dropped if
   expect(picker.reclaim(at(6, table(8, 20, 80, { entries: 100 })), none, 0, noSnapshot)).toBeUndefined()
 })
 
+test('while the database is busy, many tombstones are merged down, in pieces if they cover many tables', () => {
+  const last = Array.from({ length: 64 }, (_, i) => table(10 + i, i * 10, i * 10 + 9, { entries: 100, fileBytes: 1e8 }))
+  const pick = (lastKey: number, tombstones: number, fileBytes = 1e6, spaceBytes?: number) => {
+    const upper = table(8, 0, lastKey, { entries: tombstones, tombstones, fileBytes })
+    return picker.pick(versionOf([[], [], [], [], [], [upper], last]), none, 0, noSnapshot, spaceBytes)
+  }
+  expect(pick(39, 199)).toBeUndefined()
+  expect(pick(39, 200)).toMatchObject({ reason: 'tombstones', outputLevel: 6 })
+  expect(pick(39, 400, 1e6, 1e8)).toBeUndefined()
+  expect(pick(639, 6400)).toMatchObject({ inputs: [{ level: 5 }], outputLevel: 5, outputBytesMax: 125_000 })
+  expect(pick(639, 6400, 10_000)).toMatchObject({ outputLevel: 6 })
+})
+
 test('if disk space is short, level 0 is compacted in pieces', () => {
   const level0 = [1, 2, 3, 4].map((number) => table(number, 0, 900, { fileBytes: 100 }))
   const last = Array.from({ length: 50 }, (_, i) => table(10 + i, i * 10, i * 10 + 9, { fileBytes: 1000 }))
