@@ -96,6 +96,8 @@ export interface Wait {
   readonly lines: readonly string[]
   /** Whether it also runs when a key is deleted or gets a string. */
   readonly needsKey?: boolean
+  /** It also runs after this time, when one of the keys expires. Of a later `waitFor`, only this property counts. */
+  readonly expiresInMs?: number
   /** The arguments for its next runs, if they differ from those of the request. */
   readonly args?: Arguments
 }
