@@ -1,7 +1,10 @@
 // A backlog of BullMQ jobs that is far larger than the memory. All jobs are added, and then a worker completes them. Its rate
 // is compared with that for a short queue. The server needs a memory limit of 1 GB that includes the page cache, as in a
 // container.
+//
+// BullMQ numbers the jobs, so their keys are neighbours on disk. With the name `backlog_random` they have random ids instead.
 
+import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Queue, Worker } from 'bullmq'
@@ -31,12 +34,11 @@ function figuresOf(periods) {
 }
 
 /** Returns the marks before and after the jobs, and the size of their data. */
-async function add(server, queue, count, order) {
+async function add(server, queue, count, jobOf) {
   const start = await markOf(server, 0)
   let [bytes, adding] = [0, undefined]
   for (let first = 0; first < count; first += jobsAtOnce) {
-    const jobOf = (_, i) => ({ name: 'order', data: { number: first + i, order: order() } })
-    const jobs = Array.from({ length: Math.min(jobsAtOnce, count - first) }, jobOf)
+    const jobs = Array.from({ length: Math.min(jobsAtOnce, count - first) }, (_, i) => jobOf(first + i))
     bytes += JSON.stringify(jobs[0].data).length * jobs.length
     await adding
     adding = queue.addBulk(jobs)
@@ -73,10 +75,10 @@ async function work(server, queue, count, parts, onPart = () => {}) {
   return (await Promise.all(marks)).flatMap((mark, i, all) => (i === 0 ? [] : [[all[i - 1], mark]]))
 }
 
-async function measureShortQueue(server, queue, order) {
+async function measureShortQueue(server, queue, jobOf) {
   const [added, worked] = [[], []]
   for (let round = 0; round < shortQueue.warmUps + shortQueue.rounds; round++) {
-    added.push((await add(server, queue, shortQueue.jobs, order)).period)
+    added.push((await add(server, queue, shortQueue.jobs, jobOf)).period)
     worked.push(...(await work(server, queue, shortQueue.jobs, 1)))
   }
   return { adding: figuresOf(added.slice(shortQueue.warmUps)), working: figuresOf(worked.slice(shortQueue.warmUps)) }
@@ -93,13 +95,23 @@ async function waitForSpace(server, bytes) {
   return { bytes: server.diskBytes(), seconds: least.seconds }
 }
 
-async function measure(server, queue, entries) {
+function makeJobs(hasRandomIds) {
   const order = makeOrders(makeRandom())
-  const short = await measureShortQueue(server, queue, order)
+  let count = 0
+  const randomId = () => `job-${createHash('sha1').update(String(count++)).digest('hex').slice(0, 32)}`
+  return (number) => ({
+    name: 'order',
+    data: { number, order: order() },
+    opts: hasRandomIds ? { jobId: randomId() } : {}
+  })
+}
+
+async function measure(server, queue, entries, jobOf) {
+  const short = await measureShortQueue(server, queue, jobOf)
   console.log(`A short queue: ${short.working.perSecond} jobs a second. Adding ${entries} jobs …`)
   let peakBytes = 0
   const watch = setInterval(() => (peakBytes = Math.max(peakBytes, server.diskBytes())), 1000).unref()
-  const { period, bytes } = await add(server, queue, entries, order)
+  const { period, bytes } = await add(server, queue, entries, jobOf)
   peakBytes = Math.max(peakBytes, server.diskBytes())
   const progress = (part) => console.log(`${part[1].jobs} jobs are completed: ${JSON.stringify(figuresOf([part]))}`)
   const tenths = await work(server, queue, entries, 10, progress)
@@ -135,14 +147,14 @@ async function measure(server, queue, entries) {
   return { results, sizesMB, limits }
 }
 
-export function run({ entries, directory, UsageError }) {
+export function run({ names: [name], entries, directory, UsageError }) {
   return withServer(join(directory, 'data'), async (server) => {
     if ((await server.ask('usage')).availableBytes > 2 ** 30 && !isTrial())
-      throw new UsageError('Limit the memory to 1 GB: systemd-run --scope -p MemoryMax=1G npm run bench -- backlog')
+      throw new UsageError(`Limit the memory to 1 GB: systemd-run --scope -p MemoryMax=1G npm run bench -- ${name}`)
     const defaultJobOptions = { removeOnComplete: true }
     const queue = new Queue('orders', { connection: connectionTo(server), defaultJobOptions })
     try {
-      return await measure(server, queue, entries)
+      return await measure(server, queue, entries, makeJobs(name === 'backlog_random'))
     } finally {
       await queue.close()
     }

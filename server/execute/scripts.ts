@@ -1,6 +1,8 @@
 // Runs a Lua script. Its calls pass through `admit` and `execute` like the requests of its user, so a new command works in
 // scripts without code here. A short attempt runs the interpreter on this thread, a long one on the worker thread.
+import { Fetch } from '../../lib/base/source.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
+import type { Request } from '../commands/base/command.ts'
 import { isSteps, type Outcome, type Steps } from '../commands/base/keyspace.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import { Exhausted, type HostRequest, type Invocation } from '../lua/host.ts'
@@ -9,6 +11,7 @@ import { errorReply, integerReply, ok, type Reply, sizeOf } from '../protocol/re
 import { StoreError } from '../store/store.ts'
 import { admit, commandOf, type ScriptOrigin } from './admit.ts'
 import { type DatabaseView, execute, heldBytesMax, retrying, tooLong } from './execution.ts'
+import { type Popped, withNextKeys } from './read-ahead.ts'
 
 const logLevels = ['debug', 'debug', 'info', 'warn'] as const
 const logBytesMax = 4_096
@@ -29,15 +32,20 @@ export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnl
   if (bytes > shortBytesMax) throw tooLong
   const { lua } = caller.server.scripts
   const workBefore = lua.work
+  let popped: Popped | undefined
   try {
     return lua.run(caller.user, invocation, (request) => {
       const outcome = calls.answer(request)
       const reply = isSteps(outcome) ? execution.finish(outcome) : outcome
+      if (calls.last?.command.popsLast !== undefined) popped = { request: calls.last, reply }
       execution.units += callUnits.short
       if (execution.isSliceOver) execution.endSlice()
       return reply
     })
   } catch (error) {
+    const key = calls.last?.args[0]
+    if (error instanceof Fetch && popped !== undefined && key !== undefined)
+      throw withNextKeys(error, calls.db, key, popped)
     throw error instanceof Exhausted ? tooLong : error
   } finally {
     execution.units += Math.ceil(lua.work - workBefore)
@@ -89,6 +97,8 @@ class Calls implements ScriptOrigin {
   /** SELECT changes its database for the rest of the script only. */
   readonly db: DatabaseView
   readonly isReadOnly: boolean
+  /** The command that is running, or has just run. */
+  last: Request | undefined
   readonly #allowsOom: boolean
 
   constructor(db: DatabaseView, isReadOnly: boolean, allowsOom: boolean) {
@@ -104,12 +114,14 @@ class Calls implements ScriptOrigin {
 
   answer(request: HostRequest): Outcome {
     const { caller } = this.db
+    this.last = undefined
     if (request.type === 'log') return this.#log(request)
     const { name, spelt } = spellingOf(request.words[0] as Buffer)
     const args = request.words.slice(1)
     if (request.type === 'call') {
       const admitted = admit({ name, spelt, args }, caller, this)
       const { reply } = admitted
+      if (reply === undefined) this.last = admitted
       // The script may start again, and its refusal must count once.
       if (isRefusal(reply))
         this.db.afterWrite(() => recordDenial(caller, reply.denial, 'lua'), reply.denial.object.length)

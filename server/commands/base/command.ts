@@ -20,6 +20,8 @@ export interface Command extends CommandDescription {
   readonly prepare?: (caller: Caller) => Promise<unknown> | undefined
   /** Whether the reply must wait until the writes are on disk, whatever the durability of the store. */
   readonly needsSync?: (args: Arguments) => boolean
+  /** Set if it pops from its first key, and its reply begins with the element. Returns whether that is the last one. */
+  readonly popsLast?: (args: Arguments) => boolean
   /** Set if `run` may call `waitFor`. */
   readonly blocking?: Blocking
   /** The request that a follower sends to the leader, if it is not the client's own. */

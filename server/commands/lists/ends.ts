@@ -57,6 +57,7 @@ function popCommand(name: string, isLast: boolean): Command {
     arity: -2,
     summary: `Removes and returns the ${isLast ? 'last' : 'first'} values of a list.`,
     usage: 'key [count]',
+    popsLast: () => isLast,
     run: (db, args) => {
       if (args.length > 2) return errorReply(`wrong number of arguments for '${name.toLowerCase()}' command`)
       const count = args.length === 2 ? countAt(args, 1) : undefined
@@ -154,6 +155,7 @@ const lmove: Command = {
   arity: 5,
   summary: 'Moves a value from one end of a list to one end of another, and returns it.',
   usage: 'source destination (LEFT | RIGHT) (LEFT | RIGHT)',
+  popsLast: (args) => isRight(args, 2),
   run: (db, args) => move(db, args, isRight(args, 2), isRight(args, 3))
 }
 
@@ -173,6 +175,7 @@ const rpoplpush: Command = {
   arity: 3,
   summary: 'Moves the last value of a list to the start of another, and returns it.',
   usage: 'source destination',
+  popsLast: () => true,
   run: (db, args) => move(db, args, true, false)
 }
 

@@ -30,6 +30,7 @@ const popCommand = (name: string, isLast: boolean): Command => ({
   arity: -2,
   summary: `Removes and returns the members of a sorted set with the ${isLast ? 'highest' : 'lowest'} scores.`,
   usage: 'key [count]',
+  popsLast: () => isLast,
   run: (db, args) => {
     if (args.length > 2) return syntaxError
     const count = args.length === 2 ? countAt(args, 1) : undefined

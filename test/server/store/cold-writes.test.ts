@@ -2,6 +2,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { Fetch } from '../../../lib/base/source.ts'
 import { StoredSource } from '../../../lib/database/stored-source.ts'
+import { Lua } from '../../../server/lua/lua.ts'
 import { WriteLock } from '../../../server/store/write-lock.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { ServedMembers } from '../cluster/support/served-members.ts'
@@ -94,6 +95,50 @@ test('a write of a session is executed once, although it is repeated while it wa
   const replies = [ask, again].map((one) => one(`VARVE.ONCE ${id} 1 1 INCR cold`))
   await disk.pending(2)
   expect([(await disk.serve(Promise.all(replies))).result, await ask('GET cold')]).toEqual([['*1 :1', '*1 :1'], '$1 1'])
+})
+
+describe('a script that pops an id and reads its key', () => {
+  const ids = Array.from({ length: 100 }, (_, i) => `id${i}`)
+  const scriptOf = (pop: string) => `local id = ${pop} return redis.call('HGET', 'cold:' .. id, 'id')`
+
+  async function backlog(fill: string, value = '') {
+    const connect = await alone()
+    const ask = await connect()
+    await ask(fill)
+    await ask.peer.ask(ids.map((id) => requestOf('HSET', `cold:${id}`, 'id', id, 'data', value)))
+    await ask('EVAL', 'return 1', 0)
+    const runs = vi.spyOn(Lua.prototype, 'run')
+    atEnd(() => runs.mockRestore())
+    return { ask, connect, runs, disk: coolDisk() }
+  }
+
+  test.each([
+    [`LPUSH queue ${ids.join(' ')}`, "redis.call('RPOPLPUSH', 'queue', 'active')"],
+    [`RPUSH queue ${ids.join(' ')}`, "redis.call('LMOVE', 'queue', 'active', 'LEFT', 'RIGHT')"],
+    [`RPUSH queue ${ids.join(' ')}`, "redis.call('LPOP', 'queue')"],
+    [`ZADD queue ${ids.map((id, i) => `${i} ${id}`).join(' ')}`, "redis.call('ZPOPMIN', 'queue')[1]"]
+  ])('waits for the disk once for many ids: %#', async (fill, pop) => {
+    const { ask, runs, disk } = await backlog(fill)
+    for (const id of ids) expect((await disk.serve(ask('EVAL', scriptOf(pop), 0))).result).toBe(`$${id.length} ${id}`)
+    expect(runs.mock.calls.length).toBe(ids.length + 2)
+  })
+
+  test('shares these reads with other workers, and does not fail with them', async () => {
+    const { ask, connect, runs, disk } = await backlog(`RPUSH queue ${ids.join(' ')}`)
+    const replies = [ask, await connect()].map((one) => one('EVAL', scriptOf("redis.call('LPOP', 'queue')"), 0))
+    while (runs.mock.calls.length < 2) await new Promise(setImmediate)
+    expect(disk.waiting.length).toBe(2 + 64)
+    disk.waiting.splice(10, 1)[0]?.(new Error('damaged'))
+    expect((await disk.serve(Promise.all(replies))).result.sort()).toEqual(['$3 id0', '$3 id1'])
+  })
+
+  test('reads the parts of large hashes ahead', async () => {
+    const { ask, disk } = await backlog(`RPUSH queue ${ids.join(' ')}`, 'x'.repeat(3_000))
+    const pages = vi.spyOn(StoredSource.prototype, 'page')
+    atEnd(() => pages.mockRestore())
+    await disk.serve(ask('EVAL', scriptOf("redis.call('LPOP', 'queue')"), 0))
+    expect(new Set(pages.mock.calls.map(([, { gte }]) => String(gte && [...gte]))).size).toBeGreaterThanOrEqual(64)
+  })
 })
 
 test('a failed fetch fails only its request', async () => {

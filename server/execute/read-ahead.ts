@@ -1,0 +1,87 @@
+// The script of a job queue pops an id, and reads the key that ends with it. In a backlog that key is on disk, so each job
+// would wait for a read of its own and run twice. When such a script needs the disk, the keys of the next ids are read with it.
+import { Fetch, type Source } from '../../lib/base/source.ts'
+import { idOf, typeOf } from '../../lib/collections/head.ts'
+import { List } from '../../lib/collections/list.ts'
+import { allPartsOf, fewPartsMax } from '../../lib/collections/parts.ts'
+import { SortedSet } from '../../lib/collections/sorted-set.ts'
+import { drain } from '../../lib/collections/store.ts'
+import type { Request } from '../commands/base/command.ts'
+import { argument } from '../protocol/description.ts'
+import type { Reply } from '../protocol/reply.ts'
+import { type Reads, systemDatabase } from '../store/store.ts'
+import type { DatabaseView } from './execution.ts'
+
+/** A call of a command with `popsLast`, and its reply. */
+export interface Popped {
+  readonly request: Request
+  readonly reply: Reply
+}
+
+const idsMax = 64
+const keyBytesMax = 1_024
+const partLimits = { entriesMax: fewPartsMax, bytesMax: 64 * 2 ** 10 }
+
+/** The running reads of each store, by the queue. All workers of a queue need the same keys, so they share them. */
+const running = new WeakMap<Reads, Map<string, Promise<unknown>>>()
+const queuesMax = 16
+
+/** `obstacle` has ended a call on `key` in a short attempt. Returns the Fetch to throw instead. */
+export function withNextKeys(obstacle: Fetch, db: DatabaseView, key: Buffer, { request, reply }: Popped): Fetch {
+  const first = reply.kind === 'array' ? reply.items[0] : reply
+  if (obstacle.isLong || first?.kind !== 'value' || key.length > keyBytesMax) return obstacle
+  const prefix = key.subarray(0, Math.max(0, key.length - first.value.length))
+  if (first.value.length === 0 || !key.subarray(prefix.length).equals(first.value)) return obstacle
+  const { database, caller } = db
+  const { reads } = caller.server.store
+  const queues = running.get(reads) ?? new Map<string, Promise<unknown>>()
+  running.set(reads, queues)
+  const name = `${database} ${argument(request.args, 0).toString('latin1')}`
+  const keys = queues.has(name) ? [] : nextIds(db, request).map((id) => Buffer.concat([prefix, id]))
+  return new Fetch(() => {
+    const own = obstacle.fetch()
+    if (keys.length > 0 && !queues.has(name) && queues.size < queuesMax) {
+      const all = Promise.allSettled(keys.map((next) => load(reads, database, next)))
+      queues.set(name, all)
+      void all.then(() => queues.delete(name))
+    }
+    return Promise.all([own, queues.get(name)])
+  })
+}
+
+/** The elements that the same pop would take next, as far as they can be read at once. */
+function nextIds(db: DatabaseView, { command, args }: Request): Buffer[] {
+  const ids: Buffer[] = []
+  const add = (id: Buffer): boolean => id.length <= keyBytesMax && ids.push(id) > 0
+  try {
+    const key = argument(args, 0)
+    const entry = db.getAny(key)
+    if (entry === undefined) return ids
+    const queue = new (typeOf(entry) === 'list' ? List : SortedSet)(db.collections, key, entry)
+    const isLast = command.popsLast?.(args) === true
+    const ranks = isLast ? queue.ranksBetween(-idsMax, -1) : queue.ranksBetween(0, idsMax - 1)
+    if (queue instanceof List) db.execution.finish(drain(queue.reader(ranks, isLast), add))
+    else db.execution.finish(drain(queue.reader(ranks, isLast), ({ member }) => add(member)))
+  } catch {
+    // The pop that gets this far waits for the page, or reports the error.
+  }
+  return ids
+}
+
+/** Brings an entry into the cache, and the first parts of a large collection. */
+async function load(reads: Reads, database: number, key: Buffer): Promise<void> {
+  const read = (source: Source): void => {
+    const head = source.get(database, key, false)?.isTyped && source.get(database, key, true)
+    const id = head && idOf(head.value)
+    if (id !== undefined) source.page(systemDatabase, { ...allPartsOf(id), values: false }, partLimits)
+  }
+  // The head and the parts need one fetch each.
+  for (let fetches = 0; fetches < 2; fetches++) {
+    try {
+      return read(reads.latest())
+    } catch (error) {
+      if (!(error instanceof Fetch)) throw error
+      await error.fetch()
+    }
+  }
+}
