@@ -37,16 +37,15 @@ export function withNextKeys(obstacle: Fetch, db: DatabaseView, key: Buffer, { r
   const queues = running.get(reads) ?? new Map<string, Promise<unknown>>()
   running.set(reads, queues)
   const name = `${database} ${argument(request.args, 0).toString('latin1')}`
-  const keys = queues.has(name) ? [] : nextIds(db, request).map((id) => Buffer.concat([prefix, id]))
-  return new Fetch(() => {
-    const own = obstacle.fetch()
-    if (keys.length > 0 && !queues.has(name) && queues.size < queuesMax) {
-      const all = Promise.allSettled(keys.map((next) => load(reads, database, next)))
-      queues.set(name, all)
-      void all.then(() => queues.delete(name))
-    }
-    return Promise.all([own, queues.get(name)])
-  })
+  // The reads begin now, because a job that has other replies drops the Fetch.
+  if (!queues.has(name) && queues.size < queuesMax) {
+    const keys = nextIds(db, request).map((id) => Buffer.concat([prefix, id]))
+    const loadAll = () => Promise.allSettled(keys.map((one) => load(reads, database, one)))
+    const end = () => queues.delete(name)
+    queues.set(name, Promise.resolve().then(loadAll).then(end))
+  }
+  const next = queues.get(name)
+  return new Fetch(() => Promise.all([obstacle.fetch(), next]))
 }
 
 /** The elements that the same pop would take next, as far as they can be read at once. */
