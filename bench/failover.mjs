@@ -5,6 +5,7 @@
 // another member has taken over. The next share begins when all members have caught up.
 
 import { spawnSync } from 'node:child_process'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Queue, Worker } from 'bullmq'
@@ -132,7 +133,7 @@ async function killLeader(members) {
 // The processes end first, because a sync that runs during the cut may report success.
 async function cutPower(members, disks) {
   await members.killAll()
-  PowerDisk.cut(disks)
+  await PowerDisk.cut(disks)
   members.startAll()
   await members.leader()
 }
@@ -141,24 +142,22 @@ async function measure(members, disks, entries, kills) {
   const failures = Array.from({ length: kills }, () => ['kill', () => killLeader(members)])
   if (disks.length > 0) failures.push(['power cut', () => cutPower(members, disks)])
   const jobs = new Jobs(members.connection, entries)
-  process.once('exit', () => members.killAll())
-  try {
-    const pauses = { kill: [], 'power cut': [] }
-    for (const [i, [name, fail]] of failures.entries()) {
-      const { addMs, workMs } = await jobs.through(Math.round((entries * (i + 1)) / failures.length), fail)
-      const [add, work] = [hundredths(addMs / 1000), hundredths(workMs / 1000)]
-      console.log(`  ${name}: an add took up to ${add} s, and no job ran for ${work} s.`)
-      pauses[name].push(Math.max(add, work))
-      await members.whole()
-    }
-    return {
-      ...(await jobs.outcome()),
-      killMedianS: hundredths(median(pauses.kill)),
-      killLongestS: Math.max(...pauses.kill),
-      powerCutS: pauses['power cut'][0]
-    }
-  } finally {
-    await jobs.close()
+  process.prependOnceListener('exit', () => members.killAll())
+  const pauses = { kill: [], 'power cut': [] }
+  for (const [i, [name, fail]] of failures.entries()) {
+    const { addMs, workMs } = await jobs.through(Math.round((entries * (i + 1)) / failures.length), fail)
+    const [add, work] = [hundredths(addMs / 1000), hundredths(workMs / 1000)]
+    console.log(`  ${name}: an add took up to ${add} s, and no job ran for ${work} s.`)
+    pauses[name].push(Math.max(add, work))
+    await members.whole()
+  }
+  const outcome = await jobs.outcome()
+  await jobs.close()
+  return {
+    ...outcome,
+    killMedianS: hundredths(median(pauses.kill)),
+    killLongestS: Math.max(...pauses.kill),
+    powerCutS: pauses['power cut'][0]
   }
 }
 
@@ -168,7 +167,7 @@ async function withDisks(pathOf, work) {
   const removeAll = () => {
     for (const disk of disks.splice(0)) disk.remove()
   }
-  process.once('exit', removeAll)
+  process.prependOnceListener('exit', removeAll)
   try {
     for (const id of [1, 2, 3]) disks.push(new PowerDisk(pathOf(id), diskBytes))
   } catch (error) {
@@ -183,7 +182,8 @@ export async function run({ entries, directory, only = Object.keys(systems), cou
   if (unknown !== undefined) throw new UsageError(`--only takes ${Object.keys(systems).join(', ')}, not ${unknown}.`)
   if (entries < 100 * count) throw new UsageError(`${count} kills need --entries=${100 * count} or more.`)
   const hasRedis = spawnSync('redis-server', ['--version']).status === 0
-  // An interrupted run must not leave its servers and mounts behind.
+  // A run that is interrupted or fails must not leave its servers, mounts and files behind.
+  process.once('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 3 }))
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
   const results = []
   for (const name of only) {
@@ -194,7 +194,11 @@ export async function run({ entries, directory, only = Object.keys(systems), cou
     const directoryOf = (id) => join(pathOf(id), 'data')
     const outcome = await withDisks(pathOf, (disks) =>
       systems[name](directory, directoryOf, (members) => measure(members, disks, sized(entries, 100 * count), count))
-    )
+    ).catch((error) => {
+      // The clients would reconnect for ever.
+      console.error(error)
+      process.exit(1)
+    })
     results.push({ name, ...outcome })
   }
   printRows(results)

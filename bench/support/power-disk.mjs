@@ -1,7 +1,8 @@
 // PowerDisk: an ext4 file system on a loop device that can lose all data that was not synced. It needs Linux and root.
 
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { waitFor } from './nodes.mjs'
 
 const run = (program, ...args) => execFileSync(program, args, { stdio: 'pipe' })
 
@@ -24,11 +25,12 @@ export class PowerDisk {
     this.#mount()
   }
 
-  /** Leaves the disks as they would be after a power cut and a restart. No file may be open. */
-  static cut(disks) {
+  /** Leaves the disks as they would be after a power cut and a restart. Their users must have been killed. */
+  static async cut(disks) {
     run('python3', '-c', shutDown, ...disks.map((disk) => disk.#path))
     for (const disk of disks) {
-      run('umount', disk.#path)
+      // The child of a killed process can take a moment to end.
+      await waitFor('an unused disk', () => spawnSync('umount', [disk.#path]).status === 0)
       disk.#mount()
     }
   }
