@@ -125,6 +125,7 @@ export class Execution implements Executed {
   /** The size of its writes and deferred calls. */
   bytes = 0
   #slices = 0
+  #slicesMax: number
   #drawn = 0
   readonly #unitsMax: number
 
@@ -134,6 +135,7 @@ export class Execution implements Executed {
     this.runner = runner
     this.workspace = workspace
     this.mode = mode
+    this.#slicesMax = mode === 'short' ? shortSlicesMax : Number.POSITIVE_INFINITY
   }
 
   get isSliceOver(): boolean {
@@ -174,7 +176,20 @@ export class Execution implements Executed {
   endSlice(): void {
     this.#slices += Math.max(1, this.units / sliceUnits)
     this.units = 0
-    if (this.mode === 'short' && this.#slices >= shortSlicesMax) throw tooLong
+    if (this.#slices >= this.#slicesMax) throw tooLong
+  }
+
+  /** Runs a part of a long attempt within the call, with the limit of a short one. Its work counts to the present slice. */
+  briefly<Result>(run: () => Result): Result {
+    const [slices, slicesMax] = [this.#slices, this.#slicesMax]
+    this.#slicesMax = slices + shortSlicesMax
+    try {
+      return run()
+    } finally {
+      this.units += (this.#slices - slices) * sliceUnits
+      this.#slices = slices
+      this.#slicesMax = slicesMax
+    }
   }
 
   /** Runs steps to their end within the call. Whatever they cannot wait for is thrown into them. */

@@ -1,5 +1,6 @@
 // Runs a Lua script. Its calls pass through `admit` and `execute` like the requests of its user, so a new command works in
 // scripts without code here. A short attempt runs the interpreter on this thread, a long one on the worker thread.
+// A long transaction chooses for each of its scripts, because a call from the worker thread costs two switches of threads.
 import { Fetch } from '../../lib/base/source.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
 import type { Request } from '../commands/base/command.ts'
@@ -21,15 +22,40 @@ const shortBytesMax = 2 ** 20
 const tooLarge = errorReply('a script receives at most 32 MiB at once, as arguments or from a command', 'TOO_LARGE')
 /** The work of one call besides that of its command. */
 const callUnits = { short: 1, long: 5 }
+/** A script of a long transaction begins again after each read from disk. After so many attempts it moves to the worker. */
+const shortAttemptsMax = 8
+/** Makes `retrying` undo an attempt, and lets other clients have a turn. */
+const needsWorker = new Fetch(async () => {}, true)
 
 export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnly: boolean): Outcome {
-  const { execution, caller } = outer
   const bytes = bytesOf(invocation.keys) + bytesOf(invocation.args)
   if (bytes > receivedBytesMax) return tooLarge
-  const allowsOom = invocation.script.flags?.includes('allow-oom') === true
-  const calls = new Calls(outer.forScript(), isReadOnly, allowsOom)
-  if (execution.mode !== 'short') return runLong(calls, invocation)
-  if (bytes > shortBytesMax) throw tooLong
+  if (outer.execution.mode === 'short') {
+    if (bytes > shortBytesMax) throw tooLong
+    return runShort(new Calls(outer, invocation, isReadOnly), invocation)
+  }
+  if (outer.within === 'transaction' && bytes <= shortBytesMax) return runOnEither(outer, invocation, isReadOnly)
+  return runLong(new Calls(outer, invocation, isReadOnly), invocation)
+}
+
+function runOnEither(outer: DatabaseView, invocation: Invocation, isReadOnly: boolean): Steps<Reply> {
+  const { execution } = outer
+  let attemptsLeft = shortAttemptsMax
+  return retrying(outer, () => {
+    const calls = new Calls(outer, invocation, isReadOnly)
+    if (attemptsLeft-- <= 0) return runLong(calls, invocation)
+    try {
+      return execution.briefly(() => runShort(calls, invocation))
+    } catch (error) {
+      if (error !== tooLong) throw error
+      attemptsLeft = 0
+      throw needsWorker
+    }
+  })
+}
+
+function runShort(calls: Calls, invocation: Invocation): Reply {
+  const { execution, caller } = calls.db
   const { lua } = caller.server.scripts
   const workBefore = lua.work
   let popped: Popped | undefined
@@ -101,10 +127,10 @@ class Calls implements ScriptOrigin {
   last: Request | undefined
   readonly #allowsOom: boolean
 
-  constructor(db: DatabaseView, isReadOnly: boolean, allowsOom: boolean) {
-    this.db = db
+  constructor(outer: DatabaseView, { script }: Invocation, isReadOnly: boolean) {
+    this.db = outer.forScript()
     this.isReadOnly = isReadOnly
-    this.#allowsOom = allowsOom
+    this.#allowsOom = script.flags?.includes('allow-oom') === true
   }
 
   get passesQuota(): boolean {

@@ -91,6 +91,36 @@ describe.each(threads)('on the %s thread', (_, prefix) => {
   })
 })
 
+describe('a long transaction', () => {
+  const push = "for _ = 1, 50 do redis.call('exists', 'k') end return redis.call('rpush', 'l', ARGV[1])"
+  const pushes = Array.from({ length: 100 }, (_, i) => requestOf('EVAL', push, '0', String(i)))
+
+  test('runs its short scripts on the main thread', async () => {
+    const { server, ask } = await start()
+    const supervise = vi.spyOn(server.view.scripts, 'supervise')
+    const runLong = vi.spyOn(server.view.scripts.lua, 'runLong')
+    await ask.peer.ask([requestOf('MULTI'), ...pushes])
+    expect(await ask('EXEC')).toBe(`*100 ${pushes.map((_, i) => `:${i + 1}`).join(' ')}`)
+    expect([supervise.mock.calls.length, runLong.mock.calls.length]).toEqual([1, 0])
+  })
+
+  test.each([
+    ['calculates', longPrefix],
+    ['calls many commands', "for _ = 1, 2000 do redis.call('exists', 'k') end"],
+    ['calls one long command', "redis.call('setrange', 'k', 6e6, 'x')"]
+  ])('undoes what a script did before it moved to the worker, if it %s', async (_, work) => {
+    const { server, ask, other } = await start()
+    const runLong = vi.spyOn(server.view.scripts.lua, 'runLong')
+    await other('SUBSCRIBE once')
+    const long = `redis.call('rpush', 'l', 'long') redis.call('publish', 'once', 1) redis.call('select', 1) ${work}`
+    await ask.peer.ask([requestOf('MULTI'), ...pushes.slice(0, 2), requestOf('EVAL', long, '0'), ...pushes.slice(2, 3)])
+    expect([await ask('EXEC'), await ask('LRANGE l 0 -1')]).toEqual(['*4 :1 :2 $-1 :4', '*4 $1 0 $1 1 $4 long $1 2'])
+    expect(runLong).toHaveBeenCalledTimes(1)
+    await ask('PUBLISH once 2')
+    expect([await other.next(), await other.next()]).toEqual([1, 2].map((n) => `*3 $7 message $4 once $1 ${n}`))
+  })
+})
+
 test('bytecode is refused', async () => {
   const { ask } = await start()
   expect(await ask('EVAL', 'return {not loadstring(string.dump(function() end))}', 0)).toBe('*1 :1')
