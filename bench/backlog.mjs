@@ -15,7 +15,7 @@ import { withServer } from './support/watched-server.mjs'
 
 const jobsAtOnce = 500
 const concurrency = 50
-const shortQueue = { jobs: sized(5_000, 100), warmUps: sized(3, 0), rounds: sized(10, 1) }
+const shortQueue = { jobs: sized(5_000, 100), warmUps: sized(3, 0) }
 /** The space has this long to come back. */
 const idleSeconds = sized(300, 0)
 const megabytes = (bytes) => Math.round(bytes / 1e6)
@@ -75,9 +75,9 @@ async function work(server, queue, count, parts, onPart = () => {}) {
   return (await Promise.all(marks)).flatMap((mark, i, all) => (i === 0 ? [] : [[all[i - 1], mark]]))
 }
 
-async function measureShortQueue(server, queue, jobOf) {
+async function measureShortQueue(server, queue, rounds, jobOf) {
   const [added, worked] = [[], []]
-  for (let round = 0; round < shortQueue.warmUps + shortQueue.rounds; round++) {
+  for (let round = 0; round < shortQueue.warmUps + rounds; round++) {
     added.push((await add(server, queue, shortQueue.jobs, jobOf)).period)
     worked.push(...(await work(server, queue, shortQueue.jobs, 1)))
   }
@@ -106,8 +106,8 @@ function makeJobs(hasRandomIds) {
   })
 }
 
-async function measure(server, queue, entries, jobOf) {
-  const short = await measureShortQueue(server, queue, jobOf)
+async function measure(server, queue, { entries, rounds }, jobOf) {
+  const short = await measureShortQueue(server, queue, rounds, jobOf)
   console.log(`A short queue: ${short.working.perSecond} jobs a second. Adding ${entries} jobs …`)
   let peakBytes = 0
   const watch = setInterval(() => (peakBytes = Math.max(peakBytes, server.diskBytes())), 1000).unref()
@@ -147,14 +147,16 @@ async function measure(server, queue, entries, jobOf) {
   return { results, sizesMB, limits }
 }
 
-export function run({ names: [name], entries, directory, UsageError }) {
+export function run({ names: [name], entries, directory, flags, UsageError }) {
+  const rounds = Number(flags.rounds ?? sized(10, 1))
+  if (!Number.isSafeInteger(rounds) || rounds < 1) throw new UsageError('--rounds takes a whole number from 1 on.')
   return withServer(join(directory, 'data'), async (server) => {
     if ((await server.ask('usage')).availableBytes > 2 ** 30 && !isTrial())
       throw new UsageError(`Limit the memory to 1 GB: systemd-run --scope -p MemoryMax=1G npm run bench -- ${name}`)
     const defaultJobOptions = { removeOnComplete: true }
     const queue = new Queue('orders', { connection: connectionTo(server), defaultJobOptions })
     try {
-      return await measure(server, queue, entries, makeJobs(name === 'backlog_random'))
+      return await measure(server, queue, { entries, rounds }, makeJobs(name === 'backlog_random'))
     } finally {
       await queue.close()
     }

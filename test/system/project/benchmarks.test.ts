@@ -23,7 +23,18 @@ async function trial(...args: string[]): Promise<{ readonly bench: string; reado
   return { ...JSON.parse(readFileSync(out, 'utf8')), stdout }
 }
 
-const withOwnTest = ['workloads', 'micro', 'gaps', 'compare', 'picture', 'server', 'outage', 'cluster', 'queues']
+const withOwnTest = [
+  'workloads',
+  'micro',
+  'gaps',
+  'compare',
+  'picture',
+  'server',
+  'outage',
+  'cluster',
+  'queues',
+  'failover'
+]
 const isLinux = process.platform === 'linux'
 /** The short form leaves out clusters and servers whose set-up other cases share, and does not link C++. */
 const isWhole = campaign('benchmarks, each in all its parts', { short: false, long: true })
@@ -79,6 +90,11 @@ test.runIf(skipUnless('redis-server', hasRedis, 'needs redis-server and redis-to
 
 test.runIf(skipUnless('redis-server', hasRedis, 'needs redis-server and redis-tools'))('queues', async () => {
   expect(await trial('queues', ...(isWhole ? [] : ['--only=connection']))).toMatchObject({ bench: 'queues' })
+})
+
+test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('failover', async () => {
+  const { results } = (await trial('failover', ...(isWhole ? [] : ['--only=varve']))) as { results?: unknown[] }
+  expect(results?.[0]).toMatchObject({ name: 'varve', accepted: 100, completed: 100 })
 })
 
 test('every file in bench/ belongs to a suite', () => {
