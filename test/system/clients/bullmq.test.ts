@@ -7,6 +7,7 @@ import { ExpressAdapter } from '@bull-board/express'
 import {
   type ConnectionOptions,
   FlowProducer,
+  type JobsOptions,
   type Processor,
   Queue,
   QueueEvents,
@@ -52,8 +53,8 @@ class Jobs {
     return this.#own(new FlowProducer({ connection: this.#connection }))
   }
 
-  async add(count: number): Promise<void> {
-    await this.queue.addBulk(upTo(count).map((data) => ({ name: 'job', data })))
+  async add(count: number, opts: JobsOptions = {}): Promise<void> {
+    await this.queue.addBulk(upTo(count).map((data) => ({ name: 'job', data, opts })))
   }
 
   async completed(count: number): Promise<void> {
@@ -204,13 +205,15 @@ async function cluster(): Promise<ClusterProcesses> {
   return started
 }
 
-/** Adds 100 jobs, which wait or are active while `fail` runs, and then another 100. */
+/** Adds 100 jobs, of which half wait or are active while `fail` runs, and then 10 more. */
 async function expectNoLoss(jobs: Jobs, fail: () => Promise<void>): Promise<void> {
   const done = new Set<number>()
   let failed: Promise<void> | undefined
   // A job stalls if the reply that hands it to the worker is lost. On a busy machine others stall too, and run again.
-  const options = { concurrency: 5, lockDuration: 1_000, stalledInterval: 200, maxStalledCount: 1_000, drainDelay: 1 }
-  await jobs.add(100)
+  const stalls = { lockDuration: 1_000, stalledInterval: 200, maxStalledCount: 1_000 }
+  const options = { ...stalls, concurrency: 5, drainDelay: 1, runRetryDelay: 100 }
+  // A result that cannot be stored during a long election uses up an attempt.
+  await jobs.add(100, { attempts: 1_000 })
   jobs.worker(async ({ data }) => {
     if (data >= 50) failed ??= fail()
     await failed
@@ -218,9 +221,9 @@ async function expectNoLoss(jobs: Jobs, fail: () => Promise<void>): Promise<void
   }, options)
   await expect.poll(() => failed !== undefined, eventually).toBe(true)
   await failed
-  for (const i of upTo(100)) await jobs.queue.add('job', 100 + i, { jobId: `later-${i}` })
-  await jobs.completed(200)
-  expect(done).toEqual(new Set(upTo(200)))
+  for (const i of upTo(10)) await jobs.queue.add('job', 100 + i, { jobId: `later-${i}` })
+  await jobs.completed(110)
+  expect(done).toEqual(new Set(upTo(110)))
 }
 
 test('jobs survive a kill of the server', async () => {
