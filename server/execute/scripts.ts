@@ -1,6 +1,9 @@
 // Runs a Lua script. Its calls pass through `admit` and `execute` like the requests of its user, so a new command works in
 // scripts without code here. A short attempt runs the interpreter on this thread, a long one on the worker thread.
+// A long transaction chooses for each of its scripts, because a call from the worker thread costs two switches of threads.
+import { Fetch } from '../../lib/base/source.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
+import type { Request } from '../commands/base/command.ts'
 import { isSteps, type Outcome, type Steps } from '../commands/base/keyspace.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import { Exhausted, type HostRequest, type Invocation } from '../lua/host.ts'
@@ -9,6 +12,7 @@ import { errorReply, integerReply, ok, type Reply, sizeOf } from '../protocol/re
 import { StoreError } from '../store/store.ts'
 import { admit, commandOf, type ScriptOrigin } from './admit.ts'
 import { type DatabaseView, execute, heldBytesMax, retrying, tooLong } from './execution.ts'
+import { type Popped, withNextKeys } from './read-ahead.ts'
 
 const logLevels = ['debug', 'debug', 'info', 'warn'] as const
 const logBytesMax = 4_096
@@ -18,26 +22,56 @@ const shortBytesMax = 2 ** 20
 const tooLarge = errorReply('a script receives at most 32 MiB at once, as arguments or from a command', 'TOO_LARGE')
 /** The work of one call besides that of its command. */
 const callUnits = { short: 1, long: 5 }
+/** A script of a long transaction begins again after each read from disk. After so many attempts it moves to the worker. */
+const shortAttemptsMax = 8
+/** Makes `retrying` undo an attempt, and lets other clients have a turn. */
+const needsWorker = new Fetch(async () => {}, true)
 
 export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnly: boolean): Outcome {
-  const { execution, caller } = outer
   const bytes = bytesOf(invocation.keys) + bytesOf(invocation.args)
   if (bytes > receivedBytesMax) return tooLarge
-  const allowsOom = invocation.script.flags?.includes('allow-oom') === true
-  const calls = new Calls(outer.forScript(), isReadOnly, allowsOom)
-  if (execution.mode !== 'short') return runLong(calls, invocation)
-  if (bytes > shortBytesMax) throw tooLong
+  if (outer.execution.mode === 'short') {
+    if (bytes > shortBytesMax) throw tooLong
+    return runShort(new Calls(outer, invocation, isReadOnly), invocation)
+  }
+  if (outer.within === 'transaction' && bytes <= shortBytesMax) return runOnEither(outer, invocation, isReadOnly)
+  return runLong(new Calls(outer, invocation, isReadOnly), invocation)
+}
+
+function runOnEither(outer: DatabaseView, invocation: Invocation, isReadOnly: boolean): Steps<Reply> {
+  const { execution } = outer
+  let attemptsLeft = shortAttemptsMax
+  return retrying(outer, () => {
+    const calls = new Calls(outer, invocation, isReadOnly)
+    if (attemptsLeft-- <= 0) return runLong(calls, invocation)
+    try {
+      return execution.briefly(() => runShort(calls, invocation))
+    } catch (error) {
+      if (error !== tooLong) throw error
+      attemptsLeft = 0
+      throw needsWorker
+    }
+  })
+}
+
+function runShort(calls: Calls, invocation: Invocation): Reply {
+  const { execution, caller } = calls.db
   const { lua } = caller.server.scripts
   const workBefore = lua.work
+  let popped: Popped | undefined
   try {
     return lua.run(caller.user, invocation, (request) => {
       const outcome = calls.answer(request)
       const reply = isSteps(outcome) ? execution.finish(outcome) : outcome
+      if (calls.last?.command.popsLast !== undefined) popped = { request: calls.last, reply }
       execution.units += callUnits.short
       if (execution.isSliceOver) execution.endSlice()
       return reply
     })
   } catch (error) {
+    const key = calls.last?.args[0]
+    if (error instanceof Fetch && popped !== undefined && key !== undefined)
+      throw withNextKeys(error, calls.db, key, popped)
     throw error instanceof Exhausted ? tooLong : error
   } finally {
     execution.units += Math.ceil(lua.work - workBefore)
@@ -89,12 +123,14 @@ class Calls implements ScriptOrigin {
   /** SELECT changes its database for the rest of the script only. */
   readonly db: DatabaseView
   readonly isReadOnly: boolean
+  /** The command that is running, or has just run. */
+  last: Request | undefined
   readonly #allowsOom: boolean
 
-  constructor(db: DatabaseView, isReadOnly: boolean, allowsOom: boolean) {
-    this.db = db
+  constructor(outer: DatabaseView, { script }: Invocation, isReadOnly: boolean) {
+    this.db = outer.forScript()
     this.isReadOnly = isReadOnly
-    this.#allowsOom = allowsOom
+    this.#allowsOom = script.flags?.includes('allow-oom') === true
   }
 
   get passesQuota(): boolean {
@@ -104,12 +140,14 @@ class Calls implements ScriptOrigin {
 
   answer(request: HostRequest): Outcome {
     const { caller } = this.db
+    this.last = undefined
     if (request.type === 'log') return this.#log(request)
     const { name, spelt } = spellingOf(request.words[0] as Buffer)
     const args = request.words.slice(1)
     if (request.type === 'call') {
       const admitted = admit({ name, spelt, args }, caller, this)
       const { reply } = admitted
+      if (reply === undefined) this.last = admitted
       // The script may start again, and its refusal must count once.
       if (isRefusal(reply))
         this.db.afterWrite(() => recordDenial(caller, reply.denial, 'lua'), reply.denial.object.length)

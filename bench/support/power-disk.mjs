@@ -1,0 +1,46 @@
+// PowerDisk: an ext4 file system on a loop device that can lose all data that was not synced. It needs Linux and root.
+
+import { execFileSync, spawnSync } from 'node:child_process'
+import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { waitFor } from './nodes.mjs'
+
+const run = (program, ...args) => execFileSync(program, args, { stdio: 'pipe' })
+
+/** Node.js has no ioctl. This one is EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH, which writes nothing more. */
+const shutDown = `import fcntl, os, struct, sys
+for path in sys.argv[1:]: fcntl.ioctl(os.open(path, os.O_RDONLY), 0x8004587D, struct.pack('I', 2))`
+
+export class PowerDisk {
+  #path
+  #image
+
+  /** Mounts a new file system at the path. Throws if this machine does not allow it. */
+  constructor(path, bytes) {
+    this.#path = path
+    this.#image = `${path}.img`
+    mkdirSync(path, { recursive: true })
+    writeFileSync(this.#image, '')
+    truncateSync(this.#image, bytes)
+    run('mkfs.ext4', '-q', '-F', this.#image)
+    this.#mount()
+  }
+
+  /** Leaves the disks as they would be after a power cut and a restart. Their users must have been killed. */
+  static async cut(disks) {
+    run('python3', '-c', shutDown, ...disks.map((disk) => disk.#path))
+    for (const disk of disks) {
+      // The child of a killed process can take a moment to end.
+      await waitFor('an unused disk', () => spawnSync('umount', [disk.#path]).status === 0)
+      disk.#mount()
+    }
+  }
+
+  remove() {
+    run('umount', '--lazy', this.#path)
+    rmSync(this.#image)
+  }
+
+  #mount() {
+    run('mount', '-o', 'loop', this.#image, this.#path)
+  }
+}
