@@ -70,9 +70,9 @@ class Jobs {
     this.#pauses = { addMs: 0, workMs: 0 }
     this.#lastRunMs = performance.now()
     await Promise.all([fail(), adding])
-    // The last job shows that the workers are back.
+    // The last job shows that the workers are back. It may be lost like any other.
     await this.#add()
-    await waitFor('the workers', () => this.#runs[end - 1] > 0)
+    await waitFor('the workers', async () => this.#runs[end - 1] > 0 || (await this.#queue.getWaitingCount()) === 0)
     return { ...this.#pauses }
   }
 
