@@ -133,7 +133,7 @@ async function killLeader(members) {
 // The processes end first, because a sync that runs during the cut may report success.
 async function cutPower(members, disks) {
   await members.killAll()
-  await PowerDisk.cut(disks)
+  PowerDisk.cut(disks)
   members.startAll()
   await members.leader()
 }

@@ -1,8 +1,7 @@
 // PowerDisk: an ext4 file system on a loop device that can lose all data that was not synced. It needs Linux and root.
 
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
-import { waitFor } from './nodes.mjs'
 
 const run = (program, ...args) => execFileSync(program, args, { stdio: 'pipe' })
 
@@ -26,11 +25,10 @@ export class PowerDisk {
   }
 
   /** Leaves the disks as they would be after a power cut and a restart. Their users must have been killed. */
-  static async cut(disks) {
+  static cut(disks) {
     run('python3', '-c', shutDown, ...disks.map((disk) => disk.#path))
     for (const disk of disks) {
-      // The child of a killed process can take a moment to end.
-      await waitFor('an unused disk', () => spawnSync('umount', [disk.#path]).status === 0)
+      run('umount', '--lazy', disk.#path)
       disk.#mount()
     }
   }
@@ -40,7 +38,14 @@ export class PowerDisk {
     rmSync(this.#image)
   }
 
+  // Another mount namespace may still hold the old file system. `mount -o loop` would then use that again.
   #mount() {
-    run('mount', '-o', 'loop', this.#image, this.#path)
+    const device = String(run('losetup', '--find', '--show', this.#image)).trim()
+    try {
+      run('mount', device, this.#path)
+    } finally {
+      // The device stays until it is unmounted.
+      run('losetup', '--detach', device)
+    }
   }
 }
