@@ -199,7 +199,7 @@ test('on a full disk, value files are collected within the reserve for little ga
 
 /** Each type with `add`, which stores about 3 KB, and `remove`, which takes one element or many. */
 const collectionsOf = (db: Database) => {
-  const [list, hash, set, board] = [db.list('c'), db.hash('c'), db.set('c'), db.sortedSet('c')]
+  const [list, hash, set, board, stream] = [db.list('c'), db.hash('c'), db.set('c'), db.sortedSet('c'), db.stream('c')]
   const namesAt = (i: number): string[] => Array.from({ length: 16 }, (_, n) => noise(i * 16 + n, 190))
   return {
     list: { handle: list, add: (i: number) => list.pushMany(namesAt(i)), remove: () => list.trim(16) },
@@ -217,6 +217,19 @@ const collectionsOf = (db: Database) => {
       handle: board,
       add: (i: number) => board.addMany(namesAt(i).map((name) => [name, i])),
       remove: (i: number) => (i % 2 === 0 ? board.popMinMany(16) : board.deleteMany(namesAt(i)))
+    },
+    stream: {
+      handle: stream,
+      add: (i: number) =>
+        db.transaction(async (transaction) => {
+          await transaction.stream('c').group('g').create()
+          for (const name of namesAt(i)) await transaction.stream('c').add({ name })
+        }),
+      remove: async () => {
+        const entries = await stream.group('g').consumer('new').read({ limit: 16 })
+        await stream.group('g').acknowledgeMany(entries.map(({ id }) => id))
+        await stream.trim({ maxSize: (await stream.size()) - entries.length })
+      }
     }
   }
 }
@@ -226,6 +239,7 @@ test.each([
   ['hash', 'removals'],
   ['set', 'clear'],
   ['sortedSet', 'removals'],
+  ['stream', 'removals'],
   ['list', 'del']
 ] as const)('a %s that has filled the disk gives its space back after %s', async (type, way) => {
   const filling = await Filling.open(3 << 19, {})
@@ -251,6 +265,32 @@ test.each([
   await filling.untilResumed()
   expect(db.stats().disk.freeBytes).toBeGreaterThan(before + (200 << 10))
   await machine.run<unknown>(add(count))
+  await filling.reopen({})
+})
+
+test('the consumers of a stream that has filled the disk go on, and a trim gives its space back', async () => {
+  const filling = await Filling.open(3 << 19, {})
+  const { machine, db } = filling
+  const stream = db.stream('c')
+  const group = stream.group('g')
+  await machine.run(group.create())
+  const refusal = await failureOf(async () => {
+    for (let i = 0; ; i++) {
+      await machine.run(stream.add({ text: noise(i, 6_000) }))
+      await filling.letCatchUp()
+    }
+  })
+  const ids = (await machine.run(group.consumer('dead').read({ limit: 10 }))).map(({ id }) => id)
+  const claimed = await machine.run(group.consumer('heir').claimIdle({ idleMs: 0 }))
+  expect([refusal.code, claimed.length, await machine.run(group.acknowledgeMany(ids))]).toEqual([
+    'VARVE_DISK_FULL',
+    10,
+    10
+  ])
+  await machine.run(stream.trim({ maxSize: 1 }))
+  await filling.sleep(60_000)
+  await filling.untilResumed()
+  await machine.run(stream.add({ text: 'again' }))
   await filling.reopen({})
 })
 
