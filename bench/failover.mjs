@@ -39,6 +39,8 @@ class Jobs {
   rejected = 0
   #begun = 0
   #runs
+  /** For each failure, the number of jobs that were accepted by its end. */
+  #ends = []
   #lastRunMs = 0
   /** The longest `add` and the longest time without a run, during the present failure. */
   #pauses = { addMs: 0, workMs: 0 }
@@ -60,6 +62,7 @@ class Jobs {
 
   /** Adds jobs until `end` are accepted, and calls `fail` halfway. Returns the pauses. */
   async through(end, fail) {
+    this.#ends.push(end)
     const halfway = Math.floor((this.accepted + end) / 2)
     let onHalfway
     const adding = each(end - this.accepted - 1, addsInFlight, async () => {
@@ -85,12 +88,15 @@ class Jobs {
     const inState = async (state) => new Set(await this.#queue.getRanges([state], 0, -1))
     const [completed, failed] = [await inState('completed'), await inState('failed')]
     const counts = { accepted: this.accepted, completed: 0, failed: 0, lost: 0, ranButForgotten: 0, ranAgain: 0 }
+    const missing = this.#ends.map(() => 0)
     for (const [number, runs] of this.#runs.entries()) {
       if (failed.has(`job-${number}`)) counts.failed++
       else if (runs === 0) counts.lost++
       else counts[completed.has(`job-${number}`) ? 'completed' : 'ranButForgotten']++
       if (runs > 1) counts.ranAgain++
+      if (runs === 0 || !completed.has(`job-${number}`)) missing[this.#ends.findIndex((end) => number < end)]++
     }
+    console.log(`  Jobs that are not completed, by the failure around which they were added: ${missing.join(', ')}`)
     return { ...counts, rejectedAdds: this.rejected }
   }
 
