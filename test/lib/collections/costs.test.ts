@@ -6,6 +6,7 @@ import { type CollectionType, collectionTypes } from '../../../lib/collections/h
 import type { List } from '../../../lib/collections/list.ts'
 import type { Scored } from '../../../lib/collections/scores.ts'
 import type { SortedSet } from '../../../lib/collections/sorted-set.ts'
+import { streamIdOf } from '../../../lib/collections/streams/ids.ts'
 import { sweepStep } from '../../../lib/collections/sweep.ts'
 import { verifyCollection } from '../../../lib/collections/verify.ts'
 import { all, finish, MemoryStore } from './support/store.ts'
@@ -13,12 +14,11 @@ import { all, finish, MemoryStore } from './support/store.ts'
 const bytes = (text: string | number) => Buffer.from(String(text))
 const open = (store: MemoryStore, name: string) =>
   collectionOf(store, bytes(name), store.get(bytes(name))) as AnyCollection
-const elementOf = (type: CollectionType, i: number) =>
-  type === 'hash'
-    ? [bytes(`m${i}`), bytes(i)]
-    : type === 'sortedSet'
-      ? { member: bytes(`m${i}`), score: i % 97 }
-      : bytes(`m${i}`)
+function elementOf(type: CollectionType, i: number) {
+  const member = bytes(`m${i}`)
+  if (type === 'stream') return { id: streamIdOf(i + 1, 0), fields: [member, bytes(i)] }
+  return type === 'hash' ? [member, bytes(i)] : type === 'sortedSet' ? { member, score: i % 97 } : member
+}
 
 function filled(store: MemoryStore, name: string, type: CollectionType, count: number, from = 0) {
   const collection = new classes[type](store, bytes(name), undefined)
