@@ -136,10 +136,4 @@ const all: readonly Command[] = [
   ...servers
 ]
 
-const members = [...new Set(all.flatMap((command) => Object.keys(command)))] as (keyof Command)[]
-
-/** Each request reads a dozen members of its command. V8 does that several times faster if all have one hidden class. */
-const uniform = (command: Command): Command =>
-  Object.fromEntries(members.map((member) => [member, command[member]])) as Pick<Command, keyof Command>
-
-export const commands: ReadonlyMap<string, Command> = new Map(all.map((command) => [command.name, uniform(command)]))
+export const commands: ReadonlyMap<string, Command> = new Map(all.map((command) => [command.name, command]))

@@ -17,7 +17,7 @@ export type { Steps }
 
 export type Outcome = Reply | Steps<Reply>
 
-export const isSteps = (outcome: Outcome): outcome is Steps<Reply> => (outcome as Partial<Reply>).kind === undefined
+export const isSteps = (outcome: Outcome): outcome is Steps<Reply> => !('kind' in outcome)
 
 /** A command that throws this gets its reply. It must not have written anything. */
 export class Refusal {
