@@ -58,7 +58,8 @@ function compile(directory: string, compiler: string, options: string, files: re
 
 function compileAll(name: string, compiler: string, nodeTypes: string, options: string): string {
   const directory = project(name, nodeTypes)
-  symlinkSync(join(modules, 'ioredis'), join(directory, 'node_modules', 'ioredis'), 'junction')
+  for (const library of ['ioredis', 'bullmq'])
+    symlinkSync(join(modules, library), join(directory, 'node_modules', library), 'junction')
   const programs = documented()
   expect(programs.size).toBeGreaterThan(15)
   for (const [file, text] of programs) writeFileSync(join(directory, file), text)
