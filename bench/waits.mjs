@@ -72,7 +72,9 @@ async function measure(quiet, busy, sockets) {
   ])
   const allMs = hundredths(performance.now() - startMs)
   const { maxMs } = await busy.ask('gaps')
-  await busy.load(length, (i) => ['XGROUP', 'CREATE', `stream:${i}`, 'g', '$', 'MKSTREAM'])
+  // Both servers get the streams, so that they differ only in their waiters.
+  for (const server of [quiet, busy])
+    await server.load(length, (i) => ['XGROUP', 'CREATE', `stream:${i}`, 'g', '$', 'MKSTREAM'])
   await block((i) => ['XREADGROUP', 'GROUP', 'g', 'c', 'BLOCK', '0', 'STREAMS', `stream:${i}`, '>'])
   sets.push(await setCost('XREADGROUP', quiet, busy))
   const serving = [
