@@ -14,6 +14,8 @@ namespace varve::net {
 
 namespace {
 
+constexpr uint32_t kReadEvents = EPOLLIN | EPOLLRDHUP;
+
 // A larger output buffer is freed once it is empty; a smaller one is reused.
 constexpr size_t kOutputKeptMax = size_t{16} << 10;
 constexpr int kProbes = 3;
@@ -25,11 +27,11 @@ bool IsTemporary(int error) { return error == EAGAIN || error == EWOULDBLOCK || 
 bool Connection::Open(Epoll* epoll, int fd, uint32_t id) {
   const int on = 1;
   setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-  if (!epoll->Add(fd, EPOLLIN, id)) return false;
+  if (!epoll->Add(fd, kReadEvents, id)) return false;
   *this = Connection();
   fd_ = fd;
   is_reading_ = true;
-  watched_ = EPOLLIN;
+  watched_ = kReadEvents;
   return true;
 }
 
@@ -117,7 +119,7 @@ void Connection::Watch(Epoll* epoll, uint32_t id) {
 }
 
 uint32_t Connection::NeededEvents() const {
-  const uint32_t reading = is_reading_ ? uint32_t{EPOLLIN} : 0;
+  const uint32_t reading = is_reading_ ? kReadEvents : 0;
   return pending_bytes() > 0 ? reading | EPOLLOUT : reading;
 }
 

@@ -19,7 +19,7 @@ constexpr uint32_t kListener = UINT32_MAX;
 constexpr uint32_t kNone = UINT32_MAX - 1;
 constexpr int kEpollEventsMax = 512;
 constexpr size_t kAcceptsMax = 64;
-// Handling one epoll event reports at most this many events: kSent, kData or kEnd, and kGone.
+// Handling one epoll event reports at most this many events: kSent and two of kData, kEnd and kGone.
 constexpr size_t kEventsPerConnection = 3;
 
 }  // namespace
@@ -94,7 +94,12 @@ void EpollReactor::Handle(uint32_t number, uint32_t events, Output* output) {
   if ((events & EPOLLOUT) != 0 && connection.Flush()) output->Add(number, EventKind::kSent, 0);
   const bool has_failed = (events & (EPOLLHUP | EPOLLERR)) != 0;
   if (connection.is_reading() && (has_failed || (events & EPOLLIN) != 0)) {
+    const size_t before = output->result.bytes;
     if (!Read(number, output)) return;
+    // The end comes with the last bytes, so that no pop is made for a client that has left.
+    const size_t count = output->result.bytes - before;
+    const bool has_ended = (events & EPOLLRDHUP) != 0 && !has_failed;
+    if (has_ended && count > 0 && count < kReadMin && !Read(number, output)) return;
   }
   // While the connection is reading, Read reports the error, after the last received bytes.
   if (has_failed && !connection.is_reading()) {

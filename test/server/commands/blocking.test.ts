@@ -7,6 +7,7 @@ import { systemDatabase } from '../../../server/store/store.ts'
 import { WriteLock } from '../../../server/store/write-lock.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
+import { needsReactor, skipUnless } from '../../support/skip.ts'
 import { type Ask, connectTo } from '../support/ask.ts'
 import { requestOf } from '../support/resp-peer.ts'
 import { databaseStore, FakeClock, served } from '../support/served.ts'
@@ -358,3 +359,20 @@ test('random pushes, pops and waits give each element to the client that a model
   }
   for (const key of keys) expect(await ask(`LLEN ${key}`)).toBe(`:${listOf(key).length}`)
 })
+
+test.runIf(skipUnless(...needsReactor))(
+  'a client that has closed directly after its request gets no element',
+  async () => {
+    const { ask, connect, server, until } = await start()
+    for (const line of ['BRPOPLPUSH waiting active 0', 'BLPOP waiting 0']) {
+      const leaving = await connect()
+      await leaving('PING')
+      // The server shares this event loop, so it finds the request, the end and the push together.
+      leaving(line).catch(() => {})
+      leaving.peer[Symbol.dispose]()
+      await ask('RPUSH waiting job')
+      await until(() => server.blockedConnections === 0)
+      expect(await ask('LPOP waiting'), line).toBe('$3 job')
+    }
+  }
+)
