@@ -200,6 +200,12 @@ proc suite::debug {client subcommand args} {
   cutShort skipped "DEBUG [string toupper $subcommand]"
 }
 
+# Whether the request only prepares the append-only file of Redis for DEBUG LOADAOF. varve's log needs none of that.
+proc suite::preparesAof {name words} {
+  if {$name eq "BGREWRITEAOF"} { return 1 }
+  expr {$name eq "CONFIG" && [string equal -nocase [lindex $words 0] set] && [lindex $words 1] in {aof-use-rdb-preamble appendfsync}}
+}
+
 # The command of a request, and those that it asks about or that its script calls.
 proc suite::commandsIn {name words} {
   set names [list $name]
@@ -224,6 +230,8 @@ proc ::redis::__dispatch__ {id method args} {
     if {$name in {REPLICAOF SLAVEOF}} { suite::cutShort skipped $name }
     if {$name eq "DEBUG" && $suite::server eq "varve"} {
       suite::debug ::redis::redisHandle$id {*}$args
+    } elseif {$suite::server eq "varve" && [suite::preparesAof $name $args]} {
+      string cat OK
     } else {
       ::redis::dispatch $id $method {*}$args
     }
