@@ -25,7 +25,8 @@ describe('a wait on a follower', () => {
 
   test('has the rights of its user', async () => {
     const users = await usersWith('worker', '~jobs +@all')
-    const { wait } = await waitingCluster({}, { users })
+    // The clocks of the members run on while a password is hashed in real time.
+    const { wait } = await waitingCluster({}, { users, limits: { handshakeMs: Number.MAX_SAFE_INTEGER } })
     const refused = await wait(2, 'AUTH worker worker', 'BLPOP other 0')
     const waiting = await wait(2, 'AUTH worker worker', 'BLPOP jobs 0')
     await wait(3, 'AUTH secret', 'RPUSH jobs a')

@@ -35,7 +35,7 @@ function project(name: string, nodeTypes: string | undefined): string {
 
 const adapters = { path: 'docs/library/adapters.md', text: pageAt('docs/library/adapters.md') }
 // These examples have functions, whose parameters need types in TypeScript.
-const withFunctions = /^(cit|example-directory|embedded-server|http-cache|job-queue|search|sessions|time-series)/
+const withFunctions = /^(bullmq|cit|example-directory|embedded-server|http-cache|job-queue|search|sessions|time-series)/
 
 /** Programs of the documentation, by file name, as the reader would put them into a TypeScript file. */
 function documented(): ReadonlyMap<string, string> {
