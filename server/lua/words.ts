@@ -1,6 +1,6 @@
 // Words: the arguments of `redis.call` as buffers. A script passes the same names of commands, keys and fields again and again,
 // and to compare their bytes is several times faster than to allocate a buffer. So recent words are shared, and must never change.
-import { numberText } from '../protocol/number-text.ts'
+import { bytesOfText, numberText } from '../protocol/number-text.ts'
 import { copyOf, type Stack, types } from './stack.ts'
 
 const keptMax = 1_024
@@ -39,10 +39,4 @@ export class Words {
     }
     return differences === 0
   }
-}
-
-function bytesOfText(text: string): Buffer {
-  const bytes = Buffer.allocUnsafe(text.length)
-  for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i)
-  return bytes
 }

@@ -30,3 +30,10 @@ function hasSignBit(value: number): boolean {
   scratch.setFloat64(0, value)
   return scratch.getInt8(0) < 0
 }
+
+/** For a short ASCII text, such as a number, this is faster than `Buffer.from`. */
+export function bytesOfText(text: string): Buffer {
+  const bytes = Buffer.allocUnsafe(text.length)
+  for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i)
+  return bytes
+}

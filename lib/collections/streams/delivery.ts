@@ -113,6 +113,15 @@ export function* visitPending(
   })
 }
 
+/** For `Claim.consumer`. It calls `meet` once, so the consumer is created only when it gets an entry. */
+export function claimantOf(meet: () => Consumer): Claim['consumer'] {
+  let consumer: Consumer | undefined
+  return () => {
+    consumer ??= meet()
+    return consumer
+  }
+}
+
 export interface Claim {
   /** Is called for each entry that is claimed, as a part of its step. */
   consumer(): Consumer

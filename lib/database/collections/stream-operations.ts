@@ -4,10 +4,17 @@ import type { Steps } from '../../base/source.ts'
 import { shownKey } from '../../bytes/explained.ts'
 import { limitedRanks, type Ranks } from '../../collections/sequence.ts'
 import { type CollectionStore, drain, each, fetched, type Reader, visitEach } from '../../collections/store.ts'
-import { claim, deliverAgain, deliverNew, hasNew, lagOf, visitPending } from '../../collections/streams/delivery.ts'
+import {
+  claim,
+  claimantOf,
+  deliverAgain,
+  deliverNew,
+  hasNew,
+  lagOf,
+  visitPending
+} from '../../collections/streams/delivery.ts'
 import type { StreamEntry } from '../../collections/streams/entries.ts'
 import { addGroup, findGroup, type Group, groupsOf, type Listing } from '../../collections/streams/group.ts'
-import type { Consumer } from '../../collections/streams/group-records.ts'
 import { compareIds, idAtTime, parseId, type StreamId, textOfId } from '../../collections/streams/ids.ts'
 import { Stream } from '../../collections/streams/stream.ts'
 import { addAndTrim, excessOf, removeOldest } from '../../collections/streams/trim.ts'
@@ -132,11 +139,7 @@ function* pending(store: TimedStore, request: Request): Steps<PendingEntry[]> {
 
 function* claimEach(store: TimedStore, request: Request): Steps<Row[]> {
   const [group, { consumer: name, idleMs = 0 }, { nowMs }] = [openGroup(store, request), argumentsOf(request), store]
-  let met: Consumer | undefined
-  const consumer = (): Consumer => {
-    met ??= group.meet(nameOf(name), nowMs).consumer
-    return met
-  }
+  const consumer = claimantOf(() => group.meet(nameOf(name), nowMs).consumer)
   const rows: Row[] = []
   yield* changeEach(group.stream, request, (id) => {
     const entry = claim(group, id, { consumer, nowMs, minIdleMs: idleMs, isIdOnly: false })

@@ -1,5 +1,6 @@
 // Signed 64-bit integers in arguments and values. Only the canonical decimal form is valid, as in Redis: no leading
 // zeros, no plus sign.
+import { bytesOfText } from '../../protocol/number-text.ts'
 
 const first = -(2n ** 63n)
 const last = 2n ** 63n - 1n
@@ -31,12 +32,6 @@ export function wholeNumberOf(bytes: Uint8Array): bigint | undefined {
   return /^-?[1-9]\d*$/.test(text) && isInt64(BigInt(text)) ? BigInt(text) : undefined
 }
 
-/** It also takes the text of a number. */
-export function bytesOfNumber(number: number | bigint | string): Buffer {
-  const text = String(number)
-  const bytes = Buffer.allocUnsafe(text.length)
-  for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i)
-  return bytes
-}
+export const bytesOfNumber = (number: number | bigint): Buffer => bytesOfText(String(number))
 
 export const isInt64 = (number: bigint): boolean => number >= first && number <= last

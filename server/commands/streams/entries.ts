@@ -26,6 +26,7 @@ import { adds, reads, removes, streams } from './streams.ts'
 interface Options {
   readonly trim: Trim | undefined
   readonly creates: boolean
+  readonly asked: ReturnType<typeof askedIdOf>
   /** The index of the first argument that is no option. */
   readonly end: number
 }
@@ -51,11 +52,11 @@ function optionsOf(args: Arguments, isAdding: boolean): Options {
     else break
   }
   if (at < args.length && !isAdding) refuse(syntaxError)
-  if (at < args.length) askedIdOf(argument(args, at))
+  const asked = at < args.length ? askedIdOf(argument(args, at)) : undefined
   if (limit && keep === undefined) refuse('syntax error, LIMIT cannot be used without specifying a trimming strategy')
   if (keep === undefined && !isAdding) refuse('syntax error, XTRIM must be called with a trimming strategy')
   if (limit !== undefined && !isApproximate) refuse('syntax error, LIMIT cannot be used without the special ~ option')
-  return { trim: keep === undefined ? undefined : { keep, isApproximate, limit }, creates, end: at }
+  return { trim: keep === undefined ? undefined : { keep, isApproximate, limit }, creates, asked, end: at }
 }
 
 /** Undefined for `*`. `5-*` is the first id of that millisecond, and not exact. */
@@ -67,10 +68,9 @@ function askedIdOf(bytes: Buffer): { readonly id: StreamId; readonly isExact: bo
 }
 
 function add(db: Keyspace, args: Arguments): Outcome {
-  const { trim, creates, end } = optionsOf(args, true)
+  const { trim, creates, asked, end } = optionsOf(args, true)
   const fields = args.slice(end + 1)
   if (fields.length === 0 || fields.length % 2 === 1) refuse("wrong number of arguments for 'xadd' command")
-  const asked = askedIdOf(argument(args, end))
   if (asked?.isExact === true && isLowest(asked.id)) refuse('The ID specified in XADD must be greater than 0-0')
   const stream = streams.get(db, argument(args, 0))
   if (!creates && !stream.exists) return missing

@@ -8,10 +8,10 @@ import {
   type StreamId,
   textOfId
 } from '../../../lib/collections/streams/ids.ts'
+import { bytesOfText } from '../../protocol/number-text.ts'
 import { arrayReply, type Reply, valueReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
 import { type Form, singles } from '../base/elements.ts'
-import { bytesOfNumber } from '../base/number.ts'
 
 export const invalidId = 'Invalid stream ID specified as stream command argument'
 
@@ -38,7 +38,7 @@ export function intervalEndOf(bytes: Buffer, isEnd: boolean): StreamId {
   return neighbourOf(id, isEnd ? -1 : 1) ?? refuse(`invalid ${isEnd ? 'end' : 'start'} ID for the interval`)
 }
 
-export const idBytesOf = (id: StreamId): Buffer => bytesOfNumber(textOfId(id))
+export const idBytesOf = (id: StreamId): Buffer => bytesOfText(textOfId(id))
 
 export const idReply = (id: StreamId): Reply => valueReply(idBytesOf(id))
 

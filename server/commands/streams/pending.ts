@@ -1,9 +1,9 @@
 // The commands that list, acknowledge and claim the pending entries of a consumer group, as in Redis.
 import { each, visitEach } from '../../../lib/collections/store.ts'
-import { type Claim, claim, claimIdle, visitPending } from '../../../lib/collections/streams/delivery.ts'
+import { type Claim, claim, claimantOf, claimIdle, visitPending } from '../../../lib/collections/streams/delivery.ts'
 import type { StreamEntry } from '../../../lib/collections/streams/entries.ts'
 import { findGroup, type Group } from '../../../lib/collections/streams/group.ts'
-import type { Consumer, Pending } from '../../../lib/collections/streams/group-records.ts'
+import type { Pending } from '../../../lib/collections/streams/group-records.ts'
 import { compareIds, lowestId, parseId, type StreamId } from '../../../lib/collections/streams/ids.ts'
 import { type Arguments, argument, shownText, wordOf } from '../../protocol/description.ts'
 import {
@@ -87,15 +87,6 @@ const xpending: Command = {
     args.length > 2 ? listPending(db, args) : summaryOf(groupOf(streams.read(db, argument(args, 0)), argument(args, 1)))
 }
 
-/** The consumer is created only when it gets an entry. */
-function claimant(db: Keyspace, group: Group, name: Buffer): Claim['consumer'] {
-  let consumer: Consumer | undefined
-  return () => {
-    consumer ??= meet(db, group, name)
-    return consumer
-  }
-}
-
 interface ClaimOptions extends Pick<Claim, 'isIdOnly' | 'isForced' | 'deliveredAt' | 'deliveries'> {
   readonly lastId: StreamId
 }
@@ -140,7 +131,7 @@ const xclaim: Command = {
       ids.push(id)
     }
     const { lastId, ...given } = claimOptionsOf(args, 4 + ids.length, nowMs)
-    const options = { ...given, nowMs, minIdleMs, consumer: claimant(db, group, argument(args, 2)) }
+    const options = { ...given, nowMs, minIdleMs, consumer: claimantOf(() => meet(db, group, argument(args, 2))) }
     if (compareIds(lastId, group.lastId) > 0) group.moveTo({ lastId, entriesRead: group.entriesRead })
     const array = db.array()
     yield* each(db.collections, ids, (id) => {
@@ -178,7 +169,7 @@ const xautoclaim: Command = {
       nowMs: Math.floor(db.nowMs),
       minIdleMs,
       isIdOnly,
-      consumer: claimant(db, group, argument(args, 2))
+      consumer: claimantOf(() => meet(db, group, argument(args, 2)))
     }
     const [claimed, deleted] = [db.array(), db.array()]
     const next = yield* claimIdle(group, from, count, options, (id, entry) =>
