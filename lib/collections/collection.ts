@@ -96,6 +96,14 @@ export abstract class Collection<Element> {
     return this.type !== 'list' && this.type !== 'stream'
   }
 
+  /**
+   * `insert` for many elements, in one step and much faster. Returns false, without an effect, if that is not possible for
+   * their order. REQUIRES: there are some, and no member is among them twice or in the collection. Ids of a stream rise.
+   */
+  insertNew(_elements: readonly Element[]): boolean {
+    return false
+  }
+
   /** All elements; those of a list, stream or sorted set in their order. The collection must not change meanwhile. */
   reader(): Reader<Element> {
     return this.scanner(this.size)

@@ -21,12 +21,16 @@ export class Hash extends Table<Pair> {
     return this.put(field, value)
   }
 
-  memberOf([field]: Pair): Buffer {
-    return field
+  memberOf(pair: Pair): Buffer {
+    return pair[0]
   }
 
   bytesOf([field, value]: Pair): number {
     return field.length + value.length
+  }
+
+  protected valueIn(pair: Pair): Buffer {
+    return pair[1]
   }
 
   protected elementOf(pair: Pair): Pair {

@@ -12,6 +12,12 @@ export class List extends Sequence<Buffer> {
     this.insertAt(this.size, value)
   }
 
+  override insertNew(values: readonly Uint8Array[]): boolean {
+    this.grow()
+    this.step(() => this.tree.extend(values, 'back'))
+    return true
+  }
+
   push(value: Uint8Array, isLast: boolean): void {
     this.insertAt(isLast ? this.size : 0, value)
   }

@@ -5,7 +5,7 @@ import { endOf, startOf } from './items.ts'
 import type { CollectionStore } from './store.ts'
 import { Table } from './table.ts'
 
-const minus = 0x2d
+const [minus, zero] = [0x2d, 0x30]
 const integerBytesMax = 20
 
 export class MemberSet extends Table<Buffer> {
@@ -26,15 +26,26 @@ export class MemberSet extends Table<Buffer> {
     return member.length
   }
 
+  protected valueIn(): Buffer {
+    return noBytes
+  }
+
   protected elementOf([member]: Pair): Buffer {
     return member
   }
 
   protected staysCompact(member: Uint8Array, _: Uint8Array, size: number): boolean {
     if (size > this.store.thresholds.setEntries || member.length > integerBytesMax) return false
-    const text = String.fromCharCode(...member)
-    if (!/^(0|-?[1-9]\d*)$/.test(text)) return false
-    return text.length < integerBytesMax - 1 || BigInt.asIntN(64, BigInt(text)) === BigInt(text)
+    const start = member[0] === minus ? 1 : 0
+    if (member.length === start || (member[start] === zero && member.length > 1)) return false
+    for (let i = start; i < member.length; i++) if (((member[i] as number) - zero) >>> 0 > 9) return false
+    if (member.length < integerBytesMax - 1) return true
+    const number = BigInt(String.fromCharCode(...member))
+    return BigInt.asIntN(64, number) === number
+  }
+
+  protected override isInOrder(members: readonly Buffer[]): boolean {
+    return members.every((member, i) => i === 0 || !isBelow(member, 0, member.length, members[i - 1] as Buffer))
   }
 
   protected override placeOf(member: Uint8Array): number {

@@ -57,6 +57,25 @@ export class SortedSet extends Sequence<Scored> {
     this.add(member, score)
   }
 
+  /** They have to be in ascending or descending order, and all below or all above the others. */
+  override insertNew(given: readonly Scored[]): boolean {
+    const elements = isBefore(given.at(-1) as Scored, given[0] as Scored) ? given.toReversed() : given
+    if (elements.some((element, i) => i > 0 && !isBefore(elements[i - 1] as Scored, element))) return false
+    const isAbove = this.size === 0 || isBefore(this.at(-1) as Scored, elements[0] as Scored)
+    if (!isAbove && !isBefore(elements.at(-1) as Scored, this.at(0) as Scored)) return false
+    const longest = elements.reduce((a, b) => (b.member.length > a.member.length ? b : a)).member
+    this.grow(longest)
+    const isCompact = this.isCompact && this.#fitsCompact(this.size + elements.length, longest.length)
+    const items = elements.map(({ member, score }) => itemOf(isCompact ? score + 0 : score, member))
+    const hadPacked = this.id === undefined && this.size > 0
+    this.step(() => this.tree.extend(items, isAbove ? 'back' : 'front'))
+    this.isCompact = isCompact
+    if (this.id === undefined) return true
+    if (hadPacked) this.#putAllMembers()
+    else for (const [i, { member }] of elements.entries()) this.#putMember(member, items[i] as Buffer)
+    return true
+  }
+
   /** REQUIRES: the score is not NaN. */
   add(member: Uint8Array, given: number, options: AddOptions = noOptions): Added {
     const { only, direction, isIncrement, tellsZerosApart } = options
@@ -191,12 +210,18 @@ export class SortedSet extends Sequence<Scored> {
   #putAllMembers(): void {
     for (let rank = 0; rank < this.size; ) {
       for (const item of this.tree.read(rank, this.size)) {
-        const member = item.subarray(scoreBytes)
-        this.members.put(this.members.keyOf(member), member, viewOf(item, 0, scoreBytes), this.flags)
+        this.#putMember(viewOf(item, scoreBytes), item)
         rank++
       }
     }
   }
+
+  #putMember(member: Buffer, item: Buffer): void {
+    this.members.put(this.members.keyOf(member), member, viewOf(item, 0, scoreBytes), this.flags)
+  }
 }
+
+const isBefore = (one: Scored, other: Scored): boolean =>
+  one.score < other.score || (one.score === other.score && one.member.compare(other.member) < 0)
 
 const scoredOfPair = ([member, score]: Pair): Scored => ({ member, score: scoreAt(score, 0) })

@@ -5,12 +5,18 @@ import type { Entry, Pair } from '../base/source.ts'
 import { Collection } from './collection.ts'
 import { damaged } from './head.ts'
 import { bytesAt, endOf, isAt, sizeOfItem, withGap, without, writeItem } from './items.ts'
+import { allocatePage } from './memory.ts'
 import { sample } from './random.ts'
 import type { CollectionStore, Reader, Scanned } from './store.ts'
 import { packedMax } from './tree.ts'
 
 /** Redis returns the members of a compact collection in a certain order, which only a packed one can keep. */
 const compactMax = { size: 512, bytes: 8192 } as const
+
+function fitsPacked(isCompact: boolean, size: number, bytes: number): boolean {
+  const max = isCompact ? compactMax : packedMax
+  return size <= max.size && bytes <= max.bytes
+}
 
 export abstract class Table<Element> extends Collection<Element> {
   size: number
@@ -27,6 +33,34 @@ export abstract class Table<Element> extends Collection<Element> {
 
   has(member: Uint8Array): boolean {
     return this.id === undefined ? this.#find(member) >= 0 : this.members.has(this.members.keyOf(member))
+  }
+
+  override insertNew(elements: readonly Element[]): boolean {
+    if (this.id === undefined && this.size > 0) return false
+    const size = this.size + elements.length
+    let [isCompact, bytes] = [this.isCompact, 0]
+    for (const element of elements) {
+      const [member, value] = [this.memberOf(element), this.valueIn(element)]
+      this.grow(member)
+      isCompact &&= this.staysCompact(member, value, size)
+      bytes += this.#bytesOf(member, value)
+    }
+    if (this.id === undefined && fitsPacked(isCompact, size, bytes)) {
+      if (isCompact && !this.isInOrder(elements)) return false
+      const content = allocatePage(bytes)
+      elements.reduce((at, element) => this.#write(content, at, this.memberOf(element), this.valueIn(element)), 0)
+      this.content = content
+    } else {
+      if (this.id === undefined) this.becomeLarge()
+      for (const element of elements) {
+        const member = this.memberOf(element)
+        this.members.put(this.members.keyOf(member), member, this.valueIn(element), this.flags)
+      }
+    }
+    this.size = size
+    this.isCompact = isCompact
+    this.isChanged = true
+    return true
   }
 
   /** Returns whether the member existed. */
@@ -68,6 +102,7 @@ export abstract class Table<Element> extends Collection<Element> {
   }
 
   abstract memberOf(element: Element): Buffer
+  protected abstract valueIn(element: Element): Buffer
   protected abstract elementOf(pair: Pair): Element
   /** Whether a compact collection stays so with this member, when it has that size. */
   protected abstract staysCompact(member: Uint8Array, value: Uint8Array, size: number): boolean
@@ -75,6 +110,11 @@ export abstract class Table<Element> extends Collection<Element> {
   /** Where a new member goes in the content. */
   protected placeOf(_member: Uint8Array): number {
     return this.content.length
+  }
+
+  /** Whether a compact collection has its members in this order. */
+  protected isInOrder(_elements: readonly Element[]): boolean {
+    return true
   }
 
   protected valueOfMember(member: Uint8Array): Buffer | undefined {
@@ -101,12 +141,10 @@ export abstract class Table<Element> extends Collection<Element> {
   #putPacked(found: number, member: Uint8Array, value: Uint8Array): void {
     const start = found < 0 ? this.placeOf(member) : found
     const end = found < 0 ? start : this.#endOf(found)
-    const bytes = sizeOfItem(member.length) + (this.#hasValues ? sizeOfItem(value.length) : 0)
-    const max = this.isCompact ? compactMax : packedMax
-    if (this.size <= max.size && this.content.length - (end - start) + bytes <= max.bytes) {
+    const bytes = this.#bytesOf(member, value)
+    if (fitsPacked(this.isCompact, this.size, this.content.length - (end - start) + bytes)) {
       this.content = withGap(this.content, start, end, bytes)
-      const next = writeItem(this.content, start, member)
-      if (this.#hasValues) writeItem(this.content, next, value)
+      this.#write(this.content, start, member, value)
       return
     }
     this.content = without(this.content, start, end)
@@ -114,6 +152,16 @@ export abstract class Table<Element> extends Collection<Element> {
     for (const [name, bytes] of [...this.#packed(), [member, value] as const])
       this.members.put(this.members.keyOf(name), name, bytes, this.flags)
     this.content = noBytes
+  }
+
+  #bytesOf(member: Uint8Array, value: Uint8Array): number {
+    return sizeOfItem(member.length) + (this.#hasValues ? sizeOfItem(value.length) : 0)
+  }
+
+  /** Returns the position after the member and its value. */
+  #write(content: Buffer, at: number, member: Uint8Array, value: Uint8Array): number {
+    const next = writeItem(content, at, member)
+    return this.#hasValues ? writeItem(content, next, value) : next
   }
 
   /** The position of a member in the content; -1 if it is missing. */

@@ -221,6 +221,28 @@ export class Tree {
     this.#replaceLeaf(place, changed, 1)
   }
 
+  /** Adds items at one end, whole leaves at a time. They are in the order that they get in the tree. */
+  extend(items: readonly Uint8Array[], edge: 'front' | 'back'): void {
+    const bytes = items.reduce((sum, { length }) => sum + sizeOfItem(length), 0)
+    const joined = (old: Buffer, added: Buffer): Buffer =>
+      old.length === 0 ? added : concatenated(edge === 'front' ? [added, old] : [old, added])
+    if (this.isPacked && this.size + items.length <= packedMax.size && this.content.length + bytes <= packedMax.bytes) {
+      const added = allocatePage(bytes)
+      items.reduce((at, item) => writeItem(added, at, item), 0)
+      this.content = joined(this.content, added)
+    } else {
+      if (this.isPacked && this.size > 0) this.#unpack()
+      this.isPacked = false
+      this.#edge = undefined
+      const [front = noBytes, ...others] = this.size === 0 ? [] : childrenOf(this.content, rootStart)
+      const [back = noBytes, middle = noBytes] = others.reverse()
+      const leaves = this.#leavesOf(items)
+      if (edge === 'front') this.#setRoot(joined(front, leaves), middle, back)
+      else this.#setRoot(front, middle, joined(back, leaves))
+    }
+    this.size += items.length
+  }
+
   /** REQUIRES: the item keeps its place in the order. */
   replace(place: Place, item: Uint8Array): void {
     const { leaf, at, rank } = place
@@ -294,6 +316,25 @@ export class Tree {
     this.#checked(bytes, endOf(bytes, at) - 1)
     if (!isReference(bytes, at)) return bytesAt(bytes, at)
     return this.pages.get(uint48At(bytes, endOf(bytes, at) - numberBytes), false)
+  }
+
+  /** Stores the items in new, full leaves, and returns their children. */
+  #leavesOf(items: readonly Uint8Array[]): Buffer {
+    const stored = items.map((item) => (item.length > inlineBytesMax ? this.#referenceTo(item) : item))
+    const children: Buffer[] = []
+    for (let start = 0, end = 0; start < items.length; start = end) {
+      let bytes = 0
+      for (; end < items.length; end++) {
+        const withNext = bytes + sizeOfItem((stored[end] as Uint8Array).length)
+        if (withNext > this.#bytesMax(0, end + 1 - start)) break
+        bytes = withNext
+      }
+      const leaf = allocatePage(bytes)
+      for (let i = start, at = 0; i < end; i++)
+        at = writeItem(leaf, at, stored[i] as Uint8Array, stored[i] !== items[i])
+      children.push(this.#put(this.pages.next++, leaf, 0, end - start))
+    }
+    return concatenated(children)
   }
 
   #referenceTo(item: Uint8Array): Buffer {

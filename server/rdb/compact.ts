@@ -7,140 +7,196 @@
 //   intset   = width u32 · count u32 · ascending integers
 //
 // A count of FFFF, in a zipmap from FE on, means that the items have to be counted.
-import { malformed } from './input.ts'
+import { viewOf } from '../../lib/collections/memory.ts'
+import { malformed } from './fault.ts'
+import { textOf } from './input.ts'
 
-/** It checks the string while it yields the items. @throws RdbFault */
-export type Items = (bytes: Buffer) => Generator<Buffer, void>
+/** A number is a safe integer. */
+export type Item = Buffer | number
+
+export const bytesOfItem = (item: Item): Buffer => (typeof item === 'number' ? textOf(item) : item)
 
 const end = 0xff
 const uncounted = 0xffff
 
-class Cursor {
-  at = 0
-  readonly #bytes: Buffer
-  readonly #name: string
+/** It checks the string while it returns the items. @throws RdbFault */
+export abstract class Items {
+  protected at = 0
+  protected count = 0
+  protected readonly bytes: Buffer
+  protected abstract get name(): string
 
-  constructor(bytes: Buffer, name: string) {
-    this.#bytes = bytes
-    this.#name = name
+  constructor(bytes: Buffer) {
+    this.bytes = bytes
   }
 
-  /** Whether an item follows. Otherwise the mark of the end has to be the last byte. */
-  get hasItem(): boolean {
-    if (this.#bytes[this.at] !== end) return true
-    this.check(this.at === this.#bytes.length - 1)
-    return false
+  /** Undefined at the end. */
+  abstract next(): Item | undefined
+
+  /** Whether the mark of the end follows, which has to be the last byte. */
+  protected get isAtEnd(): boolean {
+    if (this.bytes[this.at] !== end) return false
+    this.check(this.at === this.bytes.length - 1)
+    return true
   }
 
-  check(isValid: boolean): void {
-    if (!isValid) malformed(`${this.#name} is damaged`)
+  protected check(isValid: boolean): void {
+    if (!isValid) malformed(`${this.name} is damaged`)
   }
 
-  take(count: number): Buffer {
-    return this.#bytes.subarray(this.#skip(count), this.at)
+  protected take(count: number): Buffer {
+    return viewOf(this.bytes, this.skip(count), this.at)
   }
 
-  unsigned(width: number): number {
-    return this.#bytes.readUIntLE(this.#skip(width), width)
+  protected byte(): number {
+    return this.bytes[this.skip(1)] as number
   }
 
-  signed(width: number): number | bigint {
-    const at = this.#skip(width)
-    return width === 8 ? this.#bytes.readBigInt64LE(at) : this.#bytes.readIntLE(at, width)
+  protected unsigned(width: number): number {
+    return this.bytes.readUIntLE(this.skip(width), width)
+  }
+
+  protected signed(width: number | undefined): Item {
+    this.check(width !== undefined)
+    const { bytes } = this
+    const at = this.skip(width as number)
+    if (width !== 8) return bytes.readIntLE(at, width as number)
+    const number = bytes.readInt32LE(at + 4) * 2 ** 32 + bytes.readUInt32LE(at)
+    return Number.isSafeInteger(number) ? number : Buffer.from(String(bytes.readBigInt64LE(at)), 'latin1')
   }
 
   /** A length of one byte, or FE and four bytes. */
-  length(): number {
-    const first = this.unsigned(1)
+  protected length(): number {
+    const first = this.byte()
     this.check(first !== end)
     return first < 0xfe ? first : this.unsigned(4)
   }
 
-  #skip(count: number): number {
-    this.check(count <= this.#bytes.length - this.at)
+  protected skip(count: number): number {
+    this.check(count <= this.bytes.length - this.at)
     this.at += count
     return this.at - count
   }
 }
 
-const textOf = (number: number | bigint): Buffer => Buffer.from(String(number), 'latin1')
+const listpackWidths = [2, 3, 4, 8]
 
-export function* listpackItems(bytes: Buffer): Generator<Buffer, void> {
-  const cursor = new Cursor(bytes, 'a listpack')
-  cursor.check(cursor.unsigned(4) === bytes.length)
-  const announced = cursor.unsigned(2)
-  let count = 0
-  for (; cursor.hasItem; count++) {
-    const start = cursor.at
-    const item = listpackItem(cursor)
-    const length = cursor.at - start
+export class Listpack extends Items {
+  readonly #announced: number
+
+  constructor(bytes: Buffer) {
+    super(bytes)
+    this.check(this.unsigned(4) === bytes.length)
+    this.#announced = this.unsigned(2)
+  }
+
+  protected get name(): string {
+    return 'a listpack'
+  }
+
+  next(): Item | undefined {
+    if (this.isAtEnd) {
+      this.check(this.#announced === uncounted || this.#announced === this.count)
+      return undefined
+    }
+    const start = this.at
+    const item = this.#item()
+    const length = this.at - start
     let backwards = 0
     // Redis writes some lengths with a leading zero.
-    for (let i = 0; i < 5 && backwards < length; i++) backwards = backwards * 128 + (cursor.unsigned(1) & 127)
-    cursor.check(backwards === length)
-    yield item
+    for (let i = 0; i < 5 && backwards < length; i++) backwards = backwards * 128 + (this.byte() & 127)
+    this.check(backwards === length)
+    this.count++
+    return item
   }
-  cursor.check(announced === uncounted || announced === count)
-}
 
-const listpackWidths: Readonly<Record<number, number>> = { 241: 2, 242: 3, 243: 4, 244: 8 }
-
-function listpackItem(cursor: Cursor): Buffer {
-  const first = cursor.unsigned(1)
-  if (first < 0x80) return textOf(first)
-  if (first < 0xc0) return cursor.take(first & 0x3f)
-  // A signed integer of 13 bits.
-  if (first < 0xe0) return textOf((((first << 8) | cursor.unsigned(1)) << 19) >> 19)
-  if (first < 0xf0) return cursor.take(((first & 0x0f) << 8) | cursor.unsigned(1))
-  if (first === 0xf0) return cursor.take(cursor.unsigned(4))
-  return textOf(cursor.signed(listpackWidths[first] ?? malformed('a listpack is damaged')))
-}
-
-export function* ziplistItems(bytes: Buffer): Generator<Buffer, void> {
-  const cursor = new Cursor(bytes, 'a ziplist')
-  cursor.check(cursor.unsigned(4) === bytes.length)
-  const [lastAt, announced] = [cursor.unsigned(4), cursor.unsigned(2)]
-  let [count, start] = [0, cursor.at]
-  for (; cursor.hasItem; count++) {
-    const previousBytes = cursor.at - start
-    start = cursor.at
-    cursor.check(cursor.length() === previousBytes)
-    yield ziplistItem(cursor)
+  #item(): Item {
+    const first = this.byte()
+    if (first < 0x80) return first
+    if (first < 0xc0) return this.take(first & 0x3f)
+    // A signed integer of 13 bits.
+    if (first < 0xe0) return (((first << 8) | this.byte()) << 19) >> 19
+    if (first < 0xf0) return this.take(((first & 0x0f) << 8) | this.byte())
+    return first === 0xf0 ? this.take(this.unsigned(4)) : this.signed(listpackWidths[first - 0xf1])
   }
-  cursor.check(start === lastAt && (announced === uncounted || announced === count))
 }
 
 const ziplistWidths: Readonly<Record<number, number>> = { 192: 2, 208: 4, 224: 8, 240: 3, 254: 1 }
 
-function ziplistItem(cursor: Cursor): Buffer {
-  const first = cursor.unsigned(1)
-  if (first < 0x40) return cursor.take(first)
-  if (first < 0x80) return cursor.take(((first & 0x3f) << 8) | cursor.unsigned(1))
-  if (first < 0xc0) return cursor.take(cursor.take(4).readUInt32BE())
-  if (first >= 0xf1 && first <= 0xfd) return textOf(first - 0xf1)
-  return textOf(cursor.signed(ziplistWidths[first] ?? malformed('a ziplist is damaged')))
-}
+export class Ziplist extends Items {
+  readonly #lastAt: number
+  readonly #announced: number
+  /** Where the latest item begins. */
+  #start: number
 
-export function* zipmapItems(bytes: Buffer): Generator<Buffer, void> {
-  const cursor = new Cursor(bytes, 'a zipmap')
-  const announced = cursor.unsigned(1)
-  let count = 0
-  for (; cursor.hasItem; count++) {
-    yield cursor.take(cursor.length())
-    const [length, free] = [cursor.length(), cursor.unsigned(1)]
-    yield cursor.take(length + free).subarray(0, length)
+  constructor(bytes: Buffer) {
+    super(bytes)
+    this.check(this.unsigned(4) === bytes.length)
+    this.#lastAt = this.unsigned(4)
+    this.#announced = this.unsigned(2)
+    this.#start = this.at
   }
-  cursor.check(announced >= 0xfe || announced === count)
+
+  protected get name(): string {
+    return 'a ziplist'
+  }
+
+  next(): Item | undefined {
+    if (this.isAtEnd) {
+      this.check(this.#start === this.#lastAt && (this.#announced === uncounted || this.#announced === this.count))
+      return undefined
+    }
+    const previousBytes = this.at - this.#start
+    this.#start = this.at
+    this.check(this.length() === previousBytes)
+    this.count++
+    const first = this.byte()
+    if (first < 0x40) return this.take(first)
+    if (first < 0x80) return this.take(((first & 0x3f) << 8) | this.byte())
+    if (first < 0xc0) return this.take(this.take(4).readUInt32BE())
+    return first >= 0xf1 && first <= 0xfd ? first - 0xf1 : this.signed(ziplistWidths[first])
+  }
 }
 
-export function* intsetItems(bytes: Buffer): Generator<Buffer, void> {
-  const cursor = new Cursor(bytes, 'an intset')
-  const [width, count] = [cursor.unsigned(4), cursor.unsigned(4)]
-  cursor.check([2, 4, 8].includes(width) && cursor.at + width * count === bytes.length)
-  for (let i = 0, previous: number | bigint = Number.NEGATIVE_INFINITY; i < count; i++) {
-    const number = cursor.signed(width)
-    cursor.check(number > previous)
-    previous = number
-    yield textOf(number)
+export class Zipmap extends Items {
+  readonly #announced = this.byte()
+
+  protected get name(): string {
+    return 'a zipmap'
+  }
+
+  next(): Item | undefined {
+    if (this.count++ % 2 === 1) {
+      const [length, free] = [this.length(), this.byte()]
+      return this.take(length + free).subarray(0, length)
+    }
+    if (!this.isAtEnd) return this.take(this.length())
+    this.check(this.#announced >= 0xfe || 2 * this.#announced === this.count - 1)
+    return undefined
+  }
+}
+
+export class Intset extends Items {
+  readonly #width: number
+  #previous: number | bigint = Number.NEGATIVE_INFINITY
+
+  constructor(bytes: Buffer) {
+    super(bytes)
+    this.#width = this.unsigned(4)
+    const count = this.unsigned(4)
+    this.check([2, 4, 8].includes(this.#width) && this.at + this.#width * count === bytes.length)
+  }
+
+  protected get name(): string {
+    return 'an intset'
+  }
+
+  next(): Item | undefined {
+    if (this.at === this.bytes.length) return undefined
+    const item = this.signed(this.#width)
+    const number = typeof item === 'number' ? item : BigInt(String(item))
+    this.check(number > this.#previous)
+    this.#previous = number
+    return item
   }
 }

@@ -1,105 +1,163 @@
-// RdbInput: reads the lengths and strings of which the RDB format of Redis consists. The bytes are not trusted: memory is
-// allocated only for what the bytes that have arrived can contain.
+// RdbInput: reads the lengths and strings of which the RDB format of Redis consists, from a buffer or a file. The bytes
+// are not trusted: memory is allocated only for what they can contain.
 //
 //   string  = length · bytes | C0 int8 | C1 int16 LE | C2 int32 LE | C3 · compressed length · length · LZF bytes
 //   length  = 00xxxxxx | 01xxxxxx xxxxxxxx | 80 uint32 BE | 81 uint64 BE
+import { noBytes } from '../../lib/base/empty.ts'
 import type { Steps } from '../../lib/base/source.ts'
-import { bytesPerStep } from './checksum.ts'
-
-export class RdbFault extends Error {
-  readonly kind: 'malformed' | 'unsupported' | 'tooLarge'
-
-  /** The message is a clause without a full stop. */
-  constructor(kind: RdbFault['kind'], message: string) {
-    super(message)
-    this.kind = kind
-  }
-}
-
-export function malformed(message: string): never {
-  throw new RdbFault('malformed', message)
-}
+import { uint32At } from '../../lib/collections/items.ts'
+import { allocateKey, viewOf } from '../../lib/collections/memory.ts'
+import { malformed, RdbFault } from './fault.ts'
+import { checkExpansion, Decompression } from './lzf.ts'
 
 export interface Bytes {
-  /** The next bytes, which must not change afterwards. It may wait for them. @throws RdbFault if there are fewer. */
-  take(count: number): Steps<Buffer>
+  readonly length: number
+  /** At least `count` bytes from an offset on, which must not change afterwards. REQUIRES: they exist. */
+  from(offset: number, count: number): Buffer
 }
 
-export class BytesInMemory implements Bytes {
-  readonly #bytes: Buffer
-  #at = 0
+export const bytesOf = (buffer: Buffer): Bytes => ({ length: buffer.length, from: (offset) => viewOf(buffer, offset) })
 
-  constructor(bytes: Buffer) {
-    this.#bytes = bytes
-  }
-
-  get isAtEnd(): boolean {
-    return this.#at === this.#bytes.length
-  }
-
-  // biome-ignore lint/correctness/useYield: bytes in memory are never waited for.
-  *take(count: number): Steps<Buffer> {
-    if (count > this.#bytes.length - this.#at) malformed('the data ends within a value')
-    this.#at += count
-    return this.#bytes.subarray(this.#at - count, this.#at)
-  }
+/** They count bytes after their decompression. */
+export interface InputLimits {
+  readonly stringBytesMax?: number
+  /** For all strings together. */
+  readonly bytesMax?: number
 }
 
 export const firstInteger = 0xc0
 export const integerBytes = [1, 2, 4]
 const compressed = 0xc3
-/** Three bytes of LZF stand for at most 264. */
-const expansionMax = 88
+
+/** The decimal text of a safe integer. */
+export function textOf(integer: number): Buffer {
+  let length = integer < 0 ? 2 : 1
+  const size = Math.abs(integer)
+  for (let power = 10; power <= size; power *= 10) length++
+  const text = allocateKey(length)
+  if (integer < 0) text[0] = 0x2d
+  let rest = size
+  do {
+    const next = Math.floor(rest / 10)
+    text[--length] = 0x30 + (rest - 10 * next)
+    rest = next
+  } while (rest > 0)
+  return text
+}
 
 export class RdbInput {
   readonly #bytes: Bytes
+  readonly #stringBytesMax: number
   #bytesLeft: number
+  /** The bytes from the offset `#start` on. */
+  #window = noBytes
+  #start = 0
+  #at = 0
 
-  /** `bytesMax` is the limit for all strings together, after their decompression. */
-  constructor(bytes: Bytes, bytesMax: number) {
+  constructor(bytes: Bytes, { stringBytesMax = Infinity, bytesMax = Infinity }: InputLimits) {
     this.#bytes = bytes
+    this.#stringBytesMax = stringBytesMax
     this.#bytesLeft = bytesMax
   }
 
-  take(count: number): Steps<Buffer> {
-    return this.#bytes.take(count)
+  get offset(): number {
+    return this.#start + this.#at
   }
 
-  *byte(): Steps<number> {
-    return (yield* this.take(1))[0] as number
+  /** The number of bytes that have not been read. */
+  get rest(): number {
+    return this.#bytes.length - this.offset
   }
 
-  *length(): Steps<number> {
-    return yield* this.#lengthFrom(yield* this.byte())
+  /** Whether the next string is compressed, and so may take long. */
+  get isCompressed(): boolean {
+    if (this.#at >= this.#window.length) this.#refill(1)
+    return this.#window[this.#at] === compressed
+  }
+
+  seek(offset: number): void {
+    if (offset < this.#start || offset > this.#start + this.#window.length) {
+      this.#window = noBytes
+      this.#start = offset
+    }
+    this.#at = offset - this.#start
+  }
+
+  skip(count: number): void {
+    this.expect(count)
+    this.seek(this.offset + count)
+  }
+
+  /** Fails unless that many bytes follow. */
+  expect(count: number): void {
+    if (count > this.rest) throw new RdbFault('truncated', 'the data ends within a value')
+  }
+
+  take(count: number): Buffer {
+    const at = this.#advance(count)
+    return viewOf(this.#window, at, at + count)
+  }
+
+  byte(): number {
+    const at = this.#advance(1)
+    return this.#window[at] as number
+  }
+
+  double(): number {
+    const at = this.#advance(8)
+    return this.#window.readDoubleLE(at)
+  }
+
+  /** An int64 LE. Beyond 2^53 it is rounded. */
+  time(): number {
+    const at = this.#advance(8)
+    return this.#window.readInt32LE(at + 4) * 2 ** 32 + this.#window.readUInt32LE(at)
+  }
+
+  length(): number {
+    return this.#lengthFrom(this.byte())
   }
 
   /** A length of up to 64 bits, without rounding. */
-  *uint64(): Steps<bigint> {
-    const first = yield* this.byte()
-    return first === 0x81 ? (yield* this.take(8)).readBigUInt64BE() : BigInt(yield* this.#lengthFrom(first))
+  uint64(): bigint {
+    const first = this.byte()
+    return first === 0x81 ? this.take(8).readBigUInt64BE() : BigInt(this.#lengthFrom(first))
   }
 
-  *string(): Steps<Buffer> {
-    const first = yield* this.byte()
-    const width = integerBytes[first - firstInteger]
-    if (width !== undefined) return Buffer.from(String((yield* this.take(width)).readIntLE(0, width)))
-    if (first !== compressed) {
-      const bytes = yield* this.take(yield* this.#lengthFrom(first))
-      this.count(bytes.length)
-      return bytes
+  string(): Buffer {
+    const first = this.byte()
+    if (first < firstInteger) {
+      const length = this.#lengthFrom(first)
+      if (length > this.#window.length - this.#at) this.expect(length)
+      this.#countString(length)
+      return this.take(length)
     }
-    const storedBytes = yield* this.length()
-    const length = yield* this.length()
-    this.count(length)
-    if (length > storedBytes * expansionMax) malformed(wrongLzf)
-    return yield* decompress(yield* this.take(storedBytes), length)
+    if (first === compressed) {
+      const decompression = this.#decompression()
+      while (decompression.step());
+      return decompression.output
+    }
+    const width = widthOf(first)
+    const at = this.#advance(width)
+    return textOf(this.#window.readIntLE(at, width))
   }
 
-  *#lengthFrom(first: number): Steps<number> {
-    if (first < 0x40) return first
-    if (first < 0x80) return ((first & 0x3f) << 8) | (yield* this.byte())
-    if (first === 0x80) return (yield* this.take(4)).readUInt32BE()
-    return first === 0x81 ? Number((yield* this.take(8)).readBigUInt64BE()) : malformed('a length has an unknown form')
+  /** `string` with pauses. It is slower, and needed only if `isCompressed`. */
+  *pacedString(): Steps<Buffer> {
+    if (!this.isCompressed) return this.string()
+    this.#at++
+    const decompression = this.#decompression()
+    while (decompression.step()) yield
+    return decompression.output
+  }
+
+  skipString(): void {
+    const first = this.byte()
+    if (first === compressed) {
+      const storedBytes = this.length()
+      checkExpansion(storedBytes, this.length())
+      this.skip(storedBytes)
+    } else this.skip(first < firstInteger ? this.#lengthFrom(first) : widthOf(first))
   }
 
   /** Counts bytes of the value against the limit. */
@@ -107,31 +165,46 @@ export class RdbInput {
     this.#bytesLeft -= bytes
     if (this.#bytesLeft < 0) throw new RdbFault('tooLarge', 'the value is too large')
   }
-}
 
-const wrongLzf = 'a compressed string is damaged'
-
-/** LZF: a control byte below 32 begins literal bytes, any other a reference to earlier output. */
-function* decompress(input: Buffer, length: number): Steps<Buffer> {
-  const output = Buffer.alloc(length)
-  let at = 0
-  let end = 0
-  for (let pauseAt = bytesPerStep; at < input.length; ) {
-    const control = input[at++] as number
-    let count = control + 1
-    let source = input
-    let from = at
-    if (control < 32) at += count
-    else {
-      count = (control >> 5) + 2 + (control >> 5 === 7 ? (input[at++] ?? 0) : 0)
-      source = output
-      from = end - ((control & 31) << 8) - (input[at++] ?? 0) - 1
-    }
-    if (at > input.length || from < 0 || end + count > length) malformed(wrongLzf)
-    while (count-- > 0) output[end++] = source[from++] as number
-    if (end < pauseAt) continue
-    pauseAt += bytesPerStep
-    yield
+  #countString(length: number): void {
+    if (length > this.#stringBytesMax)
+      throw new RdbFault('tooLarge', `a string has ${length} bytes, and the limit is ${this.#stringBytesMax}`)
+    this.count(length)
   }
-  return end === length ? output : malformed(wrongLzf)
+
+  #decompression(): Decompression {
+    const [storedBytes, length] = [this.length(), this.length()]
+    this.#countString(length)
+    checkExpansion(storedBytes, length)
+    // Literal bytes need one control byte each at worst.
+    if (storedBytes > 2 * length) malformed('a compressed string is damaged')
+    return new Decompression(this.take(storedBytes), length)
+  }
+
+  #lengthFrom(first: number): number {
+    if (first < 0x40) return first
+    if (first < 0x80) return ((first & 0x3f) << 8) | this.byte()
+    if (first > 0x81) malformed(unknownLength)
+    const at = this.#advance(first === 0x80 ? 4 : 8)
+    const number = uint32At(this.#window, at)
+    return first === 0x80 ? number : number * 2 ** 32 + uint32At(this.#window, at + 4)
+  }
+
+  /** Returns the position of the next bytes in the window, which it may replace. */
+  #advance(count: number): number {
+    if (count > this.#window.length - this.#at) this.#refill(count)
+    this.#at += count
+    return this.#at - count
+  }
+
+  #refill(count: number): void {
+    this.expect(count)
+    this.#start = this.offset
+    this.#at = 0
+    this.#window = this.#bytes.from(this.#start, count)
+  }
 }
+
+const unknownLength = 'a length has an unknown form'
+
+const widthOf = (first: number): number => integerBytes[first - firstInteger] ?? malformed(unknownLength)

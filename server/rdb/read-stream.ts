@@ -1,37 +1,43 @@
-// Reads a stream of the RDB format. Redis 7.0 added what is marked with ¹, and Redis 7.2 what is marked with ².
+// Reads a stream of the RDB format. The marks say which Redis added what: ¹ 7.0, ² 7.2, ³ 8.6, ⁴ 8.8.
 //
-//   stream    count · nodes · length · last id · first id¹ · highest deleted id¹ · entries added¹ · count · groups
-//   node      string with the base id · string with a listpack (compact.ts):
-//               live entries · deleted entries · count · base fields · 0 · entries
-//   entry     flags · milliseconds and sequence, less those of the base id · (values | count · fields with their values) ·
-//               number of items before this one
-//   group     name · last id · entries read¹ · count · { raw id · time · deliveries } · count · consumers
-//   consumer  name · time of its last call · time of its last delivery² · count · raw ids
+//   stream     count · nodes · length · last id · first id¹ · highest deleted id¹ · entries added¹ · count · groups · producers³
+//   node       string with the base id · string with a listpack (compact.ts):
+//                live entries · deleted entries · count · base fields · 0 · entries
+//   entry      flags · milliseconds and sequence, less those of the base id · (values | count · fields with their values) ·
+//                number of items before this one
+//   group      name · last id · entries read¹ · count · { raw id · time · deliveries } · count · consumers ·
+//                count⁴ · raw ids that XNACK has released⁴
+//   consumer   name · time of its last call · time of its last delivery² · count · raw ids
+//   producers  two limits · count · { name · count · { name of a message · id } } · two counters
 //
 // An id is two lengths, a raw id 16 bytes, and a time an int64 LE.
-import { Fetch, type Steps } from '../../lib/base/source.ts'
-import type { Reader } from '../../lib/collections/store.ts'
+import { noBytes } from '../../lib/base/empty.ts'
+import type { Steps } from '../../lib/base/source.ts'
+import { uint32At } from '../../lib/collections/items.ts'
 import { addedUpTo } from '../../lib/collections/streams/delivery.ts'
-import type { ElementOf, StreamElement } from '../../lib/collections/streams/elements.ts'
+import type { StreamElement } from '../../lib/collections/streams/elements.ts'
 import { findGroup, type Group } from '../../lib/collections/streams/group.ts'
 import { lowestId, type StreamId, streamIdBytes, streamIdOf } from '../../lib/collections/streams/ids.ts'
 import type { Stream } from '../../lib/collections/streams/stream.ts'
-import { addElement, addToGroup, bytesOfElement } from '../../lib/collections/streams/transfer.ts'
-import { listpackItems } from './compact.ts'
-import { malformed, RdbFault, type RdbInput } from './input.ts'
+import { addElement, addToGroup, bytesOfElement, faultAfter } from '../../lib/collections/streams/transfer.ts'
+import { bytesOfItem, type Item, type Items, Listpack } from './compact.ts'
+import { malformed, unsupported } from './fault.ts'
+import type { RdbInput } from './input.ts'
+import { PendingEntries, timeIn } from './pending.ts'
 
-export const streamTypes = { first: 15, withCounters: 19, withActiveTimes: 21 } as const
+export const streamTypes = {
+  first: 15,
+  withCounters: 19,
+  withActiveTimes: 21,
+  withProducers: 26,
+  withReleased: 27
+} as const
 export const entryFlags = { deleted: 1, hasBaseFields: 2 } as const
 
-/** The format lists the pending entries of a group first, and then says which consumer has each. */
-export type RdbStreamElement =
-  | StreamElement
-  | ({ readonly kind: 'uncountedGroup' } & Omit<ElementOf<'group'>, 'kind' | 'entriesRead'>)
-  | ({ readonly kind: 'unowned' } & Omit<ElementOf<'pending'>, 'kind' | 'consumer'>)
-  | ({ readonly kind: 'owned' } & Pick<ElementOf<'pending'>, 'group' | 'consumer' | 'id'>)
-
 type Wait = Steps<void> extends Generator<infer Yielded> ? Yielded : never
-type Parse<Result = void> = Generator<RdbStreamElement | Wait, Result, void>
+/** It yields `full` when it has found enough elements for one call of the reader. */
+type Parse<Result = void> = Generator<typeof full | Wait, Result, void>
+const full: unique symbol = Symbol('full')
 
 /** One call of the reader returns at most this many elements, or about this many bytes. */
 const readMax = { elements: 64, bytes: 2 ** 18 } as const
@@ -39,58 +45,29 @@ const itemsPerSlice = 2_048
 /** Each field is an object in memory. By default, a request cannot have more. */
 const fieldsMax = 2 ** 19
 
-export function streamReaderOf(input: RdbInput, type: number): Reader<RdbStreamElement> {
-  const parse = new StreamParser(input, type).stream()
-  return function* () {
-    const elements: RdbStreamElement[] = []
-    for (let bytes = 0; elements.length < readMax.elements && bytes < readMax.bytes; ) {
-      const { value, done } = parse.next()
-      if (done === true) return elements.length === 0 ? undefined : elements
-      if (value === undefined || value instanceof Fetch || !('kind' in value)) yield value
-      else {
-        elements.push(value)
-        bytes += bytesOf(value)
-      }
-    }
-    return elements
-  }
-}
-
 /** A name counts only once, as in the input. */
-function bytesOf(element: RdbStreamElement): number {
+function bytesOf(element: StreamElement): number {
   if (element.kind === 'entry') return bytesOfElement(element)
   if (element.kind === 'consumer') return element.consumer.length
-  return element.kind === 'group' || element.kind === 'uncountedGroup' ? element.group.length : 4 * streamIdBytes
+  return element.kind === 'group' ? element.group.length : 4 * streamIdBytes
 }
-
-/** No consumer has this number. */
-const nobody = 0
 
 /**
  * Returns a step that adds the next element of the reader, and returns about its size. It keeps the last group and
  * consumer, because their names may be long. @throws RdbFault
  */
-export function streamFillerOf(stream: Stream): (element: RdbStreamElement) => number {
-  let [group, consumer]: [Group | undefined, number | undefined] = [undefined, undefined]
-  const faultOf = (element: RdbStreamElement): string | undefined => {
-    if (element.kind === 'entry' || element.kind === 'history') return addElement(stream, element)
-    if (element.kind === 'group' || element.kind === 'uncountedGroup') {
-      const entriesRead =
-        'entriesRead' in element ? element.entriesRead : addedUpTo(stream, stream.firstId, element.lastId)
-      group = undefined
-      return addElement(stream, { ...element, kind: 'group', entriesRead })
+export function streamFillerOf(stream: Stream): (element: StreamElement) => number {
+  let [group, consumer]: [Group | undefined, { name: Buffer; number: number } | undefined] = [undefined, undefined]
+  const faultOf = (element: StreamElement): string | undefined => {
+    if (element.kind !== 'consumer' && element.kind !== 'pending') {
+      group = consumer = undefined
+      return addElement(stream, element)
     }
     group ??= findGroup(stream, element.group) as Group
-    if (element.kind === 'consumer' || element.kind === 'pending') {
-      consumer = undefined
-      return addToGroup(group, element)
-    }
-    const pending = group.pendingAt(element.id)
-    if (element.kind === 'unowned' && pending === undefined) group.setPending({ ...element, consumer: nobody })
-    else if (element.kind === 'owned' && pending?.consumer === nobody) {
-      consumer ??= group.consumer(element.consumer)?.number as number
-      group.setPending({ ...pending, consumer })
-    } else return unmatched
+    if (element.kind === 'consumer') return addToGroup(group, element)
+    if (consumer?.name !== element.consumer)
+      consumer = { name: element.consumer, number: group.consumer(element.consumer)?.number as number }
+    group.setPending({ ...element, consumer: consumer.number })
     return undefined
   }
   return (element) => {
@@ -100,114 +77,183 @@ export function streamFillerOf(stream: Stream): (element: RdbStreamElement) => n
   }
 }
 
-const unmatched = 'the pending entries of a group do not match those of its consumers'
 const badNode = 'a node of a stream is damaged'
 
-class StreamParser {
+/** @see RdbCollection */
+export class StreamReader {
+  readonly type = 'stream'
+  readonly losses = new Set<string>()
+  isRead = false
   readonly #input: RdbInput
-  readonly #type: number
+  readonly #form: number
+  readonly #parse: Parse
+  /** The stream that the elements so far amount to. */
+  readonly #state = { size: 0, firstId: lowestId, lastId: lowestId, maxDeletedId: lowestId, entriesAdded: 0n }
+  #elements: StreamElement[] = []
+  #bytes = 0
   /** The rest of the present node. */
-  #items: Iterator<Buffer, void> = [][Symbol.iterator]()
+  #items: Items | undefined
   #itemsRead = 0
 
   constructor(input: RdbInput, type: number) {
     this.#input = input
-    this.#type = type
+    this.#form = type
+    this.#parse = this.#stream()
   }
 
-  *stream(): Parse {
-    const input = this.#input
-    let size = 0
-    for (let left = yield* input.length(); left > 0; left--) size += yield* this.#node()
-    if ((yield* input.length()) !== size) malformed('a stream has another length than it announces')
-    const lastId = yield* this.#id()
-    if (this.#type === streamTypes.first)
-      yield { kind: 'history', lastId, maxDeletedId: lowestId, entriesAdded: BigInt(size) }
-    else {
-      yield* this.#id()
-      yield { kind: 'history', lastId, maxDeletedId: yield* this.#id(), entriesAdded: yield* input.uint64() }
+  *read(): Steps<StreamElement[]> {
+    this.#elements = []
+    this.#bytes = 0
+    for (;;) {
+      const { value, done } = this.#parse.next()
+      this.isRead = done === true
+      if (done === true || value === full) return this.#elements
+      yield value
     }
-    for (let left = yield* input.length(); left > 0; left--) yield* this.#group()
   }
 
-  /** Returns the number of its entries. */
-  *#node(): Parse<number> {
-    const base = yield* this.#input.string()
+  /** Returns whether there are enough elements. */
+  #add(element: StreamElement): boolean {
+    const fault = faultAfter(this.#state, element)
+    if (fault !== undefined) malformed(fault)
+    this.#bytes += bytesOf(element)
+    return this.#elements.push(element) >= readMax.elements || this.#bytes >= readMax.bytes
+  }
+
+  /** Counts an item, and returns whether it is time for a pause. */
+  get #isSliceOver(): boolean {
+    if (++this.#itemsRead < itemsPerSlice) return false
+    this.#itemsRead = 0
+    return true
+  }
+
+  *#stream(): Parse {
+    const [input, state] = [this.#input, this.#state]
+    for (let left = input.length(); left > 0; left--) yield* this.#node()
+    if (input.length() !== state.size) malformed('a stream has another length than it announces')
+    const history = { lastId: this.#id(), maxDeletedId: lowestId, entriesAdded: BigInt(state.size) }
+    if (this.#form >= streamTypes.withCounters) {
+      this.#id()
+      history.maxDeletedId = this.#id()
+      history.entriesAdded = input.uint64()
+    }
+    if (this.#add({ kind: 'history', ...history })) yield full
+    Object.assign(state, history)
+    for (let left = input.length(); left > 0; left--) yield* this.#group()
+    if (this.#form >= streamTypes.withProducers) yield* this.#producers()
+  }
+
+  *#node(): Parse {
+    const state = this.#state
+    const base = yield* this.#input.pacedString()
     if (base.length !== streamIdBytes) malformed(badNode)
-    this.#items = listpackItems(yield* this.#input.string())
+    this.#items = new Listpack(yield* this.#input.pacedString())
     const [live, deleted] = [this.#count(), this.#count()]
-    const baseFields = yield* this.#take(this.#fieldCount())
+    const baseFields: Buffer[] = []
+    for (let left = this.#fieldCount(); left > 0; left--) {
+      baseFields.push(bytesOfItem(this.#item()))
+      if (this.#isSliceOver) yield
+    }
     const baseBytes = baseFields.reduce((sum, { length }) => sum + length, 0)
     if (this.#count() !== 0) malformed(badNode)
-    const halfAt = (at: number): bigint => BigInt.asUintN(64, base.readBigUInt64BE(at) + BigInt(this.#integer()))
-    let found = 0
+    const sizeAfter = state.size + live
     for (let left = live + deleted; left > 0; left--) {
       const flags = this.#count()
-      const id = streamIdOf(halfAt(0), halfAt(8))
+      const id = streamIdOf(this.#halfOf(base, 0), this.#halfOf(base, 8))
       const hasBaseFields = (flags & entryFlags.hasBaseFields) !== 0
-      const items = yield* this.#take(hasBaseFields ? baseFields.length : 2 * this.#fieldCount())
-      if (this.#count() !== items.length + (hasBaseFields ? 3 : 4)) malformed(badNode)
+      const count = hasBaseFields ? baseFields.length : 2 * this.#fieldCount()
+      const fields: Buffer[] = []
+      for (let i = 0; i < count; i++) {
+        if (hasBaseFields) fields.push(baseFields[i] as Buffer)
+        fields.push(bytesOfItem(this.#item()))
+        if (this.#isSliceOver) yield
+      }
+      if (this.#count() !== count + (hasBaseFields ? 3 : 4)) malformed(badNode)
       if ((flags & entryFlags.deleted) !== 0) continue
       // Every entry is stored with its fields, so a small node can stand for much more.
       if (hasBaseFields) this.#input.count(baseBytes)
-      const fields = hasBaseFields ? items.flatMap((value, i) => [baseFields[i] as Buffer, value]) : items
-      yield { kind: 'entry', id, fields }
-      found++
+      const isFull = this.#add({ kind: 'entry', id, fields })
+      if (state.size++ === 0) state.firstId = id
+      state.lastId = id
+      if (isFull) yield full
     }
-    return found === live && this.#items.next().done === true ? found : malformed(badNode)
+    if (state.size !== sizeAfter || this.#items.next() !== undefined) malformed(badNode)
   }
 
   *#group(): Parse {
+    const [input, state] = [this.#input, this.#state]
+    const [group, lastId] = [yield* input.pacedString(), this.#id()]
+    const read = this.#form >= streamTypes.withCounters ? BigInt.asIntN(64, input.uint64()) : undefined
+    const entriesRead = read === undefined ? addedUpTo(state, state.firstId, lastId) : read < 0n ? undefined : read
+    if (this.#add({ kind: 'group', group, lastId, entriesRead })) yield full
+    const pending = new PendingEntries(input)
+    for (let left = pending.count; left > 0; left--) {
+      pending.read()
+      if (this.#isSliceOver) yield
+    }
+    let hasUnnamed = false
+    for (let left = input.length(); left > 0; left--) {
+      const consumer = yield* input.pacedString()
+      hasUnnamed ||= consumer.length === 0
+      if (this.#add({ kind: 'consumer', group, consumer, seenAt: timeIn(input) })) yield full
+      if (this.#form >= streamTypes.withActiveTimes) input.skip(8)
+      yield* this.#owned(pending, input.length(), group, consumer)
+    }
+    const released = this.#form >= streamTypes.withReleased ? input.length() : 0
+    if (released > 0) {
+      // XPENDING of Redis shows them under that name too.
+      this.losses.add('streams with entries that XNACK has released, which the consumer "" gets')
+      if (!hasUnnamed && this.#add({ kind: 'consumer', group, consumer: noBytes, seenAt: 0 })) yield full
+      yield* this.#owned(pending, released, group, noBytes)
+    }
+    pending.checkAllTaken()
+  }
+
+  *#owned(pending: PendingEntries, count: number, group: Buffer, consumer: Buffer): Parse {
+    for (let left = count; left > 0; left--)
+      if (this.#add({ kind: 'pending', group, consumer, ...pending.take(this.#input.take(streamIdBytes)) })) yield full
+  }
+
+  *#producers(): Parse {
     const input = this.#input
-    const [group, lastId] = [yield* input.string(), yield* this.#id()]
-    if (this.#type === streamTypes.first) yield { kind: 'uncountedGroup', group, lastId }
-    else {
-      const entriesRead = BigInt.asIntN(64, yield* input.uint64())
-      yield { kind: 'group', group, lastId, entriesRead: entriesRead < 0n ? undefined : entriesRead }
+    input.length()
+    input.length()
+    for (let producers = input.length(); producers > 0; producers--) {
+      this.losses.add('streams without the ids of their idempotent producers (XADD IDMP)')
+      input.skipString()
+      if (this.#isSliceOver) yield
+      for (let left = input.length(); left > 0; left--) {
+        input.skipString()
+        this.#id()
+        if (this.#isSliceOver) yield
+      }
     }
-    let unowned = yield* input.length()
-    for (let left = unowned; left > 0; left--) {
-      const [id, deliveredAt] = [yield* input.take(streamIdBytes), yield* this.#time()]
-      yield { kind: 'unowned', group, id, deliveredAt, deliveries: yield* input.uint64() }
-    }
-    for (let consumersLeft = yield* input.length(); consumersLeft > 0; consumersLeft--) {
-      const consumer = yield* input.string()
-      yield { kind: 'consumer', group, consumer, seenAt: yield* this.#time() }
-      if (this.#type === streamTypes.withActiveTimes) yield* input.take(8)
-      for (let left = yield* input.length(); left > 0; left--, unowned--)
-        yield { kind: 'owned', group, consumer, id: yield* input.take(streamIdBytes) }
-    }
-    if (unowned !== 0) malformed(unmatched)
+    input.length()
+    input.length()
   }
 
-  *#id(): Steps<StreamId> {
-    return streamIdOf(yield* this.#input.uint64(), yield* this.#input.uint64())
+  #id(): StreamId {
+    return streamIdOf(this.#input.uint64(), this.#input.uint64())
   }
 
-  *#time(): Steps<number> {
-    const time = Number((yield* this.#input.take(8)).readBigInt64LE())
-    return Number.isSafeInteger(time) ? time : malformed('a time of a group is out of range')
+  /** Adds the next item to a half of the base id. */
+  #halfOf(base: StreamId, at: number): number | bigint {
+    const difference = this.#integer()
+    const start = uint32At(base, at) * 2 ** 32 + uint32At(base, at + 4)
+    const sum = typeof difference === 'number' && Number.isSafeInteger(start) ? start + difference : -1
+    if (sum >= 0 && Number.isSafeInteger(sum)) return sum
+    return BigInt.asUintN(64, base.readBigUInt64BE(at) + BigInt(difference))
   }
 
-  *#take(count: number): Steps<Buffer[]> {
-    const items: Buffer[] = []
-    while (items.length < count) {
-      items.push(this.#item())
-      if (this.#itemsRead < itemsPerSlice) continue
-      this.#itemsRead = 0
-      yield
-    }
-    return items
+  #item(): Item {
+    return this.#items?.next() ?? malformed(badNode)
   }
 
-  #item(): Buffer {
-    this.#itemsRead++
-    return this.#items.next().value ?? malformed(badNode)
-  }
-
-  #integer(): string {
-    const text = this.#item().toString('latin1', 0, 21)
-    return /^-?\d{1,19}$/.test(text) ? text : malformed(badNode)
+  #integer(): number | bigint {
+    const item = this.#item()
+    if (typeof item === 'number') return item
+    const text = item.toString('latin1', 0, 21)
+    return /^-?\d{1,19}$/.test(text) ? BigInt(text) : malformed(badNode)
   }
 
   #count(): number {
@@ -217,7 +263,7 @@ class StreamParser {
 
   #fieldCount(): number {
     const count = this.#count()
-    if (count > fieldsMax) throw new RdbFault('unsupported', `an entry of a stream has over ${fieldsMax} fields`)
+    if (count > fieldsMax) unsupported(`an entry of a stream has over ${fieldsMax} fields`)
     return count > 0 ? count : malformed('an entry of a stream has no fields')
   }
 }

@@ -5,134 +5,194 @@
 //   compact     one string with all elements (compact.ts)
 //   quicklist   count · ziplists; from Redis 7.0 on, count · { 1 · one element | 2 · listpack }
 //   stream      see read-stream.ts
+//
+// Hashes whose fields can expire have a time beside each field. They are read as long as no field has one.
 import type { Steps } from '../../lib/base/source.ts'
 import type { Collection } from '../../lib/collections/collection.ts'
-import type { PlainElement } from '../../lib/collections/elements.ts'
+import type { AnyElement, PlainElement } from '../../lib/collections/elements.ts'
 import type { CollectionType } from '../../lib/collections/head.ts'
 import type { Reader } from '../../lib/collections/store.ts'
+import type { StreamElement } from '../../lib/collections/streams/elements.ts'
 import type { Stream } from '../../lib/collections/streams/stream.ts'
-import { type Items, intsetItems, listpackItems, ziplistItems, zipmapItems } from './compact.ts'
-import { malformed, RdbFault, type RdbInput } from './input.ts'
-import { type RdbStreamElement, streamFillerOf, streamReaderOf, streamTypes } from './read-stream.ts'
+import { bytesOfItem, Intset, type Item, type Items, Listpack, Ziplist, Zipmap } from './compact.ts'
+import { malformed, unsupported } from './fault.ts'
+import type { RdbInput } from './input.ts'
+import { StreamReader, streamFillerOf, streamTypes } from './read-stream.ts'
 
-/** The reader has to reach its end before the input is used again. It throws an RdbFault for bad bytes. */
+/** It has to be read to its end before the input is used again. It does not notice a member that occurs twice. */
 export interface RdbCollection {
   readonly type: CollectionType
-  readonly reader: Reader<PlainElement | RdbStreamElement>
+  /** Whether `read` has returned the last elements. */
+  readonly isRead: boolean
+  /** What varve does not keep of the value as it is, as nouns in the plural. It is complete at the end. */
+  readonly losses?: ReadonlySet<string>
+  /** The next elements, which may be none. @throws RdbFault */
+  read(): Steps<AnyElement[]>
 }
-
-/** Reads one string, or one element of several strings, and returns the items in it. A number is a score. */
-type Node = (input: RdbInput) => Steps<Iterable<Buffer | number>>
 
 interface Encoding {
   readonly type: CollectionType
-  /** Whether the number of nodes precedes them. Otherwise there is one. */
-  readonly isCounted: boolean
-  readonly node: Node
+  /** The encoding of its nodes. Without it, each node is an element. */
+  readonly items?: new (
+    bytes: Buffer
+  ) => Items
+  /** `one`: there is a single node, and no count. `marked`: a number before each node says whether it has items. */
+  readonly nodes?: 'one' | 'marked'
+  readonly hasTextScores?: boolean
+  /** The time of a field is a length before it, an int64 after its value, or a third item. */
+  readonly fieldTime?: 'before' | 'after' | 'item'
+  /** The earliest time of all fields precedes the value. */
+  readonly hasEarliestTime?: boolean
 }
-
-function* single(input: RdbInput): Steps<Buffer[]> {
-  return [yield* input.string()]
-}
-
-function* pair(input: RdbInput): Steps<Buffer[]> {
-  return [yield* input.string(), yield* input.string()]
-}
-
-function* withDouble(input: RdbInput): Steps<(Buffer | number)[]> {
-  return [yield* input.string(), (yield* input.take(8)).readDoubleLE()]
-}
-
-/** The lengths 253 to 255 stand for these. */
-const specialScores = [Number.NaN, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY]
-
-function* withText(input: RdbInput): Steps<(Buffer | number)[]> {
-  const [member, length] = [yield* input.string(), yield* input.byte()]
-  return [member, specialScores[length - 253] ?? (yield* input.take(length))]
-}
-
-const packed = (items: Items): Node =>
-  function* (input) {
-    return items(yield* input.string())
-  }
-
-function* quicklistNode(input: RdbInput): Steps<Iterable<Buffer>> {
-  const container = yield* input.length()
-  if (container !== 1 && container !== 2) malformed('a node of a list has an unknown form')
-  return container === 1 ? yield* single(input) : listpackItems(yield* input.string())
-}
-
-const counted = (type: CollectionType, node: Node): Encoding => ({ type, isCounted: true, node })
-const compact = (type: CollectionType, items: Items): Encoding => ({ type, isCounted: false, node: packed(items) })
 
 export const stringType = 0
 /** The plain encodings, which every version of Redis from 4.0 on reads. */
 export const plainTypes = { list: 1, set: 2, hash: 4, sortedSet: 5 } as const
+/** Valkey writes its hash with times under the number 22, which has another meaning in Redis. */
+export const valkeyHashType = 256 + 22
 
-const encodings: Readonly<Record<number, Encoding>> = {
-  [plainTypes.list]: counted('list', single),
-  [plainTypes.set]: counted('set', single),
-  3: counted('sortedSet', withText),
-  [plainTypes.hash]: counted('hash', pair),
-  [plainTypes.sortedSet]: counted('sortedSet', withDouble),
-  9: compact('hash', zipmapItems),
-  10: compact('list', ziplistItems),
-  11: compact('set', intsetItems),
-  12: compact('sortedSet', ziplistItems),
-  13: compact('hash', ziplistItems),
-  14: counted('list', packed(ziplistItems)),
-  16: compact('hash', listpackItems),
-  17: compact('sortedSet', listpackItems),
-  18: counted('list', quicklistNode),
-  20: compact('set', listpackItems)
-}
+/** The number by which this folder knows a type, in data of that version. Valkey's versions begin at 80. */
+export const typeIn = (version: number, byte: number): number => (version >= 80 && byte >= 22 ? 256 + byte : byte)
 
-const otherTypes = { 'types of modules': [6, 7], 'expiry of hash fields': [22, 23, 24, 25] }
+const encodings = new Map<number, Encoding>([
+  [plainTypes.list, { type: 'list' }],
+  [plainTypes.set, { type: 'set' }],
+  [3, { type: 'sortedSet', hasTextScores: true }],
+  [plainTypes.hash, { type: 'hash' }],
+  [plainTypes.sortedSet, { type: 'sortedSet' }],
+  [9, { type: 'hash', items: Zipmap, nodes: 'one' }],
+  [10, { type: 'list', items: Ziplist, nodes: 'one' }],
+  [11, { type: 'set', items: Intset, nodes: 'one' }],
+  [12, { type: 'sortedSet', items: Ziplist, nodes: 'one' }],
+  [13, { type: 'hash', items: Ziplist, nodes: 'one' }],
+  [14, { type: 'list', items: Ziplist }],
+  [16, { type: 'hash', items: Listpack, nodes: 'one' }],
+  [17, { type: 'sortedSet', items: Listpack, nodes: 'one' }],
+  [18, { type: 'list', items: Listpack, nodes: 'marked' }],
+  [20, { type: 'set', items: Listpack, nodes: 'one' }],
+  [22, { type: 'hash', fieldTime: 'before' }],
+  [23, { type: 'hash', items: Listpack, nodes: 'one', fieldTime: 'item' }],
+  [24, { type: 'hash', fieldTime: 'before', hasEarliestTime: true }],
+  [25, { type: 'hash', items: Listpack, nodes: 'one', fieldTime: 'item', hasEarliestTime: true }],
+  [valkeyHashType, { type: 'hash', fieldTime: 'after' }]
+])
+
+export const moduleTypes = { first: 6, annotated: 7 } as const
+export const arrayType = 28
 
 /** Returns a string, or the reader of a collection. @throws RdbFault */
-export function* readValue(input: RdbInput, type: number): Steps<Buffer | RdbCollection> {
-  if (type === stringType) return yield* input.string()
-  if (Object.values<number>(streamTypes).includes(type)) return { type: 'stream', reader: streamReaderOf(input, type) }
-  const encoding = encodings[type]
-  if (encoding === undefined) {
-    const [name] = Object.entries(otherTypes).find(([, types]) => types.includes(type)) ?? []
-    throw new RdbFault('unsupported', name === undefined ? `the type ${type} is unknown` : `varve has no ${name}`)
-  }
-  return { type: encoding.type, reader: elementsOf(input, encoding, encoding.isCounted ? yield* input.length() : 1) }
+export function readValue(input: RdbInput, type: number): Buffer | RdbCollection {
+  if (type === stringType) return input.string()
+  const encoding = encodings.get(type)
+  if (encoding !== undefined) return new ElementReader(input, encoding)
+  if (Object.values<number>(streamTypes).includes(type)) return new StreamReader(input, type)
+  if (type === arrayType) unsupported('varve has no arrays')
+  if (type !== moduleTypes.first && type !== moduleTypes.annotated) unsupported(`the type ${type % 256} is unknown`)
+  return unsupported(`varve has no types of modules, such as ${moduleNameIn(input)}`)
 }
 
-/** One call of a reader handles about this many nodes and items, or this many bytes. */
+/** Reads the id of a module's type: nine characters of six bits each, and a version. */
+export function moduleNameIn(input: RdbInput): string {
+  const id = Buffer.alloc(9)
+  id.writeBigUInt64BE(input.uint64())
+  return id.toString('base64url').slice(0, 9)
+}
+
+/** One call of a reader handles about this many nodes and elements, or this many bytes. */
 const readMax = { steps: 256, bytes: 2 ** 18 } as const
 
-function elementsOf(input: RdbInput, { type, node }: Encoding, nodeCount: number): Reader<PlainElement> {
-  let nodesLeft = nodeCount
-  let items: Iterator<Buffer | number> | undefined
-  return function* () {
-    if (items === undefined && nodesLeft === 0) return undefined
+/** The lengths 253 to 255 of a score stand for these. */
+const specialScores = [Number.NaN, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY]
+
+class ElementReader implements RdbCollection {
+  readonly type: CollectionType
+  readonly #input: RdbInput
+  readonly #encoding: Encoding
+  #nodesLeft: number
+  /** The rest of the present node. */
+  #items: Items | undefined
+  /** The size of the elements that this call of `read` has found. */
+  #bytes = 0
+
+  constructor(input: RdbInput, encoding: Encoding) {
+    this.type = encoding.type
+    this.#input = input
+    this.#encoding = encoding
+    if (encoding.hasEarliestTime === true) input.skip(8)
+    this.#nodesLeft = encoding.nodes === 'one' ? 1 : input.length()
+    input.expect(this.#nodesLeft)
+  }
+
+  get isRead(): boolean {
+    return this.#items === undefined && this.#nodesLeft === 0
+  }
+
+  *read(): Steps<PlainElement[]> {
+    const [input, { type, items, nodes, fieldTime }] = [this.#input, this.#encoding]
     const elements: PlainElement[] = []
-    for (let steps = 0, bytes = 0; steps < readMax.steps && bytes < readMax.bytes; steps++) {
-      const first = items?.next().value as Buffer | undefined
-      if (first === undefined) {
-        items = undefined
-        if (nodesLeft === 0) break
-        nodesLeft--
-        items = (yield* node(input))[Symbol.iterator]()
-      } else if (type === 'list' || type === 'set') {
-        elements.push(first)
-        bytes += first.length
-      } else {
-        const second: Buffer | number = items?.next().value ?? malformed('the last member lacks its value')
-        elements.push(type === 'hash' ? [first, second as Buffer] : { member: first, score: scoreOf(second) })
-        bytes += first.length + (typeof second === 'number' ? 0 : second.length)
+    this.#bytes = 0
+    for (let steps = 0; steps < readMax.steps && this.#bytes < readMax.bytes && !this.isRead; steps++) {
+      if (this.#items !== undefined) {
+        steps += this.#takeItems(this.#items, elements, readMax.steps - steps)
+        continue
       }
+      this.#nodesLeft--
+      const hasItems = items !== undefined && (nodes !== 'marked' || hasItemsByMark(input.length()))
+      if (fieldTime === 'before' && input.length() !== 0) expiringField()
+      const first = input.isCompressed ? yield* input.pacedString() : input.string()
+      if (hasItems) this.#items = new items(first)
+      else if (type === 'hash') {
+        elements.push(this.#elementOf(first, input.isCompressed ? yield* input.pacedString() : input.string()))
+        if (fieldTime === 'after' && input.time() !== -1) expiringField()
+      } else elements.push(this.#elementOf(first, type === 'sortedSet' ? this.#score() : undefined))
     }
     return elements
   }
+
+  /** Returns the number of elements that it has added. */
+  #takeItems(items: Items, elements: PlainElement[], countMax: number): number {
+    const isPair = this.type === 'hash' || this.type === 'sortedSet'
+    let count = 0
+    for (; count < countMax && this.#bytes < readMax.bytes; count++) {
+      const first = items.next()
+      if (first === undefined) {
+        this.#items = undefined
+        break
+      }
+      const second = isPair ? (items.next() ?? malformed(unpaired)) : undefined
+      if (this.#encoding.fieldTime === 'item' && (items.next() ?? malformed(unpaired)) !== 0) expiringField()
+      elements.push(this.#elementOf(bytesOfItem(first), second))
+    }
+    return count
+  }
+
+  #elementOf(first: Buffer, second: Item | undefined): PlainElement {
+    this.#bytes += first.length
+    if (second === undefined) return first
+    if (this.type === 'sortedSet') return { member: first, score: scoreOf(second) }
+    const value = bytesOfItem(second)
+    this.#bytes += value.length
+    return [first, value]
+  }
+
+  #score(): Item {
+    const input = this.#input
+    if (this.#encoding.hasTextScores !== true) return input.double()
+    const length = input.byte()
+    return specialScores[length - 253] ?? input.take(length)
+  }
 }
+
+const unpaired = 'the last member lacks its value'
+
+const expiringField = (): never => unsupported('varve has no expiry of hash fields')
+
+const hasItemsByMark = (mark: number): boolean =>
+  mark === 1 || mark === 2 ? mark === 2 : malformed('a node of a list has an unknown form')
 
 const scoreBytesMax = 255
 
-function scoreOf(item: Buffer | number): number {
+function scoreOf(item: Item): number {
   const score =
     typeof item === 'number' ? item : item.length > scoreBytesMax ? Number.NaN : numberOf(item.toString('latin1'))
   return Number.isNaN(score) ? malformed('a score is not a number') : score
@@ -141,22 +201,25 @@ function scoreOf(item: Buffer | number): number {
 const numberOf = (text: string): number =>
   /^[+-]?(inf|[\d.][\d.e+-]*)$/i.test(text) ? Number(text.replace(/inf/i, 'Infinity')) : Number.NaN
 
+export const repeatedMember = 'a member occurs twice'
+
 /**
  * Adds the elements to a collection that was opened without an entry. The caller saves it, or deletes its parts after an
  * error. @throws RdbFault, also for a member that occurs twice, and if there is none and it is no stream.
  */
-export function* fillFrom(target: Collection<unknown>, { type, reader }: RdbCollection): Steps<void> {
+export function* fillFrom(target: Collection<unknown>, source: RdbCollection): Steps<void> {
   const { store } = target
-  const paced: RdbCollection['reader'] = function* () {
+  const paced: Reader<AnyElement> = function* () {
     if (store.isSliceOver) yield
     store.spend(readMax.steps)
-    return yield* reader()
+    return source.isRead ? undefined : yield* source.read()
   }
-  if (type === 'stream') return yield* target.build(paced as Reader<RdbStreamElement>, streamFillerOf(target as Stream))
+  if (source.type === 'stream')
+    return yield* target.build(paced as Reader<StreamElement>, streamFillerOf(target as Stream))
   yield* target.fillAsWhole(paced, (element) => {
     const { size } = target
     target.insert(element)
-    return target.size > size ? element : malformed('a member occurs twice')
+    return target.size > size ? element : malformed(repeatedMember)
   })
   if (target.size === 0) malformed('the collection is empty')
 }

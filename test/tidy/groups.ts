@@ -262,8 +262,10 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server/config',
     'server/http',
     'server/logging',
+    'server/lua',
     'server/net',
     'server/protocol',
+    'server/rdb',
     'server/cluster/member',
     'server/simulation',
     'server/store'

@@ -7,14 +7,16 @@ import type { Consumer, GroupPosition, Pending } from './group-records.ts'
 import { compareIds, isLowest, lowestId, neighbourOf, type StreamId } from './ids.ts'
 import type { Stream } from './stream.ts'
 
+type Counters = Pick<Stream, 'size' | 'lastId' | 'maxDeletedId' | 'entriesAdded'>
+
 /** Whether an entry from this id on was deleted, other than by trimming. */
-function hasGapFrom({ size, maxDeletedId }: Stream, firstId: StreamId, id: StreamId): boolean {
+function hasGapFrom({ size, maxDeletedId }: Counters, firstId: StreamId, id: StreamId): boolean {
   if (size === 0 || isLowest(maxDeletedId)) return false
   return compareIds(firstId, maxDeletedId) <= 0 && compareIds(id, maxDeletedId) <= 0
 }
 
 /** How many of all entries that were ever added come up to an id. It is known only at the ends of a stream. */
-export function addedUpTo(stream: Stream, firstId: StreamId, id: StreamId): bigint | undefined {
+export function addedUpTo(stream: Counters, firstId: StreamId, id: StreamId): bigint | undefined {
   const { size, lastId, entriesAdded } = stream
   const toLast = compareIds(id, lastId)
   if (entriesAdded === 0n || toLast === 0 || (size === 0 && toLast < 0)) return entriesAdded

@@ -136,6 +136,16 @@ export class Stream extends Sequence<StreamEntry> implements StreamHistory {
     this.#exists = true
   }
 
+  override insertNew(entries: readonly StreamEntry[]): boolean {
+    this.grow()
+    const items = entries.map(({ id, fields }) => itemOfEntry(id, fields))
+    this.step(() => this.tree.extend(items, 'back'))
+    this.lastId = (entries.at(-1) as StreamEntry).id
+    this.entriesAdded += BigInt(entries.length)
+    this.#exists = true
+    return true
+  }
+
   /** Returns whether the entry existed. It stays pending in its groups. */
   remove(id: StreamId): boolean {
     const place = this.#placeOf(id)

@@ -78,20 +78,29 @@ function* takeGroup(group: Group, skipped: number, take: (element: StreamElement
 /** XSETID sets at most 2^63 - 1. No stream can count on from there to this number, or from this number to 2^64. */
 const entriesAddedMax = 3n * 2n ** 62n
 
+/** A clause that says why an entry or a history cannot follow the entries of a stream; undefined if it can. */
+export function faultAfter(
+  { size, lastId }: Pick<Stream, 'size' | 'lastId'>,
+  element: StreamElement
+): string | undefined {
+  if (element.kind === 'entry' && compareIds(element.id, lastId) <= 0)
+    return `the id ${textOfId(element.id)} is not above the last id ${textOfId(lastId)}`
+  if (element.kind !== 'history') return undefined
+  if (compareIds(element.lastId, lastId) < 0) return `lastId is below the id ${textOfId(lastId)}`
+  if (element.entriesAdded < size) return `entriesAdded is below the number of entries, ${size}`
+  return element.entriesAdded > entriesAddedMax ? 'entriesAdded is too high' : undefined
+}
+
 /** Adds an element in one step. If it contradicts the stream, it returns a clause that says why, and changes nothing. */
 export function addElement(stream: Stream, element: StreamElement): string | undefined {
-  const { size, store } = stream
+  const fault = faultAfter(stream, element)
+  if (fault !== undefined) return fault
   if (element.kind === 'entry') {
-    if (compareIds(element.id, stream.lastId) <= 0)
-      return `the id ${textOfId(element.id)} is not above the last id ${textOfId(stream.lastId)}`
     stream.insert(element)
     return undefined
   }
-  store.spend(10)
+  stream.store.spend(10)
   if (element.kind === 'history') {
-    if (compareIds(element.lastId, stream.lastId) < 0) return `lastId is below the id ${textOfId(stream.lastId)}`
-    if (element.entriesAdded < size) return `entriesAdded is below the number of entries, ${size}`
-    if (element.entriesAdded > entriesAddedMax) return 'entriesAdded is too high'
     stream.setHistory(element)
     return undefined
   }

@@ -1,19 +1,33 @@
 // The entries of a file as an import stores them, and the errors of files, which name the line.
 import type { Part } from '../support/collections.ts'
 import { type Exit, exit, exitCodes } from '../support/exit.ts'
+import { printable } from '../support/range.ts'
 import type { Report } from './report.ts'
 
 export interface FileEntry {
+  /** In a file without lines, the offset. */
   readonly line: number
   readonly key: string | Buffer
   /** Empty for a collection. */
   readonly value: string | Buffer
   /** A large collection has several entries, one for each of its parts. */
-  readonly part?: Part
+  readonly part?: Part | undefined
   /** Milliseconds since 1970. */
-  readonly expiresAt?: number
+  readonly expiresAt?: number | undefined
   /** The space of a data directory, if it is not the one that the options name. */
   readonly space?: string | undefined
+  /** The number of the database, if the file names one and the options do not. */
+  readonly db?: number | undefined
+  /** Whether it is known that no member of its collection occurs twice, and that the elements of a stream fit together. */
+  readonly isChecked?: boolean
+}
+
+/** A library of functions. */
+export interface FileLibrary {
+  readonly line: number
+  readonly code: Buffer
+  /** If it is given, the import goes on after the target has refused the library. */
+  readonly onRefused?: ((error: unknown) => void) | undefined
 }
 
 /** A string is its own first and last part. */
@@ -39,7 +53,7 @@ export interface Mapping {
 /** What all readers of files need. */
 export interface Reading extends Mapping {
   /** The database that --db names. */
-  readonly db?: number
+  readonly db?: number | undefined
   /** The name of the file for messages. */
   readonly file: string
   readonly report: Report
@@ -51,6 +65,14 @@ export interface Reading extends Mapping {
 /** An error in the file. `what` is a clause that continues "file:line: " and ends without a full stop. */
 export const bad = (file: string, line: number, what: string): Exit =>
   exit(exitCodes.failed, `${file}:${line}: ${what}.`)
+
+const shownBytesMax = 80
+
+/** A key in a message. */
+export function shown(key: string | Buffer): string {
+  const bytes = Buffer.from(key as string)
+  return `"${printable(bytes.subarray(0, shownBytesMax))}${bytes.length > shownBytesMax ? '…' : ''}"`
+}
 
 /** Whether a line is the fence of a code block, with which text comes from a chat or a README. It is reported. */
 export function isFence(line: string, number: number, { report }: Pick<Reading, 'report'>): boolean {

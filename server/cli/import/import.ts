@@ -3,18 +3,19 @@
 import { Command, Option } from 'commander'
 import { addClientFlags, type ClientFlags, withClient } from '../support/address.ts'
 import { TypeCounts, type TypeReport, typeSentences } from '../support/collections.ts'
-import { refuseOtherStore, spaceNeedsDirectory, spaceOf, withDirectory } from '../support/directory.ts'
+import { refuseOtherStore, spaceNeedsDirectory, withDirectory } from '../support/directory.ts'
 import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from '../support/exit.ts'
 import { examples, print, printJson, say } from '../support/output.ts'
 import { Progress, perSecond } from '../support/progress.ts'
-import { bad, type FileEntry, isLastPart, type Mapping, timeUnits } from './entry.ts'
+import { type FileEntry, isLastPart, type Mapping, shown, timeUnits } from './entry.ts'
 import type { Input } from './input.ts'
 import { Preview } from './preview.ts'
-import { type ImportFormat, importFormats, isCommand, type ReadOptions } from './read.ts'
+import { type ImportFormat, importFormats, isEntry } from './read.ts'
 import { Report } from './report.ts'
-import { mayBeStore, openFile } from './source.ts'
+import { type FileOptions, mayBeStore, openFile } from './source.ts'
 import type { StoreOptions } from './stores/input.ts'
-import { type Failure, ServerTarget, SpaceTarget, type Target } from './targets.ts'
+import { ServerTarget } from './targets/server.ts'
+import type { Failure, Target } from './targets/target.ts'
 
 interface ImportFlags extends ClientFlags, Pick<Mapping, 'value' | 'ttlUnit' | 'timeUnit'> {
   readonly format?: ImportFormat
@@ -25,6 +26,8 @@ interface ImportFlags extends ClientFlags, Pick<Mapping, 'value' | 'ttlUnit' | '
   readonly keyColumn?: string
   readonly prefix?: string
   readonly dryRun?: boolean
+  readonly skipUnsupported?: boolean
+  readonly sourceDb?: number
   readonly dir?: string
   readonly space?: string
 }
@@ -48,7 +51,7 @@ export function importCommand(): Command {
     .description('write the entries of a file, or of a database of LevelDB or lmdb, to a server')
     .argument(
       '<file>',
-      'CSV, JSON lines, JSON, YAML or Redis commands; - is stdin; with --from, the path of the database'
+      'CSV, JSON lines, JSON, YAML, Redis commands or an RDB file; - is stdin; with --from, the path of the database'
     )
     .addHelpText(
       'after',
@@ -57,6 +60,7 @@ export function importCommand(): Command {
         'varve import users.csv --port 9001 --json',
         'varve import people.csv --key id --value name --prefix user: --dry-run',
         'varve import commands.redis',
+        'varve import dump.rdb --dir ./data',
         'varve import --from level ./old --dir ./data',
         'zcat cities.jsonl.gz | varve import - --format jsonl'
       )
@@ -86,6 +90,8 @@ const importOptions = (): Option[] => [
     '--time-unit <unit>',
     'unit of the times since 1970 in expiresAt, expires or expiry (default: recognised)'
   ).choices(timeUnits),
+  new Option('--skip-unsupported', 'from Redis: leave out what varve cannot hold, such as the types of modules'),
+  new Option('--source-db <number>', 'from Redis: import only this database (default: all)').argParser(parseSourceDb),
   new Option('--dir <dir>', 'write into this data directory, which no process may have open, instead of to a server'),
   new Option('--space <name>', 'with --dir: write into this space')
 ]
@@ -94,6 +100,11 @@ function parseSeparator(text: string): string {
   const character = text === 'tab' || text === '\\t' ? '\t' : text
   if (character.length === 1 && !/["\r\n]/.test(character)) return character
   throw exit(exitCodes.usage, '--separator must be one character, or "tab".')
+}
+
+function parseSourceDb(text: string): number {
+  if (/^\d{1,9}$/.test(text)) return Number(text)
+  throw exit(exitCodes.usage, '--source-db must be the number of a database.')
 }
 
 async function run(file: string, flags: ImportFlags): Promise<void> {
@@ -112,7 +123,7 @@ async function run(file: string, flags: ImportFlags): Promise<void> {
   }
 }
 
-type Reading = Omit<ReadOptions, 'file'>
+type Reading = FileOptions
 
 async function openInput(file: string, flags: ImportFlags, reading: Reading): Promise<Input> {
   const { from, compressed, dir } = flags
@@ -150,9 +161,10 @@ async function withTarget(
   use: (target: Target) => Promise<Summary>
 ): Promise<Summary> {
   const { dir, space } = flags
-  if (dir === undefined) return await withClient(flags, (wire) => use(new ServerTarget(wire)))
+  if (dir === undefined) return await withClient(flags, (wire) => use(new ServerTarget(wire, flags.db)))
   if (input.noun === 'commands') throw exit(exitCodes.usage, 'Redis commands are sent to a server: leave out --dir.')
-  return await withDirectory(dir, false, async (db) => use(new SpaceTarget(db, await spaceOf(db, space, flags.db))))
+  const { DirectoryTarget } = await import('./targets/directory.ts')
+  return await withDirectory(dir, false, (db) => use(new DirectoryTarget(db, { space, db: flags.db })))
 }
 
 async function load(input: Input, target: Target, reading: Reading): Promise<Summary> {
@@ -167,16 +179,17 @@ async function load(input: Input, target: Target, reading: Reading): Promise<Sum
     count: target.stored,
     elements: types.elements
   })
-  let expired = 0
+  let [expired, sent] = [0, 0]
   let fault: unknown
   try {
     for await (const items of input.items()) {
       for (const item of items) {
-        await target.room()
+        const waiting = target.room()
+        if (waiting !== undefined) await waiting
         if (target.failure !== undefined) break
-        if (!isCommand(item) && !counted(item, types, reading)) expired++
+        if (isEntry(item) && !counted(item, types, input, reading)) expired++
         target.send(item)
-        if (showsProgress) progress.update(step())
+        if (showsProgress && (waiting !== undefined || ++sent % 64 === 0)) progress.update(step())
       }
       if (target.failure !== undefined) break
     }
@@ -188,7 +201,7 @@ async function load(input: Input, target: Target, reading: Reading): Promise<Sum
   if (showsProgress) progress.update(isWhole ? { ...step(), done: total ?? 0 } : step())
   progress.end()
   // If the server refused an entry and the file has an error too, the refusal is reported: its line comes first.
-  if (target.failure !== undefined) throw refusal(target.failure, name, target.stored)
+  if (target.failure !== undefined) throw refusal(target.failure, input, target.stored)
   if (fault !== undefined) throw isExit(fault) ? withStored(fault, target) : fault
   const seconds = Math.round(progress.elapsedMs) / 1000
   const entries = target.stored - expired
@@ -199,23 +212,24 @@ async function load(input: Input, target: Target, reading: Reading): Promise<Sum
  * Returns false at the end of an entry that has expired. That is written all the same, because it replaces an older entry
  * of its key.
  */
-function counted(entry: FileEntry, types: TypeCounts, { nowMs, report }: Reading): boolean {
+function counted(entry: FileEntry, types: TypeCounts, input: Input, { nowMs, report }: Reading): boolean {
   const isExpired = entry.expiresAt !== undefined && entry.expiresAt <= nowMs
   if (!isExpired) types.elements += entry.part?.elements.length ?? 0
   if (!isLastPart(entry)) return true
-  if (isExpired) report.skip('entries that had expired', entry.line)
+  if (isExpired) report.skip('entries that had expired', input.placeOf === undefined ? entry.line : shown(entry.key))
   else types.add(entry.part?.type ?? 'string')
   return !isExpired
 }
 
-function refusal({ line, error }: Failure, file: string, stored: number): unknown {
+function refusal({ item, error }: Failure, input: Input, stored: number): unknown {
+  const place = input.placeOf?.(item) ?? `${input.name}:${item.line}`
+  const bad = (what: string): Exit => storedBefore(exit(exitCodes.failed, `${place}: ${what}.`), stored)
   if (codeOf(error) === 'VARVE_DUPLICATE_KEY') {
-    const reason = messageOf(error).replace(/\.$/, '')
-    return storedBefore(bad(file, line, `the entries from this line on are refused. ${reason}`), stored)
+    const first = input.placeOf === undefined ? 'line' : 'key'
+    return bad(`the entries from this ${first} on are refused. ${messageOf(error).replace(/\.$/, '')}`)
   }
-  if (codeOf(error) === 'ERR_ELEMENT') return storedBefore(bad(file, line, messageOf(error)), stored)
-  if (codeOf(error) !== 'ERR_REPLY') return error
-  return storedBefore(bad(file, line, `the server answered: ${messageOf(error)}`), stored)
+  if (codeOf(error) === 'ERR_ELEMENT') return bad(messageOf(error))
+  return codeOf(error) === 'ERR_REPLY' ? bad(`the server answered: ${messageOf(error)}`) : error
 }
 
 const withStored = (fault: Exit, target: Target): Exit =>

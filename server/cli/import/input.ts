@@ -4,6 +4,8 @@ import type { Item } from './read.ts'
 export interface Input {
   /** The name for messages. */
   readonly name: string
+  /** Names the place of an item in a message. The default is the name and the line. */
+  placeOf?(item: Item): string
   readonly noun: 'entries' | 'commands'
   /** The size of the input in any unit; undefined if it is not known. */
   readonly total: number | undefined

@@ -2,22 +2,23 @@
 // nothing.
 import { jsonEntry, jsonPart, printable } from '../support/range.ts'
 import { type FileEntry, isFirstPart } from './entry.ts'
-import { type Item, isCommand } from './read.ts'
-import type { Target } from './targets.ts'
+import { type Item, isCommand, isEntry } from './read.ts'
+import type { FileCommand } from './read-redis.ts'
+import type { Target } from './targets/target.ts'
 
 const shownMax = 5
 
 export class Preview implements Target {
   stored = 0
   readonly failure = undefined
-  readonly #items: Item[] = []
+  readonly #items: (FileEntry | FileCommand)[] = []
 
-  async room(): Promise<void> {}
+  room(): undefined {}
 
   send(item: Item): void {
-    if (!isCommand(item) && !isFirstPart(item)) return
+    if (isEntry(item) ? !isFirstPart(item) : !isCommand(item)) return
     this.stored++
-    if (this.#items.length < shownMax) this.#items.push(item)
+    if (this.#items.length < shownMax) this.#items.push(item as FileEntry | FileCommand)
   }
 
   async settled(): Promise<void> {}
@@ -34,11 +35,13 @@ export class Preview implements Target {
   }
 }
 
-function jsonOf({ key, value, expiresAt, space, part }: FileEntry): string {
-  if (part !== undefined)
-    return jsonPart(Buffer.from(key as string), { ...part, elements: part.elements.slice(0, shownMax) }, expiresAt)
-  const json = jsonEntry({ key: Buffer.from(key as string), value: Buffer.from(value as string), expiresAt })
-  return space === undefined ? json : JSON.stringify({ space, ...JSON.parse(json) })
+function jsonOf({ key, value, expiresAt, space, db, part }: FileEntry): string {
+  const json =
+    part === undefined
+      ? jsonEntry({ key: Buffer.from(key as string), value: Buffer.from(value as string), expiresAt })
+      : jsonPart(Buffer.from(key as string), { ...part, elements: part.elements.slice(0, shownMax) }, expiresAt)
+  const place = space !== undefined ? `"space":${JSON.stringify(space)},` : db ? `"db":${db},` : ''
+  return `{${place}${json.slice(1)}`
 }
 
 function quoted(word: Buffer): string {

@@ -2,16 +2,17 @@
 import type { Readable } from 'node:stream'
 import { PartOrder } from './collections.ts'
 import { lineEndsIn, textOf, utf8Of } from './encoding.ts'
-import { type FileEntry, isFence, isFirstPart, type Reading } from './entry.ts'
+import { type FileEntry, type FileLibrary, isFence, isFirstPart, type Reading } from './entry.ts'
 import { readCsv } from './read-csv.ts'
 import { readJson, readJsonLines } from './read-json.ts'
 import { type FileCommand, readCommands } from './read-redis.ts'
 import { readYaml } from './read-yaml.ts'
 import { RepeatedKeys } from './repeated-keys.ts'
 
-export const importFormats = ['jsonl', 'csv', 'json', 'yaml', 'redis'] as const
+export const importFormats = ['jsonl', 'csv', 'json', 'yaml', 'redis', 'rdb'] as const
 
 export type ImportFormat = (typeof importFormats)[number]
+export type TextFormat = Exclude<ImportFormat, 'rdb'>
 
 export interface ReadOptions extends Reading {
   readonly encoding?: string | undefined
@@ -20,16 +21,17 @@ export interface ReadOptions extends Reading {
   readonly prefix?: string | undefined
 }
 
-export type Item = FileEntry | FileCommand
+export type Item = FileEntry | FileCommand | FileLibrary
 
 export const isCommand = (item: Item): item is FileCommand => 'words' in item
+export const isEntry = (item: Item): item is FileEntry => 'key' in item
 
 /**
  * Yields the items in groups, one for each piece of the file, because an asynchronous step for each item would take
  * longer than reading it. A group has to be used up before the next one.
  */
 export async function* readItems(
-  format: ImportFormat,
+  format: TextFormat,
   input: Readable,
   options: ReadOptions
 ): AsyncGenerator<Iterable<Item>> {
@@ -45,7 +47,7 @@ export async function* readItems(
 }
 
 async function* entriesOf(
-  format: Exclude<ImportFormat, 'redis'>,
+  format: Exclude<TextFormat, 'redis'>,
   text: AsyncIterable<string>,
   options: ReadOptions
 ): AsyncGenerator<Iterable<FileEntry>> {

@@ -7,8 +7,13 @@ export interface Counted {
   readonly what: string
   readonly count: number
   /** The first of these lines. */
-  readonly line: number
+  readonly line?: number
+  /** In a file without lines, the first of the keys. */
+  readonly key?: string
 }
+
+/** A line, or a key as it is shown. */
+export type Place = number | string
 
 export class Report {
   readonly #assumed = new Set<string>()
@@ -21,13 +26,13 @@ export class Report {
   }
 
   /** Counts something that is not imported. */
-  skip(what: string, line: number, count = 1): void {
-    add(this.#skipped, what, line, count)
+  skip(what: string, place: Place, count = 1): void {
+    add(this.#skipped, what, place, count)
   }
 
   /** Counts something unusual that is imported as it is. */
-  note(what: string, line: number): void {
-    add(this.#kept, what, line, 1)
+  note(what: string, place: Place): void {
+    add(this.#kept, what, place, 1)
   }
 
   /** The report as sentences for people. */
@@ -46,9 +51,14 @@ export class Report {
   }
 }
 
-const sentenceOf = ({ what, count, line }: Counted): string => `${what}: ${count}, the first in line ${line}.`
+const sentenceOf = ({ what, count, line, key }: Counted): string =>
+  `${what}: ${count}, the first ${key === undefined ? `in line ${line}` : `is ${key}`}.`
 
-function add(counted: Map<string, Counted>, what: string, line: number, count: number): void {
-  const known = counted.get(what)
-  counted.set(what, { what, count: count + (known?.count ?? 0), line: known?.line ?? line })
+function add(counted: Map<string, Counted>, what: string, place: Place, count: number): void {
+  const known = counted.get(what) ?? {
+    what,
+    count: 0,
+    ...(typeof place === 'number' ? { line: place } : { key: place })
+  }
+  counted.set(what, { ...known, count: known.count + count })
 }

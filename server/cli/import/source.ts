@@ -2,9 +2,11 @@
 import { closeSync, createReadStream, openSync, ReadStream, readSync, statSync } from 'node:fs'
 import { basename, extname } from 'node:path'
 import type { Readable } from 'node:stream'
+import { isRdb } from '../../rdb/read-file.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../support/exit.ts'
 import type { Input } from './input.ts'
-import { type ImportFormat, type ReadOptions, readItems } from './read.ts'
+import { type ImportFormat, type ReadOptions, readItems, type TextFormat } from './read.ts'
+import type { RdbOptions } from './redis/rdb-file.ts'
 
 interface Source {
   readonly name: string
@@ -14,8 +16,11 @@ interface Source {
   readonly open: () => Readable
 }
 
-export function openFile(file: string, format: ImportFormat | undefined, options: Omit<ReadOptions, 'file'>): Input {
+export type FileOptions = Omit<ReadOptions, 'file'> & RdbOptions
+
+export async function openFile(file: string, format: ImportFormat | undefined, options: FileOptions): Promise<Input> {
   const source = sourceOf(file, format)
+  if (source.format === 'rdb') return (await import('./redis/rdb-file.ts')).openRdb(file, options)
   let stream: Readable | undefined
   return {
     name: source.name,
@@ -24,7 +29,7 @@ export function openFile(file: string, format: ImportFormat | undefined, options
     done: () => (stream instanceof ReadStream ? stream.bytesRead : 0),
     items() {
       stream = source.open()
-      return readItems(source.format, stream, { ...options, file: source.name })
+      return readItems(source.format as TextFormat, stream, { ...options, file: source.name })
     },
     close: async () => void stream?.destroy()
   }
@@ -62,7 +67,8 @@ const formats: Readonly<Record<string, ImportFormat>> = {
   '.yml': 'yaml',
   '.redis': 'redis',
   '.resp': 'redis',
-  '.aof': 'redis'
+  '.aof': 'redis',
+  '.rdb': 'rdb'
 }
 
 const headBytes = 512
@@ -93,6 +99,7 @@ function refuseBinary(file: string, head: Buffer): void {
 
 /** The format by the ending of the name. Files with other endings, such as .txt, are recognised by their beginning. */
 function formatOf(file: string, head: Buffer): ImportFormat {
+  if (isRdb(head) && head.some((byte) => byte >= 0xfa)) return 'rdb'
   const known = formats[extname(file).toLowerCase()]
   if (known !== undefined) return known
   const text = (head[1] === 0 || head[0] === 0xff ? head.toString('utf16le') : head.toString()).replace(/^\ufeff/, '')

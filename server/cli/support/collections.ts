@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import { type AnyElement, itemsOf } from '../../../lib/collections/elements.ts'
 import { elementAt, formOf, type StreamElement, wordsOfElement } from '../../../lib/collections/streams/elements.ts'
 import { textOfId } from '../../../lib/collections/streams/ids.ts'
+import { bytesOfElement } from '../../../lib/collections/streams/transfer.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import { nounOf, type RedisType, redisTypes } from '../../protocol/type-names.ts'
 import { entriesOf, plural } from './copying.ts'
@@ -17,10 +18,24 @@ export interface StoredCollection {
   portions(): AsyncIterable<readonly AnyElement[]> | Iterable<readonly AnyElement[]>
 }
 
-/** The elements of a collection from the position `offset` on, as one line of a file has them. */
+/**
+ * The elements of a collection from the position `offset` on, as one line of a file has them. The size may be Infinity
+ * before the last part.
+ */
 export interface Part extends Pick<StoredCollection, 'type' | 'size'> {
   readonly offset: number
   readonly elements: readonly AnyElement[]
+}
+
+/** The size of the texts in the elements. */
+export function bytesOfPart({ elements }: Pick<Part, 'elements'>): number {
+  let bytes = 0
+  for (const element of elements) {
+    if (element instanceof Uint8Array) bytes += element.length
+    else if (Array.isArray(element)) bytes += element[0].length + element[1].length
+    else bytes += 'member' in element ? element.member.length : bytesOfElement(element as StreamElement)
+  }
+  return bytes
 }
 
 /** "hash with 3 fields" */

@@ -194,7 +194,7 @@ export function jsonEntry({ key, value, expiresAt, collection }: PageEntry): str
 
 /** Elements of a collection as a line of JSON. If they are not all of it, the line says which they are. */
 export function jsonPart(key: Buffer, { type, size, offset, elements }: Part, expiresAt: number | undefined): string {
-  const place = elements.length === size ? '' : `,"size":${size},"offset":${offset}`
+  const place = elements.length === size ? '' : `,"size":${JSON.stringify(size)},"offset":${offset}`
   const expiry = expiresAt === undefined ? '' : `,"expiresAt":${expiresAt}`
   const start = jsonEntry({ key, value: undefined }).slice(0, -1)
   return `${start},"type":"${type}"${place}${expiry},"elements":[${elements.map(elementJson).join(',')}]}`

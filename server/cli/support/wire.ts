@@ -112,11 +112,13 @@ export class Wire {
     })
   }
 
+  get hasRoom(): boolean {
+    return this.#channel.unansweredBytes < windowBytes || !this.#channel.isOpen
+  }
+
   /** Resolves when the unanswered bytes are below the limit. It never rejects, because the requests themselves do. */
   async room(): Promise<void> {
-    while (this.#channel.unansweredBytes >= windowBytes && this.#channel.isOpen) {
-      await new Promise<void>((resolve) => this.#roomWaiters.push(resolve))
-    }
+    while (!this.hasRoom) await new Promise<void>((resolve) => this.#roomWaiters.push(resolve))
   }
 
   /** Closes the connection after all requests are answered. Idempotent. */

@@ -9,15 +9,16 @@ import type { Collection } from '../../../lib/collections/collection.ts'
 import { valueBytesForMemory } from '../../protocol/long-arguments.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import { bytesPerStep, checksumOf } from '../../rdb/checksum.ts'
-import { BytesInMemory, malformed, RdbFault, RdbInput } from '../../rdb/input.ts'
+import { malformed, RdbFault } from '../../rdb/fault.ts'
+import { bytesOf, RdbInput } from '../../rdb/input.ts'
 import { RdbOutput } from '../../rdb/output.ts'
-import { fillFrom, type RdbCollection, readValue } from '../../rdb/read-value.ts'
+import { opcodes } from '../../rdb/read-file.ts'
+import { fillFrom, type RdbCollection, readValue, stringType, typeIn } from '../../rdb/read-value.ts'
 import { typeByteOf, writeValue, writtenVersion } from '../../rdb/write-value.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Steps } from '../base/keyspace.ts'
 
 const footerBytes = 10
-const libraryType = 0xf5
 const valueBytesMax = valueBytesForMemory()
 
 const wrongFooter = errorReply('DUMP payload version or checksum are wrong')
@@ -54,7 +55,7 @@ export function encodeLibraries(codes: readonly Buffer[]): Steps<Buffer> {
   const pieces: Uint8Array[] = []
   const output = new RdbOutput((piece) => pieces.push(piece))
   for (const code of codes) {
-    output.byte(libraryType)
+    output.byte(opcodes.library)
     output.string(code)
   }
   output.flush()
@@ -85,11 +86,11 @@ export interface DumpedCollection {
 /** Returns the value, or the error reply for an invalid payload. */
 export function* decodeDump(payload: Buffer, bytesMax = valueBytesMax): Steps<Buffer | DumpedCollection | Reply> {
   if (!(yield* hasFooter(payload))) return wrongFooter
-  const bytes = new BytesInMemory(payload.subarray(0, -footerBytes))
-  const input = new RdbInput(bytes, Math.max(bytesMax, payload.length))
-  const checkEnd = (): unknown => bytes.isAtEnd || malformed('bytes follow the value')
+  const input = inputOf(payload, Math.max(bytesMax, payload.length))
+  const checkEnd = (): unknown => input.rest === 0 || malformed('bytes follow the value')
   try {
-    const value = yield* readValue(input, yield* input.byte())
+    const type = typeIn(payload.readUInt16LE(payload.length - footerBytes), input.byte())
+    const value = type === stringType ? yield* input.pacedString() : readValue(input, type)
     if (Buffer.isBuffer(value)) {
       checkEnd()
       return value
@@ -111,23 +112,25 @@ export function* decodeDump(payload: Buffer, bytesMax = valueBytesMax): Steps<Bu
   }
 }
 
+const inputOf = (payload: Buffer, bytesMax: number): RdbInput =>
+  new RdbInput(bytesOf(payload.subarray(0, -footerBytes)), { bytesMax })
+
 function replyOf(error: unknown, tooLarge: Reply): Reply {
   if (!(error instanceof RdbFault)) throw error
   if (error.kind === 'tooLarge') return tooLarge
   // Programs compare the text of Redis.
-  return errorReply(error.kind === 'malformed' ? 'Bad data format' : `Bad data format: ${error.message}`)
+  return errorReply(error.kind === 'unsupported' ? `Bad data format: ${error.message}` : 'Bad data format')
 }
 
 /** Returns the code of the libraries, or the error reply for a payload that is invalid or has over `bytesMax` of code. */
 export function* decodeLibraries(payload: Buffer, bytesMax: number, tooLarge: Reply): Steps<Buffer[] | Reply> {
   if (!(yield* hasFooter(payload))) return wrongFooter
-  const bytes = new BytesInMemory(payload.subarray(0, -footerBytes))
-  const input = new RdbInput(bytes, bytesMax)
+  const input = inputOf(payload, bytesMax)
   const codes: Buffer[] = []
   try {
-    for (let sum = 0; !bytes.isAtEnd; ) {
-      if ((yield* input.byte()) !== libraryType) return errorReply('given type is not a function')
-      const code = yield* input.string()
+    for (let sum = 0; input.rest > 0; ) {
+      if (input.byte() !== opcodes.library) return errorReply('given type is not a function')
+      const code = yield* input.pacedString()
       codes.push(code)
       sum += code.length + 64
       if (sum > bytesMax) return tooLarge

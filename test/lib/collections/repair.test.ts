@@ -10,7 +10,7 @@ import { ownerKey, partKinds, partsOfKind } from '../../../lib/collections/parts
 import type { StreamElement } from '../../../lib/collections/streams/elements.ts'
 import { streamIdOf } from '../../../lib/collections/streams/ids.ts'
 import { type Database, open, repair, verify } from '../../../lib/index.ts'
-import { addToStream } from '../../../server/cli/import/streams.ts'
+import { DirectoryTarget } from '../../../server/cli/import/targets/directory.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { connectTo } from '../../server/support/ask.ts'
@@ -143,7 +143,10 @@ describe('repair', () => {
         })),
         { kind: 'group', group: Buffer.from('g'), lastId: streamIdOf(7, 0), entriesRead: 7n }
       ]
-      await addToStream(db as never, '', Buffer.from('stream'), elements)
+      const target = new DirectoryTarget(db as never, {})
+      const part = { type: 'stream', elements, offset: 0, size: elements.length } as const
+      target.send({ line: 1, key: 'stream', value: '', part })
+      await target.settled()
       const all = partsOfKind(await idAt(db, 'stream'), partKinds.page)
       await db.writeBatch((batch) => batch.deleteRange(0, all.gte, all.lt), false)
       await putHead(db, 'short', { value: '\x05\0\0\0\0\0' })

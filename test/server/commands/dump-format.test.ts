@@ -7,7 +7,7 @@ import { runAtOnce } from '../support/steps.ts'
 test.each([
   ['no content', '', /Bad data/],
   ['a module', '0700', /varve has no types of modules/],
-  ['a hash whose fields expire', '1900', /varve has no expiry of hash fields/],
+  ['an array', '1c01010000030178', /varve has no arrays/],
   ['a short string', '000561', /Bad data/],
   ['surplus bytes', '00016162', /Bad data/],
   ['a short integer', '00c201', /Bad data/],

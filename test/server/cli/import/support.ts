@@ -1,8 +1,8 @@
 // Reads entries from texts and bytes as `varve import` does, without a server.
 import { Readable } from 'node:stream'
 import type { FileEntry } from '../../../../server/cli/import/entry.ts'
-import type { ImportFormat } from '../../../../server/cli/import/read.ts'
-import { isCommand, type ReadOptions, readItems } from '../../../../server/cli/import/read.ts'
+import type { TextFormat } from '../../../../server/cli/import/read.ts'
+import { isEntry, type ReadOptions, readItems } from '../../../../server/cli/import/read.ts'
 import { Report } from '../../../../server/cli/import/report.ts'
 
 export interface Read {
@@ -16,7 +16,7 @@ export const nowMs = Date.UTC(2030, 0, 1)
 
 /** `input` is one text, or the chunks in which it arrives. */
 export async function read(
-  format: ImportFormat,
+  format: TextFormat,
   input: string | Buffer | readonly (string | Buffer)[],
   options: Partial<ReadOptions> = {}
 ): Promise<Read> {
@@ -28,7 +28,7 @@ export async function read(
   try {
     for await (const items of readItems(format, stream, { file: 'file', nowMs, ...options, report })) {
       for (const item of items) {
-        if (isCommand(item)) throw new Error('a command among entries')
+        if (!isEntry(item)) throw new Error('a command among entries')
         entries.push(item)
       }
     }
