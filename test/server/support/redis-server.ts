@@ -2,7 +2,7 @@
 // varve's.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -10,22 +10,35 @@ import { steadyPorts } from '../../system/cluster/support/ports.ts'
 
 export interface RedisServer {
   readonly path: string
+  /** Its working directory, with `dump.rdb` after SAVE. It is removed when the server stops. */
+  readonly directory: string
   stop(): Promise<void>
+  [Symbol.asyncDispose](): Promise<void>
+}
+
+export interface Launch {
+  /** The default is the `redis-server` in PATH. */
+  readonly program?: string
+  /** They override the defaults, such as `--appendonly no`. */
+  readonly options?: readonly string[]
+  /** The path of an RDB file that the server loads when it starts. */
+  readonly loads?: string
 }
 
 export async function startRedis(): Promise<RedisServer> {
-  return start(['--port', '0'])
+  return start({ options: [...withoutPersistence, '--port', '0'] })
 }
 
 export type RedisOnPort = RedisServer & { readonly port: number }
 
 /** Also listens on a free port. */
-export async function startRedisOnPort(...options: readonly string[]): Promise<RedisOnPort> {
+export const startRedisOnPort = (...options: readonly string[]): Promise<RedisOnPort> => launchRedis({ options })
+
+/** `startRedisOnPort` for any program and data. Rejects with the log of a server that ends while it starts. */
+export async function launchRedis({ options = [], ...launch }: Launch): Promise<RedisOnPort> {
   const [port] = await steadyPorts(1)
-  return {
-    ...(await start(['--port', String(port), '--bind', '127.0.0.1', ...syncAtOnce, ...options])),
-    port: port as number
-  }
+  const defaults = ['--port', String(port), '--bind', '127.0.0.1', ...syncAtOnce, ...withoutPersistence]
+  return { ...(await start({ ...launch, options: [...defaults, ...options] })), port: port as number }
 }
 
 /** In cluster mode, without hash slots yet. */
@@ -39,40 +52,42 @@ export async function startSentinel(name: string, port: number): Promise<RedisSe
   const directory = await mkdtemp(join(tmpdir(), 'varve-sentinel-'))
   const file = join(directory, 'sentinel.conf')
   await writeFile(file, `sentinel monitor ${name} 127.0.0.1 ${port} 1\n`)
-  const sentinel = await start([file, '--sentinel', '--port', '0'], [])
-  return {
-    path: sentinel.path,
-    async stop() {
-      await sentinel.stop()
-      await rm(directory, { recursive: true, force: true })
-    }
+  const sentinel = await start({ options: [file, '--sentinel', '--port', '0'] })
+  const stop = async (): Promise<void> => {
+    await sentinel.stop()
+    await rm(directory, { recursive: true, force: true })
   }
+  return { ...sentinel, stop, [Symbol.asyncDispose]: stop }
 }
 
 /** By default a master waits five seconds for further replicas. */
 const syncAtOnce = ['--repl-diskless-sync-delay', '0']
 const withoutPersistence = ['--save', '', '--appendonly', 'no']
 
-async function start(own: readonly string[], common = withoutPersistence): Promise<RedisServer> {
+async function start({ program = 'redis-server', options = [], loads }: Launch): Promise<RedisServer> {
   const directory = await mkdtemp(join(tmpdir(), 'varve-redis-'))
   const path = join(directory, 'socket')
-  const options = [...own, '--unixsocket', path, ...common, '--dir', directory]
+  if (loads !== undefined) await copyFile(loads, join(directory, 'dump.rdb'))
   // The locale decides the order of SORT ALPHA.
-  const child = spawn('redis-server', options, {
+  const child = spawn(program, [...options, '--unixsocket', path, '--dir', directory], {
     env: { ...process.env, LC_ALL: 'C' },
     stdio: ['ignore', 'pipe', 'inherit']
   })
   const ended = once(child, 'exit')
+  const stop = async (): Promise<void> => {
+    child.kill('SIGKILL')
+    await ended
+    await rm(directory, { recursive: true, force: true })
+  }
+  const log: string[] = []
+  let isReady = false
   for await (const line of createInterface({ input: child.stdout })) {
-    if (/ready to accept|\+monitor/.test(line)) break
+    log.push(line)
+    isReady = /ready to accept|\+monitor/i.test(line)
+    if (isReady) break
   }
   child.stdout.resume()
-  return {
-    path,
-    async stop() {
-      child.kill('SIGKILL')
-      await ended
-      await rm(directory, { recursive: true, force: true })
-    }
-  }
+  if (isReady) return { path, directory, stop, [Symbol.asyncDispose]: stop }
+  await stop()
+  throw new Error(`${program} ended while it started:\n${log.join('\n')}`)
 }
