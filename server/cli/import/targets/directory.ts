@@ -18,7 +18,7 @@ import { type FileEntry, type FileLibrary, isLastPart } from '../entry.ts'
 import { type Item, isCommand, isEntry } from '../read.ts'
 import { type Failure, loadOf, type Target } from './target.ts'
 
-const batchMax = { elements: 2_000, bytes: 2 ** 20 } as const
+const batchMax = { entries: 1_000, elements: 8_000, bytes: 2 ** 20 } as const
 
 const bufferOf = (given: string | Buffer): Buffer => (typeof given === 'string' ? Buffer.from(given) : given)
 
@@ -51,7 +51,10 @@ export class DirectoryTarget implements Target {
   }
 
   room(): Promise<void> | undefined {
-    return this.#count >= batchMax.elements || this.#bytes >= batchMax.bytes ? this.#write() : undefined
+    const { entries, elements, bytes } = batchMax
+    return this.#entries.length >= entries || this.#count >= elements || this.#bytes >= bytes
+      ? this.#write()
+      : undefined
   }
 
   send(item: Item): void {
@@ -61,7 +64,7 @@ export class DirectoryTarget implements Target {
       return
     }
     this.#entries.push(item)
-    this.#count += item.part?.elements.length ?? 1
+    this.#count += item.part?.elements.length ?? 0
     this.#bytes += item.key.length + (item.part === undefined ? item.value.length : bytesOfPart(item.part))
   }
 
