@@ -80,6 +80,8 @@ export interface ServerOptions extends Listening {
   /** Without it, connections are not encrypted. */
   readonly tls?: TlsOptions | undefined
   readonly clock?: Clock
+  /** @see ServerView.loadingMs */
+  readonly loadingMs?: number
   /** The RESP commands by name; all of varve's by default. */
   readonly commands?: ReadonlyMap<string, Command>
   readonly onFault?: (error: unknown) => void
@@ -404,6 +406,7 @@ export class Server {
     onShutdown,
     backups,
     configFile,
+    loadingMs,
     stalls
   }: ServerOptions): ServerView {
     const clients = this.#callers
@@ -456,6 +459,7 @@ export class Server {
         return socket()
       },
       configFile,
+      loadingMs,
       stalls,
       nowMs: this.#clock.nowMs,
       cursors: new CursorTable(Math.random),

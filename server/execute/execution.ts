@@ -253,7 +253,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   get nowMs(): number {
-    return this.workspace.nowMs
+    return this.caller.server.loadingMs ?? this.workspace.nowMs
   }
 
   get isSliceOver(): boolean {

@@ -32,6 +32,9 @@ import type { Watches } from './watches.ts'
 export interface DatabaseStoreOptions {
   /** The size of the block cache. The rest of the memory budget keeps its default. */
   readonly cacheBytes?: number | undefined
+  /** The whole memory budget, in place of `cacheBytes`. */
+  readonly memoryBytes?: number
+  readonly clock?: () => number
   readonly durability?: 'interval' | 'sync' | 'os'
   readonly compression?: 'none' | 'lz4' | 'zstd'
   readonly diskReserveBytes?: number | undefined

@@ -51,7 +51,7 @@ export function importCommand(): Command {
     .description('write the entries of a file, or of a database of LevelDB or lmdb, to a server')
     .argument(
       '<file>',
-      'CSV, JSON lines, JSON, YAML, Redis commands or an RDB file; - is stdin; with --from, the path of the database'
+      'CSV, JSON lines, JSON, YAML, Redis commands, or the RDB file, append-only file or directory of Redis; - is stdin; with --from, the path of the database'
     )
     .addHelpText(
       'after',

@@ -4,6 +4,7 @@
 import { splitWords } from '../../protocol/inline.ts'
 import { databaseOf } from '../support/databases.ts'
 import { bad, type Reading } from './entry.ts'
+import { ArrayParser } from './resp-arrays.ts'
 
 export interface FileCommand {
   readonly line: number
@@ -48,8 +49,6 @@ const keyPlaces: Readonly<Record<string, keyof typeof isKeyAt>> = {
 
 const lineFeed = 0x0a
 const star = 0x2a
-/** The longest argument, which is also the longest that a server takes. */
-const wordBytesMax = 512 * 2 ** 20
 
 /** `prefix` is put before every key. */
 export async function* readCommands(
@@ -110,6 +109,7 @@ function* checked({ line, words }: FileCommand, prefix: string, { file, report }
 /** Splits bytes into commands. An incomplete command is parsed again when the bytes have doubled. */
 class CommandParser {
   readonly #reading: Reading
+  readonly #arrays = new ArrayParser((what) => this.#fault(what))
   #chunks: Buffer[] = []
   #bytes = 0
   #parsesFrom = 0
@@ -152,36 +152,11 @@ class CommandParser {
     this.#parsesFrom = rest.length * 2
   }
 
-  /** Reads `*2\r\n$3\r\nDEL\r\n$1\r\na\r\n`. Returns the position behind it; undefined if it is not complete. */
+  /** Returns the position behind the command; undefined if it is not complete. */
   #array(bytes: Buffer, from: number, words: Buffer[]): number | undefined {
-    const head = this.#number(bytes, from)
-    if (head === undefined) return undefined
-    let { next: at } = head
-    for (let i = 0; i < head.number; i++) {
-      if (at >= bytes.length) return undefined
-      if (bytes[at] !== 0x24) throw this.#fault('this RESP command lacks the length of an argument, such as $3')
-      const length = this.#number(bytes, at)
-      if (length === undefined) return undefined
-      const end = length.next + length.number
-      if (end + 2 > bytes.length) return undefined
-      if (bytes[end] !== 0x0d || bytes[end + 1] !== lineFeed) {
-        throw this.#fault('an argument of this RESP command is not as long as it says')
-      }
-      words.push(bytes.subarray(length.next, end))
-      at = end + 2
-    }
-    return at
-  }
-
-  #number(bytes: Buffer, from: number): { readonly number: number; readonly next: number } | undefined {
-    const end = bytes.indexOf(lineFeed, from)
-    if (end === -1 && bytes.length - from < 32) return undefined
-    const text = bytes.latin1Slice(from + 1, end)
-    if (!/^\d{1,10}\r$/.test(text))
-      throw this.#fault('this RESP command has a wrong length or line end; RESP needs CRLF')
-    const number = Number(text)
-    if (number > wordBytesMax) throw this.#fault(`an argument may have ${wordBytesMax} bytes, not ${number}`)
-    return { number, next: end + 1 }
+    const found = this.#arrays.parse(bytes, from)
+    for (const word of found ?? []) words.push(word)
+    return found && this.#arrays.next
   }
 
   #inline(bytes: Buffer, from: number, words: Buffer[], isEnd: boolean): number | undefined {

@@ -9,10 +9,10 @@ import { type FileCommand, readCommands } from './read-redis.ts'
 import { readYaml } from './read-yaml.ts'
 import { RepeatedKeys } from './repeated-keys.ts'
 
-export const importFormats = ['jsonl', 'csv', 'json', 'yaml', 'redis', 'rdb'] as const
+export const importFormats = ['jsonl', 'csv', 'json', 'yaml', 'redis', 'rdb', 'aof'] as const
 
 export type ImportFormat = (typeof importFormats)[number]
-export type TextFormat = Exclude<ImportFormat, 'rdb'>
+export type TextFormat = Exclude<ImportFormat, 'rdb' | 'aof'>
 
 export interface ReadOptions extends Reading {
   readonly encoding?: string | undefined

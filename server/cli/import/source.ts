@@ -6,6 +6,7 @@ import { isRdb } from '../../rdb/read-file.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../support/exit.ts'
 import type { Input } from './input.ts'
 import { type ImportFormat, type ReadOptions, readItems, type TextFormat } from './read.ts'
+import { isDirectory, noteManifestBeside, startIn } from './redis/aof/files.ts'
 import type { RdbOptions } from './redis/rdb-file.ts'
 
 interface Source {
@@ -18,8 +19,11 @@ interface Source {
 
 export type FileOptions = Omit<ReadOptions, 'file'> & RdbOptions
 
-export async function openFile(file: string, format: ImportFormat | undefined, options: FileOptions): Promise<Input> {
+export async function openFile(given: string, format: ImportFormat | undefined, options: FileOptions): Promise<Input> {
+  const file = given !== '-' && isDirectory(given) ? startIn(given, options.report) : given
   const source = sourceOf(file, format)
+  noteManifestBeside(file, options.report)
+  if (source.format === 'aof') return (await import('./redis/aof/input.ts')).openAof(file, options)
   if (source.format === 'rdb') return (await import('./redis/rdb-file.ts')).openRdb(file, options)
   let stream: Readable | undefined
   return {
@@ -42,6 +46,7 @@ export const mayBeStore = (file: string): boolean =>
 function sourceOf(file: string, format: ImportFormat | undefined): Source {
   if (file === '-') {
     if (format === undefined) throw exit(exitCodes.usage, 'Say what comes from stdin: --format jsonl or --format csv.')
+    if (format === 'aof') throw exit(exitCodes.usage, 'An append-only file is read twice: name it instead of -.')
     return { name: 'stdin', format, bytes: undefined, open: () => process.stdin }
   }
   try {
@@ -68,6 +73,7 @@ const formats: Readonly<Record<string, ImportFormat>> = {
   '.redis': 'redis',
   '.resp': 'redis',
   '.aof': 'redis',
+  '.manifest': 'aof',
   '.rdb': 'rdb'
 }
 
@@ -97,8 +103,14 @@ function refuseBinary(file: string, head: Buffer): void {
   }
 }
 
+/** Redis writes only RESP. A file `.aof` with plain lines has commands for `redis-cli --pipe`. */
+const isAof = (file: string, head: Buffer): boolean =>
+  /\.aof$|^appendonly\.aof(?!.*\.(rdb|manifest|redis|resp)$)/i.test(basename(file)) &&
+  (isRdb(head) || /^[*#]/.test(head.latin1Slice(0, 1)))
+
 /** The format by the ending of the name. Files with other endings, such as .txt, are recognised by their beginning. */
 function formatOf(file: string, head: Buffer): ImportFormat {
+  if (isAof(file, head)) return 'aof'
   if (isRdb(head) && head.some((byte) => byte >= 0xfa)) return 'rdb'
   const known = formats[extname(file).toLowerCase()]
   if (known !== undefined) return known

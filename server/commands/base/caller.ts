@@ -189,6 +189,8 @@ export interface ServerView {
   readonly port: number
   readonly socket?: { readonly path: string; readonly mode: number } | undefined
   readonly configFile?: string | undefined
+  /** The time for commands in place of that of the store, while an import replays the log of Redis. */
+  readonly loadingMs?: number | undefined
   readonly stalls?: { readonly reason: string | undefined } | undefined
   readonly clients: ReadonlyMap<number, Caller>
   readonly commands: ReadonlyMap<string, CommandDescription>

@@ -84,7 +84,7 @@ export const expiryOfOptions = ({ word, argument }: ExpiryOptions, command: stri
 /** Changes the expiry time of an entry of any type, or deletes it if that time has passed. */
 export function expireAt(db: Keyspace, key: Key, { value, isTyped }: Entry, atMs: number | undefined): void {
   const event = atMs === undefined ? 'persist' : 'expire'
-  if (atMs !== undefined && atMs <= db.nowMs) {
+  if (atMs !== undefined && atMs <= db.workspace.nowMs) {
     if (isTyped === true) deletePartsAt(db.collections, key)
     db.del(key)
   } else if (isTyped === true) {

@@ -35,7 +35,7 @@ export interface Keyspace {
   /** Access through it bypasses grants and observers. */
   readonly workspace: Workspace
   readonly database: number
-  /** The time of the store, in milliseconds since 1970. */
+  /** In milliseconds since 1970. Whether an entry has expired depends on `workspace.nowMs`. @see ServerView.loadingMs */
   readonly nowMs: number
   /** About a millisecond of work is done since the last yield. */
   readonly isSliceOver: boolean

@@ -55,7 +55,7 @@ export const restore: Command = {
     if (!Buffer.isBuffer(value)) return yield* restoreCollection(db, key, value, expiresAt)
     if (value.length > 2 ** 16) decoded.set(payload, value)
     if (exists) deletePartsAt(db.collections, key)
-    if (expiresAt === undefined || expiresAt > db.nowMs) db.put(key, value, expiresAt, 'restore')
+    if (expiresAt === undefined || expiresAt > db.workspace.nowMs) db.put(key, value, expiresAt, 'restore')
     else if (exists) db.del(key)
     return ok
   }
@@ -69,7 +69,7 @@ function* restoreCollection(
   expiresAt: number | undefined
 ): Steps<Reply> {
   const store = db.collections
-  const hasExpired = expiresAt !== undefined && expiresAt <= db.nowMs
+  const hasExpired = expiresAt !== undefined && expiresAt <= db.workspace.nowMs
   const target: Collection<unknown> = new classes[dumped.type](store, key, undefined)
   const fault = yield* dumped.fill(target)
   if (fault === undefined && !hasExpired) {

@@ -31,13 +31,17 @@ export interface RdbOptions {
   readonly skipUnsupported?: boolean | undefined
   /** Whether bytes may follow the checksum, as in an append-only file. */
   readonly mayGoOn?: boolean | undefined
+  /** The keys and libraries for which it returns false are passed over. */
+  readonly takes?: (record: RdbRecord) => boolean
+  /** Is called while the entries are read, for each key that varve cannot hold. */
+  readonly onRefusedKey?: (record: KeyRecord, reason: string, offset: number) => void
 }
 
 export interface RdbSummary {
   /** The offset after the checksum. */
   readonly end: number
   /** The types of the keys that are skipped. Noting their offsets would take unbounded memory. */
-  readonly refusedTypes: ReadonlySet<number>
+  readonly refusedTypes: Pick<ReadonlySet<number>, 'has'>
 }
 
 /** The records of a file that concern an import. */
@@ -73,14 +77,18 @@ export class RdbWalk {
 
   /** @see RdbRecords.next */
   next(): RdbRecord | undefined {
-    const { sourceDb } = this.#options
+    const { sourceDb, takes } = this.#options
     this.#records ??= new RdbRecords(this.input)
     for (;;) {
       this.#key = undefined
       const record = this.#records.next()
+      if (record?.kind === 'library' && takes?.(record) === false) {
+        this.input.string()
+        continue
+      }
       if (record?.kind !== 'key') return record
       this.#key = record.key
-      if (sourceDb === undefined || sourceDb === record.database) return record
+      if ((sourceDb ?? record.database) === record.database && takes?.(record) !== false) return record
       skipValue(this.input, record.type)
     }
   }
@@ -129,9 +137,18 @@ const advice = 'Copy the file again, or let Redis write a new one with BGSAVE.'
 
 const failed = (message: string): Exit => exit(exitCodes.failed, message)
 
-/** Ends the program if the file cannot be imported as the options ask. */
-export async function checkRdb(file: OpenFile, name: string, options: RdbOptions): Promise<RdbSummary> {
-  const [walk, progress, findings] = [new RdbWalk(file, name, options), new Progress('check'), new Findings(options)]
+/** Ends the program if the file cannot be imported as the options ask. Given `shared` findings, the caller concludes them. */
+export async function checkRdb(
+  file: OpenFile,
+  name: string,
+  options: RdbOptions,
+  shared?: Findings
+): Promise<RdbSummary> {
+  const [walk, progress, findings] = [
+    new RdbWalk(file, name, options),
+    new Progress('check'),
+    shared ?? new Findings(options)
+  ]
   const { input } = walk
   // The checksum takes about a third of the time.
   const show = (read: number, summed: number): void =>
@@ -160,7 +177,7 @@ export async function checkRdb(file: OpenFile, name: string, options: RdbOptions
   } finally {
     progress.end()
   }
-  findings.conclude(name, walk.hasOneTarget)
+  if (shared === undefined) findings.conclude(name, walk.hasOneTarget)
   return { end: input.offset, refusedTypes: findings.refusedTypes }
 }
 
@@ -170,7 +187,7 @@ const quietBytesMax = 2 ** 25
 const namedMax = 20
 
 /** What the check has seen. */
-class Findings {
+export class Findings {
   readonly refusedTypes = new Set<number>()
   readonly #options: RdbOptions
   readonly #refused = new Map<string, { count: number; readonly key: string }>()
@@ -182,12 +199,17 @@ class Findings {
     this.#options = options
   }
 
-  addKey({ key, type, database }: KeyRecord, refusal: string | undefined): void {
+  /** `place` follows the key in messages. */
+  addKey(
+    { key, type, database }: Pick<KeyRecord, 'key' | 'type' | 'database'>,
+    refusal: string | undefined,
+    place = ''
+  ): void {
     if (this.#databases.size < namedMax) this.#databases.add(database)
     if (refusal === undefined) return
     this.refusedTypes.add(type)
     const reason = this.#refused.size < namedMax || this.#refused.has(refusal) ? refusal : 'there are further reasons'
-    const known = this.#refused.get(reason) ?? { count: 0, key: shown(key) }
+    const known = this.#refused.get(reason) ?? { count: 0, key: shown(key) + place }
     known.count++
     this.#refused.set(reason, known)
   }
@@ -203,7 +225,7 @@ class Findings {
     this.#libraryBytes += bytes
   }
 
-  conclude(name: string, hasOneTarget: boolean): void {
+  conclude(name: string, hasOneTarget: boolean, remedy?: string): void {
     const { report, skipUnsupported, sourceDb } = this.#options
     if (hasOneTarget && this.#databases.size > 1) {
       const message = `${name} has keys in the databases ${[...this.#databases].join(', ')}.`
@@ -229,7 +251,7 @@ class Findings {
     const lines = [...this.#refused].map(
       ([reason, { count, key }]) => `  ${key}${count > 1 ? ` and ${count - 1} more` : ''}: ${reason}\n`
     )
-    const end = 'Nothing was written. To import all other keys, add --skip-unsupported.'
+    const end = `Nothing was written. ${remedy ? `${remedy} ` : ''}To import all other keys, add --skip-unsupported.`
     throw failed(`${name} has keys that varve cannot hold:\n${lines.join('')}${end}`)
   }
 }

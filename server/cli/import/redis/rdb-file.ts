@@ -32,25 +32,38 @@ export async function openRdb(path: string, options: RdbOptions): Promise<RdbFil
   const file = new OpenFile(path, name)
   try {
     const summary = await checkRdb(file, name, options)
-    const walk = new RdbWalk(file, name, options)
-    return {
-      name,
-      noun: 'entries',
-      end: summary.end,
-      total: summary.end,
-      done: () => walk.input.offset,
-      placeOf: (item) => `${name}, ${isEntry(item) ? `key ${shown(item.key)}` : 'a library of functions'}`,
-      async *items() {
-        const reader = new EntryReader(walk, summary, options)
-        while (!reader.isRead) yield reader.group()
-      },
-      close: async () => file.close()
-    }
+    return { ...inputOfRdb(file, name, summary, options), end: summary.end, close: async () => file.close() }
   } catch (error) {
     file.close()
     throw error
   }
 }
+
+/** REQUIRES: `checkRdb` has passed. */
+export function inputOfRdb(
+  file: OpenFile,
+  name: string,
+  summary: RdbSummary,
+  options: RdbOptions
+): Omit<Input, 'close'> {
+  const walk = new RdbWalk(file, name, options)
+  return {
+    name,
+    noun: 'entries',
+    total: summary.end,
+    done: () => walk.input.offset,
+    placeOf: placeIn(name),
+    async *items() {
+      const reader = new EntryReader(walk, summary, options)
+      while (!reader.isRead) yield reader.group()
+    }
+  }
+}
+
+export const placeIn =
+  (name: string) =>
+  (item: Item): string =>
+    `${name}, ${isEntry(item) ? `key ${shown(item.key)}` : 'a library of functions'}`
 
 class EntryReader {
   isRead = false
@@ -77,7 +90,7 @@ class EntryReader {
           this.isRead = true
           return
         }
-        if (record.kind === 'library') yield this.#library(input.string())
+        if (record.kind === 'library') yield libraryOf(input.string(), walk.offset, this.#options)
         else if (record.kind === 'key' && !this.#skips(record)) {
           // Like any entry that has expired, it deletes its key in the target.
           const value = walk.hasExpired(record) ? this.#skipped(record) : readValue(input, record.type)
@@ -99,9 +112,10 @@ class EntryReader {
   #skips(record: KeyRecord): boolean {
     const walk = this.#walk
     const start = walk.input.offset
-    if (this.#summary.refusedTypes.has(record.type) && walk.refusalOf(record) !== undefined) return true
-    walk.input.seek(start)
-    return false
+    const refusal = this.#summary.refusedTypes.has(record.type) ? walk.refusalOf(record) : undefined
+    if (refusal === undefined) walk.input.seek(start)
+    else this.#options.onRefusedKey?.(record, refusal, walk.offset)
+    return refusal !== undefined
   }
 
   *#partsOf(record: KeyRecord, value: RdbCollection): Generator<FileEntry> {
@@ -137,11 +151,10 @@ class EntryReader {
       isChecked: true
     }
   }
+}
 
-  #library(code: Buffer): FileLibrary {
-    const { report, skipUnsupported } = this.#options
-    const name = /name=(\w+)/.exec(code.toString('latin1', 0, 256))?.[1] ?? ''
-    const onRefused = (error: unknown): void => report.skip(`libraries of functions (${messageOf(error)})`, shown(name))
-    return { line: this.#walk.offset, code, onRefused: skipUnsupported === true ? onRefused : undefined }
-  }
+export function libraryOf(code: Buffer, offset: number, { report, skipUnsupported }: RdbOptions): FileLibrary {
+  const name = /name=(\w+)/.exec(code.toString('latin1', 0, 256))?.[1] ?? ''
+  const onRefused = (error: unknown): void => report.skip(`libraries of functions (${messageOf(error)})`, shown(name))
+  return { line: offset, code, onRefused: skipUnsupported === true ? onRefused : undefined }
 }

@@ -1,0 +1,110 @@
+// The commands of Redis 8.2 that remove entries of a stream with regard to its consumer groups. Their policy is one of
+//
+//   KEEPREF   the entry stays pending in its groups, as after XDEL
+//   DELREF    it also leaves the pending entries of all groups
+//   ACKED     it is removed only if all groups have read and acknowledged it
+import { drain, each, fetched, repeat } from '../../../../../lib/collections/store.ts'
+import { findGroup, type Group, groupsOf } from '../../../../../lib/collections/streams/group.ts'
+import { compareIds, type StreamId } from '../../../../../lib/collections/streams/ids.ts'
+import type { Stream } from '../../../../../lib/collections/streams/stream.ts'
+import { integerAt, refuse } from '../../../../commands/base/arguments.ts'
+import { saveInSlices } from '../../../../commands/base/collections.ts'
+import type { Command } from '../../../../commands/base/command.ts'
+import { syntaxError } from '../../../../commands/base/expiry.ts'
+import type { Keyspace, Steps } from '../../../../commands/base/keyspace.ts'
+import { idOf } from '../../../../commands/streams/ids.ts'
+import { removes, streams } from '../../../../commands/streams/streams.ts'
+import { type Arguments, argument, wordOf } from '../../../../protocol/description.ts'
+import { ok, type Reply } from '../../../../protocol/reply.ts'
+
+const policies = ['KEEPREF', 'DELREF', 'ACKED']
+
+function* allGroupsOf(stream: Stream): Steps<Group[]> {
+  const groups: Group[] = []
+  const { reader } = yield* fetched(stream.store, () => groupsOf(stream))
+  yield* drain(reader, (group) => groups.push(group))
+  return groups
+}
+
+/** Returns whether the entry may be removed. It can be repeated after a Fetch. */
+function release(groups: readonly Group[], id: StreamId, policy: string): boolean {
+  if (policy === 'DELREF') for (const group of groups) group.acknowledge(id)
+  return policy !== 'ACKED' || groups.every((group) => compareIds(id, group.lastId) <= 0 && !group.pendingAt(id))
+}
+
+/** [policy] IDS count id …, in any order */
+function optionsOf(args: Arguments, from: number): { policy: string; ids: StreamId[] } {
+  let [policy, ids] = ['KEEPREF', [] as StreamId[]]
+  for (let at = from; at < args.length; at++) {
+    const word = wordOf(argument(args, at))
+    if (word === 'IDS' && at + 2 < args.length) {
+      ids = args.slice(at + 2, at + 2 + Math.max(0, integerAt(args, at + 1))).map(idOf)
+      at += 1 + ids.length
+    } else policy = policies.includes(word) ? word : refuse(syntaxError)
+  }
+  return { policy, ids }
+}
+
+function* remove(db: Keyspace, stream: Stream, ids: readonly StreamId[], policy: string): Steps<Reply> {
+  const groups = policy === 'KEEPREF' ? [] : yield* allGroupsOf(stream)
+  yield* each(stream.store, ids, (id) => release(groups, id, policy) && stream.remove(id))
+  yield* saveInSlices(db, stream)
+  return ok
+}
+
+const xdelex: Command = {
+  ...removes('RW delete'),
+  name: 'XDELEX',
+  arity: -5,
+  summary: 'Removes entries.',
+  run: (db, args) => {
+    const { policy, ids } = optionsOf(args, 1)
+    return remove(db, streams.get(db, argument(args, 0)), ids, policy)
+  }
+}
+
+const xackdel: Command = {
+  ...removes('RW delete'),
+  name: 'XACKDEL',
+  arity: -6,
+  summary: 'Acknowledges entries of a group, and removes those that were pending.',
+  *run(db, args) {
+    const { policy, ids } = optionsOf(args, 2)
+    const stream = streams.get(db, argument(args, 0))
+    const group = findGroup(stream, argument(args, 1))
+    const acknowledged: StreamId[] = []
+    yield* each(stream.store, ids, (id) => group?.acknowledge(id) === true && acknowledged.push(id))
+    return yield* remove(db, stream, acknowledged, policy)
+  }
+}
+
+const trim: Command = {
+  ...removes('RW delete'),
+  name: 'AOF.XTRIM',
+  arity: 5,
+  summary: 'Removes the oldest entries that the policy releases.',
+  usage: 'key policy (MAXLEN | MINID) threshold',
+  *run(db, args) {
+    const policy = wordOf(argument(args, 1))
+    const keep = wordOf(argument(args, 2)) === 'MAXLEN' ? integerAt(args, 3) : idOf(argument(args, 3))
+    const stream = streams.get(db, argument(args, 0))
+    const { maxDeletedId } = stream
+    const groups = yield* allGroupsOf(stream)
+    let rank = 0
+    yield* repeat(stream.store, () => {
+      if (rank >= stream.size) return false
+      const id = Buffer.from(stream.idAt(rank))
+      if (typeof keep === 'number' ? stream.size <= keep : compareIds(id, keep) >= 0) return false
+      if (policy === 'ACKED' && groups.some(({ lastId }) => compareIds(id, lastId) > 0)) return false
+      if (!release(groups, id, policy) || !stream.remove(id)) rank++
+      stream.store.spend(1)
+      return true
+    })
+    // Trimming does not count as deleting.
+    stream.maxDeletedId = maxDeletedId
+    yield* saveInSlices(db, stream)
+    return ok
+  }
+}
+
+export const referenceCommands: readonly Command[] = [xdelex, xackdel, trim]

@@ -1,0 +1,181 @@
+// Translates a command of an append-only file into commands of the scratch server. That concerns the commands and options
+// of versions after Redis 7.0, and forms that Redis takes only from its own log.
+//
+// Redis logs a conditional write only if its condition held, so the conditions that varve lacks are left out.
+import { randomBytes } from 'node:crypto'
+import { smallNumberOf } from '../../../../commands/base/number.ts'
+import { type Arguments, type CommandRequest, wordOf } from '../../../../protocol/description.ts'
+
+/** The beginning of the keys and values that the replay makes for itself. No file can know it. */
+export const ownPrefix = randomBytes(16)
+
+/** Undefined if the command needs no translation. A text is the reason why there is none. */
+type Translation = (args: Arguments) => readonly CommandRequest[] | string | undefined
+
+const request = (name: string, ...words: (Buffer | string | Arguments)[]): CommandRequest => ({
+  name,
+  args: words.flat().map((word) => (typeof word === 'string' ? Buffer.from(word) : word))
+})
+
+const wordAt = (args: Arguments, at: number): string => (at < args.length ? wordOf(args[at] as Buffer) : '')
+const countAt = (args: Arguments, at: number): number => (at < args.length && smallNumberOf(args[at] as Buffer)) || 0
+const temporaryKey = (number: number): Buffer => Buffer.concat([ownPrefix, Buffer.from(`temporary ${number}`)])
+
+/** The clock of the scratch database. An expiry time has to be later, because Redis expires nothing while it loads. */
+export const scratchTimeMs = 1
+const afterScratchTime = Buffer.from(String(scratchTimeMs + 1))
+const laterTime = (time: Buffer): Buffer =>
+  (time.length === 1 || time[0] === 0x2d) && Number(String(time)) <= scratchTimeMs ? afterScratchTime : time
+
+const expireAt =
+  (name: string): Translation =>
+  (args) =>
+    args.length < 2 ? undefined : [{ name, args: args.with(1, laterTime(args[1] as Buffer)) }]
+
+function setOptionsOf(args: Arguments, from: number): Buffer[] {
+  const options: Buffer[] = []
+  for (let at = from; at < args.length; at++) {
+    const word = wordAt(args, at)
+    if (/^IF(D?EQ|D?NE)$/.test(word)) at++
+    else if (word !== 'GET') options.push(args[at] as Buffer)
+    if (word === 'PXAT' && at + 1 < args.length) options.push(laterTime(args[++at] as Buffer))
+  }
+  return options
+}
+
+const set: Translation = (args) =>
+  args.length <= 2
+    ? undefined
+    : [{ name: 'SET', args: [args[0] as Buffer, args[1] as Buffer, ...setOptionsOf(args, 2)] }]
+
+/** MSETEX count key value … [NX | XX] [expiry] */
+const msetex: Translation = (args) => {
+  const count = countAt(args, 0)
+  if (count < 1 || 1 + 2 * count > args.length) return undefined
+  const options = setOptionsOf(args, 1 + 2 * count).filter((option) => !/^[NX]X$/.test(wordOf(option)))
+  return Array.from({ length: count }, (_, i) => request('SET', args.slice(1 + 2 * i, 3 + 2 * i), options))
+}
+
+const fieldExpiry = 'varve has no expiry of hash fields'
+
+/** key … FIELDS count field … with options on either side. Each field takes `width` arguments. */
+function fieldsOf(args: Arguments, width: number): { fields: Arguments; expires: boolean } {
+  const at = args.findIndex((word, i) => i > 0 && wordOf(word) === 'FIELDS')
+  const end = at + 2 + width * countAt(args, at + 1)
+  const options = [...args.slice(1, at), ...args.slice(end)]
+  return { fields: args.slice(at + 2, end), expires: options.some((word) => /^[EP]X(AT)?$/.test(wordOf(word))) }
+}
+
+const hsetex: Translation = (args) => {
+  const { fields, expires } = fieldsOf(args, 2)
+  return expires ? fieldExpiry : [request('HSET', args.slice(0, 1), fields)]
+}
+
+/** Redis turns `MAXLEN ~` into `MAXLEN =` and keeps the LIMIT, which has no meaning then. */
+const trimming =
+  (name: string): Translation =>
+  (args) => {
+    const options: Buffer[] = []
+    let [at, policy, isApproximate] = [1, 'KEEPREF', false]
+    for (let width = 0; at < args.length; at += width) {
+      const word = wordAt(args, at)
+      const sign = word === 'MAXLEN' || word === 'MINID' ? wordAt(args, at + 1) : undefined
+      width = sign === '=' || sign === '~' ? 3 : (optionWidths.get(word) ?? 0)
+      if (width === 0) break
+      isApproximate ||= sign === '~'
+      if (word === 'DELREF' || word === 'ACKED') policy = word
+      if (sign !== undefined || word === 'NOMKSTREAM' || (word === 'LIMIT' && isApproximate))
+        options.push(...args.slice(at, at + width))
+    }
+    if (at === 1) return undefined
+    const [key, rest] = [args[0] as Buffer, args.slice(at)]
+    const trimAt = options.findIndex((word) => /^(MAXLEN|MINID)$/.test(wordOf(word)))
+    if (policy === 'KEEPREF' || trimAt < 0) return [{ name, args: [key, ...options, ...rest] }]
+    const threshold = options[trimAt + (/^[=~]$/.test(wordAt(options, trimAt + 1)) ? 2 : 1)] ?? ''
+    const trim = request('AOF.XTRIM', key, policy, wordAt(options, trimAt), threshold)
+    const creation = options.filter((word) => wordOf(word) === 'NOMKSTREAM')
+    return name === 'XADD' ? [request(name, key, creation, rest), trim] : [trim]
+  }
+
+/** IDMP and IDMPAUTO let Redis recognise a repeated XADD for a short time, and are no part of the entry. */
+const optionWidths: ReadonlyMap<string, number> = new Map(
+  Object.entries({
+    MAXLEN: 2,
+    MINID: 2,
+    LIMIT: 2,
+    NOMKSTREAM: 1,
+    KEEPREF: 1,
+    DELREF: 1,
+    ACKED: 1,
+    IDMP: 3,
+    IDMPAUTO: 2
+  })
+)
+
+/** The operators of Redis 8.2, from AND, OR and XOR. All of them pad their sources to the longest. */
+const bitop: Translation = (args) => {
+  const operator = wordAt(args, 0)
+  if (args.length < 3 || !['DIFF', 'DIFF1', 'ANDOR', 'ONE'].includes(operator)) return undefined
+  const [target, first, ...others] = args.slice(1) as [Buffer, Buffer, ...Buffer[]]
+  const [any, both, several] = [0, 1, 2].map(temporaryKey) as [Buffer, Buffer, Buffer]
+  const steps =
+    operator === 'ONE'
+      ? [
+          ...[first, ...others].flatMap((source) => [
+            request('BITOP', 'AND', both, any, source),
+            request('BITOP', 'OR', several, several, both),
+            request('BITOP', 'OR', any, any, source)
+          ]),
+          request('BITOP', 'XOR', target, any, several)
+        ]
+      : [
+          request('BITOP', 'OR', any, others),
+          request('BITOP', 'AND', operator === 'ANDOR' ? target : both, first, any),
+          ...(operator === 'ANDOR' ? [] : [request('BITOP', 'XOR', target, operator === 'DIFF' ? first : any, both)])
+        ]
+  return [...steps, request('DEL', any, both, several)]
+}
+
+/** AGGREGATE COUNT is the sum over sets, whose members all have the score 1. */
+const counting =
+  (name: string): Translation =>
+  (args) => {
+    const end = 2 + countAt(args, 1)
+    const at = args.findIndex((word, i) => i >= end && wordOf(word) === 'COUNT')
+    if (at < 0 || end <= 2) return undefined
+    const sources = args.slice(2, end)
+    const sets = sources.map((_, i) => temporaryKey(i))
+    return [
+      ...sources.map((source, i) => request('AOF.MEMBERS', temporaryKey(i), source)),
+      request(name, args.slice(0, 2), sets, args.slice(end, at), 'SUM', args.slice(at + 1)),
+      request('DEL', sets)
+    ]
+  }
+
+const all = (names: string, translation: Translation): [string, Translation][] =>
+  names.split(' ').map((name) => [name, translation])
+
+const translations: ReadonlyMap<string, Translation> = new Map([
+  ['SET', set],
+  ['MSETEX', msetex],
+  ['EXPIREAT', expireAt('EXPIREAT')],
+  ['PEXPIREAT', expireAt('PEXPIREAT')],
+  ['RESTORE-ASKING', (args) => [{ name: 'RESTORE', args }]],
+  ['HSETEX', hsetex],
+  ['HGETEX', (args) => (fieldsOf(args, 1).expires ? fieldExpiry : [])],
+  ['HGETDEL', (args) => [request('HDEL', args.slice(0, 1), fieldsOf(args, 1).fields)]],
+  ['XADD', trimming('XADD')],
+  ['XTRIM', trimming('XTRIM')],
+  ['XNACK', () => 'varve has no pending entries without a consumer'],
+  ['BITOP', bitop],
+  ['ZUNIONSTORE', counting('ZUNIONSTORE')],
+  ['ZINTERSTORE', counting('ZINTERSTORE')],
+  ...all('DELEX DELIFEQ', (args) => [request('DEL', args.slice(0, 1))]),
+  ...all('HEXPIRE HPEXPIRE HEXPIREAT HPEXPIREAT', () => fieldExpiry),
+  // These change nothing that varve stores.
+  ...all('HPERSIST XCFGSET XIDMPRECORD PUBLISH SPUBLISH PING DISCARD', () => [])
+])
+
+/** Returns the requests that have the effect of the command, or the reason why there are none. */
+export const translate = (command: CommandRequest): readonly CommandRequest[] | string =>
+  translations.get(command.name)?.(command.args) ?? [command]
