@@ -443,7 +443,8 @@ declare namespace native {
   /**
    * `flags`: 1 for reverse order, 2 to leave the block cache unchanged, 4 to include the heads of collections, to the
    * size of whose keys a page adds 2 ** 30. `start` is inclusive, `end` exclusive; both are user keys. null: the first
-   * or last key of the space. The scan reads no further ahead than for `limit` entries.
+   * or last key of the space. The scan reads no further ahead than for `limit` entries. The head of a chunked string
+   * is included and marked also without flag 4, and is then alone in a page that has values.
    */
   function openScan(
     engine: Engine,

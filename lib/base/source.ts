@@ -7,7 +7,7 @@ export interface Entry {
   readonly sequence: number
   /** Milliseconds since 1970. Undefined: the entry does not expire. */
   readonly expiresAt: number | undefined
-  /** The entry is the head of a collection, and its value is no string. @internal */
+  /** The value is a head: of a collection, or of a chunked string. @internal */
   readonly isTyped?: true | undefined
 }
 
@@ -31,7 +31,7 @@ export interface PageRange extends Range {
   readonly reverse?: boolean
   /** If false, the values of a page may be empty. */
   readonly values?: boolean
-  /** If true, a page includes the heads of collections. */
+  /** If true, a page includes the heads of collections. It always has those of chunked strings. */
   readonly collections?: boolean
 }
 
@@ -41,7 +41,7 @@ export interface PageLimits {
   readonly bytesMax: number
 }
 
-/** `isTyped`: the entry is the head of a collection. */
+/** `isTyped`: the value is a head. */
 export type Pair = readonly [key: Buffer, value: Buffer] & { readonly isTyped?: true }
 
 /** A page takes a bounded time to read, so it may be short or empty although the range goes on. */

@@ -1,9 +1,10 @@
 // What can be done with a collection of any type: open, replace, move and copy it.
 import { isCorruption } from '../base/errors.ts'
 import { type Entry, putFlags, type Steps } from '../base/source.ts'
+import { Bitmap, copyOf } from './bitmaps/bitmap.ts'
 import type { Collection } from './collection.ts'
 import { Hash } from './hash.ts'
-import { type CollectionType, idOf, knownTypeOf, typeOf } from './head.ts'
+import { type CollectionType, idOf, isChunked, knownTypeOf, typeOf } from './head.ts'
 import { List } from './list.ts'
 import { putOwner } from './parts.ts'
 import { MemberSet } from './set.ts'
@@ -17,7 +18,7 @@ export type AnyCollection = InstanceType<(typeof classes)[CollectionType]>
 /** A collection that is nothing but its elements. */
 export type PlainCollection = Exclude<AnyCollection, Stream>
 
-/** Undefined for a missing key or a string. REQUIRES: the entry was read with its value. */
+/** Undefined for a missing key or a string, also a chunked one. REQUIRES: the entry was read with its value. */
 export function collectionOf(
   store: CollectionStore,
   key: Uint8Array,
@@ -37,11 +38,12 @@ export function readableCollectionOf(store: CollectionStore, key: Uint8Array, he
   }
 }
 
-/** Deletes the parts of the collection at a key, if there is one. Returns whether the key exists. It is one step. */
+/** Deletes the parts at a key, if it has any. Returns whether the key exists. It is one step. */
 export function deletePartsAt(store: CollectionStore, key: Uint8Array): boolean {
   const entry = store.get(key, false)
   const head = entry?.isTyped === true ? store.get(key, true) : undefined
-  if (head !== undefined) readableCollectionOf(store, key, head)?.deleteParts()
+  if (head !== undefined && isChunked(head)) new Bitmap(store, key, head).deleteParts()
+  else if (head !== undefined) readableCollectionOf(store, key, head)?.deleteParts()
   return entry !== undefined
 }
 
@@ -75,4 +77,12 @@ export function* copyTo(source: Collection<unknown>, store: CollectionStore, key
   target.expiresAt = source.expiresAt
   target.isCompact = source.isCompact
   return yield* saveOver(target)
+}
+
+/** `copyTo` for a chunked string. */
+export function* copyChunkedTo(source: Bitmap, store: CollectionStore, key: Uint8Array): Steps<boolean> {
+  const target = yield* copyOf(source, store, key)
+  const existed = yield* fetched(store, () => deletePartsAt(store, key))
+  yield* target.save()
+  return existed
 }

@@ -14,6 +14,9 @@ import { viewOf } from './memory.ts'
 export const collectionTypes = ['hash', 'list', 'set', 'sortedSet', 'stream'] as const
 export type CollectionType = (typeof collectionTypes)[number]
 
+/** The type of a string that is stored in chunks (bitmaps/chunks.ts). The engine knows it too (native/core/entry/format.h). */
+export const chunkedType = 6
+
 export const headFlags = {
   large: 1,
   /** Redis would keep it as a listpack or an intset. */
@@ -38,7 +41,16 @@ export const sizeOf = (head: Buffer): number => uint32At(head, sizeAt)
 
 export const idOf = (head: Buffer): Buffer | undefined => (isLarge(head) ? viewOf(head, idAt, nextPageAt) : undefined)
 
-/** Undefined if this version cannot read the head. */
+/** Whether it is the head of a chunked string. REQUIRES: the entry was read with its value. */
+export const isChunked = ({
+  value,
+  isTyped
+}: {
+  readonly value: Uint8Array
+  readonly isTyped?: true | undefined
+}): boolean => isTyped === true && value[0] === chunkedType && value.length === largeHeaderBytes && isLarge(value)
+
+/** Undefined for a chunked string, and if this version cannot read the head. */
 export const knownTypeOf = (head: Uint8Array): CollectionType | undefined =>
   head.length >= (isLarge(head) ? largeHeaderBytes : packedHeaderBytes)
     ? collectionTypes[(head[0] as number) - 1]
@@ -49,6 +61,7 @@ export function typeOf({ value, isTyped }: Pick<Entry, 'value' | 'isTyped'>): Co
   if (isTyped !== true) return 'string'
   const type = knownTypeOf(value)
   if (type !== undefined) return type
+  if (isChunked({ value, isTyped })) return 'string'
   throw new VarveError('VARVE_UNSUPPORTED', `A collection has the unknown type ${value[0]}. Use a later varve.`)
 }
 

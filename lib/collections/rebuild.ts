@@ -1,6 +1,7 @@
 // Makes a sound collection of the members that can still be read in a damaged one.
 import type { Steps } from '../base/source.ts'
 import { type AnyCollection, classes } from './any.ts'
+import { Bitmap, copyOf } from './bitmaps/bitmap.ts'
 import type { Collection } from './collection.ts'
 import { deleteAllParts } from './parts.ts'
 import { scoreBytes, scoredOf } from './scores.ts'
@@ -11,11 +12,18 @@ import { Stream } from './streams/stream.ts'
 import { Walk } from './walk.ts'
 
 /**
- * Replaces the collection, or deletes it if no member is left and it is no stream. Returns the number of members. The old
- * parts stay until the last batch, so an interrupted call can be repeated.
+ * Replaces the collection, or deletes it if no member is left and it is no stream. Returns the number of members. A chunked
+ * string keeps its length, which is returned, and has zeros in place of lost chunks. The old parts stay until the last batch,
+ * so an interrupted call can be repeated.
  * `keepsParts`: they belong to another head.
  */
-export function* rebuild(source: AnyCollection, keepsParts = false): Steps<number> {
+export function* rebuild(source: AnyCollection | Bitmap, keepsParts = false): Steps<number> {
+  if (source instanceof Bitmap) {
+    const copy = yield* copyOf(source, source.store, source.key)
+    if (!keepsParts) deleteAllParts(source.store, source.id as Uint8Array)
+    yield* copy.save()
+    return copy.length
+  }
   const { store, key, id, type } = source
   const target: Collection<unknown> = new classes[type](store, key, undefined)
   const items = () => new Walk(source, source.opened, type === 'list' ? orders.list : orders.sortedSet, () => {}).reader

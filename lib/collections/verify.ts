@@ -1,14 +1,15 @@
 // Reads all parts of a collection, and compares them with the head and each other.
-import type { PageRange, Steps } from '../base/source.ts'
+import type { Entry, PageRange, Steps } from '../base/source.ts'
 import type { AnyCollection } from './any.ts'
-import { damaged } from './head.ts'
+import { allChunksOf, ChunkCheck, positionOf } from './bitmaps/chunks.ts'
+import { damaged, idOf } from './head.ts'
 import { List } from './list.ts'
 import { keyBytesOf } from './nodes.ts'
 import { ownsParts, partKinds, partsOfKind } from './parts.ts'
 import { Position, scoreBytes, scoredOf } from './scores.ts'
 import { orders } from './sequence.ts'
 import { SortedSet } from './sorted-set.ts'
-import { drain, each, fetched, repeat } from './store.ts'
+import { type CollectionStore, drain, each, fetched, repeat } from './store.ts'
 import { entryOfItem } from './streams/entries.ts'
 import { compareIds, lowestId } from './streams/ids.ts'
 import { recordCheckOf } from './streams/mending.ts'
@@ -19,12 +20,30 @@ import { Walk } from './walk.ts'
 /** @throws VarveError: VARVE_CORRUPTION */
 export function* verifyCollection(collection: AnyCollection): Steps<void> {
   const { store, key, id, size, opened } = collection
-  if (id !== undefined && !(yield* fetched(store, () => ownsParts(store, key, id))))
-    throw damaged(key, 'the record of its owner is missing or names another key')
+  if (id !== undefined) yield* verifyOwner(store, key, id)
   if (collection instanceof List) yield* verifyPageCount(collection, yield* verifyTree(collection, opened, orders.list))
   if (collection instanceof SortedSet) yield* verifyPageCount(collection, yield* verifyScores(collection))
   if (collection instanceof Stream) yield* verifyPageCount(collection, yield* verifyStream(collection))
   if (collection.hasMembers) yield* drain<unknown>(collection.scanner(size), () => {})
+}
+
+/** @throws VarveError: VARVE_CORRUPTION */
+export function* verifyChunks(store: CollectionStore, key: Uint8Array, { value: head }: Entry): Steps<void> {
+  yield* verifyOwner(store, key, idOf(head) as Buffer)
+  const check = new ChunkCheck(key, head)
+  let rest: PageRange | undefined = allChunksOf(head)
+  yield* repeat(store, () => {
+    const page = store.pageParts(rest as PageRange, { entriesMax: 256, bytesMax: 2 ** 20 })
+    for (const [part, bytes] of page.entries) check.add(positionOf(part), bytes.length)
+    rest = page.rest
+    return rest !== undefined
+  })
+  check.end()
+}
+
+function* verifyOwner(store: CollectionStore, key: Uint8Array, id: Uint8Array): Steps<void> {
+  if (!(yield* fetched(store, () => ownsParts(store, key, id))))
+    throw damaged(key, 'the record of its owner is missing or names another key')
 }
 
 /** Returns the fault of an item, if it has one. It may be repeated after a Fetch. */

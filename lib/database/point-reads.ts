@@ -5,10 +5,11 @@ import type { Spans } from '../base/spans.ts'
 import { type Encoding, encodeKey, nameOf } from '../bytes/codec.ts'
 import { type Encodings, encodingsOf, type KeyEncoding, type ValueEncoding } from '../bytes/encodings.ts'
 import { decodeValueAt, holdsCollection } from '../bytes/explained.ts'
+import { isChunked } from '../collections/head.ts'
 import { limits } from '../options/options.ts'
 import { EntryReader, type StoredEntry } from '../read/entry.ts'
 import { reserve } from '../read/long-answer.ts'
-import { diskNeeded, type Framed, Reader, tiers } from '../read/reader.ts'
+import { diskNeeded, type Framed, isHead, Reader, tiers } from '../read/reader.ts'
 import type { Snapshot } from '../read/snapshot.ts'
 import { never } from '../write/expiry.ts'
 import { parkedAt } from '../write/parked-writes.ts'
@@ -54,9 +55,9 @@ export class PointReads {
       if (parked !== undefined) return parked.then(() => this.get(key, options))
       const { writer } = this.#parts
       if (writer.settle() !== undefined) {
-        return writer.inOrder(() => this.#getSettled(this.#readerAt(snapshot), keyed, valueEncoding, sequence, nowMs))
+        return writer.inOrder(() => this.#getSettled(snapshot, keyed, valueEncoding, sequence, nowMs))
       }
-      return this.#getSettled(this.#readerAt(snapshot), keyed, valueEncoding, sequence, nowMs)
+      return this.#getSettled(snapshot, keyed, valueEncoding, sequence, nowMs)
     } catch (error) {
       return Promise.reject(error)
     }
@@ -74,18 +75,42 @@ export class PointReads {
     return engine === undefined ? this.#reader : this.#reader.on(engine)
   }
 
+  #entriesAt(snapshot: Snapshot | undefined): EntryReader {
+    const engine = snapshot?.engine
+    return engine === undefined ? this.#parts.entries : new EntryReader(engine)
+  }
+
   #getSettled<Found>(
-    reader: Reader,
+    snapshot: Snapshot | undefined,
     key: string | Uint8Array,
     encoding: Encoding,
     sequence: number,
     nowMs: number
   ): Promise<Found | undefined> {
-    const value = reader.get(key, encoding, sequence, nowMs, tiers.noWait)
-    if (value === diskNeeded) {
-      return reader.getFromDisk(key, encoding, sequence, nowMs) as Promise<Found | undefined>
-    }
+    const value = this.#readerAt(snapshot).get(key, encoding, sequence, nowMs, tiers.noWait)
+    if (value === diskNeeded || value === isHead)
+      return this.#getSlowly(value, snapshot, key, encoding) as Promise<Found | undefined>
     return this.#parts.turn.answer(value as Found | undefined)
+  }
+
+  async #getSlowly(
+    obstacle: typeof diskNeeded | typeof isHead,
+    snapshot: Snapshot | undefined,
+    key: string | Uint8Array,
+    encoding: Encoding
+  ): Promise<unknown> {
+    if (obstacle === diskNeeded) {
+      const { sequence, nowMs } = pointOf(snapshot && { snapshot })
+      const value = await this.#readerAt(snapshot).getFromDisk(key, encoding, sequence, nowMs)
+      if (value !== isHead) return value
+    }
+    const entry = await this.#wholeEntry(key, snapshot)
+    return entry && toEntry(key, entry, encoding).value
+  }
+
+  #wholeEntry(key: string | Uint8Array, snapshot: Snapshot | undefined): Promise<StoredEntry | undefined> {
+    const clock = (): number => snapshot?.timeMs ?? this.#parts.time.now()
+    return this.#entriesAt(snapshot).getWholeInSlices(this.#space.id, key, snapshot?.check() ?? -1, clock)
   }
 
   getSync<Found>(key: unknown, options: AnyReadOptions | undefined): Found | undefined {
@@ -97,16 +122,22 @@ export class PointReads {
     const sequence = snapshot === undefined ? -1 : snapshot.check()
     const nowMs = snapshot === undefined ? 0 : snapshot.timeMs
     this.#parts.writer.settleSync()
-    return this.#readerAt(snapshot).get(keyed, valueEncoding, sequence, nowMs, tiers.mayBlock) as Found | undefined
+    const value = this.#readerAt(snapshot).get(keyed, valueEncoding, sequence, nowMs, tiers.mayBlock)
+    if (value !== isHead) return value as Found | undefined
+    const atMs = snapshot?.timeMs ?? this.#parts.time.now()
+    const entry = this.#entriesAt(snapshot).getWhole(this.#space.id, keyed, sequence, atMs, tiers.mayBlock)
+    return entry && toEntry<Found>(keyed, entry as StoredEntry, valueEncoding).value
   }
 
   async getMany<Found>(keys: readonly unknown[], options: AnyReadOptions | undefined): Promise<(Found | undefined)[]> {
     const { valueEncoding } = encodingsOf(options, this.#encodings)
     return this.#eachSlice('getMany', keys, options, async (reader, slice, { sequence, nowMs }) => {
       const values = reader.getMany(slice, valueEncoding, sequence, nowMs, tiers.noWait)
-      if (!values.includes(diskNeeded)) return values as (Found | undefined)[]
+      if (!values.includes(diskNeeded) && !values.includes(isHead)) return values as (Found | undefined)[]
       const fetched = values.map((value, i) =>
-        value === diskNeeded ? reader.getFromDisk(slice[i] as Uint8Array, valueEncoding, sequence, nowMs) : value
+        value === diskNeeded || value === isHead
+          ? this.#getSlowly(value, options?.snapshot, slice[i] as Uint8Array, valueEncoding)
+          : value
       )
       return Promise.all(fetched) as Promise<(Found | undefined)[]>
     })
@@ -220,10 +251,12 @@ export class PointReads {
     const read = (): Promise<StoredEntry | undefined> => {
       const { id } = this.#space
       const nowMs = snapshot === undefined ? time.now() : snapshot.timeMs
-      const own = snapshot?.engine
-      const entries = own === undefined ? this.#parts.entries : new EntryReader(own)
+      const entries = this.#entriesAt(snapshot)
+      const whole = (found: StoredEntry | undefined) =>
+        found && isChunked(found) ? this.#wholeEntry(key, snapshot) : undefined
       const entry = entries.get(id, key, sequence, nowMs, tiers.noWait, wantsValue)
-      return entry === diskNeeded ? entries.getFromDisk(id, key, sequence, nowMs) : turn.answer(entry)
+      if (entry !== diskNeeded) return whole(entry) ?? turn.answer(entry)
+      return entries.getFromDisk(id, key, sequence, nowMs, wantsValue).then((found) => whole(found) ?? found)
     }
     return writer.settle() === undefined ? read() : writer.inOrder(read)
   }

@@ -17,6 +17,7 @@ import {
   type Values
 } from '../base/source.ts'
 import { keyEncodingOf, valueEncodingOf } from '../bytes/encodings.ts'
+import { isChunked } from '../collections/head.ts'
 import type { Time } from '../log/time.ts'
 import { EntryReader, longValue, type StoredEntry } from '../read/entry.ts'
 import { PageReader } from '../read/page-reader.ts'
@@ -212,7 +213,7 @@ export class StoredSource implements Source {
         bounds: { start: range.gte ?? null, end: range.lt ?? null },
         isReverse: range.reverse === true,
         fillsCache: true,
-        heads: range.collections === true ? 'marked' : undefined,
+        heads: range.collections === true ? 'marked' : 'chunked',
         limit: entriesMax,
         encodings: range.values === false ? keysOnly : encodings,
         shape: 'entry',
@@ -232,6 +233,8 @@ export class StoredSource implements Source {
       entry[1] ??= noBytes
       bytes += entry[0].length + entry[1].length
       entries.push(entry as [Buffer, Buffer])
+      // The value that a reader makes of it may be long.
+      if (isChunked({ value: entry[1], isTyped: (entry as Pair).isTyped })) break
     }
     const last = entries.at(-1)
     return last && { entries, rest: rangeAfter(range, last[0]) }

@@ -169,7 +169,7 @@ export class IndexStore {
         settleSync: noop,
         onClose: noop
       },
-      { gte: span.start, lt: span.end, reverse, values, limit, heads: collections === true ? 'included' : undefined },
+      { gte: span.start, lt: span.end, reverse, values, limit, heads: collections === true ? 'included' : 'none' },
       { sequence: snapshot?.check() ?? -1, timeMs: timeMs ?? snapshot?.timeMs ?? time.now() }
     )
   }

@@ -1,11 +1,15 @@
-// EntryReader: reads an entry with its sequence and expiry.
+// EntryReader: reads an entry with its sequence and expiry. `getWhole` and `getWholeInSlices` return a chunked string as a
+// plain one, and the other reads return its head.
 
 import native from '#native'
 import { toVarveError } from '../base/errors.ts'
 import type { Values } from '../base/source.ts'
+import { timers } from '../base/timers.ts'
 import { SlabBuffer } from '../bytes/codec.ts'
+import { isChunked } from '../collections/head.ts'
 import { attempt } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'
+import { ChunkScan } from './chunk-scan.ts'
 import { diskNeeded, missing, type Tier, tiers, wouldBlock } from './reader.ts'
 import { Slabs, slabValueBytesMax } from './slabs.ts'
 
@@ -15,7 +19,7 @@ export interface StoredEntry {
   readonly sequence: number
   /** Milliseconds since 1970; 0 if the entry does not expire. */
   readonly expiresAt: number
-  /** The entry is the head of a collection, and its value is no string. */
+  /** The value is a head: of a collection, or of a chunked string. */
   readonly isTyped?: true | undefined
 }
 
@@ -32,6 +36,7 @@ const manyMax = 32
 const keyBytes = Buffer.allocUnsafeSlow(256 * manyMax)
 const keySizes = new Uint32Array(manyMax)
 const sizes = new Int32Array(manyMax)
+const chunkPagesPerTurn = 4
 let ownSlabs: Slabs | undefined
 let systemSlabs: Slabs | undefined
 
@@ -92,6 +97,55 @@ export class EntryReader {
       if (!isShort && isShortOnly) return longValue
       if (isShort) slabs.reserve(left - size)
       room = isShort ? slabs.slab : Buffer.allocUnsafeSlow(left - size)
+    }
+  }
+
+  /** `get` with the value. */
+  getWhole(space: number, key: string | Uint8Array, sequence: number, nowMs: number, tier: Tier): Found {
+    for (;;) {
+      const entry = this.get(space, key, sequence, nowMs, tier, true)
+      if (entry === undefined || entry === diskNeeded || !isChunked(entry)) return entry
+      const chunks = new ChunkScan(this.#engine, Buffer.from(key), entry.value, sequence)
+      try {
+        // Another thread may have written the string before the scan was opened.
+        const again = this.get(space, key, sequence, nowMs, tier, false)
+        if (again === diskNeeded) return again
+        if (again?.sequence !== entry.sequence) continue
+        while (!chunks.isDone) if (!chunks.read(tier)) return diskNeeded
+        return { value: chunks.value, sequence: entry.sequence, expiresAt: entry.expiresAt }
+      } finally {
+        chunks.close()
+      }
+    }
+  }
+
+  /** `getWhole` that lets the event loop continue. If the head is in memory, it shows the moment of the call. */
+  async getWholeInSlices(
+    space: number,
+    key: string | Uint8Array,
+    sequence: number,
+    clock: () => number
+  ): Promise<StoredEntry | undefined> {
+    const own = Buffer.from(key)
+    const read = (wantsValue: boolean) => {
+      const found = this.get(space, own, sequence, clock(), tiers.noWait, wantsValue)
+      return found === diskNeeded ? this.getFromDisk(space, own, sequence, clock(), wantsValue) : found
+    }
+    for (;;) {
+      const first = read(true)
+      const entry = first instanceof Promise ? await first : first
+      if (entry === undefined || !isChunked(entry)) return entry
+      const chunks = new ChunkScan(this.#engine, own, entry.value, sequence)
+      try {
+        if ((await read(false))?.sequence !== entry.sequence) continue
+        for (let pages = 1; !chunks.isDone; pages++) {
+          if (!chunks.read(tiers.noWait)) await chunks.readOnThread()
+          else if (pages % chunkPagesPerTurn === 0) await new Promise<void>((resolve) => timers.nextTurn(resolve))
+        }
+        return { value: chunks.value, sequence: entry.sequence, expiresAt: entry.expiresAt }
+      } finally {
+        chunks.close()
+      }
     }
   }
 

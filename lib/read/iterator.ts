@@ -7,6 +7,7 @@ import { invalid, VarveError } from '../base/errors.ts'
 import { type Encoding, keyBytes } from '../bytes/codec.ts'
 import type { CallEncodings, KeyEncoding, ValueEncoding } from '../bytes/encodings.ts'
 import { boundsOf, limitOf, type RangeOptions } from './bounds.ts'
+import type { KeptView } from './kept-view.ts'
 import { LongAnswer } from './long-answer.ts'
 import type { Entry, Shape } from './page.ts'
 import { type PageContext, PageReader, type PageRequest } from './page-reader.ts'
@@ -230,8 +231,8 @@ export class EntryIterator<Item = Entry> implements Pinned {
   }
 
   /** Stays on the iterator's own view. */
-  keep(): void {
-    this.#pages.keep()
+  keep(view: KeptView): void {
+    if (!this.#isClosed) this.#pages.keep(view)
   }
 
   /** Closes the iterator after the calls that were made before. Later calls reject with VARVE_CLOSED. */

@@ -3,9 +3,12 @@
 // continues on the current view. So it keeps unused files and memtables only for a few seconds.
 
 import native from '#native'
+import { isChunked } from '../collections/head.ts'
 import { attempt } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'
 import type { Bounds } from './bounds.ts'
+import { ChunkScan } from './chunk-scan.ts'
+import type { KeptView } from './kept-view.ts'
 import { decodePage, type PageEncodings, type Shape } from './page.ts'
 import { viewMsMax } from './pins.ts'
 import { tiers } from './reader.ts'
@@ -24,8 +27,12 @@ export interface PageRequest {
   readonly bounds: Bounds
   readonly isReverse: boolean
   readonly fillsCache: boolean
-  /** The heads of collections are left out unless this is set. 'marked': their entries get the property `isTyped`. */
-  readonly heads?: 'included' | 'marked' | undefined
+  /**
+   * By default, collections are left out and chunked strings have their values. 'included': all heads are entries.
+   * 'marked': they also get the property `isTyped`. 'chunked': like 'marked', without collections. 'none': chunked strings
+   * are left out too, if values are read.
+   */
+  readonly heads?: 'included' | 'marked' | 'chunked' | 'none' | undefined
   /** The maximum number of entries. */
   readonly limit: number
   readonly encodings: PageEncodings
@@ -69,8 +76,10 @@ export class PageReader<Item> {
   #job: Promise<unknown> | undefined
   #view = 0
   #viewMs = 0
-  /** Whether the reader stays on its own view, because the current view may lack entries that it reads. */
-  #isKept = false
+  /** Set if the reader stays on its own view, because the current view may lack entries that it reads. */
+  #kept: { readonly engine: native.Engine; readonly letGo: () => void } | undefined
+  /** The next entry, while its chunks are read. */
+  #joined: { readonly key: Buffer; readonly chunks: ChunkScan } | undefined
 
   constructor(context: PageContext, request: PageRequest) {
     this.#context = context
@@ -89,7 +98,7 @@ export class PageReader<Item> {
     if (this.#scan !== undefined) return this.#scan
     const { engine, space, view } = this.#context
     const { bounds, isReverse, fillsCache, heads, at, limit } = this.#request
-    const flags = (isReverse ? 1 : 0) | (fillsCache ? 0 : 2) | (heads === undefined ? 0 : 4)
+    const flags = (isReverse ? 1 : 0) | (fillsCache ? 0 : 2) | (heads === 'included' || heads === 'marked' ? 4 : 0)
     const wanted = Number.isSafeInteger(limit) ? limit : 0
     this.#scan = attempt(() =>
       native.openScan(engine, space, flags, bounds.start, bounds.end, at.sequence, at.timeMs, wanted)
@@ -106,7 +115,9 @@ export class PageReader<Item> {
 
   /** Whether there is nothing left to take, to read or to throw. */
   get isAtEnd(): boolean {
-    return !this.hasItem && this.#failure === undefined && (this.#isDone || this.#left <= 0)
+    return (
+      !this.hasItem && this.#failure === undefined && this.#joined === undefined && (this.#isDone || this.#left <= 0)
+    )
   }
 
   /** The error of the entry after the last item of the page, if it could not be decoded. */
@@ -139,7 +150,7 @@ export class PageReader<Item> {
   /** Moves to the current view if the reader's own view is older than `beforeMs`. */
   refresh(beforeMs: number): 'fresh' | 'stale' | 'refreshed' {
     const { view, clock } = this.#context
-    if (this.#scan === undefined || this.#isKept || this.#view === view()) return 'fresh'
+    if (this.#scan === undefined || this.#kept !== undefined || this.#view === view()) return 'fresh'
     if (this.#viewMs > beforeMs || this.#job !== undefined) return 'stale'
     native.scanRefresh(this.#scan)
     this.#view = view()
@@ -148,12 +159,13 @@ export class PageReader<Item> {
   }
 
   /** Stays on the reader's own view, which the scan keeps alive. */
-  keep(): void {
-    this.#isKept = true
+  keep(view: KeptView): void {
+    this.#kept ??= { engine: view.engine, letGo: view.hold() }
   }
 
   /** Reads the next page. Returns false if that would block the event loop for too long. */
   read(tier: number): boolean {
+    if (this.#joined !== undefined) return this.#joined.chunks.read(tier) && this.#afterChunks()
     const scan = this.open()
     if (this.#view !== this.#context.view()) this.refresh(this.#context.clock() - viewMsMax)
     const keys = this.#request.encodings.key === undefined ? empty : pageKeys
@@ -203,6 +215,12 @@ export class PageReader<Item> {
 
   /** Reads the next page on a read thread. `check` throws if the iterator was closed or aborted meanwhile. */
   async readOnThread(check: () => void): Promise<void> {
+    if (this.#joined !== undefined) {
+      await this.#joined.chunks.readOnThread()
+      check()
+      this.#afterChunks()
+      return
+    }
     const { encodings } = this.#request
     const most = Math.min(this.#left, this.#pageMax, entriesMax)
     const keyRoom = encodings.key === undefined ? 0 : keysBytes
@@ -241,10 +259,18 @@ export class PageReader<Item> {
     const keysAreAscii = (flags & keysAscii) !== 0
     const valuesAreAscii = (flags & valuesAscii) !== 0
     const { encodings, shape, heads } = this.#request
-    const marked = heads === undefined ? undefined : takeMarks(sizes, count)
+    const marked = takeMarks(sizes, count)
+    if (marked !== undefined && encodings.value !== undefined && (heads === undefined || heads === 'none')) {
+      this.#meetHead(
+        keys.subarray(0, encodings.key === undefined ? 0 : sizes[0]),
+        slab.subarray(start, start + (sizes[1] as number))
+      )
+      return
+    }
     const page = { count, keys, slab, start, own, sizes, keysAreAscii, valuesAreAscii }
     const { items, failure } = decodePage(page, encodings, shape)
-    if (heads === 'marked') for (const i of marked ?? []) Object.assign(items[i] ?? {}, { isTyped: true })
+    if (heads === 'marked' || heads === 'chunked')
+      for (const i of marked ?? []) Object.assign(items[i] ?? {}, { isTyped: true })
     this.#items = items as Item[]
     this.#failure = failure
     this.#next = 0
@@ -252,10 +278,38 @@ export class PageReader<Item> {
     this.#weight = 1 + (count >>> 2) + (valuesBytes >>> 11)
   }
 
+  /** The page has only this entry. */
+  #meetHead(key: Buffer, head: Buffer): void {
+    this.#items = []
+    this.#next = 0
+    this.#weight = 1
+    if (this.#request.heads === 'none' || !isChunked({ value: head, isTyped: true })) return
+    const [own, engine] = [Buffer.from(key), this.#kept?.engine ?? this.#context.engine]
+    this.#joined = { key: own, chunks: new ChunkScan(engine, own, Buffer.from(head), this.#request.at.sequence) }
+  }
+
+  /** Makes a page of the chunked string once it is complete. */
+  #afterChunks(): true {
+    const joined = this.#joined
+    if (joined?.chunks.isDone === true) {
+      const { key, chunks } = joined
+      this.#endChunks()
+      this.#decode(1, key, chunks.value, 0, Uint32Array.of(key.length, chunks.value.length), noInfo, [])
+    }
+    this.#weight = ChunkScan.pageWeight
+    return true
+  }
+
+  #endChunks(): void {
+    this.#joined?.chunks.close()
+    this.#joined = undefined
+  }
+
   /** Moves to the first key at or after `key`, or in reverse to the last key at or before it. */
   seek(key: Uint8Array): void {
     const scan = this.open()
     attempt(() => native.scanSeek(scan, key))
+    this.#endChunks()
     // Entries that were read ahead but not taken do not count against the limit.
     this.#left += this.#items.length - this.#next
     this.#items = []
@@ -268,6 +322,8 @@ export class PageReader<Item> {
   close(): void {
     const scan = this.#scan
     this.#scan = undefined
+    this.#endChunks()
+    this.#kept?.letGo()
     if (scan === undefined) return
     if (this.#job === undefined) native.release(scan)
     else {
@@ -277,16 +333,18 @@ export class PageReader<Item> {
   }
 }
 
-/** Removes the marks from the sizes of a page, and returns the numbers of the entries that had one. */
-function takeMarks(sizes: Uint32Array, count: number): number[] {
-  const marked: number[] = []
+/** Removes the marks from the sizes of a page, and returns the numbers of the entries that had one, if any. */
+function takeMarks(sizes: Uint32Array, count: number): number[] | undefined {
+  let marked: number[] | undefined
   for (let i = 0; i < count; i++) {
     const size = sizes[2 * i] as number
     if (size < headMark) continue
     sizes[2 * i] = size - headMark
+    marked ??= []
     marked.push(i)
   }
   return marked
 }
 
 const empty = Buffer.alloc(0)
+const noInfo = new Uint32Array(5)

@@ -4,7 +4,7 @@
 import native from '#native'
 import type { Spans } from '../base/spans.ts'
 import { decodeText, type Encoding, fromText, SlabBuffer } from '../bytes/codec.ts'
-import { decodeValueAt, holdsCollection, withKey } from '../bytes/explained.ts'
+import { decodeValueAt, withKey } from '../bytes/explained.ts'
 import { attempt } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'
 import { newSlab, type Slabs, slabBytes, slabValueBytesMax } from './slabs.ts'
@@ -21,14 +21,17 @@ export type Tier = (typeof tiers)[keyof typeof tiers]
 
 /** The value is not in memory, and the tier does not allow reading from the disk. */
 export const diskNeeded: unique symbol = Symbol('disk needed')
-type Bytes = Uint8Array | undefined | typeof diskNeeded
+/** The key has a head, which only an EntryReader can read. */
+export const isHead: unique symbol = Symbol('head')
+type NoValue = undefined | typeof diskNeeded | typeof isHead
+type Bytes = Uint8Array | NoValue
 
 export interface ReaderContext {
   readonly engine: native.Engine
   readonly space: number
   readonly clock: () => number
   readonly slabs: Slabs
-  /** true: the head of a collection has no value. By default, reading its value throws VARVE_WRONG_TYPE. */
+  /** true: a key with a head counts as missing. By default, its value is `isHead`. */
   readonly skipsHeads?: true
 }
 
@@ -76,17 +79,16 @@ export class Reader {
       : answer
   }
 
-  #head(key: Key): undefined {
-    if (this.#context.skipsHeads) return undefined
-    throw holdsCollection(key)
+  #head(): undefined | typeof isHead {
+    return this.#context.skipsHeads ? undefined : isHead
   }
 
-  #getText(key: Key, sequence: number, nowMs: number, tier: number): string | undefined | typeof diskNeeded {
+  #getText(key: Key, sequence: number, nowMs: number, tier: number): string | NoValue {
     const { engine, space, clock } = this.#context
     let answer = native.getText(engine, space, key, sequence, nowMs, tier)
     if (answer === needsTime) answer = native.getText(engine, space, key, sequence, clock(), tier)
     if (typeof answer === 'string') return answer
-    if (answer === typed) return this.#head(key)
+    if (answer === typed) return this.#head()
     return answer === missing ? undefined : diskNeeded
   }
 
@@ -107,7 +109,7 @@ export class Reader {
     }
     if (size === missing) return undefined
     if (size === wouldBlock) return diskNeeded
-    if (size === typed) return this.#head(key)
+    if (size === typed) return this.#head()
     return this.#getLong(key, asView, sequence, nowMs, tier, left - size)
   }
 
@@ -122,7 +124,7 @@ export class Reader {
     const size = native.get(engine, space, key, sequence, nowMs === 0 ? clock() : nowMs, tier, own, 0)
     if (size === missing) return undefined
     if (size === wouldBlock) return diskNeeded
-    if (size === typed) return this.#head(key)
+    if (size === typed) return this.#head()
     if (size < 0) return this.#getLong(key, asView, sequence, nowMs, tier, left - size)
     if (asView) return new Uint8Array(own.buffer, 0, size)
     return size === bytes ? own : own.subarray(0, size)
@@ -134,7 +136,7 @@ export class Reader {
     const bytes = await outcome(
       attempt(() => native.getJob(engine, space, key, sequence, nowMs === 0 ? clock() : nowMs))
     )
-    if (typeof bytes === 'number') return this.#head(key)
+    if (typeof bytes === 'number') return this.#head()
     return bytes === undefined ? undefined : decodeValueAt(key, encoding, bytes)
   }
 
@@ -248,7 +250,7 @@ export class Reader {
         offset = end
       } else if (size === missing) values[i] = undefined
       else if (size === wouldBlock) values[i] = diskNeeded
-      else if (size === typed) values[i] = this.#head(keys[i] as Key)
+      else if (size === typed) values[i] = this.#head()
       else values[i] = this.get(keys[i] as Key, encoding, at.sequence, at.nowMs, at.tier)
     }
     this.#bytesPerKey = (slabAt * slabBytes + offset) / Math.max(1, to - from)

@@ -3,7 +3,6 @@
 
 import type { Batch } from '../bytes/batch.ts'
 import type { StoredEntry } from '../read/entry.ts'
-import { diskNeeded, tiers } from '../read/reader.ts'
 import type { Attempt } from '../write/attempt.ts'
 import type { Expected } from '../write/checks.ts'
 import { Conditional, type ConditionalContext, checkAddend, type Outcome, type SpaceKey } from '../write/conditional.ts'
@@ -139,11 +138,6 @@ export class RemoteConditional extends Conditional {
   // All reads begin in one step, so they see the same state.
   #read(keys: readonly SpaceKey[], nowMs: number): Promise<(StoredEntry | undefined)[]> {
     const { entries } = this.#context
-    return Promise.all(
-      keys.map(async ({ space, key }) => {
-        const entry = entries.get(space.id, key, -1, nowMs, tiers.noWait, true)
-        return entry === diskNeeded ? entries.getFromDisk(space.id, key, -1, nowMs) : entry
-      })
-    )
+    return Promise.all(keys.map(({ space, key }) => entries.getWholeInSlices(space.id, key, -1, () => nowMs)))
   }
 }

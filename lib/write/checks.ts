@@ -32,6 +32,8 @@ export interface RangeCheck {
 
 export type Check = KeyCheck | RangeCheck
 
+const comparesValue = ({ expected }: KeyCheck): boolean => typeof expected === 'object' && 'value' in expected
+
 export class Checker {
   readonly #engine: native.Engine
   readonly #entries: EntryReader
@@ -53,8 +55,10 @@ export class Checker {
       return counted.entries === entries && counted.sequenceLast <= sequence
     }
     const { expected } = check
-    const wantsValue = typeof expected === 'object' && 'value' in expected
-    const found = this.#entries.get(check.space, check.key, -1, nowMs, tier, wantsValue)
+    const wantsValue = comparesValue(check)
+    const found = wantsValue
+      ? this.#entries.getWhole(check.space, check.key, -1, nowMs, tier)
+      : this.#entries.get(check.space, check.key, -1, nowMs, tier, false)
     if (found === diskNeeded) return diskNeeded
     if (expected === 'absent') return found === undefined
     if (expected === 'present') return found !== undefined
@@ -66,7 +70,9 @@ export class Checker {
   /** Reads the blocks that the check needs from the disk into the cache. */
   async fetch(check: Check): Promise<void> {
     const nowMs = this.#time.now()
-    if (check.type === 'key') await this.#entries.getFromDisk(check.space, check.key, -1, nowMs)
+    if (check.type === 'key' && comparesValue(check))
+      await this.#entries.getWholeInSlices(check.space, check.key, -1, this.#time.now)
+    else if (check.type === 'key') await this.#entries.getFromDisk(check.space, check.key, -1, nowMs)
     else {
       const { space, start, end, entries, withHeads } = check
       await countInFromDisk(this.#engine, { space, start, end, nowMs, entriesMax: entries, withHeads })

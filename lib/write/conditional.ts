@@ -5,6 +5,7 @@ import { invalid } from '../base/errors.ts'
 import { Fetch, putFlags } from '../base/source.ts'
 import type { Batch } from '../bytes/batch.ts'
 import { holdsCollection, shownKey } from '../bytes/explained.ts'
+import { isChunked } from '../collections/head.ts'
 import type { Time } from '../log/time.ts'
 import type { EntryReader, StoredEntry } from '../read/entry.ts'
 import { diskNeeded, type Tier } from '../read/reader.ts'
@@ -87,7 +88,8 @@ export class Conditional {
     checkAddend(by)
     return settled(
       await this.#onEntry(place, (entry): Decided<number> => {
-        if (entry?.isTyped) throw holdsCollection(place.key)
+        // The head of a chunked string is no number either.
+        if (entry?.isTyped && !isChunked(entry)) throw holdsCollection(place.key)
         const sum = (entry === undefined ? 0 : wholeNumber(place.key, entry.value)) + by
         if (!Number.isSafeInteger(sum)) throw invalid(`The sum ${sum} is not a safe integer.`)
         return { result: sum, done: this.#put(place, String(sum), entry?.expiresAt ?? never, sync) }
@@ -136,12 +138,13 @@ export class Conditional {
     const found: (StoredEntry | undefined)[] = []
     const absent: SpaceKey[] = []
     for (const place of keys) {
-      const entry = entries.get(place.space.id, place.key, -1, nowMs, tier, true)
+      const entry = entries.getWhole(place.space.id, place.key, -1, nowMs, tier)
       if (entry === diskNeeded) absent.push(place)
       else found.push(entry)
     }
     if (absent.length === 0) return found
-    return new Fetch(() => Promise.all(absent.map(({ space, key }) => entries.getFromDisk(space.id, key, -1, nowMs))))
+    const load = ({ space, key }: SpaceKey) => entries.getWholeInSlices(space.id, key, -1, this.#context.time.now)
+    return new Fetch(() => Promise.all(absent.map(load)))
   }
 
   #put(

@@ -19,6 +19,7 @@ import {
   type Source,
   type Values
 } from '../base/source.ts'
+import { isChunked } from '../collections/head.ts'
 import { compareKeys } from './key-index.ts'
 import { isHead, type Put, type Write, WriteSet, writeBytes } from './write-set.ts'
 
@@ -131,10 +132,11 @@ export class Workspace implements Source {
     const storedCount = merged.length
     const add = (put: Put): boolean => {
       const { key, value, expiresAt } = put
-      if ((expiresAt !== undefined && expiresAt <= this.nowMs) || (isHead(put) && range.collections !== true))
-        return true
+      if (expiresAt !== undefined && expiresAt <= this.nowMs) return true
+      if (isHead(put) && range.collections !== true && !isChunked({ value, isTyped: true })) return true
       this.#isRead = true
-      merged.push([bufferOf(key), range.values === false ? noBytes : bufferOf(value)])
+      const pair: Pair = [bufferOf(key), range.values === false ? noBytes : bufferOf(value)]
+      merged.push(isHead(put) ? Object.assign(pair, { isTyped: true } as const) : pair)
       return merged.length < storedCount + limits.entriesMax
     }
     if (this.#set.hasSorted(own)) this.#set.visitPuts(own, coveredBy(stored, range), add)

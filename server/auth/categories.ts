@@ -17,6 +17,7 @@ export function roleFor({ flags }: CommandDescription): Role {
 const groupCategories: Readonly<Record<Group, Category | undefined>> = {
   generic: 'keyspace',
   string: 'string',
+  bitmap: 'bitmap',
   hash: 'hash',
   list: 'list',
   set: 'set',

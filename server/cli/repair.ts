@@ -43,6 +43,10 @@ function linesOf({ name, error, lost, entriesLost }: DamagedFile): string[] {
 
 function lineOf(collection: RepairedCollection): string {
   const { action, size, sizeKept } = collection
+  if (collection.type === 'string') {
+    const lost = sizeKept === undefined ? 'it would get zeros in place of lost bits' : 'bits may be zero or older'
+    return `${(sizeKept === undefined ? 'damaged' : action).padEnd(9)}${collectionText(collection)}: ${lost}`
+  }
   if (sizeKept === undefined)
     return `damaged  ${collectionText(collection)}: it would be rebuilt from its readable members`
   const isStream = collection.type === 'stream'

@@ -7,6 +7,7 @@ import { errorReply, linesReply, ok, pong, valueOrMissing } from '../protocol/re
 import type { ArgumentShape } from '../protocol/text.ts'
 import { keyBytesMax } from '../store/store.ts'
 import type { Command } from './base/command.ts'
+import { isCollection } from './base/strings.ts'
 import { logIn } from './connection/authentication.ts'
 import { del as respDel } from './keys/delete.ts'
 import { countOf, entriesIn, range, rangeIn, rangeOf } from './keys/range.ts'
@@ -62,7 +63,8 @@ const get: Definition = {
   count: 1,
   run: (db, args) => {
     const entry = db.readAny(argument(args, 0))
-    if (entry?.isTyped !== true) return valueOrMissing(entry?.value)
+    if (entry === undefined || !isCollection(entry))
+      return valueOrMissing(entry && db.whole(argument(args, 0), entry).value)
     const type = typeNames[typeOf(entry)]
     return errorReply(`the key holds a ${type}: read it with the commands of Redis, or DELETE it`, 'WRONGTYPE')
   }

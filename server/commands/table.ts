@@ -1,6 +1,8 @@
 // The table of all RESP commands by name. A new command is a file in one of these folders and an entry in this list.
 
 import type { Command } from './base/command.ts'
+import { bitfieldCommands } from './bitmaps/bitfield.ts'
+import { bitCommands } from './bitmaps/bits.ts'
 import { asking, cluster, readonly, readwrite } from './cluster/cluster.ts'
 import { sentinel } from './cluster/sentinel.ts'
 import { varveCluster } from './cluster/varve-cluster.ts'
@@ -113,6 +115,8 @@ const all: readonly Command[] = [
   ...strings,
   ...numbers,
   ...slices,
+  ...bitCommands,
+  ...bitfieldCommands,
   ...hashCommands,
   ...lists,
   ...sets,

@@ -124,7 +124,7 @@ export class CommandCollections implements CollectionStore {
   }
 
   forget(): void {
-    this.#execution.workspace.forget()
+    this.#db.forget()
   }
 
   flush(): Steps<void> {

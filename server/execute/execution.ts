@@ -6,6 +6,7 @@
 // about a microsecond, so the choice does not depend on the speed of the machine.
 import { slotCount } from '../../lib/base/hash.ts'
 import { Fetch, type Page, type PageLimits, type PageRange } from '../../lib/base/source.ts'
+import { isChunked } from '../../lib/collections/head.ts'
 import type { CollectionStore } from '../../lib/collections/store.ts'
 import type { Workspace } from '../../lib/write/workspace.ts'
 import { canAccessKey, canAccessRange, grantedPart, NotGranted, needs } from '../auth/access.ts'
@@ -18,15 +19,17 @@ import {
   type Outcome,
   Refusal,
   type Steps,
+  type ValueReply,
   type Wait,
   wrongType
 } from '../commands/base/keyspace.ts'
 import type { Invocation } from '../lua/host.ts'
 import type { Arguments } from '../protocol/description.ts'
 import { headOf, type Shape } from '../protocol/pieces.ts'
-import { arrayReply, type Reply, sizeOf } from '../protocol/reply.ts'
+import { arrayReply, type Reply, sizeOf, valueReply } from '../protocol/reply.ts'
 import type { Executed, ObservedKeyspace } from '../services/observers.ts'
 import { type Entry, type Key, type Range, StoreError } from '../store/store.ts'
+import { isLongChunked, WholeStrings } from '../store/whole-strings.ts'
 import { CommandCollections } from './collections.ts'
 
 /** `snapshot` and `streaming` attempts only read. A `locked` one holds the write lock. */
@@ -100,7 +103,7 @@ export function* retrying<Result = Reply>(
     try {
       const outcome = attempt()
       const reply = 'kind' in outcome ? outcome : yield* outcome
-      workspace.forget()
+      execution.forget()
       return reply
     } catch (error) {
       if (!(error instanceof Fetch)) throw error
@@ -130,6 +133,7 @@ export class Execution implements Executed {
   #slices = 0
   #slicesMax: number
   #drawn = 0
+  #strings: WholeStrings | undefined
   readonly #unitsMax: number
 
   /** A short attempt takes on further requests for one slice, or for its `share` of a batch that few clients need. */
@@ -160,6 +164,22 @@ export class Execution implements Executed {
     if (this.#drawn === keptDrawsMax) return caller.server.random()
     if (this.#drawn === draws.length) draws.push(caller.server.random())
     return draws[this.#drawn++] as number
+  }
+
+  /** @see Keyspace.whole */
+  whole(key: Key, entry: Entry): Entry {
+    if (!isChunked(entry)) return entry
+    // A script that runs briefly is undone before its Fetch, which would then miss the chunks that it has written.
+    if (isLongChunked(entry) && this.#slicesMax !== Number.POSITIVE_INFINITY) throw tooLong
+    this.#strings ??= new WholeStrings()
+    const whole = this.#strings.of(this.workspace, key, entry)
+    this.units += 10 + (whole.value.length >>> 10)
+    return whole
+  }
+
+  forget(): void {
+    this.workspace.forget()
+    this.#strings?.forget()
   }
 
   beginRequest(): void {
@@ -277,11 +297,25 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   read(key: Key, wantsValue = true): Entry | undefined {
-    return stringOf(this.readAny(key, wantsValue), wantsValue)
+    return this.#stringOf(key, this.readAny(key, wantsValue), wantsValue)
   }
 
   get(key: Key, wantsValue = true): Entry | undefined {
-    return stringOf(this.getAny(key, wantsValue), wantsValue)
+    return this.#stringOf(key, this.getAny(key, wantsValue), wantsValue)
+  }
+
+  #stringOf(key: Key, entry: Entry | undefined, wantsValue: boolean): Entry | undefined {
+    if (!wantsValue || entry?.isTyped !== true) return entry
+    if (!isChunked(entry)) throw new Refusal(wrongType)
+    return this.whole(key, entry)
+  }
+
+  whole(key: Key, entry: Entry): Entry {
+    return this.execution.whole(key, entry)
+  }
+
+  forget(): void {
+    this.execution.forget()
   }
 
   readAny(key: Key, wantsValue = true): Entry | undefined {
@@ -384,7 +418,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       const end = (): Reply => ({ kind: 'many', replies: execution.pieces.splice(0) })
       return { add: (item) => void execution.pieces.push(item), end }
     }
-    const mayStream = this.within === undefined && execution.mode === 'snapshot' && execution.runner.canStream
+    const mayStream = this.#mayStream
     const bytesMax = this.within === 'transaction' ? transactionBytesMax(this.caller) : heldBytesMax
     const items: Reply[] = shape === 'array' ? [] : [headOf(count, shape)]
     let bytes = 0
@@ -396,6 +430,32 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       bytes += sizeOf([item])
     }
     return { add, end: () => (shape === 'array' ? arrayReply(items) : { kind: 'many', replies: items }) }
+  }
+
+  value(length: number): ValueReply {
+    const { execution } = this
+    const add = (bytes: Buffer): void => void execution.pieces.push({ kind: 'encoded', bytes, count: 0 })
+    if (execution.mode === 'streaming') {
+      add(Buffer.from(`$${length}\r\n`))
+      const end = (): Reply => {
+        add(Buffer.from('\r\n'))
+        return { kind: 'many', replies: execution.pieces.splice(0) }
+      }
+      return { next: (bytes) => Buffer.alloc(bytes), add, end }
+    }
+    if (length > streamedBytesMin && execution.mode === 'short') throw tooLong
+    if (length > streamedBytesMin && this.#mayStream) throw needsStreaming
+    const value = Buffer.alloc(length)
+    let at = 0
+    const next = (bytes: number): Buffer => {
+      at += bytes
+      return value.subarray(at - bytes, at)
+    }
+    return { next, add: () => {}, end: () => valueReply(value) }
+  }
+
+  get #mayStream(): boolean {
+    return this.within === undefined && this.execution.mode === 'snapshot' && this.execution.runner.canStream
   }
 
   *flush(): Steps<void> {
@@ -435,9 +495,4 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     execution.units += 1 + (bytes >>> 10)
     execution.bytes += bytes + effectBytes
   }
-}
-
-function stringOf(entry: Entry | undefined, wantsValue: boolean): Entry | undefined {
-  if (wantsValue && entry?.isTyped === true) throw new Refusal(wrongType)
-  return entry
 }

@@ -108,6 +108,7 @@ export type Flag =
 export type Group =
   | 'generic'
   | 'string'
+  | 'bitmap'
   | 'hash'
   | 'list'
   | 'set'

@@ -3,6 +3,7 @@ import { defaultThresholds, type Thresholds } from '../../lib/collections/store.
 import type { DatabaseSummary, Store } from '../store/store.ts'
 import type { Deliveries } from '../topology/deliveries.ts'
 import { KeyUsage } from './key-usage.ts'
+import { LongStrings } from './long-strings.ts'
 import { Monitors } from './monitors.ts'
 import { Expiries } from './notifications/expiries.ts'
 import { Notifications } from './notifications/notifications.ts'
@@ -16,6 +17,7 @@ export class Activity {
   readonly pause: Pause
   readonly quota: Quota
   readonly usage: KeyUsage
+  readonly longStrings: LongStrings = new LongStrings()
   readonly expiries: Expiries
   readonly notifications: Notifications
   /** Whether CLIENT REPLY OFF is accepted. */
@@ -50,6 +52,7 @@ export class Activity {
   /** Has to be called about once a second. */
   sweep(): void {
     this.usage.tick()
+    this.longStrings.tick()
     this.quota.tick()
     this.notifications.tick()
   }

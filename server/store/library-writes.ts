@@ -47,6 +47,10 @@ export class LibraryWrites implements TapListener {
     return this.loan.hasIndexes(spaceNames)
   }
 
+  hasIndexesIn(database: number): boolean {
+    return this.loan.hasIndexes([this.spaceOf(database)])
+  }
+
   get isListening(): boolean {
     const { watches, allChanges, changes } = this
     return watches.needsPuts || allChanges.hasListeners || changes.hasListeners || this.#isolations.size > 0

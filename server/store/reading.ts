@@ -9,8 +9,7 @@ import {
   type Source,
   type Steps
 } from '../../lib/base/source.ts'
-import type { CollectionStore } from '../../lib/collections/store.ts'
-import { collectionsIn, inTurns } from './snapshot-collections.ts'
+import { collectionsIn, inTurns, type SnapshotStore } from './snapshot-collections.ts'
 import type { Entry, Key, Pinned, Reads, Snapshot } from './store.ts'
 
 /** A read is repeated at most this often on a new snapshot. */
@@ -32,7 +31,7 @@ export async function onSnapshot<Result>(reads: Reads, read: (source: Source) =>
   }
 }
 
-async function fetched<Result>(source: Source, read: () => Result): Promise<Result> {
+async function fetched<Result>(source: Pick<Source, 'forget'>, read: () => Result): Promise<Result> {
   for (;;) {
     try {
       const result = read()
@@ -52,9 +51,9 @@ async function entriesIn(
   wantsValues = true
 ): Promise<(Entry | undefined)[]> {
   const entries: (Entry | undefined)[] = []
+  const store = collectionsIn(source, database)
   for (const key of keys) {
-    if (entries.push(await fetched(source, () => source.get(database, key, wantsValues))) % keysPerTurn === 0)
-      await setImmediate()
+    if (entries.push(await fetched(store, () => store.get(key, wantsValues))) % keysPerTurn === 0) await setImmediate()
   }
   return entries
 }
@@ -114,7 +113,7 @@ export class PinnedDatabase implements Pinned {
   }
 
   /** The steps may begin a second time. */
-  run<Result>(steps: (store: CollectionStore) => Steps<Result>): Promise<Result> {
+  run<Result>(steps: (store: SnapshotStore) => Steps<Result>): Promise<Result> {
     return this.#read((source) => inTurns(steps(collectionsIn(source, this.#database))))
   }
 

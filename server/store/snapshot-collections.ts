@@ -1,13 +1,20 @@
 // Reads collections from a snapshot, outside of a command's execution: for MIGRATE and for exports.
 import { setImmediate } from 'node:timers/promises'
-import { Fetch, type Source, type Steps } from '../../lib/base/source.ts'
+import { type Entry, Fetch, type Source, type Steps } from '../../lib/base/source.ts'
 import { type CollectionStore, defaultThresholds } from '../../lib/collections/store.ts'
 import { systemDatabase } from './store.ts'
+import { WholeStrings } from './whole-strings.ts'
 
 const sliceUnits = 1_000
 
+export interface SnapshotStore extends CollectionStore {
+  /** `get` returns a chunked string as a plain one, and this its head. */
+  getAny(key: Uint8Array): Entry | undefined
+}
+
 /** A store that only reads. The source has the system space as `systemDatabase`. */
-export function collectionsIn(source: Source, database: number): CollectionStore {
+export function collectionsIn(source: Source, database: number): SnapshotStore {
+  const strings = new WholeStrings()
   let units = 0
   const refuse = (): never => {
     throw new TypeError('The collections of a snapshot cannot be changed.')
@@ -24,10 +31,17 @@ export function collectionsIn(source: Source, database: number): CollectionStore
     spend: (more) => {
       units += more
     },
-    get: (key, wantsValue = true) => source.get(database, key, wantsValue),
+    get: (key, wantsValue = true) => {
+      const entry = source.get(database, key, wantsValue)
+      return entry && wantsValue ? strings.of(source, key, entry) : entry
+    },
+    getAny: (key) => source.get(database, key, true),
     getPart: (key, wantsValue) => source.get(systemDatabase, key, wantsValue)?.value,
     pageParts: (range, limits) => source.page(systemDatabase, range, limits),
-    forget: () => source.forget(),
+    forget: () => {
+      source.forget()
+      strings.forget()
+    },
     random: refuse,
     randomBytes: refuse,
     checkCreatable: refuse,

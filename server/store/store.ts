@@ -229,6 +229,7 @@ export interface StoredDatabases {
 export interface Library {
   readonly changes: Changes
   readonly hasIndexes: boolean
+  hasIndexesIn(database: number): boolean
   /** The lines in which both the program and the clients wait. */
   readonly waiters: Waiters
   /** The name of a database's space at the end of the log. */

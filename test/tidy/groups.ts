@@ -33,11 +33,12 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/log': ['lib/base', 'lib/bytes', 'lib/disk'],
   'lib/tree': ['lib/base', 'lib/bytes', 'lib/disk', 'lib/options'],
   'lib/compaction': ['lib/base', 'lib/disk', 'lib/options', 'lib/log', 'lib/tree'],
-  'lib/read': ['lib/base', 'lib/bytes', 'lib/disk', 'lib/tree'],
+  'lib/read': ['lib/base', 'lib/bytes', 'lib/collections', 'lib/disk', 'lib/tree'],
   'lib/copies': ['lib/base', 'lib/disk', 'lib/options', 'lib/log', 'lib/tree'],
   'lib/write': [
     'lib/base',
     'lib/bytes',
+    'lib/collections',
     'lib/disk',
     'lib/options',
     'lib/log',
@@ -143,6 +144,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...server('auth backup lua protocol services store topology')
   ],
   'server/commands/strings': forCommands,
+  'server/commands/bitmaps': forCommands,
   'server/commands/hashes': forCommands,
   'server/commands/lists': forCommands,
   'server/commands/sets': forCommands,
@@ -159,6 +161,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   // The tables of all commands.
   'server/commands': [
     ...forCommands,
+    'server/commands/bitmaps',
     ...commands(
       'strings hashes lists sets sorted-sets streams keys sessions pubsub cluster transactions scripting server connection'
     )

@@ -3,10 +3,10 @@ import native from '#native'
 import { isCorruption } from '../../base/errors.ts'
 import type { Entry, Page, PageRange, Pair, Steps } from '../../base/source.ts'
 import { collectionOf } from '../../collections/any.ts'
-import { damaged, idBytes, idOf, knownTypeOf, sizeAt } from '../../collections/head.ts'
+import { damaged, idBytes, idOf, isChunked, knownTypeOf, sizeAt } from '../../collections/head.ts'
 import { allOwners, allParts, allPartsOf, ownerKey, ownerOf } from '../../collections/parts.ts'
 import { fetched } from '../../collections/store.ts'
-import { verifyCollection } from '../../collections/verify.ts'
+import { verifyChunks, verifyCollection } from '../../collections/verify.ts'
 import type { Snapshot } from '../../read/snapshot.ts'
 import { systemSpace } from '../../write/space-records.ts'
 import type { KnownSpace } from '../../write/spaces.ts'
@@ -21,9 +21,9 @@ export interface DamagedCollection {
   /** The name of its space; '' for the default space. */
   readonly space: string
   readonly key: Buffer
-  /** Left out if its head cannot be read. */
-  readonly type?: 'hash' | 'list' | 'set' | 'sortedSet' | 'stream'
-  /** The number of members that its head counts. */
+  /** 'string': a long bitmap. Left out if its head cannot be read. */
+  readonly type?: 'hash' | 'list' | 'set' | 'sortedSet' | 'stream' | 'string'
+  /** The number of members that its head counts, or of bytes in a string. */
   readonly size: number
   /** A description of the damage. */
   readonly error: string
@@ -179,7 +179,7 @@ class Check {
 
   async #checkOne(store: LocalStore, key: Buffer): Promise<void> {
     const head = (await this.#read(store, () => store.get(key), 10)) as Entry
-    const type = knownTypeOf(head.value)
+    const type = isChunked(head) ? ('string' as const) : knownTypeOf(head.value)
     const id = type && idOf(head.value)
     const described = () => ({
       space: store.spaceName,
@@ -189,8 +189,8 @@ class Check {
     this.#count++
     try {
       const collection = type && collectionOf(store, key, head)
-      if (collection === undefined) throw damaged(key, 'its head cannot be read')
-      await this.#run(store, () => verifyCollection(collection))
+      if (type === undefined) throw damaged(key, 'its head cannot be read')
+      await this.#run(store, () => (collection ? verifyCollection(collection) : verifyChunks(store, key, head)))
       if (id !== undefined) this.#options.onSound?.(id, described())
     } catch (error) {
       if (!isCorruption(error)) throw error

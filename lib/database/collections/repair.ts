@@ -1,6 +1,8 @@
 // Repairs the collections of a database whose files are intact. It writes only if the check has found something.
 import type { Steps } from '../../base/source.ts'
 import { readableCollectionOf } from '../../collections/any.ts'
+import { Bitmap } from '../../collections/bitmaps/bitmap.ts'
+import { isChunked } from '../../collections/head.ts'
 import { allPartsOf, deleteAllParts, ownsParts } from '../../collections/parts.ts'
 import { rebuild } from '../../collections/rebuild.ts'
 import { fetched } from '../../collections/store.ts'
@@ -18,7 +20,7 @@ export interface RepairedCollection extends DamagedCollection {
    * its entries may be among the lost ones. A dry run reports 'rebuilt' in place of 'removed'.
    */
   readonly action: 'rebuilt' | 'removed' | 'kept'
-  /** The number of members after the repair. A dry run leaves it out. */
+  /** The number of members after the repair, or of bytes in a string. A dry run leaves it out. */
   readonly sizeKept?: number
 }
 
@@ -111,7 +113,7 @@ class Mending {
   /** Undefined if `isSharing` does not apply to the collection. */
   *#rebuild(store: LocalStore, { key, type }: DamagedCollection, isSharing: boolean): Steps<Outcome | undefined> {
     const head = yield* fetched(store, () => store.get(key))
-    const collection = head && readableCollectionOf(store, key, head)
+    const collection = head && (isChunked(head) ? new Bitmap(store, key, head) : readableCollectionOf(store, key, head))
     if (collection === undefined) {
       store.delHead(key)
       return { action: 'removed', sizeKept: 0 }

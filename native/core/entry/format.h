@@ -46,6 +46,8 @@ enum class Kind : uint8_t {
 inline constexpr bool IsTyped(Kind kind) {
   return kind == Kind::kPutTyped || kind == Kind::kPutTypedExpiring;
 }
+// The first byte of the head of a string that is stored in chunks (lib/collections/chunks.ts).
+inline constexpr char kChunkedStringType = 6;
 // Whether the log may contain the kind.
 inline constexpr bool IsKnownKind(uint8_t kind) {
   return (kind >= 1 && kind <= 5) || IsTyped(static_cast<Kind>(kind));

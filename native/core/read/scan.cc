@@ -62,6 +62,7 @@ struct Scan::Impl {
     for (;; walk.Pass()) {
       const Found found = walk.Find(visits);
       if (found != Found::kEntry || !walk.is_typed() || walk.options().with_heads) return found;
+      if (!walk.value().empty() && walk.value()[0] == kChunkedStringType) return found;
     }
   }
   Status Fill(ReadTier tier, int64_t* visits, ScanPage* page);
@@ -87,6 +88,9 @@ Status Scan::Impl::Fill(ReadTier tier, int64_t* visits, ScanPage* page) {
     if (found == Found::kFailed) return walk.TakeStatus();
     page->done = found == Found::kEnd;
     if (found != Found::kEntry) return Status::Ok();
+    const bool is_alone =
+        walk.is_typed() && !walk.options().with_heads && page->values_capacity != 0;
+    if (is_alone && page->entries > 0) return Status::Ok();
     Slice key = walk.key();
     key.remove_prefix(std::min(walk.options().strip, key.size()));
     const size_t size = walk.is_reference() ? ReferredBytes(walk.value()) : walk.value().size();
@@ -106,6 +110,7 @@ Status Scan::Impl::Fill(ReadTier tier, int64_t* visits, ScanPage* page) {
     page->sizes[2 * page->entries + 1] = static_cast<uint32_t>(size);
     page->entries += 1;
     walk.Pass();
+    if (is_alone) return Status::Ok();
   }
 }
 

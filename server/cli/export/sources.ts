@@ -41,8 +41,8 @@ export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace
   const idOf = (number: number) => (number === systemDatabase ? db.systemBytes : space).storedId
   const source: Source = db.source({ idOf, snapshot: db.snapshot(), mode: 'blocking' })
   const store = collectionsIn(source, 0)
-  const entryOf = (key: Buffer): PageEntry[] => {
-    const entry = store.get(key)
+  const entryOf = async (key: Buffer): Promise<PageEntry[]> => {
+    const entry = await inTurns(fetched(store, () => store.get(key)))
     if (entry === undefined) return []
     const { value, expiresAt } = entry
     const found = collectionOf(store, key, entry)
@@ -68,7 +68,9 @@ export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace
       const part: PageRange = rest
       const limits = { ...pageLimits, entriesMax: Math.min(left, pageLimits.entriesMax) }
       const page: Page = await inTurns(fetched(store, () => source.page(0, part, limits)))
-      yield page.entries.flatMap(([key]) => entryOf(key))
+      const entries: PageEntry[] = []
+      for (const [key] of page.entries) entries.push(...(await entryOf(key)))
+      yield entries
       left -= page.entries.length
       rest = page.rest
     }

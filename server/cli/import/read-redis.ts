@@ -15,6 +15,7 @@ const isKeyAt = {
   second: (at) => at === 1,
   two: (at) => at < 2,
   all: () => true,
+  afterFirst: (at) => at > 0,
   pairs: (at) => at % 2 === 0,
   /** numkeys key [key …] */
   counted: (at, [count]) => at >= 1 && at <= Number(String(count)),
@@ -26,7 +27,7 @@ const isKeyAt = {
 const keyPlaces: Readonly<Record<string, keyof typeof isKeyAt>> = {
   ...Object.fromEntries(
     [
-      ...['SET', 'SETNX', 'SETEX', 'PSETEX', 'GETSET', 'APPEND', 'SETRANGE'],
+      ...['SET', 'SETNX', 'SETEX', 'PSETEX', 'GETSET', 'APPEND', 'SETRANGE', 'SETBIT', 'BITFIELD'],
       ...['INCR', 'DECR', 'INCRBY', 'DECRBY', 'INCRBYFLOAT'],
       ...['EXPIRE', 'PEXPIRE', 'EXPIREAT', 'PEXPIREAT', 'PERSIST', 'RESTORE'],
       ...['HSET', 'HSETNX', 'HMSET', 'HDEL', 'HINCRBY', 'HINCRBYFLOAT', 'SADD', 'SREM', 'SPOP'],
@@ -39,6 +40,7 @@ const keyPlaces: Readonly<Record<string, keyof typeof isKeyAt>> = {
   ...Object.fromEntries(['SUNIONSTORE', 'SINTERSTORE', 'SDIFFSTORE'].map((name) => [name, 'all'])),
   ...Object.fromEntries(['LMOVE', 'RPOPLPUSH', 'SMOVE', 'ZRANGESTORE'].map((name) => [name, 'two'])),
   ...Object.fromEntries(['ZUNIONSTORE', 'ZINTERSTORE', 'ZDIFFSTORE'].map((name) => [name, 'stored'])),
+  BITOP: 'afterFirst',
   XGROUP: 'second',
   LMPOP: 'counted',
   ZMPOP: 'counted',

@@ -58,9 +58,13 @@ export interface Keyspace {
   read(key: Key, wantsValue?: boolean): Entry | undefined
   /** The entry of a key that the command is going to write. With a value, it has to be a string. */
   get(key: Key, wantsValue?: boolean): Entry | undefined
-  /** `read` and `get` for any type. The value of a collection is its head. */
+  /** `read` and `get` for any type. The value of a collection or a chunked string is its head. */
   readAny(key: Key, wantsValue?: boolean): Entry | undefined
   getAny(key: Key, wantsValue?: boolean): Entry | undefined
+  /** A chunked string as a plain one, and any other entry as it is. `read` and `get` return strings in this way. */
+  whole(key: Key, entry: Entry): Entry
+  /** @see Source.forget */
+  forget(): void
   /** The entries that the user may read. */
   page(range: PageRange, limits: PageLimits): Page
   /** `event` is the name of the keyspace notification; `set` and `del` by default. */
@@ -80,6 +84,8 @@ export interface Keyspace {
    * the command runs. Commands that write are never sent so, and need no `count` for a plain array.
    */
   array(count?: number, shape?: Shape): ArrayReply
+  /** Begins a value of this length as the reply. A long one is sent in pieces while the command runs. */
+  value(length: number): ValueReply
   /**
    * Stores the writes so far, so that a large result need not fit into one batch. No other write comes between the
    * batches. In a transaction or script it does nothing. The command cannot run again afterwards, so it has to read
@@ -114,6 +120,14 @@ export interface ArrayReply {
   end(): Reply
 }
 
+export interface ValueReply {
+  /** Zeros, which the command overwrites with the next bytes and then adds. */
+  next(length: number): Buffer
+  add(piece: Buffer): void
+  /** The reply of the command, once all bytes are added. */
+  end(): Reply
+}
+
 const prefetchedKeys = 32
 
 /** Visits the keys in order. A visit may be repeated, so it has to read before it has any effect. */
@@ -121,7 +135,7 @@ export function* eachKey(db: Keyspace, keys: readonly Buffer[], visit: (key: Buf
   for (let i = 0; i < keys.length; ) {
     try {
       visit(keys[i] as Buffer)
-      db.workspace.forget()
+      db.forget()
       i++
     } catch (error) {
       if (!(error instanceof Fetch)) throw error
@@ -147,7 +161,7 @@ export function* eachPage(db: Keyspace, walk: Walk, visit: (entries: readonly Pa
     try {
       const page = db.page(rest, { entriesMax: Math.min(limit, pageEntriesMax), bytesMax: pageBytesMax })
       if (visit(page.entries) === false) return false
-      db.workspace.forget()
+      db.forget()
       limit -= page.entries.length
       rest = page.rest
     } catch (error) {

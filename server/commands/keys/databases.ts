@@ -1,12 +1,14 @@
 // SELECT, SWAPDB, MOVE and COPY: the commands that name one of the numbered databases, as in Redis.
 
-import { collectionOf, copyTo } from '../../../lib/collections/any.ts'
+import { collectionOf, copyChunkedTo, copyTo } from '../../../lib/collections/any.ts'
+import { isChunked } from '../../../lib/collections/head.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply } from '../../protocol/reply.ts'
 import { putMovedEntry } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { databaseOf, noSuchDatabase } from '../base/database.ts'
 import { syntaxError } from '../base/expiry.ts'
+import { bitmapOf } from '../base/strings.ts'
 
 const sameObject = errorReply('source and destination objects are the same')
 /** A member of an earlier release would not notice a swap, and would answer from the wrong database. */
@@ -91,9 +93,12 @@ export const copy: Command = {
     const entry = db.readAny(from)
     if (entry === undefined || (!options.replaces && target.get(to, false) !== undefined)) return integerReply(0)
     const collection = collectionOf(db.collections, from, entry)
+    let existed = false
+    if (isChunked(entry)) existed = yield* copyChunkedTo(bitmapOf(db, from, entry), target.collections, to)
+    else if (collection?.id !== undefined) existed = yield* copyTo(collection, target.collections, to)
     // The head of a packed collection is all of it.
-    if (collection?.id === undefined) putMovedEntry(target, to, entry)
-    else if (yield* copyTo(collection, target.collections, to)) target.notify('new', to)
+    else putMovedEntry(target, to, entry)
+    if (existed) target.notify('new', to)
     target.notify('copy_to', to)
     return integerReply(1)
   }

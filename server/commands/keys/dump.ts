@@ -25,7 +25,7 @@ export const dump: Command = {
     const key = argument(args, 0)
     const entry = db.readAny(key)
     if (entry === undefined) return missing
-    return valueReply(yield* encodeDump(collectionOf(db.collections, key, entry) ?? entry.value))
+    return valueReply(yield* encodeDump(collectionOf(db.collections, key, entry) ?? db.whole(key, entry).value))
   }
 }
 

@@ -2,6 +2,8 @@
 // terms of Redis.
 
 import { collectionOf } from '../../../lib/collections/any.ts'
+import { chunkBytes, chunkCountOf } from '../../../lib/collections/bitmaps/chunks.ts'
+import { isChunked } from '../../../lib/collections/head.ts'
 import { argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, missing, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { embeddedBytesMax } from '../../services/key-usage.ts'
@@ -33,7 +35,8 @@ const usage: Command = {
     const collection = collectionOf(db.collections, key, entry)
     const partBytes =
       collection?.id === undefined ? 0 : (yield* collection.estimateBytes()) + collection.size * entryOverheadBytes
-    return integerReply(key.length + entry.value.length + entryOverheadBytes + partBytes)
+    const chunks = isChunked(entry) ? chunkCountOf(entry.value) * (chunkBytes + entryOverheadBytes) : 0
+    return integerReply(key.length + entry.value.length + entryOverheadBytes + partBytes + chunks)
   }
 }
 
@@ -68,7 +71,7 @@ const object = (word: string, summary: string, reply: (entry: Entry, key: Buffer
 function encodingOf(entry: Entry, key: Buffer, db: Keyspace): string {
   const collection = collectionOf(db.collections, key, entry)
   if (collection !== undefined) return encodings[collection.type][Number(collection.isCompact)] as string
-  if (db.caller.server.activity.usage.isEdited(key, entry.value)) return 'raw'
+  if (isChunked(entry) || db.caller.server.activity.usage.isEdited(key, entry.value)) return 'raw'
   if (wholeNumberOf(entry.value) !== undefined) return 'int'
   return entry.value.length <= embeddedBytesMax ? 'embstr' : 'raw'
 }

@@ -16,7 +16,8 @@
 import type { Pair, Steps } from '../../../lib/base/source.ts'
 import { collectionOf } from '../../../lib/collections/any.ts'
 import { type AnyElement, itemsOf, portionedCountOf, portionOf } from '../../../lib/collections/elements.ts'
-import { type CollectionStore, fetched } from '../../../lib/collections/store.ts'
+import { isChunked } from '../../../lib/collections/head.ts'
+import { fetched } from '../../../lib/collections/store.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import {
   arrayReply,
@@ -32,6 +33,7 @@ import {
 import { redisNameOf } from '../../protocol/type-names.ts'
 import { KeptSnapshot } from '../../services/kept-snapshot.ts'
 import { PinnedDatabase } from '../../store/reading.ts'
+import type { SnapshotStore } from '../../store/snapshot-collections.ts'
 import type { PageLimits } from '../../store/store.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
@@ -84,8 +86,8 @@ export const elements: Command = {
   serve: (caller, args) => {
     const [key, from = -1] = [argument(args, 0), smallNumberOf(argument(args, 1))]
     if (from < 0) return invalidCursor
-    function* read(store: CollectionStore): Steps<Reply> {
-      const entry = yield* fetched(store, () => store.get(key))
+    function* read(store: SnapshotStore): Steps<Reply> {
+      const entry = yield* fetched(store, () => store.getAny(key))
       const collection = collectionOf(store, key, entry)
       if (collection === undefined) return entry === undefined ? missing : wrongType
       const { elements, cursor } = yield* portionOf(collection, from)
@@ -121,12 +123,16 @@ async function withSnapshot(
   return reply ?? errorReply('this connection has no snapshot: begin again with PIN')
 }
 
-function* pageReply(store: CollectionStore, entries: readonly Pair[], options: Options): Steps<Reply> {
+function* pageReply(store: SnapshotStore, entries: readonly Pair[], options: Options): Steps<Reply> {
   const { values, times, ...limits } = options
   const items: Reply[] = []
   let bytes = 0
-  for (const { 0: key, 1: value, isTyped } of entries) {
-    const entry = times || isTyped ? yield* fetched(store, () => store.get(key)) : undefined
+  for (const { 0: key, 1: stored, isTyped } of entries) {
+    // The page has counted only the heads of chunked strings.
+    if (bytes >= limits.bytesMax) break
+    const entry =
+      times || isTyped ? yield* fetched(store, () => (values ? store.get(key) : store.getAny(key))) : undefined
+    const value = isChunked({ value: stored, isTyped }) ? (entry?.value ?? stored) : stored
     const collection = collectionOf(store, key, entry)
     if (collection === undefined) {
       items.push(valueReply(key))

@@ -4,6 +4,8 @@
 
 import type { Pair } from '../../../lib/base/source.ts'
 import { isEmpty } from '../../../lib/base/source.ts'
+import { sizeOf } from '../../../lib/collections/head.ts'
+import { fetched } from '../../../lib/collections/store.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, ok, type Reply } from '../../protocol/reply.ts'
 import type { Range } from '../../store/store.ts'
@@ -81,10 +83,16 @@ export function* entriesIn(db: Keyspace, walk: Walk): Steps<Reply> {
   const isWhole = yield* eachPage(db, walk, (page) => {
     for (const entry of page) {
       entries.push(entry)
-      bytes += entry[0].length + entry[1].length + entryBytes
+      bytes += entry[0].length + (entry.isTyped === true ? sizeOf(entry[1]) : entry[1].length) + entryBytes
     }
     return bytes <= gatheredBytesMax
   })
   if (!isWhole) return errorReply('there is too much in this range for one reply, give a limit', 'TOO_LARGE')
+  for (const [i, { 0: key, 1: value, isTyped }] of entries.entries()) {
+    if (isTyped !== true) continue
+    const head = { value, isTyped, sequence: 0, expiresAt: undefined }
+    entries[i] = [key, (yield* fetched(db.collections, () => db.whole(key, head))).value]
+    if (db.isSliceOver) yield
+  }
   return { kind: 'entries', entries }
 }

@@ -72,7 +72,7 @@ function lookUp(db: Keyspace, pattern: Buffer, element: Buffer): Buffer | undefi
   const entry = db.readAny(key)
   const collection = collectionOf(db.collections, key, entry)
   if (end < pattern.length) return collection instanceof Hash ? collection.get(pattern.subarray(end + 2)) : undefined
-  return collection === undefined ? entry?.value : undefined
+  return collection === undefined ? entry && db.whole(key, entry).value : undefined
 }
 
 interface Item {

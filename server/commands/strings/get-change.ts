@@ -5,6 +5,8 @@ import { argument, oneKey } from '../../protocol/description.ts'
 import { missing, valueOrMissing, valueReply } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
 import { expireAt, expiryOfOptions, noExpiryOptions, syntaxError, takeExpiryOption, timeOf } from '../base/expiry.ts'
+import { wrongType } from '../base/keyspace.ts'
+import { isCollection } from '../base/strings.ts'
 
 export const getset: Command = {
   name: 'GETSET',
@@ -54,11 +56,13 @@ export const getex: Command = {
       i += taken
     }
     const expiry = expiryOfOptions(options, 'getex')
-    const entry = db.read(key)
+    const entry = db.readAny(key)
     if (entry === undefined) return missing
+    if (isCollection(entry)) return wrongType
     if (expiry !== undefined && 'kind' in expiry) return expiry
+    const { value } = db.whole(key, entry)
     if (expiry !== undefined) expireAt(db, key, entry, timeOf(expiry, db.nowMs))
-    else if (options.hasKeyword && entry.expiresAt !== undefined) db.put(key, entry.value, undefined, 'persist')
-    return valueReply(entry.value)
+    else if (options.hasKeyword && entry.expiresAt !== undefined) expireAt(db, key, entry, undefined)
+    return valueReply(value)
   }
 }

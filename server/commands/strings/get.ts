@@ -3,6 +3,7 @@ import { allKeys, argument, oneKey } from '../../protocol/description.ts'
 import { valueOrMissing } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
 import { eachKey } from '../base/keyspace.ts'
+import { bitmapOf, bytesReply, isCollection, lengthOf } from '../base/strings.ts'
 
 export const get: Command = {
   name: 'GET',
@@ -12,7 +13,12 @@ export const get: Command = {
   group: 'string',
   summary: 'The value of a key.',
   usage: 'key',
-  run: (db, args) => valueOrMissing(db.read(argument(args, 0))?.value)
+  run: (db, args) => {
+    const key = argument(args, 0)
+    const entry = db.readAny(key)
+    if (entry?.isTyped !== true) return valueOrMissing(entry?.value)
+    return bytesReply(db, bitmapOf(db, key, entry), 0, lengthOf(entry))
+  }
 }
 
 export const mget: Command = {
@@ -27,7 +33,7 @@ export const mget: Command = {
     const values = db.array(keys.length)
     yield* eachKey(db, keys, (key) => {
       const entry = db.readAny(key)
-      values.add(valueOrMissing(entry?.isTyped === true ? undefined : entry?.value))
+      values.add(valueOrMissing(entry === undefined || isCollection(entry) ? undefined : db.whole(key, entry).value))
     })
     return values.end()
   }

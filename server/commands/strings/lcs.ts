@@ -7,6 +7,7 @@ import type { Command } from '../base/command.ts'
 import { notANumber, syntaxError } from '../base/expiry.ts'
 import type { Steps } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
+import { isCollection, lengthOf } from '../base/strings.ts'
 
 /** The limit for the product of the lengths is the default one of Redis. The table takes one bit for each cell. */
 const cellsMax = 2 ** 27
@@ -37,9 +38,12 @@ export const lcs: Command = {
   usage: 'key otherkey [LEN] [IDX] [MINMATCHLEN length] [WITHMATCHLEN]',
   run: (db, args) => {
     const [one, other] = [db.readAny(argument(args, 0)), db.readAny(argument(args, 1))]
-    if (one?.isTyped === true || other?.isTyped === true) return notStrings
+    if (isCollection(one) || isCollection(other)) return notStrings
     const options = optionsOf(args)
-    return 'kind' in options ? options : answer(one?.value ?? none, other?.value ?? none, options)
+    if ('kind' in options) return options
+    if ((lengthOf(one) + 1) * (lengthOf(other) + 1) > cellsMax) return tooLarge
+    const [a, b] = [one && db.whole(argument(args, 0), one), other && db.whole(argument(args, 1), other)]
+    return answer(a?.value ?? none, b?.value ?? none, options)
   }
 }
 
@@ -59,7 +63,6 @@ function optionsOf(args: Arguments): Options | Reply {
 }
 
 function* answer(a: Uint8Array, b: Uint8Array, { words, lengthMin }: Options): Steps<Reply> {
-  if ((a.length + 1) * (b.length + 1) > cellsMax) return tooLarge
   const matches = yield* matchesOf(a, b, yield* directionsOf(a, b))
   const total = integerReply(matches.reduce((sum, { length }) => sum + length, 0))
   if (words.has('LEN')) return total

@@ -2,17 +2,13 @@
 // byte positions, as in Redis.
 
 import { argument, oneKey } from '../../protocol/description.ts'
-import { valueBytesForMemory } from '../../protocol/long-arguments.ts'
-import { errorReply, integerReply, type Reply, valueReply } from '../../protocol/reply.ts'
+import { errorReply, integerReply, valueReply } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
 import { notANumber } from '../base/expiry.ts'
-import type { Keyspace } from '../base/keyspace.ts'
+import type { Keyspace, Outcome } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
+import { bitmapOf, bytesReply, lengthOf, tooLong, valueBytesMax, writeChunks } from '../base/strings.ts'
 
-/** The longest value that APPEND and SETRANGE may create. */
-const valueBytesMax = valueBytesForMemory()
-
-const tooLong = errorReply('string exceeds maximum allowed size (proto-max-bulk-len)')
 const empty = valueReply(Buffer.alloc(0))
 
 export const strlen: Command = {
@@ -24,7 +20,7 @@ export const strlen: Command = {
   group: 'string',
   summary: 'How many bytes the value of a key has.',
   usage: 'key',
-  run: (db, args) => integerReply(db.read(argument(args, 0))?.value.length ?? 0)
+  run: (db, args) => integerReply(lengthOf(db.readAny(argument(args, 0))))
 }
 
 function rangeCommand(name: string): Command {
@@ -40,18 +36,21 @@ function rangeCommand(name: string): Command {
       const start = wholeNumberOf(argument(args, 1))
       const end = wholeNumberOf(argument(args, 2))
       if (start === undefined || end === undefined) return notANumber
-      return sliceReply(db.read(argument(args, 0))?.value, Number(start), Number(end))
+      return sliceReply(db, argument(args, 0), Number(start), Number(end))
     }
   }
 }
 
 // Conversion to a double changes positions above 2^53, but these are beyond the end of any value in any case.
-function sliceReply(value: Uint8Array | undefined, first: number, last: number): Reply {
-  if (value === undefined || (first < 0 && last < 0 && first > last)) return empty
-  const { length } = value
+function sliceReply(db: Keyspace, key: Buffer, first: number, last: number): Outcome {
+  const entry = db.readAny(key)
+  const length = lengthOf(entry)
+  if (entry === undefined || (first < 0 && last < 0 && first > last)) return empty
   const start = Math.max(first < 0 ? length + first : first, 0)
   const end = Math.min(Math.max(last < 0 ? length + last : last, 0), length - 1)
-  return start > end ? empty : valueReply(value.subarray(start, end + 1))
+  if (start > end) return empty
+  if (entry.isTyped === true) return bytesReply(db, bitmapOf(db, key, entry), start, end + 1)
+  return valueReply(entry.value.subarray(start, end + 1))
 }
 
 export const getrange = rangeCommand('GETRANGE')
@@ -68,8 +67,9 @@ export const append: Command = {
   usage: 'key value',
   run: (db, args) => {
     const [key, tail] = [argument(args, 0), argument(args, 1)]
-    const entry = db.get(key)
-    const length = (entry?.value.length ?? 0) + tail.length
+    const entry = db.getAny(key)
+    const length = lengthOf(entry) + tail.length
+    if (entry?.isTyped === true) return writeChunks(db, bitmapOf(db, key, entry), lengthOf(entry), tail, 'append')
     // Redis stores the first APPEND to a key like a SET.
     if (entry === undefined) db.put(key, tail, undefined, 'append')
     else if (length > valueBytesMax) return tooLong
@@ -92,9 +92,10 @@ export const setrange: Command = {
     if (offset === undefined) return notANumber
     if (offset < 0n) return errorReply('offset is out of range')
     const from = Number(offset)
-    const entry = db.get(key)
-    const before = entry?.value.length ?? 0
+    const entry = db.getAny(key)
+    const before = lengthOf(entry)
     if (piece.length === 0) return integerReply(before)
+    if (entry?.isTyped === true) return writeChunks(db, bitmapOf(db, key, entry), from, piece, 'setrange')
     if (from + piece.length > valueBytesMax) return tooLong
     const value = Buffer.alloc(Math.max(before, from + piece.length))
     entry?.value.copy(value)

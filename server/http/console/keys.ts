@@ -47,7 +47,7 @@ export async function keysOf(store: Store, access: Access, fields: Fields): Prom
       for (const { 0: key, isTyped } of page) {
         found.push(key)
         const [head] = (isTyped && (await pinned.getEntries?.([key]))) || []
-        if (head !== undefined) collections.set(key, summaryOf(head))
+        if (head?.isTyped === true) collections.set(key, summaryOf(head))
       }
     }
   } finally {

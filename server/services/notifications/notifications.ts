@@ -24,7 +24,7 @@ export interface KeyEvent {
 /** The classes that `A` stands for. */
 const allClasses = 'g$lshzxetd'
 const eventsByClass: Readonly<Record<string, string>> = {
-  $: 'set setrange append incrby incrbyfloat',
+  $: 'set setrange setbit append incrby incrbyfloat',
   l: 'lpush rpush lpop rpop linsert lset lrem ltrim sortstore lchange',
   s: 'sadd srem spop sinterstore sunionstore sdiffstore schange',
   h: 'hset hdel hincrby hincrbyfloat hchange',
@@ -37,8 +37,8 @@ const eventsByClass: Readonly<Record<string, string>> = {
 const classes: ReadonlyMap<string, string> = new Map(
   Object.entries(eventsByClass).flatMap(([flag, names]) => names.split(' ').map((name) => [name, flag] as const))
 )
-/** For the changes that a program makes through the library, in the order of `collectionTypes`. */
-const collectionEvents = ['hchange', 'lchange', 'schange', 'zchange', 'xchange']
+/** For the changes that a program makes through the library, by the type in the head. The last is a chunked string. */
+const collectionEvents = ['hchange', 'lchange', 'schange', 'zchange', 'xchange', 'set']
 const classOf = (name: string): string => classes.get(name) ?? 'g'
 
 export const isNotificationSetting = (text: string): boolean => /^[Ag$lshzxeKEtmdn]*$/.test(text)

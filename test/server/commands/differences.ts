@@ -16,8 +16,8 @@ const long = 'k'.repeat(65_536)
 export const differences: readonly Difference[] = [
   {
     name: 'missing commands',
-    reason: 'varve has no bitmaps, and says so whatever the key has and however the request is written',
-    example: [['BITCOUNT', 'absent']]
+    reason: 'varve has no commands of later versions of Redis, and says why',
+    example: [['HTTL', 'absent', 'FIELDS', '1', 'f']]
   },
   {
     name: 'order of keys',

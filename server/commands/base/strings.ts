@@ -1,0 +1,76 @@
+// What the commands share that use a part of a string, which may be chunked (lib/collections/bitmaps/chunks.ts). A command
+// that needs all of it calls `read` or `get` of the keyspace.
+import { Bitmap, windowBytes } from '../../../lib/collections/bitmaps/bitmap.ts'
+import { bitmapBytesMax, plainBytesMax } from '../../../lib/collections/bitmaps/chunks.ts'
+import { isChunked, sizeOf } from '../../../lib/collections/head.ts'
+import { valueBytesForMemory } from '../../protocol/long-arguments.ts'
+import { errorReply, integerReply, type Reply } from '../../protocol/reply.ts'
+import type { Entry } from '../../store/store.ts'
+import { refuse } from './arguments.ts'
+import { type Keyspace, type Steps, wrongType } from './keyspace.ts'
+
+/** The longest plain value that a command may create. */
+export const valueBytesMax: number = valueBytesForMemory()
+export const tooLong: Reply = errorReply('string exceeds maximum allowed size (proto-max-bulk-len)')
+
+export const isCollection = (entry: Entry | undefined): boolean => entry?.isTyped === true && !isChunked(entry)
+
+export function lengthOf(entry: Entry | undefined): number {
+  if (entry?.isTyped !== true) return entry?.value.length ?? 0
+  return isChunked(entry) ? sizeOf(entry.value) : refuse(wrongType)
+}
+
+export const bitmapOf = (db: Keyspace, key: Buffer, entry: Entry | undefined): Bitmap =>
+  isCollection(entry) ? refuse(wrongType) : new Bitmap(db.collections, key, entry)
+
+/** `readAny` or `getAny` for a command that looks at a few bits. It does not read a long plain string each time. */
+export function entryForBits(db: Keyspace, key: Buffer, use: 'readAny' | 'getAny'): Entry | undefined {
+  const { longStrings } = db.caller.server.activity
+  const kept = longStrings.find(db.database, key)
+  let entry = db[use](key, kept === undefined)
+  if (kept !== undefined && entry !== undefined) entry = entry.sequence === kept.sequence ? kept : db.getAny(key)
+  longStrings.keep(db.database, key, entry)
+  return entry
+}
+
+/** Members of an earlier release cannot store a head, and an index of the program needs the whole value of each write. */
+function allowsChunks({ caller, database }: Keyspace): boolean {
+  const { cluster, library } = caller.server.store
+  return (cluster?.version ?? 3) >= 3 && library?.hasIndexesIn(database) !== true
+}
+
+/** Prepares a bit write that makes the string at least this long. @see Bitmap.prepare */
+export function prepareBits(db: Keyspace, bitmap: Bitmap, length: number): Steps<void> {
+  const inChunks = Math.max(length, bitmap.length) > plainBytesMax && (bitmap.id !== undefined || allowsChunks(db))
+  if (!inChunks && length > Math.max(bitmap.length, valueBytesMax)) refuse(tooLong)
+  return bitmap.prepare(length, inChunks)
+}
+
+export function* saveBits(db: Keyspace, bitmap: Bitmap): Steps<void> {
+  const { plain, isChanged } = bitmap
+  yield* bitmap.save()
+  if (isChanged && plain !== undefined) db.caller.server.activity.usage.noteEdited(bitmap.key as Buffer, plain)
+}
+
+/** Overwrites bytes of a chunked string, and replies with its length. */
+export function* writeChunks(db: Keyspace, bitmap: Bitmap, start: number, bytes: Buffer, event: string): Steps<Reply> {
+  if (start + bytes.length > bitmapBytesMax) refuse(tooLong)
+  yield* bitmap.prepare(start + bytes.length, true)
+  yield* bitmap.writeLong(start, bytes)
+  yield* bitmap.save()
+  db.notify(event, bitmap.key)
+  return integerReply(bitmap.length)
+}
+
+/** The bytes from `start` up to `end` as the reply. A long one is sent in pieces. */
+export function* bytesReply(db: Keyspace, bitmap: Bitmap, start: number, end: number): Steps<Reply> {
+  const reply = db.value(end - start)
+  for (let at = start; at < end; at += windowBytes) {
+    const piece = reply.next(Math.min(windowBytes, end - at))
+    yield* bitmap.copyInto(piece, at)
+    reply.add(piece)
+    db.collections.spend(piece.length >>> 10)
+    if (db.isSliceOver) yield
+  }
+  return reply.end()
+}

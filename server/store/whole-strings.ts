@@ -1,0 +1,83 @@
+// WholeStrings: gives the readers of a source a chunked string (lib/collections/bitmaps/chunks.ts) as a plain entry. A
+// long one is joined by a Fetch, in slices, and is kept for the repeated read.
+import { setImmediate } from 'node:timers/promises'
+import { type Entry, Fetch, type PageRange, type Source } from '../../lib/base/source.ts'
+import { allChunksOf, ChunkCheck, positionOf } from '../../lib/collections/bitmaps/chunks.ts'
+import { isChunked, sizeOf } from '../../lib/collections/head.ts'
+import { systemDatabase } from './store.ts'
+
+/** A string up to this length is joined within the call. */
+const shortBytesMax = 256 * 2 ** 10
+const pageLimits = { entriesMax: 64, bytesMax: 2 ** 20 } as const
+const pagesPerTurn = 8
+
+export const isLongChunked = (entry: Entry): boolean => isChunked(entry) && sizeOf(entry.value) > shortBytesMax
+
+export class WholeStrings {
+  /** By their heads. */
+  readonly #kept = new Map<string, { readonly value: Buffer; isTaken: boolean }>()
+
+  /** Returns any other entry as it is. REQUIRES: the source does not change between a Fetch and the repeated read. */
+  of(source: Source, key: Uint8Array, entry: Entry): Entry {
+    if (!isChunked(entry)) return entry
+    const { value: head, sequence, expiresAt } = entry
+    const name = head.toString('latin1')
+    const kept = this.#kept.get(name)
+    if (kept !== undefined) {
+      kept.isTaken = true
+      return { value: kept.value, sequence, expiresAt }
+    }
+    if (isLongChunked(entry)) {
+      const join = async () => this.#kept.set(name, { value: await joinInTurns(source, key, head), isTaken: false })
+      throw new Fetch(join, true)
+    }
+    const join = new Join(source, key, head)
+    while (join.readPage());
+    return { value: join.value, sequence, expiresAt }
+  }
+
+  /** @see Source.forget. It has to be called before a string that was read is changed. */
+  forget(): void {
+    for (const [name, { isTaken }] of this.#kept) if (isTaken) this.#kept.delete(name)
+  }
+}
+
+class Join {
+  readonly value: Buffer
+  readonly #source: Source
+  readonly #check: ChunkCheck
+  #rest: PageRange
+
+  constructor(source: Source, key: Uint8Array, head: Buffer) {
+    this.value = Buffer.alloc(sizeOf(head))
+    this.#source = source
+    this.#check = new ChunkCheck(key, head)
+    this.#rest = allChunksOf(head)
+  }
+
+  /** Returns whether there are more. It can be repeated after a Fetch. */
+  readPage(): boolean {
+    const { entries, rest } = this.#source.page(systemDatabase, this.#rest, pageLimits)
+    for (const [key, bytes] of entries) {
+      this.#check.add(positionOf(key), bytes.length)
+      this.value.set(bytes, positionOf(key))
+    }
+    if (rest === undefined) this.#check.end()
+    else this.#rest = rest
+    return rest !== undefined
+  }
+}
+
+async function joinInTurns(source: Source, key: Uint8Array, head: Buffer): Promise<Buffer> {
+  const join = new Join(source, key, head)
+  for (let pages = 1; ; pages++) {
+    try {
+      if (!join.readPage()) return join.value
+      source.forget()
+    } catch (error) {
+      if (!(error instanceof Fetch)) throw error
+      await error.fetch()
+    }
+    if (pages % pagesPerTurn === 0) await setImmediate()
+  }
+}
