@@ -26,7 +26,7 @@ import {
 import type { Invocation } from '../lua/host.ts'
 import type { Arguments } from '../protocol/description.ts'
 import { headOf, type Shape } from '../protocol/pieces.ts'
-import { arrayReply, type Reply, sizeOf, valueReply } from '../protocol/reply.ts'
+import { arrayReply, errorReply, type Reply, sizeOf, valueReply } from '../protocol/reply.ts'
 import type { Executed, ObservedKeyspace } from '../services/observers.ts'
 import { type Entry, type Key, type Range, StoreError } from '../store/store.ts'
 import { isLongChunked, WholeStrings } from '../store/whole-strings.ts'
@@ -46,6 +46,11 @@ const shortSlicesMax = 4
 const streamedBytesMin = 2 ** 20
 /** The limit for an array that is kept in memory, and for the effects of a script. */
 export const heldBytesMax = 64 * 2 ** 20
+export const receivedBytesMax = 32 * 2 ** 20
+export const tooLarge = errorReply(
+  'a script receives at most 32 MiB at once, as arguments or from a command',
+  'TOO_LARGE'
+)
 /** The limit for the writes and replies of a transaction. */
 export const transactionBytesMax = ({ server }: Caller): number =>
   Math.max(4 * heldBytesMax, server.limits.requestBytesMax)
@@ -443,6 +448,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       }
       return { next: (bytes) => Buffer.alloc(bytes), add, end }
     }
+    if (this.isInScript && length > receivedBytesMax) throw new Refusal(tooLarge)
     if (length > streamedBytesMin && execution.mode === 'short') throw tooLong
     if (length > streamedBytesMin && this.#mayStream) throw needsStreaming
     const value = Buffer.alloc(length)

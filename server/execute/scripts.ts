@@ -11,15 +11,13 @@ import { acceptsCount, spellingOf } from '../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, sizeOf } from '../protocol/reply.ts'
 import { StoreError } from '../store/store.ts'
 import { admit, commandOf, type ScriptOrigin } from './admit.ts'
-import { type DatabaseView, execute, heldBytesMax, retrying, tooLong } from './execution.ts'
+import { type DatabaseView, execute, heldBytesMax, receivedBytesMax, retrying, tooLarge, tooLong } from './execution.ts'
 import { type Popped, withNextKeys } from './read-ahead.ts'
 
 const logLevels = ['debug', 'debug', 'info', 'warn'] as const
 const logBytesMax = 4_096
-const receivedBytesMax = 32 * 2 ** 20
 const sliceMs = 2
 const shortBytesMax = 2 ** 20
-const tooLarge = errorReply('a script receives at most 32 MiB at once, as arguments or from a command', 'TOO_LARGE')
 /** The work of one call besides that of its command. */
 const callUnits = { short: 1, long: 5 }
 /** A script of a long transaction begins again after each read from disk. After so many attempts it moves to the worker. */

@@ -43,6 +43,35 @@ test('before cluster version 3, every member refuses to create a collection, and
   }
 })
 
+test.each([2, 3])(
+  'in cluster version %i, all members read a long bitmap; it has chunks only from 3 on',
+  async (version) => {
+    const { cluster, members, calls } = await start(version)
+    const [leader, follower, third] = calls
+    expect(await follower('SETBIT', 'k', 8 * 270_000 - 7, 1)).toBe(0)
+    expect(await third('BITFIELD', 'k', 'INCRBY', 'u8', 0, 64)).toEqual([64])
+    expect(await leader('BITOP', 'OR', 'copy', 'k', 'none')).toBe(270_000)
+    const value = `@${'\0'.repeat(269_998)}@`
+    for (const call of calls) {
+      const replies = [
+        await call('GET', 'k'),
+        ...((await call('MGET', 'copy')) as string[]),
+        await call('BITCOUNT', 'k')
+      ]
+      expect(replies.map((reply) => reply === value || reply)).toEqual([true, true, 2])
+    }
+    expect((await follower('GETDEL', 'copy')) === value).toBe(true)
+    await cluster.pass(30)
+    // The sweep has deleted the chunks of the copy.
+    for (const { member } of members.nodes) {
+      const { database } = member as NonNullable<typeof member>
+      expect([database.allowsCollections, (await idsOfParts(database)).length]).toEqual(
+        version === 3 ? [true, 1] : [false, 0]
+      )
+    }
+  }
+)
+
 test.each([2, 3])('in RESP%i, a follower answers each command like the leader', async (version) => {
   const [leader, follower, third] = (await start(3)).calls
   for (const call of [leader, follower]) await call('HELLO', version)

@@ -15,6 +15,7 @@ import { type RedisServer, startRedis } from '../../server/support/redis-server.
 import { type Request, RespPeer, requestOf } from '../../server/support/resp-peer.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
+import { BitmapRound, bitmapSpans } from './bitmap-rounds.ts'
 import { eventsOf, type Pair, Rounds } from './collection-rounds.ts'
 import { comparable, StreamRound } from './stream-rounds.ts'
 
@@ -22,6 +23,7 @@ const seed = seedOf('differential')
 const commandsMin = campaign('differential', { short: 40_000, long: 5_000_000, instrumented: 10_000 })
 const collectionCommandsMin = campaign('differential collections', { short: 0, long: 1_000_000 })
 const streamCommandsMin = campaign('differential streams', { short: 20_000, long: 1_000_000, instrumented: 5_000 })
+const bitmapRounds = campaign('differential bitmaps', { short: bitmapSpans.length, long: 700 })
 const batchMin = 400
 
 const wordsOf = (request: Request): string[] => request.map((word) => word.toString('latin1'))
@@ -192,6 +194,39 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
         }
         expect(await eventsOf(pair.varve, listeners.varve)).toEqual(await eventsOf(pair.redis, listeners.redis))
         count += commands.length
+      }
+      await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '')])
+      for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
+    })
+
+    test('answer random commands for bitmaps alike, plain and chunked, also in scripts and transactions', async () => {
+      const random = randomOf(seed)
+      const [pair, listeners] = [await connectBoth(), await connectBoth()]
+      await askBoth(listeners, [requestOf('PSUBSCRIBE', '*')])
+      await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', 'Kg$n')])
+      for (let i = 0; i < bitmapRounds; i++) {
+        const span = bitmapSpans[i % bitmapSpans.length] as number
+        const round = new BitmapRound(random, span)
+        await askBoth(pair, [
+          requestOf('HELLO', String(2 + (i % 2))),
+          requestOf('FLUSHALL'),
+          requestOf('RPUSH', 'list', 'x')
+        ])
+        const commands = Array.from({ length: span > 10_000 ? 300 : 1_200 }, () => {
+          const way = random.below(20)
+          if (way === 0) return [['MULTI'], round.next(), round.next(), round.next(), ['EXEC']]
+          return [[...(way === 1 ? wordsOf(callingScript) : []), ...round.next()]]
+        }).flat()
+        commands.push(...round.contents())
+        const [theirs, ours] = await askBoth(
+          pair,
+          commands.map((words) => requestOf(...words))
+        )
+        for (const [at, words] of commands.entries()) {
+          if (ours[at] !== theirs[at])
+            expect(ours[at], `seed ${seed}, round ${i}: ${words.map(shown).join(' ')}`).toBe(theirs[at])
+        }
+        expect(await eventsOf(pair.varve, listeners.varve)).toEqual(await eventsOf(pair.redis, listeners.redis))
       }
       await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '')])
       for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()

@@ -36,7 +36,8 @@ export class MemoryStore implements CollectionStore {
 
   putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void {
     this.#written(flags)
-    this.heads.set(textOf(key), { value: value as Buffer, sequence: 1, expiresAt, isTyped: true })
+    const isTyped = (flags & putFlags.typed) !== 0 || undefined
+    this.heads.set(textOf(key), { value: value as Buffer, sequence: 1, expiresAt, isTyped })
   }
 
   delHead(key: Uint8Array): void {
