@@ -16,16 +16,16 @@ import { withServer } from './support/watched-server.mjs'
 const cli = new URL('../dist/server/cli.js', import.meta.url).pathname
 const printUsage = 'process.on("exit", () => console.error(JSON.stringify(process.resourceUsage())))'
 
-/** `use` gets its port, and the seconds in which it has loaded dump.rdb. */
-async function withRedis(directory, use) {
+/** `use` gets its port, and the seconds in which it has loaded its files. */
+export async function withRedis(directory, use, further = []) {
   const [port] = await steadyPorts(1)
-  const options = ['--port', String(port), '--bind', '127.0.0.1', '--dir', directory, '--save', '']
+  const options = ['--port', String(port), '--bind', '127.0.0.1', '--dir', directory, '--save', '', ...further]
   const server = spawn('redis-server', options, { stdio: ['ignore', 'pipe', 'inherit'] })
   const ended = once(server, 'exit')
   try {
     let seconds
     for await (const line of createInterface({ input: server.stdout })) {
-      seconds ??= /DB loaded from disk: ([\d.]+)/.exec(line)?.[1]
+      seconds ??= /DB loaded from (?:disk|append only file): ([\d.]+)/.exec(line)?.[1]
       if (/ready to accept/i.test(line)) break
     }
     server.stdout.resume()
@@ -36,7 +36,7 @@ async function withRedis(directory, use) {
   }
 }
 
-async function importInto(target, file, keys) {
+export async function importInto(target, file, keys) {
   const start = performance.now()
   const args = ['--import', `data:text/javascript,${printUsage}`, cli, 'import', file, '--json', ...target]
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args)
