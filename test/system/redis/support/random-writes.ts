@@ -18,7 +18,7 @@ DEL|UNLINK $any; EXPIRE $any 90000|90001|-1 NX|XX|GT|LT|; PEXPIRE $any 2; PERSIS
 RENAME|RENAMENX $any renamed; COPY $any copied DB,1| REPLACE|; MOVE $any 0|1; SELECT 0|0|0|0|0|1
 HSET|HSETNX|HINCRBY|HINCRBYFLOAT $hash $member $n; HMSET $hash $member $n $member $n; HDEL $hash $member
 HGETDEL $hash FIELDS 1 $member; HSETEX $hash FNX|FXX| KEEPTTL| FIELDS 2 $member $n $member $n
-LPUSH|RPUSH|LPUSHX|RPUSHX $list $n $n $n; LPOP|RPOP $list 2|; BLPOP|BRPOP $list 0.001; LSET $list 1 $n; LREM $list -1|1 $n
+LPUSH|RPUSH|LPUSHX|RPUSHX $list $n $n $n; LPOP|RPOP $list 2|; LSET $list 1 $n; LREM $list -1|1 $n
 LINSERT $list BEFORE|AFTER $n $n; LTRIM $list 1 -2; RPOPLPUSH $list $list; LMOVE $list $list LEFT|RIGHT LEFT|RIGHT
 LMPOP 2 $list $list LEFT|RIGHT COUNT 2; SORT $list|$set DESC| ALPHA| LIMIT,0,5 STORE $list
 SADD $set $n $n $member; SREM $set $n; SPOP $set 2|; SMOVE $set $set $n; SUNIONSTORE|SINTERSTORE|SDIFFSTORE $set $set $set

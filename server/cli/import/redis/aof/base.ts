@@ -20,6 +20,7 @@ const kept = (expiresAt: number | undefined): number | undefined =>
 
 export class Base {
   readonly used = new UsedKeys()
+  readonly version: number
   /** The offset of the first command. */
   readonly end: number
   /** These two are set by `loadUsed`. */
@@ -32,6 +33,7 @@ export class Base {
   constructor({ file, name }: NamedFile, options: RdbOptions) {
     this.#file = file
     this.#name = name
+    this.version = Number(file.from(0, 0).toString('latin1', 6, 9))
     this.#options = { ...options, mayGoOn: !name.endsWith('.rdb') }
     this.end = name.endsWith('.rdb') ? file.length : this.#findEnd()
   }

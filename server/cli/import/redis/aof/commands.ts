@@ -8,7 +8,7 @@ import type { Command } from '../../../../commands/base/command.ts'
 import { commands } from '../../../../commands/table.ts'
 import { allKeys, argument } from '../../../../protocol/description.ts'
 import { markCommand } from './marks.ts'
-import { referenceCommands } from './references.ts'
+import { streamCommands } from './streams.ts'
 
 const members: Command = {
   name: 'AOF.MEMBERS',
@@ -34,5 +34,5 @@ const isOnData = ({ name, run, group }: Command): boolean =>
   ['FUNCTION', 'SCRIPT', 'XGROUP'].includes(name) || (run !== undefined && group !== 'varve' && name !== 'MIGRATE')
 
 export const scratchCommands: ReadonlyMap<string, Command> = new Map(
-  [...[...commands.values()].filter(isOnData), ...referenceCommands, markCommand, members].map((one) => [one.name, one])
+  [...[...commands.values()].filter(isOnData), ...streamCommands, markCommand, members].map((one) => [one.name, one])
 )

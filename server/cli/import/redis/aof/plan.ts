@@ -11,7 +11,7 @@ import {
   wordOf
 } from '../../../../protocol/description.ts'
 import { scratchCommands } from './commands.ts'
-import { translate } from './translate.ts'
+import { type RdbVersion, translate } from './translate.ts'
 
 export interface Step extends CommandRequest {
   readonly command: Command
@@ -27,9 +27,9 @@ export interface Refused {
 /** These delete the keys of hash slots. */
 const keyless = new Set(['TRIMSLOTS', 'SFLUSH'])
 
-export function planOf(logged: CommandRequest): readonly Step[] | Refused {
+export function planOf(logged: CommandRequest, version?: RdbVersion): readonly Step[] | Refused {
   const [key] = logged.args
-  const requests = logged.name.startsWith('AOF.') ? 'varve does not have it' : translate(logged)
+  const requests = logged.name.startsWith('AOF.') ? 'varve does not have it' : translate(logged, version)
   if (typeof requests === 'string') return { reason: requests, key }
   const steps: Step[] = []
   for (const { name, args } of requests) {

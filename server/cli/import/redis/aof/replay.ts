@@ -13,7 +13,7 @@ import type { LoggedCommand } from './log.ts'
 import { encodeMark, type Mark, markCommand, usesOf } from './marks.ts'
 import { hasPatterns, planOf, type Step } from './plan.ts'
 import { failsInRedisToo, type Scratch, scratchFault } from './scratch.ts'
-import { ownPrefix } from './translate.ts'
+import { ownPrefix, type RdbVersion } from './translate.ts'
 
 export const rewriteAdvice = 'BGREWRITEAOF in Redis, or an import from redis://…, may avoid this.'
 
@@ -41,6 +41,7 @@ const shownBytes = 100
 export class Replay {
   readonly #scratch: Scratch
   readonly #options: RdbOptions
+  readonly #version: RdbVersion
   /** By the keys that stand in for long ones. */
   readonly #longKeys = new Map<string, Mark>()
   #file = ''
@@ -49,7 +50,8 @@ export class Replay {
   #requests: Request[] = []
   #origins: LoggedCommand[] = []
 
-  constructor(scratch: Scratch, options: RdbOptions) {
+  constructor(scratch: Scratch, options: RdbOptions, version: RdbVersion) {
+    this.#version = version
     this.#scratch = scratch
     this.#options = options
   }
@@ -79,7 +81,7 @@ export class Replay {
   }
 
   #add(logged: LoggedCommand): void {
-    const plan = planOf(this.#withSlots(logged))
+    const plan = planOf(this.#withSlots(logged), this.#version)
     if ('reason' in plan) {
       if (plan.key === undefined) throw this.#refusal(logged, plan.reason)
       this.#push(this.#marking([plan.key], this.#markOf(logged, plan.reason)), logged)

@@ -9,8 +9,13 @@ import { type Arguments, type CommandRequest, wordOf } from '../../../../protoco
 /** The beginning of the keys and values that the replay makes for itself. No file can know it. */
 export const ownPrefix = randomBytes(16)
 
+/** The version of the RDB base, which is all that tells the server. Undefined if there is none. */
+export type RdbVersion = number | undefined
+
+const rdbVersions = { redis72: 11, redis8: 12, valkey: 80 } as const
+
 /** Undefined if the command needs no translation. A text is the reason why there is none. */
-type Translation = (args: Arguments) => readonly CommandRequest[] | string | undefined
+type Translation = (args: Arguments, version: RdbVersion) => readonly CommandRequest[] | string | undefined
 
 const request = (name: string, ...words: (Buffer | string | Arguments)[]): CommandRequest => ({
   name,
@@ -76,18 +81,21 @@ const trimming =
   (name: string): Translation =>
   (args) => {
     const options: Buffer[] = []
-    let [at, policy, isApproximate] = [1, 'KEEPREF', false]
+    let [at, policy, isApproximate, isIdempotent] = [1, 'KEEPREF', false, false]
     for (let width = 0; at < args.length; at += width) {
       const word = wordAt(args, at)
       const sign = word === 'MAXLEN' || word === 'MINID' ? wordAt(args, at + 1) : undefined
       width = sign === '=' || sign === '~' ? 3 : (optionWidths.get(word) ?? 0)
       if (width === 0) break
       isApproximate ||= sign === '~'
+      isIdempotent ||= word.startsWith('IDMP')
       if (word === 'DELREF' || word === 'ACKED') policy = word
       if (sign !== undefined || word === 'NOMKSTREAM' || (word === 'LIMIT' && isApproximate))
         options.push(...args.slice(at, at + width))
     }
     if (at === 1) return undefined
+    // An XADD that Redis has recognised as repeated is logged without an id.
+    if (isIdempotent && wordAt(args, at) === '*') return []
     const [key, rest] = [args[0] as Buffer, args.slice(at)]
     const trimAt = options.findIndex((word) => /^(MAXLEN|MINID)$/.test(wordOf(word)))
     if (policy === 'KEEPREF' || trimAt < 0) return [{ name, args: [key, ...options, ...rest] }]
@@ -111,6 +119,16 @@ const optionWidths: ReadonlyMap<string, number> = new Map(
     IDMPAUTO: 2
   })
 )
+
+/** Since Redis 7.2, XCLAIM creates its consumer also if the entry has been deleted. */
+const xclaim: Translation = (args, version = rdbVersions.redis72) =>
+  version >= rdbVersions.redis72 ? [{ name: 'AOF.XCLAIM', args }] : undefined
+
+/** Redis 8 lowers ENTRIESREAD to the number of all entries that were added. */
+const xgroup: Translation = (args, version = 0) =>
+  version >= rdbVersions.redis8 && version < rdbVersions.valkey && args.length > 5
+    ? [{ name: 'XGROUP', args }, request('AOF.XLIMITREAD', args.slice(1, 3))]
+    : undefined
 
 /** The operators of Redis 8.2, from AND, OR and XOR. All of them pad their sources to the longest. */
 const bitop: Translation = (args) => {
@@ -166,6 +184,8 @@ const translations: ReadonlyMap<string, Translation> = new Map([
   ['HGETDEL', (args) => [request('HDEL', args.slice(0, 1), fieldsOf(args, 1).fields)]],
   ['XADD', trimming('XADD')],
   ['XTRIM', trimming('XTRIM')],
+  ['XCLAIM', xclaim],
+  ['XGROUP', xgroup],
   ['XNACK', () => 'varve has no pending entries without a consumer'],
   ['BITOP', bitop],
   ['ZUNIONSTORE', counting('ZUNIONSTORE')],
@@ -177,5 +197,5 @@ const translations: ReadonlyMap<string, Translation> = new Map([
 ])
 
 /** Returns the requests that have the effect of the command, or the reason why there are none. */
-export const translate = (command: CommandRequest): readonly CommandRequest[] | string =>
-  translations.get(command.name)?.(command.args) ?? [command]
+export const translate = (command: CommandRequest, version: RdbVersion): readonly CommandRequest[] | string =>
+  translations.get(command.name)?.(command.args, version) ?? [command]

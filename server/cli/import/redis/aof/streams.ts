@@ -1,4 +1,4 @@
-// The commands of Redis 8.2 that remove entries of a stream with regard to its consumer groups. Their policy is one of
+// What later versions of Redis do to streams. Those since 8.2 remove entries with regard to the groups, by a policy:
 //
 //   KEEPREF   the entry stays pending in its groups, as after XDEL
 //   DELREF    it also leaves the pending entries of all groups
@@ -8,12 +8,13 @@ import { findGroup, type Group, groupsOf } from '../../../../../lib/collections/
 import { compareIds, type StreamId } from '../../../../../lib/collections/streams/ids.ts'
 import type { Stream } from '../../../../../lib/collections/streams/stream.ts'
 import { integerAt, refuse } from '../../../../commands/base/arguments.ts'
-import { saveInSlices } from '../../../../commands/base/collections.ts'
+import { save, saveInSlices } from '../../../../commands/base/collections.ts'
 import type { Command } from '../../../../commands/base/command.ts'
 import { syntaxError } from '../../../../commands/base/expiry.ts'
 import type { Keyspace, Steps } from '../../../../commands/base/keyspace.ts'
 import { idOf } from '../../../../commands/streams/ids.ts'
-import { removes, streams } from '../../../../commands/streams/streams.ts'
+import { pendingCommands } from '../../../../commands/streams/pending.ts'
+import { groupOf, meet, removes, streams } from '../../../../commands/streams/streams.ts'
 import { type Arguments, argument, wordOf } from '../../../../protocol/description.ts'
 import { ok, type Reply } from '../../../../protocol/reply.ts'
 
@@ -107,4 +108,35 @@ const trim: Command = {
   }
 }
 
-export const referenceCommands: readonly Command[] = [xdelex, xackdel, trim]
+const xclaim = pendingCommands.find(({ name }) => name === 'XCLAIM') as Command
+
+const claimCreating: Command = {
+  ...xclaim,
+  name: 'AOF.XCLAIM',
+  *run(db, args) {
+    const reply = yield* xclaim.run?.(db, args) as Steps<Reply>
+    if (reply.kind !== 'array' || reply.items.length > 0) return reply
+    const stream = yield* fetched(db.collections, () => streams.get(db, argument(args, 0)))
+    yield* fetched(stream.store, () => meet(db, groupOf(stream, argument(args, 1)), argument(args, 2)))
+    yield* saveInSlices(db, stream)
+    return reply
+  }
+}
+
+const limitRead: Command = {
+  ...removes('RW update'),
+  name: 'AOF.XLIMITREAD',
+  arity: 3,
+  summary: 'Lowers the number of entries that a group has read to the number of those that were added.',
+  usage: 'key group',
+  run: (db, args) => {
+    const stream = streams.get(db, argument(args, 0))
+    const group = findGroup(stream, argument(args, 1))
+    if (group !== undefined && (group.entriesRead ?? 0n) > stream.entriesAdded)
+      group.moveTo({ lastId: group.lastId, entriesRead: stream.entriesAdded })
+    save(db, stream)
+    return ok
+  }
+}
+
+export const streamCommands: readonly Command[] = [xdelex, xackdel, trim, claimCreating, limitRead]
