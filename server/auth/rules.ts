@@ -10,6 +10,7 @@
 //   -@admin -@write -@read                   lower the role to the one before it
 //   +@string -@dangerous +get -client|kill   allow or forbid a category, a command or a subcommand (command-rules.ts)
 import { type CommandTable, commandNamed, withSubcommands } from '../protocol/description.ts'
+import { refusalNamed } from '../protocol/refusals.ts'
 import { type Grant, grantText, keyRuleOf, parseGrant, parseKeyRule } from './access.ts'
 import { type Role, roleFor } from './categories.ts'
 import { concerns, isAllowing, isRule, roleIn } from './command-rules.ts'
@@ -123,7 +124,8 @@ function changeCommands(user: User, rule: string, table: CommandTable): User | s
     return { ...user, role: 'none', rules }
   }
   const name = rule.slice(1)
-  if (!isRule(rule) || !(name.startsWith('@') || commandNamed(table, name) !== undefined)) {
+  // The rules of a user of Redis may name commands that varve refuses, as `-debug` does.
+  if (!isRule(rule) || !(name.startsWith('@') || (commandNamed(table, name) ?? refusalNamed(name)) !== undefined)) {
     const shown = /^[!-~]+$/.test(name) ? `'${name}'` : 'this'
     return `${shown} is no command or category; ACL CAT lists the categories, and COMMAND LIST the commands`
   }

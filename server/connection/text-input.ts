@@ -4,9 +4,9 @@
 // The connection changes to the Redis protocol for good with the header of a RESP request, or with a command after which
 // replies of the line protocol would be wrong, such as MULTI.
 import { lineCommands } from '../commands/line.ts'
-import { otherTypeFault } from '../commands/other-types.ts'
 import { commands } from '../commands/table.ts'
 import { decodeInline, inlineTooBig, splitWords } from '../protocol/inline.ts'
+import { refusalNamed } from '../protocol/refusals.ts'
 import type { Decoded, RequestLimits } from '../protocol/request.ts'
 import { LineCodec } from '../protocol/text.ts'
 
@@ -73,5 +73,5 @@ function isOfLineProtocol(decoded: Decoded, line: Buffer): boolean {
 function namesRedisCommand(line: Buffer): boolean {
   const name = splitWords(line.subarray(0, headBytes), 1)?.[0]?.toString('latin1').toUpperCase() ?? ''
   if (lineCommands.has(name)) return redisForms.test(headOf(line))
-  return commands.has(name) || otherTypeFault(name) !== undefined
+  return commands.has(name) || refusalNamed(name) !== undefined
 }

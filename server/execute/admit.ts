@@ -6,7 +6,6 @@ import { refusalOf } from '../auth/permission.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { Command, Request, RequestKind } from '../commands/base/command.ts'
 import { lineCommands } from '../commands/line.ts'
-import { otherTypeFault } from '../commands/other-types.ts'
 import { busyText } from '../lua/scripts.ts'
 import {
   type Arguments,
@@ -18,6 +17,7 @@ import {
   shownText,
   wordOf
 } from '../protocol/description.ts'
+import { refusalNamed, refusalText } from '../protocol/refusals.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
 import { subscriptionsOf } from '../services/pubsub/broker.ts'
 import { keyBytesMax } from '../store/store.ts'
@@ -37,7 +37,9 @@ export type Origin = 'resp' | 'line' | ScriptOrigin
 export const unknown: Command = { name: '', arity: -1, flags: [], group: 'server', summary: '' }
 
 export const noAuth = errorReply('Authentication required.', 'NOAUTH')
-const notInScripts = errorReply('This Redis command is not allowed from script')
+const notInScriptsText = 'This Redis command is not allowed from script'
+const unknownInScriptsText = 'Unknown Redis command called from script'
+const notInScripts = errorReply(notInScriptsText)
 const shownBytesMax = 128
 
 /** The result has a `reply` if the request is refused. */
@@ -135,14 +137,23 @@ function unknownFault({ name, spelt = name, args }: CommandRequest, { server }: 
     const shown = /^[\x21-\x7e]+$/.test(name) ? ` ${name}` : ''
     return `unknown command${shown}, there are ${[...lineCommands.keys()].join(' ')}`
   }
-  const otherType = otherTypeFault(name)
-  if (otherType !== undefined || origin !== 'resp') return otherType ?? 'Unknown Redis command called from script'
-  if (server.commands.has(name) && args[0] !== undefined)
-    return `unknown subcommand '${shownText(args[0], shownBytesMax)}'. Try ${name} HELP.`
+  const word = server.commands.has(name) ? args[0] : undefined
+  const refused = refusedFault(word === undefined ? [name] : [name, wordOf(word)], origin)
+  if (refused !== undefined || origin !== 'resp') return refused ?? unknownInScriptsText
+  if (word !== undefined) return `unknown subcommand '${shownText(word, shownBytesMax)}'. Try ${name} HELP.`
   let shown = ''
   for (const arg of args) {
     if (shown.length >= shownBytesMax) break
     shown += `'${shownText(arg, shownBytesMax - shown.length)}' `
   }
   return `unknown command '${shownText(Buffer.from(spelt, 'latin1'), shownBytesMax)}', with args beginning with: ${shown}`
+}
+
+/** Clients detect a missing feature by the words with which Redis 7.0 begins its error, so those come first. */
+function refusedFault(words: readonly string[], origin: Origin): string | undefined {
+  const refusal = words.every((word) => /^[\w.-]+$/.test(word)) ? refusalNamed(words.join('|')) : undefined
+  if (refusal === undefined) return undefined
+  const text = refusalText(words.join(' '))
+  if (origin !== 'resp') return `${refusal.isOfRedis7 ? notInScriptsText : unknownInScriptsText}: ${text}`
+  return refusal.isOfRedis7 ? text : `unknown ${words.length > 1 ? 'subcommand' : 'command'} '${words.at(-1)}': ${text}`
 }

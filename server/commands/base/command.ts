@@ -1,6 +1,7 @@
 // A command: its description and the function that executes it. A command on keys has `run`, which clients, transactions,
 // scripts and forwarded requests all reach through `execute`. A command on the connection or the server has `serve`.
 import type { Arguments, CommandDescription, CommandRequest } from '../../protocol/description.ts'
+import { refusalText } from '../../protocol/refusals.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import type { Ticket } from '../../services/sessions/ticket.ts'
 import type { Watched } from '../../services/watched-keys.ts'
@@ -60,6 +61,12 @@ export interface Request extends CommandRequest {
 export const alsoInScripts = (
   serve: (caller: Caller, args: Arguments) => Reply
 ): Pick<Command, 'serve' | 'inScript'> => ({ serve, inScript: ({ caller }, args) => serve(caller, args) })
+
+/** A refused command needs no definition. This is for those that COMMAND has listed in a released version. */
+export function refusedCommand(name: string, arity: number): Command {
+  const reply = errorReply(refusalText(name))
+  return { name, arity, flags: ['admin', 'dangerous'], group: 'server', summary: 'Refused.', serve: () => reply }
+}
 
 export const notInTransaction = errorReply('Command not allowed inside a transaction')
 

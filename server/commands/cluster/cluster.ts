@@ -6,6 +6,7 @@
 // lets a follower answer reads on its cluster port.
 
 import { type Arguments, argument } from '../../protocol/description.ts'
+import { refusalText } from '../../protocol/refusals.ts'
 import { arrayReply, emptyArray, errorReply, integerReply, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { nodeIdOf } from '../../topology/node-id.ts'
 import { slotCount, slotOf } from '../../topology/slots.ts'
@@ -162,14 +163,12 @@ const keyslot: Command = {
 const slotReply = (args: Arguments): Reply => integerReply(slotOf(argument(args, 0)))
 
 const invalidSlot = errorReply('Invalid slot')
-const uncounted = errorReply(
-  'varve keeps all slots in one shard and does not count keys by slot: DBSIZE counts them all'
-)
+const uncounted = errorReply(refusalText('CLUSTER COUNTKEYSINSLOT'))
 
 const countkeysinslot = subcommand('COUNTKEYSINSLOT', {
   arity: 3,
   usage: '<slot>',
-  summary: 'Refused: keys are not kept by their slots.',
+  summary: 'Refused.',
   answer: (_, args) => {
     const slot = wholeNumberOf(argument(args, 0))
     return slot === undefined || slot < 0n || slot >= BigInt(slotCount) ? invalidSlot : uncounted

@@ -3,6 +3,7 @@
 
 import { collectionOf } from '../../../lib/collections/any.ts'
 import { argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
+import { refusalText } from '../../protocol/refusals.ts'
 import { errorReply, integerReply, missing, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { embeddedBytesMax } from '../../services/key-usage.ts'
 import type { Entry } from '../../store/store.ts'
@@ -82,10 +83,8 @@ const encodings = {
   stream: ['stream', 'stream']
 } as const
 
-const untracked = errorReply(
-  'An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between ' +
-    'policies at runtime LRU and LFU data will take some time to adjust.'
-)
+/** `redis-cli --hotkeys` and other tools know the first words from Redis. */
+const untracked = errorReply(`An LFU maxmemory policy is not selected. ${refusalText('OBJECT FREQ')}`)
 
 export const objectCommand = container({ name: 'OBJECT', group: 'generic', summary: 'Describes an entry.' }, [
   object('ENCODING', 'How Redis would keep the value, such as int, listpack or skiplist.', (...found) =>
@@ -95,5 +94,5 @@ export const objectCommand = container({ name: 'OBJECT', group: 'generic', summa
   object('IDLETIME', 'A lower bound of the seconds since the last access on this server.', (_, key, db) =>
     integerReply(db.caller.server.activity.usage.idleSeconds(key))
   ),
-  object('FREQ', 'Refused: reads are not counted.', () => untracked)
+  object('FREQ', 'Refused.', () => untracked)
 ])

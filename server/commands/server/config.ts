@@ -8,7 +8,7 @@ import { errorReply, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { isNotificationSetting } from '../../services/notifications/notifications.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import type { ServerView } from '../base/caller.ts'
-import type { Command } from '../base/command.ts'
+import { type Command, refusedCommand } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { clientMemory, maxmemory, queryBufferLimit } from './config-sizes.ts'
@@ -241,17 +241,9 @@ const resetstat: Command = {
   }
 }
 
-const rewrite: Command = {
-  ...forAdmins,
-  name: 'CONFIG REWRITE',
-  arity: 2,
-  summary: 'Refused: varve never changes the configuration file.',
-  serve: () => errorReply('CONFIG REWRITE is not supported: varve does not write its configuration file, edit it there')
-}
-
 export const config = container({ name: 'CONFIG', group: 'server', summary: 'Parameters of the server.' }, [
   get,
   set,
   resetstat,
-  rewrite
+  refusedCommand('CONFIG REWRITE', 2)
 ])

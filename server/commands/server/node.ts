@@ -1,11 +1,11 @@
 // ROLE, TIME, MODULE, DEBUG and LOLWUT: information about this node as in Redis, and answers for features that varve
 // does not have.
 
-import { arrayReply, emptyArray, errorReply, integerReply, type Reply, textValue } from '../../protocol/reply.ts'
+import { arrayReply, emptyArray, integerReply, type Reply, textValue } from '../../protocol/reply.ts'
 import { lastLeaderOf, leaderOf, leads } from '../../topology/view.ts'
 import type { ServedCluster } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
-import { alsoInScripts } from '../base/command.ts'
+import { alsoInScripts, refusedCommand } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { isOnline, offsetOf, replicasOf } from '../cluster/replicas.ts'
 
@@ -69,19 +69,7 @@ export const moduleCommand = container({ name: 'MODULE', group: 'server', summar
   moduleList
 ])
 
-const refused = (name: string, arity: number, reply: Reply): Command => ({
-  name,
-  arity,
-  flags: [],
-  group: 'server',
-  summary: 'Refused.',
-  serve: () => reply
-})
-
-export const debug: Command = {
-  ...refused('DEBUG', -2, errorReply('DEBUG command not allowed. varve has none.')),
-  flags: ['admin', 'dangerous']
-}
+export const debug = refusedCommand('DEBUG', -2)
 
 export const lolwut: Command = {
   name: 'LOLWUT',

@@ -147,7 +147,7 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
         )
         expect([line, our]).toEqual([line, their])
       }
-      await expect(ours.call('CLUSTER', 'COUNTKEYSINSLOT', '7')).rejects.toThrow(/does not count keys by slot: DBSIZE/)
+      await expect(ours.call('CLUSTER', 'COUNTKEYSINSLOT', '7')).rejects.toThrow(/does not keep keys by slot. DBSIZE/)
       expect(fieldsOf(textOf(await theirs.call('INFO', 'cluster'))).get('cluster_enabled')).toBe('1')
       expect(fieldsOf(textOf(await ours.call('INFO', 'cluster'))).get('cluster_enabled')).toBe('1')
       expect(fieldsOf(textOf(await ours.call('INFO', 'server'))).get('redis_mode')).toBe(

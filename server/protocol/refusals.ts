@@ -1,0 +1,116 @@
+// The commands of Redis that varve refuses, each with its reason. The errors, `varve doctor` and the tables of
+// docs/server/redis.md all come from here. Every other command and subcommand of Redis 7.0 is in commands/table.ts.
+
+export interface Refused {
+  /** Separated by spaces. `CONFIG|REWRITE` is a subcommand, and `JSON.*` is every name that begins with `JSON.`. */
+  readonly names: string
+  /** Completes "… is not supported, because". */
+  readonly reason: string
+}
+
+const within = (command: string, words: string): string => words.replace(/\S+/g, `${command}|$&`)
+
+export const refusedOfRedis7: readonly Refused[] = [
+  { names: 'SETBIT GETBIT BITCOUNT BITPOS BITOP BITFIELD BITFIELD_RO', reason: 'varve has no bitmaps' },
+  { names: 'PFADD PFCOUNT PFMERGE PFDEBUG PFSELFTEST', reason: 'varve has no HyperLogLogs' },
+  {
+    names:
+      'GEOADD GEODIST GEOHASH GEOPOS GEORADIUS GEORADIUS_RO GEORADIUSBYMEMBER GEORADIUSBYMEMBER_RO GEOSEARCH GEOSEARCHSTORE',
+    reason: 'varve has no geospatial commands'
+  },
+  {
+    names: 'REPLICAOF SLAVEOF',
+    reason: 'the members of a varve cluster elect their leader. `varve import redis://host` copies the data of Redis'
+  },
+  {
+    names: 'SYNC PSYNC REPLCONF',
+    reason: 'varve replicates by Raft, to its own members only. `varve export dump.rdb` writes a file for Redis'
+  },
+  {
+    names: 'BGREWRITEAOF',
+    reason: 'varve has no append-only file to rewrite. It compacts its files by itself, and BGSAVE makes a backup'
+  },
+  {
+    names: within('CLUSTER', 'ADDSLOTS ADDSLOTSRANGE DELSLOTS DELSLOTSRANGE FLUSHSLOTS SETSLOT'),
+    reason: 'every member has all keys, so slots never move'
+  },
+  {
+    names: within('CLUSTER', 'COUNTKEYSINSLOT GETKEYSINSLOT'),
+    reason: 'slots never move, so varve does not keep keys by slot. DBSIZE and SCAN cover all keys'
+  },
+  {
+    names: within('CLUSTER', 'MEET FORGET REPLICATE RESET'),
+    reason: 'a majority has to agree on the members. Change them with `varve cluster`'
+  },
+  {
+    names: within('CLUSTER', 'BUMPEPOCH SET-CONFIG-EPOCH SAVECONFIG'),
+    reason: 'the epoch is the term of Raft, which only an election raises, and a member stores each change at once'
+  },
+  {
+    names: within('CLUSTER', 'LINKS COUNT-FAILURE-REPORTS'),
+    reason: 'members do not gossip on a cluster bus. VARVE.CLUSTER STATUS shows which of them the leader reaches'
+  },
+  { names: 'CONFIG|REWRITE', reason: 'varve never writes its configuration file. Make the change there' },
+  { names: 'ACL|LOAD', reason: 'users are stored in the database, not in a file. Send each line with ACL SETUSER' },
+  { names: within('MODULE', 'LOAD LOADEX UNLOAD'), reason: 'modules are written for the internals of Redis' },
+  { names: 'DEBUG', reason: 'it inspects and changes the internals of Redis' },
+  { names: 'SCRIPT|DEBUG', reason: 'the debugger stops or forks the process of Redis. Use `redis.log` in the script' },
+  { names: 'OBJECT|FREQ', reason: 'varve evicts nothing, so it has no LFU policy that would count accesses' }
+]
+
+/** Commands of later versions of Redis, of Valkey and of modules. */
+export const refusedOfOthers: readonly Refused[] = [
+  {
+    names: 'HEXPIRE HEXPIREAT HPEXPIRE HPEXPIREAT HEXPIRETIME HPEXPIRETIME HTTL HPTTL HPERSIST HGETEX HSETEX',
+    reason: 'varve has no expiry of hash fields'
+  },
+  {
+    names: 'HGETDEL DELEX DELIFEQ DIGEST MSETEX INCREX XDELEX XACKDEL XNACK',
+    reason: 'it is newer than Redis 7.0. A transaction or a script can do the same'
+  },
+  {
+    names: 'WAITAOF',
+    reason: 'it is newer than Redis 7.0. With `storage.durability: sync`, every write waits for the disk'
+  },
+  {
+    names: 'CLIENT|NO-TOUCH CLUSTER|MYSHARDID CLUSTER|SLOT-STATS SCRIPT|SHOW COMMANDLOG HOTKEYS CLUSTERSCAN XCFGSET',
+    reason: 'it is newer than Redis 7.0'
+  },
+  {
+    names: 'VADD VCARD VDIM VEMB VGETATTR VINFO VISMEMBER VLINKS VRANDMEMBER VRANGE VREM VSETATTR VSIM',
+    reason: 'varve has no vector sets'
+  },
+  {
+    names:
+      'ARCOUNT ARDEL ARDELRANGE ARGET ARGETRANGE ARGREP ARINFO ARINSERT ARLASTITEMS ARLEN ARMGET ARMSET ARNEXT AROP ARRING ARSCAN ARSEEK ARSET',
+    reason: 'varve has no arrays'
+  },
+  { names: 'JSON.*', reason: 'varve has no JSON module. Store the document as a string, or its fields in a hash' },
+  { names: 'FT.*', reason: 'varve has no search module' },
+  { names: 'TS.*', reason: 'varve has no module for time series. A stream or a sorted set can hold the samples' },
+  { names: 'BF.* CF.* CMS.* TOPK.* TDIGEST.*', reason: 'varve has no module for probabilistic filters and sketches' }
+]
+
+export interface Refusal {
+  readonly reason: string
+  /** Whether Redis 7.0 has the command. */
+  readonly isOfRedis7: boolean
+}
+
+const byName = (rows: readonly Refused[], isOfRedis7: boolean) =>
+  rows.flatMap(({ names, reason }) => names.split(' ').map((name) => [name, { reason, isOfRedis7 }] as const))
+
+const refusals: ReadonlyMap<string, Refusal> = new Map([
+  ...byName(refusedOfRedis7, true),
+  ...byName(refusedOfOthers, false)
+])
+
+/** Finds a name such as `DEBUG` or `config|rewrite`. The refusal of a command covers its subcommands. */
+export function refusalNamed(text: string): Refusal | undefined {
+  const name = text.toUpperCase()
+  return refusals.get(name) ?? refusals.get(name.replace(/\|.*/s, '')) ?? refusals.get(name.replace(/\..*/s, '.*'))
+}
+
+/** REQUIRES: the command is refused. `name` is in upper case, with a space before a subcommand. */
+export const refusalText = (name: string): string =>
+  `${name} is not supported, because ${(refusalNamed(name.replace(' ', '|')) as Refusal).reason}`
