@@ -500,6 +500,12 @@ declare namespace native {
    */
   function scanCountJob(scan: Scan, entriesMax: number): Job<{ entries: number; sequenceLast: number; done: boolean }>
   /**
+   * Describes the entries that were counted since the last call. facts[0] becomes the number of those that expire,
+   * facts[1] the first of their times (2 ** 64: none), and facts[2] the sum. Returns the stored key of the last entry as
+   * latin1, which is valid if the last count has reached its `entriesMax`.
+   */
+  function takeCounted(scan: Scan, facts: Float64Array): string
+  /**
    * Counts the visible entries from `start` to before `end`, so that a transaction can check whether a range has
    * changed. facts[0] becomes their number, at most `countMax + 1`, and facts[1] their highest sequence (0: no
    * entries). Returns 0, or WouldBlock if the answer needs the disk or takes too long for one call; `facts` are then

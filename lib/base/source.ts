@@ -65,6 +65,8 @@ export interface Source {
    */
   getMany?(space: number, keys: readonly Uint8Array[]): Values | undefined
   page(space: number, range: PageRange, limits: PageLimits): Page
+  /** The number of keys, with those of collections. It may read far fewer of them than pages would. REQUIRES: a snapshot. */
+  count?(space: number, range: Range): Promise<number>
   /** Loads the blocks of these keys from the disk, all at once. Never rejects. */
   prefetch(space: number, keys: readonly Uint8Array[]): Promise<unknown>
   /** Frees what fetches have kept for the repeated reads, as far as those have returned it. */

@@ -38,6 +38,7 @@ import { Transactions, type TransactionsContext } from '../write/transactions.ts
 import { Writer, type WriterContext } from '../write/writer.ts'
 import { CollectionCalls } from './collections/calls.ts'
 import { CollectionSweeper } from './collections/sweeper.ts'
+import { KeyCounts } from './key-counts.ts'
 import { budgetOf } from './memory-budget.ts'
 import type { Recovered } from './recovery.ts'
 import { shrinkWhileIdle } from './shrinking.ts'
@@ -80,6 +81,7 @@ export class Parts {
   readonly sweeps = new Set<Promise<void>>()
   readonly closing = new AbortController()
   readonly history: History = new History(this)
+  readonly keyCounts: KeyCounts = new KeyCounts(this.history)
   /** Whether an index that cannot take a write is left to a rebuild, instead of refusing the write. */
   acceptsAllWrites = false
   isClosed = false

@@ -12,12 +12,14 @@ import {
   type PageLimits,
   type PageRange,
   type Pair,
+  type Range,
   rangeAfter,
   type Source,
   type Values
 } from '../base/source.ts'
 import { keyEncodingOf, valueEncodingOf } from '../bytes/encodings.ts'
 import type { Time } from '../log/time.ts'
+import { type KeyCount, noKeys } from '../read/counted-ranges.ts'
 import { EntryReader, longValue, type StoredEntry } from '../read/entry.ts'
 import { PageReader } from '../read/page-reader.ts'
 import { diskNeeded, type Tier, tiers } from '../read/reader.ts'
@@ -30,6 +32,7 @@ import { never } from '../write/expiry.ts'
 import { compareKeys } from '../write/key-index.ts'
 import { textOf } from '../write/pending.ts'
 import type { Writer } from '../write/writer.ts'
+import type { CountRequest, KeyCounts } from './key-counts.ts'
 
 export interface SourceContext {
   readonly engine: native.Engine
@@ -40,6 +43,7 @@ export interface SourceContext {
   readonly sweeper: Sweeper
   readonly writer: Writer
   readonly applier: Applier | undefined
+  readonly keyCounts: KeyCounts
   checkOpen(): void
 }
 
@@ -156,6 +160,25 @@ export class StoredSource implements Source {
       reader.close()
     }
     throw new Fetch(() => this.#fetchPage(id, range, limits), limits.entriesMax > shortPageEntriesMax)
+  }
+
+  async count(space: number, range: Range): Promise<number> {
+    const request = await this.#countRequest(space, range)
+    return request === undefined ? 0 : (await this.#parts.keyCounts.count(request)).keys
+  }
+
+  /** @see KeyCounts.countBriefly */
+  async countBriefly(space: number, readMax: number): Promise<KeyCount | undefined> {
+    const request = await this.#countRequest(space, {})
+    return request === undefined ? noKeys : this.#parts.keyCounts.countBriefly(request, readMax)
+  }
+
+  async #countRequest(space: number, range: Range): Promise<CountRequest | undefined> {
+    const { snapshot, idOf } = this.#options
+    if (snapshot === undefined) throw new Error('Only the keys of a snapshot can be counted.')
+    await this.#unapplied
+    const id = idOf(space)
+    return id === undefined || isEmpty(range) ? undefined : { space: id, range, snapshot, nowMs: this.nowMs }
   }
 
   async prefetch(space: number, keys: readonly Uint8Array[]): Promise<void> {

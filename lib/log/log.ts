@@ -53,6 +53,7 @@ const recordKindRoom = Buffer.alloc(256)
 export const firstReservedBytes: number = 32 << 10
 /** The log reserves ahead when this share of a segment has been written. */
 const busyShare = 1 / 4
+const longRecordBytes = 4 << 20
 /** Room for the header of a segment, which `noteAppend` does not count. */
 const headerBytesMax = 1 << 10
 
@@ -71,6 +72,7 @@ export class Log {
   #waiting: Waiter | undefined
   #timer: Timer | undefined
   #appended = false
+  #longIndex: number | undefined = 0
   /** Resolves when the sync that has begun last is done. */
   lastSync: Promise<void> | undefined = undefined
   #isSealed = false
@@ -136,9 +138,16 @@ export class Log {
     return native.walState(this.#options.engine)
   }
 
+  /** No later record that this process has appended is too long to be read within a turn. REQUIRES: no thread is writing. */
+  get longIndex(): number {
+    this.#longIndex ??= this.state().index
+    return this.#longIndex
+  }
+
   /** Counts an appended record, and switches to the next segment if the active one is full. */
   noteAppend(bytes: number): void {
     this.#bytes += bytes
+    if (bytes > longRecordBytes) this.#longIndex = undefined
     this.#appended = true
     this.onAppend?.()
     if (this.#isResting) this.#noteUse()

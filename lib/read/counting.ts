@@ -13,6 +13,9 @@ import type { Turn } from './turn.ts'
 const sliceEntries = 10_000
 const doneFlag = 1
 const blockedFlag = 8
+const doNotFillCache = 2
+const includeHeads = 4
+const facts = new Float64Array(2)
 
 export interface CountContext {
   readonly engine: native.Engine
@@ -27,29 +30,47 @@ export interface CountContext {
 }
 
 /** Counts all entries of a range. The event loop continues between the slices. */
-export async function countEntries(context: CountContext): Promise<number> {
-  const { engine, space, bounds, sequence, nowMs, turn, signal } = context
-  const facts = new Float64Array(2)
-  const [doNotFillCache, withHeads] = [2, context.withHeads === true ? 4 : 0]
-  const scan = attempt(() =>
-    native.openScan(engine, space, doNotFillCache | withHeads, bounds.start, bounds.end, sequence, nowMs)
-  )
+export function countEntries(context: CountContext): Promise<number> {
+  const check = (): void => checkSignal('The count', context.signal)
+  return withCountScan(context, (scan) => countNext(scan, Number.POSITIVE_INFINITY, { turn: context.turn, check }))
+}
+
+export async function withCountScan<Result>(
+  { engine, space, bounds, sequence, nowMs, withHeads }: Omit<CountContext, 'signal'>,
+  use: (scan: native.Scan) => Promise<Result>
+): Promise<Result> {
+  const flags = doNotFillCache | (withHeads === true ? includeHeads : 0)
+  const scan = attempt(() => native.openScan(engine, space, flags, bounds.start, bounds.end, sequence, nowMs))
   try {
-    for (let entries = 0; ; ) {
-      checkSignal('The count', signal)
-      entries += attempt(() => native.scanCount(scan, tiers.noWait, sliceEntries, facts))
-      const flags = facts[1] as number
-      if ((flags & doneFlag) !== 0) return entries
-      if ((flags & blockedFlag) !== 0) {
-        const slice = await outcome(attempt(() => native.scanCountJob(scan, sliceEntries)))
-        entries += slice.entries
-        if (slice.done) return entries
-      }
-      await turn.spend(sliceEntries / 8)
-    }
+    return await use(scan)
   } finally {
     native.release(scan)
   }
+}
+
+/** Counts the next `wanted` entries of a scan, or fewer at its end. `check` may throw before each slice. */
+export async function countNext(
+  scan: native.Scan,
+  wanted: number,
+  { turn, check }: { readonly turn: Turn; check(): unknown }
+): Promise<number> {
+  let entries = 0
+  const next = (): number => Math.min(wanted - entries, sliceEntries)
+  for (let isDone = false; !isDone && entries < wanted; ) {
+    check()
+    const asked = next()
+    entries += attempt(() => native.scanCount(scan, tiers.noWait, asked, facts))
+    const flags = facts[1] as number
+    isDone = (flags & doneFlag) !== 0
+    if (!isDone && (flags & blockedFlag) !== 0) {
+      const slice = await outcome(attempt(() => native.scanCountJob(scan, next())))
+      entries += slice.entries
+      isDone = slice.done
+    }
+    const pause = turn.spend(asked / 4)
+    if (pause !== undefined) await pause
+  }
+  return entries
 }
 
 export interface RangeCount {
@@ -65,8 +86,6 @@ export interface CountedRange extends Bounds {
   readonly entriesMax: number
   readonly withHeads?: boolean | undefined
 }
-
-const facts = new Float64Array(2)
 
 /** Counts synchronously in the latest state. Returns `diskNeeded` if the tier does not allow the necessary reads. */
 export function countIn(engine: native.Engine, range: CountedRange, tier: Tier): RangeCount | typeof diskNeeded {

@@ -88,6 +88,7 @@ async function switchTo(
     before: () => keepForReaders(parts),
     after: () => {
       restart?.()
+      parts.keyCounts.clear()
       if (!keepsLog) log.noteRestart(flushed.index)
       applier?.moveTo(flushed)
     }

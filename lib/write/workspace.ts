@@ -150,6 +150,11 @@ export class Workspace implements Source {
     return { entries, rest: stored.rest }
   }
 
+  /** The source, which lacks the writes, and the number that a space has there. */
+  beneath(space: number): { readonly source: Source; readonly space: number } {
+    return { source: this.#source, space: this.#inSource(space) }
+  }
+
   prefetch(space: number, keys: readonly Uint8Array[]): Promise<unknown> {
     return this.#source.prefetch(this.#inSource(space), keys)
   }

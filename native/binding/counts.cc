@@ -14,6 +14,7 @@ namespace varve::binding {
 namespace {
 
 constexpr size_t kCountFacts = 2;
+constexpr size_t kExpiryFacts = 3;
 
 void AddSlice(const ScanCount& slice, ScanCount* sum) {
   sum->entries += slice.entries;
@@ -160,10 +161,27 @@ napi_value CountScanJob(napi_env env, napi_callback_info info) {
   return StartScanJob(&arguments.environment(), std::move(work));
 }
 
+napi_value TakeCounted(napi_env env, napi_callback_info info) {
+  Arguments<2> arguments(env, info);
+  ScanHandle* scan = ScanArgument(env, &arguments);
+  if (!scan) return nullptr;
+  double* facts = arguments.Facts(1, kExpiryFacts);
+  if (arguments.failed()) return nullptr;
+  const ScanExpiries expiries = scan->scan.TakeExpiries();
+  facts[0] = static_cast<double>(expiries.entries);
+  facts[1] = static_cast<double>(expiries.first_ms);
+  facts[2] = expiries.sum_ms;
+  const Slice key = scan->scan.counted_key();
+  napi_value text = nullptr;
+  napi_create_string_latin1(env, key.data(), key.size(), &text);
+  return text;
+}
+
 constexpr Export kCountExports[] = {{"checkRange", CheckRange},
                                     {"checkRangeJob", CheckRangeJob},
                                     {"scanCount", CountScan},
-                                    {"scanCountJob", CountScanJob}};
+                                    {"scanCountJob", CountScanJob},
+                                    {"takeCounted", TakeCounted}};
 
 }  // namespace
 

@@ -1,7 +1,9 @@
 // The table of all RESP commands by name. A new command is a file in one of these folders and an entry in this list.
 
 import type { Command } from './base/command.ts'
+import { container } from './base/container.ts'
 import { asking, cluster, readonly, readwrite } from './cluster/cluster.ts'
+import { failover } from './cluster/failover.ts'
 import { sentinel } from './cluster/sentinel.ts'
 import { varveCluster } from './cluster/varve-cluster.ts'
 import { wait } from './cluster/wait.ts'
@@ -19,7 +21,7 @@ import { exists, touch, type } from './keys/exists.ts'
 import { expire, expireat, persist, pexpire, pexpireat } from './keys/expire.ts'
 import { dbsize, keys, randomkey } from './keys/keys.ts'
 import { migrate } from './keys/migrate.ts'
-import { memory, objectCommand } from './keys/objects.ts'
+import { memoryCommands, objectCommand } from './keys/objects.ts'
 import { elements, page } from './keys/page.ts'
 import { delrange, range } from './keys/range.ts'
 import { rename, renamenx } from './keys/rename.ts'
@@ -48,6 +50,7 @@ import { config } from './server/config.ts'
 import { latency, slowlog } from './server/diagnosis.ts'
 import { info } from './server/info.ts'
 import { commandCommand } from './server/introspection.ts'
+import { memoryReports } from './server/memory-report.ts'
 import { monitor } from './server/monitor.ts'
 import { debug, lolwut, moduleCommand, role, time } from './server/node.ts'
 import { shutdown } from './server/shutdown.ts'
@@ -85,7 +88,9 @@ const sets = [...setMembers, ...setAlgebra]
 const sortedSets = [...sortedSetMembers, ...sortedSetPops, ...sortedSetRanges, ...sortedSetAlgebra]
 const streams = [...streamEntries, ...streamReads, ...pendingCommands, xgroup, xinfo, ximport]
 const generic = [del, unlink, exists, touch, type, rename, renamenx, scan, keys, randomkey, dbsize, flushdb, flushall]
-const transfers = [copy, move, swapdb, dump, restore, migrate]
+/** A node of Redis Cluster sends it for MIGRATE. */
+const restoreAsking: Command = { ...restore, name: 'RESTORE-ASKING' }
+const transfers = [copy, move, swapdb, dump, restore, restoreAsking, migrate]
 const expiry = [expire, pexpire, expireat, pexpireat, persist, ttl, pttl, expiretime, pexpiretime]
 const transactions = [multi, exec, discard, watch, unwatch]
 const own = [
@@ -104,9 +109,13 @@ const own = [
 ]
 const connections = [ping, echo, hello, auth, quit, reset, select, client]
 const messages = [subscribe, psubscribe, unsubscribe, punsubscribe, publish, pubsub, ssubscribe, sunsubscribe, spublish]
+const memory = container({ name: 'MEMORY', group: 'server', summary: 'The sizes of entries and of the server.' }, [
+  ...memoryCommands,
+  ...memoryReports
+])
 const objects = [memory, objectCommand]
 const nodes = [role, time, wait, moduleCommand, debug, lolwut]
-const clusters = [cluster, readonly, readwrite, asking, sentinel]
+const clusters = [cluster, readonly, readwrite, asking, sentinel, failover]
 const servers = [acl, commandCommand, info, config, slowlog, latency, monitor, shutdown]
 
 const all: readonly Command[] = [

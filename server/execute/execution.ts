@@ -28,6 +28,7 @@ import { arrayReply, type Reply, sizeOf } from '../protocol/reply.ts'
 import type { Executed, ObservedKeyspace } from '../services/observers.ts'
 import { type Entry, type Key, type Range, StoreError } from '../store/store.ts'
 import { CommandCollections } from './collections.ts'
+import { countKeys } from './counting.ts'
 
 /** `snapshot` and `streaming` attempts only read. A `locked` one holds the write lock. */
 export type Mode = 'short' | 'snapshot' | 'streaming' | 'locked'
@@ -308,6 +309,10 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     // A page that a script's deletes have emptied took as long as a full one.
     this.execution.units += rest === undefined ? 10 + entries.length : 10 + limits.entriesMax
     return { entries, rest: granted.restAfter(rest) }
+  }
+
+  count(): Steps<number> {
+    return countKeys(this, this.execution)
   }
 
   put(key: Key, value: Uint8Array, expiresAt?: number, event = 'set'): void {

@@ -42,6 +42,7 @@ export const refusedOfRedis7: readonly Refused[] = [
     names: within('CLUSTER', 'MEET FORGET REPLICATE RESET'),
     reason: 'a majority has to agree on the members. Change them with `varve cluster`'
   },
+  { names: 'CLUSTER|FAILOVER', reason: 'only the leader can hand over. Send it `FAILOVER TO host port`' },
   {
     names: within('CLUSTER', 'BUMPEPOCH SET-CONFIG-EPOCH SAVECONFIG'),
     reason: 'the epoch is the term of Raft, which only an election raises, and a member stores each change at once'

@@ -7,19 +7,12 @@
 //   swapped:<n>  true; the sequence of this entry tells change feeds when database n was last swapped
 import type { Spans } from '../../lib/base/spans.ts'
 import { Batch } from '../../lib/bytes/batch.ts'
-import type { SourceOptions } from '../../lib/database/stored-source.ts'
+import type { SourceOptions, StoredSource } from '../../lib/database/stored-source.ts'
 import { type Database, type Space, VarveError } from '../../lib/index.ts'
 import type { Workspace } from '../../lib/write/workspace.ts'
 import { addWrite, type Write } from '../../lib/write/write-set.ts'
 import { eachLogged } from './drafts.ts'
-import {
-  countedKeysMax,
-  type DatabaseSummary,
-  databaseIndexes,
-  type Key,
-  type Snapshot,
-  systemDatabase
-} from './store.ts'
+import { countedKeysMax, type DatabaseSummary, databaseIndexes, type Key, systemDatabase } from './store.ts'
 
 export type KeySpace = Space<Buffer, Buffer>
 
@@ -27,6 +20,11 @@ export const slotsKey = 'databases'
 const formatVersion = 1
 export const systemSpace = 0
 const sampledKeys = 128
+/** A summary reads about this many keys at most, and none of a database whose estimate is above the second number. */
+const summaryReadMax = 1.5 * countedKeysMax
+const countedEstimateMax = 2_000_000
+
+type Summary = Omit<DatabaseSummary, 'database'>
 
 export const spaceNameOf = (slot: number): string => `redis-db${slot}`
 
@@ -151,7 +149,7 @@ export class Databases {
   }
 
   /** The entries of all databases. The source shows the latest state unless it is a snapshot. */
-  source(isSnapshot: boolean, mode?: SourceOptions['mode'], dueMs?: number): Snapshot {
+  source(isSnapshot: boolean, mode?: SourceOptions['mode'], dueMs?: number): StoredSource {
     this.slotOf(0)
     const slots = this.#slots
     const ids: (number | null)[] = []
@@ -222,9 +220,24 @@ export class Databases {
     for (const database of databaseIndexes) {
       const estimate =
         this.storedIdOf(database) === undefined ? 0 : this.spaceOf(database).estimateCount({ collections: true })
-      if (estimate > 0) summaries.push({ database, ...(await summaryOf(this.spaceOf(database), estimate)) })
+      if (estimate === 0) continue
+      const counted = await this.#counted(database, estimate <= countedEstimateMax ? summaryReadMax : 0)
+      summaries.push({ database, ...(counted ?? (await estimated(this.spaceOf(database), estimate))) })
     }
     return summaries.filter(({ keys }) => keys > 0)
+  }
+
+  async #counted(database: number, readMax: number): Promise<Summary | undefined> {
+    const source = this.source(true)
+    try {
+      const count = await source.countBriefly(database, readMax)
+      if (count === undefined) return undefined
+      const { keys, expiring, expirySumMs } = count
+      const meanTtlMs = expiring === 0 ? 0 : Math.max(0, Math.round(expirySumMs / expiring - source.nowMs))
+      return { keys, expiring, meanTtlMs, isExact: true }
+    } finally {
+      source.close()
+    }
   }
 }
 
@@ -235,17 +248,15 @@ function encodedBytesOf(write: Write): number {
   return (write.expiresAt === undefined ? 12 : 20) + write.key.length + write.value.length
 }
 
-async function summaryOf(space: KeySpace, estimate: number): Promise<Omit<DatabaseSummary, 'database'>> {
-  const limit = estimate <= countedKeysMax ? countedKeysMax + 1 : sampledKeys
-  const sample = await space.keys({ limit, collections: true }).all()
-  const isWhole = sample.length < limit
-  if (!isWhole) sample.push(...(await space.keys({ limit: sampledKeys, reverse: true, collections: true }).all()))
+async function estimated(space: KeySpace, estimate: number): Promise<Summary> {
+  const sample = await space.keys({ limit: sampledKeys, collections: true }).all()
+  sample.push(...(await space.keys({ limit: sampledKeys, reverse: true, collections: true }).all()))
   const ttls = (await Promise.all(sample.map((key) => space.ttl(key)))).filter(Number.isFinite) as number[]
   const meanTtlMs = Math.round(ttls.reduce((sum, ttl) => sum + ttl, 0) / Math.max(ttls.length, 1))
-  if (isWhole) return { keys: sample.length, expiring: ttls.length, meanTtlMs }
   const inTables = space.countsInTables()
-  const share = inTables.entries > estimate / 2 ? inTables.expiring / inTables.entries : ttls.length / sample.length
-  return { keys: estimate, expiring: Math.round(estimate * share), meanTtlMs }
+  const share =
+    inTables.entries > estimate / 2 ? inTables.expiring / inTables.entries : ttls.length / Math.max(sample.length, 1)
+  return { keys: estimate, expiring: Math.round(estimate * share), meanTtlMs, isExact: false }
 }
 
 function slotsOf(record: unknown): readonly number[] {

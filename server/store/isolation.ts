@@ -109,6 +109,11 @@ export class Isolation implements Source {
     return this.snapshot.page(database, range, limits)
   }
 
+  count(database: number, range: Range): Promise<number> {
+    footprintAt(this.#read, database).addRange(range)
+    return (this.snapshot as Required<Source>).count(database, range)
+  }
+
   prefetch(database: number, keys: readonly Uint8Array[]): Promise<unknown> {
     return this.snapshot.prefetch(database, keys)
   }

@@ -33,14 +33,16 @@ export const databaseIndexes: readonly number[] = Array.from({ length: 16 }, (_,
 export const systemDatabase = 16
 
 /** @internal */
-export const countedKeysMax = 1_000
+export const countedKeysMax = 10_000
 
-/** The counts are exact for up to `countedKeysMax` keys, and estimates above. @internal */
+/** @internal */
 export interface DatabaseSummary {
   readonly database: number
   readonly keys: number
   readonly expiring: number
   readonly meanTtlMs: number
+  /** Up to `countedKeysMax` keys are counted, and more if few have changed since the last count. Others are estimated. */
+  readonly isExact: boolean
 }
 
 export interface InDatabase {

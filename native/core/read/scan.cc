@@ -69,6 +69,7 @@ struct Scan::Impl {
 
   ScanWalk walk;
   uint64_t values_read = 0;
+  ScanExpiries expiries;
 };
 
 Status Scan::Impl::CopyReferred(ReadTier tier, size_t size, ScanPage* page) {
@@ -155,9 +156,19 @@ Status Scan::Count(ReadTier tier, uint64_t entries_max, ScanCount* count) {
     if (found != Found::kEntry) break;
     count->entries += 1;
     count->sequence_last = std::max(count->sequence_last, walk.sequence());
+    if (walk.expires_at() != 0) {
+      ScanExpiries& expiries = impl_->expiries;
+      expiries.entries += 1;
+      expiries.first_ms = std::min(expiries.first_ms, walk.expires_at());
+      expiries.sum_ms += static_cast<double>(walk.expires_at());
+    }
     walk.Pass();
   }
   return Status::Ok();
 }
+
+ScanExpiries Scan::TakeExpiries() { return std::exchange(impl_->expiries, ScanExpiries()); }
+
+Slice Scan::counted_key() const { return impl_->walk.passed_key(); }
 
 }  // namespace varve

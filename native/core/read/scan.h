@@ -66,6 +66,13 @@ struct ScanCount {
   uint64_t visits = 0;         // as for a page
 };
 
+// The entries with an expiry among those that Scan::Count has counted.
+struct ScanExpiries {
+  uint64_t entries = 0;
+  uint64_t first_ms = UINT64_MAX;
+  double sum_ms = 0;
+};
+
 // A scan can always be continued. It remembers the last key that it returned and seeks to the next
 // one: after kWouldBlock, on another thread, with another tier, on a newer view, or after another
 // error. Entries that were found before an error are returned first, as a page of their own.
@@ -85,6 +92,10 @@ class Scan {
   // early with ok and !done after many entries that are not visible. After kWouldBlock or an error
   // *count has the entries up to there, and the next call continues after them.
   Status Count(ReadTier tier, uint64_t entries_max, ScanCount* count);
+  // Returns what Count has found since the last call.
+  ScanExpiries TakeExpiries();
+  // The key of the last entry, if the last Count has reached `entries_max`.
+  Slice counted_key() const;
 
  private:
   struct Impl;

@@ -98,16 +98,17 @@ bool ScanWalk::IsVisible(Slice key, uint64_t trailer, Slice* value) {
   if (sources_.covering()->At(key) > TrailerSequence(trailer)) return false;
   is_reference_ = IsReference(kind);
   is_typed_ = IsTyped(kind);
+  expires_at_ = 0;
   if (kind == Kind::kPut) return true;
   if (!IsWellFormed(kind, *value)) {
     damage_ = Status::Corruption("an entry lacks its expiry or the size of its value");
     return false;
   }
   if (!HasExpiry(kind)) return true;
-  const uint64_t expires_at = DecodeFixed64(value->data());
+  expires_at_ = DecodeFixed64(value->data());
   value->remove_prefix(kExpiryBytes);
-  if (expires_at > options_.now_ms) return true;
-  expired_ms_ = std::max(expired_ms_, expires_at);
+  if (expires_at_ > options_.now_ms) return true;
+  expired_ms_ = std::max(expired_ms_, expires_at_);
   return false;
 }
 

@@ -47,10 +47,13 @@ class ScanWalk {
   Slice value() const { return value_; }  // without the expiry
   bool is_reference() const { return is_reference_; }
   bool is_typed() const { return is_typed_; }
+  uint64_t expires_at() const { return expires_at_; }  // 0: never
   Sequence sequence() const {
     return options_.reverse ? TrailerSequence(newest_trailer_) : sources_.cursor()->sequence();
   }
   void Pass();
+  // The key of the entry that was passed last, until the next Find.
+  Slice passed_key() const { return key_; }
   // Why Find has failed.
   Status TakeStatus();
 
@@ -89,6 +92,7 @@ class ScanWalk {
   std::string key_;
   uint64_t trailer_ = kTrailerFirst;
   Slice value_;
+  uint64_t expires_at_ = 0;
   bool is_reference_ = false;
   bool is_typed_ = false;
   bool is_positioned_ = false;  // the cursor is at the position

@@ -63,6 +63,8 @@ export interface Keyspace {
   getAny(key: Key, wantsValue?: boolean): Entry | undefined
   /** The entries that the user may read. */
   page(range: PageRange, limits: PageLimits): Page
+  /** The number of keys that the user may read. */
+  count(): Steps<number>
   /** `event` is the name of the keyspace notification; `set` and `del` by default. */
   put(key: Key, value: Uint8Array, expiresAt?: number, event?: string): void
   del(key: Key, event?: string): void

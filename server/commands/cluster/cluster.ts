@@ -5,7 +5,7 @@
 // READONLY allows reads of its connection to be as old as `cluster.max_staleness_ms`. Without that setting it only
 // lets a follower answer reads on its cluster port.
 
-import { type Arguments, argument } from '../../protocol/description.ts'
+import { type Arguments, argument, shownText } from '../../protocol/description.ts'
 import { refusalText } from '../../protocol/refusals.ts'
 import { arrayReply, emptyArray, errorReply, integerReply, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { nodeIdOf } from '../../topology/node-id.ts'
@@ -125,6 +125,22 @@ function nodeLine(cluster: ServedCluster, member: ClusterMember, master: Cluster
   return [...words, ...(isMaster ? [`0-${slotCount - 1}`] : [])].join(' ')
 }
 
+const replicaLines = (word: string): Command =>
+  subcommand(word, {
+    arity: 3,
+    usage: '<node-id>',
+    summary: 'The lines of CLUSTER NODES for the replicas of the master.',
+    answer: (cluster, args) => {
+      const master = lastLeaderOf(cluster.view)
+      const asked = shownText(argument(args, 0), 128)
+      const named = cluster.view.members.find((member) => nodeIdOf(member.id) === asked)
+      if (named === undefined) return errorReply(`Unknown node ${asked}`)
+      if (named.id !== master?.id) return errorReply('The specified node is not a master')
+      const others = cluster.view.members.filter((member) => member !== named)
+      return arrayReply(others.map((member) => textValue(nodeLine(cluster, member, master))))
+    }
+  })
+
 const info = subcommand('INFO', {
   summary: 'The state of the cluster.',
   answer: ({ view, watch }) => {
@@ -177,7 +193,7 @@ const countkeysinslot = subcommand('COUNTKEYSINSLOT', {
 
 export const cluster = container(
   { name: 'CLUSTER', group: 'cluster', summary: 'Describes the cluster to clients of Redis Cluster.' },
-  [slots, shards, nodes, info, myid, keyslot, countkeysinslot]
+  [slots, shards, nodes, replicaLines('REPLICAS'), replicaLines('SLAVES'), info, myid, keyslot, countkeysinslot]
 )
 
 const connectionCommand = (name: string, summary: string, change: (caller: Caller) => void = () => {}): Command => ({

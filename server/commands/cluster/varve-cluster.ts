@@ -99,7 +99,7 @@ const transfer: Command = {
   serve: (caller, [name]) => runTransfer(caller, name?.toString())
 }
 
-async function runTransfer(caller: Caller, name: string | undefined): Promise<Reply> {
+export async function runTransfer(caller: Caller, name: string | undefined): Promise<Reply> {
   const { cluster } = caller.server
   if (cluster === undefined) return notClustered
   const { view } = cluster

@@ -46,9 +46,7 @@ export const dbsize: Command = {
   category: 'keyspace',
   summary: 'Counts the keys of the database.',
   *run(db) {
-    let count = 0
-    yield* eachPage(db, { values: false, collections: true }, ({ length }) => (count += length))
-    return integerReply(count)
+    return integerReply(yield* db.count())
   }
 }
 

@@ -47,7 +47,7 @@ const purge: Command = {
   serve: () => ok
 }
 
-export const memory = container({ name: 'MEMORY', group: 'server', summary: 'The sizes of entries.' }, [usage, purge])
+export const memoryCommands: readonly Command[] = [usage, purge]
 
 /** A subcommand that replies with a property of the key's entry, or with nil if the key is missing. */
 const object = (word: string, summary: string, reply: (entry: Entry, key: Buffer, db: Keyspace) => Reply): Command => ({

@@ -1,6 +1,7 @@
 // ACL: manages users with the syntax of Redis, restricted to what varve supports (auth/rules.ts), and shows what they were
 // refused.
 
+import { randomBytes } from 'node:crypto'
 import { accessOf, fullAccess } from '../../auth/access.ts'
 import { categoriesOf } from '../../auth/categories.ts'
 import type { DenialEntry } from '../../auth/denials.ts'
@@ -209,13 +210,43 @@ const cat: Command = {
   }
 }
 
+const genpass: Command = {
+  name: 'ACL GENPASS',
+  group: 'server',
+  arity: -2,
+  flags: [],
+  summary: 'Draws a password of 256 bits, or of the given number, in hexadecimal digits.',
+  usage: '[<bits>]',
+  serve: (_, [word, surplus]) => {
+    if (surplus !== undefined) return wrongCount('genpass')
+    const bits = word === undefined ? 256n : wholeNumberOf(word)
+    if (bits === undefined) return notANumber
+    if (bits <= 0n || bits > 4_096n)
+      return errorReply(
+        'ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096'
+      )
+    const digits = Math.ceil(Number(bits) / 4)
+    return textValue(randomBytes(digits).toString('hex').slice(0, digits))
+  }
+}
+
+const save: Command = {
+  ...forAdmins,
+  name: 'ACL SAVE',
+  arity: 2,
+  summary: 'Does nothing, because each change of a user is on disk before its reply.',
+  serve: () => ok
+}
+
 export const acl: Command = container({ name: 'ACL', group: 'server', summary: 'Manages users.' }, [
   cat,
   deluser,
   dryrun,
+  genpass,
   getuser,
   list,
   log,
+  save,
   setuser,
   names,
   whoami

@@ -1,7 +1,7 @@
-// SLOWLOG (GET, LEN, RESET) and LATENCY (LATEST, HISTORY, RESET, DOCTOR, HISTOGRAM): slow commands and the distribution
+// SLOWLOG (GET, LEN, RESET) and LATENCY (LATEST, HISTORY, GRAPH, RESET, DOCTOR, HISTOGRAM): slow commands and the distribution
 // of execution times, in the reply formats of Redis.
 
-import { argument, displayNameOf } from '../../protocol/description.ts'
+import { argument, displayNameOf, shownText } from '../../protocol/description.ts'
 import { arrayReply, emptyArray, errorReply, integerReply, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import type { SlowEntry } from '../../services/slow-log.ts'
 import type { Tally } from '../../services/statistics/statistics.ts'
@@ -82,6 +82,14 @@ const monitor: readonly Command[] = [
     usage: '<event>',
     summary: 'No events are watched.',
     serve: () => emptyArray
+  },
+  {
+    ...forAdmins,
+    name: 'LATENCY GRAPH',
+    arity: 3,
+    usage: '<event>',
+    summary: 'No events are watched.',
+    serve: (_, args) => errorReply(`No samples available for event '${shownText(argument(args, 0), 128)}'`)
   },
   {
     ...forAdmins,

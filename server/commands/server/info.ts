@@ -72,7 +72,7 @@ function sumOf({ clients: all }: ServerView, valueOfClient: (client: Caller) => 
   return sum
 }
 
-function memory(view: ServerView): Fields {
+export function memory(view: ServerView): Fields {
   const {
     statistics: { samples },
     scripts,
@@ -200,9 +200,11 @@ export const info: Command = {
 }
 
 /** The counts of keys are shown only to users that may read all keys. */
-function sectionsFor(args: Arguments, { access }: Caller): Section[] {
+export const seesAllKeys = ({ access }: Caller): boolean => canAccessRange(access, {}) && hasRole(access, 'read')
+
+function sectionsFor(args: Arguments, caller: Caller): Section[] {
   const wanted = sections.filter(wantedBy(new Set(args.map((word) => word.toString('latin1', 0, 32).toLowerCase()))))
-  if (canAccessRange(access, {}) && hasRole(access, 'read')) return wanted
+  if (seesAllKeys(caller)) return wanted
   return wanted.map((section) => (section.fields === keyspace ? { ...section, fields: () => [] } : section))
 }
 

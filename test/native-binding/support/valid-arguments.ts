@@ -239,6 +239,7 @@ export const validArguments: Record<FunctionName, Make> = {
   scanPageJob: ({ scan }) => [scan, 100, 100, 10],
   scanCount: ({ scan }) => [scan, 2, 10, new Float64Array(2)],
   scanCountJob: ({ scan }) => [scan, 10],
+  takeCounted: ({ scan }) => [scan, new Float64Array(3)],
   checkRange: ({ engine }) => [engine, 0, bytes(1), bytes(2), -1, 1, 2, 10, new Float64Array(2)],
   checkRangeJob: ({ engine }) => [engine, 0, bytes(1), bytes(2), -1, 1, 10],
   scanSeek: ({ scan }) => [scan, bytes(3)],

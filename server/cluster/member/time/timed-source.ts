@@ -1,7 +1,7 @@
 // TimedSource: the entries of a member as clients see them, with expiry times by the clock of the majority. An entry has
 // expired only once a committed record has reached its time. Until then it is *due*, and a read that depends on it must
 // have such a record committed. So no member reports an entry as expired that another member could still return.
-import type { Entry, Page, PageLimits, PageRange, Source, Values } from '../../../../lib/base/source.ts'
+import type { Entry, Page, PageLimits, PageRange, Range, Source, Values } from '../../../../lib/base/source.ts'
 import { type Snapshot, systemDatabase } from '../../../store/store.ts'
 import type { LogTime } from './log-time.ts'
 
@@ -54,6 +54,11 @@ export class TimedSource implements Snapshot {
     // Nothing in the system space expires.
     if (space !== systemDatabase && this.#due.mayBeDue()) this.#due.onDue()
     return this.#source.page(space, range, limits)
+  }
+
+  count(space: number, range: Range): Promise<number> {
+    if (this.#due.mayBeDue()) this.#due.onDue()
+    return (this.#source as Required<Source>).count(space, range)
   }
 
   prefetch(space: number, keys: readonly Uint8Array[]): Promise<unknown> {
