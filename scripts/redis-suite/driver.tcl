@@ -3,7 +3,8 @@
 #   tclsh driver.tcl <port> <unit> <varve or redis> [<command that the server lacks> ...]
 #
 # The working directory holds Redis' folder `tests`. Each event is a line on the standard output: "@", its kind, and its
-# fields in hexadecimal. After the event `restart`, a line on the standard input says that the server is ready again.
+# fields in hexadecimal. The events `restart`, `start` and `stop` concern servers. When that is done, a line on the standard
+# input has the port of the newest server.
 
 namespace eval suite {
   variable lacking [lassign $::argv port unit server]
@@ -14,6 +15,8 @@ namespace eval suite {
   variable outcome {}
   # For each connection, the version of RESP that it has chosen, and whether it reads replies line by line.
   variable modes {}
+  # Each block of these units gets a server of its own, so that their tests with the tag external:skip can run.
+  variable ownsServers [expr {$unit in {dump pubsubshard limits info auth acl acl-v2}}]
 }
 
 proc suite::emit {kind args} {
@@ -63,9 +66,29 @@ proc suite::restoreConfig {state} {
   }
 }
 
-proc suite::restart {} {
-  emit restart
-  gets stdin
+proc suite::control {event} {
+  emit $event
+  set ::port [set suite::port [gets stdin]]
+}
+
+if {$suite::ownsServers} {
+  rename tags_acceptable suite::acceptable
+  proc tags_acceptable {tags message} {
+    tailcall suite::acceptable [lsearch -all -inline -not -exact $tags external:skip] $message
+  }
+
+  rename run_external_server_test suite::runBlock
+  proc run_external_server_test {code overrides} {
+    suite::control start
+    set outer [list $::servers $::tags]
+    # An error in a block within a test is that of the test.
+    set ::durable [expr {$suite::depth == 0}]
+    try { uplevel 1 [list suite::runBlock $code $overrides] } finally {
+      set ::durable 1
+      lassign $outer ::servers ::tags
+      suite::control stop
+    }
+  }
 }
 
 # Gives the clients of the enclosing blocks new sockets, which are in no transaction and subscribed to nothing.
@@ -97,7 +120,7 @@ proc suite::recover {before modes lastId code} {
   }
   catch {connected { foreach kind {script function} { catch {$client $kind kill} } }}
   for {set tries 0} {[set now [state]] eq {} && $tries < 20} {incr tries} { after 100 }
-  if {$now eq {}} restart
+  if {$now eq {}} { control restart }
   restoreConfig $before
   renewClients $modes
   if {[regexp {\sr (flushdb|flushall)\s*$} $code - flush]} { r $flush }
@@ -165,9 +188,7 @@ proc suite::cutShort {outcome command} {
   error "the server has no $command"
 }
 
-if {$suite::server eq "varve"} {
-  proc attach_to_replication_stream {} { suite::cutShort skipped SYNC }
-}
+proc attach_to_replication_stream {} { suite::cutShort skipped SYNC }
 
 # The content of a key, in an order that does not depend on how it is stored.
 proc suite::contentOf {client key} {
@@ -182,22 +203,27 @@ proc suite::contentOf {client key} {
   list $type $content [expr {[$client pexpiretime $key] > 0}]
 }
 
-# varve has no DEBUG. Where a subcommand has a counterpart outside of the server, this does it.
+# Redis skips the same tests as varve, so that their totals can be compared.
+proc suite::checkDebug {subcommand args} {
+  set name [string toupper $subcommand]
+  if {$name ni {LOG QUICKLIST-PACKED-THRESHOLD DIGEST-VALUE DIGEST RELOAD LOADAOF}} { cutShort skipped "DEBUG $name" }
+  if {$name eq "RELOAD" && $args ne {}} { cutShort skipped "DEBUG RELOAD $args" }
+}
+
+# varve has no DEBUG. This does the counterpart of a subcommand outside of the server.
 proc suite::debug {client subcommand args} {
   switch [string tolower $subcommand] {
     log - quicklist-packed-threshold { return OK }
     digest-value { return [lmap key $args {contentOf $client $key}] }
     digest { return [lmap key [lsort [$client keys *]] {list $key [contentOf $client $key]}] }
     reload - loadaof {
-      if {$args ne {}} { cutShort skipped "DEBUG RELOAD $args" }
       set before [state]
-      restart
+      control restart
       restoreConfig $before
       renewClients $suite::modes
       return OK
     }
   }
-  cutShort skipped "DEBUG [string toupper $subcommand]"
 }
 
 # Whether the request only prepares the append-only file of Redis for DEBUG LOADAOF. varve's log needs none of that.
@@ -224,10 +250,11 @@ proc ::redis::__dispatch__ {id method args} {
   set code [catch {
     foreach used [suite::commandsIn $name $args] {
       if {$used in $suite::lacking} { suite::cutShort lacking $used }
-      if {$used eq "DEBUG" && $name ne "DEBUG" && $suite::server eq "varve"} { suite::cutShort skipped DEBUG }
+      if {$used eq "DEBUG" && $name ne "DEBUG"} { suite::cutShort skipped DEBUG }
     }
     # These would make the server connect to an address that the test has made up.
     if {$name in {REPLICAOF SLAVEOF}} { suite::cutShort skipped $name }
+    if {$name eq "DEBUG"} { suite::checkDebug {*}$args }
     if {$name eq "DEBUG" && $suite::server eq "varve"} {
       suite::debug ::redis::redisHandle$id {*}$args
     } elseif {$suite::server eq "varve" && [suite::preparesAof $name $args]} {

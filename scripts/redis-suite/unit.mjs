@@ -22,28 +22,38 @@ import { TestedServer } from './server.mjs'
  */
 export async function runUnit(unit, { checkout, kind, lacking, timeoutMs }) {
   const directory = mkdtempSync(join(tmpdir(), 'varve-redis-suite-'))
-  const [port] = await steadyPorts(1)
-  const server = new TestedServer(kind, port, directory)
+  /** The last one is that of the innermost block. */
+  const servers = []
+  const control = {
+    async start() {
+      const own = mkdtempSync(join(directory, 'server-'))
+      servers.push(new TestedServer(kind, (await steadyPorts(1))[0], own))
+      await servers.at(-1).start()
+    },
+    restart: () => servers.at(-1).start(),
+    stop: () => servers.pop().stop()
+  }
   let driver
   const cleanUp = () => {
     killGroup(driver)
-    server.kill()
+    for (const server of servers) server.kill()
     rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
   }
   process.once('exit', cleanUp)
   try {
     // Tests write below their own folder.
     cpSync(join(checkout, 'tests'), join(directory, 'tests'), { recursive: true })
-    await server.start()
+    await control.start()
+    const [server] = servers
     const unknown = []
     for (const name of lacking)
       if (/^\*1\r\n[$*]-1$/.test(await server.ask('COMMAND', 'INFO', name))) unknown.push(name)
-    const args = [inRoot('scripts', 'redis-suite', 'driver.tcl'), String(port), unit, kind, ...unknown]
+    const args = [inRoot('scripts', 'redis-suite', 'driver.tcl'), String(server.port), unit, kind, ...unknown]
     driver = spawn('tclsh', args, { cwd: directory, detached: true })
-    return await follow(driver, server, timeoutMs)
+    return await follow(driver, servers, control, timeoutMs)
   } finally {
     process.off('exit', cleanUp)
-    await server.stop()
+    for (const server of servers) await server.stop()
     cleanUp()
   }
 }
@@ -58,7 +68,7 @@ function killGroup(driver) {
 }
 
 /** Collects the driver's events. A test that hangs is ended by killing the server, which the driver then has restarted. */
-async function follow(driver, server, timeoutMs) {
+async function follow(driver, servers, control, timeoutMs) {
   const results = []
   let [errors, running, isLate] = ['', '', false]
   driver.stderr.on('data', (bytes) => {
@@ -67,7 +77,7 @@ async function follow(driver, server, timeoutMs) {
   const watchdog = setInterval(() => {
     if (isLate) killGroup(driver)
     isLate = true
-    server.kill()
+    servers.at(-1).kill()
   }, timeoutMs)
   try {
     for await (const line of createInterface({ input: driver.stdout })) {
@@ -76,7 +86,7 @@ async function follow(driver, server, timeoutMs) {
       const [name, detail] = fields.map((field) => Buffer.from(field, 'hex').toString())
       if (event === 'end') return results
       if (event === 'begin') running = name
-      else if (event === 'restart') await server.start().then(() => driver.stdin.write('\n'))
+      else if (event in control) await control[event]().then(() => driver.stdin.write(`${servers.at(-1).port}\n`))
       else if (isLate) results.push({ name, outcome: 'failed', detail: `no result after ${timeoutMs / 1000} s` })
       else results.push({ name, outcome: event, detail })
       isLate = false

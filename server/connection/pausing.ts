@@ -1,10 +1,10 @@
 // Decides which requests wait during CLIENT PAUSE. They wait before they are admitted, so their permissions are checked
 // when the pause has ended.
 import type { Caller } from '../commands/base/caller.ts'
-import type { Request } from '../commands/base/command.ts'
+import type { Command, Request } from '../commands/base/command.ts'
 import { lineCommands } from '../commands/line.ts'
 import { commandOf, unknown } from '../execute/admit.ts'
-import { mayWrite } from '../protocol/description.ts'
+import { type Arguments, mayWrite } from '../protocol/description.ts'
 import type { Decoded } from '../protocol/request.ts'
 import type { PauseMode } from '../services/pause.ts'
 
@@ -16,6 +16,8 @@ export function isPaused(next: Decoded | Request | undefined, mode: PauseMode, c
   if (next === undefined || !('args' in next)) return mode === 'ALL'
   const command = commandOf(next.name, next.args, caller) ?? lineCommands.get(next.name) ?? unknown
   if (neverPaused.includes(command.name)) return false
-  if (mode === 'ALL' || mayWrite(command)) return true
-  return command.name === 'EXEC' && caller.transaction?.requests.some((queued) => mayWrite(queued.command)) === true
+  const writes = (one: Command, args: Arguments): boolean => mayWrite(one) && one.onlyReads?.(args, caller) !== true
+  if (mode === 'ALL' || writes(command, next.args)) return true
+  const queued = command.name === 'EXEC' ? (caller.transaction?.requests ?? []) : []
+  return queued.some((request) => writes(request.command, request.args))
 }

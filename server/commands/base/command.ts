@@ -21,6 +21,8 @@ export interface Command extends CommandDescription {
   readonly prepare?: (caller: Caller) => Promise<unknown> | undefined
   /** Whether the reply must wait until the writes are on disk, whatever the durability of the store. */
   readonly needsSync?: (args: Arguments) => boolean
+  /** Whether this request of a command that may write is known not to, as a script with the flag no-writes is. */
+  readonly onlyReads?: (args: Arguments, caller: Caller) => boolean
   /** Set if it pops from its first key, and its reply begins with the element. Returns whether that is the last one. */
   readonly popsLast?: (args: Arguments) => boolean
   /** Set if `run` may call `waitFor`. */

@@ -79,6 +79,10 @@ function evalCommand(name: string, naming: Naming, summary: string): Command {
     summary,
     usage: `${naming.usage} numkeys [key ...] [arg ...]`,
     prepare: naming.prepare,
+    onlyReads: ([first], caller) => {
+      const script = first && naming.scriptOf(first, caller)
+      return script !== undefined && !('kind' in script) && script.isReadOnly
+    },
     run: (db, args) => evaluate(db, args, naming, isReadOnly),
     ...(naming !== byFunction && { forwardedAs: (request, caller) => withText(request, caller, naming) })
   }

@@ -155,6 +155,19 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
       }
     }
   ],
+  [
+    'tracking-table-max-keys',
+    {
+      get: ({ trackingTable }) => trackingTable.keysMax,
+      set: {
+        min: 0,
+        max: Number.MAX_SAFE_INTEGER,
+        assign: ({ trackingTable }, count) => {
+          trackingTable.keysMax = count
+        }
+      }
+    }
+  ],
   ['unixsocket', { get: ({ socket }) => socket?.path ?? '' }],
   ['unixsocketperm', { get: ({ socket }) => (socket?.mode ?? 0).toString(8) }],
   ...threshold('stream-node-max-entries', 'streamNodeEntries'),

@@ -117,7 +117,8 @@ const histogram: Command = {
   serve: ({ server: { statistics } }, args) => {
     const wanted = new Set(args.map((_, i) => argument(args, i).toString('latin1', 0, 64).toLowerCase()))
     const tallies = [...statistics.tallies].map(([name, tally]) => [displayNameOf({ name }), tally] as const)
-    const shown = tallies.filter(([name, { calls }]) => calls > 0 && (wanted.size === 0 || wanted.has(name)))
+    const isWanted = (name: string) => wanted.size === 0 || wanted.has(name) || wanted.has(name.replace(/\|.*/, ''))
+    const shown = tallies.filter(([name, { calls }]) => calls > 0 && isWanted(name))
     return { kind: 'map', pairs: shown.map(([name, tally]) => [textValue(name), histogramReply(tally)]) }
   }
 }

@@ -16,6 +16,7 @@ export const textOf = (key: Key): string => Buffer.from(key.buffer, key.byteOffs
 
 const keyBytes = 250
 const readerBytes = 30
+const reportedAtOnceMax = 2_000
 
 export class TrackingTable {
   readonly #listen: () => (() => void)[]
@@ -29,6 +30,7 @@ export class TrackingTable {
   #bytes = 0
   #items = 0
   #lastId = 0
+  #keysMax = 1_000_000
 
   constructor(
     changes: Pick<Changes, 'listen'> | undefined,
@@ -50,6 +52,18 @@ export class TrackingTable {
   get sizes(): { readonly keys: number; readonly items: number; readonly prefixes: number } {
     const prefixes = new Set([...this.#broadcasts.values()].flatMap((member) => member.prefixes))
     return { keys: this.#readers.size, items: this.#items, prefixes: prefixes.size }
+  }
+
+  /** A limit beside that of the memory; 0 means none. */
+  get keysMax(): number {
+    return this.#keysMax
+  }
+
+  set keysMax(count: number) {
+    this.#keysMax = count
+    // One message is better than a long pause for many.
+    if (count > 0 && this.#readers.size > count + reportedAtOnceMax) this.invalidateAll()
+    else this.#makeRoom()
   }
 
   /** Returns the id of the new member. */
@@ -76,11 +90,16 @@ export class TrackingTable {
     this.#bytes += readerBytes + (readers.size === 0 ? key.length + keyBytes : 0)
     this.#readers.set(key, readers.add(id))
     this.#items++
-    if (this.#bytes <= this.#bytesMax) return
+    this.#makeRoom()
+  }
+
+  #makeRoom(): void {
+    const keysMax = this.#keysMax || Number.POSITIVE_INFINITY
+    if (this.#bytes <= this.#bytesMax && this.#readers.size <= keysMax) return
     // Several keys go at once, because a Map finds its first key slowly after many deletes.
     for (const oldest of this.#readers.keys()) {
       this.#invalidate(oldest)
-      if (this.#bytes <= 0.999 * this.#bytesMax) return
+      if (this.#bytes <= 0.999 * this.#bytesMax && this.#readers.size <= Math.ceil(0.999 * keysMax)) return
     }
   }
 
