@@ -80,14 +80,25 @@ if {$suite::ownsServers} {
   rename run_external_server_test suite::runBlock
   proc run_external_server_test {code overrides} {
     suite::control start
-    set outer [list $::servers $::tags]
+    set tags $::tags
     # An error in a block within a test is that of the test.
     set ::durable [expr {$suite::depth == 0}]
-    try { uplevel 1 [list suite::runBlock $code $overrides] } finally {
+    try { uplevel 1 [list suite::runBlock $code $overrides] } on error {message options} {
+      [dict get [lpop ::servers] client] close
+      return -options $options $message
+    } finally {
       set ::durable 1
-      lassign $outer ::servers ::tags
+      set ::tags $tags
       suite::control stop
     }
+  }
+
+  # The helpers take the first server, which is right only while all blocks share one.
+  proc lpop {name} {
+    upvar 1 $name list
+    set last [lindex $list end]
+    set list [lrange $list 0 end-1]
+    return $last
   }
 }
 
@@ -116,7 +127,10 @@ proc suite::renewClients {modes} {
 proc suite::recover {before modes lastId code} {
   set kept [lmap server $::servers {dict get $server client}]
   foreach id [array names ::redis::fd] {
-    if {$id > $lastId && "::redis::redisHandle$id" ni $kept} { ::redis::redisHandle$id close }
+    if {$id <= $lastId || "::redis::redisHandle$id" in $kept} continue
+    # A later test may use the client, which then connects again.
+    catch {close $::redis::fd($id)}
+    set ::redis::fd($id) {}
   }
   catch {connected { foreach kind {script function} { catch {$client $kind kill} } }}
   for {set tries 0} {[set now [state]] eq {} && $tries < 20} {incr tries} { after 100 }

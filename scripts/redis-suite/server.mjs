@@ -41,7 +41,7 @@ export class TestedServer {
     }
     this.#child = spawn(command, args, { cwd: this.#directory, env, stdio: ['ignore', log, log] })
     closeSync(log)
-    for (const endMs = Date.now() + startMsMax; (await this.ask('PING')) !== '+PONG'; await sleep(20)) {
+    for (const endMs = Date.now() + startMsMax; !/^(\+PONG|-NOAUTH)/.test(await this.ask('PING')); await sleep(20)) {
       if (!this.isRunning || Date.now() > endMs)
         throw new Error(`The server did not start. Its log:\n${readFileSync(logPath, 'utf8')}`)
     }

@@ -66,6 +66,8 @@ export async function exec(transaction: Transaction, caller: Caller): Promise<Re
     const replies = [...reply.items]
     for (const [i, request] of requests.entries())
       if (request.kind === 'serve') replies[i] = (await serve(request, caller, true))[0] as Reply
+    for (const [i, { command }] of requests.entries())
+      caller.server.statistics.replied(command.name, replies[i] as Reply)
     return arrayReply(replies)
   } finally {
     endAll(watched, caller.server.store.watches)

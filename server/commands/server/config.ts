@@ -37,13 +37,29 @@ const keyspaceEvents: Parameter = {
   }
 }
 
-const replyOff: Parameter = {
-  get: ({ activity }) => (activity.allowsReplyOff ? 'yes' : 'no'),
+const yesOrNo = (isOn: (server: ServerView) => boolean, turn: (server: ServerView, isOn: boolean) => unknown): Parameter => ({
+  get: (server) => (isOn(server) ? 'yes' : 'no'),
+  set: (text) =>
+    /^(yes|no)$/i.test(text) ? (server) => turn(server, text.toLowerCase() === 'yes') : "argument must be 'yes' or 'no'"
+})
+
+const replyOff = yesOrNo(
+  ({ activity }) => activity.allowsReplyOff,
+  ({ activity }, allowsReplyOff) => Object.assign(activity, { allowsReplyOff })
+)
+
+const latencyTracking = yesOrNo(
+  ({ statistics }) => statistics.latency.isShown,
+  ({ statistics }, isShown) => Object.assign(statistics.latency, { isShown })
+)
+
+const latencyPercentiles: Parameter = {
+  get: ({ statistics }) => statistics.latency.percentiles.join(' '),
   set: (text) => {
-    if (!/^(yes|no)$/i.test(text)) return "argument must be 'yes' or 'no'"
-    return ({ activity }) => {
-      activity.allowsReplyOff = text.toLowerCase() === 'yes'
-    }
+    const percentiles = (text.length > 1_000 ? [text] : (text.match(/\S+/g) ?? [])).map(Number)
+    if (!percentiles.every((percent) => percent >= 0 && percent <= 100))
+      return 'argument must be a short list of numbers from 0 to 100'
+    return ({ statistics }) => Object.assign(statistics.latency, { percentiles })
   }
 }
 
@@ -96,6 +112,8 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
   ...threshold('hash-max-listpack-entries', 'hashEntries'),
   ...threshold('hash-max-listpack-value', 'hashValueBytes'),
   ['latency-monitor-threshold', fixed(0)],
+  ['latency-tracking', latencyTracking],
+  ['latency-tracking-info-percentiles', latencyPercentiles],
   ['list-compress-depth', listTuning('compressDepth', 0)],
   ['list-max-listpack-size', listTuning('size', -countMax - 1)],
   ['list-max-ziplist-size', listTuning('size', -countMax - 1)],

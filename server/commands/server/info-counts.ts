@@ -53,18 +53,19 @@ export function commandStatistics({ statistics: { tallies } }: ServerView): Fiel
 export const errorStatistics = ({ statistics: { errors } }: ServerView): Fields =>
   [...errors].map(([code, count]) => [`errorstat_${code}`, `count=${count}`])
 
-export function latencyStatistics({ statistics: { tallies } }: ServerView): Fields {
+export function latencyStatistics({ statistics: { tallies, latency } }: ServerView): Fields {
+  if (!latency.isShown) return []
   return [...tallies]
     .filter(([, { calls }]) => calls > 0)
     .map(([name, tally]) => [
       `latency_percentiles_usec_${displayNameOf({ name })}`,
-      [50, 99, 99.9].map((percent) => `p${percent}=${percentileOf(tally, percent).toFixed(3)}`).join(',')
+      latency.percentiles.map((percent) => `p${percent}=${percentileOf(tally, percent).toFixed(3)}`).join(',')
     ])
 }
 
 /** The upper bound of the bucket, in microseconds. */
 function percentileOf({ durations }: Readonly<Tally>, percent: number): number {
-  let left = Math.ceil((durations.reduce((sum, count) => sum + count, 0) * percent) / 100)
+  let left = Math.max(1, Math.ceil((durations.reduce((sum, count) => sum + count, 0) * percent) / 100))
   for (const [bucket, count] of durations.entries()) {
     left -= count
     if (left <= 0) return 2 ** bucket

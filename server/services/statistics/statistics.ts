@@ -73,6 +73,8 @@ export class Statistics implements Observer {
   readonly expiring = new ExpiringKeys((count) => {
     this.#counts.keysExpired += count
   })
+  /** What INFO latencystats shows. The times are measured in any case. */
+  readonly latency = { isShown: true, percentiles: [50, 99, 99.9] }
   readonly #tallies = new Map<string, Tally>()
   readonly #errors = new Map<string, number>()
   #counts = noCounts()
@@ -122,7 +124,12 @@ export class Statistics implements Observer {
   }
 
   #ran(name: string, micros: number, sent: Reply): void {
-    const tally = this.#add(name, micros, 1)
+    this.#add(name, micros, 1)
+    this.replied(name, sent)
+  }
+
+  /** Counts the reply if it is an error. A command of a transaction was counted as a call when it was queued. */
+  replied(name: string, sent: Reply): void {
     const reply = sent.kind === 'array' && sent.isEnvelope === true ? sent.items[0] : sent
     if (reply?.kind === 'error') this.#failed(reply)
     else if (reply?.kind === 'encoded' && reply.bytes[0] === minus) {
@@ -130,17 +137,16 @@ export class Statistics implements Observer {
       const code = /^\w+/.exec(String.fromCharCode(...reply.bytes.subarray(1, 33)))?.[0] ?? 'ERR'
       this.#failed({ code: this.#errors.has(code) || this.#errors.size < errorCodesMax ? code : 'ERR' })
     } else return
-    tally.failed++
+    this.#tallyOf(name).failed++
   }
 
-  #add(name: string, micros: number, count: number): Tally {
+  #add(name: string, micros: number, count: number): void {
     const tally = this.#tallyOf(name)
     tally.calls += count
     tally.micros += micros * count
     const bucket = bucketOf(micros)
     tally.durations[bucket] = (tally.durations[bucket] as number) + count
     this.#counts.commands += count
-    return tally
   }
 
   #failed({ code }: { readonly code: string }): void {

@@ -25,6 +25,7 @@ async function expectOwnWritesCounted(ask: Ask): Promise<void> {
   )
   await ask('SET more 1')
   expect(await transaction(ask, 'DELRANGE k:10 k:11; DBSIZE')).toBe('*2 +OK :2891')
+  expect(await ask('DBSIZE')).toBe(':2891')
   expect(await ask('INFO keyspace')).toContain('db0:keys=2891,expires=0,')
 }
 
