@@ -40,6 +40,21 @@ test('CLIENT PAUSE WRITE delays a transaction with writes until UNPAUSE, and let
   expect(await written).toBe('*1 +OK')
 })
 
+test('CLIENT PAUSE WRITE lets a script with the flag no-writes pass, also in a transaction', async () => {
+  const { admin, other } = await start()
+  const script = '#!lua flags=no-writes\nreturn 7'
+  await admin('CLIENT PAUSE 9999999 WRITE')
+  const replies = [await other('EVAL', script, 0), await other('MULTI'), await other('EVAL', script, 0)]
+  expect([...replies, await other('EXEC')]).toEqual([':7', '+OK', '+QUEUED', '*1 :7'])
+})
+
+test('an error within a transaction is counted, and LATENCY HISTOGRAM of a command has its subcommands', async () => {
+  const { admin } = await start()
+  for (const line of ['MULTI', 'SET a x', 'INCR a', 'EXEC', 'CLIENT ID']) await admin(line)
+  expect(await admin('INFO errorstats commandstats')).toMatch(/cmdstat_incr:calls=1,\S+failed_calls=1 .*errorstat_ERR:count=1/)
+  expect(await admin('LATENCY HISTOGRAM client')).toContain('client|id')
+})
+
 test('CLIENT PAUSE delays reads until its time has passed', async () => {
   const clock = new FakeClock()
   const { admin, other, activity } = await start({ clock })

@@ -97,3 +97,10 @@ test('tracking is refused if no connection could receive its messages', async ()
   const { writer } = await start()
   expect(await writer('CLIENT TRACKING on')).toMatch(/^-ERR .*HELLO 3/)
 })
+
+test('tracking-table-max-keys invalidates the oldest keys', async () => {
+  const { reader, writer } = await start()
+  for (const line of ['CLIENT TRACKING on', 'MGET a b c']) await reader(line)
+  await writer('CONFIG SET tracking-table-max-keys 2')
+  expect([await reader.next(), await reader('PING')]).toEqual([invalidation('a'), '+PONG'])
+})

@@ -63,3 +63,45 @@ test.runIf(skipUnless('redis-cli', hasCommand('redis-cli'), 'Debian has it in re
     expect(await cli(ports[0], 'GET', 'cli')).toBe('6\n')
   }
 )
+
+test('FAILOVER hands over to the member that it names, and CLUSTER REPLICAS lists the others', async () => {
+  const leader = await cluster.leader()
+  const next = cluster.nodes.find((node) => node !== leader) as Node
+  await using admin = await connect(leader)
+  await using other = await connect(next)
+  await expect(other.call('FAILOVER')).rejects.toThrow('is the leader')
+  await expect(admin.call('FAILOVER', 'TO', '127.0.0.1', 1)).rejects.toThrow('is not a replica')
+  expect(String(await admin.call('FAILOVER', 'TO', '127.0.0.1', next.port, 'TIMEOUT', 5_000))).toBe('OK')
+  expect(await cluster.leader()).toBe(next)
+  const [id, formerId] = [String(await other.call('CLUSTER', 'MYID')), String(await admin.call('CLUSTER', 'MYID'))]
+  const line = expect.stringContaining(` slave ${id} `)
+  expect(((await other.call('CLUSTER', 'REPLICAS', id)) as Buffer[]).map(String)).toEqual([line, line])
+  await expect(other.call('CLUSTER', 'SLAVES', formerId)).rejects.toThrow('not a master')
+})
+
+test('a follower sorts, dumps and restores functions, and walks over keys in transactions and scripts', async () => {
+  const leader = await cluster.leader()
+  await using wire = await connect(cluster.nodes.find((node) => node !== leader) as Node)
+  const ask = async (line: string, ...more: (string | Buffer)[]) => String(await wire.call(...line.split(' '), ...more))
+  const transaction = async (...lines: string[]): Promise<unknown> =>
+    (await Promise.all(['MULTI', ...lines, 'EXEC'].map((line) => wire.call(...line.split(' '))))).at(-1)
+  await ask('SELECT 5')
+  await ask('MSET', ...Array.from({ length: 2_000 }, (_, i) => [`w:${i}`, String(-i)]).flat())
+  await ask('RPUSH ids 1 3 2')
+  expect([await ask('SORT_RO ids BY w:* GET w:*'), await ask('SORT ids DESC STORE to')]).toEqual(['-3,-2,-1', '3'])
+  expect(String(await transaction('DEL w:0', 'DBSIZE', 'KEYS [it]*', 'SORT_RO to'))).toBe('1,2001,ids,to,1,2,3')
+  expect(await ask('EVAL', "redis.call('SET', 'w:0', 0) return redis.call('DBSIZE')", '0')).toBe('2002')
+  let [cursor, scanned] = ['0', 0]
+  do {
+    const [[next, keys]] = (await transaction(`SCAN ${cursor} COUNT 500`)) as [[Buffer, Buffer[]]]
+    ;[cursor, scanned] = [String(next), scanned + keys.length]
+  } while (cursor !== '0')
+  expect(scanned).toBe(2_002)
+
+  await ask('FUNCTION LOAD', "#!lua name=lib\nredis.register_function('f', function() return 7 end)")
+  const dump = (await wire.call('FUNCTION', 'DUMP')) as Buffer
+  await ask('FUNCTION FLUSH')
+  expect(await ask('FUNCTION STATS')).toContain('libraries_count,0')
+  await ask('FUNCTION RESTORE', dump)
+  expect([await ask('FUNCTION STATS'), await ask('FCALL f 0')]).toEqual([expect.stringContaining('libraries_count,1'), '7'])
+})

@@ -1,0 +1,53 @@
+// The commands that varve refuses: their errors, and their tables in the manual.
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { supportOf } from '../../../server/commands/support.ts'
+import { type Refused, refusedOfOthers, refusedOfRedis7 } from '../../../server/protocol/refusals.ts'
+import { connectTo } from '../support/ask.ts'
+import { served } from '../support/served.ts'
+import { usersWith } from '../support/users.ts'
+
+/** Subcommands follow their command once, as in the other tables of the page. */
+function rowOf({ names, reason }: Refused): string {
+  const words = names.split(' ').map((name, i, all) => {
+    const [command, word] = name.replace('*', '\\*').split('|')
+    if (word !== undefined && all[i - 1]?.startsWith(`${command}|`)) return word
+    return `${i > 0 && (word !== undefined || all[i - 1]?.includes('|')) ? '· ' : ''}${command}${word ? ` ${word}` : ''}`
+  })
+  return `| ${words.join(' ')} | ${reason} |\n`
+}
+
+test.each([
+  ['of Redis 7.0', refusedOfRedis7],
+  ['of later versions and of modules', refusedOfOthers]
+])('the manual has the table of the commands %s', (kind, rows) => {
+  const page = readFileSync(new URL('../../../docs/server/redis.md', import.meta.url), 'utf8')
+  const table = `| commands ${kind} | refused because |\n|---|---|\n${rows.map(rowOf).join('')}\n`
+  expect(page.includes(table), `docs/server/redis.md needs this table:\n\n${table}`).toBe(true)
+})
+
+test('supportOf takes the names of INFO commandstats', () => {
+  for (const name of ['get', 'CLIENT|LIST', 'object']) expect(supportOf(name)).toEqual({ isOffered: true })
+  const reasons = ['object|freq', 'hexpire', 'json.set', 'hotkeys|get', 'get|x', 'other.command'].map((name) =>
+    Object.values(supportOf(name)).join()
+  )
+  const parts = [/LFU/, /hash fields/, /JSON/, /newer/, /no command of Redis 7.0/, /no command of Redis 7.0/]
+  expect(reasons).toEqual(parts.map((part) => expect.stringMatching(new RegExp(`^false,.*${part.source}`))))
+})
+
+test('a later command is unknown, as in Redis 7.0, and the error says why', async () => {
+  const ask = await connectTo((await served()).address)
+  expect(await ask('ft.search a')).toBe(
+    "-ERR unknown command 'FT.SEARCH': FT.SEARCH is not supported, because varve has no search module"
+  )
+  expect(await ask('CLIENT NO-TOUCH ON')).toMatch(/^-ERR unknown subcommand 'NO-TOUCH': CLIENT NO-TOUCH is not sup/)
+  expect(await ask('JSON.\r\n')).toMatch(/^-ERR unknown command .*, with args beginning with/)
+  expect(await ask('EVAL', "return redis.call('cluster', 'reset')", 0)).toMatch(/not allowed from script: .*majority/)
+})
+
+test('the rules of a user may name a refused command', async () => {
+  const ask = await connectTo((await served({ users: await usersWith('ada', 'on') })).address)
+  await ask('AUTH secret')
+  expect(await ask('ACL SETUSER ada +@read -replicaof -cluster|reset')).toBe('+OK')
+  expect(await ask('ACL SETUSER ada -replicas')).toMatch(/is no command/)
+})
