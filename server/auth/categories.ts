@@ -22,6 +22,8 @@ const groupCategories: Readonly<Record<Group, Category | undefined>> = {
   set: 'set',
   'sorted-set': 'sortedset',
   stream: 'stream',
+  geo: 'geo',
+  hyperloglog: 'hyperloglog',
   connection: 'connection',
   transactions: 'transaction',
   scripting: 'scripting',

@@ -13,4 +13,4 @@ export function keyFlagsOf(command: CommandDescription, args?: Arguments): reado
 export const flagsAt = (all: readonly string[], index: number): string => all[Math.min(index, all.length - 1)] as string
 
 export const needOf = (flags: string): Need =>
-  (flags.includes('access') ? needs.read : needs.any) | (flags.startsWith('RO') ? needs.any : needs.write)
+  (flags.includes('access') ? needs.read : needs.any) | (/insert|update|delete/.test(flags) ? needs.write : needs.any)

@@ -1,12 +1,9 @@
 // The Redis commands that varve does not support. Knowing their names allows an error that says why.
 
 const byType: Readonly<Record<string, string>> = {
-  'geospatial commands':
-    'GEOADD GEODIST GEOHASH GEOPOS GEORADIUS GEORADIUS_RO GEORADIUSBYMEMBER GEORADIUSBYMEMBER_RO GEOSEARCH GEOSEARCHSTORE',
   'expiry of hash fields':
     'HEXPIRE HEXPIREAT HPEXPIRE HPEXPIREAT HEXPIRETIME HPEXPIRETIME HTTL HPTTL HPERSIST HGETEX HSETEX',
-  bitmaps: 'SETBIT GETBIT BITCOUNT BITPOS BITOP BITFIELD BITFIELD_RO',
-  HyperLogLogs: 'PFADD PFCOUNT PFMERGE PFDEBUG PFSELFTEST'
+  bitmaps: 'SETBIT GETBIT BITCOUNT BITPOS BITOP BITFIELD BITFIELD_RO'
 }
 
 const typeOf: ReadonlyMap<string, string> = new Map(

@@ -9,7 +9,10 @@ import { auth, quit, reset } from './connection/authentication.ts'
 import { client } from './connection/client.ts'
 import { hello } from './connection/hello.ts'
 import { echo, ping } from './connection/ping.ts'
+import { geoMembers } from './geo/members.ts'
+import { geoSearches } from './geo/search.ts'
 import { hashCommands } from './hashes/hash.ts'
+import { hyperLogLogCommands } from './hyperloglog/commands.ts'
 import { changes } from './keys/changes.ts'
 import { copy, move, select, swapdb } from './keys/databases.ts'
 import { del, flushall, flushdb, unlink } from './keys/delete.ts'
@@ -118,6 +121,9 @@ const all: readonly Command[] = [
   ...sets,
   ...sortedSets,
   ...streams,
+  ...geoMembers,
+  ...geoSearches,
+  ...hyperLogLogCommands,
   ...generic,
   ...sortCommands,
   ...transfers,

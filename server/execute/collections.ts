@@ -31,7 +31,7 @@ export const notFinalized = errorReply(
 /** A leader of varve 0.2.0 does not know the commands of collections. Its refusal gets the advice of this version. */
 export const withUpgradeAdvice = (reply: Reply): Reply =>
   reply.kind === 'error' &&
-  /^varve holds strings only, and (?!GEO)\w+ is for a (hash|list|set|sorted|stream)/.test(reply.message)
+  /^varve holds strings only, and \w+ is for a (hash|list|set|sorted|stream)/.test(reply.message)
     ? notFinalized
     : reply
 

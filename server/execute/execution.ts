@@ -35,6 +35,7 @@ export type Mode = 'short' | 'snapshot' | 'streaming' | 'locked'
 /** These end an attempt, and ask for one in another mode. */
 export const tooLong = new Error('The request needs a long run.')
 export const needsLock = new Error('The request needs the write lock.')
+export const wantsWrite = new Error('The read would like to refresh a value.')
 export const needsStreaming = new Error('The reply has to be sent in pieces.')
 
 const sliceUnits = 1_000
@@ -56,6 +57,8 @@ export interface Runner {
   readonly first: Request
   /** Whether pieces of a reply can be sent before it is complete. */
   readonly canStream: boolean
+  /** The request has run as a write because of `wantsWrite`, and that has failed. */
+  readonly isWriteRefused: boolean
   /** The random numbers that earlier attempts have drawn. */
   readonly draws: number[]
   /** @see Waiting */
@@ -225,6 +228,8 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   /** The command has called `waitFor`, so its reply does not count. */
   isWaiting = false
   isContinued = false
+  /** Set for the calls of a script that may not write. */
+  isReadOnly = false
   postponed: Keyspace['postponed']
   #collections: CollectionStore | undefined
   #opened: Keyspace['opened'] | undefined
@@ -319,6 +324,27 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     this.countWrite(canAccessKey(this.caller.access, key, needs.write), key.length + value.length)
     for (const observer of this.caller.server.observers.putting) observer.putting(key, this)
     this.workspace.put(this.database, key, value, expiresAt, flags)
+  }
+
+  mayRefresh(): boolean {
+    const { runner, mode } = this.execution
+    const { server, tracking } = this.caller
+    // The write would end the tracking of the key before the client has its reply.
+    if (this.isReadOnly || tracking !== undefined || server.activity.pause.mode !== undefined) return false
+    // A long run learns of a full disk only at its end, and must not fail because of this write.
+    if (runner.first.kind === 'write') return mode === 'short' || this.workspace.grows
+    if (mode !== 'short' || runner.isWriteRefused || server.store.isLocked === true) return false
+    if (server.store.status().role === 'LEADER') throw wantsWrite
+    return false
+  }
+
+  refresh(key: Key, value: Uint8Array, expiresAt: number | undefined): void {
+    try {
+      this.putSilently(key, value, expiresAt, 0)
+    } catch (error) {
+      // Any other error is the refusal of a store that has no room.
+      if (error instanceof Fetch) throw error
+    }
   }
 
   del(key: Key, event = 'del'): void {

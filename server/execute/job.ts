@@ -14,14 +14,14 @@ import { compareKeys } from '../../lib/write/key-index.ts'
 import { Workspace } from '../../lib/write/workspace.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import { savePostponed } from '../commands/base/collections.ts'
-import type { Request } from '../commands/base/command.ts'
+import { isHeavy, type Request } from '../commands/base/command.ts'
 import { isSteps, type Steps, type Wait } from '../commands/base/keyspace.ts'
 import { type Arguments, argument, keysOf, oneKey } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { stepOf } from '../services/sessions/ticket.ts'
 import { type Decision, type DecisionView, type Key, StoreError } from '../store/store.ts'
 import { errorReplyTo } from './errors.ts'
-import { DatabaseView, Execution, execute, tooLong } from './execution.ts'
+import { DatabaseView, Execution, execute, tooLong, wantsWrite } from './execution.ts'
 import { checkConnected, type LongJob, type Output, runLong } from './long-run.ts'
 import { runScript } from './scripts.ts'
 
@@ -77,6 +77,7 @@ export class Job implements Decision<Reply[]>, LongJob {
   readonly runScript = runScript
   readonly draws: number[] = []
   units = 0
+  isWriteRefused = false
   readonly #requests: readonly Request[]
   /** The number of requests that the last attempt has begun; 0 if there was none. */
   #begun = 0
@@ -255,6 +256,7 @@ export class Job implements Decision<Reply[]>, LongJob {
       // The other clients get a turn after a slice of work.
       return this.#isSpent ? setImmediate(replies) : replies
     } catch (obstacle) {
+      if (obstacle === wantsWrite) return this.#readAsWrite()
       const mayRetry = first.command.flags.includes('script') && fetches < scriptFetchesMax
       if (mayRetry && obstacle instanceof Fetch && !obstacle.isLong) {
         const fetched = [obstacle.fetch(), this.caller.reads.latest().prefetch(this.database, keysIn([first]))]
@@ -263,10 +265,23 @@ export class Job implements Decision<Reply[]>, LongJob {
       // Whatever the obstacle was, a snapshot overcomes it or meets it again.
       const ahead = obstacle instanceof Fetch ? keysIn(this.#requests.slice(1, prefetchedRequests)) : []
       const read = () => runLong(this, ahead)
-      const isLookup = first.command.keys !== undefined && !first.command.flags.includes('heavy')
+      const isLookup = first.command.keys !== undefined && !isHeavy(first)
       const isLong = obstacle === tooLong || (obstacle instanceof Fetch && obstacle.isLong)
       return output === undefined || !isLookup ? read() : output.lookUp(isLong, read)
     }
+  }
+
+  /** Runs the first requests with the same command in the order of the writes. If that fails, they only read. */
+  #readAsWrite(): Promise<Reply[]> {
+    const writes: Request[] = []
+    for (const request of this.#requests) {
+      if (request.command !== this.first.command) break
+      writes.push({ ...request, kind: 'write' })
+    }
+    return new Job(writes, this.caller).#write().catch(() => {
+      this.isWriteRefused = true
+      return this.#read()
+    })
   }
 
   #write(): Promise<Reply[]> {

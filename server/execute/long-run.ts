@@ -7,6 +7,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { Fetch, type Source } from '../../lib/base/source.ts'
 import { Workspace } from '../../lib/write/workspace.ts'
+import { isHeavy } from '../commands/base/command.ts'
 import type { Steps } from '../commands/base/keyspace.ts'
 import type { Supervision } from '../lua/scripts.ts'
 import type { Reply } from '../protocol/reply.ts'
@@ -62,7 +63,7 @@ function attempt(job: LongJob, ahead: readonly Key[]): Promise<Reply[]> {
   const { caller, first } = job
   const run = (supervision?: Supervision) => new LongRun(job, supervision).run(ahead)
   if (first.command.flags.includes('script')) return caller.server.scripts.supervise(caller.user, first, run)
-  if (!first.command.flags.includes('heavy')) return run()
+  if (!isHeavy(first)) return run()
   const result = calculating.then(() => run())
   calculating = result.catch(() => undefined).then(() => undefined)
   return result

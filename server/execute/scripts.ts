@@ -129,7 +129,7 @@ class Calls implements ScriptOrigin {
 
   constructor(outer: DatabaseView, { script }: Invocation, isReadOnly: boolean) {
     this.db = outer.forScript()
-    this.isReadOnly = isReadOnly
+    this.isReadOnly = this.db.isReadOnly = isReadOnly
     this.#allowsOom = script.flags?.includes('allow-oom') === true
   }
 

@@ -35,6 +35,8 @@ export interface CommandDescription {
   readonly keyCountAt?: number
   /** A word at the position `from` or later. The first half of the arguments after it are keys. */
   readonly keysAfter?: { readonly word: string; readonly from: number }
+  /** Words at the position `from` or later, each of which is followed by one key. */
+  readonly keyOptions?: { readonly words: readonly string[]; readonly from: number }
   /** Finds the key ranges that the request reads or removes. */
   readonly rangesIn?: (args: Arguments) => readonly Range[]
   /** How it uses its keys (auth/key-flags.ts). By default a write needs grants to read and to write them. */
@@ -113,6 +115,8 @@ export type Group =
   | 'set'
   | 'sorted-set'
   | 'stream'
+  | 'geo'
+  | 'hyperloglog'
   | 'connection'
   | 'server'
   | 'transactions'

@@ -23,6 +23,16 @@ export function numberText(value: number, precision: number): string {
   return isFixed ? text : `${text}e${exponent < 0 ? '-' : '+'}${String(Math.abs(exponent)).padStart(2, '0')}`
 }
 
+/** `printf('%.*f', places, value)`. REQUIRES: `places` is at least 1, and the value is not NaN. */
+export function fixedText(value: number, places: number): string {
+  const size = Math.abs(value)
+  const sign = hasSignBit(value) ? '-' : ''
+  if (size >= 1e21) return sign + (Number.isFinite(size) ? `${BigInt(size)}.${'0'.repeat(places)}` : 'inf')
+  // JavaScript rounds a tie up, and C to the even digit.
+  const isTie = (size * 2 ** (places + 1)) % 2 === 1 && /[02468]5$/.test(size.toFixed(places + 1))
+  return sign + (isTie ? size.toFixed(places + 1).slice(0, -1) : size.toFixed(places))
+}
+
 const scratch = new DataView(new ArrayBuffer(8))
 
 /** Zero and NaN have a sign, too. */

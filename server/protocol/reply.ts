@@ -13,7 +13,8 @@ export type Reply =
   | { readonly kind: 'value'; readonly value: Uint8Array }
   | { readonly kind: 'integer'; readonly value: number | bigint }
   | { readonly kind: 'boolean'; readonly value: boolean }
-  | { readonly kind: 'double'; readonly value: number }
+  /** `text`: its digits, if they are not the usual 17 significant ones. */
+  | { readonly kind: 'double'; readonly value: number; readonly text?: string }
   /** `isEnvelope`: the only item is the reply of the command that was executed. */
   | { readonly kind: 'array'; readonly items: readonly Reply[]; readonly isEnvelope?: true }
   /** An array of values that are encoded for RESP already. */
@@ -53,6 +54,7 @@ export const isNil = ({ kind }: Reply): boolean => kind === 'missing' || kind ==
 export type ErrorCode =
   | 'ERR'
   | 'WRONGTYPE'
+  | 'INVALIDOBJ'
   | 'NOAUTH'
   | 'WRONGPASS'
   | 'NOPERM'

@@ -59,7 +59,7 @@ function write(reply: Reply, version: 2 | 3): void {
       writeBoolean(reply.value, version)
       return
     case 'double':
-      writeDouble(reply.value, version)
+      writeDouble(reply.text ?? numberText(reply.value, 17), version)
       return
     case 'array':
       writeItems(0x2a, reply.items, version)
@@ -101,8 +101,7 @@ function writeBoolean(value: boolean, version: 2 | 3): void {
   else writeNumber(0x3a, value ? 1 : 0)
 }
 
-function writeDouble(value: number, version: 2 | 3): void {
-  const text = value === 0 && 1 / value > 0 ? '0' : numberText(value, 17)
+function writeDouble(text: string, version: 2 | 3): void {
   if (version === 3) writeText(',')
   else writeNumber(0x24, text.length)
   writeText(text)

@@ -22,6 +22,8 @@ export class Activity {
   allowsReplyOff = true
   /** They decide what OBJECT ENCODING reports. */
   thresholds: Thresholds = defaultThresholds
+  /** A HyperLogLog turns dense instead of growing beyond this size. */
+  sparseSketchBytesMax = 3_000
   /** CONFIG keeps them for programs that tune the lists of Redis. No reply depends on them, neither here nor there. */
   readonly listTuning = { size: -2, compressDepth: 0 }
   readonly #store: Store

@@ -114,6 +114,10 @@ export class DatabaseStore implements Store {
     return readValues(this.reads, keys)
   }
 
+  get isLocked(): boolean {
+    return this.#queue.isLocked
+  }
+
   putPlaced(puts: Spans): Promise<void> {
     return this.#queue.putPlaced(puts)
   }

@@ -249,6 +249,8 @@ export interface Store extends BasicStore {
   readonly cluster: ClusterView | undefined
   /** Only if a program also writes to the database, through the library. */
   readonly library?: Library | undefined
+  /** A long run holds the write lock, so a write would have to wait. */
+  readonly isLocked?: boolean
   /** Linearizable reads. */
   readonly reads: Reads
   readsAt(consistency: ReadConsistency): Reads

@@ -148,6 +148,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands/sets': forCommands,
   'server/commands/sorted-sets': forCommands,
   'server/commands/streams': forCommands,
+  'server/commands/geo': [...forCommands, ...commands('sorted-sets')],
+  'server/commands/hyperloglog': forCommands,
   'server/commands/keys': [...forCommands, 'server/net', 'server/rdb'],
   'server/commands/sessions': forCommands,
   'server/commands/pubsub': forCommands,
@@ -160,7 +162,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands': [
     ...forCommands,
     ...commands(
-      'strings hashes lists sets sorted-sets streams keys sessions pubsub cluster transactions scripting server connection'
+      'strings hashes lists sets sorted-sets streams geo hyperloglog keys sessions pubsub cluster transactions scripting server connection'
     )
   ],
   'server/execute': [

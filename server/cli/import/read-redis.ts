@@ -19,7 +19,9 @@ const isKeyAt = {
   /** numkeys key [key …] */
   counted: (at, [count]) => at >= 1 && at <= Number(String(count)),
   /** destination numkeys key [key …] */
-  stored: (at, [, count]) => at !== 1 && at <= 1 + Number(String(count))
+  stored: (at, [, count]) => at !== 1 && at <= 1 + Number(String(count)),
+  /** key … [STORE key] [STOREDIST key] */
+  radius: (at, args) => at === 0 || (at > 4 && /^STORE(DIST)?$/i.test(String(args[at - 1])))
 } satisfies Record<string, (at: number, args: readonly Buffer[]) => boolean>
 
 /** Which arguments of a command are keys. */
@@ -39,6 +41,9 @@ const keyPlaces: Readonly<Record<string, keyof typeof isKeyAt>> = {
   ...Object.fromEntries(['SUNIONSTORE', 'SINTERSTORE', 'SDIFFSTORE'].map((name) => [name, 'all'])),
   ...Object.fromEntries(['LMOVE', 'RPOPLPUSH', 'SMOVE', 'ZRANGESTORE'].map((name) => [name, 'two'])),
   ...Object.fromEntries(['ZUNIONSTORE', 'ZINTERSTORE', 'ZDIFFSTORE'].map((name) => [name, 'stored'])),
+  ...{ GEOADD: 'first', GEOSEARCHSTORE: 'two', GEORADIUS: 'radius', GEORADIUSBYMEMBER: 'radius' },
+  // Redis logs a PFCOUNT that has cached its result.
+  ...{ PFADD: 'first', PFMERGE: 'all', PFCOUNT: 'all', PFDEBUG: 'second' },
   XGROUP: 'second',
   LMPOP: 'counted',
   ZMPOP: 'counted',

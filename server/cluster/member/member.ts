@@ -247,6 +247,10 @@ export class ClusterMember implements Store {
     return new PinnedDatabase(this.reads, database)
   }
 
+  get isLocked(): boolean {
+    return this.#writes.isLocked
+  }
+
   putPlaced(puts: Spans): Promise<void> {
     return this.#writes.putPlaced(puts).catch(this.#disks.refer)
   }

@@ -85,6 +85,10 @@ export class LeaderWrites {
     this.#backlog = new Backlog(nowMs, this.#queue)
   }
 
+  get isLocked(): boolean {
+    return this.#queue.isLocked
+  }
+
   putPlaced(puts: Spans): Promise<void> {
     return this.#whenReady(() => this.#queue.putPlaced(puts))
   }

@@ -22,6 +22,8 @@ export interface Command extends CommandDescription {
   readonly needsSync?: (args: Arguments) => boolean
   /** Set if it pops from its first key, and its reply begins with the element. Returns whether that is the last one. */
   readonly popsLast?: (args: Arguments) => boolean
+  /** Takes the place of the flag `heavy` if that depends on the arguments. */
+  readonly isHeavy?: (args: Arguments) => boolean
   /** Set if `run` may call `waitFor`. */
   readonly blocking?: Blocking
   /** The request that a follower sends to the leader, if it is not the client's own. */
@@ -55,6 +57,9 @@ export interface Request extends CommandRequest {
   /** Set for the request that executes a transaction. */
   readonly transaction?: { readonly requests: readonly Request[]; readonly watched: readonly Watched[] }
 }
+
+export const isHeavy = ({ command, args }: Request): boolean =>
+  command.isHeavy?.(args) ?? command.flags.includes('heavy')
 
 /** The members of a command that scripts may call, because it changes nothing. */
 export const alsoInScripts = (

@@ -65,6 +65,13 @@ export interface Keyspace {
   page(range: PageRange, limits: PageLimits): Page
   /** `event` is the name of the keyspace notification; `set` and `del` by default. */
   put(key: Key, value: Uint8Array, expiresAt?: number, event?: string): void
+  /**
+   * Whether a command that reads may call `refresh`. It may not where a read would have to wait or fail for that, as on a
+   * follower. The command may begin again, in the order of the writes.
+   */
+  mayRefresh(): boolean
+  /** Replaces a value by one with the same meaning, without a notification. On a full disk it does nothing. */
+  refresh(key: Key, value: Uint8Array, expiresAt: number | undefined): void
   del(key: Key, event?: string): void
   deleteRange(range: Range): void
   notify(event: string, key: Key): void

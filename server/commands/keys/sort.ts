@@ -6,7 +6,7 @@ import type { List } from '../../../lib/collections/list.ts'
 import type { Scored } from '../../../lib/collections/scores.ts'
 import { MemberSet } from '../../../lib/collections/set.ts'
 import type { SortedSet } from '../../../lib/collections/sorted-set.ts'
-import { type CollectionStore, drain, each, type Reader, readerOf } from '../../../lib/collections/store.ts'
+import { drain, each, type Reader, readerOf } from '../../../lib/collections/store.ts'
 import { Stream } from '../../../lib/collections/streams/stream.ts'
 import { canAccessRange } from '../../auth/access.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
@@ -18,13 +18,12 @@ import type { Command } from '../base/command.ts'
 import { replyWith, singles } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import { type Keyspace, type Steps, wrongType } from '../base/keyspace.ts'
+import { itemOverheadBytes, sorted, sortedBytesMax } from '../base/sorting.ts'
 import { isOutOfRange, numberTextOf, strtod } from '../base/strtod.ts'
 
 const lists = openerOf('list')
 const none = Buffer.alloc(0)
 const star = 0x2a
-const heldBytesMax = 64 * 2 ** 20
-const itemOverheadBytes = 128
 const tooLarge = errorReply('there are too many elements to sort; keep them in a sorted set instead', 'TOO_LARGE')
 
 interface Options {
@@ -99,7 +98,7 @@ function* itemsOf(db: Keyspace, reader: Reader<Buffer | Scored>, options: Option
   const held = (given: Buffer, overheadBytes: number): Buffer => {
     bytes += given.length + overheadBytes
     // A copy does not keep the page from which the bytes were read.
-    return bytes > heldBytesMax ? refuse(tooLarge) : Buffer.from(given)
+    return bytes > sortedBytesMax ? refuse(tooLarge) : Buffer.from(given)
   }
   yield* drain(reader, (given) => {
     const element = held(memberOf(given), itemOverheadBytes)
@@ -111,33 +110,14 @@ function* itemsOf(db: Keyspace, reader: Reader<Buffer | Scored>, options: Option
     if (!isAlpha) item.score = value === undefined ? 0 : scoreOf(value)
     else if (by !== undefined) item.text = value && held(value, itemOverheadBytes)
   })
-  return yield* sorted(db.collections, items, (a, b) => (options.isDescending ? compare(b, a) : compare(a, b)))
+  const order = (a: Item, b: Item): number => (options.isDescending ? compare(b, a) : compare(a, b))
+  return yield* sorted(db.collections, items, order, ({ text }) => 1 + ((text?.length ?? 0) >>> 12))
 }
 
 function compare(a: Item, b: Item): number {
   if (a.score !== b.score) return a.score < b.score ? -1 : 1
   if (a.text === undefined || b.text === undefined) return Number(a.text !== undefined) - Number(b.text !== undefined)
   return a.text.compare(b.text)
-}
-
-/** A stable merge sort that yields. */
-function* sorted(store: CollectionStore, items: Item[], order: (a: Item, b: Item) => number): Steps<Item[]> {
-  let from = items
-  for (let width = 1; width < items.length; width *= 2) {
-    const to: Item[] = []
-    for (let start = 0; start < from.length; start += 2 * width) {
-      const [middle, end] = [Math.min(start + width, from.length), Math.min(start + 2 * width, from.length)]
-      for (let left = start, right = middle; to.length < end; ) {
-        const isLeft = right === end || (left < middle && order(from[left] as Item, from[right] as Item) <= 0)
-        const item = from[isLeft ? left++ : right++] as Item
-        to.push(item)
-        store.spend(1 + ((item.text?.length ?? 0) >>> 12))
-        if (store.isSliceOver) yield
-      }
-    }
-    from = to
-  }
-  return from
 }
 
 /** The elements that LIMIT selects, and their number. */

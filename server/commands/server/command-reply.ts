@@ -40,7 +40,7 @@ const mapOf = (pairs: readonly (readonly [string, Reply])[]): Reply => ({
 
 /** If the keys have different flags, the first key has a specification of its own. */
 function keySpecs(command: CommandDescription): Reply[] {
-  const { keys, keyCountAt, keysAfter } = command
+  const { keys, keyCountAt, keysAfter, keyOptions } = command
   const flags = keyFlagsOf(command)
   const specs: Reply[] = []
   const add = (begin: Reply, type: string, spec: Readonly<Record<string, number>>): void => {
@@ -70,6 +70,8 @@ function keySpecs(command: CommandDescription): Reply[] {
     const begin = search('keyword', { keyword: keysAfter.word, startfrom: keysAfter.from })
     add(begin, 'range', { lastkey: -1, keystep: 1, limit: 2 })
   }
+  for (const keyword of keyOptions?.words ?? [])
+    add(search('keyword', { keyword, startfrom: keyOptions?.from ?? 0 }), 'range', { lastkey: 0, keystep: 1, limit: 0 })
   return specs
 }
 

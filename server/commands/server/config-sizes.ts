@@ -37,6 +37,13 @@ export const queryBufferLimit: SizeParameter = {
   })
 }
 
+export const sparseSketchLimit: SizeParameter = {
+  get: ({ activity }) => activity.sparseSketchBytesMax,
+  set: sizeSetting(0, ({ activity }, bytes) => {
+    activity.sparseSketchBytesMax = bytes
+  })
+}
+
 /** Requests and replies keep their shares of the total. */
 const setClientMemory = sizeSetting(2 ** 20, ({ limits }, bytes) => {
   const share = limits.outputBytesTotalMax / (limits.inputBytesTotalMax + limits.outputBytesTotalMax)

@@ -11,7 +11,7 @@ import type { ServerView } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { wholeNumberOf } from '../base/number.ts'
-import { clientMemory, maxmemory, queryBufferLimit } from './config-sizes.ts'
+import { clientMemory, maxmemory, queryBufferLimit, sparseSketchLimit } from './config-sizes.ts'
 
 interface Parameter {
   readonly get: (server: ServerView) => string | number
@@ -95,6 +95,7 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
   ['databases', fixed(databaseIndexes.length)],
   ...threshold('hash-max-listpack-entries', 'hashEntries'),
   ...threshold('hash-max-listpack-value', 'hashValueBytes'),
+  ['hll-sparse-max-bytes', sparseSketchLimit],
   ['latency-monitor-threshold', fixed(0)],
   ['list-compress-depth', listTuning('compressDepth', 0)],
   ['list-max-listpack-size', listTuning('size', -countMax - 1)],

@@ -24,11 +24,11 @@ export interface KeyEvent {
 /** The classes that `A` stands for. */
 const allClasses = 'g$lshzxetd'
 const eventsByClass: Readonly<Record<string, string>> = {
-  $: 'set setrange append incrby incrbyfloat',
+  $: 'set setrange append incrby incrbyfloat pfadd',
   l: 'lpush rpush lpop rpop linsert lset lrem ltrim sortstore lchange',
   s: 'sadd srem spop sinterstore sunionstore sdiffstore schange',
   h: 'hset hdel hincrby hincrbyfloat hchange',
-  z: 'zadd zincr zrem zpopmin zpopmax zremrangebyrank zremrangebyscore zremrangebylex zrangestore zinterstore zunionstore zdiffstore zchange',
+  z: 'zadd zincr zrem zpopmin zpopmax zremrangebyrank zremrangebyscore zremrangebylex zrangestore zinterstore zunionstore zdiffstore geosearchstore georadiusstore zchange',
   t: 'xadd xtrim xdel xsetid xgroup-create xgroup-setid xgroup-destroy xgroup-createconsumer xgroup-delconsumer xchange',
   x: 'expired',
   m: 'keymiss',

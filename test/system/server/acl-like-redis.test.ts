@@ -37,6 +37,8 @@ const differing: Readonly<Record<string, readonly string[]>> = {
 
 function requestOf({ name, arity, group, usage = '' }: CommandDescription, keys: readonly string[]): string {
   if (name === 'MIGRATE') return `MIGRATE host 1 ${keys[0]} 0 1`
+  // Redis 7.0 checks no key of a PFMERGE without a source.
+  if (name === 'PFMERGE') return `PFMERGE ${keys.join(' ')}`
   if (group === 'scripting' && !name.includes(' ') && arity === -3) return `${name} script 2 ${keys.join(' ')}`
   if (usage.startsWith('destination numkeys')) return `${name} ${keys[0]} 1 ${keys[1]}`
   if (usage.startsWith('numkeys')) return `${name} 2 ${keys.join(' ')}`

@@ -16,12 +16,16 @@ import { type Request, RespPeer, requestOf } from '../../server/support/resp-pee
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { eventsOf, type Pair, Rounds } from './collection-rounds.ts'
+import { comparableGeo, GeoRound } from './geo-rounds.ts'
+import { HyperLogLogRound } from './hyperloglog-rounds.ts'
 import { comparable, StreamRound } from './stream-rounds.ts'
 
 const seed = seedOf('differential')
 const commandsMin = campaign('differential', { short: 40_000, long: 5_000_000, instrumented: 10_000 })
 const collectionCommandsMin = campaign('differential collections', { short: 0, long: 1_000_000 })
 const streamCommandsMin = campaign('differential streams', { short: 20_000, long: 1_000_000, instrumented: 5_000 })
+const geoRoundsMin = campaign('differential geo', { short: 10, long: 2_000, instrumented: 5 })
+const sketchRoundsMin = campaign('differential HyperLogLogs', { short: 6, long: 1_000, instrumented: 3 })
 const batchMin = 400
 
 const wordsOf = (request: Request): string[] => request.map((word) => word.toString('latin1'))
@@ -195,6 +199,65 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       }
       await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '')])
       for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
+    })
+
+    /** Plays rounds in RESP2 and RESP3, with some commands in scripts, and compares replies and notifications. */
+    async function playRounds(
+      count: number,
+      roundOf: (random: Random, i: number) => { start(): string[][]; next(): string[][] },
+      comparableOf = (_: string[], reply: string): string => reply
+    ): Promise<void> {
+      const random = randomOf(seed)
+      const [pair, listeners] = [await connectBoth(), await connectBoth()]
+      await askBoth(listeners, [requestOf('PSUBSCRIBE', '*')])
+      await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', 'K$gz')])
+      for (let i = 0; i < count; i++) {
+        const round = roundOf(random, i)
+        await askBoth(pair, [requestOf('HELLO', String(2 + (i % 2))), requestOf('FLUSHALL')])
+        const commands = [['SET', 'string', 's'], ...round.start()]
+        while (commands.length < batchMin) commands.push(...round.next())
+        const mayBeCalled = (words: string[]): boolean =>
+          words.length < 50 && /^(GEO|PFADD|PFCOUNT|PFMERGE)/.test(`${words[0]}`)
+        const requests = commands.map((words) => [
+          ...(mayBeCalled(words) && random.below(15) === 0 ? callingScript : []),
+          ...requestOf(...words)
+        ])
+        const replies = await askBoth(pair, requests)
+        for (const [at, words] of commands.entries()) {
+          const [theirs, ours] = replies.map((all) => comparableOf(words, all[at] as string))
+          if (ours === theirs) continue
+          const last = commands.slice(Math.max(0, at - 1), at + 1).map((each) => shown(each.join(' ')))
+          expect(ours, `seed ${seed}, round ${i}: ${last.join('; ')}`).toBe(theirs)
+        }
+        expect(await eventsOf(pair.varve, listeners.varve)).toEqual(await eventsOf(pair.redis, listeners.redis))
+      }
+      await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '', 'hll-sparse-max-bytes', '3000')])
+      for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
+    }
+
+    test('answer random geo commands alike', () => {
+      const [sizes, degrees] = [
+        [12, 1_500, 100],
+        [0.0001, 0.01, 1, 15, 160]
+      ]
+      const roundOf = (random: Random, i: number) =>
+        new GeoRound(random, sizes[i % 3] as number, degrees[i % 5] as number)
+      return playRounds(geoRoundsMin, roundOf, comparableGeo)
+    })
+
+    test('answer random commands for HyperLogLogs alike, and store the same bytes', () => {
+      const shapes = [
+        [10, 3_000],
+        [400, 3_000],
+        [700, 20_000],
+        [10, 100],
+        [100, 3_000],
+        [5, 0]
+      ] as const
+      return playRounds(sketchRoundsMin, (random, i) => {
+        const [elementsMax, sparseBytesMax] = shapes[i % shapes.length] as (typeof shapes)[number]
+        return new HyperLogLogRound(random, elementsMax, sparseBytesMax)
+      })
     })
 
     test('every difference in differences.ts still exists', async () => {

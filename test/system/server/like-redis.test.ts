@@ -106,6 +106,35 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       return expectSame(({ peer }) => peer.ask(requestsOf(lines.join(';'))))
     })
 
+    test('COMMAND describes the geo commands and those of HyperLogLogs', () => {
+      const own = [...commands.values()].filter(({ group }) => group === 'geo' || group === 'hyperloglog')
+      const lines = [
+        // Redis has a remark on the keys of PFCOUNT.
+        ...own.flatMap(({ name }) => (name === 'PFCOUNT' ? [] : [`COMMAND INFO ${name}`])),
+        ...own.map(({ name }) => `COMMAND GETKEYSANDFLAGS ${name} a b c d e STORE f`),
+        'COMMAND GETKEYSANDFLAGS GEORADIUS a 1 1 1 m STORE b STOREDIST c',
+        'COMMAND GETKEYS GEORADIUSBYMEMBER a STORE 1 m STOREDIST b'
+      ]
+      expect(own.length).toBe(15)
+      return expectSame(({ peer }) => peer.ask(requestsOf(lines.join(';'))))
+    })
+
+    test('a HyperLogLog with a long element goes to varve and back by DUMP and RESTORE', async () => {
+      const [theirs, ours] = (await Promise.all((await bothServers()).map((connect) => connect()))) as [Ask, Ask]
+      for (const count of [50, 5_000]) {
+        const elements = [letters(5, 2 ** 17 + count), ...Array.from({ length: count }, (_, i) => i)]
+        for (const ask of [theirs, ours]) await ask('PFADD k', ...elements)
+        for (const [from, to] of [
+          [theirs, ours],
+          [ours, theirs]
+        ] as const) {
+          const [reply = ''] = await from.peer.ask(requestsOf('DUMP k'))
+          await to('RESTORE copy 0', reply.slice(reply.indexOf('\n') + 1, -2), 'REPLACE')
+          expect([await to('PFCOUNT copy'), await to('GET copy')]).toEqual([await to('PFCOUNT k'), await to('GET k')])
+        }
+      }
+    })
+
     test('Redis counts the same writes as a change of a watched key', async () => {
       const clients = [await connectTo({ path: redis.path }), await connectTo({ path: redis.path })] as const
       const shared = watchCases.filter(({ isOwn }) => isOwn !== true)

@@ -57,7 +57,7 @@ test('the prefix is put before keys only', async () => {
 })
 
 test.each([
-  ['SET a 1\nPFADD s 1\n', /^file:2: PFADD cannot be imported/],
+  ['SET a 1\nPUBLISH s 1\n', /^file:2: PUBLISH cannot be imported/],
   ['FLUSHALL\n', /^file:1: FLUSHALL cannot be imported/],
   ['SELECT 16\n', /^file:1: SELECT takes a number from 0 to 15/],
   ['constructor a\n', /^file:1: constructor cannot be imported/],

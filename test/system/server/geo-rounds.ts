@@ -1,0 +1,162 @@
+// Random geo commands, valid and invalid, on members that are scattered around one place.
+import type { Random } from '../../server/support/random.ts'
+
+type Words = string[]
+
+const latitudeMax = 85.05112878
+const meters: Readonly<Record<string, number>> = { m: 1, KM: 1_000, ft: 0.3048, mi: 1609.34 }
+const oddNumbers = [
+  '',
+  'x',
+  '0',
+  '-0',
+  '-1',
+  '1e30',
+  'inf',
+  '-inf',
+  'nan',
+  '180',
+  '-180',
+  '200.0078125',
+  '1e-300',
+  '0x10'
+]
+const oddWords = [
+  'ANY',
+  'ASC',
+  'DESC',
+  'NX',
+  'XX',
+  'CH',
+  'km',
+  'WITHHASH',
+  'FROMMEMBER',
+  'BYBOX',
+  'BYRADIUS',
+  'STOREDIST'
+]
+/** Scores that GEOADD never gives. */
+const oddScores = [
+  '-1',
+  '-0.5',
+  '0.5',
+  '-12345678901',
+  '9007199254740992',
+  '1e17',
+  '1e19',
+  '1e30',
+  '-1e30',
+  'inf',
+  '-inf'
+]
+
+export class GeoRound {
+  readonly #random: Random
+  readonly #center: readonly [number, number]
+  readonly #degrees: number
+  readonly #size: number
+
+  /** The members lie within `degrees` of a place, which is often at a limit of the map. */
+  constructor(random: Random, size: number, degrees: number) {
+    this.#random = random
+    this.#size = size
+    this.#degrees = degrees
+    this.#center = [180, latitudeMax].map((max) =>
+      random.pick([max, -max, 0, ...this.#times(4, () => max * this.#signed())])
+    ) as [number, number]
+  }
+
+  start(): Words[] {
+    const members = Array.from({ length: this.#size }, (_, i) => [...this.#point(), `m${i}`])
+    return [
+      ['GEOADD', 'g', ...members.flat()],
+      ['ZADD', 'odd', ...oddScores.flatMap((score, i) => [score, `m${i}`])]
+    ]
+  }
+
+  /** One command, and after one that stores, those that read the result. */
+  next(): Words[] {
+    const random = this.#random
+    const key = random.below(8) > 0 ? 'g' : random.pick(['odd', 'odd', 'missing', 'string', 'stored'])
+    const words = random.pick([this.#change, this.#lookUp, this.#search, this.#search]).call(this, key)
+    if (random.below(6) === 0 && words[0]?.startsWith('GEO') === true && !isCut(words)) {
+      const odd = random.below(3) === 0 ? [] : [random.pick(random.pick([oddNumbers, oddWords]))]
+      words.splice(2 + random.below(words.length - 1), random.below(2), ...odd)
+    }
+    if (isCut(words) && !words.includes('WITHDIST')) return this.next()
+    if (!words.includes('stored')) return [words]
+    return [words, ['ZRANGE', 'stored', '0', '-1', 'WITHSCORES'], ['OBJECT', 'ENCODING', 'stored']]
+  }
+
+  #times = <Item>(count: number, make: () => Item): Item[] => Array.from({ length: count }, make)
+  #signed = (): number => this.#random.below(2 ** 30) / 2 ** 29 - 1
+  #maybe = (...words: Words): Words => (this.#random.below(3) === 0 ? words : [])
+  #member = (): string => `m${this.#random.below(this.#random.pick([oddScores.length, this.#size + 3]))}`
+  #unit = (): string => this.#random.pick(Object.keys(meters))
+
+  #point(): Words {
+    const [longitude, latitude] = this.#center.map((middle) => middle + this.#degrees * this.#signed()) as [
+      number,
+      number
+    ]
+    if (this.#random.below(40) === 0) return this.#center.map(String)
+    const folded = Math.abs(latitude) > latitudeMax ? Math.sign(latitude) * 2 * latitudeMax - latitude : latitude
+    return [String(((longitude + 540) % 360) - 180), String(folded)]
+  }
+
+  /** Lengths and their unit. */
+  #lengths(count: number): Words {
+    const unit = this.#unit()
+    const scale = (this.#degrees * 111_000 * this.#random.pick([0.02, 0.1, 0.3, 0.3, 1, 4])) / (meters[unit] as number)
+    return [...this.#times(count, () => String(scale * Math.abs(this.#signed()))), unit]
+  }
+
+  #change(key: string): Words {
+    if (this.#random.below(9) === 0) return ['ZREM', key, this.#member()]
+    const members = this.#times(this.#random.pick([1, 1, 7]), () => [...this.#point(), this.#member()])
+    const options = [...this.#maybe('NX'), ...this.#maybe('ch'), ...this.#maybe('XX')]
+    return ['GEOADD', key === 'missing' || key === 'odd' ? 'g' : key, ...options, ...members.flat()]
+  }
+
+  #lookUp(key: string): Words {
+    const name = this.#random.pick(['GEOPOS', 'GEOHASH', 'GEODIST', 'ZMSCORE'])
+    if (name === 'GEODIST') return [name, key, this.#member(), this.#member(), ...this.#maybe(this.#unit())]
+    return [name, key, ...this.#times(this.#random.below(5), this.#member)]
+  }
+
+  #search(key: string): Words {
+    const random = this.#random
+    const count = ['COUNT', String(1 + random.below(random.pick([3, 30, this.#size]))), ...this.#maybe('ANY')]
+    const options = [...this.#maybe(random.pick(['ASC', 'desc'])), ...random.pick([[], count])]
+    const details = [...this.#maybe('WITHCOORD'), ...random.pick([[], ['WITHDIST']]), ...this.#maybe('WITHHASH')]
+    const [isMember, stores] = [random.below(2) === 0, random.below(6) === 0]
+    const center = isMember ? [this.#member()] : this.#point()
+    if (random.below(3) === 0) {
+      const name = `GEORADIUS${isMember ? 'BYMEMBER' : ''}${random.pick(['', '', '_RO'])}`
+      const last = stores ? [random.pick(['STORE', 'STOREDIST']), 'stored'] : details
+      return [name, key, ...center, ...this.#lengths(1), ...options, ...last]
+    }
+    const shape = random.below(2) === 0 ? ['BYRADIUS', ...this.#lengths(1)] : ['BYBOX', ...this.#lengths(2)]
+    const query = [key, isMember ? 'FROMMEMBER' : 'FROMLONLAT', ...center, ...shape, ...options]
+    return stores
+      ? ['GEOSEARCHSTORE', 'stored', ...query, ...this.#maybe('STOREDIST')]
+      : ['GEOSEARCH', ...query, ...details]
+  }
+}
+
+/** Redis then sorts only a part of the members, and leaves those with equal distances in an arbitrary order. */
+const isCut = (words: Words): boolean => words.includes('COUNT') && !words.includes('ANY')
+
+/**
+ * A reply without what Redis leaves to its sorting or its C library: which of several members with one distance it returns
+ * for COUNT, and the last digits of a stored distance.
+ */
+export function comparableGeo(words: Words, reply: string): string {
+  if (words[0] === 'ZRANGE' || words[0] === 'ZMSCORE') return reply
+  if (!isCut(words)) return reply
+  const [head = '', ...items] = reply.split(/(?=\*\d\r\n\$\d+\r\nm)/)
+  const distances = items.map((item) => item.split('\r\n')[4])
+  const isTied = (i: number): boolean =>
+    distances[i] === distances[i - 1] || distances[i] === (distances[i + 1] ?? distances[i])
+  return head + items.map((item, i) => (isTied(i) ? `${distances[i]} ` : item)).join('')
+}
