@@ -63,6 +63,7 @@ function runShort(calls: Calls, invocation: Invocation): Reply {
     return lua.run(caller.user, invocation, (request) => {
       const outcome = calls.answer(request)
       const reply = isSteps(outcome) ? execution.finish(outcome) : outcome
+      calls.count()
       if (calls.last?.command.popsLast !== undefined) popped = { request: calls.last, reply }
       execution.units += callUnits.short
       if (execution.isSliceOver) execution.endSlice()
@@ -95,6 +96,7 @@ function* runLong(calls: Calls, invocation: Invocation): Steps<Reply> {
       if (request instanceof Promise) yield request
       else {
         reply = yield* retrying(calls.db, () => calls.answer(request as HostRequest))
+        calls.count()
         execution.compact(start)
         checkSize(execution.bytes)
         execution.units += callUnits.long
@@ -126,11 +128,21 @@ class Calls implements ScriptOrigin {
   /** The command that is running, or has just run. */
   last: Request | undefined
   readonly #allowsOom: boolean
+  readonly #counts = new Map<string, number>()
 
   constructor(outer: DatabaseView, { script }: Invocation, isReadOnly: boolean) {
     this.db = outer.forScript()
     this.isReadOnly = this.db.isReadOnly = isReadOnly
     this.#allowsOom = script.flags?.includes('allow-oom') === true
+    // The script may start again, and its calls must count once.
+    const [{ statistics }, counts] = [outer.caller.server, this.#counts]
+    this.db.afterWrite(() => statistics.calledByScript(counts))
+  }
+
+  /** Counts the command that has just run, if there is one. */
+  count(): void {
+    const name = this.last?.command.name
+    if (name !== undefined) this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1)
   }
 
   get passesQuota(): boolean {

@@ -39,10 +39,12 @@ export function statistics({ statistics: { counts, samples, expiring }, broker, 
   ]
 }
 
-export function commandStatistics({ statistics: { tallies } }: ServerView): Fields {
-  return [...tallies].map(([name, { calls, micros, rejected, failed }]) => {
+export function commandStatistics({ statistics: { tallies, scriptCalls } }: ServerView): Fields {
+  return [...new Set([...tallies.keys(), ...scriptCalls.keys()])].map((name) => {
+    const { calls: sent = 0, micros = 0, rejected = 0, failed = 0 } = tallies.get(name) ?? {}
+    const calls = sent + (scriptCalls.get(name) ?? 0)
     const usec = Math.round(micros)
-    const mean = calls === 0 ? 0 : micros / calls
+    const mean = sent === 0 ? 0 : micros / sent
     return [
       `cmdstat_${displayNameOf({ name })}`,
       `calls=${calls},usec=${usec},usec_per_call=${mean.toFixed(2)},rejected_calls=${rejected},failed_calls=${failed}`

@@ -75,6 +75,7 @@ export class Statistics implements Observer {
   })
   readonly #tallies = new Map<string, Tally>()
   readonly #errors = new Map<string, number>()
+  readonly #scriptCalls = new Map<string, number>()
   #counts = noCounts()
 
   get counts(): Counts {
@@ -89,6 +90,15 @@ export class Statistics implements Observer {
   /** The number of error replies by error code, the first word of the reply. */
   get errors(): ReadonlyMap<string, number> {
     return this.#errors
+  }
+
+  /** How often scripts have called each command. These calls are not timed, so `tallies` leaves them out. */
+  get scriptCalls(): ReadonlyMap<string, number> {
+    return this.#scriptCalls
+  }
+
+  calledByScript(counts: ReadonlyMap<string, number>): void {
+    for (const [name, count] of counts) this.#scriptCalls.set(name, (this.#scriptCalls.get(name) ?? 0) + count)
   }
 
   executed({ hits, misses }: Executed): void {
@@ -153,6 +163,7 @@ export class Statistics implements Observer {
     this.samples.reset()
     this.#tallies.clear()
     this.#errors.clear()
+    this.#scriptCalls.clear()
     this.#counts = noCounts()
   }
 
