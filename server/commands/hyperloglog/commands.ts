@@ -92,8 +92,9 @@ function countOne(db: Keyspace, key: Buffer): Reply {
   const caches = mayAdd && db.mayRefresh()
   const count = estimateOf(sketch.registers())
   spend(db, sketch, estimateUnits)
-  if (caches && count >= 0n) {
-    sketch.cacheCount(count)
+  if (caches) sketch.cacheCount(count)
+  // A count that has overflowed marks itself as outdated, and must not be written each time.
+  if (caches && !sketch.value.equals(entry.value)) {
     db.refresh(key, sketch.value, entry.expiresAt)
     server.activity.usage.noteEdited(key, sketch.value)
   }

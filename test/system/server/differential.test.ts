@@ -16,7 +16,7 @@ import { type Request, RespPeer, requestOf } from '../../server/support/resp-pee
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { eventsOf, type Pair, Rounds } from './collection-rounds.ts'
-import { comparableGeo, GeoRound } from './geo-rounds.ts'
+import { areAlike, GeoRound } from './geo-rounds.ts'
 import { HyperLogLogRound } from './hyperloglog-rounds.ts'
 import { comparable, StreamRound } from './stream-rounds.ts'
 
@@ -205,7 +205,7 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
     async function playRounds(
       count: number,
       roundOf: (random: Random, i: number) => { start(): string[][]; next(): string[][] },
-      comparableOf = (_: string[], reply: string): string => reply
+      isAllowed?: (words: string[], theirs: string, ours: string) => boolean
     ): Promise<void> {
       const random = randomOf(seed)
       const [pair, listeners] = [await connectBoth(), await connectBoth()]
@@ -224,8 +224,8 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
         ])
         const replies = await askBoth(pair, requests)
         for (const [at, words] of commands.entries()) {
-          const [theirs, ours] = replies.map((all) => comparableOf(words, all[at] as string))
-          if (ours === theirs) continue
+          const [theirs = '', ours = ''] = replies.map((all) => all[at])
+          if (ours === theirs || isAllowed?.(words, theirs, ours) === true) continue
           const last = commands.slice(Math.max(0, at - 1), at + 1).map((each) => shown(each.join(' ')))
           expect(ours, `seed ${seed}, round ${i}: ${last.join('; ')}`).toBe(theirs)
         }
@@ -242,7 +242,7 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       ]
       const roundOf = (random: Random, i: number) =>
         new GeoRound(random, sizes[i % 3] as number, degrees[i % 5] as number)
-      return playRounds(geoRoundsMin, roundOf, comparableGeo)
+      return playRounds(geoRoundsMin, roundOf, areAlike)
     })
 
     test('answer random commands for HyperLogLogs alike, and store the same bytes', () => {

@@ -147,12 +147,21 @@ export class GeoRound {
 /** Redis then sorts only a part of the members, and leaves those with equal distances in an arbitrary order. */
 const isCut = (words: Words): boolean => words.includes('COUNT') && !words.includes('ANY')
 
-/**
- * A reply without what Redis leaves to its sorting or its C library: which of several members with one distance it returns
- * for COUNT, and the last digits of a stored distance.
- */
-export function comparableGeo(words: Words, reply: string): string {
-  if (words[0] === 'ZRANGE' || words[0] === 'ZMSCORE') return reply
+/** Whether two replies differ only in the last digits of distances, which the C library of Redis rounds worse at times. */
+function areClose(theirs: string, ours: string): boolean {
+  const [a = [], b = []] = [theirs, ours].map((reply) => reply.split(/\r\n(?:\$\d+\r\n|,)?/))
+  const isClose = (text: string, i: number): boolean =>
+    text === b[i] || (text.includes('.') && Math.abs(Number(b[i]) / Number(text) - 1) < 1e-12)
+  return a.length === b.length && a.every(isClose)
+}
+
+export const areAlike = (words: Words, theirs: string, ours: string): boolean =>
+  words[1] === 'stored' && words[0]?.startsWith('Z') === true
+    ? areClose(theirs, ours)
+    : withoutTies(words, theirs) === withoutTies(words, ours)
+
+/** Leaves only the distance of the members that share it with another. */
+function withoutTies(words: Words, reply: string): string {
   if (!isCut(words)) return reply
   const [head = '', ...items] = reply.split(/(?=\*\d\r\n\$\d+\r\nm)/)
   const distances = items.map((item) => item.split('\r\n')[4])
