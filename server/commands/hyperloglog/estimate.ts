@@ -3,26 +3,23 @@
 import { rankMax, registerCount } from './sketch.ts'
 
 /** The work of `estimateOf`, in units of about a microsecond. */
-export const estimateUnits = 25
+export const estimateUnits = 30
 
 const alpha = 0.5 / Math.LN2
 
-/** Counts four registers at a time in four tables, so that equal ranks do not wait for each other. */
-function histogramOf(registers: Uint8Array): (rank: number) => number {
-  const counts = new Uint16Array(4 * 64)
-  const count = (slot: number): void => {
-    counts[slot] = (counts[slot] as number) + 1
+/** The number of registers with each rank. */
+function histogramOf(registers: Uint8Array): Int32Array {
+  const counts = new Int32Array(64)
+  const words = new Int32Array(registers.buffer, registers.byteOffset, registerCount / 4)
+  let zeros = registerCount
+  for (let i = 0; i < registerCount / 4; i++) {
+    for (let word = words[i] as number; word !== 0; word >>= 8) {
+      counts[word & 63] = (counts[word & 63] as number) + 1
+      zeros--
+    }
   }
-  let zeros = 0
-  for (const word of new Int32Array(registers.buffer, registers.byteOffset, registerCount / 4)) {
-    if (word === 0) zeros += 4
-    else for (let i = 0; i < 4; i++) count(4 * ((word >> (8 * i)) & 63) + i)
-  }
-  return (rank) => {
-    let sum = rank === 0 ? zeros : 0
-    for (let i = 0; i < 4; i++) sum += counts[4 * rank + i] as number
-    return sum
-  }
+  counts[0] = (counts[0] as number) + zeros
+  return counts
 }
 
 /** The correction for the share of registers that are still 0. */
@@ -46,7 +43,8 @@ function tau(share: number): number {
 }
 
 export function estimateOf(registers: Uint8Array): bigint {
-  const countOf = histogramOf(registers)
+  const counts = histogramOf(registers)
+  const countOf = (rank: number): number => counts[rank] as number
   let sum = registerCount * tau(1 - countOf(rankMax) / registerCount)
   for (let rank = rankMax - 1; rank > 0; rank--) sum = (sum + countOf(rank)) / 2
   sum += registerCount * sigma(countOf(0) / registerCount)
