@@ -33,14 +33,16 @@ export const databaseIndexes: readonly number[] = Array.from({ length: 16 }, (_,
 export const systemDatabase = 16
 
 /** @internal */
-export const countedKeysMax = 1_000
+export const countedKeysMax = 10_000
 
-/** The counts are exact for up to `countedKeysMax` keys, and estimates above. @internal */
+/** @internal */
 export interface DatabaseSummary {
   readonly database: number
   readonly keys: number
   readonly expiring: number
   readonly meanTtlMs: number
+  /** Up to `countedKeysMax` keys are counted, and more if few have changed since the last count. Others are estimated. */
+  readonly isExact: boolean
 }
 
 export interface InDatabase {
@@ -250,6 +252,8 @@ export interface Store extends BasicStore {
   readonly cluster: ClusterView | undefined
   /** Only if a program also writes to the database, through the library. */
   readonly library?: Library | undefined
+  /** A long run holds the write lock, so a write would have to wait. */
+  readonly isLocked?: boolean
   /** Linearizable reads. */
   readonly reads: Reads
   readsAt(consistency: ReadConsistency): Reads

@@ -1,6 +1,7 @@
 // A command: its description and the function that executes it. A command on keys has `run`, which clients, transactions,
 // scripts and forwarded requests all reach through `execute`. A command on the connection or the server has `serve`.
 import type { Arguments, CommandDescription, CommandRequest } from '../../protocol/description.ts'
+import { refusalText } from '../../protocol/refusals.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import type { Ticket } from '../../services/sessions/ticket.ts'
 import type { Watched } from '../../services/watched-keys.ts'
@@ -20,8 +21,12 @@ export interface Command extends CommandDescription {
   readonly prepare?: (caller: Caller) => Promise<unknown> | undefined
   /** Whether the reply must wait until the writes are on disk, whatever the durability of the store. */
   readonly needsSync?: (args: Arguments) => boolean
+  /** Whether this request of a command that may write is known not to, as a script with the flag no-writes is. */
+  readonly onlyReads?: (args: Arguments, caller: Caller) => boolean
   /** Set if it pops from its first key, and its reply begins with the element. Returns whether that is the last one. */
   readonly popsLast?: (args: Arguments) => boolean
+  /** Takes the place of the flag `heavy` if that depends on the arguments. */
+  readonly isHeavy?: (args: Arguments) => boolean
   /** Set if `run` may call `waitFor`. */
   readonly blocking?: Blocking
   /** The request that a follower sends to the leader, if it is not the client's own. */
@@ -56,10 +61,19 @@ export interface Request extends CommandRequest {
   readonly transaction?: { readonly requests: readonly Request[]; readonly watched: readonly Watched[] }
 }
 
+export const isHeavy = ({ command, args }: Request): boolean =>
+  command.isHeavy?.(args) ?? command.flags.includes('heavy')
+
 /** The members of a command that scripts may call, because it changes nothing. */
 export const alsoInScripts = (
   serve: (caller: Caller, args: Arguments) => Reply
 ): Pick<Command, 'serve' | 'inScript'> => ({ serve, inScript: ({ caller }, args) => serve(caller, args) })
+
+/** A refused command needs no definition. This is for those that COMMAND has listed in a released version. */
+export function refusedCommand(name: string, arity: number): Command {
+  const reply = errorReply(refusalText(name))
+  return { name, arity, flags: ['admin', 'dangerous'], group: 'server', summary: 'Refused.', serve: () => reply }
+}
 
 export const notInTransaction = errorReply('Command not allowed inside a transaction')
 

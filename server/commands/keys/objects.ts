@@ -5,6 +5,7 @@ import { collectionOf } from '../../../lib/collections/any.ts'
 import { chunkBytes, chunkCountOf } from '../../../lib/collections/bitmaps/chunks.ts'
 import { isChunked } from '../../../lib/collections/head.ts'
 import { argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
+import { refusalText } from '../../protocol/refusals.ts'
 import { errorReply, integerReply, missing, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { embeddedBytesMax } from '../../services/key-usage.ts'
 import type { Entry } from '../../store/store.ts'
@@ -49,7 +50,7 @@ const purge: Command = {
   serve: () => ok
 }
 
-export const memory = container({ name: 'MEMORY', group: 'server', summary: 'The sizes of entries.' }, [usage, purge])
+export const memoryCommands: readonly Command[] = [usage, purge]
 
 /** A subcommand that replies with a property of the key's entry, or with nil if the key is missing. */
 const object = (word: string, summary: string, reply: (entry: Entry, key: Buffer, db: Keyspace) => Reply): Command => ({
@@ -85,10 +86,8 @@ const encodings = {
   stream: ['stream', 'stream']
 } as const
 
-const untracked = errorReply(
-  'An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between ' +
-    'policies at runtime LRU and LFU data will take some time to adjust.'
-)
+/** `redis-cli --hotkeys` and other tools know the first words from Redis. */
+const untracked = errorReply(`An LFU maxmemory policy is not selected. ${refusalText('OBJECT FREQ')}`)
 
 export const objectCommand = container({ name: 'OBJECT', group: 'generic', summary: 'Describes an entry.' }, [
   object('ENCODING', 'How Redis would keep the value, such as int, listpack or skiplist.', (...found) =>
@@ -98,5 +97,5 @@ export const objectCommand = container({ name: 'OBJECT', group: 'generic', summa
   object('IDLETIME', 'A lower bound of the seconds since the last access on this server.', (_, key, db) =>
     integerReply(db.caller.server.activity.usage.idleSeconds(key))
   ),
-  object('FREQ', 'Refused: reads are not counted.', () => untracked)
+  object('FREQ', 'Refused.', () => untracked)
 ])

@@ -8,10 +8,10 @@ import { errorReply, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { isNotificationSetting } from '../../services/notifications/notifications.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import type { ServerView } from '../base/caller.ts'
-import type { Command } from '../base/command.ts'
+import { type Command, refusedCommand } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { wholeNumberOf } from '../base/number.ts'
-import { clientMemory, maxmemory, queryBufferLimit } from './config-sizes.ts'
+import { clientMemory, maxmemory, queryBufferLimit, sparseSketchLimit } from './config-sizes.ts'
 
 interface Parameter {
   readonly get: (server: ServerView) => string | number
@@ -37,13 +37,29 @@ const keyspaceEvents: Parameter = {
   }
 }
 
-const replyOff: Parameter = {
-  get: ({ activity }) => (activity.allowsReplyOff ? 'yes' : 'no'),
+const yesOrNo = (isOn: (server: ServerView) => boolean, turn: (server: ServerView, isOn: boolean) => unknown): Parameter => ({
+  get: (server) => (isOn(server) ? 'yes' : 'no'),
+  set: (text) =>
+    /^(yes|no)$/i.test(text) ? (server) => turn(server, text.toLowerCase() === 'yes') : "argument must be 'yes' or 'no'"
+})
+
+const replyOff = yesOrNo(
+  ({ activity }) => activity.allowsReplyOff,
+  ({ activity }, allowsReplyOff) => Object.assign(activity, { allowsReplyOff })
+)
+
+const latencyTracking = yesOrNo(
+  ({ statistics }) => statistics.latency.isShown,
+  ({ statistics }, isShown) => Object.assign(statistics.latency, { isShown })
+)
+
+const latencyPercentiles: Parameter = {
+  get: ({ statistics }) => statistics.latency.percentiles.join(' '),
   set: (text) => {
-    if (!/^(yes|no)$/i.test(text)) return "argument must be 'yes' or 'no'"
-    return ({ activity }) => {
-      activity.allowsReplyOff = text.toLowerCase() === 'yes'
-    }
+    const percentiles = (text.length > 1_000 ? [text] : (text.match(/\S+/g) ?? [])).map(Number)
+    if (!percentiles.every((percent) => percent >= 0 && percent <= 100))
+      return 'argument must be a short list of numbers from 0 to 100'
+    return ({ statistics }) => Object.assign(statistics.latency, { percentiles })
   }
 }
 
@@ -95,7 +111,10 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
   ['databases', fixed(databaseIndexes.length)],
   ...threshold('hash-max-listpack-entries', 'hashEntries'),
   ...threshold('hash-max-listpack-value', 'hashValueBytes'),
+  ['hll-sparse-max-bytes', sparseSketchLimit],
   ['latency-monitor-threshold', fixed(0)],
+  ['latency-tracking', latencyTracking],
+  ['latency-tracking-info-percentiles', latencyPercentiles],
   ['list-compress-depth', listTuning('compressDepth', 0)],
   ['list-max-listpack-size', listTuning('size', -countMax - 1)],
   ['list-max-ziplist-size', listTuning('size', -countMax - 1)],
@@ -151,6 +170,19 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
         max: countMax,
         assign: ({ limits }, seconds) => {
           limits.keepAliveSeconds = seconds
+        }
+      }
+    }
+  ],
+  [
+    'tracking-table-max-keys',
+    {
+      get: ({ trackingTable }) => trackingTable.keysMax,
+      set: {
+        min: 0,
+        max: Number.MAX_SAFE_INTEGER,
+        assign: ({ trackingTable }, count) => {
+          trackingTable.keysMax = count
         }
       }
     }
@@ -241,17 +273,9 @@ const resetstat: Command = {
   }
 }
 
-const rewrite: Command = {
-  ...forAdmins,
-  name: 'CONFIG REWRITE',
-  arity: 2,
-  summary: 'Refused: varve never changes the configuration file.',
-  serve: () => errorReply('CONFIG REWRITE is not supported: varve does not write its configuration file, edit it there')
-}
-
 export const config = container({ name: 'CONFIG', group: 'server', summary: 'Parameters of the server.' }, [
   get,
   set,
   resetstat,
-  rewrite
+  refusedCommand('CONFIG REWRITE', 2)
 ])
