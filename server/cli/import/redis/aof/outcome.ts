@@ -1,6 +1,6 @@
 // Outcome: the content of the scratch database after the replay, as the items of an import.
 import { noBytes } from '../../../../../lib/base/empty.ts'
-import { keyBytesMax } from '../../../../store/store.ts'
+import { databaseIndexes, keyBytesMax } from '../../../../store/store.ts'
 import { pagesOfSpace } from '../../../export/sources.ts'
 import { type PageEntry, rangeOf } from '../../../support/range.ts'
 import type { FileEntry } from '../../entry.ts'
@@ -100,9 +100,9 @@ export class Outcome {
   /** With the number that their database has in Redis. */
   async *#pages(): AsyncGenerator<readonly [number, readonly PageEntry[]]> {
     const { database, databases } = this.#scratch.store
-    for (const { database: slot } of await databases.summaries()) {
+    for (const slot of databaseIndexes) {
       const number = slotOf(slot, this.#options)
-      if ((this.#options.sourceDb ?? number) !== number) continue
+      if ((this.#options.sourceDb ?? number) !== number || databases.storedIdOf(slot) === undefined) continue
       const pages = await pagesOfSpace(database, databases.spaceOf(slot))
       for await (const page of pages(rangeOf({}))) yield [number, page]
     }
