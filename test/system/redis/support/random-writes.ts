@@ -40,7 +40,8 @@ EVAL redis.call('INCR',KEYS[1])redis.call('SPOP',KEYS[2]) 2 $string $set`
 
 const rare = ['XGROUP DESTROY $stream $group', 'MULTI', 'EXEC', 'EXEC', 'EXEC']
 
-export function randomWrites(random: () => number, count: number): string[][] {
+/** Returns a function that draws the next requests. */
+export function randomWrites(random: () => number): (count: number) => string[][] {
   const { below, oneOf } = drawsOf(random)
   let lastId = 1
   const draws: Record<string, () => string | number> = {
@@ -61,5 +62,5 @@ export function randomWrites(random: () => number, count: number): string[][] {
       .flatMap((choices) => (choices.startsWith('redis.') ? choices : oneOf(choices.split('|')).split(',')))
       .filter(Boolean)
       .map(drawn)
-  return [...Array.from({ length: count }, () => requestOf(oneOf(below(50) === 0 ? rare : forms))), ['EXEC']]
+  return (count) => [...Array.from({ length: count }, () => requestOf(oneOf(below(50) === 0 ? rare : forms))), ['EXEC']]
 }
