@@ -12,6 +12,16 @@ const formatVersion = 1
 export const librariesBytesMax = 2 ** 20
 export const librariesTooLarge = errorReply('all libraries together have at most 1 MiB', 'TOO_LARGE')
 
+/** The libraries of a data directory, of which `system` is the system space. */
+export const storedLibraries = async (system: { get(key: string): Promise<unknown> }): Promise<readonly Library[]> =>
+  librariesIn(await system.get(recordKey))
+
+function librariesIn(record: unknown = { formatVersion, libraries: [] }): readonly Library[] {
+  const { formatVersion: found, libraries } = record as { formatVersion: unknown; libraries: Library[] }
+  if (found !== formatVersion) throw new Error(`The record '${recordKey}' has an unknown format. Upgrade varve.`)
+  return libraries
+}
+
 export class Libraries {
   /** As of the last `measure`. */
   sizes = { libraries: 0, functions: 0 }
@@ -87,9 +97,7 @@ export class Libraries {
   }
 
   async #load(): Promise<readonly Library[]> {
-    const [, record = { formatVersion, libraries: [] }] = (await this.#store.records.list(recordKey))?.[0] ?? []
-    const { formatVersion: found, libraries } = record as { formatVersion: unknown; libraries: Library[] }
-    if (found !== formatVersion) throw new Error(`The record '${recordKey}' has an unknown format. Upgrade varve.`)
+    const libraries = librariesIn((await this.#store.records.list(recordKey))?.[0]?.[1])
     this.#functions = new Map(
       libraries.flatMap(({ code, functions }) => {
         const library = scriptOfLibrary(code)

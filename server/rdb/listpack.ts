@@ -3,13 +3,18 @@ import type { RdbOutput } from './output.ts'
 
 const headerBytes = 6
 const uncounted = 0xffff
-/** From these lengths on, Redis takes one more byte for the length that is read backwards. */
-const backwardLimits = [128, 16_383, 2_097_151, 268_435_455]
+/** The highest lengths of each width, when they are read backwards. The old `Framing` widens all but the first too. */
+const backwardLimits = [127, 16_383, 2_097_151, 268_435_455]
+/** The most bytes of an integer, or of the head of a string, with the length that is read backwards. */
+const frameBytesMax = 10
+/** Longer strings are not copied. */
+const copiedBytesMax = 2 ** 12
 
 export class Listpack {
   readonly #output: RdbOutput
-  /** A number is one byte. */
-  readonly #pieces: (number | Uint8Array)[] = []
+  readonly #pieces: Uint8Array[] = []
+  #piece: Buffer = Buffer.allocUnsafe(256)
+  #at = 0
   #bytes = headerBytes + 1
   #count = 0
 
@@ -18,45 +23,73 @@ export class Listpack {
     output.count(this.#bytes)
   }
 
-  /** Bytes are not copied. An integer has to fit into 64 bits with a sign. */
-  add(item: Uint8Array | number | bigint): void {
-    const pieces = item instanceof Uint8Array ? [...stringHeadOf(item.length), item] : integerOf(item)
-    const length = pieces.length + (item instanceof Uint8Array ? item.length - 1 : 0)
-    let width = 1
-    while (length >= (backwardLimits[width - 1] ?? Number.POSITIVE_INFINITY)) width++
-    this.#output.count(length + width)
-    this.#pieces.push(...pieces)
-    for (let i = 0; i < width; i++) this.#pieces.push(((length >>> (7 * (width - 1 - i))) & 127) | (i === 0 ? 0 : 128))
-    this.#bytes += length + width
-    this.#count++
+  string(bytes: Uint8Array): void {
+    const { length } = bytes
+    const isCopied = length <= copiedBytesMax
+    const piece = this.#reserve(frameBytesMax + (isCopied ? length : 0))
+    const start = this.#at
+    if (length < 2 ** 6) this.#at = piece.writeUInt8(0x80 | length, start)
+    else if (length < 2 ** 12) this.#at = piece.writeUInt16BE(0xe000 | length, start)
+    else this.#at = piece.writeUInt32LE(length, piece.writeUInt8(0xf0, start))
+    const itemBytes = this.#at - start + length
+    if (isCopied) {
+      piece.set(bytes, this.#at)
+      this.#at += length
+    } else {
+      this.#cut(piece.subarray(this.#at))
+      this.#pieces.push(bytes)
+    }
+    this.#endItem(itemBytes)
+  }
+
+  /** It has to fit into 64 bits with a sign. */
+  integer(integer: number | bigint): void {
+    const number = Number(integer)
+    const magnitude = number < 0 ? -number - 1 : number
+    const piece = this.#reserve(frameBytesMax)
+    const start = this.#at
+    if (number >= 0 && number < 128) this.#at = piece.writeUInt8(number, start)
+    else if (magnitude < 2 ** 12) this.#at = piece.writeUInt16BE(0xc000 | (number & 0x1fff), start)
+    else if (magnitude < 2 ** 31) {
+      const width = magnitude < 2 ** 15 ? 2 : magnitude < 2 ** 23 ? 3 : 4
+      this.#at = piece.writeIntLE(number, piece.writeUInt8(0xef + width, start), width)
+    } else this.#at = piece.writeBigInt64LE(BigInt(integer), piece.writeUInt8(0xf4, start))
+    this.#endItem(this.#at - start)
   }
 
   write(): void {
     const output = this.#output
+    const header = Buffer.allocUnsafe(headerBytes)
+    header.writeUInt16LE(Math.min(this.#count, uncounted), header.writeUInt32LE(this.#bytes))
     output.length(this.#bytes)
-    const header = [...bytesOf(this.#bytes, 4), ...bytesOf(Math.min(this.#count, uncounted), 2)]
-    for (const pieces of [header, this.#pieces, [0xff]])
-      for (const piece of pieces) {
-        if (typeof piece === 'number') output.byte(piece)
-        else output.raw(piece)
-      }
+    for (const piece of [header, ...this.#pieces, this.#piece.subarray(0, this.#at)]) output.raw(piece)
+    output.byte(0xff)
   }
-}
 
-/** Little-endian. */
-const bytesOf = (number: number | bigint, width: number): number[] =>
-  Array.from({ length: width }, (_, i) => Number((BigInt(number) >> BigInt(8 * i)) & 255n))
+  #endItem(length: number): void {
+    let width = 1
+    while (length > (backwardLimits[width - 1] ?? Number.POSITIVE_INFINITY)) width++
+    if (width > 1 && length === backwardLimits[width - 1]) {
+      const { framing } = this.#output
+      framing.matters = true
+      if (!framing.isNew) width++
+    }
+    this.#output.count(length + width)
+    for (let i = 0; i < width; i++)
+      this.#piece[this.#at++] = ((length >>> (7 * (width - 1 - i))) & 127) | (i === 0 ? 0 : 128)
+    this.#bytes += length + width
+    this.#count++
+  }
 
-function stringHeadOf(length: number): number[] {
-  if (length < 2 ** 6) return [0x80 | length]
-  return length < 2 ** 12 ? [0xe0 | (length >>> 8), length & 255] : [0xf0, ...bytesOf(length, 4)]
-}
+  /** Returns the piece, which it may have replaced. */
+  #reserve(count: number): Buffer {
+    if (this.#at + count > this.#piece.length) this.#cut(Buffer.allocUnsafe(Math.max(count, 2 ** 11)))
+    return this.#piece
+  }
 
-function integerOf(integer: number | bigint): number[] {
-  const number = Number(integer)
-  const fits = (bits: number): boolean => number >= -(2 ** (bits - 1)) && number < 2 ** (bits - 1)
-  if (number >= 0 && number < 128) return [number]
-  if (fits(13)) return [0xc0 | ((number >> 8) & 31), number & 255]
-  const width = [2, 3, 4].find((bytes) => fits(8 * bytes))
-  return width === undefined ? [0xf4, ...bytesOf(integer, 8)] : [0xef + width, ...bytesOf(integer, width)]
+  #cut(next: Buffer): void {
+    this.#pieces.push(this.#piece.subarray(0, this.#at))
+    this.#piece = next
+    this.#at = 0
+  }
 }

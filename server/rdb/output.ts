@@ -5,7 +5,18 @@ import { firstInteger, integerBytes } from './input.ts'
 const pieceBytesMax = 2 ** 16
 const integerDigitsMax = 11
 
+/**
+ * Redis 8.8 and Valkey 9.1 frame items of three sizes in a listpack differently than earlier versions, and neither side
+ * can read the other's. Only streams are written as listpacks.
+ */
+export interface Framing {
+  readonly isNew: boolean
+  /** Is set when such an item is written. */
+  matters: boolean
+}
+
 export class RdbOutput {
+  framing: Framing = { isNew: false, matters: false }
   /** Is called with the size of what `RdbInput` counts against its limit, before that is written. */
   readonly count: (bytes: number) => void
   readonly #write: (piece: Uint8Array) => void

@@ -15,12 +15,21 @@ const nodeMax = { entries: 100, bytes: 4_096 } as const
 
 export function* writeStream(output: RdbOutput, stream: Stream): Steps<void> {
   const { store, size } = stream
-  // The number of nodes comes first, so all but the last have the same number of entries.
-  const fitting = Math.floor((nodeMax.bytes * size) / Math.max(1, yield* stream.estimateEntryBytes()))
-  const perNode = Math.max(1, Math.min(nodeMax.entries, fitting))
-  output.length(Math.ceil(size / perNode))
-  for (let start = 0; start < size; start += perNode)
-    yield* writeNode(output, stream, start, Math.min(size, start + perNode))
+  // The number of nodes comes first, so the entries are read twice.
+  let [nodes, bytes] = [0, 0]
+  yield* eachNode(stream, (entries) => {
+    const nodeBytes = entries.reduce((sum, entry) => sum + stream.bytesOf(entry) - entry.id.length, 0)
+    // A stream over the limit is refused before it is read to its end.
+    output.count(nodeBytes)
+    bytes += nodeBytes
+    nodes++
+  })
+  output.count(-bytes)
+  output.length(nodes)
+  yield* eachNode(stream, (entries) => {
+    writeNode(output, entries)
+    store.spend(entries.reduce((sum, { fields }) => sum + 1 + (fields.length >>> 1), 0))
+  })
   output.length(size)
   const [firstId, groups] = yield* fetched(store, () => [stream.firstId, groupsOf(stream)] as const)
   for (const id of [stream.lastId, firstId, stream.maxDeletedId]) writeId(output, id)
@@ -29,31 +38,43 @@ export function* writeStream(output: RdbOutput, stream: Stream): Steps<void> {
   yield* writeEach(groups.reader, (group) => writeGroup(output, group))
 }
 
-function* writeNode(output: RdbOutput, stream: Stream, start: number, end: number): Steps<void> {
-  const listpack = new Listpack(output)
-  let base: StreamEntry | undefined
-  yield* drain(stream.reader({ start, end }), (entry) => {
-    const { id, fields } = entry
-    if (base === undefined) {
-      base = entry
-      for (const count of [end - start, 0, fields.length / 2]) listpack.add(count)
-      for (let i = 0; i < fields.length; i += 2) listpack.add(fields[i] as Buffer)
-      listpack.add(0)
+/** Visits the entries of each node. An entry that is too large for one has its own. */
+function* eachNode(stream: Stream, visit: (entries: readonly StreamEntry[]) => void): Steps<void> {
+  let entries: StreamEntry[] = []
+  let bytes = 0
+  yield* drain(stream.reader(), (entry) => {
+    const entryBytes = stream.bytesOf(entry) + entry.fields.length
+    if (entries.length === nodeMax.entries || (entries.length > 0 && bytes + entryBytes > nodeMax.bytes)) {
+      visit(entries)
+      entries = []
+      bytes = 0
     }
-    const names = base.fields
+    entries.push(entry)
+    bytes += entryBytes
+    stream.store.spend(entryBytes >>> 10)
+  })
+  if (entries.length > 0) visit(entries)
+}
+
+function writeNode(output: RdbOutput, entries: readonly StreamEntry[]): void {
+  const listpack = new Listpack(output)
+  const { id: baseId, fields: names } = entries[0] as StreamEntry
+  for (const count of [entries.length, 0, names.length / 2]) listpack.integer(count)
+  for (let i = 0; i < names.length; i += 2) listpack.string(names[i] as Buffer)
+  listpack.integer(0)
+  for (const { id, fields } of entries) {
     const hasBaseFields =
       names.length === fields.length && fields.every((field, i) => i % 2 === 1 || field.equals(names[i] as Buffer))
-    listpack.add(hasBaseFields ? entryFlags.hasBaseFields : 0)
-    for (const at of [0, 8]) listpack.add(BigInt.asIntN(64, id.readBigUInt64BE(at) - base.id.readBigUInt64BE(at)))
-    if (!hasBaseFields) listpack.add(fields.length / 2)
+    listpack.integer(hasBaseFields ? entryFlags.hasBaseFields : 0)
+    for (const at of [0, 8]) listpack.integer(BigInt.asIntN(64, id.readBigUInt64BE(at) - baseId.readBigUInt64BE(at)))
+    if (!hasBaseFields) listpack.integer(fields.length / 2)
     for (const [i, field] of fields.entries()) {
       if (hasBaseFields && i % 2 === 0) output.count(field.length)
-      else listpack.add(field)
+      else listpack.string(field)
     }
-    listpack.add(hasBaseFields ? 3 + fields.length / 2 : 4 + fields.length)
-    stream.store.spend(2 + fields.length)
-  })
-  output.string((base as StreamEntry).id)
+    listpack.integer(hasBaseFields ? 3 + fields.length / 2 : 4 + fields.length)
+  }
+  output.string(baseId)
   listpack.write()
 }
 

@@ -75,7 +75,7 @@ export async function readEntries(
 export const readValues = async (reads: Reads, keys: readonly Key[]): Promise<(Buffer | undefined)[]> =>
   (await readEntries(reads, keys)).map((entry) => entry?.value)
 
-/** One database of a pinned snapshot. */
+/** One database of a pinned snapshot. `page` and `run` can also read another one. */
 export class PinnedDatabase implements Pinned {
   readonly #reads: Reads
   readonly #database: number
@@ -91,14 +91,14 @@ export class PinnedDatabase implements Pinned {
     this.#source.catch(() => undefined)
   }
 
-  page(range: PageRange, { entriesMax, bytesMax }: PageLimits): Promise<readonly Pair[]> {
+  page(range: PageRange, { entriesMax, bytesMax }: PageLimits, database = this.#database): Promise<readonly Pair[]> {
     return this.#read(async (source) => {
       const entries: Pair[] = []
       let bytes = 0
       for (let rest: PageRange | undefined = range; rest && entries.length < entriesMax && bytes < bytesMax; ) {
         const part: PageRange = rest
         const left: PageLimits = { entriesMax: entriesMax - entries.length, bytesMax: bytesMax - bytes }
-        const page: Page = await fetched(source, () => source.page(this.#database, part, left))
+        const page: Page = await fetched(source, () => source.page(database, part, left))
         for (const entry of page.entries) {
           entries.push(entry)
           bytes += entry[0].length + entry[1].length
@@ -114,8 +114,8 @@ export class PinnedDatabase implements Pinned {
   }
 
   /** The steps may begin a second time. */
-  run<Result>(steps: (store: CollectionStore) => Steps<Result>): Promise<Result> {
-    return this.#read((source) => inTurns(steps(collectionsIn(source, this.#database))))
+  run<Result>(steps: (store: CollectionStore) => Steps<Result>, database = this.#database): Promise<Result> {
+    return this.#read((source) => inTurns(steps(collectionsIn(source, database))))
   }
 
   async close(): Promise<void> {

@@ -263,7 +263,9 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server/http',
     'server/logging',
     'server/net',
+    'server/lua',
     'server/protocol',
+    'server/rdb',
     'server/cluster/member',
     'server/simulation',
     'server/store'

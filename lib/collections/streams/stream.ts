@@ -191,11 +191,7 @@ export class Stream extends Sequence<StreamEntry> implements StreamHistory {
   /** Includes the groups, their consumers and their pending entries. */
   override *estimateBytes(): Steps<number> {
     const { isPacked, size } = this.records.tree
-    return (yield* this.estimateEntryBytes()) + (isPacked ? 0 : size * recordBytes)
-  }
-
-  estimateEntryBytes(): Steps<number> {
-    return super.estimateBytes()
+    return (yield* super.estimateBytes()) + (isPacked ? 0 : size * recordBytes)
   }
 
   protected elementOf(item: Buffer): StreamEntry {

@@ -1,26 +1,39 @@
-// `varve export <file>`: writes the entries of a server to a file that `varve import` reads, as JSON lines or CSV.
-import { createWriteStream } from 'node:fs'
-import { rename, rm } from 'node:fs/promises'
+// `varve export <file>`: writes the entries of a server to a file that `varve import` reads, as JSON lines, CSV or RDB.
 import { extname } from 'node:path'
-import type { Writable } from 'node:stream'
 import { Command, Option } from 'commander'
 import type { ClientFlags } from '../support/address.ts'
 import { addClientFlags, withClient } from '../support/address.ts'
-import { TypeCounts, type TypeReport, typeSentences } from '../support/collections.ts'
+import { type TypeReport, typeSentences } from '../support/collections.ts'
 import { plural } from '../support/copying.ts'
 import { filledDatabases } from '../support/databases.ts'
 import { filledDatabasesIn, spaceNeedsDirectory, spaceOf, withDirectory } from '../support/directory.ts'
-import { codeOf, exit, exitCodes, messageOf } from '../support/exit.ts'
-import { examples, printJson, say, wrote } from '../support/output.ts'
+import { exit, exitCodes } from '../support/exit.ts'
+import { examples, printJson, say } from '../support/output.ts'
 import { Progress, perSecond } from '../support/progress.ts'
-import { type PageEntry, printable, type RangeFlags, rangeOf, rangeOptions, stringsIn } from '../support/range.ts'
-import { type ExportFormat, exportFormats, type Format, formatOf } from './format.ts'
+import { type KeyRange, printable, type RangeFlags, rangeOf, rangeOptions, stringsIn } from '../support/range.ts'
+import { Counts } from './counts.ts'
+import { type Dataset, datasetOfDirectory, datasetOfServer } from './dataset.ts'
+import { formatOf, linesOf, type TextFormat } from './format.ts'
+import { type Chunks, writeExport } from './output.ts'
+import type { RdbNotes } from './rdb.ts'
 import { type Pages, pagesOfServer, pagesOfSpace } from './sources.ts'
+
+type ExportFormat = TextFormat | 'rdb'
+
+const formatsByEnding: Readonly<Record<string, ExportFormat>> = {
+  '.jsonl': 'jsonl',
+  '.ndjson': 'jsonl',
+  '.csv': 'csv',
+  '.rdb': 'rdb'
+}
+
+const loaders = ['redis-7.0', 'redis-8.8', 'valkey-9.1'] as const
 
 interface ExportFlags extends ClientFlags, RangeFlags {
   readonly format?: ExportFormat
   readonly dir?: string
   readonly space?: string
+  readonly for?: (typeof loaders)[number]
   readonly raw?: boolean
   readonly skipCollections?: boolean
 }
@@ -28,13 +41,16 @@ interface ExportFlags extends ClientFlags, RangeFlags {
 export function exportCommand(): Command {
   const command = addClientFlags(new Command('export'))
     .description(
-      'write the entries of a server, as they are at one moment, to a file or to stdout; "varve import" reads it'
+      'write the entries of a server, as they are at one moment, to a file or to stdout; "varve import" reads it, and Redis loads an RDB file'
     )
     .argument('<file>', 'output file, replaced only after the export succeeded; - is stdout')
     .addOption(
       new Option('--format <format>', 'format of the file (default: taken from the ending of its name)').choices([
-        ...exportFormats
+        ...new Set(Object.values(formatsByEnding))
       ])
+    )
+    .addOption(
+      new Option('--for <server>', 'server that loads the RDB file; needed only if the export says so').choices(loaders)
     )
     .option('--dir <dir>', 'read this data directory, which no process may have open, instead of a server')
     .option('--space <name>', 'with --dir: read this space')
@@ -44,6 +60,7 @@ export function exportCommand(): Command {
       'after',
       examples(
         'varve export all.jsonl',
+        'varve export dump.rdb',
         'varve export users.csv --prefix user:',
         'varve export - --format jsonl | gzip > all.jsonl.gz'
       )
@@ -51,14 +68,17 @@ export function exportCommand(): Command {
   for (const option of rangeOptions()) command.addOption(option)
   return command.action(async (file: string, flags: ExportFlags) => {
     const format = flags.format ?? formatOfName(file)
-    const done = await withPages(flags, (pages) => exportTo(file, format, flags, pages))
+    if (flags.space !== undefined && flags.dir === undefined) throw exit(exitCodes.usage, spaceNeedsDirectory)
+    if (format !== 'rdb' && flags.for !== undefined) throw exit(exitCodes.usage, '--for applies only to RDB files.')
+    if (format === 'rdb' && file === '-' && process.stdout.isTTY)
+      throw exit(exitCodes.usage, 'An RDB file is not text: name a file, or redirect the output.')
+    const done =
+      format === 'rdb'
+        ? await withDataset(flags, (dataset) => exportRdb(file, flags, dataset))
+        : await withPages(flags, (pages) => exportText(file, format, flags, pages))
     if (flags.json && file !== '-') printJson(done)
-    else {
-      say(`${done.entries} entries in ${done.seconds} s, ${done.entriesPerSecond} a second`)
-      for (const sentence of typeSentences(done)) say(sentence)
-      if (done.skippedCollections) say(`Skipped ${plural(done.skippedCollections, 'collection')}.`)
-    }
-    if (!flags.json && done.protectedCells > 0) {
+    else report(done)
+    if (!flags.json && done.protectedCells) {
       say(
         `Protected ${plural(done.protectedCells, 'cell')} with an apostrophe, so that a spreadsheet computes nothing. ` +
           '"varve import" removes it, and --raw leaves it out.'
@@ -67,11 +87,27 @@ export function exportCommand(): Command {
   })
 }
 
+function report(done: Done): void {
+  const { databases = [], libraries = 0, skippedCollections = 0 } = done
+  say(`${done.entries} entries in ${done.seconds} s, ${done.entriesPerSecond} a second`)
+  for (const sentence of typeSentences(done)) say(sentence)
+  if (databases.some((database) => database !== 0))
+    say(`The file has the database${databases.length > 1 ? 's' : ''} ${databases.join(', ')}.`)
+  if (libraries > 0) say(`It has ${libraries} ${libraries === 1 ? 'library' : 'libraries'} of functions.`)
+  if (skippedCollections > 0) say(`Skipped ${plural(skippedCollections, 'collection')}.`)
+}
+
+function withDataset(flags: ExportFlags, use: (dataset: Dataset) => Promise<Done>): Promise<Done> {
+  const choice = { database: flags.db, space: flags.space, range: rangeOf(flags) }
+  return flags.dir === undefined
+    ? withClient(flags, async (wire) => use(await datasetOfServer(wire, choice)))
+    : withDirectory(flags.dir, true, async (db) => use(await datasetOfDirectory(db, choice)))
+}
+
 async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done>): Promise<Done> {
   const { dir, space } = flags
   const range = rangeOf(flags)
   if (dir === undefined) {
-    if (space !== undefined) throw exit(exitCodes.usage, spaceNeedsDirectory)
     return await withClient(flags, async (wire) => {
       if (flags.db === undefined) nameOthers(await filledDatabases(wire))
       return await use(await pagesOfServer(wire, range))
@@ -89,10 +125,9 @@ function nameOthers(filled: readonly number[]): void {
 }
 
 function formatOfName(file: string): ExportFormat {
-  const end = extname(file).toLowerCase()
-  if (end === '.csv') return 'csv'
-  if (end === '.jsonl' || end === '.ndjson' || file === '-') return 'jsonl'
-  throw exit(exitCodes.usage, `${file} ends in neither .jsonl nor .csv: choose the format with --format.`)
+  const format = file === '-' ? 'jsonl' : formatsByEnding[extname(file).toLowerCase()]
+  if (format !== undefined) return format
+  throw exit(exitCodes.usage, `${file} ends in none of .jsonl, .csv and .rdb: choose the format with --format.`)
 }
 
 interface Done extends TypeReport {
@@ -100,109 +135,91 @@ interface Done extends TypeReport {
   readonly entries: number
   /** Number of entries that have an expiry. */
   readonly expiring: number
-  /** Number of cells that have got an apostrophe. */
-  readonly protectedCells: number
+  /** Number of cells that have got an apostrophe; not for RDB. */
+  readonly protectedCells?: number
   /** Only with --skip-collections. */
   readonly skippedCollections?: number
+  /** Only for RDB: the numbers of the databases that have entries, the number of libraries, and the size of the file. */
+  readonly databases?: readonly number[]
+  readonly libraries?: number
+  readonly bytes?: number
   readonly seconds: number
   readonly entriesPerSecond: number
 }
 
-async function exportTo(file: string, format: ExportFormat, flags: ExportFlags, source: Pages): Promise<Done> {
-  let skippedCollections = 0
-  const pages = () => {
-    skippedCollections = 0
-    return flags.skipCollections
-      ? stringsIn(rangeOf(flags), source, () => skippedCollections++)
-      : source(rangeOf(flags))
+/** One export, which counts the entries and shows the progress. */
+class Run {
+  readonly counts = new Counts()
+  /** The size of the chunks that were not text. */
+  bytes = 0
+  readonly #progress = new Progress('export')
+  readonly #file: string
+  readonly #skipsCollections: boolean
+  #skippedCollections = 0
+
+  constructor(file: string, flags: ExportFlags) {
+    this.#file = file
+    this.#skipsCollections = flags.skipCollections === true
   }
-  const draft = `${file}.${process.pid}.part`
-  // Exports may hold secrets, so other users of the machine cannot read them.
-  const output: Writable = file === '-' ? process.stdout : createWriteStream(draft, { flags: 'wx', mode: 0o600 })
-  let failure: unknown
-  if (file !== '-') output.once('error', (error) => (failure = error))
-  const progress = new Progress('export')
-  const counts: Counts = { entries: 0, expiring: 0, types: new TypeCounts() }
-  let protectedCells = 0
-  try {
-    const writer = await formatOf(format, pages, flags.raw === true || file === '-')
-    output.write(writer.header)
-    for await (const text of textsOf(pages(), writer, counts)) {
-      output.write(text)
-      protectedCells = writer.protectedCells
-      await wrote(output)
-      if (failure !== undefined) throw failure
-      const { entries, types } = counts
-      progress.update({ done: entries, total: flags.limit, count: entries, elements: types.elements })
-    }
-    if (file !== '-') {
-      await new Promise<void>((resolve, reject) => {
-        output.once('error', reject)
-        output.end(resolve)
-      })
-      await rename(draft, file)
-    }
-  } catch (error) {
-    if (file !== '-') {
-      output.destroy()
-      await rm(draft, { force: true })
-    }
-    throw failure === undefined || error !== failure ? error : unwritable(file, error)
-  } finally {
-    progress.end()
+
+  pagesOf(source: Pages, range: KeyRange, isCounted = true): ReturnType<Pages> {
+    const onSkip = () => isCounted && this.#skippedCollections++
+    return this.#skipsCollections ? stringsIn(range, source, onSkip) : source(range)
   }
-  const seconds = Math.round(progress.elapsedMs) / 1000
-  const { entries, expiring, types } = counts
-  const entriesPerSecond = perSecond(entries, progress.elapsedMs)
-  const skipped = flags.skipCollections ? { skippedCollections } : {}
-  return { file, entries, ...types.json, expiring, protectedCells, ...skipped, seconds, entriesPerSecond }
-}
 
-interface Counts {
-  entries: number
-  expiring: number
-  readonly types: TypeCounts
-}
-
-const textLengthMax = 2 ** 16
-
-/** Yields the lines of each page together, and those of large collections in between. */
-async function* textsOf(
-  pages: AsyncIterable<readonly PageEntry[]>,
-  format: Format,
-  counts: Counts
-): AsyncGenerator<string> {
-  for await (const page of pages) {
-    let text = ''
-    for (const entry of page) {
-      const { key, collection, expiresAt } = entry
-      if (collection === undefined) text += format.lineOf(entry)
-      else {
-        const { type, elementCount: size } = collection
-        let offset = 0
-        for await (const elements of collection.portions()) {
-          if (elements.length > 0) text += format.lineOfPart(entry, { type, size, offset, elements })
-          offset += elements.length
-          counts.types.elements += elements.length
-          if (text.length < textLengthMax) continue
-          yield text
-          text = ''
-        }
-        if (offset !== size) throw damaged(key, size, offset)
-      }
-      counts.entries++
-      counts.types.add(collection?.type ?? 'string')
-      if (expiresAt !== undefined) counts.expiring++
+  /** `total` is the expected number of entries. */
+  async write(chunks: Chunks, total: number | undefined): Promise<void> {
+    try {
+      await writeExport(this.#file, this.#shown(chunks, total))
+    } finally {
+      this.#progress.end()
     }
-    yield text
+  }
+
+  done(details: Pick<Done, 'protectedCells' | 'databases' | 'libraries' | 'bytes'>): Done {
+    const { entries, expiring, types } = this.counts
+    const { elapsedMs } = this.#progress
+    const skipped = this.#skipsCollections ? { skippedCollections: this.#skippedCollections } : {}
+    const speed = { seconds: Math.round(elapsedMs) / 1000, entriesPerSecond: perSecond(entries, elapsedMs) }
+    return { file: this.#file, entries, ...types.json, expiring, ...details, ...skipped, ...speed }
+  }
+
+  async *#shown(chunks: Chunks, total: number | undefined): Chunks {
+    for await (const chunk of chunks) {
+      yield chunk
+      const { entries, types } = this.counts
+      if (typeof chunk !== 'string') this.bytes += chunk.length
+      const size = this.bytes > 0 && { bytes: this.bytes }
+      this.#progress.update({ done: entries, total, count: entries, elements: types.elements, ...size })
+    }
   }
 }
 
-const damaged = (key: Buffer, size: number, found: number): Error =>
-  exit(exitCodes.damaged, `${printable(key)} should have ${size} elements, but has ${found}. Run "varve verify".`)
+async function exportText(file: string, format: TextFormat, flags: ExportFlags, source: Pages): Promise<Done> {
+  const [run, range] = [new Run(file, flags), rangeOf(flags)]
+  const writer = await formatOf(format, () => run.pagesOf(source, range, false), flags.raw === true || file === '-')
+  await run.write(linesOf(run.pagesOf(source, range), writer, run.counts), flags.limit)
+  return run.done({ protectedCells: writer.protectedCells })
+}
 
-const unwritable = (file: string, error: unknown): Error =>
-  exit(
-    exitCodes.failed,
-    `${file} cannot be written: ${codeOf(error) === 'ENOENT' ? 'there is no such directory' : messageOf(error)}.`
-  )
+async function exportRdb(file: string, flags: ExportFlags, dataset: Dataset): Promise<Done> {
+  const { rdbOf } = await import('./rdb.ts')
+  const [run, range] = [new Run(file, flags), rangeOf(flags)]
+  async function* pages() {
+    for (const database of dataset.databases) {
+      const rest = { ...range, limit: range.limit - run.counts.entries }
+      for await (const page of run.pagesOf(await dataset.open(database), rest)) yield { database, page }
+    }
+  }
+  const { libraries, estimatedKeys } = dataset
+  const content = { libraries, hasNewFraming: (flags.for ?? loaders[0]) !== loaders[0], pages: pages() }
+  const notes: RdbNotes = { databases: [] }
+  await run.write(rdbOf(content, run.counts, notes), flags.limit ?? estimatedKeys)
+  if (notes.boundKey !== undefined && flags.for === undefined) {
+    say(
+      `The stream ${printable(notes.boundKey)} has a value of a size that Redis 8.8 and Valkey 9.1 store differently ` +
+        'than earlier versions, so they would fail on this file. For them, export with --for redis-8.8 or --for valkey-9.1.'
+    )
+  }
+  return run.done({ databases: notes.databases, libraries: libraries.length, bytes: run.bytes })
+}

@@ -3,13 +3,12 @@ import { type Part, summaryOf } from '../support/collections.ts'
 import { exit, exitCodes } from '../support/exit.ts'
 import { isFormula, markColumn, markOf, protect } from '../support/formulas.ts'
 import { jsonEntry, jsonPart, type PageEntry, printable, textOrBase64 } from '../support/range.ts'
+import type { Counts } from './counts.ts'
 
 /** Returns the pages of the export from its beginning, at each call. */
 export type AllPages = () => AsyncIterable<readonly PageEntry[]>
 
-export const exportFormats = ['jsonl', 'csv'] as const
-
-export type ExportFormat = (typeof exportFormats)[number]
+export type TextFormat = 'jsonl' | 'csv'
 
 export interface Format {
   readonly header: string
@@ -27,8 +26,40 @@ const jsonLines: Format = {
   lineOfPart: ({ key, expiresAt }, part) => `${jsonPart(key, part, expiresAt)}\n`
 }
 
+const textLengthMax = 2 ** 16
+
+/** Yields the header, the lines of each page together, and those of large collections in between. */
+export async function* linesOf(pages: ReturnType<AllPages>, format: Format, counts: Counts): AsyncGenerator<string> {
+  yield format.header
+  for await (const page of pages) {
+    let text = ''
+    for (const entry of page) {
+      const { key, collection } = entry
+      if (collection === undefined) text += format.lineOf(entry)
+      else {
+        const { type, elementCount: size } = collection
+        let offset = 0
+        for await (const elements of collection.portions()) {
+          if (elements.length > 0) text += format.lineOfPart(entry, { type, size, offset, elements })
+          offset += elements.length
+          counts.types.elements += elements.length
+          if (text.length < textLengthMax) continue
+          yield text
+          text = ''
+        }
+        if (offset !== size) throw damaged(key, size, offset)
+      }
+      counts.add(entry)
+    }
+    yield text
+  }
+}
+
+const damaged = (key: Buffer, size: number, found: number): Error =>
+  exit(exitCodes.damaged, `${printable(key)} should have ${size} elements, but has ${found}. Run "varve verify".`)
+
 /** With `isRaw`, CSV is not protected from spreadsheets. */
-export async function formatOf(format: ExportFormat, pages: AllPages, isRaw: boolean): Promise<Format> {
+export async function formatOf(format: TextFormat, pages: AllPages, isRaw: boolean): Promise<Format> {
   if (format === 'jsonl') return jsonLines
   return new Csv(await columnsOf(pages, isRaw), isRaw)
 }
@@ -54,7 +85,7 @@ async function columnsOf(pages: AllPages, isRaw: boolean): Promise<Columns> {
 const noCollections = (key: Buffer, collection: Pick<Part, 'type' | 'size'>): Error =>
   exit(
     exitCodes.failed,
-    `CSV holds only strings, and ${printable(key)} is a ${summaryOf(collection)}: export as jsonl, or add --skip-collections.`
+    `CSV holds only strings, and ${printable(key)} is a ${summaryOf(collection)}: export as jsonl or rdb, or add --skip-collections.`
   )
 
 class Csv implements Format {

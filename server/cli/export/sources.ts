@@ -1,8 +1,10 @@
 // What an export reads: a server, or a data directory that no process has open. All pages show one moment.
 import type { Page, PageRange, Source } from '../../../lib/base/source.ts'
+import type { Collection } from '../../../lib/collections/collection.ts'
 import { fetched } from '../../../lib/collections/store.ts'
 import type { Database } from '../../../lib/index.ts'
 import { redisNameOf } from '../../protocol/type-names.ts'
+import type { Framing } from '../../rdb/output.ts'
 import type { KeySpace } from '../../store/databases.ts'
 import { systemDatabase } from '../../store/store.ts'
 import { say } from '../support/output.ts'
@@ -33,32 +35,39 @@ const pageLimits = { entriesMax: 256, bytesMax: 2 ** 20 } as const
 
 /** The database closes the snapshot. */
 export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace): Promise<Pages> {
-  const [{ collectionOf }, { portionedCountOf, portionOf }, { collectionsIn, inTurns }] = await Promise.all([
-    import('../../../lib/collections/any.ts'),
-    import('../../../lib/collections/elements.ts'),
-    import('../../store/snapshot-collections.ts')
-  ])
+  const [{ collectionOf }, { portionedCountOf, portionOf }, { Encoding }, { collectionsIn, inTurns }] =
+    await Promise.all([
+      import('../../../lib/collections/any.ts'),
+      import('../../../lib/collections/elements.ts'),
+      import('../../rdb/write-value.ts'),
+      import('../../store/snapshot-collections.ts')
+    ])
   const idOf = (number: number) => (number === systemDatabase ? db.systemBytes : space).storedId
   const source: Source = db.source({ idOf, snapshot: db.snapshot(), mode: 'blocking' })
   const store = collectionsIn(source, 0)
+  async function* portions(collection: Collection<unknown>) {
+    for (let cursor: number | undefined; cursor !== 0; ) {
+      const portion = await inTurns(portionOf(collection, cursor ?? 0))
+      yield portion.elements
+      cursor = portion.cursor
+    }
+  }
+  async function* encoded(collection: Collection<unknown>, framing: Framing) {
+    for (const encoding = new Encoding(collection, framing); !encoding.isDone; ) yield* await inTurns(encoding.next())
+  }
   const entryOf = (key: Buffer): PageEntry[] => {
     const entry = store.get(key)
     if (entry === undefined) return []
     const { value, expiresAt } = entry
     const found = collectionOf(store, key, entry)
     if (found === undefined) return [{ key, value, expiresAt }]
-    async function* portions() {
-      for (let cursor: number | undefined; cursor !== 0; ) {
-        const portion = await inTurns(portionOf(found as NonNullable<typeof found>, cursor ?? 0))
-        yield portion.elements
-        cursor = portion.cursor
-      }
-    }
+    const [type, elementCount] = [redisNameOf(found.type), portionedCountOf(found)]
     const collection = {
-      type: redisNameOf(found.type),
+      type,
       size: found.size,
-      elementCount: portionedCountOf(found),
-      portions
+      elementCount,
+      portions: () => portions(found),
+      encoded: (framing: Framing) => encoded(found, framing)
     }
     return [{ key, value: undefined, expiresAt, collection }]
   }

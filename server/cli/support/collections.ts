@@ -5,6 +5,7 @@ import { elementAt, formOf, type StreamElement, wordsOfElement } from '../../../
 import { textOfId } from '../../../lib/collections/streams/ids.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import { nounOf, type RedisType, redisTypes } from '../../protocol/type-names.ts'
+import type { Framing } from '../../rdb/output.ts'
 import { entriesOf, plural } from './copying.ts'
 import { exit, exitCodes } from './exit.ts'
 
@@ -15,6 +16,8 @@ export interface StoredCollection {
   readonly elementCount: number
   /** All elements in portions. It needs pages with expiry times from a snapshot. */
   portions(): AsyncIterable<readonly AnyElement[]> | Iterable<readonly AnyElement[]>
+  /** The pieces of its type and value in the RDB format. It needs pages of that format from a snapshot. */
+  encoded(framing: Framing): AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 }
 
 /** The elements of a collection from the position `offset` on, as one line of a file has them. */

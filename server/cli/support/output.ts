@@ -1,6 +1,7 @@
 // Output of the commands: results go to stdout, everything else to stderr. JSON is one object per line.
 
 import type { Writable } from 'node:stream'
+import { exitCodes } from './exit.ts'
 
 /** Writes the text and its line break at once, so that output on stderr cannot appear between them. */
 export function print(line: string | Uint8Array): void {
@@ -42,7 +43,9 @@ export const examples = (...lines: readonly string[]): string =>
 
 function endWithReader(error: NodeJS.ErrnoException): void {
   if (error.code === 'EPIPE') process.exit(0)
-  throw error
+  if (error.code !== 'ENOSPC') throw error
+  say('The output cannot be written: the disk is full.')
+  process.exit(exitCodes.failed)
 }
 
 /** For `varve serve`, which must keep running when the readers of its output have gone. */

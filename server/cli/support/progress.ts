@@ -8,6 +8,8 @@ export interface Step {
   readonly count?: number
   /** Number of elements in collections, shown in addition. */
   readonly elements?: number
+  /** Number of bytes, shown in addition. */
+  readonly bytes?: number
   /** `done` and `total` are bytes, so the rate is shown in MB/s. */
   readonly isBytes?: boolean
 }
@@ -67,7 +69,7 @@ export class Progress {
 
 /** "import  [######----]  62 %  86000 entries  41000/s  ETA 3 s", "backup  62 %  41.3 MB/s  ETA 3 s" */
 export function progressLine(title: string, step: Step, elapsedMs: number, hasBar: boolean): string {
-  const { done, total, count, elements = 0, isBytes } = step
+  const { done, total, count, elements = 0, bytes, isBytes } = step
   const parts = [title]
   const share = total === undefined || total === 0 ? undefined : Math.min(done / total, 1)
   if (share !== undefined) {
@@ -77,6 +79,7 @@ export function progressLine(title: string, step: Step, elapsedMs: number, hasBa
   }
   if (count !== undefined) parts.push(`${count} entries`, `${perSecond(count, elapsedMs)}/s`)
   if (elements > 0) parts.push(`${elements} elements`)
+  if (bytes !== undefined) parts.push(`${(bytes / 1e6).toFixed(1)} MB`)
   if (isBytes && done > 0) parts.push(`${(perSecond(done, elapsedMs) / 1e6).toFixed(1)} MB/s`)
   if (share !== undefined && share > 0 && share < 1) {
     parts.push(`ETA ${Math.ceil((elapsedMs * (1 - share)) / share / 1000)} s`)

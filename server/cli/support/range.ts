@@ -3,6 +3,7 @@ import { Option } from 'commander'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import type { RequestPart } from '../../protocol/resp-requests.ts'
 import type { RedisType } from '../../protocol/type-names.ts'
+import type { Framing } from '../../rdb/output.ts'
 import { elementJson, elementsIn, type Part, type StoredCollection } from './collections.ts'
 import { exit, exitCodes } from './exit.ts'
 import { bytesIn, itemsIn } from './replies.ts'
@@ -67,17 +68,18 @@ export interface PageEntry {
   readonly collection?: StoredCollection
 }
 
-export type PageContent = 'keys' | 'values' | 'times'
+/** With `rdb`, pages are those of `times`, but their collections are encoded. */
+export type PageContent = 'keys' | 'values' | 'times' | 'rdb'
 
 const pageEntries = 1_000
-const pageWords = { keys: ['KEYS'], values: [], times: ['TIMES'] } as const
-const pageWidths = { keys: 1, values: 2, times: 3 } as const
+const pageWords = { keys: ['KEYS'], values: [], times: ['TIMES'], rdb: ['RDB'] } as const
+const pageWidths = { keys: 1, values: 2, times: 3, rdb: 3 } as const
 
 function entriesOf(wire: Wire, items: readonly ReplyValue[], content: PageContent): PageEntry[] {
   const entries: PageEntry[] = []
   for (let i = 0; i < items.length; i += pageWidths[content]) {
     const [name, value] = [items[i], content === 'keys' ? undefined : items[i + 1]]
-    const time = content === 'times' ? Number(items[i + 2]) : -1
+    const time = pageWidths[content] === 3 ? Number(items[i + 2]) : -1
     const expiresAt = time < 0 ? undefined : time
     if (Array.isArray(name)) entries.push({ ...collectionIn(wire, name, value), value: undefined, expiresAt })
     else entries.push({ key: bytesIn(name) ?? zero, value: bytesIn(value), expiresAt })
@@ -92,15 +94,30 @@ function collectionIn(
   packed: ReplyValue | undefined
 ): { readonly key: Buffer; readonly collection: StoredCollection } {
   const [key, type] = [bytesIn(name) ?? zero, String(typeName) as RedisType]
-  async function* fromServer() {
-    for (let cursor: number | undefined; cursor !== 0; ) {
-      const [next, items] = itemsIn(await wire.call('ELEMENTS', key, cursor ?? 0))
-      yield elementsIn(type, itemsIn(items))
-      cursor = Number(next)
+  const stored = { type, size: Number(size), elementCount: Number(elementCount) }
+  if (Array.isArray(packed)) {
+    const encoded = () => packed as readonly Buffer[]
+    return { key, collection: { ...stored, portions: () => [elementsIn(type, packed)], encoded } }
+  }
+  async function* portions() {
+    for await (const [items] of portionsAt(wire, key)) yield elementsIn(type, itemsIn(items))
+  }
+  async function* encoded(framing: Framing) {
+    for await (const [pieces, matters] of portionsAt(wire, key, framing.isNew ? 'NEWRDB' : 'RDB')) {
+      framing.matters ||= matters === 1
+      yield* itemsIn(pieces) as readonly Buffer[]
     }
   }
-  const portions = Array.isArray(packed) ? () => [elementsIn(type, packed)] : fromServer
-  return { key, collection: { type, size: Number(size), elementCount: Number(elementCount), portions } }
+  return { key, collection: { ...stored, portions, encoded } }
+}
+
+/** Yields the replies of ELEMENTS without their cursors. */
+async function* portionsAt(wire: Wire, key: Buffer, ...options: string[]): AsyncGenerator<readonly ReplyValue[]> {
+  for (let cursor: number | undefined; cursor !== 0; ) {
+    const [next, ...rest] = itemsIn(await wire.call('ELEMENTS', key, cursor ?? 0, ...options))
+    yield rest
+    cursor = Number(next)
+  }
 }
 
 /** Whether a server is too old for an option of PAGE. */
@@ -136,7 +153,8 @@ export async function* pagesOf(
     const [more, ...items] = await callPage(wire, from, to, ...words)
     const all = entriesOf(wire, items, content)
     // Entries without a value were deleted after the server made the page.
-    const page = content === 'times' ? all.filter(({ value, collection }) => (value ?? collection) !== undefined) : all
+    const page =
+      pageWidths[content] === 3 ? all.filter(({ value, collection }) => (value ?? collection) !== undefined) : all
     if (page.length > 0) yield page
     const last = all.at(-1)?.key
     if (more !== 1 || last === undefined) return

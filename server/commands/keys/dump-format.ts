@@ -12,12 +12,11 @@ import { bytesPerStep, checksumOf } from '../../rdb/checksum.ts'
 import { BytesInMemory, malformed, RdbFault, RdbInput } from '../../rdb/input.ts'
 import { RdbOutput } from '../../rdb/output.ts'
 import { fillFrom, type RdbCollection, readValue } from '../../rdb/read-value.ts'
-import { typeByteOf, writeValue, writtenVersion } from '../../rdb/write-value.ts'
+import { libraryType, writeLibrary, writeValue, writtenVersion } from '../../rdb/write-value.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Steps } from '../base/keyspace.ts'
 
 const footerBytes = 10
-const libraryType = 0xf5
 const valueBytesMax = valueBytesForMemory()
 
 const wrongFooter = errorReply('DUMP payload version or checksum are wrong')
@@ -44,19 +43,14 @@ export function* encodeDump(value: Uint8Array | Collection<unknown>, bytesMax = 
     pieces.push(piece)
     countWritten(piece.length)
   }, countContent)
-  output.byte(typeByteOf(value))
   yield* writeValue(output, value)
-  output.flush()
   return yield* withFooter(pieces)
 }
 
 export function encodeLibraries(codes: readonly Buffer[]): Steps<Buffer> {
   const pieces: Uint8Array[] = []
   const output = new RdbOutput((piece) => pieces.push(piece))
-  for (const code of codes) {
-    output.byte(libraryType)
-    output.string(code)
-  }
+  for (const code of codes) writeLibrary(output, code)
   output.flush()
   return withFooter(pieces)
 }

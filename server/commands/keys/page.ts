@@ -1,4 +1,4 @@
-// PAGE from to [REV] [KEYS | TIMES] [COLLECTIONS] [PIN | PINNED] [COUNT n] [BYTES n]: one page of the entries from `from`
+// PAGE from to [REV] [KEYS | TIMES | RDB] [COLLECTIONS] [PIN | PINNED] [COUNT n] [BYTES n]: one page of the entries from `from`
 // (inclusive) to `to` (exclusive). An empty `to` is the end of all keys, and REV starts there.
 //
 // The reply begins with 1 if there may be more entries, else 0. Then come keys and values; with KEYS only the keys;
@@ -8,6 +8,10 @@
 // the list key, type, size, and its value is nil. With TIMES, the value of a packed one is the list of its elements, and the
 // list of a stream ends with the number of its elements, which are more than its entries.
 // ELEMENTS key cursor returns the next cursor and some elements of any collection in the snapshot of the connection.
+//
+// RDB is like TIMES, but both commands return a collection in the format of Redis instead of its elements. They then read
+// the selected database also from a snapshot that was taken in another one, so an export of all databases shows one moment.
+// ELEMENTS adds 1 to its reply once the `Framing` matters, else 0, and NEWRDB asks for the new one.
 //
 // Pages are small whatever the size of the range. A client continues from the last key of the previous page. With PIN,
 // the connection keeps the snapshot of this page, and pages with PINNED read the same one. Other pages show the moment
@@ -30,6 +34,7 @@ import {
   valueReply
 } from '../../protocol/reply.ts'
 import { redisNameOf } from '../../protocol/type-names.ts'
+import { Encoding } from '../../rdb/write-value.ts'
 import { KeptSnapshot } from '../../services/kept-snapshot.ts'
 import { PinnedDatabase } from '../../store/reading.ts'
 import type { PageLimits } from '../../store/store.ts'
@@ -49,6 +54,7 @@ interface Options extends PageLimits {
   readonly values: boolean
   readonly times: boolean
   readonly collections: boolean
+  readonly isEncoded: boolean
   /** Whether the page takes a snapshot for the connection, reads that of the connection, or has its own. */
   readonly snapshot: 'taken' | 'kept' | 'own'
 }
@@ -60,30 +66,37 @@ export const page: Command = {
   rangesIn: (args) => [rangeOf(argument(args, 0), argument(args, 1))],
   group: 'varve',
   summary: 'Some entries of a range, in order, and whether there may be more.',
-  usage: 'from to [REV] [KEYS | TIMES] [COLLECTIONS] [PIN | PINNED] [COUNT entries] [BYTES bytes]',
+  usage: 'from to [REV] [KEYS | TIMES | RDB] [COLLECTIONS] [PIN | PINNED] [COUNT entries] [BYTES bytes]',
   serve: (caller, args) => {
     const options = optionsOf(args)
     if ('kind' in options) return options
     const { reverse, values, collections, snapshot } = options
     const range = { ...rangeOf(argument(args, 0), argument(args, 1)), reverse, values, collections }
+    const database = options.isEncoded ? caller.database : undefined
     return withSnapshot(caller, snapshot, async (pinned) => {
-      const entries = await pinned.page(range, options)
-      return pinned.run((store) => pageReply(store, entries, options))
+      const entries = await pinned.page(range, options, database)
+      return pinned.run((store) => pageReply(store, entries, options), database)
     })
   }
 }
 
 export const elements: Command = {
   name: 'ELEMENTS',
-  arity: 3,
+  arity: -3,
   flags: ['read', 'alone'],
   keys: oneKey,
   group: 'varve',
   summary: 'The next cursor and some elements of a collection, in the snapshot that PAGE has taken with PIN.',
-  usage: 'key cursor',
+  usage: 'key cursor [RDB | NEWRDB]',
   serve: (caller, args) => {
     const [key, from = -1] = [argument(args, 0), smallNumberOf(argument(args, 1))]
     if (from < 0) return invalidCursor
+    const form = args[2] && wordOf(args[2])
+    if (args.length > 3 || (form !== undefined && form !== 'RDB' && form !== 'NEWRDB')) return syntaxError
+    if (form !== undefined) {
+      const place = { database: caller.database, key: Buffer.from(key), cursor: from }
+      return withSnapshot(caller, 'kept', (pinned) => encodedPortion(pinned, place, form === 'NEWRDB'))
+    }
     function* read(store: CollectionStore): Steps<Reply> {
       const entry = yield* fetched(store, () => store.get(key))
       const collection = collectionOf(store, key, entry)
@@ -94,6 +107,41 @@ export const elements: Command = {
     return withSnapshot(caller, 'kept', (pinned) => pinned.run(read))
   }
 }
+
+interface Place {
+  readonly database: number
+  readonly key: Buffer
+  readonly cursor: number
+}
+
+/** The encoding that each snapshot has begun. It cannot be resumed from a cursor alone, so only the last one is valid. */
+const unfinished = new WeakMap<PinnedDatabase, Place & { readonly encoding: Encoding }>()
+
+function encodedPortion(
+  pinned: PinnedDatabase,
+  { database, key, cursor: from }: Place,
+  isNew: boolean
+): Promise<Reply> {
+  const last = unfinished.get(pinned)
+  unfinished.delete(pinned)
+  function* read(store: CollectionStore): Steps<Reply> {
+    let encoding: Encoding
+    if (from === 0) {
+      const entry = yield* fetched(store, () => store.get(key))
+      const collection = collectionOf(store, key, entry)
+      if (collection === undefined) return entry === undefined ? missing : wrongType
+      encoding = new Encoding(collection, { isNew, matters: false })
+    } else if (last?.cursor === from && last.database === database && last.key.equals(key)) encoding = last.encoding
+    else return invalidCursor
+    const pieces = yield* encoding.next()
+    const cursor = encoding.isDone ? 0 : from + 1
+    if (cursor > 0) unfinished.set(pinned, { database, key, encoding, cursor })
+    return arrayReply([integerReply(cursor), piecesReply(pieces), integerReply(Number(encoding.framing.matters))])
+  }
+  return pinned.run(read, database)
+}
+
+const piecesReply = (pieces: readonly Uint8Array[]): Reply => arrayReply(pieces.map((piece) => valueReply(piece)))
 
 const elementsReply = (all: readonly AnyElement[]): Reply =>
   arrayReply(all.flatMap(itemsOf).map((item) => (typeof item === 'number' ? doubleReply(item) : valueReply(item))))
@@ -122,7 +170,7 @@ async function withSnapshot(
 }
 
 function* pageReply(store: CollectionStore, entries: readonly Pair[], options: Options): Steps<Reply> {
-  const { values, times, ...limits } = options
+  const { values, times, isEncoded, ...limits } = options
   const items: Reply[] = []
   let bytes = 0
   for (const { 0: key, 1: value, isTyped } of entries) {
@@ -136,7 +184,8 @@ function* pageReply(store: CollectionStore, entries: readonly Pair[], options: O
       const counts =
         times && type === 'stream' ? [size, yield* fetched(store, () => portionedCountOf(collection))] : [size]
       items.push(arrayReply([valueReply(key), textValue(redisNameOf(type)), ...counts.map(integerReply)]))
-      if (times && id === undefined) items.push(elementsReply((yield* portionOf(collection, 0)).elements))
+      if (isEncoded && id === undefined) items.push(piecesReply(yield* new Encoding(collection).next()))
+      else if (times && id === undefined) items.push(elementsReply((yield* portionOf(collection, 0)).elements))
       else if (values) items.push(missing)
       store.spend(id === undefined ? size : 1)
     }
@@ -154,6 +203,7 @@ function optionsOf(args: Arguments): Options | Reply {
   let values = true
   let times = false
   let collections = false
+  let isEncoded = false
   let snapshot: Options['snapshot'] = 'own'
   const limits = { entriesMax, bytesMax }
   for (let i = 2; i < args.length; i++) {
@@ -161,6 +211,7 @@ function optionsOf(args: Arguments): Options | Reply {
     if (word === 'REV') reverse = true
     else if (word === 'KEYS' && !times) values = false
     else if (word === 'TIMES' && values) times = true
+    else if (word === 'RDB' && values) isEncoded = times = true
     else if (word === 'COLLECTIONS') collections = true
     else if (word === 'PIN') snapshot = 'taken'
     else if (word === 'PINNED') snapshot = 'kept'
@@ -171,5 +222,5 @@ function optionsOf(args: Arguments): Options | Reply {
       limits[limit] = number < limits[limit] ? Number(number) : limits[limit]
     } else return syntaxError
   }
-  return { reverse, values, times, collections, snapshot, ...limits }
+  return { reverse, values, times, collections, isEncoded, snapshot, ...limits }
 }

@@ -53,7 +53,7 @@ export const differences: readonly Difference[] = [
   {
     name: 'dumps of collections',
     reason:
-      'DUMP writes the plain encodings; dump-like-redis.test.ts shows that each server restores those of the other',
+      'DUMP writes the plain encodings; test/system/redis/dump.test.ts shows that each server restores those of the other',
     example: [
       ['RPUSH', 'k', 'a'],
       ['DUMP', 'k']

@@ -33,6 +33,34 @@ test('pages with PINNED show the moment of PIN, expiry included', async () => {
   await expect(page('PINNED')).rejects.toThrow('this connection has no snapshot')
 })
 
+test('with RDB, one snapshot serves all databases, and the portions of a collection make up its dump', async () => {
+  await using wire = await connect()
+  await wire.call('SELECT', 4)
+  await wire.call('SADD', 'packed', 'a')
+  await wire.call('RPUSH', 'large', ...Array.from({ length: 40 }, (_, i) => `${i}`.padEnd(100_000)))
+  const dumps = [await wire.call('DUMP', 'large'), await wire.call('DUMP', 'packed')] as Buffer[]
+  await wire.call('SELECT', 0)
+  await wire.call('PAGE', '', '', 'RDB', 'PIN')
+  await wire.call('SWAPDB', 4, 5)
+  await wire.call('FLUSHALL')
+  await wire.call('SELECT', 4)
+  const page = (await wire.call('PAGE', '', '', 'RDB', 'COLLECTIONS', 'PINNED')) as unknown[]
+  expect([page.length, page[2], Buffer.concat(page[5] as Buffer[])]).toEqual([7, null, dumps[1]?.subarray(0, -10)])
+  const portionAt = async (cursor: number, key = 'large') =>
+    (await wire.call('ELEMENTS', key, cursor, 'RDB')) as [number, Buffer[]]
+  const portions: Buffer[] = []
+  for (let cursor: number | undefined; cursor !== 0; ) {
+    const [next, pieces] = await portionAt(cursor ?? 0)
+    portions.push(Buffer.concat(pieces))
+    cursor = next
+  }
+  expect(Math.max(...portions.map(({ length }) => length))).toBeLessThan(2 ** 21)
+  expect(Buffer.concat(portions).equals(dumps[0]?.subarray(0, -10) as Buffer)).toBe(true)
+  await expect(portionAt(1)).rejects.toThrow('invalid cursor')
+  await expect(portionAt((await portionAt(0))[0], 'packed')).rejects.toThrow('invalid cursor')
+  await expect(wire.call('ELEMENTS', 'large', 0, 'JSON')).rejects.toThrow('syntax error')
+})
+
 test('a snapshot is closed when it is replaced, unused for long, or left by its client', async () => {
   const closed: number[] = []
   let count = 0

@@ -28,6 +28,8 @@ const integers = [7n, 12n, 15n, 23n, 31n, 63n].flatMap((bits) =>
 const int64s = integers.slice(0, -2)
 /** Both sides of each width of a length, forwards and backwards. */
 const texts = [63, 64, 125, 126, 4_095, 4_096, 16_377, 16_378, 16_379, 70_000].map((length) => 'x'.repeat(length))
+/** Redis 8.8 and Valkey 9.1 frame it differently in a listpack than Redis 7.0. */
+const isFramedByVersion = (text: string): boolean => text.length === 16_378
 const odd = ['', '007', '-0', '+1', '1.0', ' 1', 'a\r\nb', 'größe', Buffer.of(0xff, 0)]
 const scores = ['-inf', 'inf', '0', '-0', '0.1', '1e300', '5e-324', '-7', '9007199254740993', '1.7976931348623157e308']
 const twice = (words: readonly Word[]): Word[] => words.flatMap((word) => [word, word])
@@ -87,6 +89,7 @@ const stream = (name: string, requests: readonly Request[]): Filling => filling(
 
 const streams: readonly Filling[] = [
   stream('empty', parsed('XGROUP CREATE <key> g $ MKSTREAM', 'XGROUP CREATECONSUMER <key> g idle')),
+  stream('framed', [['XADD', '1-1', 'f', ...texts.filter(isFramedByVersion), 'g', 1]]),
   stream('trimmed', parsed('XADD MAXLEN 0 7-7 f 1')),
   stream(
     'emptied',
@@ -98,10 +101,13 @@ const streams: readonly Filling[] = [
   ),
   stream(
     'fields',
-    [['a'], ['a', 'a'], [...integers, ...odd], ...texts.map((text) => [text]), range(300)].map((fields, i) => [
-      ...['XADD', `${i + 1}-0`],
-      ...twice(fields)
-    ])
+    [
+      ['a'],
+      ['a', 'a'],
+      [...integers, ...odd],
+      ...texts.filter((text) => !isFramedByVersion(text)).map((text) => [text]),
+      range(300)
+    ].map((fields, i) => [...['XADD', `${i + 1}-0`], ...twice(fields)])
   ),
   stream('groups', [
     ...range(600).map((i) => ['XADD', `${1 + (i >> 2)}-*`, i % 7 === 0 ? 'rare' : 'f', i, 'g', odd[i % 9] as Word]),

@@ -1,8 +1,8 @@
 // The real servers with which varve exchanges data. Redis 7.0 comes from Debian. The others are installed from
 // conda-forge into .cache/ at their first use, unless REDIS_8 or VALKEY is the path of the server's program.
 //
-//   describe.each(products)('$name', (product) => {
-//     test.runIf(product.isThere())('…', async () => {
+//   for (const product of products)
+//     test.runIf(product.isThere())(product.name, async () => {
 //       await using redis = await product.start()
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'

@@ -1,0 +1,75 @@
+// RdbFileWriter: writes an RDB file of the version of Redis 7.0, which later versions of Redis and Valkey also load.
+//
+//   file   = "REDIS0010" · { FA name value } · { F5 library } · { FE database · { entry } } · FF · checksum
+//   entry  = [ FC expiry time ] · type · key · value
+import { Checksum } from './checksum.ts'
+import { RdbOutput } from './output.ts'
+import { stringType } from './read-value.ts'
+import { writeLibrary, writtenVersion } from './write-value.ts'
+
+const opcodes = { property: 0xfa, expiry: 0xfc, database: 0xfe, end: 0xff } as const
+
+export class RdbFileWriter {
+  /** The size of the pieces that `take` would return. */
+  bytesHeld = 0
+  readonly #pieces: Uint8Array[] = []
+  readonly #checksum = new Checksum()
+  readonly #output = new RdbOutput((piece) => {
+    this.#checksum.update(piece)
+    this.#pieces.push(piece)
+    this.bytesHeld += piece.length
+  })
+
+  constructor(properties: Readonly<Record<string, string | number>>, libraries: readonly Uint8Array[]) {
+    const output = this.#output
+    output.raw(Buffer.from(`REDIS${String(writtenVersion).padStart(4, '0')}`))
+    for (const property of Object.entries(properties)) {
+      output.byte(opcodes.property)
+      for (const part of property) output.string(Buffer.from(String(part)))
+    }
+    for (const code of libraries) writeLibrary(output, code)
+  }
+
+  /** The following entries belong to this database. */
+  select(database: number): void {
+    this.#output.byte(opcodes.database)
+    this.#output.length(database)
+  }
+
+  string(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined): void {
+    this.#begin(stringType, key, expiresAt)
+    this.#output.string(value)
+  }
+
+  /** Begins an entry with the first piece of its encoding (`Encoding`). The others have to follow by `append`. */
+  collection(key: Uint8Array, first: Uint8Array, expiresAt: number | undefined): void {
+    this.#begin(first[0] as number, key, expiresAt)
+    this.append(first.subarray(1))
+  }
+
+  append(piece: Uint8Array): void {
+    this.#output.raw(piece)
+  }
+
+  end(): void {
+    this.#output.byte(opcodes.end)
+    this.#output.flush()
+    this.#pieces.push(this.#checksum.digest())
+  }
+
+  /** Returns the next pieces of the file. Until `end`, the last bytes may be missing. */
+  take(): Uint8Array[] {
+    this.bytesHeld = 0
+    return this.#pieces.splice(0)
+  }
+
+  #begin(type: number, key: Uint8Array, expiresAt: number | undefined): void {
+    const output = this.#output
+    if (expiresAt !== undefined) {
+      output.byte(opcodes.expiry)
+      output.time(expiresAt)
+    }
+    output.byte(type)
+    output.string(key)
+  }
+}
