@@ -1,13 +1,10 @@
-// RdbFileWriter: writes an RDB file of the version of Redis 7.0, which later versions of Redis and Valkey also load.
-//
-//   file   = "REDIS0010" · { FA name value } · { F5 library } · { FE database · { entry } } · FF · checksum
-//   entry  = [ FC expiry time ] · type · key · value
+// RdbFileWriter: writes an RDB file of the version of Redis 7.0, which later versions of Redis and Valkey also load
+// (read-file.ts).
 import { Checksum } from './checksum.ts'
 import { RdbOutput } from './output.ts'
+import { opcodes } from './read-file.ts'
 import { stringType } from './read-value.ts'
 import { writeLibrary, writtenVersion } from './write-value.ts'
-
-const opcodes = { property: 0xfa, expiry: 0xfc, database: 0xfe, end: 0xff } as const
 
 export class RdbFileWriter {
   /** The size of the pieces that `take` would return. */
@@ -20,12 +17,12 @@ export class RdbFileWriter {
     this.bytesHeld += piece.length
   })
 
-  constructor(properties: Readonly<Record<string, string | number>>, libraries: readonly Uint8Array[]) {
+  constructor(fields: Readonly<Record<string, string | number>>, libraries: readonly Uint8Array[]) {
     const output = this.#output
     output.raw(Buffer.from(`REDIS${String(writtenVersion).padStart(4, '0')}`))
-    for (const property of Object.entries(properties)) {
-      output.byte(opcodes.property)
-      for (const part of property) output.string(Buffer.from(String(part)))
+    for (const field of Object.entries(fields)) {
+      output.byte(opcodes.field)
+      for (const part of field) output.string(Buffer.from(String(part)))
     }
     for (const code of libraries) writeLibrary(output, code)
   }
@@ -66,7 +63,7 @@ export class RdbFileWriter {
   #begin(type: number, key: Uint8Array, expiresAt: number | undefined): void {
     const output = this.#output
     if (expiresAt !== undefined) {
-      output.byte(opcodes.expiry)
+      output.byte(opcodes.expiryMs)
       output.time(expiresAt)
     }
     output.byte(type)

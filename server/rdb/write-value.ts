@@ -5,16 +5,16 @@ import type { Collection } from '../../lib/collections/collection.ts'
 import type { PlainElement } from '../../lib/collections/elements.ts'
 import { Stream } from '../../lib/collections/streams/stream.ts'
 import { type Framing, RdbOutput } from './output.ts'
+import { opcodes } from './read-file.ts'
 import { streamTypes } from './read-stream.ts'
 import { plainTypes, stringType } from './read-value.ts'
 import { writeStream } from './write-stream.ts'
 
 /** The version of Redis 7.0. */
 export const writtenVersion = 10
-export const libraryType = 0xf5
 
 export function writeLibrary(output: RdbOutput, code: Uint8Array): void {
-  output.byte(libraryType)
+  output.byte(opcodes.library)
   output.string(code)
 }
 

@@ -262,6 +262,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server/config',
     'server/http',
     'server/logging',
+    'server/lua',
     'server/net',
     'server/lua',
     'server/protocol',
