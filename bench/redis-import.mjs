@@ -17,7 +17,7 @@ const cli = new URL('../dist/server/cli.js', import.meta.url).pathname
 const printUsage = 'process.on("exit", () => console.error(JSON.stringify(process.resourceUsage())))'
 
 /** `use` gets its port, and the seconds in which it has loaded dump.rdb. */
-async function withRedis(directory, use) {
+export async function withRedis(directory, use) {
   const [port] = await steadyPorts(1)
   const options = ['--port', String(port), '--bind', '127.0.0.1', '--dir', directory, '--save', '']
   const server = spawn('redis-server', options, { stdio: ['ignore', 'pipe', 'inherit'] })
@@ -36,35 +36,39 @@ async function withRedis(directory, use) {
   }
 }
 
-async function importInto(target, file, keys) {
+/** Runs `varve import` or `varve export`. */
+export async function timed(command, target, file, keys) {
   const start = performance.now()
-  const args = ['--import', `data:text/javascript,${printUsage}`, cli, 'import', file, '--json', ...target]
+  const args = ['--import', `data:text/javascript,${printUsage}`, cli, command, file, '--json', ...target]
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args)
   const seconds = (performance.now() - start) / 1000
   const { entries } = JSON.parse(stdout)
-  if (entries !== keys) throw new Error(`The file has ${keys} keys, but the import has stored ${entries}.`)
+  if (entries !== keys) throw new Error(`The file has ${keys} keys, but the ${command} has counted ${entries}.`)
   const { maxRSS, userCPUTime, systemCPUTime } = JSON.parse(stderr.trim().split('\n').at(-1))
   return { seconds, processorSeconds: (userCPUTime + systemCPUTime) / 1e6, MB: (maxRSS * 1024) / 1e6 }
 }
 
-export async function run({ directory, count = sized(2_000, 1), only = [], flags, UsageError }) {
+export function chosenKinds(only, UsageError) {
   if (spawnSync('redis-server', ['--version']).status !== 0) throw new UsageError('This bench needs redis-server.')
   const chosen = only.filter((name) => name !== 'server')
   const unknown = chosen.find((name) => !Object.hasOwn(kinds, name))
   if (unknown !== undefined)
     throw new UsageError(`--only takes server, ${Object.keys(kinds).join(', ')}, not ${unknown}.`)
+  return chosen.length > 0 ? chosen : Object.keys(kinds)
+}
+
+export async function run({ directory, count = sized(2_000, 1), only = [], flags, UsageError }) {
+  const names = chosenKinds(only, UsageError)
   const [file, data] = [join(directory, 'dump.rdb'), join(directory, 'data')]
-  const keys = await withRedis(directory, (port) =>
-    fill(port, chosen.length > 0 ? chosen : Object.keys(kinds), count * 1e6)
-  )
+  const keys = await withRedis(directory, (port) => fill(port, names, count * 1e6))
   console.log(`The file has ${Math.round(statSync(file).size / 1e6)} MB and ${keys} keys.`)
   const ways = {
     'Redis loads it': () => withRedis(directory, (_, seconds) => ({ seconds })),
-    'import --dir': () => importInto(['--dir', data], file, keys)
+    'import --dir': () => timed('import', ['--dir', data], file, keys)
   }
   if (only.includes('server'))
     ways['import into a server'] = () =>
-      withServer(data, ({ port }) => importInto(['--port', String(port)], file, keys))
+      withServer(data, ({ port }) => timed('import', ['--port', String(port)], file, keys))
   const rounds = Object.fromEntries(Object.keys(ways).map((name) => [name, []]))
   for (let round = 0; round < Number(flags.rounds ?? sized(3, 1)); round++) {
     for (const [name, measure] of Object.entries(ways)) {

@@ -48,6 +48,7 @@ export const suites = {
   failover: { file: './failover.mjs', names: ['failover'], entries: 100_000 },
   backlog: { file: './backlog.mjs', names: ['backlog', 'backlog_random'], entries: 10_000_000 },
   redis_import: { file: './redis-import.mjs', names: ['redis_import'] },
+  redis_export: { file: './redis-export.mjs', names: ['redis_export'] },
   registry: { file: './registry.mjs', names: ['registry'], entries: 4_500_000 },
   sizes: { file: './sizes.mjs', names: ['sizes'], entries: 200_000 },
   churn: { file: './churn.mjs', names: ['churn'], entries: 250_000 },

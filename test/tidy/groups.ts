@@ -264,7 +264,6 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server/logging',
     'server/lua',
     'server/net',
-    'server/lua',
     'server/protocol',
     'server/rdb',
     'server/cluster/member',

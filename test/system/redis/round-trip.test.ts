@@ -74,7 +74,7 @@ for (const product of products)
         const servers = await Promise.all(stores.map((store) => served({ store, forwardsWrites: true })))
         const portOf = (role: string) =>
           servers[stores.findIndex((store) => store.status().role === role)]?.address.port
-        await expect.poll(() => portOf('LEADER')).toBeDefined()
+        await varve('del', 'first', '--port', `${portOf('LEADER')}`)
         await varve('import', dump, '--port', `${portOf('LEADER')}`)
         await checkExport('--port', `${portOf('FOLLOWER')}`)
         await Promise.all(servers.map((server) => server.stop(0)))
