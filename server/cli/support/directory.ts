@@ -8,6 +8,9 @@ import { codeOf, databaseExit } from './exit.ts'
 export const spaceNeedsDirectory =
   'A server has no spaces: --space needs --dir with a data directory that no process has open.'
 
+/** An export reads each block once, so a larger cache would only take memory. */
+const exportCacheBytes = 16 * 2 ** 20
+
 /** Errors of the database become messages that say what to do. */
 export async function withDirectory<T>(
   dir: string,
@@ -19,7 +22,7 @@ export async function withDirectory<T>(
     const db = await open(dir, {
       keyEncoding: 'buffer',
       valueEncoding: 'buffer',
-      ...(readOnly && { readOnly, lock: true })
+      ...(readOnly && { readOnly, lock: true, blockCacheBytes: exportCacheBytes })
     })
     try {
       return await use(db)

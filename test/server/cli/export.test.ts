@@ -4,7 +4,9 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { open } from '../../../lib/index.ts'
+import { datasetOfServer } from '../../../server/cli/export/dataset.ts'
 import { pagesOfServer } from '../../../server/cli/export/sources.ts'
+import { rangeOf } from '../../../server/cli/support/range.ts'
 import type { Wire } from '../../../server/cli/support/wire.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import type { Operation } from '../../../server/store/store.ts'
@@ -132,6 +134,31 @@ test('an export of an older server says that it has no snapshots', async () => {
   said.mockRestore()
   for await (const page of pages(range)) expect(page.map(({ key }) => key.toString())).toEqual(['a'])
   expect(requests.at(-1)).not.toContain('PINNED')
+})
+
+test('a server of 0.2.0 gives each of its databases a snapshot of its own', async () => {
+  const requests: string[] = []
+  let database: unknown = 0
+  const call = async (...parts: unknown[]) => {
+    requests.push(parts.join(' ').replace(/ +/g, ' '))
+    if (parts.includes('RDB') || parts.includes('COLLECTIONS'))
+      throw Object.assign(new Error('syntax error'), { code: 'ERR_REPLY', word: 'ERR' })
+    if (parts[0] === 'SELECT') database = parts[1]
+    if (parts[0] === 'SCAN') return [0, database === 0 || database === 2 ? ['a'] : []]
+    return parts[0] === 'PAGE' ? [0, Buffer.from('a'), Buffer.from('1'), -1] : []
+  }
+  const said = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+  const range = rangeOf({})
+  const dataset = await datasetOfServer({ call } as unknown as Wire, { database: undefined, space: undefined, range })
+  expect([dataset.databases, said.mock.calls]).toEqual([[0, 2], [[expect.stringContaining('a moment of its own')]]])
+  said.mockRestore()
+  requests.length = 0
+  for await (const page of (await dataset.open(2))(range)) expect(page).toHaveLength(1)
+  expect([requests[0], requests[1], requests.at(-1)]).toEqual([
+    'SELECT 2',
+    'PAGE KEYS PIN COUNT 1',
+    'PAGE TIMES PINNED COUNT 1000'
+  ])
 })
 
 test('a space needs a data directory, and commands need a server', async () => {

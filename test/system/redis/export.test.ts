@@ -66,6 +66,23 @@ describe.runIf(redis7.isThere())('Redis loads', () => {
     expect(await loaded(file)).toEqual(await contentOf(server))
   })
 
+  test('the keys of a user who may list no functions and read only some keys', async () => {
+    await using guarded = await startServer({ password: 'secret' })
+    await using root = await connectTo({ port: guarded.port, user: 'root', password: 'secret' })
+    await root.call('FUNCTION', 'LOAD', libraries['basics'] as string)
+    await root.call('MSET', 'a:1', 1, 'b:1', 1)
+    await root.call('ACL', 'SETUSER', 'all', 'on', '>pw', '~*', '+@all', '-function')
+    await root.call('ACL', 'SETUSER', 'some', 'on', '>pw', '~a:*', '+@read', '+@connection')
+    const as = (user: string) => ['--url', `redis://${user}:pw@127.0.0.1:${guarded.port}`]
+    expect(await exported(...as('all'))).toEqual({
+      keys: ['0 a:1', '0 b:1'],
+      libraries: [],
+      stderr: expect.stringContaining('this user may not list them')
+    })
+    expect((await exported(...as('some'), '--prefix', 'a:')).keys).toEqual(['0 a:1'])
+    expect(await run(['export', '-', '--format', 'rdb', ...as('some')])).toMatchObject({ code: 1, stdout: '' })
+  })
+
   test('a directory of the library, whose spaces are named and exported one by one', async () => {
     using directory = temporaryDirectory()
     const db = await open(directory.path)
