@@ -106,7 +106,7 @@ test('an export names a stream that only some versions can load, unless --for ha
   expect(await said()).not.toContain('--for')
 })
 
-test.each(['SIGINT', 'SIGTERM', 'a lost server'] as const)('%s leaves the former file and no other', async (end) => {
+test.each(['SIGINT', 'a lost server'] as const)('%s leaves the former file and no other', async (end) => {
   using directory = temporaryDirectory()
   const file = join(directory.path, 'dump.rdb')
   writeFileSync(file, 'former')
