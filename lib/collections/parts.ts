@@ -19,6 +19,9 @@ export const partPrefixBytes = 2 + idBytes
 /** Whether a key of the system space belongs to a collection. */
 export const isPartKey = (key: Uint8Array): boolean => key[0] === partPrefix || key[0] === ownerPrefix
 
+export const isMemberKey = (key: Uint8Array): boolean =>
+  key[0] === partPrefix && key[partPrefixBytes - 1] === partKinds.member
+
 /** A key whose last `restBytes` bytes the caller has to fill. */
 export function partKey(id: Uint8Array, kind: number, restBytes: number): Buffer {
   const key = allocateKey(partPrefixBytes + restBytes)

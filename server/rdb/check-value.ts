@@ -1,10 +1,10 @@
 // Checks a value of an RDB file completely, without storing it and in bounded memory.
 import type { Steps } from '../../lib/base/source.ts'
-import type { AnyElement } from '../../lib/collections/elements.ts'
 import { memberBytesMax, sizeMax } from '../../lib/collections/head.ts'
+import type { StreamElement } from '../../lib/collections/streams/elements.ts'
 import { malformed, RdbFault } from './fault.ts'
 import type { RdbInput } from './input.ts'
-import { type RdbCollection, readValue, repeatedMember } from './read-value.ts'
+import { type RdbCollection, readValue, repeatedMember, stringType } from './read-value.ts'
 
 /** For a program that has nothing else to do meanwhile. */
 export function atOnce<Result>(steps: Steps<Result>): Result {
@@ -79,6 +79,10 @@ export class ValueCheck {
 
   /** Reads the value at the input to its end. @throws RdbFault */
   check(type: number): void {
+    if (type === stringType) {
+      this.#input.checkString()
+      return
+    }
     const start = this.#input.offset
     // Different names can have the same hash, but not under both seeds.
     if (this.#hasTwins(type, start, 0) && this.#hasTwins(type, start, 0x5bd1e995)) malformed(repeatedMember)
@@ -91,13 +95,9 @@ export class ValueCheck {
     for (names.share = 0; names.share < names.shares; names.share++) {
       names.clear()
       this.#input.seek(start)
-      const value = readValue(this.#input, type)
-      if (value instanceof Uint8Array) return false
-      const isWhole = this.#readNames(value)
+      const isWhole = this.#readNames(readValue(this.#input, type, true) as RdbCollection)
       if (names.hasTwins) return true
       if (isWhole) continue
-      // Many equal names would fill a share however small it is. The check above has excluded that.
-      if (names.shares > 2 ** 16) return true
       names.shares *= 2
       names.share = -1
     }
@@ -114,11 +114,11 @@ export class ValueCheck {
       if (!value.isRead) this.#onRead()
       if (value.type === 'list') continue
       for (const element of elements) {
-        const name = nameOf(element, value.type)
+        const name = nameOf(element as Buffer | StreamElement)
         if (name === undefined) continue
         if (name.length > memberBytesMax)
           throw new RdbFault('tooLarge', `a member has ${name.length} bytes, and the limit is ${memberBytesMax}`)
-        const isGroup = value.type === 'stream' && (element as { kind: string }).kind === 'group'
+        const isGroup = value.type === 'stream' && (element as StreamElement).kind === 'group'
         if (isGroup) groups++
         if (!this.#names.add(name, isGroup ? 0 : groups)) return false
       }
@@ -127,10 +127,7 @@ export class ValueCheck {
   }
 }
 
-function nameOf(element: AnyElement, type: RdbCollection['type']): Buffer | undefined {
-  if (type === 'set') return element as Buffer
-  if (type === 'hash') return (element as readonly Buffer[])[0]
-  if ('member' in element) return element.member
-  if (!('kind' in element)) return undefined
+function nameOf(element: Buffer | StreamElement): Buffer | undefined {
+  if (element instanceof Uint8Array) return element
   return element.kind === 'group' ? element.group : element.kind === 'consumer' ? element.consumer : undefined
 }

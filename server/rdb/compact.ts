@@ -7,6 +7,7 @@
 //   intset   = width u32 · count u32 · ascending integers
 //
 // A count of FFFF, in a zipmap from FE on, means that the items have to be counted.
+import { noBytes } from '../../lib/base/empty.ts'
 import { viewOf } from '../../lib/collections/memory.ts'
 import { malformed } from './fault.ts'
 import { textOf } from './input.ts'
@@ -24,6 +25,7 @@ export abstract class Items {
   protected at = 0
   protected count = 0
   protected readonly bytes: Buffer
+  #isPassing = false
   protected abstract get name(): string
 
   constructor(bytes: Buffer) {
@@ -32,6 +34,14 @@ export abstract class Items {
 
   /** Undefined at the end. */
   abstract next(): Item | undefined
+
+  /** Like `next`, but faster, because a string comes without its bytes. */
+  pass(): Item | undefined {
+    this.#isPassing = true
+    const item = this.next()
+    this.#isPassing = false
+    return item
+  }
 
   /** Whether the mark of the end follows, which has to be the last byte. */
   protected get isAtEnd(): boolean {
@@ -45,7 +55,8 @@ export abstract class Items {
   }
 
   protected take(count: number): Buffer {
-    return viewOf(this.bytes, this.skip(count), this.at)
+    const start = this.skip(count)
+    return this.#isPassing ? noBytes : viewOf(this.bytes, start, this.at)
   }
 
   protected byte(): number {
@@ -153,7 +164,7 @@ export class Ziplist extends Items {
     const first = this.byte()
     if (first < 0x40) return this.take(first)
     if (first < 0x80) return this.take(((first & 0x3f) << 8) | this.byte())
-    if (first < 0xc0) return this.take(this.take(4).readUInt32BE())
+    if (first < 0xc0) return this.take(this.bytes.readUInt32BE(this.skip(4)))
     return first >= 0xf1 && first <= 0xfd ? first - 0xf1 : this.signed(ziplistWidths[first])
   }
 }

@@ -8,7 +8,7 @@ import type { Steps } from '../../lib/base/source.ts'
 import { uint32At } from '../../lib/collections/items.ts'
 import { allocateKey, viewOf } from '../../lib/collections/memory.ts'
 import { malformed, RdbFault } from './fault.ts'
-import { checkExpansion, Decompression } from './lzf.ts'
+import { checkCompressed, checkLengths, Decompression } from './lzf.ts'
 
 export interface Bytes {
   readonly length: number
@@ -133,7 +133,7 @@ export class RdbInput {
       return this.take(length)
     }
     if (first === compressed) {
-      const decompression = this.#decompression()
+      const decompression = this.#compressed(decompressionOf)
       while (decompression.step());
       return decompression.output
     }
@@ -146,7 +146,7 @@ export class RdbInput {
   *pacedString(): Steps<Buffer> {
     if (!this.isCompressed) return this.string()
     this.#at++
-    const decompression = this.#decompression()
+    const decompression = this.#compressed(decompressionOf)
     while (decompression.step()) yield
     return decompression.output
   }
@@ -155,9 +155,21 @@ export class RdbInput {
     const first = this.byte()
     if (first === compressed) {
       const storedBytes = this.length()
-      checkExpansion(storedBytes, this.length())
+      checkLengths(storedBytes, this.length())
       this.skip(storedBytes)
     } else this.skip(first < firstInteger ? this.#lengthFrom(first) : widthOf(first))
+  }
+
+  /** Fails if `string` would, but does not make the string. */
+  checkString(): void {
+    const first = this.byte()
+    if (first === compressed) this.#compressed(checkCompressed)
+    else if (first >= firstInteger) this.skip(widthOf(first))
+    else {
+      const length = this.#lengthFrom(first)
+      this.skip(length)
+      this.#countString(length)
+    }
   }
 
   /** Counts bytes of the value against the limit. */
@@ -172,13 +184,11 @@ export class RdbInput {
     this.count(length)
   }
 
-  #decompression(): Decompression {
+  #compressed<Result>(use: (stored: Buffer, length: number) => Result): Result {
     const [storedBytes, length] = [this.length(), this.length()]
     this.#countString(length)
-    checkExpansion(storedBytes, length)
-    // Literal bytes need one control byte each at worst.
-    if (storedBytes > 2 * length) malformed('a compressed string is damaged')
-    return new Decompression(this.take(storedBytes), length)
+    checkLengths(storedBytes, length)
+    return use(this.take(storedBytes), length)
   }
 
   #lengthFrom(first: number): number {
@@ -204,6 +214,8 @@ export class RdbInput {
     this.#window = this.#bytes.from(this.#start, count)
   }
 }
+
+const decompressionOf = (stored: Buffer, length: number): Decompression => new Decompression(stored, length)
 
 const unknownLength = 'a length has an unknown form'
 

@@ -86,6 +86,7 @@ export class StreamReader {
   isRead = false
   readonly #input: RdbInput
   readonly #form: number
+  readonly #isCheck: boolean
   readonly #parse: Parse
   /** The stream that the elements so far amount to. */
   readonly #state = { size: 0, firstId: lowestId, lastId: lowestId, maxDeletedId: lowestId, entriesAdded: 0n }
@@ -95,7 +96,8 @@ export class StreamReader {
   #items: Items | undefined
   #itemsRead = 0
 
-  constructor(input: RdbInput, type: number) {
+  constructor(input: RdbInput, type: number, isCheck: boolean) {
+    this.#isCheck = isCheck
     this.#input = input
     this.#form = type
     this.#parse = this.#stream()
@@ -164,8 +166,9 @@ export class StreamReader {
       const count = hasBaseFields ? baseFields.length : 2 * this.#fieldCount()
       const fields: Buffer[] = []
       for (let i = 0; i < count; i++) {
-        if (hasBaseFields) fields.push(baseFields[i] as Buffer)
-        fields.push(bytesOfItem(this.#item()))
+        if (this.#isCheck) this.#items.pass() ?? malformed(badNode)
+        else if (hasBaseFields) fields.push(baseFields[i] as Buffer, bytesOfItem(this.#item()))
+        else fields.push(bytesOfItem(this.#item()))
         if (this.#isSliceOver) yield
       }
       if (this.#count() !== count + (hasBaseFields ? 3 : 4)) malformed(badNode)

@@ -7,6 +7,7 @@
 //   stream      see read-stream.ts
 //
 // Hashes whose fields can expire have a time beside each field. They are read as long as no field has one.
+import { noBytes } from '../../lib/base/empty.ts'
 import type { Steps } from '../../lib/base/source.ts'
 import type { Collection } from '../../lib/collections/collection.ts'
 import type { AnyElement, PlainElement } from '../../lib/collections/elements.ts'
@@ -80,12 +81,15 @@ const encodings = new Map<number, Encoding>([
 export const moduleTypes = { first: 6, annotated: 7 } as const
 export const arrayType = 28
 
-/** Returns a string, or the reader of a collection. @throws RdbFault */
-export function readValue(input: RdbInput, type: number): Buffer | RdbCollection {
+/**
+ * Returns a string, or the reader of a collection. With `isCheck`, the reader checks the same but is faster: in place of
+ * an element it returns only the member, and the entries of a stream have no fields. @throws RdbFault
+ */
+export function readValue(input: RdbInput, type: number, isCheck = false): Buffer | RdbCollection {
   if (type === stringType) return input.string()
   const encoding = encodings.get(type)
-  if (encoding !== undefined) return new ElementReader(input, encoding)
-  if (Object.values<number>(streamTypes).includes(type)) return new StreamReader(input, type)
+  if (encoding !== undefined) return new ElementReader(input, encoding, isCheck)
+  if (Object.values<number>(streamTypes).includes(type)) return new StreamReader(input, type, isCheck)
   if (type === arrayType) unsupported('varve has no arrays')
   if (type !== moduleTypes.first && type !== moduleTypes.annotated) unsupported(`the type ${type % 256} is unknown`)
   return unsupported(`varve has no types of modules, such as ${moduleNameIn(input)}`)
@@ -108,13 +112,15 @@ class ElementReader implements RdbCollection {
   readonly type: CollectionType
   readonly #input: RdbInput
   readonly #encoding: Encoding
+  readonly #isCheck: boolean
   #nodesLeft: number
   /** The rest of the present node. */
   #items: Items | undefined
   /** The size of the elements that this call of `read` has found. */
   #bytes = 0
 
-  constructor(input: RdbInput, encoding: Encoding) {
+  constructor(input: RdbInput, encoding: Encoding, isCheck: boolean) {
+    this.#isCheck = isCheck
     this.type = encoding.type
     this.#input = input
     this.#encoding = encoding
@@ -142,7 +148,9 @@ class ElementReader implements RdbCollection {
       const first = input.isCompressed ? yield* input.pacedString() : input.string()
       if (hasItems) this.#items = new items(first)
       else if (type === 'hash') {
-        elements.push(this.#elementOf(first, input.isCompressed ? yield* input.pacedString() : input.string()))
+        if (this.#isCheck) input.checkString()
+        const value = this.#isCheck ? noBytes : input.isCompressed ? yield* input.pacedString() : input.string()
+        elements.push(this.#elementOf(first, value))
         if (fieldTime === 'after' && input.time() !== -1) expiringField()
       } else elements.push(this.#elementOf(first, type === 'sortedSet' ? this.#score() : undefined))
     }
@@ -152,14 +160,15 @@ class ElementReader implements RdbCollection {
   /** Returns the number of elements that it has added. */
   #takeItems(items: Items, elements: PlainElement[], countMax: number): number {
     const isPair = this.type === 'hash' || this.type === 'sortedSet'
+    const [passesFirst, passesSecond] = [this.#isCheck && this.type === 'list', this.#isCheck && this.type === 'hash']
     let count = 0
     for (; count < countMax && this.#bytes < readMax.bytes; count++) {
-      const first = items.next()
+      const first = passesFirst ? items.pass() : items.next()
       if (first === undefined) {
         this.#items = undefined
         break
       }
-      const second = isPair ? (items.next() ?? malformed(unpaired)) : undefined
+      const second = isPair ? ((passesSecond ? items.pass() : items.next()) ?? malformed(unpaired)) : undefined
       if (this.#encoding.fieldTime === 'item' && (items.next() ?? malformed(unpaired)) !== 0) expiringField()
       elements.push(this.#elementOf(bytesOfItem(first), second))
     }
@@ -169,7 +178,9 @@ class ElementReader implements RdbCollection {
   #elementOf(first: Buffer, second: Item | undefined): PlainElement {
     this.#bytes += first.length
     if (second === undefined) return first
-    if (this.type === 'sortedSet') return { member: first, score: scoreOf(second) }
+    const score = this.type === 'sortedSet' ? scoreOf(second) : undefined
+    if (this.#isCheck) return first
+    if (score !== undefined) return { member: first, score }
     const value = bytesOfItem(second)
     this.#bytes += value.length
     return [first, value]

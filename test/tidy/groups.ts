@@ -231,6 +231,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/embed': [
     'lib',
     'lib/base',
+    'lib/bytes',
     'lib/collections',
     'lib/database',
     'server',
@@ -251,6 +252,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server/embed',
     'lib',
     'lib/base',
+    'lib/bytes',
     'lib/collections',
     'lib/database',
     'server',

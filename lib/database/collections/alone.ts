@@ -1,37 +1,85 @@
-// Changes entries and collections in a database that nothing else writes meanwhile, for a repair or an import.
-import { Fetch, type Source, type Steps } from '../../base/source.ts'
+// Changes entries and collections in a database that nothing else writes meanwhile, for a repair or an import. The writes
+// go straight into a batch. A workspace holds those that may be read before the batch is stored.
+import { Fetch, type Range, type Source, type Steps } from '../../base/source.ts'
+import { Batch } from '../../bytes/batch.ts'
+import { isMemberKey } from '../../collections/parts.ts'
+import { systemSpace } from '../../write/space-records.ts'
 import type { KnownSpace } from '../../write/spaces.ts'
 import { Workspace } from '../../write/workspace.ts'
 import { addWrite } from '../../write/write-set.ts'
 import { Database } from '../database.ts'
 import type { StoredSource } from '../stored-source.ts'
-import { runInSlices } from './running.ts'
+import type { CollectionsContext } from './context.ts'
+import { finish } from './running.ts'
 import { LocalStore, sourceOf } from './store.ts'
 
 /** Stores its writes at each flush, so that a collection may be larger than the memory. */
 class FlushingStore extends LocalStore {
-  commit: () => Promise<void> = async () => {}
+  readonly #writer: LoneWriter
+  readonly #space: KnownSpace
+
+  constructor(writer: LoneWriter, parts: CollectionsContext, space: KnownSpace, workspace: Workspace) {
+    super(parts, space, workspace)
+    this.#writer = writer
+    this.#space = space
+  }
+
+  override putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void {
+    const batch = this.#writer.batchFor(this.#space)
+    if (expiresAt !== undefined && expiresAt <= this.nowMs) batch.del(this.#space.id, key)
+    else batch.put(this.#space.id, key, value, expiresAt, flags)
+    if (this.#writer.readsHeads) super.putHead(key, value, expiresAt, flags)
+  }
+
+  override delHead(key: Uint8Array): void {
+    this.#writer.batchFor(this.#space).del(this.#space.id, key)
+    super.delHead(key)
+  }
+
+  override putPart(key: Uint8Array, value: Uint8Array, flags: number): void {
+    this.#writer.batch.put(systemSpace, key, value, 0, flags)
+    if (this.#writer.readsMembers || !isMemberKey(key)) super.putPart(key, value, flags)
+  }
+
+  override delPart(key: Uint8Array): void {
+    this.#writer.batch.del(systemSpace, key)
+    super.delPart(key)
+  }
+
+  override deleteParts(range: Range): void {
+    addWrite(this.#writer.batch, systemSpace, { type: 'deleteRange', space: systemSpace, range })
+    super.deleteParts(range)
+  }
 
   override *flush(): Steps<void> {
-    yield new Fetch(this.commit)
+    yield new Fetch(() => this.#writer.commit())
   }
 }
 
-/** REQUIRES: all earlier writes have resolved, and one call runs at a time. @internal */
+/** REQUIRES: all earlier writes have resolved. @internal */
 export class LoneWriter {
+  /** A caller that does not read what it has written saves time with false. */
+  readsHeads = true
+  readsMembers = true
+  /** The writes since the last commit. */
+  batch: Batch = begunBatch(0)
   readonly #parts: ReturnType<typeof Database.partsOf>
   readonly #checkGoesOn: (() => void) | undefined
   readonly #workspace: Workspace
   readonly #stores = new Map<string, LocalStore>()
-  readonly #spaces = new Map<number, KnownSpace>()
+  /** The spaces into which the batch writes. */
+  #spaces: KnownSpace[] = []
   /** A snapshot of the state after the last commit, taken by the first read. */
   #stored: StoredSource | undefined
+  /** While a batch is being stored. */
+  #storing: Fetch | undefined
 
   /** `checkGoesOn` throws to end the work. */
   constructor(database: Database<unknown, unknown>, checkGoesOn?: () => void) {
     this.#parts = Database.partsOf(database)
     this.#checkGoesOn = checkGoesOn
     const stored = (): StoredSource => {
+      if (this.#storing !== undefined) throw this.#storing
       this.#stored ??= sourceOf(this.#parts, this.#parts.snapshot(writeAlone))
       return this.#stored
     }
@@ -52,34 +100,36 @@ export class LoneWriter {
     if (known !== undefined) return known
     const { spaces } = this.#parts
     const space = spaceName === '' ? spaces.default : spaces.of(spaceName)
-    const store = new FlushingStore(this.#parts, space, this.#workspace)
-    store.commit = () => this.commit()
+    const store = new FlushingStore(this, this.#parts, space, this.#workspace)
     this.#stores.set(spaceName, store)
-    this.#spaces.set(space.id, space)
     return store
   }
 
-  /** An error takes back the writes of these steps. */
-  run<Result>(store: LocalStore, begin: () => Steps<Result>): Promise<Result> {
-    return runInSlices(store, this.#parts.turn, begin) as Promise<Result>
+  batchFor(space: KnownSpace): Batch {
+    if (!this.#spaces.includes(space)) this.#spaces.push(space)
+    return this.batch
   }
 
-  /** Stores the writes so far as one batch. */
+  /** Returns a promise only if the steps have to wait. They must have ended before the next call. */
+  run<Result>(store: LocalStore, steps: Steps<Result>): Result | Promise<Result> {
+    store.units = 0
+    const step = steps.next()
+    return step.done === true ? step.value : (finish(store, this.#parts.turn, steps, step) as Promise<Result>)
+  }
+
+  /** Stores the writes so far as one batch. Further ones may be made meanwhile. REQUIRES: the last commit has resolved. */
   async commit(): Promise<void> {
     this.#checkGoesOn?.()
-    const writes = this.#workspace.logged()
-    if (writes.length === 0) return
-    await this.#parts.spaces.write((batch, into) => {
-      let last: number | undefined
-      for (const write of writes) {
-        const space = write.space === last ? undefined : this.#spaces.get(write.space)
-        if (space !== undefined) into(space)
-        last = write.space
-        addWrite(batch, last, write)
-      }
-    }, false)
+    const [batch, spaces] = [this.batch, this.#spaces]
+    if (batch.operations === 0) return
+    this.batch = begunBatch(batch.payloadBytes)
+    this.#spaces = []
     this.#workspace.rollback({ writes: 0, calls: 0, bytes: 0, order: undefined })
     this.close()
+    const written = this.#parts.spaces.write((_, into) => spaces.forEach(into), false, batch)
+    this.#storing = new Fetch(() => written)
+    await written
+    this.#storing = undefined
   }
 
   /** Releases the snapshot. A later read takes another. */
@@ -87,6 +137,13 @@ export class LoneWriter {
     this.#stored?.close()
     this.#stored = undefined
   }
+}
+
+/** The next batch will be about as large as the last. */
+function begunBatch(lastBytes: number): Batch {
+  const batch = new Batch(Math.min(lastBytes, 2 ** 21) + 2 ** 16)
+  batch.beginBatch()
+  return batch
 }
 
 /** Runs and commits the steps. @see LoneWriter @internal */
@@ -99,7 +156,7 @@ export async function writeAlone<Result>(
   const writer = new LoneWriter(database, checkGoesOn)
   try {
     const store = writer.storeOf(spaceName)
-    const result = await writer.run(store, () => begin(store))
+    const result = await writer.run(store, begin(store))
     await writer.commit()
     return result
   } finally {

@@ -47,8 +47,14 @@ export async function runInSlices(store: LocalStore, turn: Turn, begin: () => un
   }
 }
 
-async function finish(store: LocalStore, turn: Turn, steps: Steps<unknown>): Promise<unknown> {
-  for (let step = steps.next(); ; step = steps.next()) {
+/** Runs the steps to their end. `latest` is the result of the last step that was taken. */
+export async function finish(
+  store: LocalStore,
+  turn: Turn,
+  steps: Steps<unknown>,
+  latest: ReturnType<Steps<unknown>['next']> = steps.next()
+): Promise<unknown> {
+  for (let step = latest; ; step = steps.next()) {
     if (step.done === true) return step.value
     if (step.value instanceof Fetch) await step.value.fetch()
     store.units = 0

@@ -1,11 +1,14 @@
 // Random operations on each type, compared with arrays and maps. Reads fail at random, so each step has to be repeatable.
 import { describe, expect, it } from 'vitest'
-import { type AnyCollection, collectionOf } from '../../../lib/collections/any.ts'
+import { type AnyCollection, classes, collectionOf } from '../../../lib/collections/any.ts'
+import type { Collection } from '../../../lib/collections/collection.ts'
+import { itemsOf } from '../../../lib/collections/elements.ts'
 import { Hash } from '../../../lib/collections/hash.ts'
 import { List } from '../../../lib/collections/list.ts'
 import type { Scored } from '../../../lib/collections/scores.ts'
 import { MemberSet } from '../../../lib/collections/set.ts'
 import { SortedSet } from '../../../lib/collections/sorted-set.ts'
+import { streamIdOf } from '../../../lib/collections/streams/ids.ts'
 import { verifyCollection } from '../../../lib/collections/verify.ts'
 import { campaign } from '../../support/campaign.ts'
 import { all, finish, MemoryStore, retried } from './support/store.ts'
@@ -182,5 +185,45 @@ describe.each(Array.from({ length: seeds }, (_, i) => i + 1))('seed %i', (seed) 
       members.add(member)
     }
     run(seed, MemberSet, setStep, (set: MemberSet) => same(texts(all(set.reader())).sort(), [...members].sort()))
+  })
+})
+
+describe.each(['list', 'hash', 'set', 'sortedSet', 'stream'] as const)('insertNew of a %s', (type) => {
+  it.each(Array.from({ length: 3 * seeds }, (_, i) => i + 1))('gives what single inserts give, seed %i', (seed) => {
+    const [store, single] = [new MemoryStore(seed), new MemoryStore(seed)]
+    store.coldShare = 0.05
+    const below = (count: number) => Math.floor(store.random() * count)
+    const open = (from: MemoryStore): Collection<unknown> => new classes[type](from, key, from.get(key))
+    const [countMax, bytesMax] = [[3, 60, 400][seed % 3] as number, [0, 40, 100, 400][seed % 4] as number]
+    const [model, range] = [open(single), { lowest: 0, highest: 0 }]
+    const elementOf = (number: number): unknown => {
+      const text = Buffer.from(`${number}${'p'.repeat(below(bytesMax))}`)
+      if (type === 'stream') return { id: streamIdOf(number, 0), fields: [text, text] }
+      return type === 'hash' ? [text, text] : type === 'sortedSet' ? { member: text, score: number >> 1 } : text
+    }
+    let accepted = 0
+    for (let round = 0; round < 6; round++) {
+      const isDown = type !== 'stream' && below(3) === 0
+      const elements = Array.from({ length: 1 + below(countMax) }, () =>
+        elementOf(isDown ? --range.lowest : ++range.highest)
+      )
+      const collection = open(store)
+      if (retried(() => collection.insertNew(elements))) accepted++
+      else for (const element of elements) retried(() => collection.insert(element))
+      for (const element of elements) model.insert(element)
+      collection.save()
+      model.save()
+      const saved = open(store)
+      finish(verifyCollection(saved as AnyCollection))
+      const contentOf = (one: Collection<unknown>): string[] => {
+        const elements = all(one.reader()).map((element) =>
+          itemsOf((type === 'stream' ? { kind: 'entry', ...(element as object) } : element) as never).join()
+        )
+        return one.id !== undefined && (type === 'hash' || type === 'set') ? elements.sort() : elements
+      }
+      expect([saved.isCompact, saved.id === undefined]).toEqual([model.isCompact, model.id === undefined])
+      if (round % 2 === 1) same(contentOf(saved), contentOf(model))
+    }
+    if (type === 'list' || type === 'stream') expect(accepted).toBe(6)
   })
 })

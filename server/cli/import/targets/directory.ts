@@ -2,6 +2,7 @@
 // while a batch is stored. Like SET, it does not read what a key held, and leaves the parts of a collection to the sweep.
 import { setImmediate } from 'node:timers/promises'
 import type { Steps } from '../../../../lib/base/source.ts'
+import type { Mark } from '../../../../lib/bytes/batch.ts'
 import { classes } from '../../../../lib/collections/any.ts'
 import type { Collection } from '../../../../lib/collections/collection.ts'
 import type { AnyElement } from '../../../../lib/collections/elements.ts'
@@ -13,12 +14,18 @@ import { LoneWriter } from '../../../../lib/database/collections/alone.ts'
 import type { LocalStore } from '../../../../lib/database/collections/store.ts'
 import type { Database } from '../../../../lib/index.ts'
 import { Databases } from '../../../store/databases.ts'
-import { bytesOfPart, type Part } from '../../support/collections.ts'
+import type { Part } from '../../support/collections.ts'
 import { type FileEntry, type FileLibrary, isLastPart } from '../entry.ts'
 import { type Item, isCommand, isEntry } from '../read.ts'
 import { type Failure, loadOf, type Target } from './target.ts'
 
-const batchMax = { entries: 1_000, elements: 8_000, bytes: 2 ** 20 } as const
+/** Text is imported in small batches, because an error names only the first line of its batch. */
+const batchMax = { keys: 1_000, checkedKeys: 20_000, bytes: 2 ** 20 } as const
+
+interface Place {
+  readonly space?: string | undefined
+  readonly db?: number | undefined
+}
 
 const bufferOf = (given: string | Buffer): Buffer => (typeof given === 'string' ? Buffer.from(given) : given)
 
@@ -31,30 +38,30 @@ export class DirectoryTarget implements Target {
   /** The name of the space for entries that name none. */
   readonly #space: string
   readonly #storesByNumber: LocalStore[] = []
-  #entries: FileEntry[] = []
-  #libraries: FileLibrary[] = []
-  /** The number and the size of the elements in `#entries`. */
-  #count = 0
-  #bytes = 0
+  readonly #libraries: FileLibrary[] = []
+  /** The first entry of the open batch, and the number of keys that the batch completes. */
+  #first: FileEntry | undefined
+  #keys = 0
+  #isStopped = false
   #commit: Promise<void> = Promise.resolve()
+  /** While a part waits for a read. */
+  #adding: Promise<void> | undefined
   /** The collection whose next part follows. */
   #open: Collection<unknown> | undefined
 
-  constructor(
-    database: Database<Buffer, Buffer>,
-    { space, db }: { space?: string | undefined; db?: number | undefined }
-  ) {
+  constructor(database: Database<Buffer, Buffer>, { space, db }: Place) {
     this.#database = database
     this.#writer = new LoneWriter(database as Database<unknown, unknown>)
+    this.#writer.readsHeads = false
     this.#databases = new Databases(database, () => false)
     this.#space = space === undefined ? this.#databases.nameOf(db ?? 0) : database.space(space).name
   }
 
   room(): Promise<void> | undefined {
-    const { entries, elements, bytes } = batchMax
-    return this.#entries.length >= entries || this.#count >= elements || this.#bytes >= bytes
-      ? this.#write()
-      : undefined
+    if (this.#adding !== undefined) return this.#adding.then(() => this.room())
+    if (this.#libraries.length > 0 && this.#first !== undefined) return this.#write()
+    const keysMax = this.#first?.isChecked === true ? batchMax.checkedKeys : batchMax.keys
+    return this.#keys >= keysMax || this.#writer.batch.payloadBytes >= batchMax.bytes ? this.#write() : undefined
   }
 
   send(item: Item): void {
@@ -63,63 +70,69 @@ export class DirectoryTarget implements Target {
       this.#libraries.push(item)
       return
     }
-    this.#entries.push(item)
-    this.#count += item.part?.elements.length ?? 0
-    this.#bytes += item.key.length + (item.part === undefined ? item.value.length : bytesOfPart(item.part))
+    this.#first ??= item
+    const store = this.#storeOf(item)
+    const mark = this.#writer.batch.mark()
+    try {
+      if (item.part === undefined) {
+        store.putHead(bufferOf(item.key), bufferOf(item.value), item.expiresAt, 0)
+        this.#keys++
+        return
+      }
+      this.#writer.readsMembers = item.isChecked !== true
+      this.#adding = this.#writer
+        .run(store, this.#addPart(store, item, item.part))
+        ?.catch((error: unknown) => this.#refuse(item, error, mark))
+        .finally(() => {
+          this.#adding = undefined
+        })
+    } catch (error) {
+      this.#refuse(item, error, mark)
+    }
   }
 
   async settled(): Promise<void> {
+    await this.#adding
     await this.#write()
     await this.#commit
     this.#writer.close()
   }
 
-  /** Resolves when the engine has begun to store the entries. */
+  /** The entries before it are stored all the same. */
+  #refuse(item: FileEntry, error: unknown, mark: Mark): void {
+    this.#writer.batch.rewind(mark)
+    this.failure ??= { item, error }
+  }
+
+  /** The item precedes the open batch, so that must not be stored. */
+  #stop(item: Item, error: unknown): void {
+    if (!this.#isStopped) this.failure = { item, error }
+    this.#isStopped = true
+  }
+
+  /** Resolves when the engine has begun to store the batch. */
   async #write(): Promise<void> {
-    const entries = this.#entries
-    this.#entries = []
-    this.#count = this.#bytes = 0
     await this.#commit
     if (this.#libraries.length > 0) await this.#loadLibraries()
-    const [first] = entries
-    if (first === undefined || this.failure !== undefined) return
-    const added = await this.#writer.run(this.#writer.storeOf(this.#space), () => this.#addAll(entries))
+    const [first, keys] = [this.#first, this.#keys]
+    if (first === undefined || this.#isStopped) return
+    this.#first = undefined
+    this.#keys = 0
     this.#commit = this.#writer.commit().then(
       () => {
-        this.stored += added
+        this.stored += keys
       },
       (error: unknown) => {
-        this.failure = { item: first, error }
+        this.#stop(first, error)
       }
     )
     await setImmediate()
   }
 
-  /** Returns the number of keys that are complete. It ends at the first entry that is refused, which leaves no trace. */
-  *#addAll(entries: readonly FileEntry[]): Steps<number> {
-    let added = 0
-    for (const entry of entries) {
-      const store = this.#storeOf(entry)
-      const [key, { part }] = [bufferOf(entry.key), entry]
-      if (part === undefined) store.putHead(key, bufferOf(entry.value), entry.expiresAt, 0)
-      else {
-        const before = store.workspace.savepoint()
-        try {
-          yield* this.#addPart(store, key, entry, part)
-        } catch (error) {
-          store.workspace.rollback(before)
-          this.failure = { item: entry, error }
-          break
-        }
-      }
-      if (isLastPart(entry)) added++
-    }
-    return added
-  }
-
   /** Each part is saved, or the sweep would take the parts for orphans. For the same reason, only the last sets the expiry. */
-  *#addPart(store: LocalStore, key: Buffer, entry: FileEntry, { type, offset, elements }: Part): Steps<void> {
-    if (offset === 0) this.#open = new classes[type === 'zset' ? 'sortedSet' : type](store, key, undefined)
+  *#addPart(store: LocalStore, entry: FileEntry, { type, offset, elements }: Part): Steps<undefined> {
+    if (offset === 0)
+      this.#open = new classes[type === 'zset' ? 'sortedSet' : type](store, bufferOf(entry.key), undefined)
     const collection = this.#open as Collection<unknown>
     if (type === 'stream') yield* fetched(store, () => (collection as Stream).create())
     const count = entry.isChecked !== true ? 0 : type === 'stream' ? entryCountIn(elements) : elements.length
@@ -130,6 +143,7 @@ export class DirectoryTarget implements Target {
     if (isLastPart(entry)) collection.expiresAt = entry.expiresAt
     collection.isChanged = true
     collection.save()
+    if (isLastPart(entry)) this.#keys++
   }
 
   #storeOf({ space, db }: FileEntry): LocalStore {
@@ -149,7 +163,7 @@ export class DirectoryTarget implements Target {
           () => undefined,
           (cause: Error) => Object.assign(new Error(`varve refuses it: ${cause.message}`), { code: 'ERR_ELEMENT' })
         )
-        if (error !== undefined && item.onRefused === undefined) this.failure ??= { item, error }
+        if (error !== undefined && item.onRefused === undefined) this.#stop(item, error)
         else if (error !== undefined) item.onRefused?.(error)
       }
     } finally {

@@ -5,7 +5,7 @@ import type { Ended } from '../../../support/varve.ts'
 
 export interface InProcessOptions {
   readonly env?: Readonly<Record<string, string>>
-  readonly input?: string
+  readonly input?: string | Buffer
 }
 
 // Calls run one at a time, because they replace the output streams of the process.
@@ -24,7 +24,11 @@ async function runAlone(args: readonly string[], { env = {}, input }: InProcessO
     keepWrites(process.stdout, out),
     keepWrites(process.stderr, err),
     withProperty(process, 'env', { ...process.env, ...env }),
-    withProperty(process, 'stdin', Object.assign(Readable.from(input === undefined ? [] : [Buffer.from(input)]), {})),
+    withProperty(
+      process,
+      'stdin',
+      Object.assign(Readable.from(input === undefined ? [] : [Buffer.from(input as string)]), {})
+    ),
     withProperty(process.stderr, 'isTTY', false)
   ]
   process.exitCode = undefined
