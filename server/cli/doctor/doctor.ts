@@ -1,37 +1,84 @@
 // `varve doctor [dir]`: checks the machine and a data directory for problems. It writes nothing except one temporary
-// file, which measures the speed of the disk.
+// file, which measures the speed of the disk. `varve doctor <url>` checks a server of Redis before a move to varve.
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import { Command } from 'commander'
+import { Command, InvalidArgumentError, Option } from 'commander'
+import { endpointText } from '../../net/addresses.ts'
+import { refuseOptions, type SourceFlags, sourceOf, sourceOptions } from '../import/redis/live/source.ts'
 import { refuseOtherStore } from '../support/directory.ts'
 import { exitCodes, messageOf } from '../support/exit.ts'
 import { examples, print, printJson } from '../support/output.ts'
+import { isServerUrl } from '../support/server-url.ts'
 import { databaseFindings } from './database.ts'
 import { bad, type Finding } from './finding.ts'
 import { machineFindings } from './machine.ts'
 
-interface DoctorFlags {
+interface DoctorFlags extends SourceFlags {
+  readonly sample?: number
   readonly json?: boolean
 }
 
-export const doctorCommand = (): Command =>
-  new Command('doctor')
-    .description('check this machine and a data directory for problems; exit code 1 if there is a serious one')
-    .argument('[dir]', 'data directory', './data')
+type Result = ({ readonly directory: string } | { readonly server: string }) & { readonly findings: readonly Finding[] }
+
+const defaultSampleKeys = 10_000
+
+export function doctorCommand(): Command {
+  const command = new Command('doctor')
+    .description(
+      'check this machine and a data directory, or what a Redis server uses that varve lacks; exit code 1 for a serious problem'
+    )
+    .argument('[dir|url]', 'data directory, or redis[s]://[user@]host[:port] with VARVE_SOURCE_PASSWORD', './data')
     .option('--json', 'print the result as one line of JSON')
-    .addHelpText('after', examples('varve doctor', 'varve doctor /var/lib/varve', 'varve doctor ./data --json'))
-    .action(async (dir: string, { json }: DoctorFlags) => {
-      const path = resolve(dir)
-      const refusal = await refuseOtherStore(path).catch(messageOf)
-      // The temporary file must not be written into the directory of another store.
-      const findings: Finding[] = [...(await machineFindings(refusal ? dirname(path) : path))]
-      if (refusal) findings.push(bad('database', refusal))
-      else if (existsSync(path)) findings.push(...(await databaseFindings(path)))
-      const isBad = findings.some(({ state }) => state === 'bad')
-      if (json) printJson({ ok: !isBad, directory: path, findings })
-      else for (const finding of findings) print(lineOf(finding))
-      if (isBad) process.exitCode = exitCodes.failed
-    })
+    .addHelpText(
+      'after',
+      examples(
+        'varve doctor',
+        'varve doctor /var/lib/varve',
+        'varve doctor ./data --json',
+        'varve doctor redis://cache.internal:6379 --sample all'
+      )
+    )
+  for (const option of serverOptions()) command.addOption(option)
+  return command.action(async (place: string, flags: DoctorFlags) => {
+    const result = await (isServerUrl(place) ? checkServer : checkDirectory)(place, flags)
+    const isBad = result.findings.some(({ state }) => state === 'bad')
+    if (flags.json) printJson({ ok: !isBad, ...result })
+    else for (const finding of result.findings) print(lineOf(finding))
+    if (isBad) process.exitCode = exitCodes.failed
+  })
+}
+
+const serverOptions = (): Option[] => [
+  new Option(
+    '--sample <keys>',
+    `with a URL: look at about so many keys, or at "all" (default: ${defaultSampleKeys})`
+  ).argParser(parseSample),
+  ...sourceOptions()
+]
+
+function parseSample(text: string): number {
+  if (text === 'all') return Number.POSITIVE_INFINITY
+  if (/^[1-9]\d{0,14}$/.test(text)) return Number(text)
+  throw new InvalidArgumentError('It is a number of keys, or "all".')
+}
+
+async function checkDirectory(dir: string, flags: DoctorFlags): Promise<Result> {
+  refuseOptions(serverOptions(), flags)
+  const path = resolve(dir)
+  const refusal = await refuseOtherStore(path).catch(messageOf)
+  // The temporary file must not be written into the directory of another store.
+  const findings: Finding[] = [...(await machineFindings(refusal ? dirname(path) : path))]
+  if (refusal) findings.push(bad('database', refusal))
+  else if (existsSync(path)) findings.push(...(await databaseFindings(path)))
+  return { directory: path, findings }
+}
+
+async function checkServer(url: string, flags: DoctorFlags): Promise<Result> {
+  const source = await sourceOf(url, flags)
+  const { serverFindings } = await import('./redis/findings.ts')
+  const findings = await serverFindings(source, flags.sample ?? defaultSampleKeys, flags.singleNode)
+  return { server: endpointText(source), findings }
+}
 
 const marks = { ok: 'ok   ', warning: 'WARN ', bad: 'BAD  ' } as const
 

@@ -8,6 +8,9 @@ export interface Finding {
   /** Only of the `sync` check: how synced writes reach the disk, and the reason for that choice. */
   readonly way?: 'direct' | 'fdatasync'
   readonly reason?: string
+  /** Only for a server of Redis: the calls of commands that varve lacks, and the keys of each type in the sample. */
+  readonly calls?: Readonly<Record<string, number>>
+  readonly keys?: Readonly<Record<string, number>>
 }
 
 export const well = (name: string, text: string): Finding => ({ name, state: 'ok', text })

@@ -5,7 +5,8 @@ import { exit, exitCodes } from './exit.ts'
 import type { Wire } from './wire.ts'
 
 /** Returns undefined if the text is not the number of a database. */
-export const databaseOf = (text: string): number | undefined => databaseIndexes.find((index) => String(index) === text)
+export const databaseOf = (text: string, count = databaseIndexes.length): number | undefined =>
+  /^(0|[1-9]\d*)$/.test(text) && Number(text) < count ? Number(text) : undefined
 
 export const databaseOption = (): Option =>
   new Option('--db <number>', 'number of the database, as in SELECT (default: 0)')

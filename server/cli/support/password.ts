@@ -6,24 +6,24 @@ import { bareSecret } from '../../config/readers.ts'
 import { exit, exitCodes, messageOf } from './exit.ts'
 import { readTextFile } from './text-file.ts'
 
-/** The password from VARVE_PASSWORD or the file VARVE_PASSWORD_FILE; undefined if neither is set. */
-function passwordOfEnvironment(env: NodeJS.ProcessEnv = process.env): string | undefined {
-  const { VARVE_PASSWORD: password, VARVE_PASSWORD_FILE: file } = env
+/** The password from the variable, or from the file that the variable with _FILE names; undefined if neither is set. */
+export function passwordOfEnvironment(variable: string): string | undefined {
+  const { [variable]: password, [`${variable}_FILE`]: file } = process.env
   if (password) return bareSecret(password)
   if (!file) return undefined
   try {
     return bareSecret(readTextFile(file))
   } catch (error) {
-    throw exit(exitCodes.usage, `VARVE_PASSWORD_FILE cannot be read: ${messageOf(error)}.`)
+    throw exit(exitCodes.usage, `${variable}_FILE cannot be read: ${messageOf(error)}.`)
   }
 }
 
 /** Returns the password to log in with. */
-export async function askPassword(user: string): Promise<string> {
-  const password = passwordOfEnvironment()
+export async function askPassword(user: string, variable = 'VARVE_PASSWORD'): Promise<string> {
+  const password = passwordOfEnvironment(variable)
   if (password !== undefined) return password
   if (process.stdin.isTTY) return await prompt(`Password of ${user}: `)
-  throw exit(exitCodes.usage, `Give the password of ${user} by VARVE_PASSWORD or VARVE_PASSWORD_FILE.`)
+  throw exit(exitCodes.usage, `Give the password of ${user} by ${variable} or ${variable}_FILE.`)
 }
 
 /** Reads a new password: entered twice on a terminal, else the first line of stdin. */

@@ -1,4 +1,5 @@
 // Shows the progress of a long command on stderr: on a terminal as one line that is redrawn, else as one line per 10 %.
+// A wait or a transfer of unknown size gets one line per 10 s there.
 
 export interface Step {
   readonly done: number
@@ -10,9 +11,12 @@ export interface Step {
   readonly elements?: number
   /** `done` and `total` are bytes, so the rate is shown in MB/s. */
   readonly isBytes?: boolean
+  /** Nothing can be counted, so the elapsed time is shown. */
+  readonly isWaiting?: boolean
 }
 
 const redrawMs = 100
+const openEndedLineMs = 10_000
 const barColumns = 30
 /** Work on entries shows no progress until it has reached this number of them, or has taken this long. */
 const quietCount = 100
@@ -23,7 +27,7 @@ export class Progress {
   readonly #stream: NodeJS.WriteStream
   readonly #start = performance.now()
   #drawnAt = 0
-  #tenths = 0
+  #lines = 0
   #last: Step | undefined
 
   constructor(title: string, stream: NodeJS.WriteStream = process.stderr) {
@@ -45,10 +49,10 @@ export class Progress {
       this.#draw(progressLine(this.#title, step, elapsedMs, true))
       return
     }
-    if (step.total === undefined || step.total === 0) return
-    const tenths = Math.floor((10 * step.done) / step.total)
-    if (tenths <= this.#tenths) return
-    this.#tenths = tenths
+    const isOpenEnded = step.total === undefined && (step.isBytes || step.isWaiting)
+    const lines = Math.floor(isOpenEnded ? elapsedMs / openEndedLineMs : step.total ? (10 * step.done) / step.total : 0)
+    if (lines <= this.#lines) return
+    this.#lines = lines
     this.#stream.write(`${progressLine(this.#title, step, elapsedMs, false)}\n`)
   }
 
@@ -77,6 +81,8 @@ export function progressLine(title: string, step: Step, elapsedMs: number, hasBa
   }
   if (count !== undefined) parts.push(`${count} entries`, `${perSecond(count, elapsedMs)}/s`)
   if (elements > 0) parts.push(`${elements} elements`)
+  if (step.isWaiting) parts.push(`${Math.floor(elapsedMs / 1000)} s`)
+  if (isBytes && total === undefined) parts.push(`${(done / 1e6).toFixed(1)} MB`)
   if (isBytes && done > 0) parts.push(`${(perSecond(done, elapsedMs) / 1e6).toFixed(1)} MB/s`)
   if (share !== undefined && share > 0 && share < 1) {
     parts.push(`ETA ${Math.ceil((elapsedMs * (1 - share)) / share / 1000)} s`)

@@ -142,7 +142,7 @@ export class Wire {
 }
 
 /** Returns a socket that is connected, and after the TLS handshake if `tls` is given. */
-export async function dial(target: Target, timeoutMs: number): Promise<Socket> {
+export async function dial(target: Target, timeoutMs: number, explainHandshake = handshakeExit): Promise<Socket> {
   const fault = target.socket === undefined ? undefined : socketPathFault(target.socket)
   if (fault !== undefined) throw exit(exitCodes.usage, fault)
   const tls = target.socket === undefined ? target.tls : undefined
@@ -155,7 +155,7 @@ export async function dial(target: Target, timeoutMs: number): Promise<Socket> {
     const fail = (error: Error) => onError(error)
     if (tls !== undefined) {
       socket.once('connect', () => {
-        onError = (error) => reject(handshakeExit(error, socket, endpointText(target)))
+        onError = (error) => reject(explainHandshake(error, socket, endpointText(target)))
       })
     }
     socket.once('error', fail)

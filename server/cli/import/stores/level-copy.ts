@@ -1,26 +1,15 @@
 // A working copy of a directory of LevelDB or RocksDB. Opening such a database rewrites its log and manifest and may
 // compact it, so an import opens a copy. Tables never change, so the copy only links to them.
-import { accessSync, constants, copyFileSync, linkSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { accessSync, constants, copyFileSync, linkSync, readdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import { interruptedExitCode } from '../../support/exit.ts'
+import { TemporaryDirectory } from '../../support/temporary-directory.ts'
 
 const tablePattern = /^(\d+)\.(ldb|sst|blob)$/
 const logPattern = /^(\d+)\.log$/
 
 export class LevelCopy {
-  readonly path = mkdtempSync(join(tmpdir(), 'varve-import-'))
-  readonly #interrupt = (): void => {
-    try {
-      this.remove()
-    } finally {
-      process.exit(interruptedExitCode)
-    }
-  }
-
-  constructor() {
-    process.once('SIGINT', this.#interrupt)
-  }
+  readonly #directory = new TemporaryDirectory()
+  readonly path = this.#directory.path
 
   /** `directory` must be absolute. */
   fill(directory: string): void {
@@ -39,8 +28,7 @@ export class LevelCopy {
   }
 
   remove(): void {
-    process.off('SIGINT', this.#interrupt)
-    rmSync(this.path, { recursive: true, force: true })
+    this.#directory.remove()
   }
 }
 

@@ -1,0 +1,199 @@
+// The checks of `varve doctor <url>`: what a server of Redis uses that varve does not offer. A finding is bad if data
+// cannot be imported or a program would fail, and a warning if something has to be set up or looked at.
+import { memberBytesMax } from '../../../../lib/collections/head.ts'
+import { supportOf } from '../../../commands/support.ts'
+import { valueBytesForMemory } from '../../../protocol/long-arguments.ts'
+import { redisTypes } from '../../../protocol/type-names.ts'
+import { databaseIndexes, keyBytesMax } from '../../../store/store.ts'
+import { nodesOf, partOf, productOf } from '../../import/redis/live/nodes.ts'
+import type { Source } from '../../import/redis/live/source.ts'
+import { plural } from '../../support/copying.ts'
+import { bad, type Finding, sizeText, warning, well } from '../finding.ts'
+import { type Survey, surveyOf, type Tally } from './survey.ts'
+
+export async function serverFindings(source: Source, sampleKeys: number, isSingle = false): Promise<Finding[]> {
+  const survey = await surveyOf(await nodesOf(source, isSingle), sampleKeys)
+  const checks = [version, commands, types, limits, fieldExpiry, databases, modules, eviction, topology, settings, gaps]
+  return checks.flatMap((check) => check(survey))
+}
+
+const numbersOf = ({ nodes }: Survey, field: string): number[] => nodes.map(({ info }) => Number(info.get(field)) || 0)
+const sumOf = (numbers: Iterable<number>): number => [...numbers].reduce((sum, number) => sum + number, 0)
+const keysOf = ({ count, first }: Tally): string => `${plural(count, 'key')} of the sample, such as ${first}`
+
+function version({ nodes: [node] }: Survey): Finding[] {
+  if (node === undefined || node.info.size === 0) return []
+  const { info } = node
+  const [major = 0, minor = 0] = (info.get('redis_version') ?? '').split('.').map(Number)
+  if (major < 7 || (major === 7 && minor === 0)) return [well('server', productOf(info))]
+  const advice =
+    'Statistics do not show newer options, such as ZRANK WITHSCORE or SET IFEQ: run your tests against varve'
+  return [warning('server', `${productOf(info)}; varve has the commands of Redis 7.0. ${advice}`)]
+}
+
+/** Operators, replicas and monitors send these, and applications do not. */
+const administration =
+  /^(p?sync|replconf|replicaof|slaveof|failover|bgrewriteaof|debug|pfdebug|pfselftest|restore-asking|commandlog|hotkeys|post|host_?|trimslots|(cluster|config|acl|module|memory|latency|client)\b)(\||$)/
+
+function commands(survey: Survey): Finding[] {
+  if (survey.calls === undefined) return []
+  const used = [...survey.calls].filter(([, calls]) => calls > 0).sort(([, a], [, b]) => b - a)
+  const groups = new Map<string, { reason: string; isOfTools: boolean; calls: [string, number][] }>()
+  for (const [name, calls] of used) {
+    const support = supportOf(name)
+    if (support.isOffered) continue
+    const [{ reason }, isOfTools] = [support, administration.test(name)]
+    const group = groups.get(`${isOfTools} ${reason}`) ?? { reason, isOfTools, calls: [] }
+    group.calls.push([name.toUpperCase().replace('|', ' '), calls])
+    groups.set(`${isOfTools} ${reason}`, group)
+  }
+  const missing = [...groups.values()].map(({ reason, isOfTools, calls }): Finding => {
+    const list = calls.map(([name, count]) => `${name} (${plural(count, 'call')})`).join(', ')
+    const advice = isOfTools ? 'This concerns replicas and tools for operators' : 'Change the programs that call this'
+    const finding = (isOfTools ? warning : bad)('commands', `${list}: ${reason}. ${advice}`)
+    return { ...finding, calls: Object.fromEntries(calls) }
+  })
+  const offered = used.length - sumOf([...groups.values()].map(({ calls }) => calls.length))
+  const uptime = Math.min(...numbersOf(survey, 'uptime_in_seconds'))
+  const since = uptime < 172_800 ? `${(uptime / 3_600).toFixed(1)} hours` : `${Math.floor(uptime / 86_400)} days`
+  const text = `varve offers ${offered} of the ${used.length} commands called since the start ${since} ago, or since CONFIG RESETSTAT`
+  return [well('commands', text), ...missing]
+}
+
+function types({ types: all, sampled, isWhole, databases: counts, nodes }: Survey): Finding[] {
+  if (sampled === 0 && !isWhole) return []
+  const isOffered = (type: string): boolean => ['string', ...redisTypes].includes(type)
+  const total = nodes[0]?.info.size === 0 ? '' : ` of about ${sumOf(counts.values())}`
+  const extent = isWhole
+    ? `all ${plural(sampled, 'key')}`
+    : `${plural(sampled, 'key')}${total} (--sample all reads all)`
+  const list = [...all].map(([type, { count }]) => `${count} ${type}`).join(', ')
+  const keys = Object.fromEntries([...all].map(([type, { count }]) => [type, count]))
+  const advice = 'Store their data in other types, or leave them out with varve import --skip-unsupported'
+  return [
+    { ...well('types', sampled === 0 ? 'there are no keys' : `${extent}: ${list}`), keys },
+    ...[...all]
+      .filter(([type]) => !isOffered(type))
+      .map(([type, tally]) => bad('types', `varve has no type ${type}: ${keysOf(tally)}. ${advice}`))
+  ]
+}
+
+function limits({ longKeys, longStrings, largeCollections, sampled }: Survey): Finding[] {
+  const findings: Finding[] = []
+  if (longKeys.count > 0) {
+    const advice = 'Rename them, or leave them out with varve import --skip-unsupported'
+    findings.push(bad('limits', `a key has at most ${keyBytesMax} bytes; longer: ${keysOf(longKeys)}. ${advice}`))
+  }
+  if (longStrings.count > 0) {
+    const limit = `on this machine a string has at most ${sizeText(valueBytesForMemory())} by default`
+    findings.push(warning('limits', `${limit}; longer: ${keysOf(longStrings)}. Raise limits.bulk and limits.request`))
+  }
+  if (largeCollections.count > 0) {
+    const limit = `a field or member, the reply of a pop and the input of SORT have at most ${sizeText(memberBytesMax)}`
+    const advice = 'varve import --dry-run checks their members'
+    findings.push(warning('limits', `${limit}; larger collections: ${keysOf(largeCollections)}. ${advice}`))
+  }
+  return findings.length > 0 || sampled === 0
+    ? findings
+    : [well('limits', 'no key of the sample is found to exceed one')]
+}
+
+function fieldExpiry({ nodes, databases: counts }: Survey): Finding[] {
+  const lines = nodes.flatMap(({ info }) => [...counts.keys()].map((database) => info.get(`db${database}`) ?? ''))
+  // Redis and Valkey have different names for the count.
+  const hashes = sumOf(
+    lines.map((line) => Number(partOf(line, 'subexpiry') ?? partOf(line, 'keys_with_volatile_items') ?? 0))
+  )
+  if (!(hashes > 0)) return []
+  const advice = 'Use a key for each such field, or remove the times with HPERSIST'
+  return [bad('field expiry', `in varve only whole keys expire; hashes with fields that expire: ${hashes}. ${advice}`)]
+}
+
+function databases({ databases: counts, nodes }: Survey): Finding[] {
+  const used = [...counts.keys()].sort((a, b) => a - b)
+  const above = used.filter((database) => !databaseIndexes.includes(database))
+  const only = nodes[0]?.source.database === undefined ? '' : '; the URL names only this one'
+  if (above.length === 0) return used.length === 0 ? [] : [well('databases', `${used.join(', ')}${only}`)]
+  const advice = `Import each into a free one, as in: varve import redis://host/${above[0]} --db 15`
+  return [bad('databases', `varve has the databases 0 to 15, and these have keys: ${above.join(', ')}. ${advice}`)]
+}
+
+/** Redis 8 and Valkey 9 list these parts of themselves as modules. */
+const builtIn = ['vectorset', 'lua']
+
+function modules(survey: Survey): Finding[] {
+  const loaded = [...survey.modules].filter((name) => !builtIn.includes(name))
+  if (loaded.length === 0) return []
+  const advice = 'That matters only if their commands, types or indexes are in use'
+  return [warning('modules', `varve loads no modules, and this server has ${loaded.join(', ')}. ${advice}`)]
+}
+
+function eviction(survey: Survey): Finding[] {
+  const policies = survey.nodes.flatMap(({ info }) => info.get('maxmemory_policy') ?? [])
+  const evicted = sumOf(numbersOf(survey, 'evicted_keys'))
+  const policy = policies.find((one) => one !== 'noeviction')
+  const advice =
+    'varve evicts nothing, and refuses writes above storage.max_size. Give the keys of a cache an expiry time'
+  if (evicted > 0) return [bad('eviction', `this server has evicted ${plural(evicted, 'key')}. ${advice}`)]
+  if (policy !== undefined && sumOf(numbersOf(survey, 'maxmemory')) > 0) {
+    return [warning('eviction', `the policy is ${policy}, and no key is evicted yet. ${advice}`)]
+  }
+  return policies.length === 0 ? [] : [well('eviction', 'none')]
+}
+
+function topology(survey: Survey): Finding[] {
+  const { nodes } = survey
+  const size = sumOf(numbersOf(survey, 'used_memory'))
+  if (nodes[0]?.isInCluster) {
+    const held = `${plural(nodes.length, 'node')} of Redis Cluster${size > 0 ? ` with ${sizeText(size)} in memory` : ''}`
+    const advice = 'Each member of varve holds all keys, and one takes all writes: check that one machine suffices'
+    return [warning('cluster', `${held}. ${advice}`)]
+  }
+  if (nodes[0]?.info.has('varve_version')) return []
+  if (nodes[0]?.info.get('role') === 'slave') {
+    return [
+      warning('replication', 'this is a replica, which counts only the commands that reach it. Check its master too')
+    ]
+  }
+  const replicas = sumOf(numbersOf(survey, 'connected_slaves'))
+  if (replicas === 0) return []
+  return [warning('replication', `${plural(replicas, 'replica')}; Redis cannot follow varve. Run a cluster of varve`)]
+}
+
+/** The default of limits.connections. */
+const connectionsMax = 1_000
+
+function settings(survey: Survey): Finding[] {
+  const findings: Finding[] = []
+  const clients = Math.max(...numbersOf(survey, 'connected_clients'))
+  if (clients > 0.8 * connectionsMax) {
+    findings.push(
+      warning('clients', `${clients} are connected; varve takes ${connectionsMax}. Raise limits.connections`)
+    )
+  }
+  if (survey.keyspaceEvents !== '') {
+    findings.push(
+      warning('events', `keyspace notifications are on. Set server.keyspace_events: ${survey.keyspaceEvents}`)
+    )
+  }
+  const users = [...survey.users].filter((name) => name !== 'default').length
+  if (users > 0) {
+    const text = `${plural(users, 'user')} besides default; an import copies none. Add them with varve user add or ACL SETUSER`
+    findings.push(warning('users', text))
+  }
+  return findings
+}
+
+function gaps(survey: Survey): Finding[] {
+  const unchecked = [...survey.gaps].map(([what, why]) => warning('not checked', `${what}. ${why.replace(/\.$/, '')}`))
+  if (survey.calls !== undefined) return unchecked
+  if (survey.sampled === 0 && survey.gaps.has(survey.isWhole ? 'all types' : 'the keys')) {
+    return [
+      ...unchecked,
+      bad('not checked', 'neither commands nor keys can be read. Log in as a user with INFO, SCAN and TYPE')
+    ]
+  }
+  return survey.gaps.has('the statistics')
+    ? unchecked
+    : [...unchecked, warning('not checked', 'the commands: INFO lists none')]
+}
