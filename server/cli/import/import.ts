@@ -1,23 +1,26 @@
 // `varve import <file>`: streams the entries of a file or another store to a server or into a data directory, shows
 // its progress, and reports at the end what it assumed and skipped.
 import { Command, Option } from 'commander'
-import { addClientFlags, type ClientFlags, withClient } from '../support/address.ts'
+import { addClientFlags, type ClientFlags, targetOf, withClient } from '../support/address.ts'
 import { TypeCounts, type TypeReport, typeSentences } from '../support/collections.ts'
 import { refuseOtherStore, spaceNeedsDirectory, withDirectory } from '../support/directory.ts'
 import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from '../support/exit.ts'
 import { examples, print, printJson, say } from '../support/output.ts'
 import { Progress, perSecond } from '../support/progress.ts'
+import { isServerUrl } from '../support/server-url.ts'
+import type { Target as Server } from '../support/wire.ts'
 import { type FileEntry, isLastPart, type Mapping, shown, timeUnits } from './entry.ts'
 import type { Input } from './input.ts'
 import { Preview } from './preview.ts'
 import { type ImportFormat, importFormats, isEntry } from './read.ts'
+import { type Method, methods, refuseOptions, type SourceFlags, sourceOptions } from './redis/live/source.ts'
 import { Report } from './report.ts'
 import { type FileOptions, mayBeStore, openFile } from './source.ts'
 import type { StoreOptions } from './stores/input.ts'
 import { ServerTarget } from './targets/server.ts'
 import type { Failure, Target } from './targets/target.ts'
 
-interface ImportFlags extends ClientFlags, Pick<Mapping, 'value' | 'ttlUnit' | 'timeUnit'> {
+interface ImportFlags extends ClientFlags, SourceFlags, Pick<Mapping, 'value' | 'ttlUnit' | 'timeUnit'> {
   readonly format?: ImportFormat
   readonly from?: StoreOptions['from']
   readonly compressed?: boolean
@@ -28,12 +31,14 @@ interface ImportFlags extends ClientFlags, Pick<Mapping, 'value' | 'ttlUnit' | '
   readonly dryRun?: boolean
   readonly skipUnsupported?: boolean
   readonly sourceDb?: number
+  readonly method?: Method
   readonly dir?: string
   readonly space?: string
 }
 
 interface Summary extends TypeReport {
   readonly file: string
+  readonly method?: string | undefined
   readonly entries: number
   readonly seconds: number
   readonly entriesPerSecond: number
@@ -46,12 +51,13 @@ export function importCommand(): Command {
     key.flags = '--key <column>'
     key.description = 'column or field with the keys (default: key); with --cert, the private key of the certificate'
   }
-  for (const option of importOptions()) command.addOption(option)
+  for (const option of [...importOptions(), ...serverOptions()]) command.addOption(option)
   return command
-    .description('write the entries of a file, or of a database of LevelDB or lmdb, to a server')
+    .description('write the entries of a file, of a running Redis, or of a database of LevelDB or lmdb, to a server')
     .argument(
-      '<file>',
-      'CSV, JSON lines, JSON, YAML, Redis commands or an RDB file; - is stdin; with --from, the path of the database'
+      '<file|url>',
+      'CSV, JSON lines, JSON, YAML, Redis commands or an RDB file; - is stdin; with --from, the path of the database; ' +
+        'or redis[s]://[user@]host[:port][/database], with the password in VARVE_SOURCE_PASSWORD'
     )
     .addHelpText(
       'after',
@@ -61,6 +67,7 @@ export function importCommand(): Command {
         'varve import people.csv --key id --value name --prefix user: --dry-run',
         'varve import commands.redis',
         'varve import dump.rdb --dir ./data',
+        'varve import redis://cache.internal:6379 --port 9001',
         'varve import --from level ./old --dir ./data',
         'zcat cities.jsonl.gz | varve import - --format jsonl'
       )
@@ -96,6 +103,14 @@ const importOptions = (): Option[] => [
   new Option('--space <name>', 'with --dir: write into this space')
 ]
 
+const serverOptions = (): Option[] => [
+  new Option(
+    '--method <method>',
+    'read a running Redis as a replica, or with SCAN and DUMP (default: as a replica if it is allowed)'
+  ).choices(methods),
+  ...sourceOptions()
+]
+
 function parseSeparator(text: string): string {
   const character = text === 'tab' || text === '\\t' ? '\t' : text
   if (character.length === 1 && !/["\r\n]/.test(character)) return character
@@ -115,9 +130,12 @@ async function run(file: string, flags: ImportFlags): Promise<void> {
   // --key has been the private key of a client certificate before it was a column.
   const key = flags.keyColumn ?? (flags.cert === undefined ? flags.key : undefined)
   const reading = { ...flags, key, report: new Report(), nowMs: Date.now() }
-  const input = await openInput(file, flags, reading)
+  // The target is asked before a download too, and its password is prompted for only once.
+  const target = isServerUrl(file) && !flags.dryRun && flags.dir === undefined ? await targetOf(flags) : undefined
+  const login = target?.password === undefined ? {} : { password: target.password }
+  const input = await openInput(file, flags, reading, target)
   try {
-    await (flags.dryRun ? check : write)(input, flags, reading)
+    await (flags.dryRun ? check : write)(input, { ...flags, ...login }, reading)
   } finally {
     await input.close()
   }
@@ -125,8 +143,18 @@ async function run(file: string, flags: ImportFlags): Promise<void> {
 
 type Reading = FileOptions
 
-async function openInput(file: string, flags: ImportFlags, reading: Reading): Promise<Input> {
+async function openInput(file: string, flags: ImportFlags, reading: Reading, target?: Server): Promise<Input> {
   const { from, compressed, dir } = flags
+  if (isServerUrl(file)) {
+    if ((from ?? flags.format ?? reading.key ?? flags.value) !== undefined) {
+      throw exit(
+        exitCodes.usage,
+        'A server has no format and no columns: leave out --from, --format, --key and --value.'
+      )
+    }
+    return (await import('./redis/live/input.ts')).openServer(file, reading, target)
+  }
+  refuseOptions(serverOptions(), flags)
   if (from === undefined) {
     if (mayBeStore(file)) await refuseOtherStore(file)
     return openFile(file, flags.format, reading)
@@ -140,8 +168,8 @@ async function check(input: Input, { json }: ImportFlags, reading: Reading): Pro
   const { report } = reading
   const preview = new Preview()
   const summary = await load(input, preview, reading)
-  const { file, entries, types, elements } = summary
-  if (json) return printJson({ file, entries, types, elements, first: preview.first, ...report.json })
+  const { file, method, entries, types, elements } = summary
+  if (json) return printJson({ file, method, entries, types, elements, first: preview.first, ...report.json })
   for (const line of preview.lines) print(line)
   for (const sentence of [...report.sentences, ...typeSentences(summary)]) say(sentence)
   say(`${summary.entries} ${input.noun} would be written.`)
@@ -168,7 +196,7 @@ async function withTarget(
 }
 
 async function load(input: Input, target: Target, reading: Reading): Promise<Summary> {
-  const { name, total } = input
+  const { name, method, total } = input
   const progress = new Progress('import')
   const showsProgress = !(target instanceof Preview) || process.stderr.isTTY
   const types = new TypeCounts()
@@ -205,7 +233,14 @@ async function load(input: Input, target: Target, reading: Reading): Promise<Sum
   if (fault !== undefined) throw isExit(fault) ? withStored(fault, target) : fault
   const seconds = Math.round(progress.elapsedMs) / 1000
   const entries = target.stored - expired
-  return { file: name, entries, ...types.json, seconds, entriesPerSecond: perSecond(entries, progress.elapsedMs) }
+  return {
+    file: name,
+    method,
+    entries,
+    ...types.json,
+    seconds,
+    entriesPerSecond: perSecond(entries, progress.elapsedMs)
+  }
 }
 
 /**

@@ -6,6 +6,8 @@ export interface Input {
   readonly name: string
   /** Names the place of an item in a message. The default is the name and the line. */
   placeOf?(item: Item): string
+  /** How a running server was read. */
+  readonly method?: string
   readonly noun: 'entries' | 'commands'
   /** The size of the input in any unit; undefined if it is not known. */
   readonly total: number | undefined

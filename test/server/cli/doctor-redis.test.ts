@@ -77,7 +77,7 @@ const huge = () => `:${2 ** 30}\r\n`
 test.each<[MockOptions, number, RegExp]>([
   [{ keys: keysNamed('a', 'b'), on: typeOfB('ReJSON-RL') }, 1, /^bad types: .* ReJSON-RL: 1 key .* "b" in database 0/],
   [{ keys: keysNamed('b'), on: typeOfB('\x1b[2J') }, 1, /^bad types: varve has no type \?\[2J/],
-  [{ keys: keysNamed('k'.repeat(65_536)) }, 1, /^bad limits: a key has at most 65535 bytes.*"k{100}"…/],
+  [{ keys: keysNamed('k'.repeat(65_536)) }, 1, /^bad limits: a key has at most 65535 bytes.*"k{80}…"/],
   [{ keys: keysNamed('b'), on: { MEMORY: huge, STRLEN: huge } }, 0, /^warning limits: .*"b".*limits\.bulk/],
   [{ keys: keysNamed('b'), on: { MEMORY: huge, ...typeOfB('set') } }, 0, /^warning limits: .* 64\.0 MiB.*"b"/],
   [{ info: { db0: 'keys=3,subexpiry=2' } }, 1, /^bad field expiry: .*: 2\./],

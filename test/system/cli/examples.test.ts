@@ -14,6 +14,7 @@ import { createProgram } from '../../../server/cli/program.ts'
 import { wordsOf } from '../../../server/cli/shell/words.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { type LocalServer, startServer } from '../../server/cli/support/local-server.ts'
+import { type MockRedis, mockRedis } from '../../server/cli/support/mock-redis.ts'
 import { type ServedGroup, serveGroup } from '../../server/support/served-group.ts'
 import { blocksOf, pages } from '../../support/pages.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
@@ -27,11 +28,13 @@ const home = join(work, 'home')
 let server: LocalServer
 /** The cluster for the examples of `varve cluster`. */
 let group: ServedGroup
+let redis: MockRedis
 let env: Readonly<Record<string, string>>
 let before = ''
 
 beforeAll(async () => {
   server = await startServer({ password })
+  redis = await mockRedis({ keys: [{ key: 'from', value: 'Redis' }] })
   group = await serveGroup(1, async () => {
     const users = new Users()
     await users.seed('root', Buffer.from(password))
@@ -52,6 +55,7 @@ afterAll(async () => {
   process.chdir(before)
   await server[Symbol.asyncDispose]()
   await group.close()
+  redis[Symbol.dispose]()
   directory[Symbol.dispose]()
 })
 
@@ -120,6 +124,7 @@ const localized = (line: string): string =>
   shortened(line)
     .replace(/\s+# .*$/, '')
     .replace(/\bnpx varve\b/g, 'varve')
+    .replaceAll('redis://cache.internal:6379', redis.url)
     .replaceAll('10.0.1.10', '127.0.0.1')
     .replace(/\bport 9\d\d\d\b/g, `port ${server.port}`)
     .replace(/ -p 9\d\d\d\b/g, ` -p ${server.port}`)

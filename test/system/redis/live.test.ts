@@ -50,7 +50,7 @@ describe.each(products)('$name', (product) => {
     await wire.call('HSETEX', 'session', 'EX', 1_000, 'FIELDS', 1, 'token', 1)
     expect(await varve(['doctor', urlOf(redis)])).toMatchObject({
       code: 1,
-      stdout: expect.stringMatching(/BAD +commands +HSETEX \(1 call\)[^]*BAD +field expiry/)
+      stdout: expect.stringMatching(/BAD +commands +HSETEX \(1 call\).*BAD +field expiry/s)
     })
     for (const method of ['replica', 'scan']) {
       const check = (...flags: string[]) => varve(['import', urlOf(redis), '--method', method, '--dry-run', ...flags])
@@ -163,7 +163,10 @@ describe('the download is removed', () => {
     const { status, stderr } = spawnSync('sh', [...limited, 'import', urlOf(redis), '--dry-run'], {
       env: { ...process.env, TMPDIR: directory.path }
     })
-    expect([status, String(stderr)]).toEqual([1, expect.stringContaining(`cannot be stored in ${directory.path}: EFBIG`)])
+    expect([status, String(stderr)]).toEqual([
+      1,
+      expect.stringContaining(`cannot be stored in ${directory.path}: EFBIG`)
+    ])
     expect(readdirSync(directory.path)).toEqual([])
   })
 })

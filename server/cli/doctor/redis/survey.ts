@@ -5,8 +5,9 @@ import { memberBytesMax } from '../../../../lib/collections/head.ts'
 import { valueBytesForMemory } from '../../../protocol/long-arguments.ts'
 import { ReplyError, type ReplyValue } from '../../../protocol/resp-replies.ts'
 import { keyBytesMax } from '../../../store/store.ts'
-import { printable, SourceConnection } from '../../import/redis/live/connection.ts'
-import { keyCountsOf, keyText, pagesOfKeys, selectEach } from '../../import/redis/live/keys.ts'
+import { shown } from '../../import/entry.ts'
+import { SourceConnection, withoutControls } from '../../import/redis/live/connection.ts'
+import { keyCountsOf, pagesOfKeys, selectEach } from '../../import/redis/live/keys.ts'
 import { infoIn, type Node, partOf } from '../../import/redis/live/nodes.ts'
 import { exitCodes, isExit } from '../../support/exit.ts'
 import { Progress } from '../../support/progress.ts'
@@ -17,7 +18,7 @@ export class Tally {
   first = ''
 
   add(key: Buffer, database: number): void {
-    if (this.count++ === 0) this.first = `${keyText(key)} in database ${database}`
+    if (this.count++ === 0) this.first = `${shown(key)} in database ${database}`
   }
 }
 
@@ -126,7 +127,7 @@ async function readStatistics(connection: SourceConnection, survey: Survey): Pro
 
 async function readSettings(connection: SourceConnection, survey: Survey): Promise<void> {
   const events = await ask(connection, survey, 'the keyspace notifications', 'CONFIG GET notify-keyspace-events')
-  if (Array.isArray(events)) survey.keyspaceEvents ||= printable(String(events[1] ?? ''))
+  if (Array.isArray(events)) survey.keyspaceEvents ||= withoutControls(String(events[1] ?? ''))
   const version = Number.parseInt(survey.nodes[0]?.info.get('redis_version') ?? '', 10)
   const users = version < 6 ? null : await ask(connection, survey, 'the users', 'ACL USERS')
   if (Array.isArray(users)) for (const user of users) survey.users.add(String(user))
@@ -173,7 +174,7 @@ async function lookAt(connection: SourceConnection, keys: readonly Buffer[], dat
       survey.gaps.set('the sizes of collections', connection.refusal('MEMORY USAGE', size).message)
     }
     survey.sampled++
-    const name = printable(String(type).slice(0, 64))
+    const name = withoutControls(String(type).slice(0, 64))
     if (!survey.types.has(name) && survey.types.size < typesMax) survey.types.set(name, new Tally())
     survey.types.get(name)?.add(key, database)
     if (name !== 'string') {

@@ -31,6 +31,8 @@ export interface RdbOptions {
   readonly skipUnsupported?: boolean | undefined
   /** Whether bytes may follow the checksum, as in an append-only file. */
   readonly mayGoOn?: boolean | undefined
+  /** Whether the file was put together from parts with checksums of their own, and needs none. */
+  readonly wasChecksummed?: boolean | undefined
 }
 
 export interface RdbSummary {
@@ -150,8 +152,9 @@ export async function checkRdb(file: OpenFile, name: string, options: RdbOptions
     const end = input.offset
     const stated = input.take(walk.hasChecksum ? checksumBytes : 0)
     const onSummed = (at: number): unknown => file.length > quietBytesMax && show(file.length, at)
-    if (!stated.some(Boolean)) options.report.assume(`${name} has no checksum, so a changed byte may go unnoticed.`)
-    else if (!stated.equals(file.checksumOf(end, onSummed)))
+    if (!stated.some(Boolean)) {
+      if (!options.wasChecksummed) options.report.assume(`${name} has no checksum, so a changed byte may go unnoticed.`)
+    } else if (!stated.equals(file.checksumOf(end, onSummed)))
       throw failed(`${name} is damaged: the checksum at offset ${end} does not match the bytes before it. ${advice}`)
     if (input.rest > 0 && options.mayGoOn !== true)
       throw failed(`${name} has ${plural(input.rest, 'byte')} after its end at offset ${input.offset}. ${advice}`)

@@ -61,7 +61,7 @@ async function importMock(options: mock.MockOptions, ...flags: string[]) {
 
 const containing = (text: string) => expect.stringContaining(text)
 const scan = ['--method', 'scan']
-/** For a source that stays silent. The test does not depend on whether an earlier reply was late. */
+/** For a source that stays silent. On a busy machine, an earlier step may reach the limit with the same result. */
 const impatient = ['--source-timeout', '0.05']
 
 describe('as a replica', () => {
@@ -123,9 +123,13 @@ describe('by SCAN', () => {
   ])('if the source %s replication', async (_, on = {}, reason) => {
     const { stderr, ...rest } = await importMock({ on })
     expect(rest).toMatchObject({ code: 0, stored: all })
-    expect(stderr).toMatch(new RegExp(`gives no snapshot \\(.*${reason}[^]*no single moment`))
+    expect(stderr).toMatch(new RegExp(`gives no snapshot \\(.*${reason}.*no single moment`, 's'))
     expect(await wire.call('PEXPIRETIME', 'b')).toBe(expiresAt)
-    expect(await importMock({ on }, '--method', 'replica')).toMatchObject({ code: 1, stderr: containing(reason), stored: [] })
+    expect(await importMock({ on }, '--method', 'replica')).toMatchObject({
+      code: 1,
+      stderr: containing(reason),
+      stored: []
+    })
   })
 
   test('without INFO and PEXPIRETIME, all databases and expiry times are found', async () => {
@@ -145,16 +149,17 @@ describe('by SCAN', () => {
     expect(JSON.parse(stdout)).toMatchObject({
       entries: 3,
       method: 'scan',
-      assumed: expect.arrayContaining([expect.stringMatching(/deleted or expired .*: 2\./)])
+      skipped: [{ what: 'keys that were gone before they were read', count: 2, key: '"gone"' }]
     })
   })
 
   test('large values are asked for one by one, and small ones in batches', async () => {
     const longestRun = async (count: number, value: string): Promise<number> => {
-      const many = Array.from({ length: count }, (_, i) => ({ key: `k${i}`, value }))
+      const many = Array.from({ length: count }, (_, i) => ({ key: `k${i}`, value: i === 0 ? value : 'v' }))
       const written: number[] = []
       const DUMP: mock.Handler = (_, socket) => void written.push(socket.bytesWritten)
-      expect((await importMock({ keys: many, on: { DUMP } }, ...scan, '--dry-run', '--json')).code).toBe(0)
+      using redis = await mockRedis({ keys: many, on: { DUMP } })
+      expect((await varve(['import', redis.url, ...scan, '--port', String(server.port)])).code).toBe(0)
       return Math.max(...written.map((bytes) => written.filter((other) => other === bytes).length))
     }
     expect(await longestRun(63, 'v')).toBe(32)
@@ -183,7 +188,8 @@ describe('by SCAN', () => {
   })
 
   test('a key that the user may not read ends the import, unless it is skipped', async () => {
-    const refuse = ([key]: readonly string[]) => (key === 'a' ? '-NOPERM No permissions to access a key\r\n' : undefined)
+    const refuse = ([key]: readonly string[]) =>
+      key === 'a' ? '-NOPERM No permissions to access a key\r\n' : undefined
     const options = { on: { DUMP: refuse, PEXPIRETIME: refuse } }
     expect(await importMock(options, ...scan)).toMatchObject({ code: 1, stderr: containing('DUMP of "a"'), stored: [] })
     const skipped = await importMock(options, ...scan, '--skip-unsupported')
@@ -206,12 +212,19 @@ describe.each(['replica', 'scan'])('with the method %s', (method) => {
   })
 
   test('all masters of a cluster are imported, or one on request', async () => {
-    const nodes = await mock.mockCluster({ keys: keys.slice(0, 1) }, { keys: keys.slice(1, 2), on: { INFO: forbidden } })
+    const nodes = await mock.mockCluster(
+      { keys: keys.slice(0, 1) },
+      { keys: keys.slice(1, 2), on: { INFO: forbidden } }
+    )
     using _one = nodes[0]
     using other = nodes[1]
     const of = (...flags: string[]) => importFrom(other.url, ['--method', method, ...flags])
     expect(await of()).toMatchObject({ code: 0, stored: all.slice(0, 2), stderr: containing('2 masters') })
-    expect(await of('--single-node')).toMatchObject({ code: 0, stored: ['0 b two'], stderr: containing('only its own') })
+    expect(await of('--single-node')).toMatchObject({
+      code: 0,
+      stored: ['0 b two'],
+      stderr: containing('only its own')
+    })
   })
 })
 
@@ -232,11 +245,15 @@ test('a Sentinel names its masters', async () => {
 
 test.each<[string, mock.MockOptions['on']]>([
   ['at once', { PING: silent }],
-  ['within a snapshot', { PSYNC: () => '$100\r\nREDIS' }],
+  ['within a snapshot', { PSYNC: () => '$100\r\nREDIS', SCAN: silent }],
   ['within a payload', { PSYNC: renamed, SYNC: renamed, DUMP: () => '$100\r\n\0' }]
 ])('a source that goes silent %s ends the import', async (_, on = {}) => {
   const imported = await importMock({ on }, ...impatient)
-  expect(imported).toMatchObject({ code: 3, stderr: containing('sent nothing for 0.05 s'), stored: [] })
+  expect(imported).toMatchObject({
+    code: 3,
+    stderr: expect.stringMatching(/sent nothing for 0.05 s|no connection within 50 ms/),
+    stored: []
+  })
 })
 
 describe('logins', () => {
@@ -249,7 +266,9 @@ describe('logins', () => {
     using redis = await mockRedis({ keys, user: 'ada', password: secret })
     const url = redis.url.replace('//', '//ada@')
     expect((await varve(['import', url, ...into], { env })).code).toBe(0)
-    expect(new Set(redis.requests.filter((line) => /AUTH|target|root/.test(line)))).toEqual(new Set([`AUTH ada ${secret}`]))
+    expect(new Set(redis.requests.filter((line) => /AUTH|target|root/.test(line)))).toEqual(
+      new Set([`AUTH ada ${secret}`])
+    )
     redis.requests.length = 0
     const without = await varve(['import', redis.url, ...into], { env: { ...env, VARVE_SOURCE_PASSWORD: '' } })
     expect([without.code, without.stderr, redis.requests]).toEqual([3, containing('requires a login'), ['PING']])

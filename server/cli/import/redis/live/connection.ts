@@ -125,7 +125,7 @@ export class SourceConnection {
     const text = whole.replace(/, with args beginning.*/s, '').trim()
     const { password } = this.source
     if (password && text.includes(password.slice(0, 16))) return 'a text that is hidden, because it has the password'
-    return printable(text.slice(0, quotedLengthMax)).replace(/\.$/, '')
+    return withoutControls(text.slice(0, quotedLengthMax)).replace(/\.$/, '')
   }
 
   /** `advice` is a sentence. */
@@ -201,7 +201,7 @@ export class SourceConnection {
 }
 
 /** Control characters of the source must not reach the terminal. */
-export const printable = (text: string): string => text.replace(/\p{Cc}/gu, '?')
+export const withoutControls = (text: string): string => text.replace(/\p{Cc}/gu, '?')
 
 function dialExit(error: unknown, source: Source): Exit {
   if (isExit(error)) return error

@@ -12,12 +12,13 @@ import { TemporaryDirectory } from '../../../support/temporary-directory.ts'
 const reserveBytes = 64 * 2 ** 20
 /** The numbers by which Linux reports tmpfs and ramfs. */
 const memoryFileSystems = [0x01021994, 0x858458f6]
-const advice = `${process.platform === 'win32' ? 'TEMP' : 'TMPDIR'} names another directory for it.`
+const advice = 'TMPDIR names another directory for it.'
 
-/** The system's temporary directory, or /var/tmp if that is in memory and the user has not chosen it. */
+/** In TMPDIR, else in the system's temporary directory, or in /var/tmp if that is in memory. */
 export function downloadDirectory(): TemporaryDirectory {
-  const usual = tmpdir()
-  const onDisk = (process.env['TMPDIR'] ? [usual] : [usual, '/var/tmp']).find(isWritableDisk)
+  const chosen = process.env['TMPDIR']
+  const usual = chosen || tmpdir()
+  const onDisk = (chosen ? [usual] : [usual, '/var/tmp']).find(isWritableDisk)
   let directory: TemporaryDirectory
   try {
     directory = new TemporaryDirectory(onDisk ?? usual)

@@ -1,6 +1,6 @@
 // Walks through the databases and the keys of a node with SELECT and SCAN.
 import { ReplyError } from '../../../../protocol/resp-replies.ts'
-import { printable, type SourceConnection } from './connection.ts'
+import type { SourceConnection } from './connection.ts'
 import { type Info, type Node, partOf } from './nodes.ts'
 
 /** Without INFO, the databases are tried until one is refused, but no more than these. */
@@ -8,7 +8,6 @@ const triedDatabasesMax = 1_024
 /** SCAN repeats keys when the table shrinks, and then those that it returned last. Twice this much is remembered. */
 const recentBytesMax = 8 * 2 ** 20
 const recentKeyOverheadBytes = 64
-const shownKeyBytesMax = 100
 
 /** The number of keys in each database that has some. */
 export function keyCountsOf(info: Info): ReadonlyMap<number, number> {
@@ -45,10 +44,6 @@ export const isKeyForbidden = ({ code, message }: ReplyError): boolean =>
 /** Whether the source refuses the command itself. */
 export const isForbidden = (error: ReplyError): boolean =>
   (error.code === 'NOPERM' && !isKeyForbidden(error)) || /unknown (sub)?command/i.test(error.message)
-
-/** A key in a message. */
-export const keyText = (key: Buffer): string =>
-  printable(JSON.stringify(key.toString('utf8', 0, shownKeyBytesMax))) + (key.length > shownKeyBytesMax ? '…' : '')
 
 /** Yields the keys of each reply of SCAN, without those that came recently. A page may be empty. */
 export async function* pagesOfKeys(connection: SourceConnection, count: number): AsyncGenerator<readonly Buffer[]> {

@@ -4,7 +4,7 @@ import { setTimeout } from 'node:timers/promises'
 import { endpointText } from '../../../../net/addresses.ts'
 import { ReplyError, type ReplyValue } from '../../../../protocol/resp-replies.ts'
 import { type Exit, exit, exitCodes, isExit } from '../../../support/exit.ts'
-import { printable, SourceConnection } from './connection.ts'
+import { SourceConnection, withoutControls } from './connection.ts'
 import { nodeAt, type Source } from './source.ts'
 import { retryMs, Waiting } from './waiting.ts'
 
@@ -46,7 +46,7 @@ const singleAdvice = 'To read the masters one by one, run the command with --sin
 
 export function infoIn(reply: ReplyValue): Info {
   const lines = Buffer.isBuffer(reply) ? reply.toString().split(/\r?\n/) : []
-  const fields = lines.map((line) => /^([^#:][^:]*):(.*)$/.exec(printable(line)))
+  const fields = lines.map((line) => /^([^#:][^:]*):(.*)$/.exec(withoutControls(line)))
   return new Map(fields.flatMap((field) => (field === null ? [] : [[field[1] as string, field[2] as string]])))
 }
 
@@ -105,7 +105,7 @@ async function mastersOf(connection: SourceConnection): Promise<Source[]> {
     const [name, port] = Array.isArray(master) ? master : []
     // A node without a name is at the host of the URL.
     const host = String(name ?? '') || source.host
-    if (![first, last, port].every(Number.isInteger) || port < 0 || port > 65_535 || host !== printable(host)) {
+    if (![first, last, port].every(Number.isInteger) || port < 0 || port > 65_535 || host !== withoutControls(host)) {
       throw connection.malformed('the reply to CLUSTER SLOTS is not a list of ranges')
     }
     slots += last - first + 1

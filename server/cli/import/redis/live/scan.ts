@@ -4,23 +4,23 @@
 import { ReplyError, type ReplyValue } from '../../../../protocol/resp-replies.ts'
 import { Checksum } from '../../../../rdb/checksum.ts'
 import { RdbOutput } from '../../../../rdb/output.ts'
+import { checksumBytes, opcodes } from '../../../../rdb/read-file.ts'
 import { exit, exitCodes } from '../../../support/exit.ts'
 import { Progress } from '../../../support/progress.ts'
+import { shown } from '../../entry.ts'
+import type { Report } from '../../report.ts'
 import { SourceConnection } from './connection.ts'
 import type { Download } from './download.ts'
-import { isForbidden, isKeyForbidden, keyCountsOf, keyText, pagesOfKeys, selectEach } from './keys.ts'
+import { isForbidden, isKeyForbidden, keyCountsOf, pagesOfKeys, selectEach } from './keys.ts'
 import type { Node } from './nodes.ts'
 
 export interface ScanOptions {
   /** Whether a key is left out if the source refuses to give it. */
   readonly skipUnsupported?: boolean | undefined
-  /** Gets sentences for the report. */
-  note(sentence: string): void
+  readonly report: Report
 }
 
-const opcodes = { expiryMs: 0xfc, database: 0xfe, end: 0xff, lowest: 0xf0 } as const
 const footerBytes = 10
-const checksumBytes = 8
 /** That of Redis 2.6, which brought DUMP. */
 const firstVersion = 6
 const firstValkeyVersion = 80
@@ -55,9 +55,6 @@ class Scan {
   #expiryCommand: 'PEXPIRETIME' | 'PTTL' | undefined
   #batchKeys = 1
   #keys = 0
-  #vanished = 0
-  #skipped = 0
-  #firstSkipped = ''
 
   constructor(connection: SourceConnection, node: Node, download: Download, options: ScanOptions) {
     this.#connection = connection
@@ -70,7 +67,7 @@ class Scan {
   }
 
   async run(): Promise<void> {
-    const { note } = this.#options
+    const note = (sentence: string) => this.#options.report.assume(sentence)
     this.#output.raw(headerOf(this.#version))
     try {
       await this.#copyFunctions()
@@ -83,10 +80,6 @@ class Scan {
     this.#output.raw(Buffer.alloc(checksumBytes))
     this.#output.flush()
     this.#download.writeAt(0, headerOf(this.#version))
-    const { endpoint } = this.#connection
-    if (this.#vanished > 0) note(`Keys that were deleted or expired while ${endpoint} was read: ${this.#vanished}.`)
-    if (this.#skipped > 0)
-      note(`Skipped keys that ${endpoint} refuses to give: ${this.#skipped}, ${this.#firstSkipped}.`)
   }
 
   async #copyFunctions(): Promise<void> {
@@ -97,7 +90,9 @@ class Scan {
     const count = info.get('number_of_libraries')
     const mayHaveSome = count === undefined ? info.size === 0 && bytes?.code === 'NOPERM' : count !== '0'
     if (bytes !== null && mayHaveSome) {
-      this.#options.note(`No function libraries are imported: FUNCTION DUMP gives ${this.#connection.quote(bytes)}.`)
+      this.#options.report.assume(
+        `No function libraries are imported: FUNCTION DUMP gives ${this.#connection.quote(bytes)}.`
+      )
     }
   }
 
@@ -145,7 +140,8 @@ class Scan {
       const bytes = await this.#payloadHead()
       if (bytes instanceof ReplyError) this.#skip(key, 'DUMP', bytes)
       else if (expiry instanceof ReplyError) this.#skip(key, command, expiry)
-      else if (bytes === null || expiry === -2) this.#vanished++
+      else if (bytes === null || expiry === -2)
+        this.#options.report.skip('keys that were gone before they were read', shown(key))
       else if (expiry !== -1) this.#writeExpiry(baseMs, expiry)
       if (typeof bytes !== 'number') continue
       sum += bytes
@@ -174,7 +170,7 @@ class Scan {
     return (piece) => {
       if (hasKey) return output.raw(piece)
       const type = piece[0] as number
-      if (type >= opcodes.lowest) throw this.#connection.malformed(`the DUMP of ${keyText(key)} has no type`)
+      if (type >= opcodes.keyData) throw this.#connection.malformed(`the DUMP of ${shown(key)} has no type`)
       output.byte(type)
       output.string(key)
       output.raw(piece.subarray(1))
@@ -187,11 +183,11 @@ class Scan {
     if (isForbidden(error)) {
       throw connection.refusal(command, error, 'Allow it, or have the service export an RDB file and import that.')
     }
-    const what = `${command} of ${keyText(key)}`
+    const what = `${command} of ${shown(key)}`
     if (!isKeyForbidden(error) && error.code !== 'TOO_LARGE') throw connection.refusal(what, error)
     if (!this.#options.skipUnsupported)
       throw connection.refusal(what, error, '--skip-unsupported leaves such keys out.')
-    if (this.#skipped++ === 0) this.#firstSkipped = `the first is ${keyText(key)}`
+    this.#options.report.skip('keys that the source refuses to give', shown(key))
   }
 
   /** The length of the payload that follows; null if the key is missing. */
@@ -215,7 +211,10 @@ class Scan {
     await this.#connection.copy(footerBytes + 2, (piece) => pieces.push(piece))
     const footer = Buffer.concat(pieces)
     checksum.update(footer.subarray(0, 2))
-    if (!checksum.digest().equals(footer.subarray(2, footerBytes)) || footer.toString('latin1', footerBytes) !== '\r\n') {
+    if (
+      !checksum.digest().equals(footer.subarray(2, footerBytes)) ||
+      footer.toString('latin1', footerBytes) !== '\r\n'
+    ) {
       throw this.#connection.malformed('a payload of DUMP has a wrong length or checksum')
     }
     this.#version = Math.max(this.#version, footer.readUInt16LE())

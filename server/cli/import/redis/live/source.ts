@@ -29,6 +29,10 @@ export interface Source extends Target {
   readonly patienceMs: number
 }
 
+/** How an import reads the source. */
+export const methods = ['replica', 'scan'] as const
+export type Method = (typeof methods)[number]
+
 export const passwordVariable = 'VARVE_SOURCE_PASSWORD'
 const defaultTimeoutSeconds = 30
 const timeoutSecondsMax = 86_400
