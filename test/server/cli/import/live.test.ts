@@ -196,6 +196,11 @@ describe('by SCAN', () => {
     expect(skipped).toMatchObject({ code: 0, stderr: containing('2, the first is "a"'), stored: ['0 b two'] })
   })
 
+  test('a proxy may close the connection at every command that it does not know', async () => {
+    const on = { REPLCONF: closing, FUNCTION: closing, PEXPIRETIME: closing }
+    expect(await importMock({ on })).toMatchObject({ code: 0, stored: all })
+  })
+
   test('libraries that cannot be read are reported', async () => {
     const imported = await importMock({ info: { number_of_libraries: 1 }, on: { FUNCTION: forbidden } }, ...scan)
     expect(imported).toMatchObject({ code: 0, stderr: containing('No function libraries are imported'), stored: all })

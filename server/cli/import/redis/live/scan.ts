@@ -9,10 +9,11 @@ import { exit, exitCodes } from '../../../support/exit.ts'
 import { Progress } from '../../../support/progress.ts'
 import { shown } from '../../entry.ts'
 import type { Report } from '../../report.ts'
-import { SourceConnection } from './connection.ts'
+import { Lost, type Request, SourceConnection } from './connection.ts'
 import type { Download } from './download.ts'
 import { isForbidden, isKeyForbidden, keyCountsOf, pagesOfKeys, selectEach } from './keys.ts'
 import type { Node } from './nodes.ts'
+import type { Source } from './source.ts'
 
 export interface ScanOptions {
   /** Whether a key is left out if the source refuses to give it. */
@@ -38,6 +39,19 @@ const headerOf = (version: number): Buffer =>
 export async function downloadKeys(node: Node, download: Download, options: ScanOptions): Promise<void> {
   using connection = await SourceConnection.open(node.source)
   await new Scan(connection, node, download, options).run()
+}
+
+/** Some proxies close the connection at a command that they do not know, so it is tried on another one. */
+async function endsConnection(source: Source, request: Request): Promise<boolean> {
+  using connection = await SourceConnection.open(source)
+  connection.send(request)
+  try {
+    await connection.line()
+    return false
+  } catch (error) {
+    if (error instanceof Lost && !error.isSilence) return true
+    throw error
+  }
 }
 
 class Scan {
@@ -83,17 +97,17 @@ class Scan {
   }
 
   async #copyFunctions(): Promise<void> {
-    this.#connection.send(['FUNCTION', 'DUMP'])
-    const bytes = await this.#payloadHead()
-    if (typeof bytes === 'number') return await this.#copyPayload(bytes, (piece) => this.#output.raw(piece))
-    const { info } = this.#node
-    const count = info.get('number_of_libraries')
-    const mayHaveSome = count === undefined ? info.size === 0 && bytes?.code === 'NOPERM' : count !== '0'
-    if (bytes !== null && mayHaveSome) {
-      this.#options.report.assume(
-        `No function libraries are imported: FUNCTION DUMP gives ${this.#connection.quote(bytes)}.`
-      )
-    }
+    const { info, source } = this.#node
+    const request = ['FUNCTION', 'DUMP']
+    const isEnding = await endsConnection(source, request)
+    if (!isEnding) this.#connection.send(request)
+    const head = isEnding ? new ReplyError('it closes the connection') : await this.#payloadHead()
+    if (typeof head === 'number') return await this.#copyPayload(head, (piece) => this.#output.raw(piece))
+    // Redis before 7.0 knows neither the command nor this field.
+    const hasNone = info.size > 0 ? !Number(info.get('number_of_libraries')) : head?.code === 'ERR'
+    if (head === null || hasNone) return
+    const reason = `the source refuses FUNCTION DUMP (${this.#connection.quote(head)})`
+    this.#options.report.assume(`No function libraries are imported, because ${reason}.`)
   }
 
   async #copyDatabase(database: number): Promise<void> {
@@ -152,6 +166,7 @@ class Scan {
   }
 
   async #findExpiryCommand(key: Buffer): Promise<'PEXPIRETIME' | 'PTTL'> {
+    if (await endsConnection(this.#node.source, ['PEXPIRETIME', key])) return 'PTTL'
     const reply = await this.#connection.call('PEXPIRETIME', key)
     return reply instanceof ReplyError && !isKeyForbidden(reply) ? 'PTTL' : 'PEXPIRETIME'
   }
