@@ -114,7 +114,7 @@ function databases({ databases: counts, nodes }: Survey): Finding[] {
   const above = used.filter((database) => !databaseIndexes.includes(database))
   const only = nodes[0]?.source.database === undefined ? '' : '; the URL names only this one'
   if (above.length === 0) return used.length === 0 ? [] : [well('databases', `${used.join(', ')}${only}`)]
-  const advice = `Import each into a free one, as in: varve import redis://host/${above[0]} --db 15`
+  const advice = `Import each into a free one, as in: varve import redis://host --source-db ${above[0]} --db 15`
   return [bad('databases', `varve has the databases 0 to 15, and these have keys: ${above.join(', ')}. ${advice}`)]
 }
 
