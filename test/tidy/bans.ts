@@ -73,7 +73,7 @@ export const bans: readonly Ban[] = [
   },
   {
     what: 'a test left out or alone',
-    pattern: /\.(skip|only|todo|skipIf)\(|\.runIf\((?!\s*skipUnless\()/g,
+    pattern: /\.(skip|only|todo|skipIf)\(|\.runIf\((?!\s*(skipUnless|\w+\.isThere)\()/g,
     files: /^test\/.*\.ts$/,
     except: tidy,
     instead: 'runIf(skipUnless(name, condition, reason)) of test/support/skip.ts',

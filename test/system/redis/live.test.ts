@@ -25,7 +25,7 @@ async function expectImport(args: readonly string[], method: string, content: Co
   expect(await contentOf(target)).toEqual(content)
 }
 
-describe.each(products)('$name', (product) => {
+describe.each(products.map((product) => [product.name, product] as const))('%s', (_, product) => {
   test.runIf(product.isThere())('every key reads the same after each method', async () => {
     await using redis = await product.start()
     await using wire = await connectTo(redis)
