@@ -86,7 +86,7 @@ async function receive(connection: SourceConnection, head: string, download: Dow
   const progress = new Progress('download')
   const store = (piece: Buffer): void => {
     download.append(piece)
-    progress.update({ done: download.bytes, total, isBytes: true })
+    progress.update({ done: download.bytes, total, bytes: download.bytes, isBytes: true })
   }
   try {
     if (total !== undefined) {

@@ -132,8 +132,8 @@ class Scan {
   }
 
   #showProgress(done: number): void {
-    const total = this.#total
-    this.#progress.update(total === undefined ? { done, total, isBytes: true } : { done, total, count: this.#keys })
+    const [total, { bytes }] = [this.#total, this.#download]
+    this.#progress.update({ done, total, count: this.#keys, bytes, isBytes: total === undefined })
   }
 
   /** Returns the size of the payloads. */
