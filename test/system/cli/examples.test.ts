@@ -87,6 +87,7 @@ async function prepare(): Promise<void> {
     'users.csv': 'key,value\nuser:1,Ada\n',
     'people.csv': 'id;name;city\n1;Ada;London\n2;Grace;New York\n',
     'commands.redis': 'SET city:1 "Ada Town"\n',
+    'dump.rdb': Buffer.from(`REDIS0010\0\x06city:1\x03Ada\xff${'\0'.repeat(8)}`, 'latin1'),
     'password.txt': 'battery staple\n',
     'root.txt': password,
     'commands.txt': 'SET a 1\nGET a\n',
