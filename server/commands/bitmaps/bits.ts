@@ -94,7 +94,7 @@ const bitpos: Command = {
   arity: -3,
   ...reads('RO access'),
   summary: 'The position of the first one or zero in a value, or in a range of its bytes or bits.',
-  usage: 'key bit [start [end [BYTE | BIT]]]',
+  usage: 'key value [start [end [BYTE | BIT]]]',
   *run(db, args) {
     const [key, bit] = [argument(args, 0), integerAt(args, 1)]
     if (bit !== 0 && bit !== 1) return errorReply('The bit argument must be 1 or 0.')

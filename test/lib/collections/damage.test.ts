@@ -1,7 +1,7 @@
 // Collections whose parts or head are missing or older than the rest, as a repair of the files leaves them.
 import { describe, expect, it } from 'vitest'
 import { VarveError } from '../../../lib/base/errors.ts'
-import type { Entry } from '../../../lib/base/source.ts'
+import { type Entry, putFlags } from '../../../lib/base/source.ts'
 import { classes, collectionOf, deletePartsAt, type PlainCollection } from '../../../lib/collections/any.ts'
 import type { Collection } from '../../../lib/collections/collection.ts'
 import { Hash } from '../../../lib/collections/hash.ts'
@@ -162,7 +162,7 @@ it.each(['list', 'sortedSet'] as const)('the pages of a %s may refer to each oth
 
 it('a head of an unknown type can be deleted', () => {
   const store = new MemoryStore()
-  store.putHead(key, Buffer.of(9), undefined, 0)
+  store.putHead(key, Buffer.of(9), undefined, putFlags.typed)
   expect(() => collectionOf(store, key, store.get(key))).toThrow('unknown type 9')
   expect(deletePartsAt(store, key)).toBe(true)
 })

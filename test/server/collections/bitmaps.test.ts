@@ -3,7 +3,9 @@
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { expect, test } from 'vitest'
+import native from '#native'
 import { open, repair, restore, verify } from '../../../lib/index.ts'
+import { openMemory } from '../../lib/support/databases.ts'
 import { run as varve } from '../cli/support/in-process.ts'
 import { opened, served } from '../embed/support.ts'
 import { atEnd, clientOf, databaseStore, temporaryDirectory } from '../support/served.ts'
@@ -296,12 +298,59 @@ test('the library reads it as a value, also at a snapshot and after a compaction
     return [await tx.get('k'), await tx.values().all()]
   })
   expectSame(seen, [later, ['1', '3', later, '2']])
+  await using attached = await open(db.path, { attach: true })
+  const decided = await attached.decide(['k'], ([entry]) => ({ result: entry?.value }))
+  expectSame(
+    [await attached.get('k'), decided, await attached.values({ gt: 'b', limit: 1 }).all()],
+    [later, later, [later]]
+  )
   await db.touch('k', { ttl: 100_000 })
   const before = db.get('k')
   expect(await db.putIf('k', 'v', { value: later })).toBe(true)
   expectSame(await before, later)
   await makeBitmap(call, 5_000)
   expect(await db.decide(['k'], ([entry]) => ({ result: entry?.value.length }))).toBe(5_000)
+})
+
+test('when each read needs the disk', async () => {
+  const fs = native.memoryFileSystem()
+  const db = await openMemory(fs, { blockCacheBytes: 0 })
+  atEnd(() => db.close())
+  const call = await callOf((await served({ db, port: 0 })).port as number)
+  const value = 'U'.repeat(270_000)
+  await all(call, ['SET', 'plain', value], ['BITOP', 'OR', 'k', 'plain'], ['COPY', 'k', 'l'], ['DEL', 'plain'])
+  await db.flush()
+  native.memoryCold(fs, true)
+  expectSame(
+    [await db.get('k'), await db.values().all(), await db.getMany(['k', 'l'])],
+    [value, [value, value], [value, value]]
+  )
+  expect([
+    await db.decide(['k'], ([entry]) => ({ result: entry?.value === value })),
+    await db.delIf('k', { value: 'v' })
+  ]).toEqual([true, false])
+  const replies = await all(
+    call,
+    ['GET', 'k'],
+    ['BITCOUNT', 'k'],
+    ['APPLY', 'IFVALUE', 'k', value, 'IFVALUE', 'l', value, 'DEL', 'none'],
+    ['BITFIELD', 'k', 'SET', 'u16', 8_184, 0, 'SET', 'u8', 800_000, 0],
+    ['BITOP', 'XOR', 'l', 'k', 'l'],
+    ['BITCOUNT', 'l']
+  )
+  expectSame(replies, [value, 4 * value.length, 'OK', [0x5555, 0x55], value.length, 12])
+})
+
+test('an iterator of a read-only database keeps its chunks through a refresh', async () => {
+  const { call, store } = await worldOn(await databaseStore())
+  const value = await makeBitmap(call, 5_000)
+  const reader = await open(store.database.path, { readOnly: true })
+  atEnd(() => reader.close())
+  const values = reader.values()
+  await call('DEL', 'k')
+  await store.database.compact()
+  await reader.refresh()
+  expectSame([await values.all(), await reader.has('k')], [[value], false])
 })
 
 test('in a space with an index it stays plain, so that the index sees each write', async () => {
