@@ -55,8 +55,8 @@ export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace
   async function* encoded(collection: Collection<unknown>, framing: Framing) {
     for (const encoding = new Encoding(collection, framing); !encoding.isDone; ) yield* await inTurns(encoding.next())
   }
-  const entryOf = (key: Buffer): PageEntry[] => {
-    const entry = store.get(key)
+  const entryOf = async (key: Buffer): Promise<PageEntry[]> => {
+    const entry = await inTurns(fetched(store, () => store.get(key)))
     if (entry === undefined) return []
     const { value, expiresAt } = entry
     const found = collectionOf(store, key, entry)
@@ -77,7 +77,9 @@ export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace
       const part: PageRange = rest
       const limits = { ...pageLimits, entriesMax: Math.min(left, pageLimits.entriesMax) }
       const page: Page = await inTurns(fetched(store, () => source.page(0, part, limits)))
-      yield page.entries.flatMap(([key]) => entryOf(key))
+      const entries: PageEntry[] = []
+      for (const [key] of page.entries) entries.push(...(await entryOf(key)))
+      yield entries
       left -= page.entries.length
       rest = page.rest
     }
