@@ -11,7 +11,6 @@ export interface Refused {
 const within = (command: string, words: string): string => words.replace(/\S+/g, `${command}|$&`)
 
 export const refusedOfRedis7: readonly Refused[] = [
-  { names: 'SETBIT GETBIT BITCOUNT BITPOS BITOP BITFIELD BITFIELD_RO', reason: 'varve has no bitmaps' },
   { names: 'PFADD PFCOUNT PFMERGE PFDEBUG PFSELFTEST', reason: 'varve has no HyperLogLogs' },
   {
     names:
