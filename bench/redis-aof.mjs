@@ -5,7 +5,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { readdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { importInto, withRedis } from './redis-import.mjs'
+import { timed, withRedis } from './redis-import.mjs'
 import { fill, kinds } from './support/redis-data.mjs'
 import { hundredths, printRows } from './support/report.mjs'
 import { sized } from './support/trial.mjs'
@@ -32,7 +32,7 @@ export async function run({ directory, count = sized(200, 1), only = [], UsageEr
   for (const [name, write] of Object.entries(ways)) {
     const keys = await withRedis(directory, write, options)
     const redisSeconds = await withRedis(directory, (_, seconds) => seconds, options)
-    const { seconds, processorSeconds, MB } = await importInto(['--dir', data], files, keys)
+    const { seconds, processorSeconds, MB } = await timed('import', ['--dir', data], files, keys)
     rmSync(data, { recursive: true })
     const filesMB = readdirSync(files).reduce((sum, file) => sum + statSync(join(files, file)).size, 0) / 1e6
     const figures = { filesMB, keys, redisSeconds, seconds, processorSeconds, MB }

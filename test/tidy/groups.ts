@@ -236,6 +236,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/embed': [
     'lib',
     'lib/base',
+    'lib/bytes',
     'lib/collections',
     'lib/database',
     'server',
@@ -256,6 +257,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server/embed',
     'lib',
     'lib/base',
+    'lib/bytes',
     'lib/collections',
     'lib/database',
     'server',

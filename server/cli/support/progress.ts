@@ -1,4 +1,5 @@
 // Shows the progress of a long command on stderr: on a terminal as one line that is redrawn, else as one line per 10 %.
+// A wait or a transfer of unknown size gets one line per 10 s there.
 
 export interface Step {
   readonly done: number
@@ -8,11 +9,16 @@ export interface Step {
   readonly count?: number
   /** Number of elements in collections, shown in addition. */
   readonly elements?: number
+  /** Number of bytes, shown in addition. */
+  readonly bytes?: number
   /** `done` and `total` are bytes, so the rate is shown in MB/s. */
   readonly isBytes?: boolean
+  /** Nothing can be counted, so the elapsed time is shown. */
+  readonly isWaiting?: boolean
 }
 
 const redrawMs = 100
+const openEndedLineMs = 10_000
 const barColumns = 30
 /** Work on entries shows no progress until it has reached this number of them, or has taken this long. */
 const quietCount = 100
@@ -23,7 +29,7 @@ export class Progress {
   readonly #stream: NodeJS.WriteStream
   readonly #start = performance.now()
   #drawnAt = 0
-  #tenths = 0
+  #lines = 0
   #last: Step | undefined
 
   constructor(title: string, stream: NodeJS.WriteStream = process.stderr) {
@@ -45,10 +51,10 @@ export class Progress {
       this.#draw(progressLine(this.#title, step, elapsedMs, true))
       return
     }
-    if (step.total === undefined || step.total === 0) return
-    const tenths = Math.floor((10 * step.done) / step.total)
-    if (tenths <= this.#tenths) return
-    this.#tenths = tenths
+    const isOpenEnded = step.total === undefined && (step.isBytes || step.isWaiting)
+    const lines = Math.floor(isOpenEnded ? elapsedMs / openEndedLineMs : step.total ? (10 * step.done) / step.total : 0)
+    if (lines <= this.#lines) return
+    this.#lines = lines
     this.#stream.write(`${progressLine(this.#title, step, elapsedMs, false)}\n`)
   }
 
@@ -67,7 +73,7 @@ export class Progress {
 
 /** "import  [######----]  62 %  86000 entries  41000/s  ETA 3 s", "backup  62 %  41.3 MB/s  ETA 3 s" */
 export function progressLine(title: string, step: Step, elapsedMs: number, hasBar: boolean): string {
-  const { done, total, count, elements = 0, isBytes } = step
+  const { done, total, count, elements = 0, bytes, isBytes } = step
   const parts = [title]
   const share = total === undefined || total === 0 ? undefined : Math.min(done / total, 1)
   if (share !== undefined) {
@@ -77,6 +83,8 @@ export function progressLine(title: string, step: Step, elapsedMs: number, hasBa
   }
   if (count !== undefined) parts.push(`${count} entries`, `${perSecond(count, elapsedMs)}/s`)
   if (elements > 0) parts.push(`${elements} elements`)
+  if (step.isWaiting) parts.push(`${Math.floor(elapsedMs / 1000)} s`)
+  if (bytes !== undefined) parts.push(`${(bytes / 1e6).toFixed(1)} MB`)
   if (isBytes && done > 0) parts.push(`${(perSecond(done, elapsedMs) / 1e6).toFixed(1)} MB/s`)
   if (share !== undefined && share > 0 && share < 1) {
     parts.push(`ETA ${Math.ceil((elapsedMs * (1 - share)) / share / 1000)} s`)

@@ -35,6 +35,8 @@ export interface RdbOptions {
   readonly takes?: (record: RdbRecord) => boolean
   /** Is called while the entries are read, for each key that varve cannot hold. */
   readonly onRefusedKey?: (record: KeyRecord, reason: string, offset: number) => void
+  /** Whether the file was put together from parts with checksums of their own, and needs none. */
+  readonly wasChecksummed?: boolean | undefined
 }
 
 export interface RdbSummary {
@@ -167,8 +169,9 @@ export async function checkRdb(
     const end = input.offset
     const stated = input.take(walk.hasChecksum ? checksumBytes : 0)
     const onSummed = (at: number): unknown => file.length > quietBytesMax && show(file.length, at)
-    if (!stated.some(Boolean)) options.report.assume(`${name} has no checksum, so a changed byte may go unnoticed.`)
-    else if (!stated.equals(file.checksumOf(end, onSummed)))
+    if (!stated.some(Boolean)) {
+      if (!options.wasChecksummed) options.report.assume(`${name} has no checksum, so a changed byte may go unnoticed.`)
+    } else if (!stated.equals(file.checksumOf(end, onSummed)))
       throw failed(`${name} is damaged: the checksum at offset ${end} does not match the bytes before it. ${advice}`)
     if (input.rest > 0 && options.mayGoOn !== true)
       throw failed(`${name} has ${plural(input.rest, 'byte')} after its end at offset ${input.offset}. ${advice}`)

@@ -178,7 +178,6 @@ const translations: ReadonlyMap<string, Translation> = new Map([
   ['MSETEX', msetex],
   ['EXPIREAT', expireAt('EXPIREAT')],
   ['PEXPIREAT', expireAt('PEXPIREAT')],
-  ['RESTORE-ASKING', (args) => [{ name: 'RESTORE', args }]],
   ['HSETEX', hsetex],
   ['HGETEX', (args) => (fieldsOf(args, 1).expires ? fieldExpiry : [])],
   ['HGETDEL', (args) => [request('HDEL', args.slice(0, 1), fieldsOf(args, 1).fields)]],
