@@ -18,7 +18,8 @@ export class TemporaryDirectory {
 
   readonly remove = (): void => {
     process.off('exit', this.remove)
-    rmSync(this.path, { recursive: true, force: true })
+    // After a signal, the threads of a database may still add files.
+    rmSync(this.path, { recursive: true, force: true, maxRetries: 3 })
     for (const signal of signals) process.off(signal, exitBy)
   }
 }

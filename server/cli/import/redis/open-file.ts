@@ -19,7 +19,12 @@ export class OpenFile implements Bytes {
   }
 
   from(offset: number, count: number): Buffer {
-    return this.#read(Buffer.allocUnsafeSlow(Math.min(Math.max(count, windowBytes), this.length - offset)), offset)
+    return this.bytesAt(offset, Math.max(count, windowBytes))
+  }
+
+  /** Fewer at the end of the file. */
+  bytesAt(offset: number, count: number): Buffer {
+    return this.#read(Buffer.allocUnsafeSlow(Math.min(count, this.length - offset)), offset)
   }
 
   /** Of the bytes before `end`. */

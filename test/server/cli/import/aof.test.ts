@@ -42,11 +42,11 @@ test.each([
 /** Also returns the longest read. */
 async function read(bytes: Buffer) {
   let longest = 0
-  const from = (offset: number, count: number): Buffer => {
+  const bytesAt = (offset: number, count: number): Buffer => {
     longest = Math.max(longest, count)
     return bytes.subarray(offset, offset + count)
   }
-  const reader = new LogReader({ name: 'f', file: { length: bytes.length, from }, start: 0, end: bytes.length })
+  const reader = new LogReader({ name: 'f', file: { bytesAt }, start: 0, end: bytes.length })
   const commands: string[] = []
   let fault: string | undefined
   try {
@@ -90,9 +90,9 @@ test('a wrong length takes no memory', async () => {
     Buffer.concat([logOf('DEL a'), Buffer.from(`*1\r\n$${length}\r\n`), Buffer.alloc(2 ** 21)])
   expect(await read(withLength(2_000_000))).toMatchObject({
     fault: /^f is damaged at offset 20: an argument/,
-    longest: 2 ** 18
+    longest: 2 ** 16
   })
-  expect(await read(withLength(500_000_000))).toMatchObject({ cut: { offset: 20 }, longest: 2 ** 18 })
+  expect(await read(withLength(500_000_000))).toMatchObject({ cut: { offset: 20 }, longest: 2 ** 16 })
   expect((await read(withLength(600_000_000))).fault).toMatch(/offset 20: an argument may have/)
 })
 

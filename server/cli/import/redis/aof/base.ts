@@ -1,5 +1,5 @@
 import type { Database } from '../../../../../lib/index.ts'
-import { checksumBytes, type KeyRecord, type RdbRecord } from '../../../../rdb/read-file.ts'
+import { checksumBytes, headerBytes, type KeyRecord, type RdbRecord } from '../../../../rdb/read-file.ts'
 import { databaseIndexes, keyBytesMax } from '../../../../store/store.ts'
 import type { Input } from '../../input.ts'
 import { isEntry } from '../../read.ts'
@@ -33,7 +33,7 @@ export class Base {
   constructor({ file, name }: NamedFile, options: RdbOptions) {
     this.#file = file
     this.#name = name
-    this.version = Number(file.from(0, 0).toString('latin1', 6, 9))
+    this.version = Number(file.bytesAt(0, headerBytes).toString('latin1', headerBytes - 3))
     this.#options = { ...options, mayGoOn: !name.endsWith('.rdb') }
     this.end = name.endsWith('.rdb') ? file.length : this.#findEnd()
   }

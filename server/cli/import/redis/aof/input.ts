@@ -1,7 +1,7 @@
 // The append-only files of Redis as the input of an import. All commands are replayed in a scratch database before
 // anything is written, so that none of them acts on the data of the target.
 import { basename } from 'node:path'
-import { isRdb } from '../../../../rdb/read-file.ts'
+import { headerBytes, isRdb } from '../../../../rdb/read-file.ts'
 import { plural } from '../../../support/copying.ts'
 import { exit, exitCodes } from '../../../support/exit.ts'
 import { Progress } from '../../../support/progress.ts'
@@ -25,7 +25,7 @@ export async function openAof(path: string, options: RdbOptions): Promise<Input>
   }
   try {
     const first = files[0] as NamedFile
-    const base = isRdb(first.file.from(0, 0)) ? new Base(first, options) : undefined
+    const base = isRdb(first.file.bytesAt(0, headerBytes)) ? new Base(first, options) : undefined
     const { logs, count } = await checkLogs(files, base, options.report)
     if (base !== undefined && count === 0) return { ...(await base.whole()), close }
     const findings = new Findings(options)

@@ -1,14 +1,14 @@
 // Reads the commands of one append-only file. Between them may stand annotations, such as `#TS:1767225600\r\n`.
 import { setImmediate } from 'node:timers/promises'
 import { wordOf } from '../../../../protocol/description.ts'
-import type { Bytes } from '../../../../rdb/input.ts'
 import { type Exit, exit, exitCodes } from '../../../support/exit.ts'
 import { ArrayParser, isLineEnd, wrongLength } from '../../resp-arrays.ts'
+import type { OpenFile } from '../open-file.ts'
 
 /** The bytes of an open file from `start` to `end`. */
 export interface Log {
   readonly name: string
-  readonly file: Bytes
+  readonly file: Pick<OpenFile, 'bytesAt'>
   readonly start: number
   readonly end: number
 }
@@ -20,7 +20,7 @@ export interface LoggedCommand {
   readonly args: readonly Buffer[]
 }
 
-const chunkBytes = 2 ** 18
+const chunkBytes = 2 ** 16
 const annotationBytesMax = 1_024
 const [lineFeed, hash, star] = [0x0a, 0x23, 0x2a]
 
@@ -48,10 +48,10 @@ export class LogReader {
 
   /** Yields the commands in groups, without MULTI and EXEC. Those of a transaction that is cut off are included. */
   async *commands(): AsyncGenerator<readonly LoggedCommand[]> {
-    const { end } = this.#log
+    const { file, end } = this.#log
     for (let length = chunkBytes; this.offset < end; ) {
       const start = this.offset
-      const bytes = this.#read(start, Math.min(length, end - start))
+      const bytes = file.bytesAt(start, Math.min(length, end - start))
       yield this.#parse(bytes)
       // Signals are handled between turns of the event loop.
       await setImmediate()
@@ -61,7 +61,7 @@ export class LogReader {
         // A damaged length must not take memory.
         const { wordEnd } = this.#parser
         if (start + wordEnd > end) return
-        if (wordEnd > 0 && !isLineEnd(this.#read(start + wordEnd - 2, 2), 0)) throw this.#fault(wrongLength)
+        if (wordEnd > 0 && !isLineEnd(file.bytesAt(start + wordEnd - 2, 2), 0)) throw this.#fault(wrongLength)
         length = Math.max(2 * length, wordEnd + chunkBytes)
       }
     }
@@ -100,10 +100,6 @@ export class LogReader {
       this.#queued = 0
     }
     return this.#parser.next
-  }
-
-  #read(offset: number, length: number): Buffer {
-    return this.#log.file.from(offset, length).subarray(0, length)
   }
 
   #fault(what: string): Exit {

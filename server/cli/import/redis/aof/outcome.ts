@@ -1,8 +1,9 @@
 // Outcome: the content of the scratch database after the replay, as the items of an import.
 import { noBytes } from '../../../../../lib/base/empty.ts'
+import type { KeySpace } from '../../../../store/databases.ts'
 import { databaseIndexes, keyBytesMax } from '../../../../store/store.ts'
 import { pagesOfSpace } from '../../../export/sources.ts'
-import { type PageEntry, rangeOf } from '../../../support/range.ts'
+import { type PageEntry, type RangeFlags, rangeOf } from '../../../support/range.ts'
 import type { FileEntry } from '../../entry.ts'
 import type { Input } from '../../input.ts'
 import type { Item } from '../../read.ts'
@@ -25,7 +26,8 @@ export class Outcome {
   readonly #replay: Replay
   readonly #options: RdbOptions
   readonly #prefix: Buffer
-  #keyCount = 0
+  /** The databases to import, by the numbers that they have in Redis. */
+  readonly #spaces = new Map<number, KeySpace>()
   #keysDone = 0
 
   constructor(scratch: Scratch, replay: Replay, options: RdbOptions) {
@@ -34,13 +36,20 @@ export class Outcome {
     this.#replay = replay
     this.#options = options
     this.#prefix = Buffer.from(options.prefix ?? '')
+    const { databases } = scratch.store
+    for (const slot of databaseIndexes) {
+      const number = slotOf(slot, options)
+      if ((options.sourceDb ?? number) === number && databases.storedIdOf(slot) !== undefined)
+        this.#spaces.set(number, databases.spaceOf(slot))
+    }
   }
 
   /** Adds the keys and libraries to the findings. */
   async check(findings: Findings): Promise<void> {
     for (const code of await this.#scratch.libraries()) findings.addLibrary(code.length)
-    for await (const [database, page] of this.#pages()) {
-      this.#keyCount += page.length
+    const mayRefuse = this.#scratch.hasMarks || this.#replay.hasLongKeys || this.#prefix.length > 0
+    // One key shows that a database is not empty.
+    for await (const [database, page] of this.#pages(mayRefuse ? {} : { limit: 1 })) {
       for (const entry of page) {
         const long = this.#replay.longKeyOf(entry.key)
         const mark = long?.mark ?? this.#markOf(entry)
@@ -54,10 +63,14 @@ export class Outcome {
 
   /** The input with the items of `first`, and then its own. */
   after(first: Source | undefined, name: string): Source {
+    const keyCount = [...this.#spaces.values()].reduce(
+      (sum, space) => sum + space.estimateCount({ collections: true }),
+      1
+    )
     return {
       name,
       noun: 'entries',
-      total: (first?.total ?? 0) + this.#keyCount * bytesPerKey,
+      total: (first?.total ?? 0) + keyCount * bytesPerKey,
       done: () => (first?.done() ?? 0) + this.#keysDone * bytesPerKey,
       placeOf: placeIn(name),
       items: () => this.#items(first)
@@ -97,14 +110,10 @@ export class Outcome {
     }
   }
 
-  /** With the number that their database has in Redis. */
-  async *#pages(): AsyncGenerator<readonly [number, readonly PageEntry[]]> {
-    const { database, databases } = this.#scratch.store
-    for (const slot of databaseIndexes) {
-      const number = slotOf(slot, this.#options)
-      if ((this.#options.sourceDb ?? number) !== number || databases.storedIdOf(slot) === undefined) continue
-      const pages = await pagesOfSpace(database, databases.spaceOf(slot))
-      for await (const page of pages(rangeOf({}))) yield [number, page]
+  async *#pages(range: RangeFlags = {}): AsyncGenerator<readonly [number, readonly PageEntry[]]> {
+    for (const [number, space] of this.#spaces) {
+      const pages = await pagesOfSpace(this.#scratch.store.database, space)
+      for await (const page of pages(rangeOf(range))) yield [number, page]
     }
   }
 

@@ -56,6 +56,10 @@ export class Replay {
     this.#options = options
   }
 
+  get hasLongKeys(): boolean {
+    return this.#longKeys.size > 0
+  }
+
   /** The beginning of the long key for which this one stands in; undefined if it is a key of the files. */
   longKeyOf(key: Buffer): { readonly key: Buffer; readonly mark: Mark } | undefined {
     const mark = this.#longKeys.size === 0 ? undefined : this.#longKeys.get(key.toString('latin1'))

@@ -34,7 +34,7 @@ export function scratchFault(error: unknown): Exit {
   return exit(exitCodes.failed, `The commands cannot be replayed in ${tmpdir()}: ${reason}. ${advice}.`)
 }
 
-const memoryBytes = 48 * 2 ** 20
+const memoryBytes = 32 * 2 ** 20
 const scriptMs = 60_000
 
 export class Scratch {
