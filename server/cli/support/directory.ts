@@ -8,8 +8,8 @@ import { codeOf, databaseExit } from './exit.ts'
 export const spaceNeedsDirectory =
   'A server has no spaces: --space needs --dir with a data directory that no process has open.'
 
-/** An export reads each block once, so a larger cache would only take memory. */
-const exportCacheBytes = 16 * 2 ** 20
+/** An export reads each block once, and an import hardly any, so a larger cache would only take memory. */
+const blockCacheBytes = 8 * 2 ** 20
 
 /** Errors of the database become messages that say what to do. */
 export async function withDirectory<T>(
@@ -22,7 +22,9 @@ export async function withDirectory<T>(
     const db = await open(dir, {
       keyEncoding: 'buffer',
       valueEncoding: 'buffer',
-      ...(readOnly && { readOnly, lock: true, blockCacheBytes: exportCacheBytes })
+      blockCacheBytes,
+      // An import reports nothing as stored before `close`, which syncs.
+      ...(readOnly ? { readOnly, lock: true } : { durability: 'os' })
     })
     try {
       return await use(db)

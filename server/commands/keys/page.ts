@@ -129,7 +129,7 @@ function encodedPortion(
   function* read(store: SnapshotStore): Steps<Reply> {
     let encoding: Encoding
     if (from === 0) {
-      const entry = yield* fetched(store, () => store.get(key))
+      const entry = yield* fetched(store, () => store.getAny(key))
       const collection = collectionOf(store, key, entry)
       if (collection === undefined) return entry === undefined ? missing : wrongType
       encoding = new Encoding(collection, { isNew, matters: false })

@@ -54,7 +54,7 @@ export const valid = [
   ['list: abababababababababab', '01 01 c3 06 14 016162 e00901'],
   ['list: a 7', '01 02 0161 c007'],
   ['set: a b', '02 02 0161 0162'],
-  ['sortedSet: c -Infinity a 1.5 b Infinity', '03 03 0161 03312e35 0162 fe 0163 ff'],
+  ['sortedSet: c -Infinity a 1.5 b Infinity', '03 03 0163 ff 0161 03312e35 0162 fe'],
   ['hash: a b', '04 01 0161 0162'],
   ['sortedSet: a Infinity', '05 01 0161 000000000000f07f'],
   ['hash: a bc', '09 09 01 0161 0201 626300 ff'],
