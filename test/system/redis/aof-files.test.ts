@@ -136,6 +136,7 @@ test('a key that varve cannot hold stops the import, or is left out with all tha
   const log = logOf(
     ...['HSET h a 1', `HPEXPIREAT h ${later} FIELDS 1 a`, 'HSET h b 2', 'RENAME h renamed', 'SET h new'],
     ...['RESTORE z 0 nonsense', 'ZADD z 1 a', 'ZUNIONSTORE union 1 z', 'JSON.SET json $ 1', 'SET json replaced'],
+    ...['RPUSH l 1', 'SORT l GET unio* STORE sorted', 'DEL l'],
     ...['RPUSH used x', 'DEL deleted', `MSET ${long} 1 short 2`]
   )
   const directory = directoryOf(partsOf(base, log))
@@ -149,7 +150,7 @@ test('a key that varve cannot hold stops the import, or is left out with all tha
   expect(stderr).toMatch(/Nothing was written. BGREWRITEAOF .* redis:\/\/.* --skip-unsupported/)
   expect([code, await values()]).toEqual([1, {}])
   const { skipped } = JSON.parse((await importing(directory, '--skip-unsupported', '--json')).stdout)
-  expect(skipped.map(({ count }: { count: number }) => count).sort()).toEqual([1, 1, 1, 2])
+  expect(skipped.map(({ count }: { count: number }) => count).sort()).toEqual([1, 1, 1, 1, 2])
   expect(await values()).toEqual({ '0 fine': '1', '0 h': 'new', '0 json': 'replaced', '0 short': '2' })
 })
 
@@ -182,6 +183,12 @@ test('a data directory is read as Redis would, and the report says which file', 
   expect(part.stderr).toContain('is only a part of the data')
   expect((await importing(directoryOf({ 'a.aof': '', 'b.aof': '' }))).stderr).toContain('a.aof and b.aof: name the one')
   expect((await importing(directoryOf({ x: '' }))).stderr).toContain('is a directory without files of Redis')
+})
+
+test('a place for the scratch database is asked for', async () => {
+  const env = { TMPDIR: join(scratch(), 'missing') }
+  const { code, stderr } = await run(['import', fileOf(logOf('SET a 1')), '--dry-run'], { env })
+  expect([code, stderr]).toEqual([1, expect.stringMatching(/cannot be replayed in .*missing: .* TMPDIR names/)])
 })
 
 test('plain lines in a file .aof, and --format redis, are sent as commands', async () => {

@@ -1,3 +1,5 @@
+// Base: the part in the RDB format with which the first append-only file may begin. Only the keys that later commands use
+// pass through the scratch database; the others go to the target directly.
 import type { Database } from '../../../../../lib/index.ts'
 import { checksumBytes, headerBytes, type KeyRecord, type RdbRecord } from '../../../../rdb/read-file.ts'
 import { databaseIndexes, keyBytesMax } from '../../../../store/store.ts'

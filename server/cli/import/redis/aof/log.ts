@@ -85,7 +85,8 @@ export class LogReader {
   }
 
   #addCommand(bytes: Buffer, at: number, commands: LoggedCommand[]): number | undefined {
-    if (bytes[at] !== star) throw this.#fault('no command begins here')
+    if (bytes[at] !== star)
+      throw this.#fault('no command begins here; for commands in plain lines, give --format redis')
     const args = this.#parser.parse(bytes, at)
     if (args === undefined) return undefined
     const first = args.shift()

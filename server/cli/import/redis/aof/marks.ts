@@ -59,12 +59,16 @@ export function usesOf(command: Command, args: Arguments): { written: Buffer[]; 
   }
 }
 
+export const hasPatterns = ({ name }: Command, args: Arguments): boolean =>
+  name === 'SORT' && args.some((word, at) => at > 0 && word.includes('*'))
+
 /** These treat all values alike. */
 const blind = new Set('RENAME RENAMENX MOVE COPY EXPIRE PEXPIRE EXPIREAT PEXPIREAT PERSIST EXISTS TTL PTTL'.split(' '))
 
 /** Passes a mark on, in place of the command. Returns undefined if the command needs no marked key. */
 export function* passMark(db: Keyspace, command: Command, args: Arguments): Steps<Reply | undefined> {
   if (blind.has(command.name)) return undefined
+  if (hasPatterns(command, args)) return errorReply('its patterns may match keys that cannot be imported')
   const { written, read } = usesOf(command, args)
   let mark: Uint8Array | undefined
   yield* eachKey(db, read, (key) => {

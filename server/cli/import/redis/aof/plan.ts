@@ -11,6 +11,7 @@ import {
   wordOf
 } from '../../../../protocol/description.ts'
 import { scratchCommands } from './commands.ts'
+import { hasPatterns } from './marks.ts'
 import { type RdbVersion, translate } from './translate.ts'
 
 export interface Step extends CommandRequest {
@@ -81,8 +82,5 @@ export class UsedKeys {
 
 const bitOf = (key: Uint8Array): number => fnv1a(key, 0, key.length) & (bitCount - 1)
 
-export const hasPatterns = ({ name, args }: CommandRequest): boolean =>
-  name === 'SORT' && args.some((word, at) => at > 0 && word.includes('*'))
-
 const usesUnnamedKeys = (step: Step): boolean =>
-  step.command.rangesIn !== undefined || /^(EVAL|FCALL)/.test(step.name) || hasPatterns(step)
+  step.command.rangesIn !== undefined || /^(EVAL|FCALL)/.test(step.name) || hasPatterns(step.command, step.args)

@@ -11,7 +11,7 @@ import { shown } from '../../entry.ts'
 import type { RdbOptions } from '../rdb-check.ts'
 import type { LoggedCommand } from './log.ts'
 import { encodeMark, type Mark, markCommand, usesOf } from './marks.ts'
-import { hasPatterns, planOf, type Step } from './plan.ts'
+import { planOf, type Step } from './plan.ts'
 import { failsInRedisToo, type Scratch, scratchFault } from './scratch.ts'
 import { ownPrefix, type RdbVersion } from './translate.ts'
 
@@ -91,11 +91,8 @@ export class Replay {
       this.#push(this.#marking([plan.key], this.#markOf(logged, plan.reason)), logged)
       return
     }
-    for (const step of plan) {
-      const request = this.#scratch.admit({ name: step.name, args: this.#withShortKeys(step, logged) })
-      if (!this.#scratch.hasMarks || !hasPatterns(step)) this.#push(request, logged)
-      else this.#push(this.#refused(request, logged, 'its patterns may match keys that cannot be imported'), logged)
-    }
+    for (const step of plan)
+      this.#push(this.#scratch.admit({ name: step.name, args: this.#withShortKeys(step, logged) }), logged)
   }
 
   #push(request: Request, logged: LoggedCommand): void {

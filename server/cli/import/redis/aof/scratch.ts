@@ -1,3 +1,5 @@
+// Scratch: a server without connections on a database in a temporary directory, which executes the commands of an
+// append-only file. The clock of its database stands at the beginning of 1970, so nothing expires in it.
 import { tmpdir } from 'node:os'
 import { type Database, open } from '../../../../../lib/index.ts'
 import { Caller } from '../../../../commands/base/caller.ts'
