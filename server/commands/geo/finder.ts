@@ -5,7 +5,7 @@
 // first, and the members that are found in it rule out most others.
 import type { Scored } from '../../../lib/collections/scores.ts'
 import type { SortedSet } from '../../../lib/collections/sorted-set.ts'
-import { fetched, type Reader } from '../../../lib/collections/store.ts'
+import { type CollectionStore, fetched, type Reader } from '../../../lib/collections/store.ts'
 import { errorReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Steps } from '../base/keyspace.ts'
@@ -121,6 +121,7 @@ export class Finder {
       matches.push({ member, score, distance, order })
       if (--this.#left === 0) break
     }
+    this.#set.store.spend(members.length >>> 2)
     return matches
   }
 }
@@ -129,6 +130,8 @@ const tooLarge = errorReply(
   'there are too many members to sort; use a small COUNT or a smaller area, or leave out ASC and DESC',
   'TOO_LARGE'
 )
+
+const sizeOf = ({ member }: Match): number => member.length + itemOverheadBytes
 
 /** The first `count` matches in the direction. It holds up to twice as many. Equal distances keep their order. */
 export function* bestOf(set: SortedSet, finder: Finder, direction: Direction, count: number): Steps<Match[]> {
@@ -139,16 +142,30 @@ export function* bestOf(set: SortedSet, finder: Finder, direction: Direction, co
   for (let matches = yield* finder.read(); matches !== undefined; matches = yield* finder.read()) {
     for (const match of matches) {
       if (last !== undefined && compare(match, last) > 0) continue
-      bytes += match.member.length + itemOverheadBytes
+      bytes += sizeOf(match)
+      set.store.spend(1 + (match.member.length >>> 12))
       if (bytes > sortedBytesMax) refuse(tooLarge)
       // A copy does not keep the page from which the bytes were read.
       kept.push({ member: Buffer.from(match.member), score: match.score, distance: match.distance, order: match.order })
       if (kept.length < (last === undefined ? count : 2 * count)) continue
       kept = yield* sorted(set.store, kept, compare)
-      for (const { member } of kept.splice(count)) bytes -= member.length + itemOverheadBytes
+      bytes -= yield* trim(set.store, kept, count)
       last = kept.at(-1)
       finder.cutoff = last?.distance
     }
   }
-  return (yield* sorted(set.store, kept, compare)).slice(0, count)
+  kept = yield* sorted(set.store, kept, compare)
+  kept.length = Math.min(kept.length, count)
+  return kept
+}
+
+/** Removes the matches after the first `count`, and returns their size. */
+function* trim(store: CollectionStore, matches: Match[], count: number): Steps<number> {
+  let bytes = 0
+  while (matches.length > count) {
+    bytes += sizeOf(matches.pop() as Match)
+    store.spend(Number(matches.length % 8 === 0))
+    if (store.isSliceOver) yield
+  }
+  return bytes
 }

@@ -53,7 +53,7 @@ function readerOver(db: Keyspace, matches: readonly Match[]): Reader<Match> {
 
 const formOf = ({ db, query, unit }: Search): Form<Match> =>
   singles(({ member, score, distance }) => {
-    db.collections.spend(query.withPoint ? 2 : 1)
+    db.collections.spend(query.hasDetails ? 1 + 3 * Number(query.withPoint) : 0)
     if (!query.hasDetails) return valueReply(member)
     const items = [valueReply(member)]
     if (query.withDistance) items.push(distanceReply(distance / unit))
@@ -96,9 +96,12 @@ function* run(db: Keyspace, args: Arguments, syntax: Syntax): Steps<Reply> {
 }
 
 const lightCountMax = 1_000
+/** Only a request that repeats its options has more arguments. */
+const usualArgumentsMax = 32
 
 /** Whether it may sort many members. A member or key that is spelt like an option does no harm here. */
 function isHeavy(args: Arguments): boolean {
+  if (args.length > usualArgumentsMax) return true
   let [isSorted, count] = [false, 0]
   for (let at = 1; at < args.length; at++) {
     const word = wordOf(argument(args, at))
@@ -111,11 +114,14 @@ function isHeavy(args: Arguments): boolean {
 
 const storeWords = ['STORE', 'STOREDIST']
 
+const isStoreWord = (bytes: Buffer): boolean =>
+  storeWords.some((word) => bytes.length === word.length && wordOf(bytes) === word)
+
 /** The source, and each key after one of `storeWords`. */
 function keysIn(args: Arguments, syntax: Syntax): Buffer[] {
   const keys = [argument(args, 0)]
   for (let at = optionsAt(syntax); at + 1 < args.length; at++)
-    if (storeWords.includes(wordOf(argument(args, at)))) keys.push(argument(args, ++at))
+    if (isStoreWord(argument(args, at))) keys.push(argument(args, ++at))
   return keys
 }
 

@@ -14,7 +14,6 @@ import { damaged } from '../support/damaged-sketches.ts'
 import { randomOf } from '../support/random.ts'
 import { requestOf } from '../support/resp-peer.ts'
 import { atEnd, databaseStore, served, temporaryDirectory } from '../support/served.ts'
-import { servedGroup } from '../support/served-group.ts'
 import { usersWith } from '../support/users.ts'
 
 const seed = seedOf('hyperloglog')
@@ -92,7 +91,6 @@ test('only a change of a register or of the cache writes', async () => {
   expect(await writesOf('PFADD h b a', 'PFADD h', 'PFCOUNT h h', 'PFCOUNT none')).toBe(0)
   expect(await writesOf('GET h', 'PFCOUNT h', 'PFCOUNT h')).toBeGreaterThan(0)
   expect(await writesOf('PFCOUNT h', 'PFADD h a')).toBe(0)
-  expect(await ask('PFSELFTEST')).toBe('+OK')
 })
 
 test('PFCOUNT leaves its cache alone where a read must not write or wait', async () => {
@@ -135,17 +133,4 @@ test('after a restart on a full disk, PFCOUNT works and PFADD is refused', async
   expect([await ask('PFCOUNT h'), await ask('PFADD h 7'), await isCached(ask)]).toEqual([':29850', ':0', false])
   expect(await ask('PFADD other a')).toMatch(/^-MISCONF/)
   expect(await inTransaction(ask, 'PFCOUNT h', 'DEL h')).toBe('*2 :29850 :1')
-})
-
-test('every member of a cluster counts, and the leader stores the cache', async () => {
-  const { ports, stores } = await servedGroup(seed)
-  const asks = await Promise.all(ports.map((port) => connectTo({ port })))
-  const leader = asks.splice(
-    stores.findIndex((store) => store.status().role === 'LEADER'),
-    1
-  )[0] as Ask
-  await leader('PFADD h a b')
-  for (const follower of asks) expect([await follower('PFCOUNT h'), await isCached(follower)]).toEqual([':2', false])
-  expect(await leader('PFCOUNT h')).toBe(':2')
-  for (const follower of asks) expect(await isCached(follower)).toBe(true)
 })

@@ -53,6 +53,7 @@ const dialogues = [
       .map((line) => `${line}; ZRANGE c 0 -1 WITHSCORES; `)
       .join('') +
     'CONFIG SET zset-max-listpack-entries 128',
+  'PFSELFTEST; CONFIG SET hll-sparse-max-bytes -1; MULTI; PFADD h a; PFCOUNT h; GET h; GEOADD g 1 2 m; GEOPOS g m; EXEC',
   'SELECT 3; SET a 1; RESET; GET a; WATCH a; SWAPDB 0 3; MULTI; GET a; EXEC; GET a'
 ]
 
@@ -64,6 +65,13 @@ test('CLIENT REPLY OFF is accepted by default', async () => {
   const { peer } = await connectTo((await served()).address)
   const replies = await peer.ask(requestsOf('CLIENT REPLY OFF; SET a 1; INCR a; CLIENT REPLY ON; GET a'), 2)
   expect(replies).toEqual(await peer.ask(requestsOf('CLIENT REPLY ON; ECHO 2')))
+})
+
+test('a geo search refuses to sort more than 64 MiB, and needs less with COUNT', async () => {
+  const ask = await connectTo((await served({ store: await databaseStore() })).address)
+  for (let i = 0; i < 33; i++) await ask(`GEOADD g ${i / 100} 0`, String(i).padEnd(2 ** 21))
+  expect(await ask('GEORADIUS_RO g 0 0 100 km ASC')).toMatch(/^-TOO_LARGE .* COUNT/)
+  expect((await ask('GEORADIUS_RO g 0 0 100 km DESC COUNT 1')).trim()).toBe('*1 $2097152 32')
 })
 
 test('CLIENT REPLY OFF can be forbidden', async () => {
