@@ -110,6 +110,7 @@ export type Flag =
 export type Group =
   | 'generic'
   | 'string'
+  | 'bitmap'
   | 'hash'
   | 'list'
   | 'set'

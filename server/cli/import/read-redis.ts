@@ -15,6 +15,7 @@ const isKeyAt = {
   second: (at) => at === 1,
   two: (at) => at < 2,
   all: () => true,
+  afterFirst: (at) => at > 0,
   pairs: (at) => at % 2 === 0,
   /** numkeys key [key …] */
   counted: (at, [count]) => at >= 1 && at <= Number(String(count)),
@@ -28,7 +29,7 @@ const isKeyAt = {
 const keyPlaces: Readonly<Record<string, keyof typeof isKeyAt>> = {
   ...Object.fromEntries(
     [
-      ...['SET', 'SETNX', 'SETEX', 'PSETEX', 'GETSET', 'APPEND', 'SETRANGE'],
+      ...['SET', 'SETNX', 'SETEX', 'PSETEX', 'GETSET', 'APPEND', 'SETRANGE', 'SETBIT', 'BITFIELD'],
       ...['INCR', 'DECR', 'INCRBY', 'DECRBY', 'INCRBYFLOAT'],
       ...['EXPIRE', 'PEXPIRE', 'EXPIREAT', 'PEXPIREAT', 'PERSIST', 'RESTORE'],
       ...['HSET', 'HSETNX', 'HMSET', 'HDEL', 'HINCRBY', 'HINCRBYFLOAT', 'SADD', 'SREM', 'SPOP'],
@@ -44,6 +45,7 @@ const keyPlaces: Readonly<Record<string, keyof typeof isKeyAt>> = {
   ...{ GEOADD: 'first', GEOSEARCHSTORE: 'two', GEORADIUS: 'radius', GEORADIUSBYMEMBER: 'radius' },
   // Redis logs a PFCOUNT that has cached its result.
   ...{ PFADD: 'first', PFMERGE: 'all', PFCOUNT: 'all', PFDEBUG: 'second' },
+  BITOP: 'afterFirst',
   XGROUP: 'second',
   LMPOP: 'counted',
   ZMPOP: 'counted',

@@ -6,6 +6,7 @@ import { textOfId } from '../../../lib/collections/streams/ids.ts'
 import { bytesOfElement } from '../../../lib/collections/streams/transfer.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import { nounOf, type RedisType, redisTypes } from '../../protocol/type-names.ts'
+import type { Framing } from '../../rdb/output.ts'
 import { entriesOf, plural } from './copying.ts'
 import { exit, exitCodes } from './exit.ts'
 
@@ -16,6 +17,8 @@ export interface StoredCollection {
   readonly elementCount: number
   /** All elements in portions. It needs pages with expiry times from a snapshot. */
   portions(): AsyncIterable<readonly AnyElement[]> | Iterable<readonly AnyElement[]>
+  /** The pieces of its type and value in the RDB format. It needs pages of that format from a snapshot. */
+  encoded(framing: Framing): AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 }
 
 /**

@@ -14,7 +14,7 @@ import { bytesOf, RdbInput } from '../../rdb/input.ts'
 import { RdbOutput } from '../../rdb/output.ts'
 import { opcodes } from '../../rdb/read-file.ts'
 import { fillFrom, type RdbCollection, readValue, stringType, typeIn } from '../../rdb/read-value.ts'
-import { typeByteOf, writeValue, writtenVersion } from '../../rdb/write-value.ts'
+import { writeLibrary, writeValue, writtenVersion } from '../../rdb/write-value.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Steps } from '../base/keyspace.ts'
 
@@ -45,19 +45,14 @@ export function* encodeDump(value: Uint8Array | Collection<unknown>, bytesMax = 
     pieces.push(piece)
     countWritten(piece.length)
   }, countContent)
-  output.byte(typeByteOf(value))
   yield* writeValue(output, value)
-  output.flush()
   return yield* withFooter(pieces)
 }
 
 export function encodeLibraries(codes: readonly Buffer[]): Steps<Buffer> {
   const pieces: Uint8Array[] = []
   const output = new RdbOutput((piece) => pieces.push(piece))
-  for (const code of codes) {
-    output.byte(opcodes.library)
-    output.string(code)
-  }
+  for (const code of codes) writeLibrary(output, code)
   output.flush()
   return withFooter(pieces)
 }

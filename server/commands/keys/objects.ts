@@ -2,7 +2,10 @@
 // terms of Redis.
 
 import { collectionOf } from '../../../lib/collections/any.ts'
+import { chunkBytes, chunkCountOf } from '../../../lib/collections/bitmaps/chunks.ts'
+import { isChunked } from '../../../lib/collections/head.ts'
 import { argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
+import { refusalText } from '../../protocol/refusals.ts'
 import { errorReply, integerReply, missing, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { embeddedBytesMax } from '../../services/key-usage.ts'
 import type { Entry } from '../../store/store.ts'
@@ -33,7 +36,8 @@ const usage: Command = {
     const collection = collectionOf(db.collections, key, entry)
     const partBytes =
       collection?.id === undefined ? 0 : (yield* collection.estimateBytes()) + collection.size * entryOverheadBytes
-    return integerReply(key.length + entry.value.length + entryOverheadBytes + partBytes)
+    const chunks = isChunked(entry) ? chunkCountOf(entry.value) * (chunkBytes + entryOverheadBytes) : 0
+    return integerReply(key.length + entry.value.length + entryOverheadBytes + partBytes + chunks)
   }
 }
 
@@ -68,7 +72,7 @@ const object = (word: string, summary: string, reply: (entry: Entry, key: Buffer
 function encodingOf(entry: Entry, key: Buffer, db: Keyspace): string {
   const collection = collectionOf(db.collections, key, entry)
   if (collection !== undefined) return encodings[collection.type][Number(collection.isCompact)] as string
-  if (db.caller.server.activity.usage.isEdited(key, entry.value)) return 'raw'
+  if (isChunked(entry) || db.caller.server.activity.usage.isEdited(key, entry.value)) return 'raw'
   if (wholeNumberOf(entry.value) !== undefined) return 'int'
   return entry.value.length <= embeddedBytesMax ? 'embstr' : 'raw'
 }
@@ -82,10 +86,8 @@ const encodings = {
   stream: ['stream', 'stream']
 } as const
 
-const untracked = errorReply(
-  'An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between ' +
-    'policies at runtime LRU and LFU data will take some time to adjust.'
-)
+/** `redis-cli --hotkeys` and other tools know the first words from Redis. */
+const untracked = errorReply(`An LFU maxmemory policy is not selected. ${refusalText('OBJECT FREQ')}`)
 
 export const objectCommand = container({ name: 'OBJECT', group: 'generic', summary: 'Describes an entry.' }, [
   object('ENCODING', 'How Redis would keep the value, such as int, listpack or skiplist.', (...found) =>
@@ -95,5 +97,5 @@ export const objectCommand = container({ name: 'OBJECT', group: 'generic', summa
   object('IDLETIME', 'A lower bound of the seconds since the last access on this server.', (_, key, db) =>
     integerReply(db.caller.server.activity.usage.idleSeconds(key))
   ),
-  object('FREQ', 'Refused: reads are not counted.', () => untracked)
+  object('FREQ', 'Refused.', () => untracked)
 ])

@@ -16,8 +16,8 @@ const long = 'k'.repeat(65_536)
 export const differences: readonly Difference[] = [
   {
     name: 'missing commands',
-    reason: 'varve has no bitmaps, and says so whatever the key has and however the request is written',
-    example: [['BITCOUNT', 'absent']]
+    reason: 'varve has no commands of later versions of Redis, and says why',
+    example: [['HTTL', 'absent', 'FIELDS', '1', 'f']]
   },
   {
     name: 'order of keys',
@@ -53,7 +53,7 @@ export const differences: readonly Difference[] = [
   {
     name: 'dumps of collections',
     reason:
-      'DUMP writes the plain encodings; dump-like-redis.test.ts shows that each server restores those of the other',
+      'DUMP writes the plain encodings; test/system/redis/dump.test.ts shows that each server restores those of the other',
     example: [
       ['RPUSH', 'k', 'a'],
       ['DUMP', 'k']
