@@ -31,6 +31,7 @@ import type { Executed, ObservedKeyspace } from '../services/observers.ts'
 import { type Entry, type Key, type Range, StoreError } from '../store/store.ts'
 import { isLongChunked, WholeStrings } from '../store/whole-strings.ts'
 import { CommandCollections } from './collections.ts'
+import { countKeys } from './counting.ts'
 
 /** `snapshot` and `streaming` attempts only read. A `locked` one holds the write lock. */
 export type Mode = 'short' | 'snapshot' | 'streaming' | 'locked'
@@ -283,7 +284,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   get nowMs(): number {
-    return this.workspace.nowMs
+    return this.caller.server.loadingMs ?? this.workspace.nowMs
   }
 
   get isSliceOver(): boolean {
@@ -352,6 +353,10 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     // A page that a script's deletes have emptied took as long as a full one.
     this.execution.units += rest === undefined ? 10 + entries.length : 10 + limits.entriesMax
     return { entries, rest: granted.restAfter(rest) }
+  }
+
+  count(): Steps<number> {
+    return countKeys(this, this.execution)
   }
 
   put(key: Key, value: Uint8Array, expiresAt?: number, event = 'set'): void {

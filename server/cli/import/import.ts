@@ -56,7 +56,8 @@ export function importCommand(): Command {
     .description('write the entries of a file, of a running Redis, or of a database of LevelDB or lmdb, to a server')
     .argument(
       '<file|url>',
-      'CSV, JSON lines, JSON, YAML, Redis commands or an RDB file; - is stdin; with --from, the path of the database; ' +
+      'CSV, JSON lines, JSON, YAML, Redis commands, an RDB file, an append-only file or a directory of Redis; ' +
+        '- is stdin; with --from, the path of the database; ' +
         'or redis[s]://[user@]host[:port][/database], with the password in VARVE_SOURCE_PASSWORD'
     )
     .addHelpText(

@@ -35,7 +35,7 @@ export interface Keyspace {
   /** Access through it bypasses grants and observers. */
   readonly workspace: Workspace
   readonly database: number
-  /** The time of the store, in milliseconds since 1970. */
+  /** In milliseconds since 1970. Whether an entry has expired depends on `workspace.nowMs`. @see ServerView.loadingMs */
   readonly nowMs: number
   /** About a millisecond of work is done since the last yield. */
   readonly isSliceOver: boolean
@@ -67,6 +67,8 @@ export interface Keyspace {
   forget(): void
   /** The entries that the user may read. */
   page(range: PageRange, limits: PageLimits): Page
+  /** The number of keys that the user may read. */
+  count(): Steps<number>
   /** `event` is the name of the keyspace notification; `set` and `del` by default. */
   put(key: Key, value: Uint8Array, expiresAt?: number, event?: string): void
   /**

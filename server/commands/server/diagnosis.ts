@@ -1,7 +1,7 @@
-// SLOWLOG (GET, LEN, RESET) and LATENCY (LATEST, HISTORY, RESET, DOCTOR, HISTOGRAM): slow commands and the distribution
+// SLOWLOG (GET, LEN, RESET) and LATENCY (LATEST, HISTORY, GRAPH, RESET, DOCTOR, HISTOGRAM): slow commands and the distribution
 // of execution times, in the reply formats of Redis.
 
-import { argument, displayNameOf } from '../../protocol/description.ts'
+import { argument, displayNameOf, shownText } from '../../protocol/description.ts'
 import { arrayReply, emptyArray, errorReply, integerReply, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import type { SlowEntry } from '../../services/slow-log.ts'
 import type { Tally } from '../../services/statistics/statistics.ts'
@@ -85,6 +85,14 @@ const monitor: readonly Command[] = [
   },
   {
     ...forAdmins,
+    name: 'LATENCY GRAPH',
+    arity: 3,
+    usage: '<event>',
+    summary: 'No events are watched.',
+    serve: (_, args) => errorReply(`No samples available for event '${shownText(argument(args, 0), 128)}'`)
+  },
+  {
+    ...forAdmins,
     name: 'LATENCY RESET',
     arity: -2,
     usage: '[<event> ...]',
@@ -109,7 +117,8 @@ const histogram: Command = {
   serve: ({ server: { statistics } }, args) => {
     const wanted = new Set(args.map((_, i) => argument(args, i).toString('latin1', 0, 64).toLowerCase()))
     const tallies = [...statistics.tallies].map(([name, tally]) => [displayNameOf({ name }), tally] as const)
-    const shown = tallies.filter(([name, { calls }]) => calls > 0 && (wanted.size === 0 || wanted.has(name)))
+    const isWanted = (name: string) => wanted.size === 0 || wanted.has(name) || wanted.has(name.replace(/\|.*/, ''))
+    const shown = tallies.filter(([name, { calls }]) => calls > 0 && isWanted(name))
     return { kind: 'map', pairs: shown.map(([name, tally]) => [textValue(name), histogramReply(tally)]) }
   }
 }
