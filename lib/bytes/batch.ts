@@ -99,7 +99,7 @@ export class Batch {
    */
   makeRoom(times: number, bytesMax: number = batchBytesMax): void {
     const bytes = Math.min(bytesMax, Math.ceil((this.#end - this.#batchStart) * times))
-    if (this.#end + bytes < batchBytesMax) this.#reserve(bytes)
+    if (this.#end + bytes < batchBytesMax) this.reserve(bytes)
   }
 
   /** `expiresAtMs`: milliseconds since 1970; 0 if the entry does not expire. */
@@ -126,7 +126,7 @@ export class Batch {
   /** Adds puts whose keys and values are spans of one buffer. */
   putPlaced(space: number, { source, spans, from, count }: Spans): void {
     if (this.#batchStart < 0) this.#openBatch()
-    this.#reserve(source.length + putBytesMax * (count - from))
+    this.reserve(source.length + putBytesMax * (count - from))
     this.#end = native.encodePuts(this.#bytes, this.#end, space, source, spans, from, count)
     this.#puts += count - from
     this.#batchOperations += count - from
@@ -195,7 +195,7 @@ export class Batch {
   /** Completes the last batch and the padding. The frame can then be handed to the addon. */
   finish(): void {
     this.#closeBatch()
-    this.#reserve(0)
+    this.reserve(0)
   }
 
   reset(): void {
@@ -215,7 +215,7 @@ export class Batch {
   }
 
   #openBatch(): void {
-    this.#reserve(batchHeaderBytes)
+    this.reserve(batchHeaderBytes)
     this.#batchStart = this.#end
     this.#batchOperations = 0
     this.#end += batchHeaderBytes
@@ -233,7 +233,8 @@ export class Batch {
     this.#bytes.writeUInt32LE(this.#batchOperations, start + 4)
   }
 
-  #reserve(bytes: number): void {
+  /** Makes room for so many further bytes, if possible in the memory of a batch that was written. */
+  reserve(bytes: number): void {
     // The room for the padding is always included. Otherwise `finish` might have to copy a long value just to append
     // the padding.
     const needed = this.#end + bytes + frameEndBytes
@@ -247,14 +248,14 @@ export class Batch {
   }
 
   #key(kind: number, space: number, key: string | Uint8Array): void {
-    this.#reserve(1)
+    this.reserve(1)
     this.#bytes[this.#end++] = kind
     this.#storedKey(space, key)
   }
 
   #storedKey(space: number, key: string | Uint8Array): void {
     const length = key.length
-    this.#reserve(16 + (typeof key === 'string' ? length * 3 : length))
+    this.reserve(16 + (typeof key === 'string' ? length * 3 : length))
     const spaceBytes = varintBytes(space)
     if (typeof key !== 'string') {
       checkKeyBytes(length)
@@ -296,14 +297,14 @@ export class Batch {
   #value(value: string | Uint8Array): void {
     if (typeof value !== 'string') {
       checkValueBytes(value.length)
-      this.#reserve(5 + value.length)
+      this.reserve(5 + value.length)
       this.#varint(value.length)
       this.#bytes.set(value, this.#end)
       this.#end += value.length
       return
     }
     if (value.length <= shortTextMax) {
-      this.#reserve(1 + value.length)
+      this.reserve(1 + value.length)
       this.#bytes[this.#end++] = value.length
       if (this.#ascii(value, value.length)) return
       this.#end--
@@ -314,7 +315,7 @@ export class Batch {
     if (bytes !== value.length && !isWellFormed(value)) {
       throw invalid('A value has a lone surrogate, which utf8 cannot hold.')
     }
-    this.#reserve(5 + bytes)
+    this.reserve(5 + bytes)
     this.#varint(bytes)
     this.#end +=
       bytes === value.length ? this.#bytes.latin1Write(value, this.#end) : this.#bytes.utf8Write(value, this.#end)
@@ -324,7 +325,7 @@ export class Batch {
   // call into the runtime writes and checks it.
   #middleAscii(value: string): boolean {
     const start = this.#end
-    this.#reserve(5 + value.length * 3)
+    this.reserve(5 + value.length * 3)
     this.#varint(value.length)
     const bytes = this.#bytes.utf8Write(value, this.#end)
     this.#end = bytes === value.length ? this.#end + bytes : start
@@ -335,7 +336,7 @@ export class Batch {
   // adding one cannot overflow.
   #spaceEnd(space: number): void {
     const spaceBytes = varintBytes(space)
-    this.#reserve(16)
+    this.reserve(16)
     this.#varint(spaceBytes)
     this.#varint(space)
     const last = this.#end - 1
@@ -343,7 +344,7 @@ export class Batch {
   }
 
   #fixed64(value: number): void {
-    this.#reserve(8)
+    this.reserve(8)
     this.#bytes.writeUInt32LE(value >>> 0, this.#end)
     this.#bytes.writeUInt32LE(Math.floor(value / 2 ** 32), this.#end + 4)
     this.#end += 8

@@ -141,8 +141,9 @@ export class LoneWriter {
 
 /** The next batch will be about as large as the last. */
 function begunBatch(lastBytes: number): Batch {
-  const batch = new Batch(Math.min(lastBytes, 2 ** 21) + 2 ** 16)
+  const batch = new Batch()
   batch.beginBatch()
+  batch.reserve(Math.min(lastBytes, 2 ** 21) + 2 ** 18)
   return batch
 }
 

@@ -12,7 +12,7 @@ import type { RdbOptions } from './redis/rdb-file.ts'
 interface Source {
   readonly name: string
   readonly format: ImportFormat
-  /** Undefined for stdin. */
+  /** Undefined for stdin and other pipes. */
   readonly bytes: number | undefined
   readonly open: () => Readable
 }
@@ -24,7 +24,10 @@ export async function openFile(given: string, format: ImportFormat | undefined, 
   const source = sourceOf(file, format)
   noteManifestBeside(file, options.report)
   if (source.format === 'aof') return (await import('./redis/aof/input.ts')).openAof(file, options)
-  if (source.format === 'rdb') return (await import('./redis/rdb-file.ts')).openRdb(file, options)
+  if (source.format === 'rdb' && source.bytes !== undefined)
+    return (await import('./redis/rdb-file.ts')).openRdb(file, options)
+  if (source.format === 'rdb')
+    return (await import('./redis/rdb-pipe.ts')).openRdbPipe(source.open(), { ...options, name: source.name })
   let stream: Readable | undefined
   return {
     name: source.name,
@@ -50,7 +53,8 @@ function sourceOf(file: string, format: ImportFormat | undefined): Source {
     return { name: 'stdin', format, bytes: undefined, open: () => process.stdin }
   }
   try {
-    const bytes = statSync(file).size
+    const stats = statSync(file)
+    const bytes = stats.isFile() ? stats.size : undefined
     const head = headOf(file)
     refuseBinary(file, head)
     return { name: basename(file), format: format ?? formatOf(file, head), bytes, open: () => createReadStream(file) }

@@ -1,12 +1,12 @@
-// Download: the temporary RDB file of one node. The source is never kept waiting for the target, and the whole file can
+// Download: a temporary RDB file, of a server or from a pipe. The source is never kept waiting for the target, and the whole file can
 // be checked before anything is written.
 import { accessSync, closeSync, constants, openSync, statfsSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname } from 'node:path'
-import { sizeText } from '../../../doctor/finding.ts'
-import { codeOf, type Exit, exit, exitCodes, messageOf } from '../../../support/exit.ts'
-import { say } from '../../../support/output.ts'
-import { TemporaryDirectory } from '../../../support/temporary-directory.ts'
+import { sizeText } from '../../doctor/finding.ts'
+import { codeOf, type Exit, exit, exitCodes, messageOf } from '../../support/exit.ts'
+import { say } from '../../support/output.ts'
+import { TemporaryDirectory } from '../../support/temporary-directory.ts'
 
 /** A download does not take the last bytes of a disk, which the target may use too. */
 const reserveBytes = 64 * 2 ** 20
