@@ -1,7 +1,7 @@
 // Tests `varve import` with append-only files that the tests write. aof.test.ts has those of real servers.
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
+import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from 'vitest'
 import type { Wire } from '../../../server/cli/support/wire.ts'
 import { scratch } from '../../lib/support/databases.ts'
 import { directoryOf, dumpOf, logOf, partsOf, rdbOf, records } from '../../server/cli/support/aof.ts'
@@ -17,15 +17,18 @@ beforeAll(async () => {
   wire = await connectTo(server)
 })
 beforeEach(() => wire.call('FLUSHALL'))
+afterEach(() => vi.unstubAllEnvs())
 afterAll(async () => {
   await wire.close()
   await server[Symbol.asyncDispose]()
 })
 
 async function importing(path: string, ...flags: string[]) {
-  const TMPDIR = scratch()
-  const ended = await run(['import', path, '--port', String(server.port), ...flags], { env: { TMPDIR } })
-  expect(readdirSync(TMPDIR)).toEqual([])
+  const temporary = scratch()
+  vi.stubEnv('TMPDIR', temporary)
+  const ended = await run(['import', path, '--port', String(server.port), ...flags])
+  vi.unstubAllEnvs()
+  expect(readdirSync(temporary)).toEqual([])
   return ended
 }
 
@@ -186,8 +189,9 @@ test('a data directory is read as Redis would, and the report says which file', 
 })
 
 test('a place for the scratch database is asked for', async () => {
-  const env = { TMPDIR: join(scratch(), 'missing') }
-  const { code, stderr } = await run(['import', fileOf(logOf('SET a 1')), '--dry-run'], { env })
+  const file = fileOf(logOf('SET a 1'))
+  vi.stubEnv('TMPDIR', join(scratch(), 'missing'))
+  const { code, stderr } = await run(['import', file, '--dry-run'])
   expect([code, stderr]).toEqual([1, expect.stringMatching(/cannot be replayed in .*missing: .* TMPDIR names/)])
 })
 

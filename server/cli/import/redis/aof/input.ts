@@ -36,7 +36,7 @@ export async function openAof(path: string, options: RdbOptions): Promise<Input>
     replay.beginFile(first.name)
     await replay.run(base?.libraryLoads ?? [])
     await replayAll(replay, logs)
-    const outcome = new Outcome(scratch, replay, options)
+    const outcome = new Outcome(await scratch.finish(), replay, options)
     await outcome.check(findings)
     options.report.assume(`Replayed ${plural(count, 'command')}.`)
     findings.conclude(basename(path), outcome.hasOneTarget, outcome.needsRewrite ? rewriteAdvice : undefined)

@@ -1,6 +1,6 @@
 // Outcome: the content of the scratch database after the replay, as the items of an import.
 import { noBytes } from '../../../../../lib/base/empty.ts'
-import type { KeySpace } from '../../../../store/databases.ts'
+import { Databases, type KeySpace } from '../../../../store/databases.ts'
 import { databaseIndexes, keyBytesMax } from '../../../../store/store.ts'
 import { pagesOfSpace } from '../../../export/sources.ts'
 import { type PageEntry, type RangeFlags, rangeOf } from '../../../support/range.ts'
@@ -11,7 +11,7 @@ import type { Findings, RdbOptions } from '../rdb-check.ts'
 import { libraryOf, placeIn } from '../rdb-file.ts'
 import { decodeMark, type Mark } from './marks.ts'
 import { type Replay, slotOf } from './replay.ts'
-import type { Scratch } from './scratch.ts'
+import type { ScratchResult } from './scratch.ts'
 
 type Source = Omit<Input, 'close'>
 
@@ -22,7 +22,7 @@ export class Outcome {
   readonly hasOneTarget: boolean
   /** After `check`: whether a command is the reason why a key cannot be imported. */
   needsRewrite = false
-  readonly #scratch: Scratch
+  readonly #scratch: ScratchResult
   readonly #replay: Replay
   readonly #options: RdbOptions
   readonly #prefix: Buffer
@@ -30,13 +30,13 @@ export class Outcome {
   readonly #spaces = new Map<number, KeySpace>()
   #keysDone = 0
 
-  constructor(scratch: Scratch, replay: Replay, options: RdbOptions) {
+  constructor(scratch: ScratchResult, replay: Replay, options: RdbOptions) {
     this.hasOneTarget = options.db !== undefined || options.space !== undefined
     this.#scratch = scratch
     this.#replay = replay
     this.#options = options
     this.#prefix = Buffer.from(options.prefix ?? '')
-    const { databases } = scratch.store
+    const databases = new Databases(scratch.database, () => false)
     for (const slot of databaseIndexes) {
       const number = slotOf(slot, options)
       if ((options.sourceDb ?? number) === number && databases.storedIdOf(slot) !== undefined)
@@ -46,7 +46,7 @@ export class Outcome {
 
   /** Adds the keys and libraries to the findings. */
   async check(findings: Findings): Promise<void> {
-    for (const code of await this.#scratch.libraries()) findings.addLibrary(code.length)
+    for (const code of this.#scratch.libraries) findings.addLibrary(code.length)
     const mayRefuse = this.#scratch.hasMarks || this.#replay.hasLongKeys || this.#prefix.length > 0
     // One key shows that a database is not empty.
     for await (const [database, page] of this.#pages(mayRefuse ? {} : { limit: 1 })) {
@@ -78,7 +78,7 @@ export class Outcome {
   }
 
   async *#items(first: Source | undefined): AsyncGenerator<Iterable<Item>> {
-    yield (await this.#scratch.libraries()).map((code) => libraryOf(code, 0, this.#options))
+    yield this.#scratch.libraries.map((code) => libraryOf(code, 0, this.#options))
     yield* first?.items() ?? []
     yield* this.#entries()
   }
@@ -112,7 +112,7 @@ export class Outcome {
 
   async *#pages(range: RangeFlags = {}): AsyncGenerator<readonly [number, readonly PageEntry[]]> {
     for (const [number, space] of this.#spaces) {
-      const pages = await pagesOfSpace(this.#scratch.store.database, space)
+      const pages = await pagesOfSpace(this.#scratch.database, space)
       for await (const page of pages(rangeOf(range))) yield [number, page]
     }
   }

@@ -36,20 +36,32 @@ export function scratchFault(error: unknown): Exit {
   return exit(exitCodes.failed, `The commands cannot be replayed in ${tmpdir()}: ${reason}. ${advice}.`)
 }
 
-const memoryBytes = 32 * 2 ** 20
+export interface ScratchResult {
+  readonly database: Database<Buffer, Buffer>
+  /** The code of each function library. */
+  readonly libraries: readonly Buffer[]
+  readonly hasMarks: boolean
+}
+
+const common = { clock: () => scratchTimeMs, memoryBytes: 32 * 2 ** 20 } as const
+const asBytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
+/** For the result, of which each block is read once. */
+const blockCacheBytes = 4 * 2 ** 20
 const scriptMs = 60_000
 
 export class Scratch {
-  readonly store: DatabaseStore
   /** Has to be set before the first mark is stored. Until then, commands need not look for one. */
   hasMarks = false
   readonly #directory: TemporaryDirectory
+  readonly #store: DatabaseStore
   readonly #server: Server
   readonly #caller: Caller
+  #stopped: Promise<void> | undefined
+  #result: Database<Buffer, Buffer> | undefined
 
   private constructor(directory: TemporaryDirectory, store: DatabaseStore, nowMs: number) {
     this.#directory = directory
-    this.store = store
+    this.#store = store
     const commands = this.#guardedAll(scratchCommands)
     this.#server = Server.withoutListener({ store, commands, loadingMs: nowMs, limits: { scriptMs } })
     this.#caller = Caller.detached(this.#server.view, this.#server.view.users.guest)
@@ -60,8 +72,8 @@ export class Scratch {
     let directory: TemporaryDirectory | undefined
     try {
       directory = new TemporaryDirectory()
-      const options = { clock: () => scratchTimeMs, durability: 'os', memoryBytes } as const
-      const database = await open(directory.path, { ...options, keyEncoding: 'buffer', valueEncoding: 'buffer' })
+      const options = { ...common, durability: 'os' } as const
+      const database = await open(directory.path, { ...options, ...asBytes })
       await fill(database).finally(() => database.close())
       return new Scratch(directory, await DatabaseStore.open(directory.path, options), nowMs)
     } catch (error) {
@@ -82,18 +94,27 @@ export class Scratch {
     return await dispatch(end < 0 ? requests : requests.slice(0, end), this.#caller)
   }
 
-  /** The code of each function library. */
-  async libraries(): Promise<Buffer[]> {
-    return (await this.#server.view.scripts.lua.libraries.list()).map(({ code }) => Buffer.from(code, 'latin1'))
+  /** Ends the replay. The server stops, so that the target can have its memory. */
+  async finish(): Promise<ScratchResult> {
+    const libraries = await this.#server.view.scripts.lua.libraries.list()
+    await this.#stop()
+    this.#result = await open(this.#directory.path, { ...common, ...asBytes, readOnly: true, blockCacheBytes })
+    const codes = libraries.map(({ code }) => Buffer.from(code, 'latin1'))
+    return { database: this.#result, libraries: codes, hasMarks: this.hasMarks }
   }
 
   async close(): Promise<void> {
     try {
-      await this.#server.stop()
-      await this.store.close()
+      await this.#stop()
+      await this.#result?.close()
     } finally {
       this.#directory.remove()
     }
+  }
+
+  #stop(): Promise<void> {
+    this.#stopped ??= this.#server.stop().then(() => this.#store.close())
+    return this.#stopped
   }
 
   #guardedAll(table: ReadonlyMap<string, Command>): ReadonlyMap<string, Command> {
