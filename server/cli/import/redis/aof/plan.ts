@@ -49,7 +49,7 @@ export function planOf(logged: CommandRequest, version?: RdbVersion): readonly S
   return steps
 }
 
-const bitCount = 2 ** 27
+const bitCount = 2 ** 25
 
 /** The keys that commands use, in any database. It is a set of their hashes, so it also holds a few other keys. */
 export class UsedKeys {
