@@ -8,7 +8,7 @@
 //
 // A count of FFFF, in a zipmap from FE on, means that the items have to be counted.
 import { noBytes } from '../../lib/base/empty.ts'
-import { viewOf } from '../../lib/collections/memory.ts'
+import { SlabBuffer } from '../../lib/bytes/codec.ts'
 import { malformed } from './fault.ts'
 import { textOf } from './input.ts'
 
@@ -25,11 +25,16 @@ export abstract class Items {
   protected at = 0
   protected count = 0
   protected readonly bytes: Buffer
+  /** @see RdbInput */
+  readonly #memory: ArrayBufferLike
+  readonly #memoryAt: number
   #isPassing = false
   protected abstract get name(): string
 
   constructor(bytes: Buffer) {
     this.bytes = bytes
+    this.#memory = bytes.buffer
+    this.#memoryAt = bytes.byteOffset
   }
 
   /** Undefined at the end. */
@@ -56,7 +61,7 @@ export abstract class Items {
 
   protected take(count: number): Buffer {
     const start = this.skip(count)
-    return this.#isPassing ? noBytes : viewOf(this.bytes, start, this.at)
+    return this.#isPassing ? noBytes : new SlabBuffer(this.#memory, this.#memoryAt + start, count)
   }
 
   protected byte(): number {

@@ -5,6 +5,7 @@
 //   length  = 00xxxxxx | 01xxxxxx xxxxxxxx | 80 uint32 BE | 81 uint64 BE
 import { noBytes } from '../../lib/base/empty.ts'
 import type { Steps } from '../../lib/base/source.ts'
+import { SlabBuffer } from '../../lib/bytes/codec.ts'
 import { uint32At } from '../../lib/collections/items.ts'
 import { allocateKey, viewOf } from '../../lib/collections/memory.ts'
 import { malformed, RdbFault } from './fault.ts'
@@ -51,6 +52,9 @@ export class RdbInput {
   #bytesLeft: number
   /** The bytes from the offset `#start` on. */
   #window = noBytes
+  /** Where the window lies. Asking a buffer for that costs as much as a new view. */
+  #memory = noBytes.buffer
+  #memoryAt = 0
   #start = 0
   #at = 0
 
@@ -95,7 +99,7 @@ export class RdbInput {
 
   take(count: number): Buffer {
     const at = this.#advance(count)
-    return viewOf(this.#window, at, at + count)
+    return new SlabBuffer(this.#memory, this.#memoryAt + at, count)
   }
 
   byte(): number {
@@ -212,6 +216,8 @@ export class RdbInput {
     this.#start = this.offset
     this.#at = 0
     this.#window = this.#bytes.from(this.#start, count)
+    this.#memory = this.#window.buffer
+    this.#memoryAt = this.#window.byteOffset
   }
 }
 

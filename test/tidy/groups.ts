@@ -109,7 +109,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/adapters': ['lib', 'lib/base', 'lib/bytes', 'lib/options'],
 
   'server/protocol': ['lib/base'],
-  'server/rdb': ['lib/base', 'lib/collections'],
+  'server/rdb': ['lib/base', 'lib/bytes', 'lib/collections'],
   'server/net': [],
   'server/topology': [],
   'server/backup': ['lib'],
