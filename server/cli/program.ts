@@ -1,35 +1,10 @@
 // The `varve` program: registers all commands, and turns their errors into messages and exit codes.
 import { Command, CommanderError } from 'commander'
-import { backupCommand, backupsCommand } from './backup.ts'
-import { benchCommand } from './bench/bench.ts'
-import { certsCommand } from './certificates/certs.ts'
-import { checkpointCommand } from './checkpoint.ts'
-import { clusterCommand } from './cluster.ts'
-import { compactCommand } from './compact.ts'
-import { completionCommand } from './completion.ts'
-import { configCommand } from './config.ts'
-import { delCommand } from './del.ts'
-import { doctorCommand } from './doctor/doctor.ts'
-import { exportCommand } from './export/export.ts'
-import { getCommand } from './get.ts'
-import { importCommand } from './import/import.ts'
-import { inspectCommand } from './inspect.ts'
-import { pingCommand } from './ping.ts'
-import { repairCommand } from './repair.ts'
-import { restoreCommand } from './restore.ts'
-import { scanCommand } from './scan.ts'
-import { serveCommand } from './serve/serve.ts'
-import { setCommand } from './set.ts'
-import { shellCommand } from './shell/shell.ts'
-import { simulateCommand } from './simulate.ts'
-import { statusCommand } from './status.ts'
 import { exitCodes, isExit } from './support/exit.ts'
 import { withHelpSpeltOut } from './support/help-flags.ts'
 import { withFlagsLast } from './support/leading-flags.ts'
 import { examples, say } from './support/output.ts'
 import { refuseUrls } from './support/paths.ts'
-import { userCommand } from './user.ts'
-import { verifyCommand } from './verify.ts'
 import { version } from './version.ts'
 
 const exitCodesHelp = `
@@ -42,23 +17,49 @@ Exit codes:
   4  damaged data`
 
 /** All commands, under their headings in `--help`. */
-const groups: Readonly<Record<string, readonly (() => Command)[]>> = {
-  'Servers and clusters:': [
-    serveCommand,
-    pingCommand,
-    statusCommand,
-    configCommand,
-    userCommand,
-    certsCommand,
-    clusterCommand
-  ],
-  'Keys and values:': [setCommand, getCommand, delCommand, scanCommand, shellCommand, importCommand, exportCommand],
-  'Backups and copies:': [backupCommand, backupsCommand, restoreCommand, checkpointCommand],
-  'Data directories:': [doctorCommand, verifyCommand, inspectCommand, compactCommand, repairCommand],
-  'Tools:': [benchCommand, simulateCommand, completionCommand]
+const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<Command>>>>> = {
+  'Servers and clusters:': {
+    serve: async () => (await import('./serve/serve.ts')).serveCommand(),
+    ping: async () => (await import('./ping.ts')).pingCommand(),
+    status: async () => (await import('./status.ts')).statusCommand(),
+    config: async () => (await import('./config.ts')).configCommand(),
+    user: async () => (await import('./user.ts')).userCommand(),
+    certs: async () => (await import('./certificates/certs.ts')).certsCommand(),
+    cluster: async () => (await import('./cluster.ts')).clusterCommand()
+  },
+  'Keys and values:': {
+    set: async () => (await import('./set.ts')).setCommand(),
+    get: async () => (await import('./get.ts')).getCommand(),
+    del: async () => (await import('./del.ts')).delCommand(),
+    scan: async () => (await import('./scan.ts')).scanCommand(),
+    shell: async () => (await import('./shell/shell.ts')).shellCommand(),
+    import: async () => (await import('./import/import.ts')).importCommand(),
+    export: async () => (await import('./export/export.ts')).exportCommand()
+  },
+  'Backups and copies:': {
+    backup: async () => (await import('./backup.ts')).backupCommand(),
+    backups: async () => (await import('./backup.ts')).backupsCommand(),
+    restore: async () => (await import('./restore.ts')).restoreCommand(),
+    checkpoint: async () => (await import('./checkpoint.ts')).checkpointCommand()
+  },
+  'Data directories:': {
+    doctor: async () => (await import('./doctor/doctor.ts')).doctorCommand(),
+    verify: async () => (await import('./verify.ts')).verifyCommand(),
+    inspect: async () => (await import('./inspect.ts')).inspectCommand(),
+    compact: async () => (await import('./compact.ts')).compactCommand(),
+    repair: async () => (await import('./repair.ts')).repairCommand()
+  },
+  'Tools:': {
+    bench: async () => (await import('./bench/bench.ts')).benchCommand(),
+    simulate: async () => (await import('./simulate.ts')).simulateCommand(),
+    completion: async () => (await import('./completion.ts')).completionCommand()
+  }
 }
 
-export function createProgram(): Command {
+/** If `name` is that of a command, the program has only that one, because loading all takes a third of a second. */
+export async function createProgram(name = ''): Promise<Command> {
+  const isCommand = Object.values(groups).some((commands) => Object.hasOwn(commands, name))
+  const isAlone = isCommand ? name !== 'completion' : name === '--version' || name === '-V'
   const program = new Command('varve')
     .description(
       'varve, an LSM-tree key-value store: starts a server, sends commands to one, and maintains data directories'
@@ -68,7 +69,8 @@ export function createProgram(): Command {
     .addHelpText('after', examples('varve serve', 'varve set hello world', 'varve get hello') + exitCodesHelp)
     .hook('preAction', (_, command) => refuseUrls(command))
   for (const [heading, commands] of Object.entries(groups)) {
-    for (const create of commands) program.addCommand(create().helpGroup(heading))
+    for (const [each, create] of Object.entries(commands))
+      if (!isAlone || each === name) program.addCommand((await create()).helpGroup(heading))
   }
   program.commandsGroup('Tools:').helpCommand(true)
   for (const command of withSubcommands(program)) {
@@ -81,7 +83,7 @@ export function createProgram(): Command {
 /** Runs a command line; returns the exit code. */
 export async function runProgram(argv: readonly string[]): Promise<number> {
   try {
-    const program = createProgram()
+    const program = await createProgram(withFlagsLast(argv)[2])
     await program.parseAsync(withFlagsLast(withHelpSpeltOut(program, argv)))
     return typeof process.exitCode === 'number' ? process.exitCode : exitCodes.done
   } catch (error) {

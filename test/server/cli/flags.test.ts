@@ -28,7 +28,7 @@ const commandsOf = (command: Command, path: string[] = []): { path: string[]; co
   { path, command },
   ...command.commands.flatMap((child) => commandsOf(child, [...path, child.name()]))
 ]
-const all = commandsOf(createProgram())
+const all = commandsOf(await createProgram())
 
 describe('-h and -p', () => {
   test('name the server, behind and before the command', async () => {
@@ -70,7 +70,7 @@ describe('-h and -p', () => {
 })
 
 test('--help lists every command in a group', async () => {
-  const program = createProgram()
+  const program = await createProgram()
   expect(program.commands.filter((command) => !command.helpGroup()).map((command) => command.name())).toEqual([])
   const help = await printed('--help')
   expect(help).not.toMatch(/^Commands:/m)

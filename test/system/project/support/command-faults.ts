@@ -35,7 +35,7 @@ async function varveFault(args: readonly string[], isInline: boolean): Promise<F
     command.configureOutput({ writeOut: () => {}, writeErr: () => {} })
     command.commands.forEach(silence)
   }
-  const program = createProgram().hook('preAction', () => {
+  const program = (await createProgram(withFlagsLast(['node', 'varve', ...args])[2])).hook('preAction', () => {
     throw new CommanderError(0, 'parsed', '')
   })
   silence(program)
