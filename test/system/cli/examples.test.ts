@@ -191,9 +191,9 @@ async function runInBash(line: string, input = ''): Promise<Ended> {
   return { code, stdout, stderr }
 }
 
-const program = await createProgram()
+const commands = await createProgram()
 
-function pathsOf(command = program, path: readonly string[] = []): (readonly string[])[] {
+function pathsOf(command = commands, path: readonly string[] = []): (readonly string[])[] {
   return [path, ...command.commands.flatMap((child) => pathsOf(child, [...path, child.name()]))]
 }
 
@@ -289,7 +289,7 @@ const shapeOf = (text: string): string => text.replace(/\d+(\.\d+)?/g, '0').repl
 
 describe('completion', () => {
   const complete = (...words: string[]) => {
-    const script = `${completionScript('bash', program)}\nCOMP_WORDS=("$@"); COMP_CWORD=$(($#-1)); _varve; echo "\${COMPREPLY[@]}"`
+    const script = `${completionScript('bash', commands)}\nCOMP_WORDS=("$@"); COMP_CWORD=$(($#-1)); _varve; echo "\${COMPREPLY[@]}"`
     const { stdout, stderr } = spawnSync('bash', ['-c', script, 'bash', ...words], { encoding: 'utf8' })
     expect(stderr).toBe('')
     return stdout.trim().split(' ')
@@ -303,7 +303,7 @@ describe('completion', () => {
   })
 
   test.runIf(skipUnless('powershell', hasCommand('pwsh'), 'needs pwsh'))('for PowerShell includes them too', () => {
-    const script = `${completionScript('powershell', program)}
+    const script = `${completionScript('powershell', commands)}
 foreach ($line in 'varve ver', 'varve inspect table --f') {
   (TabExpansion2 $line $line.Length).CompletionMatches.CompletionText
 }`
@@ -312,7 +312,7 @@ foreach ($line in 'varve ver', 'varve inspect table --f') {
   })
 
   test('for the other shells includes every command', () => {
-    const scripts = (['zsh', 'fish', 'powershell'] as const).map((shell) => completionScript(shell, program))
+    const scripts = (['zsh', 'fish', 'powershell'] as const).map((shell) => completionScript(shell, commands))
     for (const [name = ''] of paths.filter((path) => path.length === 1)) {
       for (const script of scripts) expect(script).toContain(name)
     }
