@@ -152,10 +152,10 @@ export async function checkRdb(
     shared ?? new Findings(options)
   ]
   const { input } = walk
-  // The checksum takes about a third of the time.
-  const show = (read: number, summed: number): void =>
-    progress.update({ done: (2 * read + summed) / 3, total: file.length })
-  if (file.length > quietBytesMax) walk.onRead = () => show(input.offset, 0)
+  if (file.length > smallBytesMax) {
+    walk.onRead = () => progress.update({ done: input.offset, total: file.length })
+    file.sumAhead(file.length - checksumBytes)
+  }
   try {
     for (let pauseAt = 0, record = walk.next(); record !== undefined; record = walk.next()) {
       if (record.kind === 'key') findings.addKey(record, walk.refusalOf(record))
@@ -168,10 +168,9 @@ export async function checkRdb(
     }
     const end = input.offset
     const stated = input.take(walk.hasChecksum ? checksumBytes : 0)
-    const onSummed = (at: number): unknown => file.length > quietBytesMax && show(file.length, at)
     if (!stated.some(Boolean)) {
       if (!options.wasChecksummed) options.report.assume(`${name} has no checksum, so a changed byte may go unnoticed.`)
-    } else if (!stated.equals(file.checksumOf(end, onSummed)))
+    } else if (!stated.equals(await file.checksumOf(end)))
       throw failed(`${name} is damaged: the checksum at offset ${end} does not match the bytes before it. ${advice}`)
     if (input.rest > 0 && options.mayGoOn !== true)
       throw failed(`${name} has ${plural(input.rest, 'byte')} after its end at offset ${input.offset}. ${advice}`)
@@ -184,8 +183,8 @@ export async function checkRdb(
   return { end: input.offset, refusedTypes: findings.refusedTypes }
 }
 
-/** The check of a smaller file shows no progress. */
-const quietBytesMax = 2 ** 25
+/** The check of a smaller file needs neither progress nor a second thread. */
+const smallBytesMax = 2 ** 25
 /** Further reasons and databases are not named. */
 const namedMax = 20
 

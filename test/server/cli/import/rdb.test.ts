@@ -158,6 +158,15 @@ describe('damage', () => {
     expect(await read(Buffer.from('key,value\na,1\n'))).toMatch(/does not begin like an RDB file/)
   })
 
+  test('the checksum of a large file, which another thread computes, is checked too', async () => {
+    const start = Buffer.concat([Buffer.from('REDIS0010'), hex(`fe01 00 016b ${lengthOf(2 ** 25)}`)])
+    const bytes = signed(Buffer.concat([start, Buffer.alloc(2 ** 25), hex(`fe00 ${string('a')} ff`)]))
+    expect(await read(bytes, { sourceDb: 0 })).toEqual(['0 a v'])
+    expect(await read(bytes.fill(1, 9_999, 10_000), { sourceDb: 0 })).toMatch(
+      /the checksum at offset \d+ does not match/
+    )
+  })
+
   test.each([
     ['00 81 0000010000000000', /truncated/],
     ['01 81 7fffffffffffffff', /truncated/],
