@@ -25,7 +25,12 @@ import { nativeFiles } from './support/prebuild.mjs'
 import { ensureScratch, filesUnder, inRoot, scratch } from './support/project.mjs'
 
 const platform = `${process.platform}-${process.arch}`
-const compilerFiles = ['package-lock.json', 'scripts/setup/dist.mjs', 'scripts/setup/lua.mjs']
+const compilerFiles = [
+  'package-lock.json',
+  'scripts/setup/dist.mjs',
+  'scripts/setup/lua.mjs',
+  'scripts/setup/uplot.mjs'
+]
 
 const installing = (title, stamp, manifest) => ({
   title,

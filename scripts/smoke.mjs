@@ -44,6 +44,9 @@ function checkTarball({ path, files, size, unpackedSize }) {
     'dist/server/lua/short.wasm',
     'dist/server/lua/long.wasm',
     'dist/server/lua/LICENSE',
+    'dist/server/http/console/uplot/uplot.js',
+    'dist/server/http/console/uplot/uplot.css',
+    'dist/server/http/console/uplot/LICENSE',
     'LICENSE',
     'README.md'
   ]

@@ -32,7 +32,7 @@ export class FollowedSource extends LocalSource {
     await this.history.sleep(this.#pauseMs)
     try {
       this.checkOpen()
-      await this.#poll()
+      this.#pauseMs = await this.poll()
     } catch (error) {
       // Closing does not wait for a feed, and releases the directory.
       this.checkOpen()
@@ -40,19 +40,19 @@ export class FollowedSource extends LocalSource {
     }
   }
 
-  async #poll(): Promise<void> {
+  /** Refreshes the database if its files may have changed. Resolves to the pause before the next call. */
+  async poll(): Promise<number> {
     const files = await this.#describeFiles()
     const nowMs = timers.nowMs()
     if (files !== this.#files) this.#changedMs = nowMs
     // Until the resolution has passed, each refresh comes twice as long after the change as the one before.
     const checkedMs = this.#refreshedMs - this.#changedMs
     const isDue = nowMs - this.#refreshedMs >= (checkedMs < resolutionMs ? checkedMs : trustedMs)
-    this.#pauseMs = pollMs
-    if (!isDue) return
+    if (!isDue) return pollMs
     await this.#refresh()
     this.#files = files
     this.#refreshedMs = nowMs
-    this.#pauseMs = Math.max(pollMs, (timers.nowMs() - nowMs) * pauseFactor)
+    return Math.max(pollMs, (timers.nowMs() - nowMs) * pauseFactor)
   }
 
   // The writer appends to one of the two newest segments, because it creates the next one in advance.

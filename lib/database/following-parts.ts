@@ -19,7 +19,7 @@ import { FollowedSource } from './followed-source.ts'
 import { type LiveContext, LiveRecovery, type LiveState, unlocked } from './live-recovery.ts'
 import { createEngine } from './memory-budget.ts'
 import { Parts } from './parts.ts'
-import { enter } from './recovery.ts'
+import { enter, type Role } from './recovery.ts'
 
 // The replay has verified every record. So one that is invalid later was overwritten by the writer.
 class FollowedHistory extends History {
@@ -43,11 +43,23 @@ export class FollowingParts extends Parts {
   /** The refresh that has not begun yet. All calls until then share it. */
   #next: Promise<void> | undefined
 
-  /** Resolves to undefined for the directory of a cluster member, which can be read only under its lock. */
-  static async open(directory: string, settings: Settings, environment: Environment): Promise<Parts | undefined> {
+  /** Resolves to undefined for the directory of a cluster member, which only an observer reads without its lock. */
+  static async open(
+    directory: string,
+    settings: Settings,
+    environment: Environment,
+    role: Role
+  ): Promise<Parts | undefined> {
     const disk = await enter(new Disk(environment.fs, environment.executor), directory, settings)
     const engine = createEngine(disk, settings)
-    const context = { disk, directory, settings, engine, manifests: new ManifestTail() }
+    const context = {
+      disk,
+      directory,
+      settings,
+      engine,
+      manifests: new ManifestTail(),
+      followsMember: role === 'observer'
+    }
     let parts: Parts | undefined
     try {
       if ((await disk.list(directory)).includes(identityName)) await checkIdentity(disk, directory)

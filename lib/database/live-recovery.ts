@@ -28,6 +28,8 @@ export interface LiveContext {
   readonly settings: Settings
   readonly engine: native.Engine
   readonly manifests: ManifestTail
+  /** The state of a cluster member is wanted, although it may have uncommitted writes. */
+  readonly followsMember: boolean
 }
 
 export interface LiveState extends Pick<Recovered, 'version' | 'tables' | 'memtable' | 'cut'> {
@@ -96,7 +98,7 @@ export class LiveRecovery {
   async #attempt(): Promise<LiveState | 'member' | undefined> {
     const { disk, directory, settings, engine } = this.#context
     const { name, version } = await this.#readManifest()
-    if (version.member !== undefined) return 'member'
+    if (version.member !== undefined && !this.#context.followsMember) return 'member'
     const needsLog = this.#flushes < flushesMax
     const readsLog = this.#flushes <= flushesMax
     const tables = await this.#openTables(version)

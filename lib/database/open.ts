@@ -113,8 +113,8 @@ export async function openParts(
 
 async function partsOf(directory: string, settings: Settings, environment: Environment, role: Role): Promise<Parts> {
   if (settings.attach) return AttachedParts.open(directory, settings, environment)
-  const follows = !settings.lock && !settings.errorIfExists && role === 'standalone'
-  const following = follows ? await FollowingParts.open(directory, settings, environment) : undefined
+  const follows = !settings.lock && !settings.errorIfExists && (role === 'standalone' || role === 'observer')
+  const following = follows ? await FollowingParts.open(directory, settings, environment, role) : undefined
   return following ?? new Parts(directory, settings, environment, await recover(directory, settings, environment, role))
 }
 

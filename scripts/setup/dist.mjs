@@ -1,4 +1,4 @@
-// Writes dist/: the modules, their declarations, Lua, and the files of the console's page.
+// Writes dist/: the modules, their declarations, Lua, and the files of the console's page with uPlot.
 //
 // Each source becomes JavaScript by itself, without a check of its types, which is the job of `npm run lint`. Each
 // module that an entry point imports also gets an `x.cjs` and an `x.d.cts` next to its `x.js` and `x.d.ts`. They are
@@ -10,6 +10,7 @@ import { setImmediate } from 'node:timers/promises'
 import { filesUnder, inRoot, scratch, toolPath } from '../support/project.mjs'
 import { luaFiles } from './lua.mjs'
 import { runQuietly, SetupError } from './run.mjs'
+import { uplotFiles } from './uplot.mjs'
 
 const entries = [
   'lib/index.ts',
@@ -54,9 +55,10 @@ const modules = () => outputs('.js', '.cjs')
 const declarations = () => outputs('.d.ts', '.d.cts')
 const pages = () => pageFiles().map((file) => [file, `dist/${file}`])
 const lua = () => Object.keys(luaFiles).map((built) => ['scripts/setup/lua.mjs', built])
+const uplot = () => Object.keys(uplotFiles).map((built) => ['scripts/setup/uplot.mjs', built])
 const allExist = (pairs) => pairs.every(([, built]) => existsSync(inRoot(built)))
 
-export const hasModules = () => allExist([...modules(), ...pages(), ...lua()])
+export const hasModules = () => allExist([...modules(), ...pages(), ...lua(), ...uplot()])
 export const hasDeclarations = () => allExist(declarations())
 
 function transpile(ts, source, isCommonJs) {
@@ -100,7 +102,11 @@ export async function writeModules(report) {
     mkdirSync(dirname(inRoot(built)), { recursive: true })
     copyFileSync(inRoot(file), inRoot(built))
   }
-  const wanted = new Set([...all, ...declarations(), ...pages()].map(([, built]) => built))
+  for (const [built, make] of Object.entries(uplotFiles)) {
+    mkdirSync(dirname(inRoot(built)), { recursive: true })
+    writeFileSync(inRoot(built), make())
+  }
+  const wanted = new Set([...all, ...declarations(), ...pages(), ...uplot()].map(([, built]) => built))
   for (const path of filesUnder('dist', () => true)) if (!wanted.has(path)) rmSync(inRoot(path))
   writeFileSync(hashesFile, JSON.stringify(hashes))
 }

@@ -79,7 +79,7 @@ function memory(view: ServerView): Fields {
     activity: { quota }
   } = view
   const { cache, libraries } = scripts.lua
-  const used = samples.usedBytes(view)
+  const used = samples.memory(view).usedBytes
   const rss = process.memoryUsage.rss()
   return [
     ...sized('used_memory', used),

@@ -1,15 +1,15 @@
-// Samples: the figures of INFO that need a history, which are rates, peaks and times. They are taken once a second.
-import type { Stats } from '../../../lib/index.ts'
+// Samples: the figures of INFO and of the console that need a history, which are rates, peaks and times. They are taken
+// once a second.
+import type { History } from './history.ts'
+import { type Recorded, Trends } from './trends.ts'
 
 /** The part of ServerView that is sampled. */
-interface Sampled {
-  readonly statistics: {
-    readonly counts: { readonly commands: number; readonly bytesReceived: number; readonly bytesSent: number }
+interface Sampled extends Recorded {
+  readonly statistics: Recorded['statistics'] & {
+    readonly counts: { readonly bytesReceived: number; readonly bytesSent: number }
   }
   readonly clients: ReadonlyMap<number, { readonly link: { readonly heldBytes: number; readonly unsentBytes: number } }>
   readonly activity: { readonly quota: { readonly isExceeded: boolean } }
-  nowMs(): number
-  engineStats(): Stats | undefined
 }
 
 interface Sample {
@@ -17,6 +17,7 @@ interface Sample {
   readonly commands: number
   readonly bytesReceived: number
   readonly bytesSent: number
+  readonly cpuMicros: number
   /** The largest buffers of a connection. */
   readonly inputBytes: number
   readonly outputBytes: number
@@ -33,6 +34,7 @@ export class Samples {
   exceededMs = 0
   exceededNowMs = 0
   #recent: Sample[] = []
+  #trends: Trends | undefined
 
   take(server: Sampled): void {
     const sample = sampleOf(server)
@@ -41,21 +43,28 @@ export class Samples {
     if (isExceeded) this.exceededMs += passedMs
     this.exceededNowMs = isExceeded ? this.exceededNowMs + passedMs : 0
     if (this.#recent.push(sample) > samplesMax) this.#recent.shift()
-    const used = this.usedBytes(server)
-    this.startupBytes ||= used
+    const memory = this.memory(server)
+    this.startupBytes ||= memory.usedBytes
+    this.#trends?.take(server, { ...memory, cpuMicros: sample.cpuMicros })
   }
 
-  /** The memory of JavaScript and of the engine. It counts for the peak. */
-  usedBytes(server: Sampled): number {
-    const { heapUsed, external } = process.memoryUsage()
+  /** Keeps the last hour from the first call on. A server without a console does not pay for that. */
+  keepHistory(countKeys: () => number | undefined): History {
+    this.#trends ??= new Trends(countKeys)
+    return this.#trends.history
+  }
+
+  /** `usedBytes` is the memory of JavaScript and of the engine. It counts for the peak. */
+  memory(server: Sampled): { usedBytes: number; residentBytes: number } {
+    const { heapUsed, external, rss } = process.memoryUsage()
     const held = server.engineStats()?.memory
     const used =
       heapUsed + external + (held === undefined ? 0 : held.memtableBytes + held.pinnedBytes + held.cacheBytes)
     this.peakBytes = Math.max(this.peakBytes, used)
-    return used
+    return { usedBytes: used, residentBytes: rss }
   }
 
-  perSecond(name: 'commands' | 'bytesReceived' | 'bytesSent'): number {
+  perSecond(name: 'commands' | 'bytesReceived' | 'bytesSent' | 'cpuMicros'): number {
     const [first, last] = [this.#recent.at(-1 - rateSamples) ?? this.#recent[0], this.#recent.at(-1)]
     if (first === undefined || last === undefined || last.atMs <= first.atMs) return 0
     return ((last[name] - first[name]) * 1_000) / (last.atMs - first.atMs)
@@ -67,6 +76,7 @@ export class Samples {
 
   reset(): void {
     this.#recent = []
+    this.#trends?.reset()
     this.peakBytes = this.exceededMs = 0
   }
 }
@@ -78,5 +88,7 @@ function sampleOf(server: Sampled): Sample {
     inputBytes = Math.max(inputBytes, link.heldBytes)
     outputBytes = Math.max(outputBytes, link.unsentBytes)
   }
-  return { atMs: server.nowMs(), commands, bytesReceived, bytesSent, inputBytes, outputBytes }
+  const { user, system } = process.cpuUsage()
+  const cpuMicros = user + system
+  return { atMs: server.nowMs(), commands, bytesReceived, bytesSent, cpuMicros, inputBytes, outputBytes }
 }
