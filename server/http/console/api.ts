@@ -16,7 +16,7 @@ import { scan } from '../../commands/keys/scan.ts'
 import { get } from '../../commands/strings/get.ts'
 import { accept } from '../../execute/accept.ts'
 import { dispatch } from '../../execute/dispatch.ts'
-import type { Store } from '../../store/store.ts'
+import { databaseIndexes, type Store } from '../../store/store.ts'
 import { Refusal } from '../answer.ts'
 import { entryOf, keysOf } from './keys.ts'
 import { overviewOf } from './overview.ts'
@@ -58,10 +58,13 @@ export class ConsoleApi {
         const visitor = {
           user: user?.name,
           role: roles.findLast((role) => hasRole(access, role) || (role === 'read' && canRun(access, scan))) ?? 'none',
+          mayWrite: hasRole(access, 'write'),
+          hasCommandLine: true,
           hasUsers: !server.users.isOpen,
           obstacle: isSafe ? undefined : needsTls
         }
-        return { ...overviewOf(server, access), tree: this.#tree.state, visitor }
+        const spaces = databaseIndexes.map((index) => ({ id: String(index), name: `Database ${index}` }))
+        return { ...overviewOf(server, access), tree: this.#tree.state, visitor, spaces }
       }
       case 'login':
         if (!isSafe) throw new Refusal(403, needsTls)

@@ -2,13 +2,13 @@
 import { readFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import { createRequire } from 'node:module'
-import { extname } from 'node:path'
+import { dirname, extname, join } from 'node:path'
 import { type Answer, Refusal } from '../answer.ts'
 import type { ConsoleApi } from './api.ts'
 import { fieldsOf } from './request.ts'
 
 const prefix = '/console/'
-const files = ['style.css', 'icon.svg', 'main.js', 'shared.js', 'requests.js', 'storage.js', 'members.js', 'keys.js']
+const fileName = /^[a-z][a-z-]*\.(js|css|svg)$/
 const types: Readonly<Record<string, string>> = {
   '.html': 'text/html',
   '.css': 'text/css',
@@ -35,9 +35,13 @@ export async function answerConsole(request: IncomingMessage, api: ConsoleApi | 
   const [path = ''] = (request.url ?? '').split('?', 1)
   const name = path.startsWith(prefix) ? path.slice(prefix.length) : undefined
   if (request.method === 'POST' && name !== undefined) return answerCall(name, request, api)
-  const file = path === '/' ? 'index.html' : files.find((each) => each === name)
+  const file = path === '/' ? 'index.html' : fileName.exec(name ?? '')?.[0]
   if (file === undefined || (request.method !== 'GET' && request.method !== 'HEAD')) return undefined
-  const body = await readFile(createRequire(import.meta.url).resolve(`./page/${file}`), 'utf8')
+  const page = dirname(createRequire(import.meta.url).resolve('./page/index.html'))
+  const body = await readFile(join(page, file), 'utf8').catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'ENOENT') throw error
+  })
+  if (body === undefined) return undefined
   return { status: 200, type: `${types[extname(file)]}; charset=utf-8`, body, headers }
 }
 

@@ -1,43 +1,64 @@
-// The console: asks the server for its state once a second while the page is visible, and handles the login.
-import { showKeys } from './keys.js'
-import { showMembers } from './members.js'
-import { showRequests, showSlowRequests } from './requests.js'
-import { byId, call, count, fieldsOf, handler, period, setText } from './shared.js'
-import { showBackups, showTree } from './storage.js'
+// The shell of the console: the navigation, the login, and the state, for which it asks once a second while the page
+// is visible. A view is a module for the element #view-<name>. It may export these functions:
+//
+//   update(state)        for each new state, also while another view is shown
+//   fail(error)          when the server gave no state
+//   show(route, state)   when the view becomes visible, and when its route or the visitor changes
+import * as command from './command.js'
+import * as keys from './keys.js'
+import * as overview from './overview.js'
+import { currentRoute, linkTo } from './route.js'
+import { byId, call, fieldsOf, handler, period, setText } from './shared.js'
 
+const views = { overview, keys, command }
 const pollMs = 1_000
 const answerMs = 10_000
 let timer
 let refreshes = 0
+let state
 
-function show(state) {
-  const { nodeId, version, nowMs, startedMs, connections, visitor } = state
-  const { user, role, hasUsers, obstacle } = visitor
-  document.title = `varve · node ${nodeId}`
-  setText('node', `Node ${nodeId} · version ${version} · up ${period(nowMs - startedMs)}`)
-  setText('connections', count(connections))
-  setText(
-    'hint',
-    hasUsers ? (obstacle ?? '') : 'This server has no users. Actions need an administrator: set auth.password.'
-  )
+function navigate() {
+  if (state === undefined) return
+  const route = currentRoute()
+  const names = Object.keys(views).filter((name) => name !== 'command' || state.visitor.hasCommandLine)
+  const shown = names.includes(route.view) ? route.view : (state.firstView ?? 'overview')
+  for (const name of Object.keys(views)) {
+    byId(`view-${name}`).hidden = name !== shown
+    Object.assign(byId(`to-${name}`), {
+      hidden: !names.includes(name),
+      href: linkTo({ view: name }),
+      ariaCurrent: name === shown ? 'page' : null
+    })
+  }
+  views[shown].show?.(route, state)
+}
+
+function update(next) {
+  const isNewVisitor = JSON.stringify(state?.visitor) !== JSON.stringify(next.visitor)
+  state = next
+  const { title, nodeId, version, nowMs, startedMs, visitor } = state
+  const { user, hasUsers, obstacle } = visitor
+  document.title = `varve · ${title ?? `node ${nodeId}`}`
+  setText('node', title ?? `Node ${nodeId} · version ${version} · up ${period(nowMs - startedMs)}`)
   setText('logout', `Log out ${user ?? ''}`)
   byId('login').hidden = !hasUsers || user !== undefined || obstacle !== undefined
   byId('logout').hidden = user === undefined
-  const mayAct = user !== undefined && role === 'admin'
-  for (const part of [showMembers, showRequests, showSlowRequests, showTree, showBackups, showKeys]) part(state, mayAct)
   byId('main').hidden = false
+  for (const view of Object.values(views)) view.update?.(state)
+  if (isNewVisitor) navigate()
 }
 
 async function refresh() {
   clearTimeout(timer)
   const own = ++refreshes
-  const state = await call('state', {}, answerMs).catch((error) => error)
+  const answer = await call('state', {}, answerMs).catch((error) => error)
   if (own !== refreshes) return
   if (!document.hidden) timer = setTimeout(refresh, pollMs)
-  const hasFailed = state instanceof Error
-  setText('problem', hasFailed ? state.message : '')
+  const hasFailed = answer instanceof Error
+  setText('problem', hasFailed ? answer.message : '')
   byId('main').classList.toggle('stale', hasFailed)
-  if (!hasFailed) show(state)
+  if (hasFailed) for (const view of Object.values(views)) view.fail?.(answer)
+  else update(answer)
 }
 
 byId('login').onsubmit = handler(async () => {
@@ -51,4 +72,5 @@ byId('logout').onclick = handler(async () => {
 })
 
 for (const event of ['changed', 'visibilitychange']) document.addEventListener(event, refresh)
+addEventListener('hashchange', navigate)
 refresh()
