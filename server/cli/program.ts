@@ -8,6 +8,7 @@ import { clusterCommand } from './cluster.ts'
 import { compactCommand } from './compact.ts'
 import { completionCommand } from './completion.ts'
 import { configCommand } from './config.ts'
+import { consoleCommand } from './console.ts'
 import { delCommand } from './del.ts'
 import { doctorCommand } from './doctor/doctor.ts'
 import { exportCommand } from './export/export.ts'
@@ -54,7 +55,7 @@ const groups: Readonly<Record<string, readonly (() => Command)[]>> = {
   ],
   'Keys and values:': [setCommand, getCommand, delCommand, scanCommand, shellCommand, importCommand, exportCommand],
   'Backups and copies:': [backupCommand, backupsCommand, restoreCommand, checkpointCommand],
-  'Data directories:': [doctorCommand, verifyCommand, inspectCommand, compactCommand, repairCommand],
+  'Data directories:': [consoleCommand, doctorCommand, verifyCommand, inspectCommand, compactCommand, repairCommand],
   'Tools:': [benchCommand, simulateCommand, completionCommand]
 }
 

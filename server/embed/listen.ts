@@ -143,8 +143,10 @@ export async function openConsole(
 ): Promise<ConsoleApi | undefined> {
   if (http.port === undefined || !http.console) return undefined
   const { ConsoleApi } = await import('../http/console/api.ts')
+  const { checksOf } = await import('../http/metrics/all.ts')
+  const checks = () => checksOf({ server, database, stalls: server.view.stalls })
   const onAction = (action: object): void => log.info(action, 'an action was requested in the console')
-  return new ConsoleApi({ server: server.view, store, database, needsCertificate: tls.clientAuth, onAction })
+  return new ConsoleApi({ server: server.view, store, database, needsCertificate: tls.clientAuth, checks, onAction })
 }
 
 /** Keeps the code of the system, such as EADDRINUSE. */
@@ -154,7 +156,11 @@ function listenFailure(error: unknown, address: Address, names: SettingNames): E
   return failure(code.startsWith('E') ? code : 'ERR_LISTEN', message, error)
 }
 
-function listenFault(code: string, { host, port }: Address, names: SettingNames): string | undefined {
+export function listenFault(
+  code: string,
+  { host, port }: Address,
+  names: Omit<SettingNames, 'httpPort'>
+): string | undefined {
   switch (code) {
     case 'EADDRINUSE':
       return `Port ${port} of ${host} is taken. Is varve running already? Choose another with ${names.port}.`

@@ -17,11 +17,11 @@ export interface AdminOptions {
   readonly host: string
   /** 0 selects a free port. */
   readonly port: number
-  /** Name of each check → why it fails, or undefined. */
-  readonly checks: () => Readonly<Record<string, string | undefined>>
+  /** Name of each check → why it fails, or undefined. Without it and `metrics`, the port has only the console. */
+  readonly checks?: () => Checks
   /** The same for /canstop. Left out: nothing speaks against a stop. */
   readonly stopChecks?: () => Promise<Checks>
-  readonly metrics: () => Promise<string>
+  readonly metrics?: () => Promise<string>
   /** Resolves with undefined for requests that are not for the console. */
   readonly console?: ((request: IncomingMessage) => Promise<Answer | undefined>) | undefined
   /** Adds HTTPS. The port still accepts plain HTTP, which probes use. */
@@ -118,6 +118,8 @@ export class AdminServer {
   }
 
   async #answer({ method, url = '/' }: IncomingMessage): Promise<Answer> {
+    const { checks, metrics } = this.#options
+    if (checks === undefined || metrics === undefined) return { status: 404, type: plain, body: 'not found\n' }
     if (method !== 'GET' && method !== 'HEAD') return { status: 405, type: plain, body: 'GET or HEAD\n' }
     const [path, query = ''] = url.split('?', 2)
     const isVerbose = new URLSearchParams(query).has('verbose')
@@ -125,18 +127,18 @@ export class AdminServer {
       case '/livez':
         return isVerbose ? verbose({ loop: undefined }) : { status: 200, type: plain, body: 'ok\n' }
       case '/readyz':
-        return isVerbose ? verbose(this.#options.checks()) : brief(this.#options.checks())
+        return isVerbose ? verbose(checks()) : brief(checks())
       case '/canstop':
         return (isVerbose ? verbose : brief)((await this.#options.stopChecks?.()) ?? {})
       case '/metrics':
-        return { status: 200, type: exposition, body: await this.#options.metrics() }
+        return { status: 200, type: exposition, body: await metrics() }
       default:
         return { status: 404, type: plain, body: 'there are /livez, /readyz, /canstop and /metrics\n' }
     }
   }
 }
 
-type Checks = ReturnType<AdminOptions['checks']>
+type Checks = Readonly<Record<string, string | undefined>>
 
 const reasonsOf = (checks: Checks): string[] =>
   Object.entries(checks).flatMap(([name, reason]) => (reason === undefined ? [] : [`${name}: ${reason}`]))

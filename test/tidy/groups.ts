@@ -181,6 +181,14 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...server('auth backup net store topology services commands/base commands/cluster execute'),
     ...commands('keys strings')
   ],
+  // `varve console`, which reads a directory without a server.
+  'server/http/console/directory': [
+    'lib',
+    'lib/base',
+    'lib/bytes',
+    'lib/database',
+    ...server('http net services store')
+  ],
   'server/cluster/raft': [],
   'server/cluster/transport': ['server/net', 'server/cluster/raft'],
   'server/cluster/snapshots': [
@@ -261,6 +269,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server/commands',
     'server/config',
     'server/http',
+    'server/http/console/directory',
     'server/logging',
     'server/net',
     'server/protocol',

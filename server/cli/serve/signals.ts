@@ -34,7 +34,7 @@ export function shutdownRequests(log: Log): { onShutdown: (user: string) => void
 }
 
 /** Resolves at the first stop signal. The second one ends the process at once. */
-export function untilSignal(log: Log): Promise<void> {
+export function untilSignal(log: Pick<Log, 'info'>): Promise<void> {
   return new Promise((resolve) => {
     const stop = (signal: NodeJS.Signals) => {
       for (const name of stopSignals) process.off(name, stop)

@@ -1,6 +1,7 @@
 // ConsoleApi: answers the calls of the console's page, POST /console/<call> with JSON.
 //
 //   state           is open to all; it has more fields for users
+//   history         is open to all, but the number of keys needs the right to count them
 //   login, logout   need TLS or a browser on this machine, as does every use of a token
 //   keys, entry     need the commands SCAN and GET, and keep to the user's grants; without users, a browser on this machine
 //   action          needs the token of an administrator
@@ -18,6 +19,8 @@ import { accept } from '../../execute/accept.ts'
 import { dispatch } from '../../execute/dispatch.ts'
 import { databaseIndexes, type Store } from '../../store/store.ts'
 import { Refusal } from '../answer.ts'
+import type { Checks } from '../metrics/all.ts'
+import { Figures } from './figures.ts'
 import { entryOf, keysOf } from './keys.ts'
 import { overviewOf } from './overview.ts'
 import { type Fields, isEncrypted, isLocal } from './request.ts'
@@ -30,6 +33,8 @@ export interface ConsoleSources {
   readonly database: TreeDatabase
   /** Clients need a certificate, so a browser on this machine needs TLS, too. */
   readonly needsCertificate: boolean
+  /** Those of /readyz. */
+  readonly checks: () => Checks
   readonly onAction: (action: { user: string; action: string; member: string }) => void
 }
 
@@ -40,11 +45,13 @@ export class ConsoleApi {
   readonly #sources: ConsoleSources
   readonly #tokens: Tokens
   readonly #tree: TreeActivity
+  readonly #figures: Figures
 
   constructor(sources: ConsoleSources) {
     this.#sources = sources
     this.#tokens = new Tokens(sources.server.users)
     this.#tree = new TreeActivity(sources.database)
+    this.#figures = new Figures(sources.server, sources.checks)
   }
 
   async call(name: string, fields: Fields, request: IncomingMessage): Promise<object> {
@@ -64,8 +71,16 @@ export class ConsoleApi {
           obstacle: isSafe ? undefined : needsTls
         }
         const spaces = databaseIndexes.map((index) => ({ id: String(index), name: `Database ${index}` }))
-        return { ...overviewOf(server, access), tree: this.#tree.state, visitor, spaces }
+        return {
+          ...overviewOf(server, access),
+          ...this.#figures.stateFor(access),
+          tree: this.#tree.state,
+          visitor,
+          spaces
+        }
       }
+      case 'history':
+        return this.#figures.historyFor(access, Number(fields['after']))
       case 'login':
         if (!isSafe) throw new Refusal(403, needsTls)
         return {

@@ -20,6 +20,7 @@ const types: Readonly<Record<string, string>> = {
 const headers = {
   'content-security-policy':
     "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
+  'referrer-policy': 'same-origin',
   'x-content-type-options': 'nosniff'
 }
 
@@ -30,22 +31,41 @@ const json = (status: number, value: object): Answer => ({
   headers
 })
 
+/** The calls of a server, or of a directory. */
+type Api = Pick<ConsoleApi, 'call'>
+
+/** A refusal as the page reads it for a call, and as a person reads it otherwise. */
+export const refusalOf = ({ method }: IncomingMessage, status: number, error: string): Answer =>
+  method === 'POST'
+    ? json(status, { error })
+    : { status, type: 'text/plain; charset=utf-8', body: `${error}\n`, headers }
+
 /** Undefined if the request is not for the console. While the server is starting, `api` is what it waits for. */
-export async function answerConsole(request: IncomingMessage, api: ConsoleApi | string): Promise<Answer | undefined> {
-  const [path = ''] = (request.url ?? '').split('?', 1)
+export async function answerConsole(
+  request: IncomingMessage,
+  api: Api | string,
+  url = request.url ?? ''
+): Promise<Answer | undefined> {
+  const [path = ''] = url.split('?', 1)
   const name = path.startsWith(prefix) ? path.slice(prefix.length) : undefined
   if (request.method === 'POST' && name !== undefined) return answerCall(name, request, api)
   const file = path === '/' ? 'index.html' : fileName.exec(name ?? '')?.[0]
   if (file === undefined || (request.method !== 'GET' && request.method !== 'HEAD')) return undefined
-  const page = dirname(createRequire(import.meta.url).resolve('./page/index.html'))
-  const body = await readFile(join(page, file), 'utf8').catch((error: NodeJS.ErrnoException) => {
+  const body = await readFile(join(folderOf(file), file), 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ENOENT') throw error
   })
   if (body === undefined) return undefined
   return { status: 200, type: `${types[extname(file)]}; charset=utf-8`, body, headers }
 }
 
-async function answerCall(name: string, request: IncomingMessage, api: ConsoleApi | string): Promise<Answer> {
+const folderOf = (file: string): string =>
+  dirname(
+    file.startsWith('uplot.')
+      ? createRequire(import.meta.url).resolve('#uplot/uplot.js')
+      : createRequire(import.meta.url).resolve('./page/index.html')
+  )
+
+async function answerCall(name: string, request: IncomingMessage, api: Api | string): Promise<Answer> {
   try {
     const fields = await fieldsOf(request)
     return typeof api === 'string' ? json(503, { error: api }) : json(200, await api.call(name, fields, request))

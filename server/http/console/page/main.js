@@ -5,13 +5,16 @@
 //   fail(error)          when the server gave no state
 //   show(route, state)   when the view becomes visible, and when its route or the visitor changes
 import * as command from './command.js'
+import * as indexes from './indexes.js'
 import * as keys from './keys.js'
 import * as overview from './overview.js'
 import { currentRoute, linkTo } from './route.js'
 import { byId, call, fieldsOf, handler, period, setText } from './shared.js'
 
-const views = { overview, keys, command }
+const views = { overview, keys, indexes, command }
 const pollMs = 1_000
+/** After this time the page says that the server does not answer, but it still waits. */
+const lateMs = 2_000
 const answerMs = 10_000
 let timer
 let refreshes = 0
@@ -20,7 +23,8 @@ let state
 function navigate() {
   if (state === undefined) return
   const route = currentRoute()
-  const names = Object.keys(views).filter((name) => name !== 'command' || state.visitor.hasCommandLine)
+  const { hasCommandLine: command = false, hasIndexes: indexes = false } = state.visitor
+  const names = Object.keys(views).filter((name) => ({ command, indexes })[name] ?? true)
   const shown = names.includes(route.view) ? route.view : (state.firstView ?? 'overview')
   for (const name of Object.keys(views)) {
     byId(`view-${name}`).hidden = name !== shown
@@ -48,17 +52,27 @@ function update(next) {
   if (isNewVisitor) navigate()
 }
 
+function showProblem(error) {
+  setText('problem', error?.message ?? '')
+  byId('main').classList.toggle('stale', error !== undefined)
+}
+
+function fail(error) {
+  showProblem(error)
+  for (const view of Object.values(views)) view.fail?.(error)
+}
+
 async function refresh() {
   clearTimeout(timer)
   const own = ++refreshes
+  const late = setTimeout(() => own === refreshes && fail(new Error('The server does not answer.')), lateMs)
   const answer = await call('state', {}, answerMs).catch((error) => error)
+  clearTimeout(late)
   if (own !== refreshes) return
   if (!document.hidden) timer = setTimeout(refresh, pollMs)
-  const hasFailed = answer instanceof Error
-  setText('problem', hasFailed ? answer.message : '')
-  byId('main').classList.toggle('stale', hasFailed)
-  if (hasFailed) for (const view of Object.values(views)) view.fail?.(answer)
-  else update(answer)
+  if (answer instanceof Error) return fail(answer)
+  showProblem(answer.problem === undefined ? undefined : new Error(answer.problem))
+  update(answer)
 }
 
 byId('login').onsubmit = handler(async () => {

@@ -4,9 +4,7 @@ import { byId, call, count, element, fieldsOf, handler, optionalCell, row, setCh
 export function showMembers({ cluster }, mayAct) {
   const leader = cluster?.members.find(({ role }) => role === 'leader')
   byId('cluster').hidden = cluster === undefined
-  byId('leader').classList.toggle('bad', cluster !== undefined && leader === undefined)
-  if (cluster === undefined) return setText('leader', 'Stand-alone')
-  setText('leader', leader === undefined ? 'None' : `Member ${leader.name}`)
+  if (cluster === undefined) return
   const mayChange = mayAct && leader?.isOwn === true
   setChildren(
     byId('members'),

@@ -1,16 +1,36 @@
-// The overview: the figures of the server, and the actions of administrators.
+// The overview: the figures of the server or the directory, and the actions of administrators.
+import { showCharts } from './charts.js'
 import { showMembers } from './members.js'
 import { showRequests, showSlowRequests } from './requests.js'
-import { count, setText } from './shared.js'
+import { byId, setText } from './shared.js'
+import { showSpaces } from './spaces.js'
 import { showBackups, showTree } from './storage.js'
+import { showSilence, showTiles } from './tiles.js'
+
+let answeredMs
+
+function hintOf({ directory, visitor: { hasUsers, obstacle } }) {
+  if (directory === undefined)
+    return hasUsers ? (obstacle ?? '') : 'This server has no users. Actions need an administrator: set auth.password.'
+  if (directory.isMember)
+    return 'This is the directory of a cluster member. Its latest writes may be ones that the cluster has not committed.'
+  return ''
+}
 
 export function update(state) {
-  const { user, role, hasUsers, obstacle } = state.visitor
-  setText('connections', count(state.connections))
-  setText(
-    'hint',
-    hasUsers ? (obstacle ?? '') : 'This server has no users. Actions need an administrator: set auth.password.'
-  )
-  const mayAct = user !== undefined && role === 'admin'
-  for (const part of [showMembers, showRequests, showSlowRequests, showTree, showBackups]) part(state, mayAct)
+  const { directory, visitor } = state
+  const mayAct = visitor.user !== undefined && visitor.role === 'admin'
+  answeredMs = Date.now()
+  byId('view-overview').className = directory === undefined ? 'server' : 'directory'
+  byId('view-overview').classList.toggle('old', directory?.fault !== undefined)
+  setText('hint', hintOf(state))
+  showTiles(state, directory === undefined ? showRequests(state) : undefined)
+  const parts = directory === undefined ? [showMembers, showSlowRequests, showBackups] : [showSpaces]
+  for (const part of [...parts, showTree, showCharts]) part(state, mayAct)
+}
+
+export function fail() {
+  if (answeredMs === undefined) return
+  byId('view-overview').classList.add('old')
+  showSilence(answeredMs)
 }

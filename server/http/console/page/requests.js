@@ -1,7 +1,6 @@
 // Rates and latencies, from the differences between samples of the server's counters, and the slow requests.
 import { byId, count, element, latency, optionalCell, row, setChildren, setText, timedItem } from './shared.js'
 
-const chartMs = 120_000
 const windowMs = 10_000
 const commandsMax = 8
 
@@ -21,13 +20,14 @@ function percentile(buckets, share) {
   return '–'
 }
 
+/** Returns the figures of all commands together. */
 export function showRequests({ nowMs, startedMs, commands }) {
   const sample = { nowMs, startedMs, commands, calls: sum(commands.map(({ calls }) => calls)) }
   const previous = samples.at(-1)
   // A restart and CONFIG RESETSTAT reset the counters.
   if (previous?.startedMs !== startedMs || previous.calls > sample.calls) samples = []
-  samples = samples.filter((each) => nowMs - each.nowMs <= chartMs)
-  const first = samples.find((each) => nowMs - each.nowMs <= windowMs) ?? sample
+  samples = samples.filter((each) => nowMs - each.nowMs <= windowMs)
+  const first = samples[0] ?? sample
   samples.push(sample)
   const recent = commands.map((command) => {
     const before = first.commands.find(({ name }) => name === command.name)
@@ -36,11 +36,11 @@ export function showRequests({ nowMs, startedMs, commands }) {
     return { ...command, buckets, rate: perSecond(sum(buckets), first, sample) }
   })
   const all = recent[0]?.buckets.map((_, i) => sum(recent.map(({ buckets }) => buckets[i]))) ?? []
-  setText('rate', first === sample ? '–' : count(perSecond(sum(all), first, sample)))
-  setText('latency', percentile(all, 0.99))
   recent.sort((a, b) => b.rate - a.rate || b.calls - a.calls)
   setChildren(byId('commands'), recent.slice(0, commandsMax).map(commandRow))
-  drawChart(nowMs)
+  setText('commands-note', recent.length === 0 ? 'No client has sent a command.' : '')
+  const rate = first === sample ? undefined : perSecond(sum(all), first, sample)
+  return { rate, p50: percentile(all, 0.5), p99: percentile(all, 0.99) }
 }
 
 const commandRow = ({ name, rate, buckets, calls, errors }) =>
@@ -52,16 +52,6 @@ const commandRow = ({ name, rate, buckets, calls, errors }) =>
     optionalCell(count(calls)),
     count(errors)
   )
-
-function drawChart(nowMs) {
-  const rates = samples.slice(1).map((to, i) => perSecond(to.calls - samples[i].calls, samples[i], to))
-  const peak = Math.max(0, ...rates)
-  const spanMs = Math.max(windowMs, nowMs - (samples[1]?.nowMs ?? nowMs))
-  const xOf = (sample) => 120 * (1 - (nowMs - sample.nowMs) / spanMs)
-  const points = rates.map((rate, i) => `${xOf(samples[i + 1])},${40 - (38 * rate) / (peak || 1)}`)
-  byId('chart').setAttribute('points', rates.length === 0 ? '' : `${xOf(samples[1])},40 ${points.join(' ')} 120,40`)
-  setText('chart-note', `Requests per second over the last ${count(spanMs / 1000)} s. The peak is ${count(peak)}.`)
-}
 
 export function showSlowRequests({ slow }) {
   const item = ({ atMs, micros, text }) =>

@@ -72,6 +72,7 @@ function scaled(number, step, [unit, ...larger]) {
 }
 
 export const size = (bytes) => scaled(bytes, 1024, ['B', 'KiB', 'MiB', 'GiB', 'TiB'])
+export const percent = (share) => `${share.toLocaleString('en', { maximumFractionDigits: 1 })} %`
 export const latency = (micros) => scaled(micros, 1000, ['µs', 'ms', 's'])
 export const period = (ms) =>
   ms < 172_800_000 ? scaled(Math.max(0, ms) / 1000, 60, ['s', 'min', 'h']) : `${count(ms / 86_400_000)} days`

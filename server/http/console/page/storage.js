@@ -1,18 +1,11 @@
 // The LSM tree with its flushes and compactions, and the backups.
 import { byId, call, count, element, handler, period, row, setChildren, setText, size, timedItem } from './shared.js'
 
-const healthTexts = { ok: 'Healthy', slowed: 'Writes slowed', stopped: 'Disk full', poisoned: 'Log failed' }
-
-export function showTree(
-  { tree: { health, disk, levels, memory, background, logBytes, events, isCompacting } },
-  mayAct
-) {
-  setText('health', healthTexts[health])
-  byId('health').classList.toggle('bad', health !== 'ok')
-  setText('free', disk.freeBytes === undefined ? '–' : size(disk.freeBytes))
+/** A directory has neither the memory nor the counters of its program. */
+export function showTree({ tree: { levels, memory, background, logBytes, events = [], isCompacting } }, mayAct) {
   const layers = [
-    { name: 'Memory', tables: 1 + memory.frozen, bytes: memory.memtableBytes },
-    ...levels.map((level, i) => ({ name: `L${i}`, ...level }))
+    ...(memory === undefined ? [] : [{ name: 'Memory', tables: 1 + memory.frozen, bytes: memory.memtableBytes }]),
+    ...levels.map((level, i) => ({ name: `L${i}`, ...level })).filter(({ tables }) => tables > 0)
   ]
   const total = layers.reduce((sum, { bytes }) => sum + bytes, 1)
   const layerRow = ({ name, tables, bytes }) => {
@@ -21,7 +14,8 @@ export function showTree(
     return row(name, bar, count(tables), size(bytes))
   }
   setChildren(byId('levels'), layers.map(layerRow))
-  const totals = `Flushes: ${count(background.flushes)} · Compactions: ${count(background.compactions)} · Log: ${size(logBytes)}`
+  const work = background && `Flushes: ${count(background.flushes)} · Compactions: ${count(background.compactions)} · `
+  const totals = `${work ?? (layers.length === 0 ? 'All data is in the log. ' : '')}Log: ${size(logBytes)}`
   setText('tree-note', isCompacting ? `${totals} · A full compaction is running.` : totals)
   const item = ({ atMs, what, level, bytes }) =>
     timedItem(atMs, level === undefined ? what : `${what} wrote ${size(bytes)} to L${level}`)

@@ -1,0 +1,93 @@
+// The tiles at the top of the overview. Each has a figure, and a line that qualifies it.
+import { byId, count, element, percent, setChildren, size } from './shared.js'
+
+const healthTexts = { ok: 'Healthy', slowed: 'Writes slowed', stopped: 'Disk full', poisoned: 'Log failed' }
+
+const counted = (number, one, many = `${one}s`) => `${count(number)} ${number === 1 ? one : many}`
+const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1)
+
+/** A count of keys from the server. */
+export const keysText = ({ keys, isExact }) => (keys === undefined ? '…' : `${isExact ? '' : '≈ '}${count(keys)}`)
+
+function healthOf({ tree: { health }, faults: [fault] }) {
+  const text = health === 'ok' && fault !== undefined ? 'Not ready' : healthTexts[health]
+  const line = health === 'slowed' ? 'Compactions do not keep up' : 'Accepts reads and writes'
+  return { name: 'Health', text, line: capital(fault ?? line), tone: text === healthTexts.ok ? 'good' : 'bad' }
+}
+
+function leaderOf({ cluster }) {
+  if (cluster === undefined) return { name: 'Mode', text: 'Stand-alone', line: 'No cluster' }
+  const leader = cluster.members.find(({ role }) => role === 'leader')
+  const online = cluster.members.filter(({ isOnline }) => isOnline).length
+  const line = `${online} of ${counted(cluster.members.length, 'member')} online`
+  if (leader === undefined) return { name: 'Leader', text: 'None', line, tone: 'bad' }
+  return { name: 'Leader', text: leader.isOwn ? 'This node' : `Member ${leader.name}`, line }
+}
+
+function keysOf({ keyCount }, noun) {
+  if (keyCount === undefined) return { name: 'Keys', text: '–', line: 'Needs the right to read all keys' }
+  return { name: 'Keys', text: keysText(keyCount), line: `In ${counted(keyCount.spaces, noun)}` }
+}
+
+function diskOf({ tree: { levels, logBytes, disk } }) {
+  const bytes = levels.reduce((sum, level) => sum + level.bytes, logBytes)
+  return {
+    name: 'Size on disk',
+    text: size(bytes),
+    line: disk.freeBytes === undefined ? '' : `${size(disk.freeBytes)} free`
+  }
+}
+
+function serverTiles(state, { rate, p50, p99 }) {
+  const { residentBytes, usedBytes, cpuPercent, hits, misses, waitingClients } = state.figures
+  return [
+    healthOf(state),
+    keysOf(state, 'database'),
+    { name: 'Memory', text: size(residentBytes), line: `Resident; ${size(usedBytes)} used` },
+    { name: 'CPU', text: percent(cpuPercent), line: 'Of one core' },
+    diskOf(state),
+    leaderOf(state),
+    { name: 'Clients', text: count(state.connections), line: `${count(waitingClients)} blocked` },
+    { name: 'Requests', text: rate === undefined ? '–' : `${count(rate)}/s`, line: 'Over the last 10 s' },
+    { name: 'Latency, p99', text: p99, line: `p50: ${p50}` },
+    {
+      name: 'Hit rate',
+      text: hits + misses === 0 ? '–' : percent((100 * hits) / (hits + misses)),
+      line: `Of ${counted(hits + misses, 'read')} in total`
+    }
+  ]
+}
+
+function directoryTiles(state) {
+  const { fault, readMs, indexes } = state.directory
+  const unready = indexes.filter(({ isComplete }) => !isComplete).length
+  const status = { name: 'Directory', text: 'Read-only', line: 'Follows the writes of its program' }
+  const failure = { text: 'Unreadable', line: `Last read at ${new Date(readMs).toLocaleTimeString()}`, tone: 'bad' }
+  return [
+    fault === undefined ? status : { ...status, ...failure },
+    keysOf(state, 'space'),
+    { name: 'Indexes', text: count(indexes.length), line: unready === 0 ? '' : `${count(unready)} incomplete` },
+    diskOf(state)
+  ]
+}
+
+const tileOf = ({ name, text, line, tone = '' }) =>
+  element(
+    'div',
+    { id: `tile-${name.toLowerCase().replace(/\W+/g, '-')}` },
+    element('dt', {}, name),
+    element('dd', { className: `figure ${tone}` }, text),
+    element('dd', { className: 'note' }, line)
+  )
+
+export function showTiles(state, requests) {
+  const tiles = state.directory === undefined ? serverTiles(state, requests) : directoryTiles(state)
+  setChildren(byId('tiles'), tiles.map(tileOf))
+}
+
+/** The first tile is the one for the health. */
+export function showSilence(sinceMs) {
+  const first = byId('tiles').firstElementChild
+  const line = `The figures are from ${new Date(sinceMs).toLocaleTimeString()}`
+  first.replaceWith(tileOf({ name: first.firstElementChild.textContent, text: 'Unavailable', line, tone: 'bad' }))
+}
