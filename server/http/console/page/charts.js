@@ -1,5 +1,5 @@
 // The charts of the overview, drawn by uPlot from the history that the server keeps.
-import { byId, call, count, element, latency, percent, size } from './shared.js'
+import { byId, call, count, element, latency, percent, size, timeOf } from './shared.js'
 import uPlot from './uplot.js'
 
 const compact = (number) => number.toLocaleString('en', { notation: 'compact', maximumSignificantDigits: 3 })
@@ -23,11 +23,11 @@ const charts = [
   { title: 'Latency', unit: units.micros, series: { p50Micros: 'p50', p99Micros: 'p99' } },
   { title: 'Hit rate', unit: units.share, series: { hitPercent: 'Reads that found their key' } },
   { title: 'Clients', unit: units.whole, series: { clients: 'Connected', waitingClients: 'Blocked' } },
-  { title: 'Writes', unit: units.rate, series: { writes: 'With those of indexes and collections' } },
+  { title: 'Writes', unit: units.rate, series: { writes: 'Entries, also of indexes' } },
   { title: 'Keys', unit: units.whole, series: { keys: 'Total' } },
-  { title: 'Memory', unit: units.bytes, series: { residentBytes: 'Resident', usedBytes: 'Used' } },
+  { title: 'Memory', unit: units.bytes, series: { residentBytes: 'Resident', usedBytes: 'In use' } },
   { title: 'CPU', unit: units.cores, series: { cpuPercent: 'Share of one core' } },
-  { title: 'Size on disk', unit: units.bytes, series: { tableBytes: 'Tables', logBytes: 'Log' } }
+  { title: 'Storage', unit: units.bytes, series: { tableBytes: 'Tables', logBytes: 'Log' } }
 ]
 
 const height = 150
@@ -42,9 +42,6 @@ const plots = new Map()
 
 const color = (name) => getComputedStyle(byId('charts')).getPropertyValue(name)
 const chosenSpanMs = () => Number(byId('span').querySelector(':checked').value)
-
-const timeOf = (seconds, withSeconds) =>
-  new Date(seconds * 1000).toLocaleTimeString([], { hourCycle: 'h23', timeStyle: withSeconds ? 'medium' : 'short' })
 
 /** Asks for the points that the page lacks. */
 export async function showCharts({ historyMs, visitor }) {
@@ -99,7 +96,7 @@ function plotOf({ title, unit, series, figure }) {
   const area = figure.lastElementChild
   const style = { stroke: () => color('--note'), font: '11px system-ui, sans-serif', ticks: { show: false } }
   const grid = { stroke: () => color('--line'), width: 1 }
-  const times = (_, ticks, _axis, _space, step) => ticks.map((tick) => timeOf(tick, step < 60))
+  const times = (_, ticks, _axis, _space, step) => ticks.map((tick) => timeOf(1000 * tick, step < 60 ? 'medium' : 'short'))
   const values = (_, ticks) => ticks.map((tick) => (tick === null ? '' : (unit.tick ?? unit.format)(tick)))
   const steps = unit.isLogarithmic ? { splits: decades, filter: (_, ticks) => ticks } : { incrs: unit.steps }
   const options = {
@@ -117,14 +114,14 @@ function plotOf({ title, unit, series, figure }) {
         ...style,
         grid: { show: false },
         size: 24,
-        space: 64,
+        space: 54,
         incrs: [30, 60, 120, 300, 600, 900, 1800],
         values: times
       },
       { ...style, ...steps, grid, size: 56, space: 24, values }
     ],
     series: [
-      { value: (_, seconds) => (seconds === null ? '' : timeOf(seconds, true)) },
+      { value: (_, seconds) => (seconds === null ? '' : timeOf(1000 * seconds)) },
       ...Object.values(series).map((label, i) => seriesOf(label, i + 1, unit))
     ]
   }

@@ -55,7 +55,7 @@ const commandRow = ({ name, rate, buckets, calls, errors }) =>
 
 export function showSlowRequests({ slow }) {
   const item = ({ atMs, micros, text }) =>
-    timedItem(atMs, element('b', {}, latency(micros)), ' ', element('code', {}, text))
+    timedItem(atMs, element('b', {}, latency(micros)), ' ', element('code', { title: text }, text))
   setChildren(byId('slow'), (slow ?? []).map(item))
   if (slow === undefined) setText('slow-note', 'Only administrators see slow requests.')
   else setText('slow-note', slow.length === 0 ? 'No request was slow.' : '')

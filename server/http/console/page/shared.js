@@ -15,8 +15,11 @@ export const row = (...cells) =>
 /** A cell that narrow screens leave out. */
 export const optionalCell = (text) => element('td', { className: 'optional' }, text)
 
+export const timeOf = (atMs, timeStyle = 'medium') =>
+  new Date(atMs).toLocaleTimeString([], { hourCycle: 'h23', timeStyle })
+
 export const timedItem = (atMs, ...content) =>
-  element('li', {}, element('time', {}, new Date(atMs).toLocaleTimeString()), ...content)
+  element('li', {}, element('time', {}, timeOf(atMs)), ...content)
 
 /** Leaves an equal text alone, so that it stays selected and screen readers do not repeat it. */
 export function setText(id, text) {

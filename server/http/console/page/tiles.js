@@ -1,5 +1,5 @@
 // The tiles at the top of the overview. Each has a figure, and a line that qualifies it.
-import { byId, count, element, percent, setChildren, size } from './shared.js'
+import { byId, count, element, percent, setChildren, size, timeOf } from './shared.js'
 
 const healthTexts = { ok: 'Healthy', slowed: 'Writes slowed', stopped: 'Disk full', poisoned: 'Log failed' }
 
@@ -11,7 +11,7 @@ export const keysText = ({ keys, isExact }) => (keys === undefined ? '…' : `${
 
 function healthOf({ tree: { health }, faults: [fault] }) {
   const text = health === 'ok' && fault !== undefined ? 'Not ready' : healthTexts[health]
-  const line = health === 'slowed' ? 'Compactions do not keep up' : 'Accepts reads and writes'
+  const line = health === 'slowed' ? 'Compactions do not keep up' : 'All checks pass'
   return { name: 'Health', text, line: capital(fault ?? line), tone: text === healthTexts.ok ? 'good' : 'bad' }
 }
 
@@ -25,14 +25,14 @@ function leaderOf({ cluster }) {
 }
 
 function keysOf({ keyCount }, noun) {
-  if (keyCount === undefined) return { name: 'Keys', text: '–', line: 'Needs the right to read all keys' }
+  if (keyCount === undefined) return { name: 'Keys', text: '–', line: 'Needs access to all keys' }
   return { name: 'Keys', text: keysText(keyCount), line: `In ${counted(keyCount.spaces, noun)}` }
 }
 
 function diskOf({ tree: { levels, logBytes, disk } }) {
   const bytes = levels.reduce((sum, level) => sum + level.bytes, logBytes)
   return {
-    name: 'Size on disk',
+    name: 'Storage',
     text: size(bytes),
     line: disk.freeBytes === undefined ? '' : `${size(disk.freeBytes)} free`
   }
@@ -43,7 +43,7 @@ function serverTiles(state, { rate, p50, p99 }) {
   return [
     healthOf(state),
     keysOf(state, 'database'),
-    { name: 'Memory', text: size(residentBytes), line: `Resident; ${size(usedBytes)} used` },
+    { name: 'Memory', text: size(residentBytes), line: `${size(usedBytes)} in use` },
     { name: 'CPU', text: percent(cpuPercent), line: 'Of one core' },
     diskOf(state),
     leaderOf(state),
@@ -53,7 +53,7 @@ function serverTiles(state, { rate, p50, p99 }) {
     {
       name: 'Hit rate',
       text: hits + misses === 0 ? '–' : percent((100 * hits) / (hits + misses)),
-      line: `Of ${counted(hits + misses, 'read')} in total`
+      line: `Of ${counted(hits + misses, 'read')}`
     }
   ]
 }
@@ -62,7 +62,7 @@ function directoryTiles(state) {
   const { fault, readMs, indexes } = state.directory
   const unready = indexes.filter(({ isComplete }) => !isComplete).length
   const status = { name: 'Directory', text: 'Read-only', line: 'Follows the writes of its program' }
-  const failure = { text: 'Unreadable', line: `Last read at ${new Date(readMs).toLocaleTimeString()}`, tone: 'bad' }
+  const failure = { text: 'Unreadable', line: `Last read at ${timeOf(readMs)}`, tone: 'bad' }
   return [
     fault === undefined ? status : { ...status, ...failure },
     keysOf(state, 'space'),
@@ -88,6 +88,6 @@ export function showTiles(state, requests) {
 /** The first tile is the one for the health. */
 export function showSilence(sinceMs) {
   const first = byId('tiles').firstElementChild
-  const line = `The figures are from ${new Date(sinceMs).toLocaleTimeString()}`
+  const line = `The figures are from ${timeOf(sinceMs)}`
   first.replaceWith(tileOf({ name: first.firstElementChild.textContent, text: 'Unavailable', line, tone: 'bad' }))
 }
