@@ -4,7 +4,7 @@
 import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { exposureFault } from './auth/exposure.ts'
-import { Users } from './auth/users.ts'
+import { type Identity, Users } from './auth/users.ts'
 import type { Backups } from './backup/backups.ts'
 import { ClusterClients } from './cluster/forwarding/cluster-clients.ts'
 import type { Caller, ServedCluster, ServerView } from './commands/base/caller.ts'
@@ -358,7 +358,8 @@ export class Server {
     else socket.destroy()
   }
 
-  accept(socket: Connection, socketPath?: string): void {
+  /** `identity` is that of a client that has logged in elsewhere, as in the console. */
+  accept(socket: Connection, socketPath?: string, identity?: Identity): void {
     this.#statistics.counts.connectionsReceived++
     if (this.#connections.size >= this.#limits.connectionsMax) {
       this.#reject(socket)
@@ -370,6 +371,7 @@ export class Server {
     const connection = new ClientConnection(socket, {
       id,
       socketPath,
+      identity,
       isOnClusterPort: this.#clusterListener !== undefined && socket.localPort === this.cluster?.ports.own,
       limits: this.#limits,
       server: this.#view,

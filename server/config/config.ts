@@ -60,7 +60,12 @@ export interface ServerConfig {
   readonly backup: { readonly dir: string | undefined; readonly everyMs: number | undefined; readonly keep: number }
   readonly logging: { readonly level: LogLevel; readonly format: 'auto' | 'json' | 'text' }
   /** `port` undefined: the HTTP server is off. */
-  readonly http: { readonly host: string; readonly port: number | undefined; readonly console: boolean }
+  readonly http: {
+    readonly host: string
+    readonly port: number | undefined
+    readonly console: boolean
+    readonly consoleWrites: 'local' | 'all' | 'none'
+  }
   /** `password` undefined: clients do not have to log in, unless users are already stored. */
   readonly auth: { readonly user: string; readonly password: string | undefined }
   readonly tls: {
@@ -128,7 +133,12 @@ export function configOf(values: Values): ServerConfig {
     },
     backup: backupOf(values),
     logging: { level: values['logging.level'], format: values['logging.format'] },
-    http: { host: bareHost(values['http.host']), port: values['http.port'], console: values['http.console'] },
+    http: {
+      host: bareHost(values['http.host']),
+      port: values['http.port'],
+      console: values['http.console'],
+      consoleWrites: values['http.console_writes']
+    },
     auth: { user: values['auth.user'], password: values['auth.password'] },
     tls: {
       cert: values['tls.cert'],

@@ -141,6 +141,11 @@ const keys = {
   'http.host': key(host, '127.0.0.1', 'address for health and metrics'),
   'http.port': optional(port, 'port for health and metrics; not set: off'),
   'http.console': key(trueOrFalse, true, 'whether this port serves the [console](server/console.md)'),
+  'http.console_writes': key(
+    oneOf('local', 'all', 'none'),
+    'local',
+    'which browsers may [edit keys and run commands](server/console.md#who-may-write): those on this machine, `all` or `none`'
+  ),
   'auth.user': key(text, 'default', 'name of the administrator that `auth.password` sets up at every start'),
   'auth.password': secret('password of `auth.user`'),
   'auth.password_file': optional(path, 'file that contains the password'),

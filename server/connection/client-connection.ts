@@ -7,6 +7,7 @@
 // the client has taken the one before. Published messages are sent between replies; a client that does not take them is
 // disconnected.
 
+import type { Identity } from '../auth/users.ts'
 import type { Link, ServerView } from '../commands/base/caller.ts'
 import { Caller } from '../commands/base/caller.ts'
 import { endpointText } from '../net/addresses.ts'
@@ -34,6 +35,7 @@ export interface ConnectionContext {
   readonly server: ServerView
   readonly isOnClusterPort: boolean
   readonly socketPath: string | undefined
+  readonly identity?: Identity | undefined
   readonly limits: Limits
   readonly memory: Memory
   /** Reports an internal error of the server; the affected connection is closed. */
@@ -90,7 +92,7 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
     this.remoteHost = socketPath ?? socket.remoteAddress ?? ''
     this.socketPath = socketPath
     this.isOnClusterPort = context.isOnClusterPort
-    this.caller = new Caller(context.id, context.server, this)
+    this.caller = new Caller(context.id, context.server, this, context.identity)
     this.#socket = socket
     this.#context = context
     this.#activeMs = this.caller.connectedMs

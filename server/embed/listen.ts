@@ -144,7 +144,15 @@ export async function openConsole(
   if (http.port === undefined || !http.console) return undefined
   const { ConsoleApi } = await import('../http/console/api.ts')
   const onAction = (action: object): void => log.info(action, 'an action was requested in the console')
-  return new ConsoleApi({ server: server.view, store, database, needsCertificate: tls.clientAuth, onAction })
+  return new ConsoleApi({
+    server: server.view,
+    store,
+    database,
+    needsCertificate: tls.clientAuth,
+    writers: http.consoleWrites,
+    accept: (socket, identity) => (server.isStopping ? socket.destroy() : server.accept(socket, undefined, identity)),
+    onAction
+  })
 }
 
 /** Keeps the code of the system, such as EADDRINUSE. */

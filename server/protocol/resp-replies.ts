@@ -136,6 +136,15 @@ export class ReplyParser {
     return this.#heldBytes > 0 || this.#blobBytes >= 0 || this.#open.length > 0
   }
 
+  /** The unfinished reply with the items and bytes that have arrived. */
+  get beginning(): ReplyValue {
+    let inner: ReplyValue[] =
+      this.#blobBytes < 0 ? [] : [this.#held.subarray(0, Math.min(this.#heldBytes, this.#blobBytes))]
+    for (const open of this.#open.toReversed())
+      inner = [aggregateOf({ ...open, items: [...open.items, ...inner] }, this.#keepsTypes)]
+    return inner[0] ?? null
+  }
+
   /** The memory that the unfinished blob or line takes, in bytes. */
   get heldBytes(): number {
     return this.#held.length

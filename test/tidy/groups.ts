@@ -169,7 +169,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib/write',
     ...server('lua commands commands/sessions commands/connection')
   ],
-  'server/connection': server('net protocol store services commands commands/base execute'),
+  'server/connection': server('auth net protocol store services commands commands/base execute'),
   'server/cluster/forwarding': server(
     'protocol store topology services commands/base commands/cluster execute connection'
   ),
@@ -178,7 +178,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib',
     'lib/base',
     'lib/collections',
-    ...server('auth backup net store topology services commands/base commands/cluster execute'),
+    ...server('auth backup net protocol store topology services commands commands/base commands/cluster execute'),
     ...commands('keys strings')
   ],
   'server/cluster/raft': [],

@@ -1,9 +1,8 @@
 // The history of `varve shell`: a file that only its owner can read. Lines that may contain passwords are not saved.
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { commands } from '../../commands/table.ts'
+import { isSecret } from '../../commands/secret-lines.ts'
 import { stateHome } from '../support/homes.ts'
-import { wordsOf } from './words.ts'
 
 const linesMax = 1_000
 const ownerOnly = 0o600
@@ -45,26 +44,4 @@ export function keepHistory(path: string | undefined, lines: readonly string[]):
     // writeFileSync applies the mode only to new files.
     chmodSync(path, ownerOnly)
   } catch {}
-}
-
-/** The commands whose arguments the server does not log, such as AUTH, MIGRATE, and CONFIG because of CONFIG SET. */
-const secretCommands: ReadonlySet<string> = new Set(
-  [...commands.values()]
-    .filter((command) =>
-      [command, ...(command.subcommands?.values() ?? [])].some(({ flags }) => flags.includes('secret'))
-    )
-    .map(({ name }) => name)
-)
-
-/**
- * The name of the command may be quoted or escaped in any way, and a quote may be left open. The options AUTH and AUTH2
- * count in any command, because its name may be misspelt.
- */
-export function isSecret(line: string): boolean {
-  const parsed = wordsOf(line)
-  const words = parsed.ok ? parsed.words.map(String) : line.replace(/["']/g, '').trim().split(/\s+/)
-  const [name = ''] = /\w+(\.\w+)?/.exec(words[0] ?? '') ?? []
-  const names = [name, name.replace(/\..*/, '')]
-  if (names.some((each) => secretCommands.has(each.toUpperCase()))) return true
-  return words.slice(2, -1).some((word) => /^auth2?$/i.test(word))
 }

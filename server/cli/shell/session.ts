@@ -6,12 +6,12 @@ import { commands } from '../../commands/table.ts'
 import { endpointText } from '../../net/addresses.ts'
 import { acceptsCount } from '../../protocol/description.ts'
 import { ReplyError, type ReplyValue } from '../../protocol/resp-replies.ts'
+import { replyJson, replyLines, terminalLines } from '../../protocol/shell-replies.ts'
 import { codeOf, connectionExit, messageOf } from '../support/exit.ts'
 import { print, printJson, say } from '../support/output.ts'
 import { callPage, prefixEnd, printable } from '../support/range.ts'
 import { isReplyError, type Target, type Wire } from '../support/wire.ts'
 import { ConnectionState, nameOf } from './connection-state.ts'
-import { replyJson, replyLines, terminalLines } from './format.ts'
 import { requestOf } from './line-words.ts'
 
 const completionsMax = 50

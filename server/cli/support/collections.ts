@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import { type AnyElement, itemsOf } from '../../../lib/collections/elements.ts'
 import { elementAt, formOf, type StreamElement, wordsOfElement } from '../../../lib/collections/streams/elements.ts'
 import { textOfId } from '../../../lib/collections/streams/ids.ts'
+import { scoreText } from '../../protocol/printable.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import { nounOf, type RedisType, redisTypes } from '../../protocol/type-names.ts'
 import { entriesOf, plural } from './copying.ts'
@@ -58,9 +59,7 @@ function streamElementsIn(words: readonly Buffer[]): StreamElement[] {
 export const scoreOf = (text: string): number =>
   /^[+-]?(inf(inity)?|[\d.][\d.e+-]*)$/i.test(text) ? Number(text.replace(/inf.*/i, 'Infinity')) : Number.NaN
 
-/** The shortest text that `scoreOf` and Redis read as the same number. */
-export const scoreText = (score: number): string =>
-  Object.is(score, -0) ? '-0' : String(score).replace('Infinity', 'inf')
+export { scoreText }
 
 /** Text is a string, other bytes are {"base64": …}, and an element of two parts is an array. */
 export function elementJson(element: AnyElement): string {

@@ -1,5 +1,6 @@
 // Reads key ranges of a server page by page, and formats keys and values as text.
 import { Option } from 'commander'
+import { printable, textOrBase64 } from '../../protocol/printable.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import type { RequestPart } from '../../protocol/resp-requests.ts'
 import type { RedisType } from '../../protocol/type-names.ts'
@@ -7,6 +8,8 @@ import { elementJson, elementsIn, type Part, type StoredCollection } from './col
 import { exit, exitCodes } from './exit.ts'
 import { bytesIn, itemsIn } from './replies.ts'
 import { isReplyError, type Wire } from './wire.ts'
+
+export { printable, textOrBase64 }
 
 export interface RangeFlags {
   readonly from?: string
@@ -168,14 +171,6 @@ export async function* stringsIn(
   }
 }
 
-/** The bytes as text if they are valid UTF-8, else as base64. */
-export function textOrBase64(bytes: Buffer): { readonly text: string; readonly isBase64: boolean } {
-  const text = bytes.toString()
-  return Buffer.from(text).equals(bytes)
-    ? { text, isBase64: false }
-    : { text: bytes.toString('base64'), isBase64: true }
-}
-
 /**
  * An entry as a line of JSON with "key", "value" and "expiresAt". Bytes that are not valid UTF-8 are in "keyBase64" and
  * "valueBase64". A collection has "type" and "size".
@@ -198,21 +193,4 @@ export function jsonPart(key: Buffer, { type, size, offset, elements }: Part, ex
   const expiry = expiresAt === undefined ? '' : `,"expiresAt":${expiresAt}`
   const start = jsonEntry({ key, value: undefined }).slice(0, -1)
   return `${start},"type":"${type}"${place}${expiry},"elements":[${elements.map(elementJson).join(',')}]}`
-}
-
-/** Bytes as one line of readable text: control characters and invalid UTF-8 are escaped. */
-export function printable(bytes: Buffer): string {
-  const { text, isBase64 } = textOrBase64(bytes)
-  if (isBase64) return [...bytes].map((byte) => printableByte(byte)).join('')
-  return text.replace(/[\\\p{Cc}]/gu, (character) => (character === '\\' ? '\\\\' : escapeOf(character)))
-}
-
-const printableByte = (byte: number): string =>
-  byte >= 0x20 && byte < 0x7f && byte !== 0x5c ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, '0')}`
-
-function escapeOf(character: string): string {
-  if (character === '\n') return '\\n'
-  if (character === '\r') return '\\r'
-  if (character === '\t') return '\\t'
-  return [...Buffer.from(character)].map((byte) => `\\x${byte.toString(16).padStart(2, '0')}`).join('')
 }

@@ -2,34 +2,39 @@
 //
 //   state           is open to all; it has more fields for users
 //   login, logout   need TLS or a browser on this machine, as does every use of a token
-//   keys, entry     need the commands SCAN and GET, and keep to the user's grants; without users, a browser on this machine
+//   list, value     read data, as far as the user's commands and grants allow; so do keys and entry
+//   edit, command   use an ordinary connection of the user; visitor.ts decides from which browsers
+//   disconnect      closes the connection of a command line
 //   action          needs the token of an administrator
 
 import type { IncomingMessage } from 'node:http'
-import { type Access, NotGranted, noAccess } from '../../auth/access.ts'
+import { canAccessKey, needs } from '../../auth/access.ts'
 import { roles } from '../../auth/categories.ts'
-import { canRun, hasRole } from '../../auth/command-rules.ts'
+import { hasRole } from '../../auth/command-rules.ts'
 import type { Identity } from '../../auth/users.ts'
-import type { ServerView } from '../../commands/base/caller.ts'
 import { Caller } from '../../commands/base/caller.ts'
-import { scan } from '../../commands/keys/scan.ts'
-import { get } from '../../commands/strings/get.ts'
 import { accept } from '../../execute/accept.ts'
 import { dispatch } from '../../execute/dispatch.ts'
-import { databaseIndexes, type Store } from '../../store/store.ts'
+import type { Store } from '../../store/store.ts'
 import { Refusal } from '../answer.ts'
+import { type Accept, type Connect, PageConnection } from './commands/connection.ts'
+import { allowedEdits, creatableTypes, planOf } from './commands/edits.ts'
+import { Sessions } from './commands/sessions.ts'
+import { runEdit } from './commands/transaction.ts'
+import { dataCalls, readData } from './data/calls.ts'
+import { databaseOf, databasesOf, type KeySpaces } from './data/key-spaces.ts'
+import type { Read } from './data/reading.ts'
 import { entryOf, keysOf } from './keys.ts'
 import { overviewOf } from './overview.ts'
-import { type Fields, isEncrypted, isLocal } from './request.ts'
+import { bodyBytes, bytesIn, type Fields } from './request.ts'
 import { Tokens } from './tokens.ts'
 import { TreeActivity, type TreeDatabase } from './tree.ts'
+import { type Policy, type Visitor, visitorOf } from './visitor.ts'
 
-export interface ConsoleSources {
-  readonly server: ServerView
+export interface ConsoleSources extends Policy {
   readonly store: Store
   readonly database: TreeDatabase
-  /** Clients need a certificate, so a browser on this machine needs TLS, too. */
-  readonly needsCertificate: boolean
+  readonly accept: Accept
   readonly onAction: (action: { user: string; action: string; member: string }) => void
 }
 
@@ -40,32 +45,34 @@ export class ConsoleApi {
   readonly #sources: ConsoleSources
   readonly #tokens: Tokens
   readonly #tree: TreeActivity
+  readonly #spaces: KeySpaces
+  readonly #sessions = new Sessions()
 
   constructor(sources: ConsoleSources) {
     this.#sources = sources
     this.#tokens = new Tokens(sources.server.users)
     this.#tree = new TreeActivity(sources.database)
+    this.#spaces = databasesOf(sources.store.reads)
+  }
+
+  /** Only a visitor that may write can make the server hold a long body. */
+  bodyBytesMax(name: string, request: IncomingMessage): number {
+    const mayBeLong = name === 'edit' && visitorOf(request, this.#tokens, this.#sources).writeObstacle === undefined
+    return mayBeLong ? bodyBytes.edit : bodyBytes.usual
   }
 
   async call(name: string, fields: Fields, request: IncomingMessage): Promise<object> {
-    const { server, needsCertificate } = this.#sources
-    const isSafe = isEncrypted(request) || (isLocal(request) && !needsCertificate)
-    const token = String(request.headers['x-varve-token'])
-    const user = isSafe ? this.#tokens.identityOf(token) : undefined
-    const access = user?.access ?? (isSafe && isLocal(request) ? server.users.guest.access : noAccess)
+    const { server } = this.#sources
+    const visitor = visitorOf(request, this.#tokens, this.#sources)
+    const { isSafe, token, user, access } = visitor
     switch (name) {
-      case 'state': {
-        const visitor = {
-          user: user?.name,
-          role: roles.findLast((role) => hasRole(access, role) || (role === 'read' && canRun(access, scan))) ?? 'none',
-          mayWrite: hasRole(access, 'write'),
-          hasCommandLine: true,
-          hasUsers: !server.users.isOpen,
-          obstacle: isSafe ? undefined : needsTls
+      case 'state':
+        return {
+          ...overviewOf(server, access),
+          tree: this.#tree.state,
+          visitor: this.#describe(visitor),
+          spaces: this.#spaces.all
         }
-        const spaces = databaseIndexes.map((index) => ({ id: String(index), name: `Database ${index}` }))
-        return { ...overviewOf(server, access), tree: this.#tree.state, visitor, spaces }
-      }
       case 'login':
         if (!isSafe) throw new Refusal(403, needsTls)
         return {
@@ -76,12 +83,29 @@ export class ConsoleApi {
           )
         }
       case 'logout':
+        if (user !== undefined) this.#sessions.close(token)
         this.#tokens.logOut(token)
         return {}
+      case 'list':
+        return this.#read(dataCalls.list, fields, visitor)
+      case 'value': {
+        const value = await this.#read(dataCalls.value, fields, visitor)
+        const mayEdit = visitor.writeObstacle === undefined && canAccessKey(access, bytesIn(fields, 'key'), needs.write)
+        return { ...value, edits: mayEdit ? allowedEdits(value.type, visitor.mayRun) : [] }
+      }
       case 'keys':
-        return this.#read(access, fields, keysOf)
       case 'entry':
-        return this.#read(access, fields, entryOf)
+        return this.#read(name === 'keys' ? keysOf : entryOf, { ...fields, space: fields['database'] }, visitor)
+      case 'edit': {
+        const connect = this.#connector(visitor, request)
+        await runEdit(planOf(fields), databaseOf(fields['space'] ?? '0'), connect)
+        return {}
+      }
+      case 'command':
+        return this.#sessions.run(fields, token, this.#connector(visitor, request))
+      case 'disconnect':
+        if (visitor.identity !== undefined) this.#sessions.close(token, fields['session'] ?? '')
+        return {}
       case 'action':
         if (user === undefined || !hasRole(access, 'admin')) throw new Refusal(403, 'Log in as an administrator first.')
         return { result: await this.#act(fields, user) }
@@ -90,12 +114,27 @@ export class ConsoleApi {
     }
   }
 
-  #read(access: Access, fields: Fields, read: typeof keysOf): Promise<object> {
-    if (!canRun(access, read === keysOf ? scan : get)) throw new Refusal(403, 'Log in as a user that may read keys.')
-    return read(this.#sources.store, access, fields).catch((error: Error) => {
-      if (error instanceof NotGranted) throw new Refusal(403, error.message)
-      throw 'code' in error ? new Refusal(503, error.message) : error
-    })
+  #describe({ user, access, isSafe, mayRun, writeObstacle }: Visitor): object {
+    const mayAddKeys = writeObstacle === undefined && access.keys.some(({ only }) => only !== 'read')
+    return {
+      user: user?.name,
+      role: roles.findLast((role) => hasRole(access, role) || (role === 'read' && mayRun('SCAN'))) ?? 'none',
+      newKeyTypes: mayAddKeys ? creatableTypes(mayRun) : [],
+      hasCommandLine: true,
+      hasUsers: !this.#sources.server.users.isOpen,
+      obstacle: isSafe ? undefined : needsTls,
+      writeObstacle
+    }
+  }
+
+  #read<Result>(read: Read<Result>, fields: Fields, visitor: Visitor): Promise<Result> {
+    if (visitor.identity === undefined) throw new Refusal(403, visitor.writeObstacle ?? '')
+    return readData(read, fields, this.#spaces, visitor)
+  }
+
+  #connector({ identity, writeObstacle }: Visitor, request: IncomingMessage): Connect {
+    if (identity === undefined || writeObstacle !== undefined) throw new Refusal(403, writeObstacle ?? '')
+    return (events) => new PageConnection(this.#sources.accept, identity, request, events)
   }
 
   async #act({ action = '', member = '' }: Fields, user: Identity): Promise<string> {

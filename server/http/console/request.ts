@@ -7,8 +7,18 @@ import { Refusal } from '../answer.ts'
 /** The JSON object of a request. All its values are texts. */
 export type Fields = Readonly<Record<string, string | undefined>>
 
-/** Has room for the longest key in base64. */
-const bodyBytesMax = 128 * 2 ** 10
+/** `usual` has room for the longest prefix and cursor in base64, and `edit` for a value that the page shows whole and its new form. */
+export const bodyBytes = { usual: 256 * 2 ** 10, edit: 2 * 2 ** 20 } as const
+
+/** A missing field has no bytes. */
+export const bytesIn = (fields: Fields, name: string): Buffer => Buffer.from(fields[name] ?? '', 'base64')
+
+/** A missing field is 0. */
+export function countIn(fields: Fields, name: string): number {
+  const text = fields[name] ?? '0'
+  if (/^\d{1,15}$/.test(text)) return Number(text)
+  throw new Refusal(400, `The field ${name} must be a whole number from 0 on, with at most 15 digits.`)
+}
 
 const urlOf = (text: string): URL | undefined => (URL.canParse(text) ? new URL(text) : undefined)
 
@@ -25,9 +35,10 @@ export function isLocal({ socket, headers }: IncomingMessage): boolean {
 }
 
 /** Browsers send JSON to another origin only after a preflight request, which this server never approves. */
-export async function fieldsOf(request: IncomingMessage): Promise<Fields> {
+export async function fieldsOf(request: IncomingMessage, bodyBytesMax: number = bodyBytes.usual): Promise<Fields> {
   const { origin, host, 'content-type': type, 'content-length': length } = request.headers
-  if (origin !== undefined && urlOf(origin)?.host !== host)
+  const isForeign = ['cross-site', 'same-site'].includes(request.headers['sec-fetch-site'] ?? '')
+  if (isForeign || (origin !== undefined && urlOf(origin)?.host !== host))
     throw new Refusal(403, 'The request comes from another origin.')
   if (type !== 'application/json') throw new Refusal(415, 'The content type must be application/json.')
   if (!(Number(length) <= bodyBytesMax))

@@ -20,6 +20,7 @@ const types: Readonly<Record<string, string>> = {
 const headers = {
   'content-security-policy':
     "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
+  'cross-origin-resource-policy': 'same-origin',
   'x-content-type-options': 'nosniff'
 }
 
@@ -47,7 +48,7 @@ export async function answerConsole(request: IncomingMessage, api: ConsoleApi | 
 
 async function answerCall(name: string, request: IncomingMessage, api: ConsoleApi | string): Promise<Answer> {
   try {
-    const fields = await fieldsOf(request)
+    const fields = await fieldsOf(request, typeof api === 'string' ? undefined : api.bodyBytesMax?.(name, request))
     return typeof api === 'string' ? json(503, { error: api }) : json(200, await api.call(name, fields, request))
   } catch (error) {
     if (error instanceof Refusal) return json(error.status, { error: error.message })

@@ -7,6 +7,7 @@ import https from 'node:https'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Caller } from '../../../server/commands/base/caller.ts'
 import { get } from '../../../server/commands/strings/get.ts'
+import { defaultConfig } from '../../../server/config/config.ts'
 import type { AdminServer } from '../../../server/http/admin-server.ts'
 import { excerpt } from '../../../server/http/console/keys.ts'
 import { ok } from '../../../server/protocol/reply.ts'
@@ -117,7 +118,7 @@ test('a server without users shows keys only on its machine, and allows no actio
 })
 
 test('http.console turns the console off', async () => {
-  await using own = await serveConsole(local, { http: { host: '127.0.0.1', port: 0, console: false } })
+  await using own = await serveConsole(local, { http: { ...defaultConfig.http, port: 0, console: false } })
   expect((await fetch(`http://127.0.0.1:${own.address.port}/`)).status).toBe(404)
 })
 

@@ -1,6 +1,7 @@
-// Formats replies for `varve shell`, as text and as JSON.
-import { Double, Push, ReplyError, type ReplyValue, SetItems } from '../../protocol/resp-replies.ts'
-import { printable, textOrBase64 } from '../support/range.ts'
+// Formats replies for `varve shell` and the console's command line, as text and as JSON.
+
+import { printable, textOrBase64 } from './printable.ts'
+import { Double, Push, ReplyError, type ReplyValue, SetItems } from './resp-replies.ts'
 
 /** The commands whose reply is a text for people, which redis-cli prints without quotes and escapes. */
 const reports =

@@ -1,5 +1,5 @@
-// Splits a line of `varve shell` into words, with the quoting rules of redis-cli: 'verbatim', and "with the escapes
-// \n \t \x00 \" \\". A word may consist of several quoted and plain parts.
+// Splits a line of `varve shell` or of the console into words, with the quoting rules of redis-cli: 'verbatim', and
+// "with the escapes \n \t \x00 \" \\". A word may consist of several quoted and plain parts.
 
 export type Words =
   | { readonly ok: true; readonly words: readonly Buffer[] }

@@ -1,0 +1,37 @@
+// Keys and values as text for people.
+
+/** The bytes as text if they are valid UTF-8, else as base64. */
+export function textOrBase64(bytes: Buffer): { readonly text: string; readonly isBase64: boolean } {
+  const text = bytes.toString()
+  return Buffer.from(text).equals(bytes)
+    ? { text, isBase64: false }
+    : { text: bytes.toString('base64'), isBase64: true }
+}
+
+/** Bytes as one line of readable text: control characters and invalid UTF-8 are escaped. */
+export function printable(bytes: Buffer): string {
+  const { text, isBase64 } = textOrBase64(bytes)
+  if (isBase64) return [...bytes].map((byte) => printableByte(byte)).join('')
+  return text.replace(/[\\\p{Cc}]/gu, (character) => (character === '\\' ? '\\\\' : escapeOf(character)))
+}
+
+const printableByte = (byte: number): string =>
+  byte >= 0x20 && byte < 0x7f && byte !== 0x5c ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, '0')}`
+
+function escapeOf(character: string): string {
+  if (character === '\n') return '\\n'
+  if (character === '\r') return '\\r'
+  if (character === '\t') return '\\t'
+  return [...Buffer.from(character)].map((byte) => `\\x${byte.toString(16).padStart(2, '0')}`).join('')
+}
+
+/** The shortest text that Redis reads as the same score. */
+export const scoreText = (score: number): string =>
+  Object.is(score, -0) ? '-0' : String(score).replace('Infinity', 'inf')
+
+/** At most the first `bytesMax` bytes. The cut does not split a character of UTF-8. */
+export function beginningOf(bytes: Buffer, bytesMax: number): Buffer {
+  let end = Math.min(bytes.length, bytesMax)
+  while (end > Math.max(0, bytesMax - 3) && ((bytes[end] ?? 0) & 0xc0) === 0x80) end--
+  return bytes.subarray(0, end)
+}
