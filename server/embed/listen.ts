@@ -146,7 +146,16 @@ export async function openConsole(
   const { checksOf } = await import('../http/metrics/all.ts')
   const checks = () => checksOf({ server, database, stalls: server.view.stalls })
   const onAction = (action: object): void => log.info(action, 'an action was requested in the console')
-  return new ConsoleApi({ server: server.view, store, database, needsCertificate: tls.clientAuth, checks, onAction })
+  return new ConsoleApi({
+    server: server.view,
+    store,
+    database,
+    needsCertificate: tls.clientAuth,
+    writers: http.consoleWrites,
+    accept: (socket, identity) => (server.isStopping ? socket.destroy() : server.accept(socket, undefined, identity)),
+    checks,
+    onAction
+  })
 }
 
 /** Keeps the code of the system, such as EADDRINUSE. */

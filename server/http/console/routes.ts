@@ -21,6 +21,7 @@ const headers = {
   'content-security-policy':
     "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
   'referrer-policy': 'same-origin',
+  'cross-origin-resource-policy': 'same-origin',
   'x-content-type-options': 'nosniff'
 }
 
@@ -32,7 +33,7 @@ const json = (status: number, value: object): Answer => ({
 })
 
 /** The calls of a server, or of a directory. */
-type Api = Pick<ConsoleApi, 'call'>
+type Api = Pick<ConsoleApi, 'call'> & Partial<Pick<ConsoleApi, 'bodyBytesMax'>>
 
 /** A refusal as the page reads it for a call, and as a person reads it otherwise. */
 export const refusalOf = ({ method }: IncomingMessage, status: number, error: string): Answer =>
@@ -67,7 +68,7 @@ const folderOf = (file: string): string =>
 
 async function answerCall(name: string, request: IncomingMessage, api: Api | string): Promise<Answer> {
   try {
-    const fields = await fieldsOf(request)
+    const fields = await fieldsOf(request, typeof api === 'string' ? undefined : api.bodyBytesMax?.(name, request))
     return typeof api === 'string' ? json(503, { error: api }) : json(200, await api.call(name, fields, request))
   } catch (error) {
     if (error instanceof Refusal) return json(error.status, { error: error.message })

@@ -1,12 +1,14 @@
-// DirectoryApi: answers the calls of the console's page for a directory. They are those of ../api.ts that only read, and
-// `index`. Its state has no figures of a process, because the directory does not know them.
+// DirectoryApi: answers the calls of the console's page for a directory. They are `state`, `history`, `list` and `value`
+// of ../api.ts, and `index`. Its state has no figures of a process, because the directory does not know them.
 import { VarveError } from '../../../../lib/index.ts'
 import { Refusal } from '../../answer.ts'
 import type { Fields } from '../request.ts'
+import { DirectoryData } from './data.ts'
 import type { Follower } from './follower.ts'
 import { descriptionOf, indexPageOf } from './indexes.ts'
+import type { ShownSpace } from './spaces.ts'
 
-const visitor = { role: 'read', mayWrite: false, hasCommandLine: false, hasIndexes: true, hasUsers: false }
+const visitor = { role: 'read', newKeyTypes: [], hasCommandLine: false, hasIndexes: true, hasUsers: false }
 
 export class DirectoryApi {
   readonly #follower: Follower
@@ -30,9 +32,11 @@ export class DirectoryApi {
         return this.#state()
       case 'history':
         return this.#follower.history.columns(Number(fields['after']))
+      case 'list':
+      case 'value':
+        return (await this.#data())[name](fields)
       case 'index':
-        await this.#follower.catchUp()
-        return this.#indexPage(fields)
+        return this.#indexPage((await this.#data()).spaceOf(fields['space']), fields)
       default:
         throw new Refusal(404, 'The console of a directory has no such call. It only reads.')
     }
@@ -56,11 +60,15 @@ export class DirectoryApi {
     }
   }
 
-  #indexPage(fields: Fields): Promise<object> {
-    const { observation, spaces } = this.#follower
-    const space = spaces.find(({ id }) => id === fields['space'])
-    const index = observation.indexes().find((each) => each.space === space?.storedName && each.name === fields['name'])
-    if (space === undefined || index === undefined) throw new Refusal(404, 'There is no such index.')
-    return indexPageOf(observation.database, space.entries, index, fields)
+  async #data(): Promise<DirectoryData> {
+    await this.#follower.catchUp()
+    return new DirectoryData(this.#follower.observation.database, this.#follower.spaces)
+  }
+
+  #indexPage({ storedName, entries }: ShownSpace, fields: Fields): Promise<object> {
+    const { observation } = this.#follower
+    const index = observation.indexes().find(({ space, name }) => space === storedName && name === fields['name'])
+    if (index === undefined) throw new Refusal(404, 'The space has no such index.')
+    return indexPageOf(observation.database, entries, index, fields)
   }
 }

@@ -14,6 +14,8 @@ import { type ShownSpace, spacesOf } from './spaces.ts'
 const watchedMs = 5_000
 /** A read waits this long for the latest writes. A refresh of a long log takes longer, and the read does without it. */
 const freshMs = 250
+/** A long refresh is followed by a longer pause, but each step of the history has one. */
+const pauseMsMax = 4_000
 
 export class Follower {
   readonly path: string
@@ -30,7 +32,7 @@ export class Follower {
   #identity: string
   #isServed = false
   #polling: Promise<void> | undefined
-  #pausedUntilMs = 0
+  #pauseMs = 0
   #watchedUntilMs = 0
   #recorded: { readonly atMs: number; readonly sequence: number } | undefined
 
@@ -82,8 +84,7 @@ export class Follower {
   }
 
   #follow(): Promise<void> | undefined {
-    // The pause is measured by a clock that is never set back.
-    if (performance.now() < this.#pausedUntilMs) return undefined
+    if (Math.abs(this.#clock.nowMs() - this.readMs) < this.#pauseMs) return undefined
     this.#polling ??= this.#poll()
       .catch((error: Error) => {
         this.fault = error.message
@@ -98,7 +99,7 @@ export class Follower {
     const identity = await identityOf(this.path)
     if (identity !== this.#identity) await this.#reopen(identity)
     const pauseMs = await this.observation.poll()
-    this.#pausedUntilMs = pauseMs > freshMs ? performance.now() + pauseMs : 0
+    this.#pauseMs = pauseMs > freshMs ? Math.min(pauseMs, pauseMsMax) : 0
     await this.#lookAround()
     this.fault = undefined
     this.readMs = this.#clock.nowMs()

@@ -96,7 +96,8 @@ function plotOf({ title, unit, series, figure }) {
   const area = figure.lastElementChild
   const style = { stroke: () => color('--note'), font: '11px system-ui, sans-serif', ticks: { show: false } }
   const grid = { stroke: () => color('--line'), width: 1 }
-  const times = (_, ticks, _axis, _space, step) => ticks.map((tick) => timeOf(1000 * tick, step < 60 ? 'medium' : 'short'))
+  const times = (_, ticks, _axis, _space, step) =>
+    ticks.map((tick) => timeOf(1000 * tick, step < 60 ? 'medium' : 'short'))
   const values = (_, ticks) => ticks.map((tick) => (tick === null ? '' : (unit.tick ?? unit.format)(tick)))
   const steps = unit.isLogarithmic ? { splits: decades, filter: (_, ticks) => ticks } : { incrs: unit.steps }
   const options = {

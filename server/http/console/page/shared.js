@@ -18,8 +18,7 @@ export const optionalCell = (text) => element('td', { className: 'optional' }, t
 export const timeOf = (atMs, timeStyle = 'medium') =>
   new Date(atMs).toLocaleTimeString([], { hourCycle: 'h23', timeStyle })
 
-export const timedItem = (atMs, ...content) =>
-  element('li', {}, element('time', {}, timeOf(atMs)), ...content)
+export const timedItem = (atMs, ...content) => element('li', {}, element('time', {}, timeOf(atMs)), ...content)
 
 /** Leaves an equal text alone, so that it stays selected and screen readers do not repeat it. */
 export function setText(id, text) {

@@ -1,0 +1,26 @@
+// A clock for a server or a directory's console, whose seconds pass only when the test says so.
+import type { Clock } from '../../../../server/net/server-clock.ts'
+
+export class Ticks implements Clock {
+  #nowMs = Date.now()
+  readonly #calls = new Set<() => void>()
+
+  readonly nowMs = (): number => this.#nowMs
+
+  everySecond(call: () => void): () => void {
+    this.#calls.add(call)
+    return () => void this.#calls.delete(call)
+  }
+
+  /** Changes the time without a tick, like a stopped process or a clock that is set. */
+  jump(ms: number): void {
+    this.#nowMs += ms
+  }
+
+  pass(seconds: number): void {
+    for (let i = 0; i < seconds; i++) {
+      this.jump(1_000)
+      for (const call of this.#calls) call()
+    }
+  }
+}
