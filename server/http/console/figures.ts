@@ -5,12 +5,7 @@ import type { ServerView } from '../../commands/base/caller.ts'
 import { dbsize } from '../../commands/keys/keys.ts'
 import type { History } from '../../services/statistics/history.ts'
 import type { Checks } from '../metrics/all.ts'
-
-interface KeyCount {
-  readonly keys: number | undefined
-  readonly isExact: boolean
-  readonly spaces: number
-}
+import { KeyCount } from './key-count.ts'
 
 /** /metrics does not have the number of keys, so not everyone may see it. */
 const mayCount = (access: Access): boolean => canRun(access, dbsize) && canAccessRange(access, {})
@@ -19,11 +14,13 @@ export class Figures {
   readonly #server: ServerView
   readonly #checks: () => Checks
   readonly #history: History
+  readonly #keys: KeyCount
 
   constructor(server: ServerView, checks: () => Checks) {
     this.#server = server
     this.#checks = checks
-    this.#history = server.statistics.samples.keepHistory(() => this.#countKeys().keys)
+    this.#keys = new KeyCount(server)
+    this.#history = server.statistics.samples.keepHistory(() => this.#keys.poll().keys)
   }
 
   stateFor(access: Access): object {
@@ -38,20 +35,14 @@ export class Figures {
         misses: counts.misses,
         waitingClients: server.waits.count
       },
-      keyCount: mayCount(access) ? this.#countKeys() : undefined,
+      keyCount: mayCount(access) ? this.#keys.poll() : undefined,
       historyMs: this.#history.lastMs
     }
   }
 
+  /** A page asks for the whole history when it opens. */
   historyFor(access: Access, afterMs: number): object {
+    if (Number.isNaN(afterMs) && mayCount(access)) this.#keys.complete()
     return this.#history.columns(afterMs, mayCount(access) ? [] : ['keys'])
-  }
-
-  #countKeys(): KeyCount {
-    const { activity } = this.#server
-    void activity.summarize()
-    const { summaries } = activity
-    const keys = summaries.reduce((sum, { keys }) => sum + keys, 0)
-    return { keys, isExact: summaries.every(({ keys }) => keys < 1_000), spaces: summaries.length }
   }
 }

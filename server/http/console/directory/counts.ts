@@ -1,8 +1,9 @@
-// Counts: the number of entries of each space and index of a directory. The files do not state it, so it is counted in
-// the background: again only after writes, with pauses that bound its share of a core, and not at all in a huge space.
+// Counts: the number of entries of each space and index of a directory. They are counted in the background, as DBSIZE
+// counts: again only after writes, with pauses that bound the share of a core, and not at all in a huge space.
 import { setImmediate } from 'node:timers/promises'
 import type { Database } from '../../../../lib/index.ts'
 import type { KeySpace } from '../../../store/databases.ts'
+import { scannedKeysMax } from '../key-count.ts'
 
 export interface Count {
   /** Undefined until the first count has ended. */
@@ -20,24 +21,27 @@ interface Counted extends Count {
 
 /** `estimateCount` is exact below this number. */
 const fewKeys = 1_000
-/** The count of a larger space would push the program's data out of the page cache. */
-const countedKeysMax = 5_000_000
 /** The pause after a count is this many times as long as the count, for each space that needs one. */
 const pauseFactor = 20
+/** A count that is repeated this soon is as recent as the rest of the page. */
+const briefPauseMs = 2_000
 /** Keys also expire without a write. */
 const ageMsMax = 60_000
-const all = { collections: true }
 
 export class Counts {
-  readonly #closing = new AbortController()
   /** By the ids of the spaces. */
   #known = new Map<number | undefined, Counted>()
   #running: Promise<void> | undefined
   #sequence = 0
+  /** The snapshot of the running count, which ends when it is closed. */
+  #source: { close(): void } | undefined
+  #isClosed = false
 
   of(space: KeySpace): Count & { readonly tableBytes: number | undefined } {
-    const { keys, isExact = false, tableBytes, sequence } = this.#known.get(space.storedId) ?? {}
-    return { keys, tableBytes, isExact: isExact && (sequence === this.#sequence || (keys ?? 0) < fewKeys) }
+    const known = this.#known.get(space.storedId)
+    if (known === undefined) return { keys: undefined, tableBytes: undefined, isExact: false }
+    const isBehind = known.sequence !== this.#sequence && known.dueMs - known.atMs > briefPauseMs
+    return { keys: known.keys, tableBytes: known.tableBytes, isExact: known.isExact && !isBehind }
   }
 
   /** `spaces`: how many of them have keys. */
@@ -64,7 +68,8 @@ export class Counts {
   }
 
   close(): Promise<void> {
-    this.#closing.abort()
+    this.#isClosed = true
+    this.#source?.close()
     return this.idle()
   }
 
@@ -74,7 +79,7 @@ export class Counts {
     const large = Math.max(1, [...this.#known.values()].filter(({ keys = 0 }) => keys >= fewKeys).length)
     for (const space of spaces) {
       const [id, sequence, beganMs] = [space.storedId, this.#sequence, performance.now()]
-      if (this.#closing.signal.aborted) return
+      if (this.#isClosed) return
       if (!isDue(this.#known.get(id), sequence, nowMs)) continue
       // The writer may have dropped the space, or a table is damaged. Reads of its keys report that.
       const count = await this.#count(database, space).catch(() => undefined)
@@ -85,13 +90,13 @@ export class Counts {
   }
 
   async #count(database: Database<Buffer, Buffer>, space: KeySpace): Promise<Count & { tableBytes: number }> {
-    const [estimate, tableBytes] = [space.estimateCount(all), space.approximateSize()]
-    if (estimate < fewKeys || estimate > countedKeysMax)
+    const [estimate, tableBytes] = [space.estimateCount({ collections: true }), space.approximateSize()]
+    if (estimate < fewKeys || estimate > scannedKeysMax)
       return { keys: estimate, isExact: estimate < fewKeys, tableBytes }
-    using snapshot = database.snapshot()
-    const keys = await space.count({ ...all, snapshot, signal: this.#closing.signal }).catch((error: Error) => {
-      if (this.#closing.signal.aborted) throw error
-    })
+    const source = database.source({ idOf: () => space.storedId, snapshot: database.snapshot() })
+    this.#source = source
+    const keys = await source.count(0, {}).catch(() => undefined)
+    source.close()
     return { keys: keys ?? estimate, isExact: keys !== undefined, tableBytes }
   }
 }
