@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import { createRequire } from 'node:module'
-import { dirname, extname, join } from 'node:path'
+import { extname } from 'node:path'
 import { type Answer, Refusal } from '../answer.ts'
 import type { ConsoleApi } from './api.ts'
 import { fieldsOf } from './request.ts'
@@ -52,19 +52,19 @@ export async function answerConsole(
   if (request.method === 'POST' && name !== undefined) return answerCall(name, request, api)
   const file = path === '/' ? 'index.html' : fileName.exec(name ?? '')?.[0]
   if (file === undefined || (request.method !== 'GET' && request.method !== 'HEAD')) return undefined
-  const body = await readFile(join(folderOf(file), file), 'utf8').catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'ENOENT') throw error
-  })
-  if (body === undefined) return undefined
-  return { status: 200, type: `${types[extname(file)]}; charset=utf-8`, body, headers }
+  const found = pathOf(file)
+  if (found === undefined) return undefined
+  return { status: 200, type: `${types[extname(file)]}; charset=utf-8`, body: await readFile(found, 'utf8'), headers }
 }
 
-const folderOf = (file: string): string =>
-  dirname(
-    file.startsWith('uplot.')
-      ? createRequire(import.meta.url).resolve('#uplot/uplot.js')
-      : createRequire(import.meta.url).resolve('./page/index.html')
-  )
+function pathOf(file: string): string | undefined {
+  try {
+    if (file.startsWith('uplot.')) return createRequire(import.meta.url).resolve(`#uplot/${file}`)
+    return createRequire(import.meta.url).resolve(`./page/${file}`)
+  } catch {
+    return undefined
+  }
+}
 
 async function answerCall(name: string, request: IncomingMessage, api: Api | string): Promise<Answer> {
   try {

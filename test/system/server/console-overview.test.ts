@@ -1,0 +1,75 @@
+// Tests the overview of a server and the views of a directory in Chromium.
+import { join } from 'node:path'
+import { type Browser, chromium, type Page } from 'playwright-core'
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
+import { open } from '../../../lib/index.ts'
+import { consoleOf } from '../../server/http/support/directory.ts'
+import { commandPath, hasCommand, skipUnless } from '../../support/skip.ts'
+import { ServerProcess, temporaryDirectory } from '../../support/varve.ts'
+
+const patiently = { timeout: 90_000, interval: 50 }
+
+describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian package chromium'))(
+  'the console',
+  () => {
+    let browser: Browser
+    let page: Page
+    const errors: unknown[] = []
+    const shows = (selector: string, text: string | RegExp) =>
+      expect.poll(() => page.innerText(selector), patiently).toMatch(text)
+
+    async function visit(url: string): Promise<void> {
+      page = await browser.newPage({ viewport: { width: 360, height: 800 } })
+      page.setDefaultTimeout(patiently.timeout)
+      page.on('pageerror', (error) => errors.push(error))
+      page.on('console', (message) => /Content Security|Trusted/.test(message.text()) && errors.push(message.text()))
+      await page.goto(url)
+    }
+
+    beforeAll(async () => {
+      const args = ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1']
+      browser = await chromium.launch({ executablePath: commandPath('chromium') as string, args })
+    })
+
+    afterEach(async () => {
+      expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(360)
+      await page.close()
+      expect(errors.splice(0)).toEqual([])
+    })
+
+    afterAll(() => browser.close())
+
+    test('draws the history of a server, and does not call it healthy while it hangs or is gone', async () => {
+      using work = temporaryDirectory()
+      await using server = await ServerProcess.start(['--port', '0', '--http-port', '0', '--data-dir', work.path])
+      await visit(/(http:\S+\/)readyz/.exec(server.output)?.[1] ?? '')
+      await shows('#tile-health', 'Healthy')
+      await shows('#charts', /Resident\s*[\d.]+ MiB/)
+      expect(await page.locator('#charts canvas').count()).toBe(8)
+      expect(await page.locator('#levels td:first-child').allInnerTexts()).toEqual(['Memory'])
+      server.signal('SIGSTOP')
+      await shows('#tile-health', /Unavailable\s+The figures are from \d/)
+      server.signal('SIGCONT')
+      await shows('#tile-health', 'Healthy')
+      expect(await page.locator('.old').count()).toBe(0)
+      await server.end('SIGKILL')
+      await shows('#tile-health', 'Unavailable')
+    })
+
+    test('leads from an index of a directory to an object, whose encodings it decodes', async () => {
+      using work = temporaryDirectory()
+      await using db = await open(join(work.path, 'data'))
+      const users = db.space('users', { keyEncoding: 'ordered', valueEncoding: 'msgpack' })
+      await users.index('name', (user) => (user as { name: string }).name).ready
+      await users.put(['user', 7], { name: '<b id="stored">Ada</b>' })
+      await visit((await consoleOf(db.path)).url)
+      await shows('#spaces', /users\s+1/)
+      expect(await page.innerText('#main')).not.toMatch(/Health|CPU|Clients|Backups/)
+      await page.click('#to-indexes')
+      await shows('#index-entries', 'Ada</b>')
+      await page.click('#index-entries a')
+      await shows('#view-keys', /\["user", 7\].*"name": "<b id/s)
+      expect(await page.locator('#stored').count()).toBe(0)
+    })
+  }
+)
