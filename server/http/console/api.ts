@@ -4,6 +4,7 @@
 //   login, logout   need TLS or a browser on this machine, as does every use of a token
 //   list, value     read data, as far as the user's commands and grants allow; so do keys and entry
 //   edit, command   use an ordinary connection of the user; visitor.ts decides from which browsers
+//   usage           the syntax of the commands
 //   disconnect      closes the connection of a command line
 //   action          needs the token of an administrator
 
@@ -21,6 +22,7 @@ import { type Accept, type Connect, PageConnection } from './commands/connection
 import { allowedEdits, creatableTypes, planOf } from './commands/edits.ts'
 import { Sessions } from './commands/sessions.ts'
 import { runEdit } from './commands/transaction.ts'
+import { usageOf } from './commands/usage.ts'
 import { dataCalls, readData } from './data/calls.ts'
 import { databaseOf, databasesOf, type KeySpaces } from './data/key-spaces.ts'
 import type { Read } from './data/reading.ts'
@@ -103,6 +105,9 @@ export class ConsoleApi {
       }
       case 'command':
         return this.#sessions.run(fields, token, this.#connector(visitor, request))
+      case 'usage':
+        if (visitor.identity === undefined) throw new Refusal(403, 'Log in first.')
+        return { commands: usageOf(server.commands) }
       case 'disconnect':
         if (visitor.identity !== undefined) this.#sessions.close(token, fields['session'] ?? '')
         return {}

@@ -1,2 +1,91 @@
-// The view of keys.
-export function show() {}
+// The view of keys: the search and the filters above the tree, and the chosen key beside it. Its route has `space`,
+// `search`, `type`, `layout` and `key`, the last in the escaped form of bytes.js.
+import { escapedOf, patternOf, unescapedOf } from './bytes.js'
+import { iconButton, switcher, tickCountdowns } from './controls.js'
+import { closeDialog } from './dialog.js'
+import { askNewKey } from './edits.js'
+import { showDetail } from './key-detail.js'
+import { chooseKey, focusTree, reloadKeys, showKeys } from './key-tree.js'
+import { go } from './route.js'
+import { byId, element, fieldsOf, setChildren, setText } from './shared.js'
+
+const search = byId('search').elements.search
+const filters = byId('filters').elements
+const layouts = switcher('Layout', { tree: 'Tree', list: 'List' }, 'tree', (layout) =>
+  go({ layout: layout === 'list' ? layout : undefined })
+)
+/** What is shown, as JSON. */
+let shown = {}
+
+/** Data must not stay in the page when its user logs out, also in a view that is hidden. */
+export function update({ visitor, spaces }) {
+  if (shown.visitor !== JSON.stringify(visitor)) {
+    shown = { visitor: JSON.stringify(visitor) }
+    showKeys(undefined)
+    showDetail(undefined)
+    closeDialog()
+  }
+  setChildren(
+    filters.space,
+    spaces.map(({ id, name }) => element('option', { value: id }, name))
+  )
+  if (!byId('view-keys').hidden) tickCountdowns()
+}
+
+export function show(route, { visitor, spaces }) {
+  const mayRead = visitor.role !== 'none'
+  const refusal = visitor.user === undefined ? visitor.writeObstacle : 'Your user may not list keys, which needs SCAN.'
+  setText('keys-obstacle', mayRead ? '' : (visitor.hasUsers && visitor.obstacle) || refusal)
+  byId('browser').hidden = byId('detail').hidden = !mayRead
+  if (!mayRead) return
+  const { space = spaces[0].id, search: text = '', type = '', layout = 'tree' } = route
+  const key = route.key === undefined ? undefined : unescapedOf(route.key)
+  const query = { space, type, pattern: btoa(patternOf(text, '*')), tree: String(layout !== 'list') }
+  chooseKey(key)
+  byId('view-keys').classList.toggle('has-key', key !== undefined)
+  if (isNew('query', query)) {
+    search.value = text
+    filters.space.value = space
+    filters.type.value = type
+    for (const each of layouts.children) each.ariaPressed = each.value === layout
+    showKeys(query)
+  }
+  const hadFocus = byId('detail').contains(document.activeElement)
+  if (isNew('key', [space, key])) showDetail(key === undefined ? undefined : { space, key }, visitor)
+  // A phone shows only one of the two panes.
+  if (byId('browser').offsetParent === null) byId('detail').focus()
+  else if (key === undefined && hadFocus) focusTree()
+  const { newKeyTypes = [] } = visitor
+  byId('new-key').hidden = newKeyTypes.length === 0
+  byId('new-key').onclick = () =>
+    askNewKey(space, newKeyTypes, (made) => {
+      shown.key = undefined
+      if (made === key) showDetail({ space, key }, visitor)
+      go({ key: escapedOf(made) })
+      chooseKey(made)
+      reloadKeys()
+    })
+}
+
+function isNew(part, value) {
+  const before = shown[part]
+  shown[part] = JSON.stringify(value)
+  return shown[part] !== before
+}
+
+byId('search').onsubmit = (event) => {
+  event.preventDefault()
+  const before = location.hash
+  go({ search: search.value || undefined })
+  if (location.hash === before) reloadKeys()
+}
+search.oninput = () => search.value === '' && go({ search: undefined })
+filters.space.onchange = () => go({ space: fieldsOf('filters').space, key: undefined })
+filters.type.onchange = () => go({ type: fieldsOf('filters').type || undefined })
+byId('filters').append(layouts, iconButton('reload', 'Reload the keys', reloadKeys))
+
+addEventListener('keydown', (event) => {
+  if (event.key !== '/' || byId('view-keys').hidden || event.target.closest('input, textarea, select, dialog')) return
+  event.preventDefault()
+  search.select()
+})

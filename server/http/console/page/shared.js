@@ -40,6 +40,8 @@ export async function call(name, fields = {}, timeoutMs = 60_000) {
     method: 'POST',
     headers: { 'content-type': 'application/json', 'x-varve-token': sessionStorage.getItem('token') ?? '' },
     body: JSON.stringify(fields),
+    // It is also sent while the page closes.
+    keepalive: name === 'disconnect',
     signal: AbortSignal.timeout(timeoutMs)
   }).catch(() => {
     throw new Error('The server does not answer.')
@@ -47,7 +49,7 @@ export async function call(name, fields = {}, timeoutMs = 60_000) {
   const answer = await response
     .json()
     .catch(() => ({ error: `The server answered with status ${response.status}. See its log.` }))
-  if (answer.error !== undefined) throw new Error(answer.error)
+  if (answer.error !== undefined) throw Object.assign(new Error(answer.error), { status: response.status })
   return answer
 }
 

@@ -1,0 +1,135 @@
+// usage: node scripts/console-views.mjs [--data DIR] [--out DIR] [--count N]
+//
+// Opens each view of the console's keys in Chromium, at the widths of a desktop and a phone, and prints how long it takes
+// from a new page to the painted view. The exit code is 1 if one takes more than a second. Needs Debian's chromium.
+//
+//   --data DIR   keeps the data there, and uses it again in the next run. Default: a temporary directory
+//   --out DIR    gets a screenshot of each view
+//   --count N    the number of keys, and of the elements in one collection of each type. Default: 1000000
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { parseArgs } from 'node:util'
+import { helpIfAsked } from './support/help.mjs'
+import { steadyPorts } from './support/ports.mjs'
+
+helpIfAsked(import.meta.url)
+
+const limitMs = 1_000
+const text = { type: 'string' }
+const { values: flags } = parseArgs({ options: { data: text, out: text, count: { ...text, default: '1000000' } } })
+const count = Number(flags.count)
+
+const click = (name) => (page) => page.getByRole('button', { name }).first().click()
+const type = (line) => async (page) => {
+  await page.fill('#line', line)
+  await page.press('#line', 'Enter')
+}
+const rows = '#detail[aria-busy=false] tbody tr'
+const listed = '#keys[aria-busy=false] .key'
+
+/** The fragment of each view, what shows that it is complete, and a step whose time counts instead of the page's. */
+const views = {
+  overview: ['overview', '#levels tr'],
+  tree: ['keys', listed],
+  folder: ['keys?search=user:*&key=user:1000', `body:has(${listed}) .json-name`],
+  flat: ['keys?layout=list', listed],
+  'search-suffix': ['keys?search=*:42&layout=list', '#keys .key'],
+  'filter-type': ['keys?type=hash&layout=list', '#keys .key'],
+  hash: ['keys?key=big:carts', rows],
+  'hash-find': ['keys?key=big:carts', '#detail tbody tr:only-child', findField],
+  'hash-edit': ['keys?key=big:carts', 'dialog textarea', click('Edit the field')],
+  list: ['keys?key=big:jobs', rows],
+  'list-middle': ['keys?key=big:jobs', '.pager button:text("Previous"):enabled', skipHalf],
+  set: ['keys?key=big:visitors', rows],
+  'sorted-set': ['keys?key=big:leaderboard', rows],
+  stream: ['keys?key=big:events', rows],
+  'stream-groups': ['keys?key=big:events', 'th:text("Lag")', click('Groups')],
+  binary: ['keys?key=file:logo.png', '.content.hex'],
+  'long-text': ['keys?key=file:access.log', '.content.text'],
+  'new-key': ['keys', 'dialog textarea', click('New key')],
+  command: ['command', '#transcript pre + pre', type('ZRANGE big:leaderboard 0 4 REV WITHSCORES')],
+  'command-long': ['command', '#transcript .remark', type('LRANGE big:jobs 0 -1')]
+}
+
+async function findField(page) {
+  await page.fill('#detail [type=search]', `cart:${count - 1}`)
+  await page.keyboard.press('Enter')
+}
+
+async function skipHalf(page) {
+  await page.fill('#detail [type=number]', String(count >>> 1))
+  await page.keyboard.press('Enter')
+}
+
+async function startServer(directory) {
+  const [port, httpPort] = await steadyPorts(2)
+  const cli = fileURLToPath(new URL('../dist/server/cli.js', import.meta.url))
+  const args = [cli, 'serve', '--data-dir', directory, '--port', String(port), '--http-port', String(httpPort)]
+  const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit'] })
+  const url = `http://127.0.0.1:${httpPort}/`
+  while (!(await fetch(`${url}readyz`).catch(() => undefined))?.ok) {
+    if (child.exitCode !== null) throw new Error('The server has ended.')
+    await sleep(100)
+  }
+  return { url, stop: () => child.kill() && once(child, 'exit') }
+}
+
+async function measure(context, url, name, [fragment, selector, step], file) {
+  const page = await context.newPage()
+  page.on('pageerror', (error) => {
+    console.error(`${name}: ${error.stack}`)
+    process.exitCode = 1
+  })
+  await page.goto(`${url}#${fragment}`, { waitUntil: 'commit' })
+  if (step !== undefined) await page.waitForSelector(`#line:visible, ${fragment.includes('key=') ? rows : listed}`)
+  const startMs = step === undefined ? 0 : await page.evaluate('performance.now()')
+  await step?.(page)
+  while ((await page.locator(selector).count()) === 0) {
+    if ((await page.evaluate('performance.now()')) > 60_000) throw new Error(`The view ${name} does not appear.`)
+    await sleep(20)
+  }
+  const endMs = await page.evaluate(
+    'new Promise((r) => requestAnimationFrame(() => setTimeout(() => r(performance.now()))))'
+  )
+  if (flags.out !== undefined) await page.screenshot({ path: join(flags.out, file) })
+  await page.close()
+  return Math.round(endMs - startMs)
+}
+
+const directory = flags.data ?? mkdtempSync(join(tmpdir(), 'varve-console-'))
+if (flags.data === undefined || !existsSync(directory)) {
+  const { fillShop } = await import('./support/shop-data.mjs')
+  await fillShop(directory, count)
+}
+const { chromium } = await import('playwright-core')
+const executablePath = execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim()
+const browser = await chromium.launch({
+  executablePath,
+  args: ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1']
+})
+let server
+try {
+  server = await startServer(directory)
+  const screens = {
+    desktop: { viewport: { width: 1360, height: 820 } },
+    phone: { viewport: { width: 375, height: 740 }, deviceScaleFactor: 2, hasTouch: true, colorScheme: 'dark' }
+  }
+  const times = {}
+  for (const [screen, options] of Object.entries(screens)) {
+    const context = await browser.newContext(options)
+    for (const [name, view] of Object.entries(views)) {
+      const ms = await measure(context, server.url, name, view, `${name}-${screen}.png`)
+      times[name] = { ...times[name], [`${screen} ms`]: ms }
+      if (ms > limitMs) process.exitCode = 1
+    }
+  }
+  console.table(times)
+} finally {
+  await Promise.all([browser.close(), server?.stop()])
+  if (flags.data === undefined) rmSync(directory, { recursive: true })
+}
