@@ -100,7 +100,7 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
       await using http = await serveConsole(local)
       const url = `http://127.0.0.1:${http.address.port}/`
       await open(url)
-      await shows('#leader', 'Stand-alone')
+      await shows('#tile-mode', 'Stand-alone')
       const loaded = await page.evaluate<[string, number][]>(
         'performance.getEntries().filter((e) => "transferSize" in e).map((e) => [e.name, e.transferSize])'
       )

@@ -68,7 +68,11 @@ function forOrderedKeys(fields: Fields): Fields {
   const flat = { ...fields, tree: 'false' }
   if (search === '') return flat
   try {
-    return { ...flat, prefix: encodeOrderedPrefix(JSON.parse(search)).toString('base64'), pattern: '' }
+    return {
+      ...flat,
+      prefix: encodeOrderedPrefix(JSON.parse(search.replace(/\*$/, ''))).toString('base64'),
+      pattern: ''
+    }
   } catch {
     return { ...flat, pattern: Buffer.from(`*${search}*`).toString('base64') }
   }

@@ -1,4 +1,5 @@
 // The view of the indexes of a directory: their states, and the entries of one with links to their objects.
+import { escapedOf } from './bytes.js'
 import { go, linkTo } from './route.js'
 import { byId, call, element, fieldsOf, optionalCell, row, setChildren, setText, size } from './shared.js'
 import { keysText } from './tiles.js'
@@ -71,7 +72,11 @@ export function show(next, state) {
 const entryRow = (space, { term, id, key, value }) =>
   row(
     element('code', {}, term),
-    element('a', { href: `#keys?${new URLSearchParams({ space, key: id })}` }, element('code', {}, key)),
+    element(
+      'a',
+      { href: `#keys?${new URLSearchParams({ space, key: escapedOf(atob(id)) })}` },
+      element('code', {}, key)
+    ),
     value === undefined ? element('i', { className: 'note' }, 'deleted') : element('code', {}, value)
   )
 

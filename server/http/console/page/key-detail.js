@@ -1,5 +1,5 @@
 // The chosen key: its name, its facts and its actions, and below them a page of its value.
-import { escapedOf, shown } from './bytes.js'
+import { bytesOf, escapedOf, shown } from './bytes.js'
 import { badge, button, countdown, iconButton, redraw, sizeText } from './controls.js'
 import { askDeleteKey, askExpiry, askRename } from './edits.js'
 import { chooseKey, reloadKeys, updateKey } from './key-tree.js'
@@ -112,7 +112,11 @@ class Detail {
       event.preventDefault()
       go({ key: undefined })
     }
-    const title = element('h2', {}, shown(key, 2_000))
+    const title = element(
+      'h2',
+      {},
+      shown(value?.decodedKey === undefined ? key : bytesOf(value.decodedKey.text), 2_000)
+    )
     const reload = iconButton('reload', 'Reload the value', () => this.load(true))
     if (value === undefined) return redraw(this.#head, back, title, element('div', { className: 'actions' }, reload))
     const { type, expiresAt } = value

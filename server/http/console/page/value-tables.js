@@ -9,7 +9,8 @@ import { valueView } from './value-view.js'
 const previewFields = 6
 
 /** Only the beginning of the base64 is decoded. */
-const preview = ({ bytes }) => shown(atob(bytes.slice(0, 404)))
+const preview = ({ bytes, decoded }) =>
+  shown(decoded === undefined ? atob(bytes.slice(0, 404)) : bytesOf(decoded.text.slice(0, 404)))
 
 function fieldsPreview({ fields, fieldCount }) {
   const pairs = []
