@@ -96,14 +96,13 @@ function plotOf({ title, unit, series, figure }) {
   const area = figure.lastElementChild
   const style = { stroke: () => color('--note'), font: '11px system-ui, sans-serif', ticks: { show: false } }
   const grid = { stroke: () => color('--line'), width: 1 }
-  const times = (_, ticks, _axis, _space, step) =>
-    ticks.map((tick) => timeOf(1000 * tick, step < 60 ? 'medium' : 'short'))
+  const times = (_, ticks) => ticks.map((tick) => timeOf(1000 * tick, 'short'))
   const values = (_, ticks) => ticks.map((tick) => (tick === null ? '' : (unit.tick ?? unit.format)(tick)))
   const steps = unit.isLogarithmic ? { splits: decades, filter: (_, ticks) => ticks } : { incrs: unit.steps }
   const options = {
     width: area.clientWidth,
     height,
-    padding: [8, 8, 0, 0],
+    padding: [8, 16, 0, 0],
     cursor: { y: false, drag: { x: false }, sync: { key: 'overview' } },
     legend: { markers: { width: 0, fill: (_, i) => `var(--series-${i})` } },
     scales: {
@@ -115,8 +114,8 @@ function plotOf({ title, unit, series, figure }) {
         ...style,
         grid: { show: false },
         size: 24,
-        space: 54,
-        incrs: [30, 60, 120, 300, 600, 900, 1800],
+        space: 48,
+        incrs: [60, 120, 300, 600, 900, 1800],
         values: times
       },
       { ...style, ...steps, grid, size: 56, space: 24, values }
