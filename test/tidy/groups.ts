@@ -271,8 +271,10 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server/http',
     'server/http/console/directory',
     'server/logging',
+    'server/lua',
     'server/net',
     'server/protocol',
+    'server/rdb',
     'server/cluster/member',
     'server/simulation',
     'server/store'
