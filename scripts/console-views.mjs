@@ -1,10 +1,11 @@
-// usage: node scripts/console-views.mjs [--data DIR] [--out DIR] [--count N]
+// usage: node scripts/console-views.mjs [--data DIR] [--out DIR] [--count N] [--directory]
 //
 // Opens each view of the console's keys in Chromium, at the widths of a desktop and a phone, and prints how long it takes
 // from a new page to the painted view. The exit code is 1 if one takes more than a second. Needs Debian's chromium.
 //
 //   --data DIR   keeps the data there, and uses it again in the next run. Default: a temporary directory
 //   --out DIR    gets a screenshot of each view
+//   --directory  shows the data with `varve console` instead of a server, without the views that write
 //   --count N    the number of keys, and of the elements in one collection of each type. Default: 1000000
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -19,9 +20,12 @@ import { steadyPorts } from './support/ports.mjs'
 
 helpIfAsked(import.meta.url)
 
+const cli = fileURLToPath(new URL('../dist/server/cli.js', import.meta.url))
 const limitMs = 1_000
 const text = { type: 'string' }
-const { values: flags } = parseArgs({ options: { data: text, out: text, count: { ...text, default: '1000000' } } })
+const { values: flags } = parseArgs({
+  options: { directory: { type: 'boolean' }, data: text, out: text, count: { ...text, default: '1000000' } }
+})
 const count = Number(flags.count)
 
 const click = (name) => (page) => page.getByRole('button', { name }).first().click()
@@ -34,7 +38,7 @@ const listed = '#keys[aria-busy=false] .key'
 
 /** The fragment of each view, what shows that it is complete, and a step whose time counts instead of the page's. */
 const views = {
-  overview: ['overview', '#levels tr'],
+  overview: ['overview', '#charts canvas'],
   tree: ['keys', listed],
   folder: ['keys?search=user:*&key=user:1000', `body:has(${listed}) .json-name`],
   flat: ['keys?layout=list', listed],
@@ -68,7 +72,6 @@ async function skipHalf(page) {
 
 async function startServer(directory) {
   const [port, httpPort] = await steadyPorts(2)
-  const cli = fileURLToPath(new URL('../dist/server/cli.js', import.meta.url))
   const args = [cli, 'serve', '--data-dir', directory, '--port', String(port), '--http-port', String(httpPort)]
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit'] })
   const url = `http://127.0.0.1:${httpPort}/`
@@ -77,6 +80,14 @@ async function startServer(directory) {
     await sleep(100)
   }
   return { url, stop: () => child.kill() && once(child, 'exit') }
+}
+
+async function startConsole(directory) {
+  for (const name of Object.keys(views)) if (/edit|new-|command/.test(name)) delete views[name]
+  const child = spawn(process.execPath, [cli, 'console', directory], { stdio: ['ignore', 'pipe', 'inherit'] })
+  const [url] = await Promise.race([once(child.stdout, 'data'), once(child, 'exit')])
+  if (child.exitCode !== null) throw new Error('The console has ended.')
+  return { url: String(url).trim(), stop: () => child.kill() && once(child, 'exit') }
 }
 
 async function measure(context, url, name, [fragment, selector, step], file) {
@@ -114,7 +125,7 @@ const browser = await chromium.launch({
 })
 let server
 try {
-  server = await startServer(directory)
+  server = await (flags.directory ? startConsole : startServer)(directory)
   const screens = {
     desktop: { viewport: { width: 1360, height: 820 } },
     phone: { viewport: { width: 375, height: 740 }, deviceScaleFactor: 2, hasTouch: true, colorScheme: 'dark' }

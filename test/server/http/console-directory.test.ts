@@ -1,9 +1,11 @@
 // Tests the calls of `varve console` beside a program that writes, and the directories that it refuses.
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { Packr } from 'msgpackr'
 import { expect, onTestFinished, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import { Wire } from '../../../server/cli/support/wire.ts'
+import { decodedValue } from '../../../server/http/console/directory/encodings.ts'
 import { temporaryDirectory } from '../../support/varve.ts'
 import { run } from '../cli/support/in-process.ts'
 import { startServer } from '../cli/support/local-server.ts'
@@ -95,6 +97,12 @@ test('it decodes ordered keys and MessagePack, and leaves text alone', async () 
   })
   expect((await call('value', { space: 'name:events', key: queue.key })).rows[0].value.decoded.text).toBe('{"n":1}')
   expect(JSON.stringify([await call('list'), await call('value', { key: btoa('000000001') })])).not.toContain('decoded')
+})
+
+test('MessagePack whose references stand for a huge value stays undecoded', () => {
+  let value: unknown[] = []
+  for (let i = 0; i < 40; i++) value = [value, value]
+  expect(decodedValue(new Packr({ structuredClone: true }).pack(value))).toBeUndefined()
 })
 
 test('indexes have their states, and entries that lead to the objects', async () => {

@@ -42,14 +42,20 @@ export function decodedKey(bytes: Buffer): Decoded | undefined {
 /** MessagePack needs the package msgpackr, which a program that uses this encoding has. */
 export function decodedValue(bytes: Buffer): Decoded | undefined {
   if (bytes.length > decodedBytesMax || isText(bytes)) return undefined
-  const text = attempt(() => JSON.stringify(valueEncodingOf('msgpack').decode(bytes), asJson))
+  const text = attempt(() => jsonOf(valueEncodingOf('msgpack').decode(bytes)))
   return text === undefined ? decodedKey(bytes) : { encoding: 'msgpack', text }
 }
 
 /** Bytes, and numbers that JSON does not have, become strings. */
-function asJson(this: Record<string, unknown>, name: string, value: unknown): unknown {
-  const given = this[name]
-  if (given instanceof Uint8Array) return hexOf(given)
-  if (given instanceof Set || given instanceof Map) return [...given]
-  return typeof value === 'bigint' || (typeof value === 'number' && !Number.isFinite(value)) ? String(value) : value
+function jsonOf(decoded: unknown): string {
+  // References within MessagePack let a few bytes stand for a huge value.
+  let left = 4 * decodedBytesMax
+  return JSON.stringify(decoded, function (this: Record<string, unknown>, name: string, value: unknown): unknown {
+    const given = this[name]
+    left -= 4 + name.length + (typeof given === 'string' || given instanceof Uint8Array ? given.length : 0)
+    if (left < 0) throw new RangeError('The value is too large to show.')
+    if (given instanceof Uint8Array) return hexOf(given)
+    if (given instanceof Set || given instanceof Map) return [...given]
+    return typeof value === 'bigint' || (typeof value === 'number' && !Number.isFinite(value)) ? String(value) : value
+  })
 }

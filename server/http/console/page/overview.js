@@ -1,4 +1,5 @@
 // The overview: the figures of the server or the directory, and the actions of administrators.
+import { showCharts } from './charts.js'
 import { showMembers } from './members.js'
 import { showRequests, showSlowRequests } from './requests.js'
 import { byId, setText } from './shared.js'
@@ -26,14 +27,10 @@ export function update(state) {
   showTiles(state, directory === undefined ? showRequests(state) : undefined)
   const parts = directory === undefined ? [showMembers, showSlowRequests, showBackups] : [showSpaces]
   for (const part of [...parts, showTree]) part(state, mayAct)
-  if (!byId('view-overview').hidden) show(undefined, state)
+  if (!byId('view-overview').hidden) showCharts(state)
 }
 
-/** The other views do not wait for uPlot. */
-export async function show(_route, state) {
-  const { showCharts } = await import('./charts.js')
-  await showCharts(state)
-}
+export const show = (_route, state) => showCharts(state)
 
 export function fail() {
   if (answeredMs === undefined) return

@@ -61,7 +61,7 @@ function serverTiles(state, { rate, p50, p99 }) {
 function directoryTiles(state) {
   const { fault, readMs, indexes } = state.directory
   const unready = indexes.filter(({ isComplete }) => !isComplete).length
-  const status = { name: 'Directory', text: 'Read-only', line: 'Follows the writes of its program' }
+  const status = { name: 'Directory', text: 'Read-only', line: 'Follows new writes' }
   const failure = { text: 'Unreadable', line: `Last read at ${timeOf(readMs)}`, tone: 'bad' }
   return [
     fault === undefined ? status : { ...status, ...failure },
