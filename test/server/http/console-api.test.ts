@@ -137,7 +137,21 @@ describe.runIf(
       cert: readFileSync(client.cert),
       key: readFileSync(client.key)
     }
-    expect((await call('login', root, { host: 'varve.example' }, tls)).status).toBe(200)
+    const { token } = await call('login', root, { host: 'varve.example' }, tls)
+    const remote = { host: 'varve.example', 'x-varve-token': token }
+    expect((await call('list', {}, remote, tls)).status).toBe(200)
+    expect((await call('command', { line: 'PING' }, remote, tls)).error).toContain('http.console_writes')
+    expect((await call('command', { line: 'PING' }, { 'x-varve-token': token }, own.address)).status).toBe(403)
+    await using allowing = await serveConsole(local, {
+      tls: { ...first, ca: ca.cert, clientAuth: true, mode: 'require' as const },
+      http: { ...defaultConfig.http, port: 0, consoleWrites: 'all' }
+    })
+    const other = { ...tls, ...allowing.address }
+    const login = { ...remote, 'x-varve-token': (await call('login', root, remote, other)).token }
+    expect((await call('command', { line: 'PING' }, login, other)).status).toBe(200)
+    await expect(
+      call('command', { line: 'PING' }, login, { ...other, cert: undefined, key: undefined })
+    ).rejects.toThrow()
     expect((await call('login', root, {}, own.address)).status).toBe(403)
     for (let i = 0; i < 3; i++)
       expect(await (await fetch(`http://127.0.0.1:${own.address.port}/livez`)).text()).toBe('ok\n')

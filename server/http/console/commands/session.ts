@@ -22,7 +22,7 @@ const waitMs = 5_000
 /** Messages are collected for this long, which limits the calls of a page that listens. */
 const collectMs = 200
 /** A blocked command of a page that is gone would take elements from other clients. */
-const abandonedMs = 5_000
+const abandonedMs = 10_000
 const idleMs = 15 * 60_000
 const heldMax = { outputs: 200, characters: 256 * 2 ** 10 }
 

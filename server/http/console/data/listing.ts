@@ -126,8 +126,8 @@ class Listing {
 
   *#hasType({ 0: key, isTyped }: Pair): Steps<boolean> {
     if (this.#type === '' || isTyped !== true) return true
-    const { store } = this.#reading
-    const head = yield* fetched(store, () => store.get(key))
+    const { source, space, store } = this.#reading
+    const head = yield* fetched(store, () => source.get(space, key, true))
     this.#spend(5)
     return head !== undefined && keyTypeOf(head) === this.#type
   }
@@ -142,9 +142,9 @@ class Listing {
       this.#open = { item, prefix, examined: 1 }
       return void this.#items.push(item)
     }
-    const { store, rights } = this.#reading
+    const { source, space, store, rights } = this.#reading
     const wantsValue = isTyped === true || this.#measuredBytes < measuredBytesMax
-    const entry = yield* fetched(store, () => store.get(key, wantsValue))
+    const entry = yield* fetched(store, () => source.get(space, key, wantsValue))
     if (entry === undefined) return
     this.#measuredBytes += entry.value.length
     store.spend(10 + (entry.value.length >>> 10))

@@ -210,7 +210,9 @@ input.onkeydown = (event) => {
   event.preventDefault()
   showPrompt()
 }
-byId('terminal').onkeydown = ({ key }) => key === 'Escape' && stop()
+byId('terminal').addEventListener('keydown', ({ key }) => key === 'Escape' && stop())
 byId('stop').onclick = stop
 byId('clear').onclick = clear
+// The keyboard can scroll it.
+transcript.tabIndex = 0
 addEventListener('pagehide', disconnect)

@@ -26,7 +26,7 @@ export const setClock = (nowMs) => {
 export const serverNowMs = () => Date.now() + clockOffsetMs
 
 const leftText = (atMs) =>
-  atMs <= serverNowMs() ? 'expired' : `in ${period(1000 * Math.ceil((atMs - serverNowMs()) / 1000))}`
+  atMs <= serverNowMs() ? 'now' : `in ${period(1000 * Math.ceil((atMs - serverNowMs()) / 1000))}`
 
 export const dateText = (atMs) => (Math.abs(atMs) > 8.64e15 ? '–' : new Date(atMs).toLocaleString('sv'))
 

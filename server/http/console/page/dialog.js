@@ -44,5 +44,8 @@ export function ask({ title, content, verb = 'Save', isDangerous = false, work }
     }
     submit.ariaDisabled = false
   })
-  own.onkeydown = ({ key, ctrlKey, metaKey }) => key === 'Enter' && (ctrlKey || metaKey) && submit.click()
+  own.addEventListener(
+    'keydown',
+    ({ key, ctrlKey, metaKey }) => key === 'Enter' && (ctrlKey || metaKey) && submit.click()
+  )
 }

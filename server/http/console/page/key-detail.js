@@ -120,7 +120,7 @@ class Detail {
     const reload = iconButton('reload', 'Reload the value', () => this.load(true))
     if (value === undefined) return redraw(this.#head, back, title, element('div', { className: 'actions' }, reload))
     const { type, expiresAt } = value
-    const expiry = expiresAt === undefined ? ['Does not expire'] : ['Expiry: ', countdown(expiresAt)]
+    const expiry = expiresAt === undefined ? ['Does not expire'] : ['Expires ', countdown(expiresAt)]
     const facts = [badge(type), element('span', {}, sizeText(value)), element('span', {}, ...expiry)]
     const moveTo = (next) => {
       go({ key: next === undefined ? undefined : escapedOf(next) })

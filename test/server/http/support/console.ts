@@ -8,7 +8,7 @@ import { logTo } from '../../../../server/logging/log.ts'
 import type { LocalServer } from '../../cli/support/local-server.ts'
 
 export async function serveConsole(
-  { server, store }: LocalServer,
+  { server, store }: Pick<LocalServer, 'server' | 'store'>,
   changes: Partial<ServerConfig> = {}
 ): Promise<AdminServer> {
   const config = { ...defaultConfig, http: { ...defaultConfig.http, port: 0 }, ...changes }
