@@ -57,10 +57,10 @@ export async function answerConsole(
   return { status: 200, type: `${types[extname(file)]}; charset=utf-8`, body: await readFile(found, 'utf8'), headers }
 }
 
+/** Only dist/ has uPlot beside the files of the page. */
 function pathOf(file: string): string | undefined {
   try {
-    if (file.startsWith('uplot.')) return createRequire(import.meta.url).resolve(`#uplot/${file}`)
-    return createRequire(import.meta.url).resolve(`./page/${file}`)
+    return createRequire(import.meta.url).resolve(`#console/${file}`)
   } catch {
     return undefined
   }
