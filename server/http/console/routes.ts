@@ -3,6 +3,8 @@ import { readFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import { createRequire } from 'node:module'
 import { extname } from 'node:path'
+import { promisify } from 'node:util'
+import { gzip } from 'node:zlib'
 import { type Answer, Refusal } from '../answer.ts'
 import type { ConsoleApi } from './api.ts'
 import { fieldsOf } from './request.ts'
@@ -24,6 +26,9 @@ const headers = {
   'cross-origin-resource-policy': 'same-origin',
   'x-content-type-options': 'nosniff'
 }
+
+/** The files of the page by their paths. */
+const compressed = new Map<string, Buffer>()
 
 const json = (status: number, value: object): Answer => ({
   status,
@@ -54,7 +59,11 @@ export async function answerConsole(
   if (file === undefined || (request.method !== 'GET' && request.method !== 'HEAD')) return undefined
   const found = pathOf(file)
   if (found === undefined) return undefined
-  return { status: 200, type: `${types[extname(file)]}; charset=utf-8`, body: await readFile(found, 'utf8'), headers }
+  const answer = { status: 200, type: `${types[extname(file)]}; charset=utf-8`, headers }
+  if (!/\bgzip\b/.test(request.headers['accept-encoding'] ?? '')) return { ...answer, body: await readFile(found) }
+  const body = compressed.get(found) ?? (await promisify(gzip)(await readFile(found)))
+  compressed.set(found, body)
+  return { ...answer, body, headers: { ...headers, 'content-encoding': 'gzip' } }
 }
 
 /** Only dist/ has uPlot beside the files of the page. */

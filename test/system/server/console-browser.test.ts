@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Wire } from '../../../server/cli/support/wire.ts'
+import type { RequestPart } from '../../../server/protocol/resp-requests.ts'
 import { startServer } from '../../server/cli/support/local-server.ts'
 import { serveConsole } from '../../server/http/support/console.ts'
 import { isLong, report } from '../../support/campaign.ts'
@@ -101,6 +102,7 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
       const url = `http://127.0.0.1:${http.address.port}/`
       await open(url)
       await shows('#tile-mode', 'Stand-alone')
+      await page.waitForSelector('#charts canvas')
       const loaded = await page.evaluate<[string, number][]>(
         'performance.getEntries().filter((e) => "transferSize" in e).map((e) => [e.name, e.transferSize])'
       )
@@ -111,36 +113,85 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
       await shows('#problem', 'The server does not answer.')
     })
 
-    /** Logs in to a stand-alone server that has an entry and slow requests, and chooses the entry. */
-    async function showEntry(): Promise<void> {
+    /** Logs in to a stand-alone server that has slow requests and these keys, and shows the route. */
+    async function showKeys(route: string, ...commands: (readonly RequestPart[])[]): Promise<Wire> {
       const local = await startServer()
       const http = await serveConsole(local)
-      onTestFinished(() => http.stop().then(() => local[Symbol.asyncDispose]()))
       await local.server.view.users.seed('default', Buffer.from(password))
       local.server.view.slowLog.thresholdMicros = 0
-      await using wire = await Wire.connect({ host: '127.0.0.1', port: local.port, password })
-      await wire.call('SET', markup, markup + 'x'.repeat(500))
-      await wire.call('VARVE.BACKUP', 'STATUS')
-      await logIn(`http://127.0.0.1:${http.address.port}/`)
-      await byKeyboard('#keys button')
-      await shows('#value', /./)
+      const wire = await Wire.connect({ host: '127.0.0.1', port: local.port, password })
+      onTestFinished(() => Promise.all([wire.close(), http.stop()]).then(() => local[Symbol.asyncDispose]()))
+      for (const command of commands) await wire.request(command)
+      await logIn(`http://127.0.0.1:${http.address.port}/#${route}`)
+      return wire
     }
 
-    test('fits desktops and phones, in light and dark', async () => {
-      await showEntry()
-      await expectToFit('stand-alone')
-    })
+    const press = async (...keys: string[]): Promise<void> => {
+      for (const key of keys) await page.keyboard.press(key)
+    }
+    const click = (name: string) => page.getByRole('button', { name, exact: true }).last().click()
 
-    test('shows stored HTML as text, until the user logs out', async () => {
-      await showEntry()
-      for (const selector of ['#keys', '#value', '#slow']) await shows(selector, markup)
+    test('shows stored markup, control and bidi characters as text in all views, until the user logs out', async () => {
+      const hostile = `${markup}\u202e\x1b`
+      const escaped = `${markup}\\xe2\\x80\\xae\\x1b`
+      await showKeys('keys', ['HSET', `a:${hostile}`, hostile, hostile.repeat(20)])
+      await shows('#keys .key', escaped)
+      await byKeyboard('#keys .folder')
+      await press('ArrowRight')
+      await shows('#keys .key', escaped)
+      await press('ArrowDown', 'Enter')
+      await page.reload()
+      for (const selector of ['#detail h2', '#detail td', '#detail td + td']) await shows(selector, escaped)
+      await expectToFit('keys')
+      await page.setViewportSize({ width: 1280, height: 800 })
+      await page.goBack()
+      await shows('#detail', 'Choose a key')
+      await page.click('#to-command')
+      await byKeyboard('#line', 'KEYS *')
+      await shows('#transcript', '1) "a:<b id=\\"stored\\">bold</b>\\xe2\\x80\\xae\\x1b"')
+      await press('ArrowUp')
+      expect(await page.inputValue('#line')).toBe('KEYS *')
+      await page.click('#to-overview')
+      await shows('#slow', markup)
+      await expectToFit('stand-alone')
       expect(await page.locator('#stored').count()).toBe(0)
       await byKeyboard('#logout')
-      await shows('#value', /^$/)
+      await expect.poll(() => page.textContent('body'), patiently).not.toContain('bold')
+    })
+
+    test('edits without damage, refuses to overwrite a change, and asks before it deletes', async () => {
+      const json = '{"id":12345678901234567890,"price":1.50}'
+      const binary = Buffer.from('\xff\0\r\n', 'latin1')
+      const wire = await showKeys('keys?key=json', ['SET', 'json', json, 'EX', 9999], ['HSET', 'h', binary, 'a\r\nb'])
+      await shows('#detail pre', '{\n  "id": 12345678901234567890,\n  "price": 1.50\n}')
+      await click('Edit')
+      await press('Control+End', 'ArrowLeft')
+      await page.keyboard.type(', "new": true')
+      await press('Control+Enter')
+      await shows('#detail pre', '"new": true')
+      expect(String(await wire.call('GET', 'json'))).toBe(json.replace('}', ',"new":true}'))
+      expect(await wire.call('TTL', 'json')).toBeGreaterThan(0)
+      await click('Edit')
+      await wire.call('SET', 'json', 'theirs')
+      await click('Save')
+      await shows('dialog .actions', 'has changed')
+      await press('Escape')
+      await click('Delete')
+      await press('Enter')
+      await page.click('#keys .key')
+      await click('Edit the field')
+      await page.focus('dialog textarea')
+      await press('Control+End', 'c', 'Control+Enter')
+      await shows('#detail td + td', 'a\\r\\nbc')
+      expect(await wire.call('HGETALL', 'h')).toEqual([binary, Buffer.from('a\r\nbc')])
+      await click('Delete')
+      await click('Delete')
+      await shows('#detail', 'Choose a key')
+      expect([String(await wire.call('GET', 'json')), await wire.call('EXISTS', 'h')]).toEqual(['theirs', 0])
     })
 
     test('lets an administrator back up and compact by keyboard', async () => {
-      await showEntry()
+      await showKeys('overview', ['SET', 'a', 'b'])
       await byKeyboard('#backup')
       await byKeyboard('#compact')
       await shows('#backup-state', 'The newest backup is')
