@@ -264,6 +264,7 @@ describe('who may write', () => {
 
   test('a body has a limit, which is higher only for the edits of those who may write', async () => {
     const value = Buffer.alloc(300_000)
+    expect((await call('command', { line: `ECHO ${'x'.repeat(20_000)}` })).status).toBe(413)
     expect((await edit('string', 'create', { value }, callerOf(http, { via: 'proxy' }))).status).toBe(413)
     expect((await edit('string', 'create', { value: Buffer.alloc(2 ** 21) })).status).toBe(413)
     expect((await edit('string', 'create', { value })).status).toBe(200)

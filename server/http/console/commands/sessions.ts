@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { isSecret } from '../../../commands/secret-lines.ts'
 import { wordsOf } from '../../../protocol/shell-words.ts'
+import { Refusal } from '../../answer.ts'
 import { databaseOf } from '../data/key-spaces.ts'
 import type { Fields } from '../request.ts'
 import type { Connect } from './connection.ts'
@@ -17,6 +18,8 @@ interface Owned {
 /** Each may hold a connection of the HTTP port, and probes need some too. A further one ends the least recently used. */
 const sessionsMax = 32
 const sessionsPerOwnerMax = 8
+/** Splitting a longer line would hold up the event loop. */
+const lineMax = 16_384
 
 export class Sessions {
   /** The most recently used is last. */
@@ -25,6 +28,8 @@ export class Sessions {
   async run(fields: Fields, owner: string, connect: Connect): Promise<object> {
     const { line } = fields
     const database = databaseOf(fields['space'] ?? '0')
+    if (line !== undefined && line.length > lineMax)
+      throw new Refusal(413, `A line has at most ${lineMax} characters. Use the view of keys or redis-cli.`)
     const secrecy = { isSecret: line !== undefined && isSecret(line) }
     const refused = (note: string): object => ({ ...secrecy, outputs: [{ note }], isRefused: true })
     const parsed = wordsOf(line ?? '')

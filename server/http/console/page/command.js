@@ -4,6 +4,7 @@ import { ask } from './dialog.js'
 import { byId, call, element, setText } from './shared.js'
 
 const historyMax = 200
+const storedLineMax = 2_000
 const transcriptMax = { items: 1_000, characters: 2 ** 20 }
 const destructive = /^\W*(FLUSHALL|FLUSHDB|SHUTDOWN)\b/i
 const help = 'Type a command, such as INFO or SCAN 0. ↑ and ↓ recall earlier ones, and Tab completes a name.'
@@ -113,8 +114,7 @@ function stop() {
 function remember(line) {
   history = [...history.filter((each) => each !== line), line].slice(-historyMax)
   recalled = history.length
-  if (line.length > 10_000) return
-  const lines = history.filter((each) => each.length <= 10_000)
+  const lines = history.filter((each) => each.length <= storedLineMax)
   sessionStorage.setItem('history', JSON.stringify({ user: JSON.parse(shownVisitor).user, lines }))
 }
 
@@ -122,6 +122,7 @@ async function run(line) {
   const own = ++runs
   const sent = () => [element('span', { className: 'note' }, `${promptText()} `), ...textNodes(line)]
   isRunning = true
+  document.dispatchEvent(new Event('command'))
   print('sent', sent())
   const echo = transcript.lastChild
   try {

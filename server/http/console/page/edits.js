@@ -24,6 +24,7 @@ function askEdit(detail, { edit, fields = {}, inputs = {}, text, after, ...dialo
     } catch (error) {
       // The page behind the dialog then shows what has changed.
       if (error.status === 409) detail.load(true)
+      if (/has changed/.test(error.message)) error.message += ' Close this dialog to see the present value.'
       throw error
     }
     return () => (after === undefined ? detail.load(true) : after(typed))

@@ -16,6 +16,8 @@ const layouts = switcher('Layout', { tree: 'Tree', list: 'List' }, 'tree', (layo
 )
 /** What is shown, as JSON. */
 let shown = {}
+/** The command line may have changed the data. */
+let isStale = false
 
 /** Data must not stay in the page when its user logs out, also in a view that is hidden. */
 export function update({ visitor, spaces }) {
@@ -25,10 +27,12 @@ export function update({ visitor, spaces }) {
     showDetail(undefined)
     closeDialog()
   }
+  const { value } = filters.space
   setChildren(
     filters.space,
     spaces.map(({ id, name }) => element('option', { value: id }, name))
   )
+  if (filters.space.value !== value) filters.space.value = value
   if (!byId('view-keys').hidden) tickCountdowns()
 }
 
@@ -49,9 +53,10 @@ export function show(route, { visitor, spaces }) {
     filters.type.value = type
     for (const each of layouts.children) each.ariaPressed = each.value === layout
     showKeys(query)
-  }
+  } else if (isStale) reloadKeys()
   const hadFocus = byId('detail').contains(document.activeElement)
-  if (isNew('key', [space, key])) showDetail(key === undefined ? undefined : { space, key }, visitor)
+  if (isNew('key', [space, key]) || isStale) showDetail(key === undefined ? undefined : { space, key }, visitor)
+  isStale = false
   // A phone shows only one of the two panes.
   if (byId('browser').offsetParent === null) byId('detail').focus()
   else if (key === undefined && hadFocus) focusTree()
@@ -83,6 +88,10 @@ search.oninput = () => search.value === '' && go({ search: undefined })
 filters.space.onchange = () => go({ space: fieldsOf('filters').space, key: undefined })
 filters.type.onchange = () => go({ type: fieldsOf('filters').type || undefined })
 byId('filters').append(layouts, iconButton('reload', 'Reload the keys', reloadKeys))
+
+document.addEventListener('command', () => {
+  isStale = true
+})
 
 addEventListener('keydown', (event) => {
   if (event.key !== '/' || byId('view-keys').hidden || event.target.closest('input, textarea, select, dialog')) return
