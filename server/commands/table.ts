@@ -2,6 +2,8 @@
 
 import type { Command } from './base/command.ts'
 import { container } from './base/container.ts'
+import { bitfieldCommands } from './bitmaps/bitfield.ts'
+import { bitCommands } from './bitmaps/bits.ts'
 import { asking, cluster, readonly, readwrite } from './cluster/cluster.ts'
 import { failover } from './cluster/failover.ts'
 import { sentinel } from './cluster/sentinel.ts'
@@ -122,6 +124,8 @@ const all: readonly Command[] = [
   ...strings,
   ...numbers,
   ...slices,
+  ...bitCommands,
+  ...bitfieldCommands,
   ...hashCommands,
   ...lists,
   ...sets,

@@ -144,6 +144,14 @@ describe('a value', () => {
     expect(pending.map(({ id, name }) => `${id} ${textOf(name)}`)).toEqual(numbered(120).map((i) => `${i}-1 ann`))
   })
 
+  test('of a bitmap in chunks is a string', async () => {
+    await wire.call('SETBIT', 'bits', 8e7 + 7, 1)
+    const string = { type: 'string', size: 1e7 + 1 }
+    expect((await call('list', { space: '2', type: 'string', prefix: bytes('bits') })).items).toMatchObject([string])
+    const last = await call('value', { space: '2', key: bytes('bits'), from: String(1e7 - 1) })
+    expect(last).toMatchObject({ ...string, bytes: btoa('\0\x01') })
+  })
+
   test('that is long comes in pages that end between characters, and a long element is marked as cut', async () => {
     const text = '€'.repeat(100_000)
     await wire.call('SET', 'long', text)

@@ -7,6 +7,7 @@
 // the order of lists, sorted sets and streams. Like a listing, a call does bounded work and returns `next` if there is more.
 import type { Pair, Steps } from '../../../../lib/base/source.ts'
 import { type AnyCollection, collectionOf } from '../../../../lib/collections/any.ts'
+import { Bitmap } from '../../../../lib/collections/bitmaps/bitmap.ts'
 import { Hash } from '../../../../lib/collections/hash.ts'
 import type { Scored } from '../../../../lib/collections/scores.ts'
 import type { Sequence } from '../../../../lib/collections/sequence.ts'
@@ -34,25 +35,30 @@ export type Value = Summary & (StringPage | RowsPage) & { readonly nowMs: number
 
 const readCommands = { string: 'GET', hash: 'HSCAN', list: 'LRANGE', set: 'SSCAN', zset: 'ZRANGE', stream: 'XRANGE' }
 
-export function* readValue({ source, store, rights }: Reading, fields: Fields): Steps<Value> {
+export function* readValue({ source, space, store, rights }: Reading, fields: Fields): Steps<Value> {
   const key = bytesIn(fields, 'key')
   if (!canAccessKey(rights.access, key)) throw new NotGranted()
-  const entry = yield* fetched(store, () => store.get(key))
+  const entry = yield* fetched(store, () => source.get(space, key, true))
   if (entry === undefined) throw new Refusal(404, 'The key was deleted or has expired.')
   checkMayRun(rights, readCommands[keyTypeOf(entry)])
   const collection = collectionOf(store, key, entry)
   const page =
     collection === undefined
-      ? stringPage(entry.value, countIn(fields, 'from'))
+      ? yield* stringPage(new Bitmap(store, key, entry), countIn(fields, 'from'))
       : yield* rowsOf(collection, fields, rights)
   return { ...summaryOf(entry, rights), ...page, nowMs: source.nowMs }
 }
 
-function stringPage(value: Buffer, from: number): StringPage {
-  const offset = Math.min(from, value.length)
-  const end = offset + beginningOf(value.subarray(offset), cellBytesMax).length
-  const next = end < value.length ? String(end) : undefined
-  return { bytes: value.toString('base64', offset, end), offset, length: value.length, next }
+/** Of a string that is stored in chunks, it reads only those of the page. */
+function* stringPage(string: Bitmap, from: number): Steps<StringPage> {
+  const { length } = string
+  const offset = Math.min(from, length)
+  // The byte after the page tells whether that ends within a character.
+  const window = Buffer.alloc(Math.min(cellBytesMax + 1, length - offset))
+  yield* string.copyInto(window, offset)
+  const bytes = beginningOf(window, cellBytesMax)
+  const end = offset + bytes.length
+  return { bytes: bytes.toString('base64'), offset, length, next: end < length ? String(end) : undefined }
 }
 
 function* rowsOf(collection: AnyCollection, fields: Fields, rights: Reading['rights']): Steps<RowsPage> {
