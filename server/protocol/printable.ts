@@ -11,12 +11,13 @@ export function textOrBase64(bytes: Buffer): { readonly text: string; readonly i
 /** Bytes as one line of readable text: control characters and invalid UTF-8 are escaped. */
 export function printable(bytes: Buffer): string {
   const { text, isBase64 } = textOrBase64(bytes)
-  if (isBase64) return [...bytes].map((byte) => printableByte(byte)).join('')
+  if (isBase64) return bytes.reduce((shown, byte) => shown + printableBytes[byte], '')
   return text.replace(/[\\\p{Cc}]/gu, (character) => (character === '\\' ? '\\\\' : escapeOf(character)))
 }
 
-const printableByte = (byte: number): string =>
+const printableBytes: readonly string[] = Array.from({ length: 256 }, (_, byte) =>
   byte >= 0x20 && byte < 0x7f && byte !== 0x5c ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, '0')}`
+)
 
 function escapeOf(character: string): string {
   if (character === '\n') return '\\n'

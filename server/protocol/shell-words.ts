@@ -46,8 +46,9 @@ function quotedPart(line: string, from: number, quote: string, parts: Buffer[]):
       )
       at += hex === undefined ? 2 : 4
     } else {
-      parts.push(Buffer.from(character))
-      at += character.length
+      const run = character + (/^[^"'\\]*/.exec(line.slice(at + character.length))?.[0] ?? '')
+      parts.push(Buffer.from(run))
+      at += run.length
     }
   }
   return undefined

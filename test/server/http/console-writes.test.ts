@@ -233,7 +233,7 @@ describe('the command line', () => {
     await wire.call('RPUSH', 'other', ...Array.from({ length: 1_500 }, () => 'x'))
     expect(await run('LRANGE other 0 -1')).toMatch(/\n1000\) "x"\n# This is only the beginning of the reply.$/)
     await wire.call('SET', 'other', 'x'.repeat(2 ** 21))
-    expect(await run('MGET other other')).toMatch(/^1\) "x{32768}"\n# This is only .*\n# The connection is closed/)
+    expect(await run('MGET other other')).toMatch(/^1\) "x{16384}"\n# This is only .*\n# The connection is closed/)
     expect([send.last.session, await run('PING')]).toEqual([undefined, 'PONG'])
   })
 

@@ -3,7 +3,7 @@ import { beginningOf } from '../../../protocol/printable.ts'
 import { Push, type ReplyValue, SetItems } from '../../../protocol/resp-replies.ts'
 
 const itemsMax = 1_000
-const bytesMax = 32 * 2 ** 10
+const bytesMax = 16 * 2 ** 10
 
 export function shortened(reply: ReplyValue): { readonly shown: ReplyValue; readonly isShortened: boolean } {
   let [items, bytes, isShortened] = [itemsMax, bytesMax, false]
