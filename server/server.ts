@@ -80,6 +80,8 @@ export interface ServerOptions extends Listening {
   /** Without it, connections are not encrypted. */
   readonly tls?: TlsOptions | undefined
   readonly clock?: Clock
+  /** @see ServerView.loadingMs */
+  readonly loadingMs?: number
   /** The RESP commands by name; all of varve's by default. */
   readonly commands?: ReadonlyMap<string, Command>
   readonly onFault?: (error: unknown) => void
@@ -406,6 +408,7 @@ export class Server {
     onShutdown,
     backups,
     configFile,
+    loadingMs,
     stalls
   }: ServerOptions): ServerView {
     const clients = this.#callers
@@ -458,6 +461,7 @@ export class Server {
         return socket()
       },
       configFile,
+      loadingMs,
       stalls,
       nowMs: this.#clock.nowMs,
       cursors: new CursorTable(Math.random),

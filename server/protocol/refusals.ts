@@ -11,12 +11,6 @@ export interface Refused {
 const within = (command: string, words: string): string => words.replace(/\S+/g, `${command}|$&`)
 
 export const refusedOfRedis7: readonly Refused[] = [
-  { names: 'PFADD PFCOUNT PFMERGE PFDEBUG PFSELFTEST', reason: 'varve has no HyperLogLogs' },
-  {
-    names:
-      'GEOADD GEODIST GEOHASH GEOPOS GEORADIUS GEORADIUS_RO GEORADIUSBYMEMBER GEORADIUSBYMEMBER_RO GEOSEARCH GEOSEARCHSTORE',
-    reason: 'varve has no geospatial commands'
-  },
   {
     names: 'REPLICAOF SLAVEOF',
     reason: 'the members of a varve cluster elect their leader. `varve import redis://host` copies the data of Redis'

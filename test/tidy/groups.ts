@@ -150,6 +150,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands/sets': forCommands,
   'server/commands/sorted-sets': forCommands,
   'server/commands/streams': forCommands,
+  'server/commands/geo': [...forCommands, ...commands('sorted-sets')],
+  'server/commands/hyperloglog': forCommands,
   'server/commands/keys': [...forCommands, 'server/net', 'server/rdb'],
   'server/commands/sessions': forCommands,
   'server/commands/pubsub': forCommands,
@@ -163,7 +165,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...forCommands,
     'server/commands/bitmaps',
     ...commands(
-      'strings hashes lists sets sorted-sets streams keys sessions pubsub cluster transactions scripting server connection'
+      'strings hashes lists sets sorted-sets streams geo hyperloglog keys sessions pubsub cluster transactions scripting server connection'
     )
   ],
   'server/execute': [
@@ -272,7 +274,9 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server/client',
     'server/topology',
     'server/commands',
+    ...commands('base streams'),
     'server/config',
+    'server/execute',
     'server/http',
     'server/http/console/directory',
     'server/logging',

@@ -35,7 +35,7 @@ export interface Keyspace {
   /** Access through it bypasses grants and observers. */
   readonly workspace: Workspace
   readonly database: number
-  /** The time of the store, in milliseconds since 1970. */
+  /** In milliseconds since 1970. Whether an entry has expired depends on `workspace.nowMs`. @see ServerView.loadingMs */
   readonly nowMs: number
   /** About a millisecond of work is done since the last yield. */
   readonly isSliceOver: boolean
@@ -71,6 +71,13 @@ export interface Keyspace {
   count(): Steps<number>
   /** `event` is the name of the keyspace notification; `set` and `del` by default. */
   put(key: Key, value: Uint8Array, expiresAt?: number, event?: string): void
+  /**
+   * Whether a command that reads may call `refresh`. It may not where a read would have to wait or fail for that, as on a
+   * follower. The command may begin again, in the order of the writes.
+   */
+  mayRefresh(): boolean
+  /** Replaces a value by one with the same meaning, without a notification. On a full disk it does nothing. */
+  refresh(key: Key, value: Uint8Array, expiresAt: number | undefined): void
   del(key: Key, event?: string): void
   deleteRange(range: Range): void
   notify(event: string, key: Key): void

@@ -39,10 +39,12 @@ export function statistics({ statistics: { counts, samples, expiring }, broker, 
   ]
 }
 
-export function commandStatistics({ statistics: { tallies } }: ServerView): Fields {
-  return [...tallies].map(([name, { calls, micros, rejected, failed }]) => {
+export function commandStatistics({ statistics: { tallies, scriptCalls } }: ServerView): Fields {
+  return [...new Set([...tallies.keys(), ...scriptCalls.keys()])].map((name) => {
+    const { calls: sent = 0, micros = 0, rejected = 0, failed = 0 } = tallies.get(name) ?? {}
+    const calls = sent + (scriptCalls.get(name) ?? 0)
     const usec = Math.round(micros)
-    const mean = calls === 0 ? 0 : micros / calls
+    const mean = sent === 0 ? 0 : micros / sent
     return [
       `cmdstat_${displayNameOf({ name })}`,
       `calls=${calls},usec=${usec},usec_per_call=${mean.toFixed(2)},rejected_calls=${rejected},failed_calls=${failed}`
@@ -53,18 +55,19 @@ export function commandStatistics({ statistics: { tallies } }: ServerView): Fiel
 export const errorStatistics = ({ statistics: { errors } }: ServerView): Fields =>
   [...errors].map(([code, count]) => [`errorstat_${code}`, `count=${count}`])
 
-export function latencyStatistics({ statistics: { tallies } }: ServerView): Fields {
+export function latencyStatistics({ statistics: { tallies, latency } }: ServerView): Fields {
+  if (!latency.isShown) return []
   return [...tallies]
     .filter(([, { calls }]) => calls > 0)
     .map(([name, tally]) => [
       `latency_percentiles_usec_${displayNameOf({ name })}`,
-      [50, 99, 99.9].map((percent) => `p${percent}=${percentileOf(tally, percent).toFixed(3)}`).join(',')
+      latency.percentiles.map((percent) => `p${percent}=${percentileOf(tally, percent).toFixed(3)}`).join(',')
     ])
 }
 
 /** The upper bound of the bucket, in microseconds. */
 function percentileOf({ durations }: Readonly<Tally>, percent: number): number {
-  let left = Math.ceil((durations.reduce((sum, count) => sum + count, 0) * percent) / 100)
+  let left = Math.max(1, Math.ceil((durations.reduce((sum, count) => sum + count, 0) * percent) / 100))
   for (const [bucket, count] of durations.entries()) {
     left -= count
     if (left <= 0) return 2 ** bucket

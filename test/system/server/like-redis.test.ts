@@ -55,6 +55,7 @@ const dialogues = [
       .map((line) => `${line}; ZRANGE c 0 -1 WITHSCORES; `)
       .join('') +
     'CONFIG SET zset-max-listpack-entries 128',
+  'PFSELFTEST; CONFIG SET hll-sparse-max-bytes -1; MULTI; PFADD h a; PFCOUNT h; GET h; GEOADD g 1 2 m; GEOPOS g m; EXEC',
   'SELECT 3; SET a 1; RESET; GET a; WATCH a; SWAPDB 0 3; MULTI; GET a; EXEC; GET a'
 ]
 
@@ -66,6 +67,13 @@ test('CLIENT REPLY OFF is accepted by default', async () => {
   const { peer } = await connectTo((await served()).address)
   const replies = await peer.ask(requestsOf('CLIENT REPLY OFF; SET a 1; INCR a; CLIENT REPLY ON; GET a'), 2)
   expect(replies).toEqual(await peer.ask(requestsOf('CLIENT REPLY ON; ECHO 2')))
+})
+
+test('a geo search refuses to sort more than 64 MiB, and needs less with COUNT', async () => {
+  const ask = await connectTo((await served({ store: await databaseStore() })).address)
+  for (let i = 0; i < 33; i++) await ask(`GEOADD g ${i / 100} 0`, String(i).padEnd(2 ** 21))
+  expect(await ask('GEORADIUS_RO g 0 0 100 km ASC')).toMatch(/^-TOO_LARGE .* COUNT/)
+  expect((await ask('GEORADIUS_RO g 0 0 100 km DESC COUNT 1')).trim()).toBe('*1 $2097152 32')
 })
 
 test('CLIENT REPLY OFF can be forbidden', async () => {
@@ -106,6 +114,35 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
         'COMMAND GETKEYS XREADGROUP GROUP STREAMS c NOACK STREAMS a >'
       ]
       return expectSame(({ peer }) => peer.ask(requestsOf(lines.join(';'))))
+    })
+
+    test('COMMAND describes the geo commands and those of HyperLogLogs', () => {
+      const own = [...commands.values()].filter(({ group }) => group === 'geo' || group === 'hyperloglog')
+      const lines = [
+        // Redis has a remark on the keys of PFCOUNT.
+        ...own.flatMap(({ name }) => (name === 'PFCOUNT' ? [] : [`COMMAND INFO ${name}`])),
+        ...own.map(({ name }) => `COMMAND GETKEYSANDFLAGS ${name} a b c d e STORE f`),
+        'COMMAND GETKEYSANDFLAGS GEORADIUS a 1 1 1 m STORE b STOREDIST c',
+        'COMMAND GETKEYS GEORADIUSBYMEMBER a STORE 1 m STOREDIST b'
+      ]
+      expect(own.length).toBe(15)
+      return expectSame(({ peer }) => peer.ask(requestsOf(lines.join(';'))))
+    })
+
+    test('a HyperLogLog with a long element goes to varve and back by DUMP and RESTORE', async () => {
+      const [theirs, ours] = (await Promise.all((await bothServers()).map((connect) => connect()))) as [Ask, Ask]
+      for (const count of [50, 5_000]) {
+        const elements = [letters(5, 2 ** 17 + count), ...Array.from({ length: count }, (_, i) => i)]
+        for (const ask of [theirs, ours]) await ask('PFADD k', ...elements)
+        for (const [from, to] of [
+          [theirs, ours],
+          [ours, theirs]
+        ] as const) {
+          const [reply = ''] = await from.peer.ask(requestsOf('DUMP k'))
+          await to('RESTORE copy 0', reply.slice(reply.indexOf('\n') + 1, -2), 'REPLACE')
+          expect([await to('PFCOUNT copy'), await to('GET copy')]).toEqual([await to('PFCOUNT k'), await to('GET k')])
+        }
+      }
     })
 
     test('Redis counts the same writes as a change of a watched key', async () => {
