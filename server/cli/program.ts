@@ -43,6 +43,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
     checkpoint: async () => (await import('./checkpoint.ts')).checkpointCommand()
   },
   'Data directories:': {
+    console: async () => (await import('./console.ts')).consoleCommand(),
     doctor: async () => (await import('./doctor/doctor.ts')).doctorCommand(),
     verify: async () => (await import('./verify.ts')).verifyCommand(),
     inspect: async () => (await import('./inspect.ts')).inspectCommand(),

@@ -3,12 +3,14 @@ import { readFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import { createRequire } from 'node:module'
 import { extname } from 'node:path'
+import { promisify } from 'node:util'
+import { gzip } from 'node:zlib'
 import { type Answer, Refusal } from '../answer.ts'
 import type { ConsoleApi } from './api.ts'
 import { fieldsOf } from './request.ts'
 
 const prefix = '/console/'
-const files = ['style.css', 'icon.svg', 'main.js', 'shared.js', 'requests.js', 'storage.js', 'members.js', 'keys.js']
+const fileName = /^[a-z][a-z-]*\.(js|css|svg)$/
 const types: Readonly<Record<string, string>> = {
   '.html': 'text/html',
   '.css': 'text/css',
@@ -20,8 +22,13 @@ const types: Readonly<Record<string, string>> = {
 const headers = {
   'content-security-policy':
     "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
+  'referrer-policy': 'same-origin',
+  'cross-origin-resource-policy': 'same-origin',
   'x-content-type-options': 'nosniff'
 }
+
+/** The files of the page by their paths. */
+const compressed = new Map<string, Buffer>()
 
 const json = (status: number, value: object): Answer => ({
   status,
@@ -30,20 +37,47 @@ const json = (status: number, value: object): Answer => ({
   headers
 })
 
+/** The calls of a server, or of a directory. */
+type Api = Pick<ConsoleApi, 'call'> & Partial<Pick<ConsoleApi, 'bodyBytesMax'>>
+
+/** A refusal as the page reads it for a call, and as a person reads it otherwise. */
+export const refusalOf = ({ method }: IncomingMessage, status: number, error: string): Answer =>
+  method === 'POST'
+    ? json(status, { error })
+    : { status, type: 'text/plain; charset=utf-8', body: `${error}\n`, headers }
+
 /** Undefined if the request is not for the console. While the server is starting, `api` is what it waits for. */
-export async function answerConsole(request: IncomingMessage, api: ConsoleApi | string): Promise<Answer | undefined> {
-  const [path = ''] = (request.url ?? '').split('?', 1)
+export async function answerConsole(
+  request: IncomingMessage,
+  api: Api | string,
+  url = request.url ?? ''
+): Promise<Answer | undefined> {
+  const [path = ''] = url.split('?', 1)
   const name = path.startsWith(prefix) ? path.slice(prefix.length) : undefined
   if (request.method === 'POST' && name !== undefined) return answerCall(name, request, api)
-  const file = path === '/' ? 'index.html' : files.find((each) => each === name)
+  const file = path === '/' ? 'index.html' : fileName.exec(name ?? '')?.[0]
   if (file === undefined || (request.method !== 'GET' && request.method !== 'HEAD')) return undefined
-  const body = await readFile(createRequire(import.meta.url).resolve(`./page/${file}`), 'utf8')
-  return { status: 200, type: `${types[extname(file)]}; charset=utf-8`, body, headers }
+  const found = pathOf(file)
+  if (found === undefined) return undefined
+  const answer = { status: 200, type: `${types[extname(file)]}; charset=utf-8`, headers }
+  if (!/\bgzip\b/.test(request.headers['accept-encoding'] ?? '')) return { ...answer, body: await readFile(found) }
+  const body = compressed.get(found) ?? (await promisify(gzip)(await readFile(found)))
+  compressed.set(found, body)
+  return { ...answer, body, headers: { ...headers, 'content-encoding': 'gzip' } }
 }
 
-async function answerCall(name: string, request: IncomingMessage, api: ConsoleApi | string): Promise<Answer> {
+/** Only dist/ has uPlot beside the files of the page. */
+function pathOf(file: string): string | undefined {
   try {
-    const fields = await fieldsOf(request)
+    return createRequire(import.meta.url).resolve(`#console/${file}`)
+  } catch {
+    return undefined
+  }
+}
+
+async function answerCall(name: string, request: IncomingMessage, api: Api | string): Promise<Answer> {
+  try {
+    const fields = await fieldsOf(request, typeof api === 'string' ? undefined : api.bodyBytesMax?.(name, request))
     return typeof api === 'string' ? json(503, { error: api }) : json(200, await api.call(name, fields, request))
   } catch (error) {
     if (error instanceof Refusal) return json(error.status, { error: error.message })

@@ -7,6 +7,7 @@ import https from 'node:https'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Caller } from '../../../server/commands/base/caller.ts'
 import { get } from '../../../server/commands/strings/get.ts'
+import { defaultConfig } from '../../../server/config/config.ts'
 import type { AdminServer } from '../../../server/http/admin-server.ts'
 import { excerpt } from '../../../server/http/console/keys.ts'
 import { ok } from '../../../server/protocol/reply.ts'
@@ -117,7 +118,7 @@ test('a server without users shows keys only on its machine, and allows no actio
 })
 
 test('http.console turns the console off', async () => {
-  await using own = await serveConsole(local, { http: { host: '127.0.0.1', port: 0, console: false } })
+  await using own = await serveConsole(local, { http: { ...defaultConfig.http, port: 0, console: false } })
   expect((await fetch(`http://127.0.0.1:${own.address.port}/`)).status).toBe(404)
 })
 
@@ -136,7 +137,21 @@ describe.runIf(
       cert: readFileSync(client.cert),
       key: readFileSync(client.key)
     }
-    expect((await call('login', root, { host: 'varve.example' }, tls)).status).toBe(200)
+    const { token } = await call('login', root, { host: 'varve.example' }, tls)
+    const remote = { host: 'varve.example', 'x-varve-token': token }
+    expect((await call('list', {}, remote, tls)).status).toBe(200)
+    expect((await call('command', { line: 'PING' }, remote, tls)).error).toContain('http.console_writes')
+    expect((await call('command', { line: 'PING' }, { 'x-varve-token': token }, own.address)).status).toBe(403)
+    await using allowing = await serveConsole(local, {
+      tls: { ...first, ca: ca.cert, clientAuth: true, mode: 'require' as const },
+      http: { ...defaultConfig.http, port: 0, consoleWrites: 'all' }
+    })
+    const other = { ...tls, ...allowing.address }
+    const login = { ...remote, 'x-varve-token': (await call('login', root, remote, other)).token }
+    expect((await call('command', { line: 'PING' }, login, other)).status).toBe(200)
+    await expect(
+      call('command', { line: 'PING' }, login, { ...other, cert: undefined, key: undefined })
+    ).rejects.toThrow()
     expect((await call('login', root, {}, own.address)).status).toBe(403)
     for (let i = 0; i < 3; i++)
       expect(await (await fetch(`http://127.0.0.1:${own.address.port}/livez`)).text()).toBe('ok\n')

@@ -11,7 +11,7 @@ import { open } from '../../../lib/index.ts'
 import { Users } from '../../../server/auth/users.ts'
 import { completionScript } from '../../../server/cli/completion.ts'
 import { createProgram } from '../../../server/cli/program.ts'
-import { wordsOf } from '../../../server/cli/shell/words.ts'
+import { wordsOf } from '../../../server/protocol/shell-words.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { type LocalServer, startServer } from '../../server/cli/support/local-server.ts'
 import { type MockRedis, mockRedis } from '../../server/cli/support/mock-redis.ts'
@@ -212,6 +212,7 @@ async function examplesOf(): Promise<string[]> {
 }
 
 const isServe = (line: string): boolean => /\bvarve serve\b/.test(line)
+const isConsole = (line: string): boolean => line.startsWith('varve console ')
 /** These need real members. Tests in test/system/cluster/ run them. */
 const changesMembers = (line: string): boolean =>
   /^varve cluster (add|replace|remove|promote|drain|verify|upgrade|recover) /.test(line)
@@ -219,11 +220,27 @@ const changesMembers = (line: string): boolean =>
 describe('the examples of --help', () => {
   test('succeed', async () => {
     const failed: string[] = []
-    for (const example of (await examplesOf()).filter((line) => !isServe(line) && !changesMembers(line))) {
+    for (const example of (await examplesOf()).filter(
+      (line) => !isServe(line) && !isConsole(line) && !changesMembers(line)
+    )) {
       const { code, stderr } = await runExample(example)
       if (code !== 0) failed.push(`${example} ended with ${code}: ${stderr}`)
     }
     expect(failed).toEqual([])
+  })
+
+  test('of console serve the page until they are stopped', async () => {
+    const examples = (await examplesOf()).filter(isConsole)
+    expect(examples.length).toBeGreaterThan(0)
+    for (const line of examples) {
+      const args = line.replace(/--port \d+/, '--port 0').split(' ')
+      const child = tracked(spawn(process.execPath, [program, ...args.slice(1)], { cwd: work }))
+      const [printed] = (await once(child.stdout, 'data')) as [Buffer]
+      const url = line.includes('--json') ? JSON.parse(String(printed)).url : String(printed).trim()
+      expect(await (await fetch(url)).text()).toContain('<title>varve</title>')
+      child.kill('SIGINT')
+      expect(await once(child, 'exit')).toEqual([0, null])
+    }
   })
 
   test('of serve start a server, as does every example configuration', async () => {

@@ -1,5 +1,5 @@
-// Splits a line of `varve shell` into words, with the quoting rules of redis-cli: 'verbatim', and "with the escapes
-// \n \t \x00 \" \\". A word may consist of several quoted and plain parts.
+// Splits a line of `varve shell` or of the console into words, with the quoting rules of redis-cli: 'verbatim', and
+// "with the escapes \n \t \x00 \" \\". A word may consist of several quoted and plain parts.
 
 export type Words =
   | { readonly ok: true; readonly words: readonly Buffer[] }
@@ -46,8 +46,9 @@ function quotedPart(line: string, from: number, quote: string, parts: Buffer[]):
       )
       at += hex === undefined ? 2 : 4
     } else {
-      parts.push(Buffer.from(character))
-      at += character.length
+      const run = character + (/^[^"'\\]*/.exec(line.slice(at + character.length))?.[0] ?? '')
+      parts.push(Buffer.from(run))
+      at += run.length
     }
   }
   return undefined
