@@ -109,7 +109,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/adapters': ['lib', 'lib/base', 'lib/bytes', 'lib/options'],
 
   'server/protocol': ['lib/base'],
-  'server/rdb': ['lib/base', 'lib/collections'],
+  'server/rdb': ['lib/base', 'lib/bytes', 'lib/collections'],
   'server/net': [],
   'server/topology': [],
   'server/backup': ['lib'],
@@ -174,7 +174,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib/write',
     ...server('lua commands commands/sessions commands/connection')
   ],
-  'server/connection': server('net protocol store services commands commands/base execute'),
+  'server/connection': server('auth net protocol store services commands commands/base execute'),
   'server/cluster/forwarding': server(
     'protocol store topology services commands/base commands/cluster execute connection'
   ),
@@ -183,8 +183,16 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib',
     'lib/base',
     'lib/collections',
-    ...server('auth backup net store topology services commands/base commands/cluster execute'),
+    ...server('auth backup net protocol store topology services commands commands/base commands/cluster execute'),
     ...commands('keys strings')
+  ],
+  // `varve console`, which reads a directory without a server.
+  'server/http/console/directory': [
+    'lib',
+    'lib/base',
+    'lib/bytes',
+    'lib/database',
+    ...server('auth http net services store')
   ],
   'server/cluster/raft': [],
   'server/cluster/transport': ['server/net', 'server/cluster/raft'],
@@ -270,6 +278,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server/config',
     'server/execute',
     'server/http',
+    'server/http/console/directory',
     'server/logging',
     'server/lua',
     'server/net',

@@ -11,7 +11,7 @@ import { open } from '../../../lib/index.ts'
 import { Users } from '../../../server/auth/users.ts'
 import { completionScript } from '../../../server/cli/completion.ts'
 import { createProgram } from '../../../server/cli/program.ts'
-import { wordsOf } from '../../../server/cli/shell/words.ts'
+import { wordsOf } from '../../../server/protocol/shell-words.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { type LocalServer, startServer } from '../../server/cli/support/local-server.ts'
 import { type MockRedis, mockRedis } from '../../server/cli/support/mock-redis.ts'
@@ -191,7 +191,9 @@ async function runInBash(line: string, input = ''): Promise<Ended> {
   return { code, stdout, stderr }
 }
 
-function pathsOf(command = createProgram(), path: readonly string[] = []): (readonly string[])[] {
+const commands = await createProgram()
+
+function pathsOf(command = commands, path: readonly string[] = []): (readonly string[])[] {
   return [path, ...command.commands.flatMap((child) => pathsOf(child, [...path, child.name()]))]
 }
 
@@ -210,6 +212,7 @@ async function examplesOf(): Promise<string[]> {
 }
 
 const isServe = (line: string): boolean => /\bvarve serve\b/.test(line)
+const isConsole = (line: string): boolean => line.startsWith('varve console ')
 /** These need real members. Tests in test/system/cluster/ run them. */
 const changesMembers = (line: string): boolean =>
   /^varve cluster (add|replace|remove|promote|drain|verify|upgrade|recover) /.test(line)
@@ -217,11 +220,27 @@ const changesMembers = (line: string): boolean =>
 describe('the examples of --help', () => {
   test('succeed', async () => {
     const failed: string[] = []
-    for (const example of (await examplesOf()).filter((line) => !isServe(line) && !changesMembers(line))) {
+    for (const example of (await examplesOf()).filter(
+      (line) => !isServe(line) && !isConsole(line) && !changesMembers(line)
+    )) {
       const { code, stderr } = await runExample(example)
       if (code !== 0) failed.push(`${example} ended with ${code}: ${stderr}`)
     }
     expect(failed).toEqual([])
+  })
+
+  test('of console serve the page until they are stopped', async () => {
+    const examples = (await examplesOf()).filter(isConsole)
+    expect(examples.length).toBeGreaterThan(0)
+    for (const line of examples) {
+      const args = line.replace(/--port \d+/, '--port 0').split(' ')
+      const child = tracked(spawn(process.execPath, [program, ...args.slice(1)], { cwd: work }))
+      const [printed] = (await once(child.stdout, 'data')) as [Buffer]
+      const url = line.includes('--json') ? JSON.parse(String(printed)).url : String(printed).trim()
+      expect(await (await fetch(url)).text()).toContain('<title>varve</title>')
+      child.kill('SIGINT')
+      expect(await once(child, 'exit')).toEqual([0, null])
+    }
   })
 
   test('of serve start a server, as does every example configuration', async () => {
@@ -287,7 +306,7 @@ const shapeOf = (text: string): string => text.replace(/\d+(\.\d+)?/g, '0').repl
 
 describe('completion', () => {
   const complete = (...words: string[]) => {
-    const script = `${completionScript('bash', createProgram())}\nCOMP_WORDS=("$@"); COMP_CWORD=$(($#-1)); _varve; echo "\${COMPREPLY[@]}"`
+    const script = `${completionScript('bash', commands)}\nCOMP_WORDS=("$@"); COMP_CWORD=$(($#-1)); _varve; echo "\${COMPREPLY[@]}"`
     const { stdout, stderr } = spawnSync('bash', ['-c', script, 'bash', ...words], { encoding: 'utf8' })
     expect(stderr).toBe('')
     return stdout.trim().split(' ')
@@ -301,7 +320,7 @@ describe('completion', () => {
   })
 
   test.runIf(skipUnless('powershell', hasCommand('pwsh'), 'needs pwsh'))('for PowerShell includes them too', () => {
-    const script = `${completionScript('powershell', createProgram())}
+    const script = `${completionScript('powershell', commands)}
 foreach ($line in 'varve ver', 'varve inspect table --f') {
   (TabExpansion2 $line $line.Length).CompletionMatches.CompletionText
 }`
@@ -310,7 +329,7 @@ foreach ($line in 'varve ver', 'varve inspect table --f') {
   })
 
   test('for the other shells includes every command', () => {
-    const scripts = (['zsh', 'fish', 'powershell'] as const).map((shell) => completionScript(shell, createProgram()))
+    const scripts = (['zsh', 'fish', 'powershell'] as const).map((shell) => completionScript(shell, commands))
     for (const [name = ''] of paths.filter((path) => path.length === 1)) {
       for (const script of scripts) expect(script).toContain(name)
     }
