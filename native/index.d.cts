@@ -80,6 +80,8 @@ declare namespace native {
    * nothing if the runtime does not allow that.
    */
   function freeBuffer(buffer: ArrayBuffer): void
+  /** Gives the free memory of glibc's allocator back to the system. It may take milliseconds. */
+  function returnFreeMemory(): void
 
   // ── timers of the event loop itself, which the fake timers of test frameworks do not replace ────────────────
   /**

@@ -5,6 +5,10 @@
 #include <algorithm>
 #include <string>
 
+#if defined(__GLIBC__)
+#include <malloc.h>
+#endif
+
 #include "binding/arguments.h"
 #include "binding/convert.h"
 #include "binding/error.h"
@@ -172,11 +176,19 @@ napi_value FreeBuffer(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
+napi_value ReturnFreeMemory(napi_env, napi_callback_info) {
+#if defined(__GLIBC__)
+  malloc_trim(0);
+#endif
+  return nullptr;
+}
+
 constexpr Export kEnvironmentExports[] = {
     {"addReceiver", AddReceiver},
     {"keepAlive", KeepAlive},
     {"release", Release},
     {"freeBuffer", FreeBuffer},
+    {"returnFreeMemory", ReturnFreeMemory},
     {"about", About},
     {"crc32c", Crc32c},
     {"preferHugePages", PreferHugePagesFor},

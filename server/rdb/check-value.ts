@@ -41,8 +41,8 @@ class Fingerprints {
     if (this.#count === this.#countMax) return false
     if (2 * this.#count === this.#words.length) {
       const words = this.#words
-      // The memory is used only as far as it is written.
-      this.#words = new Int32Array(words.length < 2 ** 16 ? 4 * words.length : 2 * this.#countMax)
+      // The memory is used only as far as it is written, and large steps leave little garbage.
+      this.#words = new Int32Array(Math.min(16 * words.length, 2 * this.#countMax))
       this.#words.set(words)
     }
     this.#words[2 * this.#count] = low

@@ -1,5 +1,6 @@
 // Changes entries and collections in a database that nothing else writes meanwhile, for a repair or an import. The writes
 // go straight into a batch. A workspace holds those that may be read before the batch is stored.
+import native from '#native'
 import { Fetch, type Range, type Source, type Steps } from '../../base/source.ts'
 import { Batch } from '../../bytes/batch.ts'
 import { isMemberKey } from '../../collections/parts.ts'
@@ -73,6 +74,7 @@ export class LoneWriter {
   #stored: StoredSource | undefined
   /** While a batch is being stored. */
   #storing: Fetch | undefined
+  #unreturnedBytes = 0
 
   /** `checkGoesOn` throws to end the work. */
   constructor(database: Database<unknown, unknown>, checkGoesOn?: () => void) {
@@ -122,7 +124,8 @@ export class LoneWriter {
     this.#checkGoesOn?.()
     const [batch, spaces] = [this.batch, this.#spaces]
     if (batch.operations === 0) return
-    this.batch = begunBatch(batch.payloadBytes)
+    const bytes = batch.payloadBytes
+    this.batch = begunBatch(bytes)
     this.#spaces = []
     this.#workspace.rollback({ writes: 0, calls: 0, bytes: 0, order: undefined })
     this.close()
@@ -130,6 +133,7 @@ export class LoneWriter {
     this.#storing = new Fetch(() => written)
     await written
     this.#storing = undefined
+    await this.#limitMemory(bytes)
   }
 
   /** Releases the snapshot. A later read takes another. */
@@ -137,7 +141,21 @@ export class LoneWriter {
     this.#stored?.close()
     this.#stored = undefined
   }
+
+  /** Writes without a pause fill all memtables, and scatter free memory over the heaps of several threads. */
+  async #limitMemory(writtenBytes: number): Promise<void> {
+    const { tree, scheduler } = this.#parts
+    const [oldest, second] = tree.frozen
+    // A flush that fails concerns the following writes, which report it.
+    if (oldest !== undefined && second !== undefined) await scheduler.drainFlushes(oldest.upTo.index).catch(() => {})
+    this.#unreturnedBytes += writtenBytes
+    if (this.#unreturnedBytes < returnEveryBytes) return
+    this.#unreturnedBytes = 0
+    native.returnFreeMemory()
+  }
 }
+
+const returnEveryBytes = 16 * 2 ** 20
 
 /** The next batch will be about as large as the last. */
 function begunBatch(lastBytes: number): Batch {

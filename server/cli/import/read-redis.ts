@@ -100,7 +100,7 @@ function* checked({ line, words }: FileCommand, prefix: string, { file, report }
     throw bad(
       file,
       line,
-      `${shown} cannot be imported; commands that write keys can: SET, MSET, HSET, RPUSH, SADD, ZADD, XADD, DEL, EXPIRE and others`
+      `${shown} cannot be imported; commands that write keys can: SET, MSET, HSET, RPUSH, SADD, ZADD, XADD, DEL, EXPIRE and others${/\.aof$/i.test(file) ? '. If Redis wrote this file, add --format aof' : ''}`
     )
   }
   const start = Buffer.from(prefix)

@@ -21,7 +21,7 @@ export type FileOptions = Omit<ReadOptions, 'file'> & RdbOptions
 
 export async function openFile(given: string, format: ImportFormat | undefined, options: FileOptions): Promise<Input> {
   const file = given !== '-' && isDirectory(given) ? startIn(given, options.report) : given
-  const source = sourceOf(file, format)
+  const source = sourceOf(file, format, file !== given)
   noteManifestBeside(file, options.report)
   if (source.format === 'aof') return (await import('./redis/aof/input.ts')).openAof(file, options)
   if (source.format === 'rdb' && source.bytes !== undefined)
@@ -46,7 +46,8 @@ export async function openFile(given: string, format: ImportFormat | undefined, 
 export const mayBeStore = (file: string): boolean =>
   file !== '-' && !Object.hasOwn(formats, extname(file).toLowerCase())
 
-function sourceOf(file: string, format: ImportFormat | undefined): Source {
+/** `isFromRedis`: the file was found in a directory of Redis. */
+function sourceOf(file: string, format: ImportFormat | undefined, isFromRedis: boolean): Source {
   if (file === '-') {
     if (format === undefined) throw exit(exitCodes.usage, 'Say what comes from stdin: --format jsonl or --format csv.')
     if (format === 'aof') throw exit(exitCodes.usage, 'An append-only file is read twice: name it instead of -.')
@@ -57,7 +58,12 @@ function sourceOf(file: string, format: ImportFormat | undefined): Source {
     const bytes = stats.isFile() ? stats.size : undefined
     const head = headOf(file)
     refuseBinary(file, head)
-    return { name: basename(file), format: format ?? formatOf(file, head), bytes, open: () => createReadStream(file) }
+    return {
+      name: basename(file),
+      format: format ?? formatOf(file, head, isFromRedis),
+      bytes,
+      open: () => createReadStream(file)
+    }
   } catch (error) {
     if (codeOf(error) === '') throw error
     const why = codeOf(error) === 'ENOENT' ? 'There is no such file' : messageOf(error)
@@ -107,14 +113,17 @@ function refuseBinary(file: string, head: Buffer): void {
   }
 }
 
-/** Redis writes only RESP. A file `.aof` with plain lines has commands for `redis-cli --pipe`. */
-const isAof = (file: string, head: Buffer): boolean =>
-  /\.aof$|^appendonly\.aof(?!.*\.(rdb|manifest|redis|resp)$)/i.test(basename(file)) &&
-  (isRdb(head) || /^[*#]/.test(head.latin1Slice(0, 1)))
+/** Another file `.aof` has commands for `redis-cli --pipe`, which act on the keys of the target, as they did in varve 0.2.0. */
+function isAof(file: string, head: Buffer, isFromRedis: boolean): boolean {
+  const name = basename(file).toLowerCase()
+  if (!/\.aof$|^appendonly\.aof(?!.*\.(rdb|manifest|redis|resp)$)/.test(name)) return false
+  if (isRdb(head) || head.latin1Slice(0, 1) === '#') return true
+  return head.latin1Slice(0, 1) === '*' && (isFromRedis || /^appendonly|\.(base|incr)\.aof$/.test(name))
+}
 
 /** The format by the ending of the name. Files with other endings, such as .txt, are recognised by their beginning. */
-function formatOf(file: string, head: Buffer): ImportFormat {
-  if (isAof(file, head)) return 'aof'
+function formatOf(file: string, head: Buffer, isFromRedis: boolean): ImportFormat {
+  if (isAof(file, head, isFromRedis)) return 'aof'
   if (isRdb(head) && head.some((byte) => byte >= 0xfa)) return 'rdb'
   const known = formats[extname(file).toLowerCase()]
   if (known !== undefined) return known

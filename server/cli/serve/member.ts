@@ -1,15 +1,7 @@
 // Prepares the process of `varve serve` for a member of a cluster.
-import { setFlagsFromString } from 'node:v8'
 import type { ServerConfig } from '../../config/config.ts'
 import { exit, exitCodes } from '../support/exit.ts'
-
-function setV8Flag(flag: string): void {
-  try {
-    setFlagsFromString(flag)
-  } catch {
-    // Bun has no V8, and throws.
-  }
-}
+import { setV8Flag } from '../support/v8-flags.ts'
 
 /**
  * V8 compiles a function at its first call. A follower would compile the whole path of a write when it first leads, while

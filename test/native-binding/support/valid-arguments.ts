@@ -99,6 +99,7 @@ export const validArguments: Record<FunctionName, Make> = {
   crc32c: () => [bytes(10), 0],
   preferHugePages: () => [bytes(10)],
   freeBuffer: () => [new ArrayBuffer(10)],
+  returnFreeMemory: () => [],
   threadExecutor: () => [1, 1],
   steppedExecutor: () => [1],
   step: ({ executor }) => [executor],

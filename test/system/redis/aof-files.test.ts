@@ -195,8 +195,9 @@ test('a place for the scratch database is asked for', async () => {
   expect([code, stderr]).toEqual([1, expect.stringMatching(/cannot be replayed in .*missing: .* TMPDIR names/)])
 })
 
-test('plain lines in a file .aof, and --format redis, are sent as commands', async () => {
+test('plain lines, a file .aof that Redis has not named, and --format redis are sent as commands', async () => {
   await importing(fileOf('INCR n\n'))
   await importing(fileOf(logOf('INCR n')), '--format', 'redis')
-  expect(await values()).toEqual({ '0 n': '2' })
+  await importing(fileOf(logOf('INCR n'), 'changes.aof'))
+  expect(await values()).toEqual({ '0 n': '3' })
 })

@@ -12,6 +12,7 @@ import { databaseIndexes } from '../../../store/store.ts'
 import { plural } from '../../support/copying.ts'
 import { type Exit, exit, exitCodes } from '../../support/exit.ts'
 import { Progress } from '../../support/progress.ts'
+import { setV8Flag } from '../../support/v8-flags.ts'
 import { shown } from '../entry.ts'
 import type { Report } from '../report.ts'
 import type { OpenFile } from './open-file.ts'
@@ -155,6 +156,8 @@ export async function checkRdb(
   if (file.length > smallBytesMax) {
     walk.onRead = () => progress.update({ done: input.offset, total: file.length })
     file.sumAhead(file.length - checksumBytes)
+    // The young generation would grow to 48 MB, although few objects survive.
+    setV8Flag('--semi-space-growth-factor=1')
   }
   try {
     for (let pauseAt = 0, record = walk.next(); record !== undefined; record = walk.next()) {
