@@ -65,8 +65,8 @@ function print(result) {
 const kind = values.redis ? 'redis' : 'varve'
 const results = []
 for (const unit of units) {
-  const tests = await runUnit(unit, { checkout, kind, lacking: known.lacking, timeoutMs })
-  results.push(judge(unit, tests, values.redis ? { units: [], lacking: [], failures: [] } : known))
+  const tests = await runUnit(unit, { checkout, kind, timeoutMs })
+  results.push(judge(unit, tests, known, kind))
   if (!values.json) print(results.at(-1))
 }
 const sum = (name) => results.reduce((total, result) => total + result[name], 0)

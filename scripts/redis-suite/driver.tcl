@@ -1,16 +1,17 @@
 # Runs one unit of Redis' tests against a server that is already running, with the helpers of those tests.
 #
-#   tclsh driver.tcl <port> <unit> <varve or redis> [<command that the server lacks> ...]
+#   tclsh driver.tcl <port> <unit> <varve or redis>
 #
 # The working directory holds Redis' folder `tests`. Each event is a line on the standard output: "@", its kind, and its
 # fields in hexadecimal. The events `restart`, `start` and `stop` concern servers. When that is done, a line on the standard
 # input has the port of the newest server.
 
 namespace eval suite {
-  variable lacking [lassign $::argv port unit server]
+  variable port {} unit {} server {}
+  lassign $::argv port unit server
   # The number of tests that are running; a test may contain others.
   variable depth 0
-  # Why the running test was cut short: its outcome and the name of a command.
+  # The command at which the running test was skipped.
   variable cut {}
   variable outcome {}
   # For each connection, the version of RESP that it has chosen, and whether it reads replies line by line.
@@ -155,7 +156,7 @@ proc test {name code {pattern undefined} {tags {}}} {
   uplevel 1 [list suite::test $name $code $pattern $tags]
   lassign $suite::outcome status text
   if {$suite::cut ne {}} {
-    suite::emit [lindex $suite::cut 0] $name [lindex $suite::cut 1]
+    suite::emit skipped $name $suite::cut
   } else {
     switch $status {
       ok { suite::emit passed $name }
@@ -197,12 +198,12 @@ proc start_server {options code} { suite::block suite::start_server $options $co
 rename tags suite::tags
 proc tags {options code} { suite::block suite::tags $options $code }
 
-proc suite::cutShort {outcome command} {
-  if {$suite::cut eq {}} { set suite::cut [list $outcome $command] }
+proc suite::cutShort {command} {
+  if {$suite::cut eq {}} { set suite::cut $command }
   error "the server has no $command"
 }
 
-proc attach_to_replication_stream {} { suite::cutShort skipped SYNC }
+proc attach_to_replication_stream {} { suite::cutShort SYNC }
 
 # The content of a key, in an order that does not depend on how it is stored.
 proc suite::contentOf {client key} {
@@ -220,8 +221,8 @@ proc suite::contentOf {client key} {
 # Redis skips the same tests as varve, so that their totals can be compared.
 proc suite::checkDebug {subcommand args} {
   set name [string toupper $subcommand]
-  if {$name ni {LOG QUICKLIST-PACKED-THRESHOLD DIGEST-VALUE DIGEST RELOAD LOADAOF}} { cutShort skipped "DEBUG $name" }
-  if {$name eq "RELOAD" && $args ne {}} { cutShort skipped "DEBUG RELOAD $args" }
+  if {$name ni {LOG QUICKLIST-PACKED-THRESHOLD DIGEST-VALUE DIGEST RELOAD LOADAOF}} { cutShort "DEBUG $name" }
+  if {$name eq "RELOAD" && $args ne {}} { cutShort "DEBUG RELOAD $args" }
 }
 
 # varve has no DEBUG. This does the counterpart of a subcommand outside of the server.
@@ -246,28 +247,15 @@ proc suite::preparesAof {name words} {
   expr {$name eq "CONFIG" && [string equal -nocase [lindex $words 0] set] && [lindex $words 1] in {aof-use-rdb-preamble appendfsync}}
 }
 
-# The command of a request, and those that it asks about or that its script calls.
-proc suite::commandsIn {name words} {
-  set names [list $name]
-  if {$name eq "COMMAND"} { lappend names [lindex $words 1] }
-  if {$name in {EVAL FUNCTION}} {
-    foreach {- called} [regexp -all -inline {redis\.p?call\(\s*['"](\w+)} $words] { lappend names $called }
-  }
-  string toupper $names
-}
-
-# A test ends at its first command that the server lacks, instead of waiting for the effect. Between tests, an error
-# would end the whole block, so it is only reported.
+# A test is skipped at its first command that needs the internals of Redis. Between tests, an error would end the whole
+# block, so it is only reported.
 rename ::redis::__dispatch__ ::redis::dispatch
 proc ::redis::__dispatch__ {id method args} {
   set name [string toupper $method]
   set code [catch {
-    foreach used [suite::commandsIn $name $args] {
-      if {$used in $suite::lacking} { suite::cutShort lacking $used }
-      if {$used eq "DEBUG" && $name ne "DEBUG"} { suite::cutShort skipped DEBUG }
-    }
+    if {$name in {EVAL FUNCTION} && [regexp -nocase {redis\.p?call\(\s*['"]debug['"]} $args]} { suite::cutShort DEBUG }
     # These would make the server connect to an address that the test has made up.
-    if {$name in {REPLICAOF SLAVEOF}} { suite::cutShort skipped $name }
+    if {$name in {REPLICAOF SLAVEOF}} { suite::cutShort $name }
     if {$name eq "DEBUG"} { suite::checkDebug {*}$args }
     if {$name eq "DEBUG" && $suite::server eq "varve"} {
       suite::debug ::redis::redisHandle$id {*}$args

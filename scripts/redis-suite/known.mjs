@@ -14,15 +14,15 @@ function rowsOf(text, heading) {
 /** In the name of a test, "…" stands for any text. */
 const patternOf = (name) => new RegExp(`^${name.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&').replaceAll('…', '.*')}$`, 's')
 
+/** The counts of a unit are those that pass, fail and are skipped: three of varve, then three of Redis. */
 export function readKnown(text = readFileSync(inRoot(page), 'utf8')) {
   const units = rowsOf(text, 'Results')
     .filter(([unit]) => unit !== 'all')
     .map(([unit, ...counts]) => ({ unit, counts: counts.map(Number) }))
-  const lacking = rowsOf(text, 'Missing commands').flatMap(([, names]) => names.split(', '))
   const failures = rowsOf(text, 'Known failures').flatMap(([unit, names, reason]) =>
     [...names.matchAll(/`([^`]+)`/g)].map(([, name]) => ({ unit, name, pattern: patternOf(name), reason }))
   )
-  return { units, lacking, failures }
+  return { units, failures }
 }
 
 /**
@@ -32,21 +32,21 @@ export function readKnown(text = readFileSync(inRoot(page), 'utf8')) {
  * @param {string} unit
  * @param {import('./unit.mjs').Result[]} results
  * @param {ReturnType<typeof readKnown>} known
+ * @param {'varve' | 'redis'} kind
  */
-export function judge(unit, results, known) {
-  const listed = known.failures.filter((failure) => failure.unit === unit)
-  const having = (...outcomes) => results.filter(({ outcome }) => outcomes.includes(outcome))
-  const failures = having('failed', 'lacking').map(({ name, outcome, detail }) =>
-    outcome === 'lacking'
-      ? { name, lacks: detail, reason: `needs ${detail}` }
-      : { name, error: detail, reason: listed.find(({ pattern }) => pattern.test(name))?.reason }
-  )
+export function judge(unit, results, known, kind = 'varve') {
+  const listed = known.failures.filter((failure) => kind === 'varve' && failure.unit === unit)
+  const having = (wanted) => results.filter(({ outcome }) => outcome === wanted)
+  const failures = having('failed').map(({ name, detail }) => {
+    return { name, error: detail, reason: listed.find(({ pattern }) => pattern.test(name))?.reason }
+  })
   const outdated = listed
-    .filter(({ pattern }) => !having('failed').some(({ name }) => pattern.test(name)))
+    .filter(({ pattern }) => !failures.some(({ name }) => pattern.test(name)))
     .map(({ name }) => `"${name}" does not fail`)
-  const counts = ['passed', 'lacking', 'failed', 'skipped'].map((outcome) => having(outcome).length)
-  const stated = known.units.find((row) => row.unit === unit)?.counts ?? counts
-  if (String(stated) !== String(counts)) outdated.push(`the row should be | ${unit} | ${counts.join(' | ')} |`)
+  const counts = ['passed', 'failed', 'skipped'].map((outcome) => having(outcome).length)
+  const first = kind === 'varve' ? 0 : 3
+  const stated = known.units.find((row) => row.unit === unit)?.counts.slice(first, first + 3) ?? counts
+  if (String(stated) !== String(counts)) outdated.push(`the counts of ${unit} should be | ${counts.join(' | ')} |`)
   const skips = having('skipped').map(({ name, detail }) => ({ name, reason: detail }))
   return { unit, passed: counts[0], failed: failures.length, skipped: skips.length, failures, skips, outdated }
 }

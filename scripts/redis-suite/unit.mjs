@@ -11,16 +11,16 @@ import { TestedServer } from './server.mjs'
 /**
  * @typedef {object} Result
  * @property {string} name
- * @property {'passed' | 'failed' | 'lacking' | 'skipped'} outcome `lacking`: it failed at a command that the server lacks.
- * @property {string} [detail] The error, the command, or the reason for the skip.
+ * @property {'passed' | 'failed' | 'skipped'} outcome
+ * @property {string} [detail] The error, or the reason for the skip.
  */
 
 /**
  * @param {string} unit
- * @param {{ checkout: string, kind: 'varve' | 'redis', lacking: string[], timeoutMs: number }} options
+ * @param {{ checkout: string, kind: 'varve' | 'redis', timeoutMs: number }} options
  * @returns {Promise<Result[]>}
  */
-export async function runUnit(unit, { checkout, kind, lacking, timeoutMs }) {
+export async function runUnit(unit, { checkout, kind, timeoutMs }) {
   const directory = mkdtempSync(join(tmpdir(), 'varve-redis-suite-'))
   /** The last one is that of the innermost block. */
   const servers = []
@@ -44,11 +44,7 @@ export async function runUnit(unit, { checkout, kind, lacking, timeoutMs }) {
     // Tests write below their own folder.
     cpSync(join(checkout, 'tests'), join(directory, 'tests'), { recursive: true })
     await control.start()
-    const [server] = servers
-    const unknown = []
-    for (const name of lacking)
-      if (/^\*1\r\n[$*]-1$/.test(await server.ask('COMMAND', 'INFO', name))) unknown.push(name)
-    const args = [inRoot('scripts', 'redis-suite', 'driver.tcl'), String(server.port), unit, kind, ...unknown]
+    const args = [inRoot('scripts', 'redis-suite', 'driver.tcl'), String(servers[0].port), unit, kind]
     driver = spawn('tclsh', args, { cwd: directory, detached: true })
     return await follow(driver, servers, control, timeoutMs)
   } finally {

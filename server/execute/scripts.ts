@@ -9,6 +9,7 @@ import { recordDenial } from '../commands/connection/denials.ts'
 import { Exhausted, type HostRequest, type Invocation } from '../lua/host.ts'
 import { acceptsCount, spellingOf } from '../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, sizeOf } from '../protocol/reply.ts'
+import { ScriptCounts } from '../services/statistics/script-counts.ts'
 import { StoreError } from '../store/store.ts'
 import { admit, commandOf, type ScriptOrigin } from './admit.ts'
 import { type DatabaseView, execute, heldBytesMax, receivedBytesMax, retrying, tooLarge, tooLong } from './execution.ts'
@@ -58,15 +59,16 @@ function runShort(calls: Calls, invocation: Invocation): Reply {
   const workBefore = lua.work
   let popped: Popped | undefined
   try {
-    return lua.run(caller.user, invocation, (request) => {
+    const result = lua.run(caller.user, invocation, (request) => {
       const outcome = calls.answer(request)
       const reply = isSteps(outcome) ? execution.finish(outcome) : outcome
-      calls.count()
+      calls.count(reply)
       if (calls.last?.command.popsLast !== undefined) popped = { request: calls.last, reply }
       execution.units += callUnits.short
       if (execution.isSliceOver) execution.endSlice()
       return reply
     })
+    return calls.ended(result)
   } catch (error) {
     const key = calls.last?.args[0]
     if (error instanceof Fetch && popped !== undefined && key !== undefined)
@@ -89,12 +91,12 @@ function* runLong(calls: Calls, invocation: Invocation): Steps<Reply> {
         // The replies of a transaction's scripts wait in memory together.
         execution.bytes += sizeOf([step.value])
         checkSize(execution.bytes)
-        return step.value
+        return calls.ended(step.value)
       }
       if (request instanceof Promise) yield request
       else {
         reply = yield* retrying(calls.db, () => calls.answer(request as HostRequest))
-        calls.count()
+        calls.count(reply)
         execution.compact(start)
         checkSize(execution.bytes)
         execution.units += callUnits.long
@@ -126,7 +128,7 @@ class Calls implements ScriptOrigin {
   /** The command that is running, or has just run. */
   last: Request | undefined
   readonly #allowsOom: boolean
-  readonly #counts = new Map<string, number>()
+  readonly #counts = new ScriptCounts()
 
   constructor(outer: DatabaseView, { script }: Invocation, isReadOnly: boolean) {
     this.db = outer.forScript()
@@ -138,9 +140,13 @@ class Calls implements ScriptOrigin {
   }
 
   /** Counts the command that has just run, if there is one. */
-  count(): void {
-    const name = this.last?.command.name
-    if (name !== undefined) this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1)
+  count(reply: Reply): void {
+    if (this.last !== undefined) this.#counts.ran(this.last.command.name, reply)
+  }
+
+  ended(reply: Reply): Reply {
+    this.#counts.ended(reply)
+    return reply
   }
 
   get passesQuota(): boolean {
@@ -158,6 +164,7 @@ class Calls implements ScriptOrigin {
       const admitted = admit({ name, spelt, args }, caller, this)
       const { reply } = admitted
       if (reply === undefined) this.last = admitted
+      else this.#counts.refused(admitted.command.name, reply)
       // The script may start again, and its refusal must count once.
       if (isRefusal(reply))
         this.db.afterWrite(() => recordDenial(caller, reply.denial, 'lua'), reply.denial.object.length)

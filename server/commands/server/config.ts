@@ -37,7 +37,10 @@ const keyspaceEvents: Parameter = {
   }
 }
 
-const yesOrNo = (isOn: (server: ServerView) => boolean, turn: (server: ServerView, isOn: boolean) => unknown): Parameter => ({
+const yesOrNo = (
+  isOn: (server: ServerView) => boolean,
+  turn: (server: ServerView, isOn: boolean) => unknown
+): Parameter => ({
   get: (server) => (isOn(server) ? 'yes' : 'no'),
   set: (text) =>
     /^(yes|no)$/i.test(text) ? (server) => turn(server, text.toLowerCase() === 'yes') : "argument must be 'yes' or 'no'"

@@ -8,6 +8,7 @@ import type { Reply } from '../../protocol/reply.ts'
 import type { AnsweredRun, Executed, ObservedClient, ObservedRequest, Observer } from '../observers.ts'
 import { ExpiringKeys } from './expiring-keys.ts'
 import { Samples } from './samples.ts'
+import type { ScriptCounts } from './script-counts.ts'
 
 /**
  * The number of histogram buckets. Bucket i counts durations below 2^i microseconds but not below 2^(i-1); the last one
@@ -99,8 +100,12 @@ export class Statistics implements Observer {
     return this.#scriptCalls
   }
 
-  calledByScript(counts: ReadonlyMap<string, number>): void {
-    for (const [name, count] of counts) this.#scriptCalls.set(name, (this.#scriptCalls.get(name) ?? 0) + count)
+  calledByScript({ calls, failures }: ScriptCounts): void {
+    for (const [name, count] of calls) this.#scriptCalls.set(name, (this.#scriptCalls.get(name) ?? 0) + count)
+    for (const { name, code, outcome, count, errors } of failures?.values() ?? []) {
+      if (name !== '') this.#tallyOf(name)[outcome] += count
+      if (errors > 0) this.#failed({ code }, errors)
+    }
   }
 
   executed({ hits, misses }: Executed): void {
@@ -159,9 +164,9 @@ export class Statistics implements Observer {
     this.#counts.commands += count
   }
 
-  #failed({ code }: { readonly code: string }): void {
-    this.#counts.errors++
-    this.#errors.set(code, (this.#errors.get(code) ?? 0) + 1)
+  #failed({ code }: { readonly code: string }, count = 1): void {
+    this.#counts.errors += count
+    this.#errors.set(code, (this.#errors.get(code) ?? 0) + count)
   }
 
   reset(): void {

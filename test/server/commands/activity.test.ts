@@ -51,8 +51,20 @@ test('CLIENT PAUSE WRITE lets a script with the flag no-writes pass, also in a t
 test('an error within a transaction is counted, and LATENCY HISTOGRAM of a command has its subcommands', async () => {
   const { admin } = await start()
   for (const line of ['MULTI', 'SET a x', 'INCR a', 'EXEC', 'CLIENT ID']) await admin(line)
-  expect(await admin('INFO errorstats commandstats')).toMatch(/cmdstat_incr:calls=1,\S+failed_calls=1 .*errorstat_ERR:count=1/)
+  expect(await admin('INFO errorstats commandstats')).toMatch(
+    /cmdstat_incr:calls=1,\S+failed_calls=1 .*errorstat_ERR:count=1/
+  )
   expect(await admin('LATENCY HISTOGRAM client')).toContain('client|id')
+})
+
+test('each error of a command in a script is counted once, also the one with which the script ends', async () => {
+  const { admin } = await start()
+  await admin('SET a x')
+  await admin('EVAL', "redis.pcall('incr', 'a') redis.pcall('get') redis.call('lpop', 'a')", 0)
+  const info = await admin('INFO errorstats commandstats')
+  expect(info).toMatch(/errorstat_ERR:count=2 errorstat_WRONGTYPE:count=1/)
+  expect(info).toMatch(/cmdstat_incr:calls=1,\S+failed_calls=1 /)
+  expect(info).toMatch(/cmdstat_get:calls=0,\S+rejected_calls=1,/)
 })
 
 test('CLIENT PAUSE delays reads until its time has passed', async () => {

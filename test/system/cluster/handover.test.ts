@@ -103,5 +103,8 @@ test('a follower sorts, dumps and restores functions, and walks over keys in tra
   await ask('FUNCTION FLUSH')
   expect(await ask('FUNCTION STATS')).toContain('libraries_count,0')
   await ask('FUNCTION RESTORE', dump)
-  expect([await ask('FUNCTION STATS'), await ask('FCALL f 0')]).toEqual([expect.stringContaining('libraries_count,1'), '7'])
+  expect([await ask('FUNCTION STATS'), await ask('FCALL f 0')]).toEqual([
+    expect.stringContaining('libraries_count,1'),
+    '7'
+  ])
 })

@@ -6,22 +6,21 @@ import { inRoot } from '../../../scripts/support/project.mjs'
 
 const known = readKnown()
 
-test('the row "all" is the sum of the units, and each unit with other failures lists some', () => {
-  const sums = [0, 1, 2, 3].map((i) => known.units.reduce((sum, { counts }) => sum + (counts[i] as number), 0))
+test('the row "all" is the sum of the units, and each unit with failures lists some', () => {
+  const sums = [0, 1, 2, 3, 4, 5].map((i) => known.units.reduce((sum, { counts }) => sum + (counts[i] as number), 0))
   expect(readFileSync(inRoot(page), 'utf8')).toContain(`| all | ${sums.join(' | ')} |`)
-  const failing = known.units.filter(({ counts }) => counts[2] !== 0).map(({ unit }) => unit)
+  const failing = known.units.filter(({ counts }) => counts[1] !== 0).map(({ unit }) => unit)
   expect(new Set(known.failures.map(({ unit }) => unit))).toEqual(new Set(failing))
 })
 
-test('a failure has a reason only if its command is missing or its name is listed for its unit', () => {
+test('a failure has a reason only if its name is listed for its unit', () => {
   const results = [
-    { name: 'sets a bit', outcome: 'lacking', detail: 'SETBIT' },
     { name: 'Try trick global protection 2', outcome: 'failed', detail: 'an error' },
     { name: 'CONFIG GET hidden configs', outcome: 'failed', detail: 'an error' },
     { name: 'Script ACL check', outcome: 'passed' }
   ] as const
   const { failures, outdated } = judge('scripting', [...results], known)
-  expect(failures.map(({ reason }) => reason)).toEqual(['needs SETBIT', expect.stringContaining('0.2.0'), undefined])
+  expect(failures.map(({ reason }) => reason)).toEqual([expect.stringContaining('0.2.0'), undefined])
   expect(outdated).toContain('"Script ACL check" does not fail')
-  expect(outdated).toContain('the row should be | scripting | 1 | 1 | 2 | 0 |')
+  expect(outdated).toContain('the counts of scripting should be | 1 | 2 | 0 |')
 })
