@@ -124,7 +124,7 @@ proc suite::renewClients {modes} {
   }
 }
 
-# Removes what a test that has ended early would have removed at its end: connections, scripts, parameters and keys.
+# Removes what a test that has ended early would have removed at its end: connections, scripts, a pause, parameters and keys.
 proc suite::recover {before modes lastId code} {
   set kept [lmap server $::servers {dict get $server client}]
   foreach id [array names ::redis::fd] {
@@ -134,6 +134,7 @@ proc suite::recover {before modes lastId code} {
     set ::redis::fd($id) {}
   }
   catch {connected { foreach kind {script function} { catch {$client $kind kill} } }}
+  catch {connected { $client client unpause }}
   for {set tries 0} {[set now [state]] eq {} && $tries < 20} {incr tries} { after 100 }
   if {$now eq {}} { control restart }
   restoreConfig $before

@@ -4,7 +4,7 @@ import type { Caller } from '../commands/base/caller.ts'
 import type { Command, Request } from '../commands/base/command.ts'
 import { lineCommands } from '../commands/line.ts'
 import { commandOf, unknown } from '../execute/admit.ts'
-import { type Arguments, mayWrite } from '../protocol/description.ts'
+import { type Arguments, acceptsCount, mayWrite } from '../protocol/description.ts'
 import type { Decoded } from '../protocol/request.ts'
 import type { PauseMode } from '../services/pause.ts'
 
@@ -17,7 +17,10 @@ export function isPaused(next: Decoded | Request | undefined, mode: PauseMode, c
   const command = commandOf(next.name, next.args, caller) ?? lineCommands.get(next.name) ?? unknown
   if (neverPaused.includes(command.name)) return false
   const writes = (one: Command, args: Arguments): boolean => mayWrite(one) && one.onlyReads?.(args, caller) !== true
-  if (mode === 'ALL' || writes(command, next.args)) return true
+  if (mode === 'ALL') return true
+  // A request with a wrong number of arguments gets its error at once, unless the line protocol would take it.
+  if (writes(command, next.args))
+    return [command, lineCommands.get(next.name)].some((one) => one && acceptsCount(one, next.args))
   const queued = command.name === 'EXEC' ? (caller.transaction?.requests ?? []) : []
   return queued.some((request) => writes(request.command, request.args))
 }

@@ -20,6 +20,8 @@ export class Libraries {
   #functions = new Map<string, Script>()
   /** Undefined if the record may have changed. */
   #read: Promise<readonly Library[]> | undefined
+  /** The read from which `#functions` comes. */
+  #loaded: unknown = null
   #reads: Promise<unknown> = Promise.resolve()
   #changes: Promise<unknown> = Promise.resolve()
 
@@ -34,7 +36,8 @@ export class Libraries {
   async list(): Promise<readonly Library[]> {
     await this.#store.reads.barrier()
     if (this.#read === undefined) {
-      this.#read = this.#reads.then(() => this.#load())
+      const read: Promise<readonly Library[]> = this.#reads.then(() => this.#load(read))
+      this.#read = read
       this.#reads = this.#read.catch(() => {
         this.#read = undefined
       })
@@ -59,6 +62,11 @@ export class Libraries {
     this.sizes = { libraries: libraries.length, functions: libraries.flatMap(({ functions }) => functions).length }
   }
 
+  /** Whether this server has stored no change since the last `list`. */
+  get isCurrent(): boolean {
+    return this.#loaded === this.#read
+  }
+
   /** The script of a function, as of the last `list`. */
   scriptOf(name: Buffer): Script | undefined {
     return this.#functions.get(name.toString('latin1', 0, librariesBytesMax).toLowerCase())
@@ -80,13 +88,15 @@ export class Libraries {
       }
       await store.records.put(recordKey, { formatVersion, libraries })
       this.#read = undefined
+      // The change is stored, whether this read succeeds or not.
+      await this.list().catch(() => undefined)
       return undefined
     })
     this.#changes = changed.catch(() => undefined)
     return changed
   }
 
-  async #load(): Promise<readonly Library[]> {
+  async #load(read: unknown): Promise<readonly Library[]> {
     const [, record = { formatVersion, libraries: [] }] = (await this.#store.records.list(recordKey))?.[0] ?? []
     const { formatVersion: found, libraries } = record as { formatVersion: unknown; libraries: Library[] }
     if (found !== formatVersion) throw new Error(`The record '${recordKey}' has an unknown format. Upgrade varve.`)
@@ -96,6 +106,7 @@ export class Libraries {
         return functions.map((declared) => [declared.name.toLowerCase(), scriptOfFunction(library, declared)])
       })
     )
+    this.#loaded = read
     return libraries
   }
 }

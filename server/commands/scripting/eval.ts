@@ -80,6 +80,7 @@ function evalCommand(name: string, naming: Naming, summary: string): Command {
     usage: `${naming.usage} numkeys [key ...] [arg ...]`,
     prepare: naming.prepare,
     onlyReads: ([first], caller) => {
+      if (naming === byFunction && !caller.server.scripts.lua.libraries.isCurrent) return false
       const script = first && naming.scriptOf(first, caller)
       return script !== undefined && !('kind' in script) && script.isReadOnly
     },

@@ -48,6 +48,28 @@ test('CLIENT PAUSE WRITE lets a script with the flag no-writes pass, also in a t
   expect([...replies, await other('EXEC')]).toEqual([':7', '+OK', '+QUEUED', '*1 :7'])
 })
 
+test('CLIENT PAUSE WRITE goes by the newest flags of a function, and does not delay an error of arity', async () => {
+  const { admin, other, activity } = await start()
+  const load = (flags: string) =>
+    admin(
+      'FUNCTION LOAD REPLACE',
+      `#!lua name=lib\nredis.register_function{function_name='f', callback=tostring, flags={${flags}}}`
+    )
+  await load("'no-writes'")
+  await admin('CLIENT PAUSE 9999999 WRITE')
+  expect([await other('FCALL f 0'), await other('SET a')]).toEqual([
+    expect.stringMatching(/table/),
+    expect.stringMatching(/^-ERR wrong/)
+  ])
+  await admin('CLIENT UNPAUSE')
+  await load('')
+  await admin('CLIENT PAUSE 9999999 WRITE')
+  const called = other('FCALL f 0')
+  await until(() => activity.pause.waitingCount === 1)
+  await admin('CLIENT UNPAUSE')
+  expect(await called).toMatch(/table/)
+})
+
 test('an error within a transaction is counted, and LATENCY HISTOGRAM of a command has its subcommands', async () => {
   const { admin } = await start()
   for (const line of ['MULTI', 'SET a x', 'INCR a', 'EXEC', 'CLIENT ID']) await admin(line)
