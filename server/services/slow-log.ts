@@ -5,6 +5,7 @@ import { displayNameOf } from '../protocol/description.ts'
 import { excerptOf } from '../protocol/long-arguments.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { requestsOf } from '../protocol/resp-runs.ts'
+import { LatencySpikes } from './latency-spikes.ts'
 import type { AnsweredRun, ObservedClient, ObservedRequest, Observer } from './observers.ts'
 
 export interface SlowEntry {
@@ -22,6 +23,7 @@ const wordsMax = 32
 export class SlowLog implements Observer {
   /** Commands that take at least this long are recorded; 0 records all, a negative value none. */
   thresholdMicros = 10_000
+  readonly spikes: LatencySpikes
   #lengthMax = 128
   /** The oldest entry is first. */
   #entries: SlowEntry[] = []
@@ -32,6 +34,7 @@ export class SlowLog implements Observer {
   constructor(nowMs: () => number, onAdd: (entry: SlowEntry) => void = () => {}) {
     this.#nowMs = nowMs
     this.#onAdd = onAdd
+    this.spikes = new LatencySpikes(nowMs)
   }
 
   get length(): number {
@@ -48,10 +51,12 @@ export class SlowLog implements Observer {
   }
 
   answered({ command, args, reply }: ObservedRequest, client: ObservedClient, _: Reply, micros: number): void {
+    this.spikes.note(micros)
     if (this.#isSlow(micros) && reply?.kind !== 'error' && command.name !== '') this.#add(command, args, client, micros)
   }
 
   answeredRun({ command, run, count }: AnsweredRun, client: ObservedClient, micros: number): void {
+    this.spikes.note(micros)
     if (!this.#isSlow(micros)) return
     for (const { args } of requestsOf({ ...run, count: run.from + count })) this.#add(command, args, client, micros)
   }

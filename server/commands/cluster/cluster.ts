@@ -29,15 +29,16 @@ function inCluster(caller: Caller, answer: (cluster: ServedCluster) => Reply): R
 
 interface Subcommand {
   readonly arity?: number
+  readonly flags?: Command['flags']
   readonly usage?: string
   readonly summary: string
   readonly answer: (cluster: ServedCluster, args: Arguments) => Reply
 }
 
-const subcommand = (word: string, { arity = 2, usage, summary, answer }: Subcommand): Command => ({
+const subcommand = (word: string, { arity = 2, flags = [], usage, summary, answer }: Subcommand): Command => ({
   name: `CLUSTER ${word}`,
   arity,
-  flags: [],
+  flags,
   group: 'cluster',
   ...(usage === undefined ? {} : { usage }),
   summary,
@@ -128,6 +129,7 @@ function nodeLine(cluster: ServedCluster, member: ClusterMember, master: Cluster
 const replicaLines = (word: string): Command =>
   subcommand(word, {
     arity: 3,
+    flags: ['admin', 'dangerous'],
     usage: '<node-id>',
     summary: 'The lines of CLUSTER NODES for the replicas of the master.',
     answer: (cluster, args) => {
@@ -136,7 +138,7 @@ const replicaLines = (word: string): Command =>
       const named = cluster.view.members.find((member) => nodeIdOf(member.id) === asked)
       if (named === undefined) return errorReply(`Unknown node ${asked}`)
       if (named.id !== master?.id) return errorReply('The specified node is not a master')
-      const others = cluster.view.members.filter((member) => member !== named)
+      const others = cluster.view.members.filter((member) => member.id !== named.id)
       return arrayReply(others.map((member) => textValue(nodeLine(cluster, member, master))))
     }
   })

@@ -5,7 +5,6 @@ import { collectionOf } from '../../../lib/collections/any.ts'
 import { chunkBytes, chunkCountOf } from '../../../lib/collections/bitmaps/chunks.ts'
 import { isChunked } from '../../../lib/collections/head.ts'
 import { argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
-import { refusalText } from '../../protocol/refusals.ts'
 import { errorReply, integerReply, missing, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { embeddedBytesMax } from '../../services/key-usage.ts'
 import type { Entry } from '../../store/store.ts'
@@ -86,8 +85,11 @@ const encodings = {
   stream: ['stream', 'stream']
 } as const
 
-/** `redis-cli --hotkeys` and other tools know the first words from Redis. */
-const untracked = errorReply(`An LFU maxmemory policy is not selected. ${refusalText('OBJECT FREQ')}`)
+/** Redis without an LFU policy refuses it for the same reason, and tools know its words. */
+const untracked = errorReply(
+  'An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between ' +
+    'policies at runtime LRU and LFU data will take some time to adjust.'
+)
 
 export const objectCommand = container({ name: 'OBJECT', group: 'generic', summary: 'Describes an entry.' }, [
   object('ENCODING', 'How Redis would keep the value, such as int, listpack or skiplist.', (...found) =>

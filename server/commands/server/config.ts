@@ -115,7 +115,19 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
   ...threshold('hash-max-listpack-entries', 'hashEntries'),
   ...threshold('hash-max-listpack-value', 'hashValueBytes'),
   ['hll-sparse-max-bytes', sparseSketchLimit],
-  ['latency-monitor-threshold', fixed(0)],
+  [
+    'latency-monitor-threshold',
+    {
+      get: ({ slowLog }) => slowLog.spikes.thresholdMs,
+      set: {
+        min: 0,
+        max: countMax,
+        assign: ({ slowLog }, ms) => {
+          slowLog.spikes.thresholdMs = ms
+        }
+      }
+    }
+  ],
   ['latency-tracking', latencyTracking],
   ['latency-tracking-info-percentiles', latencyPercentiles],
   ['list-compress-depth', listTuning('compressDepth', 0)],

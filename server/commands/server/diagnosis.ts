@@ -1,10 +1,12 @@
 // SLOWLOG (GET, LEN, RESET) and LATENCY (LATEST, HISTORY, GRAPH, RESET, DOCTOR, HISTOGRAM): slow commands and the distribution
 // of execution times, in the reply formats of Redis.
 
-import { argument, displayNameOf, shownText } from '../../protocol/description.ts'
-import { arrayReply, emptyArray, errorReply, integerReply, ok, type Reply, textValue } from '../../protocol/reply.ts'
+import { type Arguments, argument, displayNameOf, shownText } from '../../protocol/description.ts'
+import { arrayReply, errorReply, integerReply, ok, type Reply, textValue } from '../../protocol/reply.ts'
+import type { LatencySpikes, Spike } from '../../services/latency-spikes.ts'
 import type { SlowEntry } from '../../services/slow-log.ts'
 import type { Tally } from '../../services/statistics/statistics.ts'
+import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { wholeNumberOf } from '../base/number.ts'
@@ -62,49 +64,80 @@ export const slowlog = container({ name: 'SLOWLOG', group: 'server', summary: 'C
   reset
 ])
 
-const advice =
-  'varve watches no single events. What took long is in SLOWLOG GET, the times of each command in LATENCY HISTOGRAM, ' +
-  'those of the engine in /metrics.'
+/** The only event that is watched. The others of Redis belong to its forks, files and expiry cycle. */
+const event = 'command'
+const namesEvent = (name: Buffer): boolean => name.equals(Buffer.from(event))
+const spikesOf = ({ server }: Caller, args: Arguments): readonly Spike[] =>
+  namesEvent(argument(args, 0)) ? server.slowLog.spikes.history : []
 
-/** The latency monitor of Redis. varve has none, so these commands report no events. */
+function adviceOf({ thresholdMs, history, longestMs }: LatencySpikes): string {
+  const state =
+    thresholdMs === 0
+      ? 'The latency monitor is off; CONFIG SET latency-monitor-threshold <milliseconds> turns it on.'
+      : `Seconds with a command of ${thresholdMs} ms or more: ${history.length}. The longest took ${longestMs} ms.`
+  return `${state} What took long is in SLOWLOG GET, the times of each command in LATENCY HISTOGRAM, those of the engine in /metrics.`
+}
+
+const barWidth = 50
+
+function graphOf(caller: Caller, args: Arguments): Reply {
+  const spikes = spikesOf(caller, args)
+  if (spikes.length === 0) return errorReply(`No samples available for event '${shownText(argument(args, 0), 128)}'`)
+  const { server } = caller
+  const [high, low] = [Math.max(...spikes.map(({ ms }) => ms)), Math.min(...spikes.map(({ ms }) => ms))]
+  const lines = spikes.map(({ second, ms }) => {
+    const age = `${Math.floor(server.nowMs() / 1_000) - second} s ago`.padStart(14)
+    return `${age} ${'#'.repeat(Math.ceil((barWidth * ms) / high))} ${ms} ms\n`
+  })
+  const title = `${event} - high ${high} ms, low ${low} ms (all time high ${server.slowLog.spikes.longestMs} ms)\n`
+  return { kind: 'text', text: title + lines.join('') }
+}
+
 const monitor: readonly Command[] = [
   {
     ...forAdmins,
     name: 'LATENCY LATEST',
     arity: 2,
-    summary: 'No events are watched.',
-    serve: () => emptyArray
+    summary: 'The last spike of each event, and its longest.',
+    serve: ({ server }) => {
+      const { history, longestMs } = server.slowLog.spikes
+      const rowOf = ({ second, ms }: Spike): Reply =>
+        arrayReply([textValue(event), ...[second, ms, longestMs].map((number) => integerReply(number))])
+      return arrayReply(history.slice(-1).map(rowOf))
+    }
   },
   {
     ...forAdmins,
     name: 'LATENCY HISTORY',
     arity: 3,
     usage: '<event>',
-    summary: 'No events are watched.',
-    serve: () => emptyArray
+    summary: 'The times and durations of the spikes of an event.',
+    serve: (caller, args) =>
+      arrayReply(spikesOf(caller, args).map(({ second, ms }) => arrayReply([integerReply(second), integerReply(ms)])))
   },
   {
     ...forAdmins,
     name: 'LATENCY GRAPH',
     arity: 3,
     usage: '<event>',
-    summary: 'No events are watched.',
-    serve: (_, args) => errorReply(`No samples available for event '${shownText(argument(args, 0), 128)}'`)
+    summary: 'Draws the spikes of an event.',
+    serve: graphOf
   },
   {
     ...forAdmins,
     name: 'LATENCY RESET',
     arity: -2,
     usage: '[<event> ...]',
-    summary: 'No events are watched.',
-    serve: () => integerReply(0)
+    summary: 'Forgets the spikes of these events, or of all, and returns how many had some.',
+    serve: ({ server }, names) =>
+      integerReply(Number((names.length === 0 || names.some(namesEvent)) && server.slowLog.spikes.reset()))
   },
   {
     ...forAdmins,
     name: 'LATENCY DOCTOR',
     arity: 2,
-    summary: 'Where to look.',
-    serve: () => ({ kind: 'text', text: advice })
+    summary: 'Sums up the spikes, and says where to look.',
+    serve: ({ server }) => ({ kind: 'text', text: adviceOf(server.slowLog.spikes) })
   }
 ]
 

@@ -70,6 +70,23 @@ test('CLIENT PAUSE WRITE goes by the newest flags of a function, and does not de
   expect(await called).toMatch(/table/)
 })
 
+test('the latency monitor keeps the longest command of each second', async () => {
+  const clock = new FakeClock()
+  const { admin, server } = await start({ clock })
+  const { spikes } = server.view.slowLog
+  spikes.note(9e9)
+  expect(await admin('LATENCY LATEST')).toBe('*0')
+  await admin('CONFIG SET latency-monitor-threshold 1000000')
+  for (const micros of [3e9, 2e9]) spikes.note(micros)
+  clock.pass(1)
+  for (const micros of [0.9e9, 1e9]) spikes.note(micros)
+  expect(await admin('LATENCY HISTORY command')).toBe('*2 *2 :1000 :3000000 *2 :1001 :1000000')
+  expect(await admin('LATENCY LATEST')).toBe('*1 *4 $7 command :1001 :1000000 :3000000')
+  expect(await admin('LATENCY GRAPH command')).toMatch(/high 3000000 ms, low 1000000 ms.* 1 s ago #{50} .* #{17} /s)
+  const replies = [await admin('LATENCY RESET fork'), await admin('LATENCY RESET'), await admin('LATENCY LATEST')]
+  expect(replies).toEqual([':0', ':1', '*0'])
+})
+
 test('an error within a transaction is counted, and LATENCY HISTOGRAM of a command has its subcommands', async () => {
   const { admin } = await start()
   for (const line of ['MULTI', 'SET a x', 'INCR a', 'EXEC', 'CLIENT ID']) await admin(line)

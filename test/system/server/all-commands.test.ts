@@ -33,15 +33,16 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       expect(ours).toEqual(expect.arrayContaining(theirs.filter((name) => !refused.includes(name))))
       expect(namesOf(refusedOfOthers).filter((name) => theirs.includes(name) || ours.includes(name))).toEqual([])
       await varve('SET 1 v')
-      // A server without a cluster refuses this one for that reason.
-      for (const name of refused.filter((each) => each !== 'cluster|countkeysinslot')) {
+      expect(await varve('OBJECT FREQ 1')).toContain('An LFU maxmemory policy is not selected')
+      expect(await varve('CLUSTER COUNTKEYSINSLOT 1')).toContain('cluster support disabled')
+      for (const name of refused.filter((each) => !/freq|countkeysinslot/.test(each))) {
         const reply = await varve(`${name.replace('|', ' ')}${name === 'config|rewrite' ? '' : ' 1'}`)
         expect(reply, name).toContain(`is not supported, because ${refusalNamed(name)?.reason}`)
       }
     })
 
     test('rare ones answer alike', async () => {
-      const lines = `ACL GENPASS 0; ACL GENPASS 4097; ACL GENPASS x; ACL GENPASS 1 2; LATENCY GRAPH command; FAILOVER;
+      const lines = `ACL GENPASS 0; ACL GENPASS 4097; ACL GENPASS x; acl genpass 1 2; LATENCY GRAPH command; FAILOVER;
         FAILOVER ABORT; FAILOVER TIMEOUT 0; FAILOVER TIMEOUT x; FAILOVER TO a; FAILOVER FORCE FORCE; CLUSTER REPLICAS a;
         RESTORE-ASKING k 0 x; CONFIG GET tracking-table-max-keys; CONFIG GET latency-tracking;
         CONFIG SET latency-tracking-info-percentiles 0.0; CONFIG GET latency-tracking-info-percentiles`.split(/;\s*/)
