@@ -81,6 +81,7 @@ function parse(args: Arguments): Migration | Reply {
 async function run({ host, port, timeoutMs, database, keys, login, words }: Migration, caller: Caller): Promise<Reply> {
   const { store } = caller.server
   let target: MigrateTarget | undefined
+  let firstRefusal: Reply | undefined
   try {
     for (const key of keys) {
       // A decision fails on a follower, before anything is sent.
@@ -95,11 +96,15 @@ async function run({ host, port, timeoutMs, database, keys, login, words }: Migr
         await target.call('SELECT', String(database))
       }
       const ttlMs = entry.expiresAt === undefined ? 0 : Math.max(1, entry.expiresAt - nowMs)
-      await target.call('RESTORE', key, String(ttlMs), payload, ...(words.has('REPLACE') ? ['REPLACE'] : []))
-      const removed = words.has('COPY') ? ok : await remove(key, entry, caller)
+      const replace = words.has('REPLACE') ? ['REPLACE'] : []
+      const refusal = await target
+        .call('RESTORE', key, String(ttlMs), payload, ...replace)
+        .then(() => undefined, refusalOf)
+      firstRefusal ??= refusal
+      const removed = words.has('COPY') || refusal !== undefined ? ok : await remove(key, entry, caller)
       if (removed !== ok) return removed
     }
-    return target === undefined ? { kind: 'simple', text: 'NOKEY' } : ok
+    return target === undefined ? { kind: 'simple', text: 'NOKEY' } : (firstRefusal ?? ok)
   } catch (error) {
     if (error instanceof Refusal) return error.reply
     if (error instanceof TargetError) return errorReply(error.message, error.code)
@@ -109,6 +114,12 @@ async function run({ host, port, timeoutMs, database, keys, login, words }: Migr
   } finally {
     target?.close()
   }
+}
+
+/** As in Redis, the other keys still move when the target refuses one. */
+function refusalOf(error: unknown): Reply {
+  if (error instanceof TargetError && error.code === 'ERR') return errorReply(error.message)
+  throw error
 }
 
 async function dumpOf(key: Buffer, caller: Caller): Promise<{ entry: Entry; payload: Buffer } | undefined> {

@@ -112,7 +112,8 @@ describe('MIGRATE', () => {
     const { source, address, migrate } = await twoServers()
     expect(await source.ask(`MIGRATE ${address} a 0 200000`)).toContain('replied with error: NOAUTH')
     expect(await migrate('a', 'COPY')).toBe('+OK')
-    expect(await migrate('a')).toContain('BUSYKEY')
+    expect(await migrate('', 'KEYS', 'a', 'b')).toContain('BUSYKEY')
+    expect([await source.ask('EXISTS a'), await source.ask('EXISTS b')]).toEqual([':1', ':0'])
     expect(await migrate('a', 'REPLACE')).toBe('+OK')
   })
 
