@@ -3,7 +3,7 @@
 #   tclsh driver.tcl <port> <unit> <varve or redis>
 #
 # The working directory holds Redis' folder `tests`. Each event is a line on the standard output: "@", its kind, and its
-# fields in hexadecimal. The events `restart`, `start` and `stop` concern servers. When that is done, a line on the standard
+# fields in hexadecimal. The events `start`, `stop`, `restart` and `wipe` concern servers. When that is done, a line on the standard
 # input has the port of the newest server.
 
 namespace eval suite {
@@ -125,8 +125,14 @@ proc suite::renewClients {modes} {
 }
 
 # Removes what a test that has ended early would have removed at its end: connections, scripts, a pause, parameters and keys.
-proc suite::recover {before modes lastId code} {
-  set kept [lmap server $::servers {dict get $server client}]
+# It keeps the clients in `shared`, which later tests use.
+proc suite::recover {before modes lastId channels shared code} {
+  set kept [concat $shared [lmap server $::servers {dict get $server client}]]
+  foreach channel [chan names sock*] {
+    if {$channel ni $channels && $channel ni [dict values [array get ::redis::fd]]} { close $channel }
+  }
+  # A user that the test has added would lock out all later tests.
+  if {[catch {connected { $client ping }} error] && [string match NOAUTH* $error]} { control wipe }
   foreach id [array names ::redis::fd] {
     if {$id <= $lastId || "::redis::redisHandle$id" in $kept} continue
     # A later test may use the client, which then connects again.
@@ -145,6 +151,15 @@ proc suite::recover {before modes lastId code} {
   foreach key [dict get $now keys] { if {![info exists existed($key)]} { r del $key } }
 }
 
+# The variables of the calling test's block that hold an open client.
+proc suite::clientVariables {} {
+  lmap name [uplevel 2 {info vars}] {
+    if {[catch {uplevel 2 [list set $name]} value] || ![string match ::redis::redisHandle* $value]} continue
+    if {[info commands $value] eq {}} continue
+    set name
+  }
+}
+
 rename test suite::test
 proc test {name code {pattern undefined} {tags {}}} {
   if {[string match *get_child_pid* $code]} { return [suite::emit skipped $name "needs a child process of Redis"] }
@@ -152,6 +167,8 @@ proc test {name code {pattern undefined} {tags {}}} {
   incr suite::depth
   set before [suite::state]
   set lastId $::redis::id
+  set channels [chan names sock*]
+  set variables [suite::clientVariables]
   set modes $suite::modes
   set suite::cut {}
   uplevel 1 [list suite::test $name $code $pattern $tags]
@@ -165,7 +182,11 @@ proc test {name code {pattern undefined} {tags {}}} {
       err { suite::emit failed $name [suite::messageOf $text] }
     }
   }
-  if {$status eq "err" || $suite::cut ne {}} { suite::recover $before $modes $lastId $code }
+  if {$status eq "err" || $suite::cut ne {}} {
+    set shared {}
+    foreach variable $variables { catch {lappend shared [uplevel 1 [list set $variable]]} }
+    suite::recover $before $modes $lastId $channels $shared $code
+  }
   set suite::cut {}
   incr suite::depth -1
   return
@@ -245,7 +266,7 @@ proc suite::debug {client subcommand args} {
 # Whether the request only prepares the append-only file of Redis for DEBUG LOADAOF. varve's log needs none of that.
 proc suite::preparesAof {name words} {
   if {$name eq "BGREWRITEAOF"} { return 1 }
-  expr {$name eq "CONFIG" && [string equal -nocase [lindex $words 0] set] && [lindex $words 1] in {aof-use-rdb-preamble appendfsync}}
+  expr {$name eq "CONFIG" && [string equal -nocase [lindex $words 0] set] && [lindex $words 1] in {aof-use-rdb-preamble appendfsync appendonly}}
 }
 
 # A test is skipped at its first command that needs the internals of Redis. Between tests, an error would end the whole

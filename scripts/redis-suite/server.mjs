@@ -1,7 +1,7 @@
 // The server that a unit runs against: varve of this checkout or redis-server, on a loopback port.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -50,6 +50,13 @@ export class TestedServer {
     await this.ask('CONFIG', 'SET', 'script-timeout', '3600000')
     // Tests give a script 200 ms to start. The first short run and the first long run each load an interpreter.
     await this.ask('EVAL', 'for i = 1, 1e6 do end', '0')
+  }
+
+  /** Starts it again without its data and its users. */
+  async wipe() {
+    await this.stop()
+    rmSync(join(this.#directory, 'data'), { recursive: true, force: true })
+    await this.start()
   }
 
   get isRunning() {

@@ -31,6 +31,7 @@ export async function runUnit(unit, { checkout, kind, timeoutMs }) {
       await servers.at(-1).start()
     },
     restart: () => servers.at(-1).start(),
+    wipe: () => servers.at(-1).wipe(),
     stop: () => servers.pop().stop()
   }
   let driver
