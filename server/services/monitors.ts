@@ -40,7 +40,8 @@ export class Monitors implements Observer {
         database = databaseIndexes.find((index) => String(index) === String(queued.args[0])) ?? database
       this.#show(queued, database, from)
     }
-    this.#show(request, selected, from)
+    // RESET ends the monitoring of its sender, whose next line has to be the reply.
+    this.#show(request, selected, from, request.name === 'RESET' ? link : undefined)
   }
 
   executing(request: ObservedRequest, db: ObservedKeyspace): void {
@@ -51,12 +52,18 @@ export class Monitors implements Observer {
   }
 
   /** As in Redis, the commands of administrators are not shown. A monitor that has lost its rights is disconnected. */
-  #show({ command: { flags }, name, spelt = name, args }: ObservedRequest, database: number, from: string): void {
+  #show(
+    { command: { flags }, name, spelt = name, args }: ObservedRequest,
+    database: number,
+    from: string,
+    except?: object
+  ): void {
     if (flags.includes('admin')) return
     const words = wordsOf(flags.includes('secret') ? args.map(() => redacted) : args)
     const time = `${(this.#nowMs() / 1_000).toFixed(3)}000`
     const text = [time, `[${database} ${from}]`, quoted(spelt), ...words].join(' ')
     for (const { access, link } of this.clients) {
+      if (link === except) continue
       if (canMonitor(access)) link.push({ kind: 'simple', text })
       else link.destroy()
     }

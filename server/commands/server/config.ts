@@ -7,6 +7,7 @@ import { globMatches } from '../../protocol/glob.ts'
 import { errorReply, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { isNotificationSetting } from '../../services/notifications/notifications.ts'
 import { databaseIndexes } from '../../store/store.ts'
+import { lastLeaderOf, leads } from '../../topology/view.ts'
 import type { ServerView } from '../base/caller.ts'
 import { type Command, refusedCommand } from '../base/command.ts'
 import { container } from '../base/container.ts'
@@ -63,6 +64,14 @@ const latencyPercentiles: Parameter = {
     if (!percentiles.every((percent) => percent >= 0 && percent <= 100))
       return 'argument must be a short list of numbers from 0 to 100'
     return ({ statistics }) => Object.assign(statistics.latency, { percentiles })
+  }
+}
+
+/** Empty except on a follower. */
+const leaderAddress: Parameter = {
+  get: ({ cluster }) => {
+    const leader = cluster === undefined || leads(cluster.view) ? undefined : lastLeaderOf(cluster.view)
+    return leader === undefined ? '' : `${leader.host} ${leader.port}`
   }
 }
 
@@ -144,12 +153,15 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
   ['maxmemory', maxmemory],
   ['maxmemory-clients', clientMemory],
   ['maxmemory-policy', fixed('noeviction')],
+  ['maxmemory-samples', fixed(5)],
   ['notify-keyspace-events', keyspaceEvents],
   ['port', { get: ({ port }) => port }],
   ['proto-max-bulk-len', { get: ({ limits }) => limits.bulkBytesMax }],
+  ['replicaof', leaderAddress],
   ['save', fixed('')],
   ['script-timeout', scriptTime('timeoutMs')],
   ...threshold('set-max-intset-entries', 'setEntries'),
+  ['slaveof', leaderAddress],
   [
     'slowlog-log-slower-than',
     {

@@ -87,6 +87,11 @@ test('the latency monitor keeps the longest command of each second', async () =>
   expect(replies).toEqual([':0', ':1', '*0'])
 })
 
+test('a monitor that sends RESET gets the reply next', async () => {
+  const { admin } = await start()
+  expect([await admin('MONITOR'), await admin('RESET'), await admin('PING')]).toEqual(['+OK', '+RESET', '+PONG'])
+})
+
 test('an error within a transaction is counted, and LATENCY HISTOGRAM of a command has its subcommands', async () => {
   const { admin } = await start()
   for (const line of ['MULTI', 'SET a x', 'INCR a', 'EXEC', 'CLIENT ID']) await admin(line)

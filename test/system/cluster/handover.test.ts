@@ -74,6 +74,7 @@ test('FAILOVER hands over to the member that it names, and CLUSTER REPLICAS list
   expect(String(await admin.call('FAILOVER', 'TO', '127.0.0.1', next.port, 'TIMEOUT', 5_000))).toBe('OK')
   expect(await cluster.leader()).toBe(next)
   const [id, formerId] = [String(await other.call('CLUSTER', 'MYID')), String(await admin.call('CLUSTER', 'MYID'))]
+  expect(String(await admin.call('CONFIG', 'GET', 'replicaof'))).toBe(`replicaof,127.0.0.1 ${next.port}`)
   const line = expect.stringContaining(` slave ${id} `)
   expect(((await other.call('CLUSTER', 'REPLICAS', id)) as Buffer[]).map(String)).toEqual([line, line])
   await expect(other.call('CLUSTER', 'SLAVES', formerId)).rejects.toThrow('not a master')
