@@ -4,7 +4,7 @@
 import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { exposureFault } from './auth/exposure.ts'
-import { Users } from './auth/users.ts'
+import { type Identity, Users } from './auth/users.ts'
 import type { Backups } from './backup/backups.ts'
 import { ClusterClients } from './cluster/forwarding/cluster-clients.ts'
 import type { Caller, ServedCluster, ServerView } from './commands/base/caller.ts'
@@ -80,6 +80,8 @@ export interface ServerOptions extends Listening {
   /** Without it, connections are not encrypted. */
   readonly tls?: TlsOptions | undefined
   readonly clock?: Clock
+  /** @see ServerView.loadingMs */
+  readonly loadingMs?: number
   /** The RESP commands by name; all of varve's by default. */
   readonly commands?: ReadonlyMap<string, Command>
   readonly onFault?: (error: unknown) => void
@@ -358,7 +360,8 @@ export class Server {
     else socket.destroy()
   }
 
-  accept(socket: Connection, socketPath?: string): void {
+  /** `identity` is that of a client that has logged in elsewhere, as in the console. */
+  accept(socket: Connection, socketPath?: string, identity?: Identity): void {
     this.#statistics.counts.connectionsReceived++
     if (this.#connections.size >= this.#limits.connectionsMax) {
       this.#reject(socket)
@@ -370,6 +373,7 @@ export class Server {
     const connection = new ClientConnection(socket, {
       id,
       socketPath,
+      identity,
       isOnClusterPort: this.#clusterListener !== undefined && socket.localPort === this.cluster?.ports.own,
       limits: this.#limits,
       server: this.#view,
@@ -404,6 +408,7 @@ export class Server {
     onShutdown,
     backups,
     configFile,
+    loadingMs,
     stalls
   }: ServerOptions): ServerView {
     const clients = this.#callers
@@ -456,6 +461,7 @@ export class Server {
         return socket()
       },
       configFile,
+      loadingMs,
       stalls,
       nowMs: this.#clock.nowMs,
       cursors: new CursorTable(Math.random),

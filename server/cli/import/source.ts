@@ -6,21 +6,28 @@ import { isRdb } from '../../rdb/read-file.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../support/exit.ts'
 import type { Input } from './input.ts'
 import { type ImportFormat, type ReadOptions, readItems, type TextFormat } from './read.ts'
+import { isDirectory, noteManifestBeside, startIn } from './redis/aof/files.ts'
 import type { RdbOptions } from './redis/rdb-file.ts'
 
 interface Source {
   readonly name: string
   readonly format: ImportFormat
-  /** Undefined for stdin. */
+  /** Undefined for stdin and other pipes. */
   readonly bytes: number | undefined
   readonly open: () => Readable
 }
 
 export type FileOptions = Omit<ReadOptions, 'file'> & RdbOptions
 
-export async function openFile(file: string, format: ImportFormat | undefined, options: FileOptions): Promise<Input> {
+export async function openFile(given: string, format: ImportFormat | undefined, options: FileOptions): Promise<Input> {
+  const file = given !== '-' && isDirectory(given) ? startIn(given, options.report) : given
   const source = sourceOf(file, format)
-  if (source.format === 'rdb') return (await import('./redis/rdb-file.ts')).openRdb(file, options)
+  noteManifestBeside(file, options.report)
+  if (source.format === 'aof') return (await import('./redis/aof/input.ts')).openAof(file, options)
+  if (source.format === 'rdb' && source.bytes !== undefined)
+    return (await import('./redis/rdb-file.ts')).openRdb(file, options)
+  if (source.format === 'rdb')
+    return (await import('./redis/rdb-pipe.ts')).openRdbPipe(source.open(), { ...options, name: source.name })
   let stream: Readable | undefined
   return {
     name: source.name,
@@ -42,10 +49,12 @@ export const mayBeStore = (file: string): boolean =>
 function sourceOf(file: string, format: ImportFormat | undefined): Source {
   if (file === '-') {
     if (format === undefined) throw exit(exitCodes.usage, 'Say what comes from stdin: --format jsonl or --format csv.')
+    if (format === 'aof') throw exit(exitCodes.usage, 'An append-only file is read twice: name it instead of -.')
     return { name: 'stdin', format, bytes: undefined, open: () => process.stdin }
   }
   try {
-    const bytes = statSync(file).size
+    const stats = statSync(file)
+    const bytes = stats.isFile() ? stats.size : undefined
     const head = headOf(file)
     refuseBinary(file, head)
     return { name: basename(file), format: format ?? formatOf(file, head), bytes, open: () => createReadStream(file) }
@@ -68,6 +77,7 @@ const formats: Readonly<Record<string, ImportFormat>> = {
   '.redis': 'redis',
   '.resp': 'redis',
   '.aof': 'redis',
+  '.manifest': 'aof',
   '.rdb': 'rdb'
 }
 
@@ -97,8 +107,14 @@ function refuseBinary(file: string, head: Buffer): void {
   }
 }
 
+/** Redis writes only RESP. A file `.aof` with plain lines has commands for `redis-cli --pipe`. */
+const isAof = (file: string, head: Buffer): boolean =>
+  /\.aof$|^appendonly\.aof(?!.*\.(rdb|manifest|redis|resp)$)/i.test(basename(file)) &&
+  (isRdb(head) || /^[*#]/.test(head.latin1Slice(0, 1)))
+
 /** The format by the ending of the name. Files with other endings, such as .txt, are recognised by their beginning. */
 function formatOf(file: string, head: Buffer): ImportFormat {
+  if (isAof(file, head)) return 'aof'
   if (isRdb(head) && head.some((byte) => byte >= 0xfa)) return 'rdb'
   const known = formats[extname(file).toLowerCase()]
   if (known !== undefined) return known

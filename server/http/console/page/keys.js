@@ -1,61 +1,100 @@
-// The key browser. It reads only when it opens and when the user asks.
-import { byId, call, element, fieldsOf, handler, setText, size } from './shared.js'
+// The view of keys: the search and the filters above the tree, and the chosen key beside it. Its route has `space`,
+// `search`, `type`, `layout` and `key`, the last in the escaped form of bytes.js.
+import { escapedOf, patternOf, unescapedOf } from './bytes.js'
+import { iconButton, switcher, tickCountdowns } from './controls.js'
+import { closeDialog } from './dialog.js'
+import { askNewKey } from './edits.js'
+import { showDetail } from './key-detail.js'
+import { chooseKey, focusTree, reloadKeys, showKeys } from './key-tree.js'
+import { go } from './route.js'
+import { byId, element, fieldsOf, setChildren, setText } from './shared.js'
 
-let shownFor
-/** Counts the reads, so that a late answer does not replace a newer one. */
-let reads = 0
+const search = byId('search').elements.search
+const filters = byId('filters').elements
+const layouts = switcher('Layout', { tree: 'Tree', list: 'List' }, 'tree', (layout) =>
+  go({ layout: layout === 'list' ? layout : undefined })
+)
+/** What is shown, as JSON. */
+let shown = {}
+/** The command line may have changed the data. */
+let isStale = false
 
-export function showKeys({ visitor: { user, role } }) {
-  if (shownFor === `${user} ${role}`) return
-  shownFor = `${user} ${role}`
-  reads++
-  showList([], role === 'none' ? 'Log in as a user that may read keys.' : '')
-  byId('browser').hidden = role === 'none'
-  if (role !== 'none') search()
-}
-
-function showList(items, note) {
-  byId('keys').replaceChildren(...items)
-  setText('keys-note', note)
-  setText('value-note', items.length === 0 ? '' : 'Choose a key to see its value.')
-  setText('value', '')
-}
-
-async function list(query) {
-  const read = ++reads
-  const { keys, isFull } = await call('keys', query)
-  if (read !== reads) return
-  const isFirst = query.after === undefined
-  showList(
-    keys.map((key) => itemOf(key, query.database)),
-    keys.length > 0 ? '' : `There are no ${isFirst ? 'such' : 'more'} keys.`
+/** Data must not stay in the page when its user logs out, also in a view that is hidden. */
+export function update({ visitor, spaces }) {
+  if (shown.visitor !== JSON.stringify(visitor)) {
+    shown = { visitor: JSON.stringify(visitor) }
+    showKeys(undefined)
+    showDetail(undefined)
+    closeDialog()
+  }
+  const { value } = filters.space
+  setChildren(
+    filters.space,
+    spaces.map(({ id, name }) => element('option', { value: id }, name))
   )
-  if (!isFirst && !isFull) byId('keys').querySelector('button')?.focus()
-  byId('next').hidden = !isFull
-  byId('next').onclick = handler(() => list({ ...query, after: keys.at(-1).id }))
+  if (filters.space.value !== value) filters.space.value = value
+  if (!byId('view-keys').hidden) tickCountdowns()
 }
 
-const nouns = { hash: ['field', 'fields'], list: ['value', 'values'], stream: ['entry', 'entries'] }
-const summaryOf = ({ type, size: count }) =>
-  `${type} with ${count.toLocaleString()} ${(nouns[type] ?? ['member', 'members'])[count === 1 ? 0 : 1]}`
-
-function itemOf(key, database) {
-  const { id, text } = key
-  const button = element('button', { type: 'button' }, text || element('i', {}, 'the empty key'))
-  if (key.type !== undefined) button.append(' ', element('i', {}, `(${summaryOf(key)})`))
-  button.onclick = handler(async () => {
-    const read = ++reads
-    const entry = await call('entry', { id, database })
-    if (read !== reads) return
-    for (const each of byId('keys').querySelectorAll('button')) each.ariaCurrent = each === button ? 'true' : null
-    const expiry =
-      entry.expiresAt === undefined ? 'does not expire' : `expires at ${new Date(entry.expiresAt).toLocaleString()}`
-    const what = entry.type === undefined ? `has ${size(entry.bytes)}` : `is a ${summaryOf(entry)}`
-    setText('value-note', `The value ${what} and ${expiry}.`)
-    setText('value', entry.text ?? '')
-  })
-  return element('li', {}, button)
+export function show(route, { visitor, spaces }) {
+  const mayRead = visitor.role !== 'none'
+  const refusal = visitor.user === undefined ? visitor.writeObstacle : 'Your user may not list keys, which needs SCAN.'
+  setText('keys-obstacle', mayRead ? '' : (visitor.hasUsers && visitor.obstacle) || refusal)
+  byId('browser').hidden = byId('detail').hidden = !mayRead
+  if (!mayRead) return
+  const { space = spaces[0].id, search: text = '', type = '', layout = 'tree' } = route
+  const key = route.key === undefined ? undefined : unescapedOf(route.key)
+  const query = { space, type, pattern: btoa(patternOf(text, '*')), tree: String(layout !== 'list') }
+  chooseKey(key)
+  byId('view-keys').classList.toggle('has-key', key !== undefined)
+  if (isNew('query', query)) {
+    search.value = text
+    filters.space.value = space
+    filters.type.value = type
+    for (const each of layouts.children) each.ariaPressed = each.value === layout
+    showKeys(query)
+  } else if (isStale) reloadKeys()
+  const hadFocus = byId('detail').contains(document.activeElement)
+  if (isNew('key', [space, key]) || isStale) showDetail(key === undefined ? undefined : { space, key }, visitor)
+  isStale = false
+  // A phone shows only one of the two panes.
+  if (byId('browser').offsetParent === null) byId('detail').focus()
+  else if (key === undefined && hadFocus) focusTree()
+  const { newKeyTypes = [] } = visitor
+  byId('new-key').hidden = newKeyTypes.length === 0
+  byId('new-key').onclick = () =>
+    askNewKey(space, newKeyTypes, (made) => {
+      shown.key = undefined
+      if (made === key) showDetail({ space, key }, visitor)
+      go({ key: escapedOf(made) })
+      chooseKey(made)
+      reloadKeys()
+    })
 }
 
-const search = handler(() => list(fieldsOf('search')))
-byId('search').onsubmit = search
+function isNew(part, value) {
+  const before = shown[part]
+  shown[part] = JSON.stringify(value)
+  return shown[part] !== before
+}
+
+byId('search').onsubmit = (event) => {
+  event.preventDefault()
+  const before = location.hash
+  go({ search: search.value || undefined })
+  if (location.hash === before) reloadKeys()
+}
+search.oninput = () => search.value === '' && go({ search: undefined })
+filters.space.onchange = () => go({ space: fieldsOf('filters').space, key: undefined })
+filters.type.onchange = () => go({ type: fieldsOf('filters').type || undefined })
+byId('filters').append(layouts, iconButton('reload', 'Reload the keys', reloadKeys))
+
+document.addEventListener('command', () => {
+  isStale = true
+})
+
+addEventListener('keydown', (event) => {
+  if (event.key !== '/' || byId('view-keys').hidden || event.target.closest('input, textarea, select, dialog')) return
+  event.preventDefault()
+  search.select()
+})

@@ -15,8 +15,10 @@ export const row = (...cells) =>
 /** A cell that narrow screens leave out. */
 export const optionalCell = (text) => element('td', { className: 'optional' }, text)
 
-export const timedItem = (atMs, ...content) =>
-  element('li', {}, element('time', {}, new Date(atMs).toLocaleTimeString()), ...content)
+export const timeOf = (atMs, timeStyle = 'medium') =>
+  new Date(atMs).toLocaleTimeString([], { hourCycle: 'h23', timeStyle })
+
+export const timedItem = (atMs, ...content) => element('li', {}, element('time', {}, timeOf(atMs)), ...content)
 
 /** Leaves an equal text alone, so that it stays selected and screen readers do not repeat it. */
 export function setText(id, text) {
@@ -40,6 +42,8 @@ export async function call(name, fields = {}, timeoutMs = 60_000) {
     method: 'POST',
     headers: { 'content-type': 'application/json', 'x-varve-token': sessionStorage.getItem('token') ?? '' },
     body: JSON.stringify(fields),
+    // It is also sent while the page closes.
+    keepalive: name === 'disconnect',
     signal: AbortSignal.timeout(timeoutMs)
   }).catch(() => {
     throw new Error('The server does not answer.')
@@ -47,7 +51,7 @@ export async function call(name, fields = {}, timeoutMs = 60_000) {
   const answer = await response
     .json()
     .catch(() => ({ error: `The server answered with status ${response.status}. See its log.` }))
-  if (answer.error !== undefined) throw new Error(answer.error)
+  if (answer.error !== undefined) throw Object.assign(new Error(answer.error), { status: response.status })
   return answer
 }
 
@@ -72,6 +76,7 @@ function scaled(number, step, [unit, ...larger]) {
 }
 
 export const size = (bytes) => scaled(bytes, 1024, ['B', 'KiB', 'MiB', 'GiB', 'TiB'])
+export const percent = (share) => `${share.toLocaleString('en', { maximumFractionDigits: 1 })} %`
 export const latency = (micros) => scaled(micros, 1000, ['µs', 'ms', 's'])
 export const period = (ms) =>
   ms < 172_800_000 ? scaled(Math.max(0, ms) / 1000, 60, ['s', 'min', 'h']) : `${count(ms / 86_400_000)} days`
