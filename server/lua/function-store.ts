@@ -30,6 +30,8 @@ export class Libraries {
   #functions = new Map<string, Script>()
   /** Undefined if the record may have changed. */
   #read: Promise<readonly Library[]> | undefined
+  /** The read from which `#functions` comes. */
+  #loaded: unknown = null
   #reads: Promise<unknown> = Promise.resolve()
   #changes: Promise<unknown> = Promise.resolve()
 
@@ -44,7 +46,8 @@ export class Libraries {
   async list(): Promise<readonly Library[]> {
     await this.#store.reads.barrier()
     if (this.#read === undefined) {
-      this.#read = this.#reads.then(() => this.#load())
+      const read: Promise<readonly Library[]> = this.#reads.then(() => this.#load(read))
+      this.#read = read
       this.#reads = this.#read.catch(() => {
         this.#read = undefined
       })
@@ -69,6 +72,11 @@ export class Libraries {
     this.sizes = { libraries: libraries.length, functions: libraries.flatMap(({ functions }) => functions).length }
   }
 
+  /** Whether this server has stored no change since the last `list`. */
+  get isCurrent(): boolean {
+    return this.#loaded === this.#read
+  }
+
   /** The script of a function, as of the last `list`. */
   scriptOf(name: Buffer): Script | undefined {
     return this.#functions.get(name.toString('latin1', 0, librariesBytesMax).toLowerCase())
@@ -90,13 +98,15 @@ export class Libraries {
       }
       await store.records.put(recordKey, { formatVersion, libraries })
       this.#read = undefined
+      // The change is stored, whether this read succeeds or not.
+      await this.list().catch(() => undefined)
       return undefined
     })
     this.#changes = changed.catch(() => undefined)
     return changed
   }
 
-  async #load(): Promise<readonly Library[]> {
+  async #load(read: unknown): Promise<readonly Library[]> {
     const libraries = librariesIn((await this.#store.records.list(recordKey))?.[0]?.[1])
     this.#functions = new Map(
       libraries.flatMap(({ code, functions }) => {
@@ -104,6 +114,7 @@ export class Libraries {
         return functions.map((declared) => [declared.name.toLowerCase(), scriptOfFunction(library, declared)])
       })
     )
+    this.#loaded = read
     return libraries
   }
 }

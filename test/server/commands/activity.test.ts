@@ -48,11 +48,67 @@ test('CLIENT PAUSE WRITE lets a script with the flag no-writes pass, also in a t
   expect([...replies, await other('EXEC')]).toEqual([':7', '+OK', '+QUEUED', '*1 :7'])
 })
 
+test('CLIENT PAUSE WRITE goes by the newest flags of a function, and does not delay an error of arity', async () => {
+  const { admin, other, activity } = await start()
+  const load = (flags: string) =>
+    admin(
+      'FUNCTION LOAD REPLACE',
+      `#!lua name=lib\nredis.register_function{function_name='f', callback=tostring, flags={${flags}}}`
+    )
+  await load("'no-writes'")
+  await admin('CLIENT PAUSE 9999999 WRITE')
+  expect([await other('FCALL f 0'), await other('SET a')]).toEqual([
+    expect.stringMatching(/table/),
+    expect.stringMatching(/^-ERR wrong/)
+  ])
+  await admin('CLIENT UNPAUSE')
+  await load('')
+  await admin('CLIENT PAUSE 9999999 WRITE')
+  const called = other('FCALL f 0')
+  await until(() => activity.pause.waitingCount === 1)
+  await admin('CLIENT UNPAUSE')
+  expect(await called).toMatch(/table/)
+})
+
+test('the latency monitor keeps the longest command of each second', async () => {
+  const clock = new FakeClock()
+  const { admin, server } = await start({ clock })
+  const { spikes } = server.view.slowLog
+  spikes.note(9e9)
+  expect(await admin('LATENCY LATEST')).toBe('*0')
+  await admin('CONFIG SET latency-monitor-threshold 1000000')
+  for (const micros of [3e9, 2e9]) spikes.note(micros)
+  clock.pass(1)
+  for (const micros of [0.9e9, 1e9]) spikes.note(micros)
+  expect(await admin('LATENCY HISTORY command')).toBe('*2 *2 :1000 :3000000 *2 :1001 :1000000')
+  expect(await admin('LATENCY LATEST')).toBe('*1 *4 $7 command :1001 :1000000 :3000000')
+  expect(await admin('LATENCY GRAPH command')).toMatch(/high 3000000 ms, low 1000000 ms.* 1 s ago #{50} .* #{17} /s)
+  const replies = [await admin('LATENCY RESET fork'), await admin('LATENCY RESET'), await admin('LATENCY LATEST')]
+  expect(replies).toEqual([':0', ':1', '*0'])
+})
+
+test('a monitor that sends RESET gets the reply next', async () => {
+  const { admin } = await start()
+  expect([await admin('MONITOR'), await admin('RESET'), await admin('PING')]).toEqual(['+OK', '+RESET', '+PONG'])
+})
+
 test('an error within a transaction is counted, and LATENCY HISTOGRAM of a command has its subcommands', async () => {
   const { admin } = await start()
   for (const line of ['MULTI', 'SET a x', 'INCR a', 'EXEC', 'CLIENT ID']) await admin(line)
-  expect(await admin('INFO errorstats commandstats')).toMatch(/cmdstat_incr:calls=1,\S+failed_calls=1 .*errorstat_ERR:count=1/)
+  expect(await admin('INFO errorstats commandstats')).toMatch(
+    /cmdstat_incr:calls=1,\S+failed_calls=1 .*errorstat_ERR:count=1/
+  )
   expect(await admin('LATENCY HISTOGRAM client')).toContain('client|id')
+})
+
+test('each error of a command in a script is counted once, also the one with which the script ends', async () => {
+  const { admin } = await start()
+  await admin('SET a x')
+  await admin('EVAL', "redis.pcall('incr', 'a') redis.pcall('get') redis.call('lpop', 'a')", 0)
+  const info = await admin('INFO errorstats commandstats')
+  expect(info).toMatch(/errorstat_ERR:count=2 errorstat_WRONGTYPE:count=1/)
+  expect(info).toMatch(/cmdstat_incr:calls=1,\S+failed_calls=1 /)
+  expect(info).toMatch(/cmdstat_get:calls=0,\S+rejected_calls=1,/)
 })
 
 test('CLIENT PAUSE delays reads until its time has passed', async () => {
