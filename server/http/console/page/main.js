@@ -25,7 +25,7 @@ function navigate() {
   const route = currentRoute()
   const { hasCommandLine: command = false, hasIndexes: indexes = false } = state.visitor
   const names = Object.keys(views).filter((name) => ({ command, indexes })[name] ?? true)
-  const shown = names.includes(route.view) ? route.view : (state.firstView ?? 'overview')
+  const shown = names.includes(route.view) ? route.view : 'overview'
   for (const name of Object.keys(views)) {
     byId(`view-${name}`).hidden = name !== shown
     Object.assign(byId(`to-${name}`), {
