@@ -40,7 +40,6 @@ const listed = '#keys[aria-busy=false] .key'
 
 /** The fragment of each view, what shows that it is complete, and a step whose time counts instead of the page's. */
 const views = {
-  overview: ['overview', '#charts canvas'],
   tree: ['keys', listed],
   folder: ['keys?search=user:*&key=user:1000', `body:has(${listed}) .json-name`],
   flat: ['keys?layout=list', listed],
@@ -60,7 +59,9 @@ const views = {
   'long-text': ['keys?key=file:access.log', '.content.text'],
   'new-key': ['keys', 'dialog textarea', click('New key')],
   command: ['command', '#transcript pre + pre', type('ZRANGE big:leaderboard 0 4 REV WITHSCORES')],
-  'command-long': ['command', '#transcript .remark', type('LRANGE big:jobs 0 -1')]
+  'command-long': ['command', '#transcript .remark', type('LRANGE big:jobs 0 -1')],
+  // A server that has just started has nothing to draw yet.
+  overview: ['overview', '#charts canvas']
 }
 
 async function findField(page) {
