@@ -1,7 +1,7 @@
 // Tests `varve import` with append-only files that the tests write. aof.test.ts has those of real servers.
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
+import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from 'vitest'
 import type { Wire } from '../../../server/cli/support/wire.ts'
 import { scratch } from '../../lib/support/databases.ts'
 import { directoryOf, dumpOf, logOf, partsOf, rdbOf, records } from '../../server/cli/support/aof.ts'
@@ -17,15 +17,18 @@ beforeAll(async () => {
   wire = await connectTo(server)
 })
 beforeEach(() => wire.call('FLUSHALL'))
+afterEach(() => vi.unstubAllEnvs())
 afterAll(async () => {
   await wire.close()
   await server[Symbol.asyncDispose]()
 })
 
 async function importing(path: string, ...flags: string[]) {
-  const TMPDIR = scratch()
-  const ended = await run(['import', path, '--port', String(server.port), ...flags], { env: { TMPDIR } })
-  expect(readdirSync(TMPDIR)).toEqual([])
+  const temporary = scratch()
+  vi.stubEnv('TMPDIR', temporary)
+  const ended = await run(['import', path, '--port', String(server.port), ...flags])
+  vi.unstubAllEnvs()
+  expect(readdirSync(temporary)).toEqual([])
   return ended
 }
 
@@ -136,6 +139,7 @@ test('a key that varve cannot hold stops the import, or is left out with all tha
   const log = logOf(
     ...['HSET h a 1', `HPEXPIREAT h ${later} FIELDS 1 a`, 'HSET h b 2', 'RENAME h renamed', 'SET h new'],
     ...['RESTORE z 0 nonsense', 'ZADD z 1 a', 'ZUNIONSTORE union 1 z', 'JSON.SET json $ 1', 'SET json replaced'],
+    ...['RPUSH l 1', 'SORT l GET unio* STORE sorted', 'DEL l'],
     ...['RPUSH used x', 'DEL deleted', `MSET ${long} 1 short 2`]
   )
   const directory = directoryOf(partsOf(base, log))
@@ -149,7 +153,7 @@ test('a key that varve cannot hold stops the import, or is left out with all tha
   expect(stderr).toMatch(/Nothing was written. BGREWRITEAOF .* redis:\/\/.* --skip-unsupported/)
   expect([code, await values()]).toEqual([1, {}])
   const { skipped } = JSON.parse((await importing(directory, '--skip-unsupported', '--json')).stdout)
-  expect(skipped.map(({ count }: { count: number }) => count).sort()).toEqual([1, 1, 1, 2])
+  expect(skipped.map(({ count }: { count: number }) => count).sort()).toEqual([1, 1, 1, 1, 2])
   expect(await values()).toEqual({ '0 fine': '1', '0 h': 'new', '0 json': 'replaced', '0 short': '2' })
 })
 
@@ -184,8 +188,16 @@ test('a data directory is read as Redis would, and the report says which file', 
   expect((await importing(directoryOf({ x: '' }))).stderr).toContain('is a directory without files of Redis')
 })
 
-test('plain lines in a file .aof, and --format redis, are sent as commands', async () => {
+test('a place for the scratch database is asked for', async () => {
+  const file = fileOf(logOf('SET a 1'))
+  vi.stubEnv('TMPDIR', join(scratch(), 'missing'))
+  const { code, stderr } = await run(['import', file, '--dry-run'])
+  expect([code, stderr]).toEqual([1, expect.stringMatching(/cannot be replayed in .*missing: .* TMPDIR names/)])
+})
+
+test('plain lines, a file .aof that Redis has not named, and --format redis are sent as commands', async () => {
   await importing(fileOf('INCR n\n'))
   await importing(fileOf(logOf('INCR n')), '--format', 'redis')
-  expect(await values()).toEqual({ '0 n': '2' })
+  await importing(fileOf(logOf('INCR n'), 'changes.aof'))
+  expect(await values()).toEqual({ '0 n': '3' })
 })
