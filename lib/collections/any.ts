@@ -82,7 +82,7 @@ export function* copyTo(source: Collection<unknown>, store: CollectionStore, key
 /** `copyTo` for a chunked string. */
 export function* copyChunkedTo(source: Bitmap, store: CollectionStore, key: Uint8Array): Steps<boolean> {
   const target = yield* copyOf(source, store, key)
-  const existed = yield* fetched(store, () => deletePartsAt(store, key))
+  const isReplacing = yield* fetched(store, () => deletePartsAt(store, key))
   yield* target.save()
-  return existed
+  return isReplacing
 }

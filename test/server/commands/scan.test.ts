@@ -3,7 +3,8 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest'
+import { timers } from '../../../lib/base/timers.ts'
 import type { Caller } from '../../../server/commands/base/caller.ts'
 import { lineCommands } from '../../../server/commands/line.ts'
 import type { BulkStrings } from '../../../server/protocol/bulk-strings.ts'
@@ -187,8 +188,12 @@ test('other events are handled while DBSIZE counts', async () => {
     if (isCounting) setImmediate(turn)
   }
   setImmediate(turn)
-  expect(await ask('DBSIZE')).toEqual(integerReply(keys.length))
+  // The count pauses by the clock, which must not depend on the machine.
+  let nowMs = timers.nowMs()
+  const clock = vi.spyOn(timers, 'nowMs').mockImplementation(() => (nowMs += 0.2))
+  const reply = await ask('DBSIZE').finally(() => clock.mockRestore())
   isCounting = false
+  expect(reply).toEqual(integerReply(keys.length))
   expect(turns).toBeGreaterThanOrEqual(3)
 })
 
