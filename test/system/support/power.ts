@@ -41,7 +41,19 @@ export class PowerDisk {
 
   /** Restores the power. No file may be open. */
   restore(): void {
-    call('restore', this.#mount)
+    // The mount namespace of a process of another test may hold the dead file system, which is then mounted again.
+    for (let triesLeft = 2_400; ; triesLeft--) {
+      call('restore', this.#mount)
+      try {
+        rmdirSync(mkdtempSync(join(this.#mount, 'probe-')))
+        return
+      } catch (error) {
+        const { code } = error as NodeJS.ErrnoException
+        if (code === 'ENOSPC') return
+        if (triesLeft === 0 || (code !== 'EIO' && code !== 'EROFS')) throw error
+      }
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 250)
+    }
   }
 
   [Symbol.dispose](): void {
