@@ -104,3 +104,8 @@ export const contains = ({ gte, lt }: Range, key: Uint8Array): boolean =>
 
 export const isEmpty = ({ gte, lt }: Range): boolean =>
   lt !== undefined && (lt.length === 0 || (gte !== undefined && Buffer.compare(gte, lt) >= 0))
+
+/** Takes all steps without a pause. REQUIRES: none of them waits for a Fetch. */
+export function atOnce<Result>(steps: Steps<Result>): Result {
+  for (let step = steps.next(); ; step = steps.next()) if (step.done === true) return step.value
+}

@@ -1,15 +1,10 @@
 // Checks a value of an RDB file completely, without storing it and in bounded memory.
-import type { Steps } from '../../lib/base/source.ts'
+import { atOnce } from '../../lib/base/source.ts'
 import { memberBytesMax, sizeMax } from '../../lib/collections/head.ts'
 import type { StreamElement } from '../../lib/collections/streams/elements.ts'
 import { malformed, RdbFault } from './fault.ts'
 import type { RdbInput } from './input.ts'
 import { type RdbCollection, readValue, repeatedMember, stringType } from './read-value.ts'
-
-/** For a program that has nothing else to do meanwhile. */
-export function atOnce<Result>(steps: Steps<Result>): Result {
-  for (let step = steps.next(); ; step = steps.next()) if (step.done === true) return step.value
-}
 
 const comparedInLoopMax = 24
 

@@ -1,6 +1,7 @@
 // FUNCTION and its subcommands. A function runs with the rights of its caller, so only administrators may change
 // libraries.
 
+import { atOnce } from '../../../lib/base/source.ts'
 import { type Library, type LibraryFunction, withAdded } from '../../lua/function-library.ts'
 import { type Libraries, librariesBytesMax, librariesTooLarge } from '../../lua/function-store.ts'
 import type { Running } from '../../lua/scripts.ts'
@@ -47,11 +48,6 @@ const load: Command = {
 const wrongCount = (name: string): Reply =>
   errorReply(`unknown subcommand or wrong number of arguments for '${name}'. Try FUNCTION HELP.`)
 
-/** Libraries are small enough to take all steps at once. */
-function resultOf<T>(steps: Iterator<unknown, T>): T {
-  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value
-}
-
 const dump: Command = {
   name: 'FUNCTION DUMP',
   arity: 2,
@@ -60,7 +56,7 @@ const dump: Command = {
   summary: 'Returns all libraries in the format of Redis.',
   serve: async ({ server }) => {
     const codes = (await server.scripts.lua.libraries.list()).map(({ code }) => Buffer.from(code, 'latin1'))
-    return valueReply(resultOf(encodeLibraries(codes)))
+    return valueReply(atOnce(encodeLibraries(codes)))
   }
 }
 
@@ -79,7 +75,7 @@ async function runRestore(args: readonly Buffer[], { server: { scripts }, user }
   if (!['FLUSH', 'APPEND', 'REPLACE'].includes(policy))
     return errorReply('Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.')
   if (payload.length > librariesBytesMax) return librariesTooLarge
-  const codes = resultOf(decodeLibraries(payload, librariesBytesMax, librariesTooLarge))
+  const codes = atOnce(decodeLibraries(payload, librariesBytesMax, librariesTooLarge))
   if ('kind' in codes) return codes
   const added: Library[] = []
   for (const code of codes) {

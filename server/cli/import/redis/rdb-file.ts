@@ -1,8 +1,8 @@
 // An RDB file as the input of an import. It is read twice: to check all of it, and then for its entries.
 import { basename } from 'node:path'
 import { noBytes } from '../../../../lib/base/empty.ts'
+import { atOnce } from '../../../../lib/base/source.ts'
 import { redisNameOf } from '../../../protocol/type-names.ts'
-import { atOnce } from '../../../rdb/check-value.ts'
 import type { KeyRecord } from '../../../rdb/read-file.ts'
 import { type RdbCollection, readValue } from '../../../rdb/read-value.ts'
 import { skipValue } from '../../../rdb/skip-value.ts'

@@ -1,9 +1,9 @@
 // Writes append-only files for tests.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { atOnce } from '../../../../lib/base/source.ts'
 import { encodeDump } from '../../../../server/commands/keys/dump-format.ts'
 import { encodeRequest } from '../../../../server/protocol/resp-requests.ts'
-import { atOnce } from '../../../../server/rdb/check-value.ts'
 import { scratch } from '../../../lib/support/databases.ts'
 
 type Line = string | readonly (string | Buffer)[]
