@@ -36,5 +36,5 @@ export async function run(options) {
   )
   await store.close()
   printRows(results)
-  return { results }
+  return { group: 'more data than memory', results }
 }

@@ -3,6 +3,7 @@
 
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { groupOfSize } from './support/comparison.mjs'
 import { each, keyBytes, keyOf, makeRandom, makeValues, scattered } from './support/data.mjs'
 import { fillStore, nameOf, openStore } from './support/stores.mjs'
 import { defaultSeconds, timed } from './support/timed.mjs'
@@ -105,5 +106,5 @@ export async function run(options) {
     })
   }
   console.log(JSON.stringify(row))
-  return { ...row, results }
+  return { ...row, group: groupOfSize(entries, valueBytes), results }
 }

@@ -1,32 +1,16 @@
 // Realistic keys, which share prefixes and differ in length: the names of all packages in the npm registry, with their
-// repositories. They come from the npm package `all-the-package-repos`. It takes 250 MB, so `npm ci` does not install
-// it: the first benchmark that needs it installs it into .cache/.
+// repositories. They come from the npm package `all-the-package-repos`.
 
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { inRoot, run } from '../../scripts/support/project.mjs'
 import { makeRandom, makeZipfian } from './data.mjs'
+import { install } from './installed.mjs'
 import { isTrial } from './trial.mjs'
 
-const version = '2.0.3148'
-const directory = inRoot('.cache/registry')
-const source = join(directory, 'node_modules/all-the-package-repos/data/packages.json')
-const columns = ['names.txt', 'repositories.txt'].map((name) => join(directory, name))
-
-function install() {
-  if (existsSync(source)) return
-  console.log('Installing the names of all npm packages (250 MB) into .cache/registry …')
-  mkdirSync(directory, { recursive: true })
-  const dependencies = { 'all-the-package-repos': version }
-  writeFileSync(join(directory, 'package.json'), JSON.stringify({ private: true, dependencies }))
-  const args = ['install', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error']
-  if (run('npm', args, { cwd: directory }) === 0 && existsSync(source)) return
-  rmSync(directory, { recursive: true, force: true })
-  throw new Error('npm could not install all-the-package-repos.')
-}
+const packageName = 'all-the-package-repos'
 
 // The JSON takes over a gigabyte of memory to parse, so it is converted once to two files of lines.
-function convert() {
+function convert(source, columns) {
   const packages = Object.entries(JSON.parse(readFileSync(source, 'utf8')))
   for (const [column, path] of columns.entries()) {
     writeFileSync(path, packages.map((entry) => `${(entry[column] ?? '').replaceAll('\n', ' ')}\n`).join(''))
@@ -34,10 +18,9 @@ function convert() {
 }
 
 function readColumns() {
-  if (!columns.every(existsSync)) {
-    install()
-    convert()
-  }
+  const directory = install(packageName)
+  const columns = ['names.txt', 'repositories.txt'].map((name) => join(directory, name))
+  if (!columns.every(existsSync)) convert(join(directory, 'node_modules', packageName, 'data/packages.json'), columns)
   return columns.map((path) => readFileSync(path))
 }
 

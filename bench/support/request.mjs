@@ -51,6 +51,7 @@ export const suites = {
   redis_import: { file: './redis-import.mjs', names: ['redis_import'] },
   redis_aof: { file: './redis-aof.mjs', names: ['redis_aof'] },
   redis_export: { file: './redis-export.mjs', names: ['redis_export'] },
+  everyday: { file: './everyday.mjs', names: ['everyday'], entries: 200_000 },
   registry: { file: './registry.mjs', names: ['registry'], entries: 4_500_000 },
   sizes: { file: './sizes.mjs', names: ['sizes'], entries: 200_000 },
   churn: { file: './churn.mjs', names: ['churn'], entries: 250_000 },

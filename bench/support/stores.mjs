@@ -41,13 +41,19 @@ export async function scan(db, gte, limit = Number.POSITIVE_INFINITY) {
 /** The name of the store in results. */
 export const nameOf = (engine) => engine?.slice(engine.lastIndexOf(':') + 1) ?? 'project'
 
-export async function openStore({ engine, largeValueBytes, UsageError }, path) {
-  if (engine === undefined) return openVarve(path, largeValueBytes)
+/** Checks `--engine`, and returns the URL of its file and its name. */
+export async function engineOf({ engine, UsageError }) {
   const [, file, name] = /^(.+):(.+)$/.exec(engine) ?? []
   if (file === undefined) throw new UsageError('--engine takes FILE:NAME.')
-  const { engines } = await import(pathToFileURL(resolve(file)).href)
-  if (engines?.[name] === undefined) throw new UsageError(`${file} exports no engine ${name}.`)
-  return engines[name](path)
+  const url = pathToFileURL(resolve(file)).href
+  if ((await import(url)).engines?.[name] === undefined) throw new UsageError(`${file} exports no engine ${name}.`)
+  return { url, name }
+}
+
+export async function openStore(options, path) {
+  if (options.engine === undefined) return openVarve(path, options.largeValueBytes)
+  const { url, name } = await engineOf(options)
+  return (await import(url)).engines[name](path)
 }
 
 /** Writes the entries 0 … count - 1 in batches. */

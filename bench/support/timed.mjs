@@ -1,4 +1,4 @@
-// Runs a workload for a given time.
+// Runs a workload for a given time, or a given number of times.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { each } from './data.mjs'
@@ -6,19 +6,16 @@ import { sized } from './trial.mjs'
 
 export const defaultSeconds = sized(5, 0.01)
 
-/**
- * Calls `work`, `inFlight` times at once, in rounds of `calls`. Each call counts as `weight` operations. Returns the
- * operations per second, and the longest gap between two ticks of a timer of 1 ms.
- */
-export async function timed(seconds, { work, inFlight = 1, calls = 64 * inFlight, weight = 1 }) {
+/** Returns the operations per second of `run`, which resolves to their number, and the longest gap of a timer of 1 ms. */
+async function measured(run) {
   const start = performance.now()
-  let [tick, gapMs, operations] = [start, 0, 0]
+  let [tick, gapMs] = [start, 0]
   const timer = setInterval(() => {
     gapMs = Math.max(gapMs, performance.now() - tick)
     tick = performance.now()
   }, 1)
   try {
-    while (performance.now() - start < seconds * 1000) operations += weight * (await each(calls, inFlight, work))
+    const operations = await run(start)
     const perSecond = Math.round((operations / (performance.now() - start)) * 1000)
     await sleep(5)
     return { perSecond, gapMs: Math.round(gapMs * 10) / 10 }
@@ -26,6 +23,18 @@ export async function timed(seconds, { work, inFlight = 1, calls = 64 * inFlight
     clearInterval(timer)
   }
 }
+
+/** Calls `work` `calls` times, `inFlight` times at once. Each call counts as `weight` operations. */
+export const counted = ({ work, inFlight = 1, calls, weight = 1 }) =>
+  measured(async () => weight * (await each(calls, inFlight, work)))
+
+/** Repeats such rounds of calls until the time is over. */
+export const timed = (seconds, { work, inFlight = 1, calls = 64 * inFlight, weight = 1 }) =>
+  measured(async (start) => {
+    let operations = 0
+    while (performance.now() - start < seconds * 1000) operations += weight * (await each(calls, inFlight, work))
+    return operations
+  })
 
 /** Measures the workloads, or those that `only` names. The first one runs once more beforehand, to fill the caches. */
 export async function timedAll({ seconds = defaultSeconds, only }, workloads) {
