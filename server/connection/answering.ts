@@ -6,13 +6,13 @@ import { performance } from 'node:perf_hooks'
 import type { Caller } from '../commands/base/caller.ts'
 import type { Request } from '../commands/base/command.ts'
 import { dispatch } from '../execute/dispatch.ts'
-import { answerGets, refuseRun, writeSets } from '../execute/fast-path.ts'
+import { admitRun, answerGets, oks, refusedSets, refuseRun } from '../execute/fast-path.ts'
 import type { Output } from '../execute/long-run.ts'
 import type { CommandDescription } from '../protocol/description.ts'
 import { type Reply, sizeOf } from '../protocol/reply.ts'
 import type { Run } from '../protocol/resp-runs.ts'
 import type { Limits } from './limits.ts'
-import { lookahead, type Prefetched } from './lookahead.ts'
+import { type Asker, lookahead } from './lookahead.ts'
 import type { Holder, Memory } from './memory.ts'
 import type { BarrierOutcome } from './read-barrier.ts'
 import type { ReplyWriter } from './reply-writer.ts'
@@ -33,6 +33,7 @@ export interface AnsweringContext {
   readonly writer: ReplyWriter
   readonly limits: Limits
   readonly memory: Memory
+  readonly onFault: (error: unknown) => void
 }
 
 /** No replies yet. The same group has to be requested again once the read barrier has settled. */
@@ -40,7 +41,7 @@ export interface BarrierNeeded {
   readonly barrier: Promise<unknown>
 }
 
-export class Answering implements Output {
+export class Answering implements Output, Asker {
   /** The approximate size of the last replies. */
   bytes = 0
   /** Whether the last replies came from reads. The memory of their values has no other user, and can be freed early. */
@@ -53,8 +54,8 @@ export class Answering implements Output {
   #isLongNext = false
   #isLookingUp = false
   #beganMs = 0
-  /** Replies that were read before this connection's turn, for the run that comes first. */
-  #prefetched: Prefetched | undefined
+  /** The requests whose next GETs are part of the turn's common lookup. */
+  #prepared: Requests | undefined
   /** The GETs that wait for a read barrier, and how that barrier ended. */
   #waitingRun: Run | undefined
   #barrierOutcome: BarrierOutcome | undefined
@@ -76,6 +77,7 @@ export class Answering implements Output {
 
   /** The time of the next requests counts from this call, or from before their wait for a read barrier. */
   begin(): void {
+    this.#prepared = undefined
     if (this.#waitingRun === undefined) this.#beganMs = performance.now()
   }
 
@@ -90,8 +92,21 @@ export class Answering implements Output {
     const caller = this.#caller
     const { activity } = caller.server
     const isCurrent = caller.reads.isCurrent || (next === this.#waitingRun && this.#barrierOutcome === 'passed')
-    if (isCurrent && activity.pause.mode === undefined && requests.admit(next))
-      this.#prefetched = lookahead.add(next, caller.reads, caller.version)
+    if (!isCurrent || activity.pause.mode !== undefined || caller.repliesToDrop !== 0) return
+    if (admitRun(next, caller) && lookahead.add(next, caller.reads, caller.version, this)) this.#prepared = requests
+  }
+
+  lookedUp(run: Run, count: number, bytes: Buffer, micros: number): void {
+    try {
+      this.#prepared?.skip(count)
+      const waitedMicros = this.#waitingRun === undefined ? undefined : this.#share(count)
+      this.#prepared = this.#waitingRun = this.#barrierOutcome = undefined
+      this.#settleRun(run, count, [{ kind: 'encoded', bytes, count }], waitedMicros ?? micros)
+      this.#adapt(count)
+      this.#context.writer.addBorrowed(bytes, count)
+    } catch (error) {
+      this.#context.onFault(error)
+    }
   }
 
   /**
@@ -107,8 +122,7 @@ export class Answering implements Output {
     this.#waitingRun = this.#barrierOutcome = undefined
     this.isRead = false
     if (!Array.isArray(group)) {
-      if (group.name === 'GET') return this.#startGets(group, requests, outcome)
-      return writeSets(group, this.#caller).then((replies) => this.#settleRun(group, group.count - group.from, replies))
+      return group.name === 'GET' ? this.#startGets(group, requests, outcome) : this.#writeSets(group)
     }
     const replies = dispatch(group, this.#caller, this)
     if (Array.isArray(replies)) return this.#settle(group, replies, requests)
@@ -167,11 +181,10 @@ export class Answering implements Output {
     return replies
   }
 
-  #settleRun(run: Run, count: number, replies: Reply[]): Reply[] {
+  #settleRun(run: Run, count: number, replies: Reply[], micros = this.#share(count)): Reply[] {
     const caller = this.#caller
     const command = caller.server.commands.get(run.name) as CommandDescription
     const answered = { command, run, count, replies }
-    const micros = this.#share(count)
     caller.lastCommand = command
     for (const observer of caller.server.observers.answeredRun) observer.answeredRun(answered, caller, micros)
     this.bytes = sizeOf(replies)
@@ -183,6 +196,16 @@ export class Answering implements Output {
     const beganMs = this.#beganMs
     this.#beganMs = performance.now()
     return ((this.#beganMs - beganMs) * 1_000) / Math.max(count, 1)
+  }
+
+  #writeSets(run: Run): Promise<Reply[]> {
+    const count = run.count - run.from
+    const refused = async (error: unknown) => this.#settleRun(run, count, await refusedSets(run, error, this.#caller))
+    try {
+      return this.#caller.server.store.putPlaced(run).then(() => this.#settleRun(run, count, [oks(count)]), refused)
+    } catch (error) {
+      return refused(error)
+    }
   }
 
   #startGets(run: Run, requests: Requests, outcome: BarrierOutcome | undefined): Reply[] | BarrierNeeded {
@@ -200,7 +223,7 @@ export class Answering implements Output {
     const { reads, version } = this.#caller
     // The store reads all keys of a call before it knows which values fit, so the call gets no more keys than a group.
     const bounded = { ...run, count: Math.min(run.count, run.from + this.#readsMax) }
-    const answered = this.#prefetchedFor(run) ?? (this.expectsLong ? undefined : answerGets(bounded, reads, version))
+    const answered = this.expectsLong ? undefined : answerGets(bounded, reads, version)
     if (answered === undefined) {
       this.bytes = 0
       requests.putBackRun(run, Math.min(this.#readsMax, singlesMax))
@@ -211,13 +234,6 @@ export class Answering implements Output {
     const replies = this.#settleRun(run, next - run.from, [reply])
     this.#adapt(next - run.from)
     return replies
-  }
-
-  #prefetchedFor(run: Run): ReturnType<typeof answerGets> {
-    const prefetched = this.#prefetched
-    this.#prefetched = undefined
-    if (prefetched?.reply === undefined || prefetched.run !== run) return undefined
-    return { reply: prefetched.reply, next: run.from + prefetched.count }
   }
 
   /** Sizes the next group by the average length of the last `count` values. */

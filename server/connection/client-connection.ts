@@ -46,7 +46,7 @@ export interface ConnectionContext {
 type Wait = Promise<Reply[] | undefined> | BarrierNeeded
 
 /** Longer chunks are worth a lookup of their own and do not join the common lookup of a turn. */
-const preparedBytesMax = 512
+const preparedBytesMax = 1_024
 
 /** A connection is closed if this much input arrives while it waits. A chunk takes some memory besides its bytes. */
 const waitedBytesMax = 64 * 2 ** 20
@@ -99,7 +99,8 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
     this.#reader = new RequestReader(this.caller, this, context)
     this.#writer = new ReplyWriter(socket, this, context)
     this.#timeouts = new Timeouts(limits, this.#activeMs)
-    this.#answering = new Answering(this.caller, { holder: this, writer: this.#writer, limits, memory })
+    const onFault = (error: unknown) => this.#fail(error)
+    this.#answering = new Answering(this.caller, { holder: this, writer: this.#writer, limits, memory, onFault })
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve
     })
@@ -256,7 +257,7 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
 
   /** Adds the GETs at the beginning of a short chunk to the turn's common lookup. */
   prepare(): void {
-    if (!this.caller.isAuthenticated || this.#stage === stages.ended || this.language !== 'resp') return
+    if (!this.caller.isAuthenticated || this.#stage >= stages.closing || this.language !== 'resp') return
     try {
       // Requests that were decoded earlier come first: they waited for a read barrier or for this turn.
       this.#requests ??= this.#reader.nextShort(preparedBytesMax)
@@ -267,14 +268,7 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
   }
 
   serve(): void {
-    try {
-      const wait = this.#serveNow()
-      if (wait instanceof Promise) void this.#serveLater(wait)
-      else this.#pause(wait)
-    } catch (error) {
-      this.#fail(error)
-      this.#served()
-    }
+    this.#resume(undefined)
   }
 
   // ── serving ──────────────────────────────────────────────────────────────────────────────────────────────────
@@ -298,25 +292,22 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
     }
   }
 
-  async #serveLater(first: Promise<Reply[] | undefined>): Promise<void> {
-    let wait: Wait | undefined = first
+  /** Takes the replies that serving has waited for, and goes on until it has to wait again or all input is answered. */
+  readonly #resume = (replies: Reply[] | undefined): void => {
     try {
-      while (wait instanceof Promise) {
-        const replies = await wait
-        if (replies !== undefined) this.#take(replies)
-        wait = this.#serveNow()
-      }
+      if (replies !== undefined) this.#take(replies)
+      const wait = this.#serveNow()
+      if (wait === undefined) this.#served()
+      else if (wait instanceof Promise) wait.then(this.#resume, this.#abandon)
+      else readBarrier.wait(this, wait.barrier)
     } catch (error) {
-      this.#fail(error)
-      wait = undefined
+      this.#abandon(error)
     }
-    this.#pause(wait)
   }
 
-  /** Serving stops here: all input is answered, or serving continues once the read barrier has settled. */
-  #pause(wait: BarrierNeeded | undefined): void {
-    if (wait === undefined) this.#served()
-    else readBarrier.wait(this, wait.barrier)
+  readonly #abandon = (error: unknown): void => {
+    this.#fail(error)
+    this.#served()
   }
 
   /** Serves the input until there is none left (undefined) or something has to be waited for. */
@@ -340,7 +331,7 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
     }
     // Messages may have been pushed while the connection waited.
     if (requests === undefined) return writer.isEmpty ? undefined : writer.write()
-    this.#answering.begin()
+    if (!requests.isAtEnd) this.#answering.begin()
     while (!requests.isAtEnd && this.#stage < stages.closing && !this.#socket.destroyed) {
       if (writer.hasSlice) {
         const full = writer.write()

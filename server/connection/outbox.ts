@@ -75,6 +75,14 @@ export class Outbox implements HeldOutput {
     this.#bytes += bytes
   }
 
+  /** Lets the socket copy short replies. Returns false, without an effect, if it cannot or other output comes first. */
+  sendCopy(bytes: Buffer): boolean {
+    const isFirst = this.#replies.length === 0 && this.#pieces === undefined && !this.#isHeld
+    if (!isFirst || this.#socket.copies?.(bytes.length) !== true) return false
+    if (this.#owner.maySend(bytes.length)) this.#socket.write(bytes)
+    return true
+  }
+
   /** Adds a published message. Returns the size of the messages that the client has not taken. */
   push(reply: Reply, bytes: number): number {
     if (this.#socket.writableLength === 0 && this.#replies.length === 0) this.#pushedBytes = 0
@@ -142,6 +150,7 @@ export class Outbox implements HeldOutput {
   }
 
   #discardOwned(): void {
+    if (this.#owned.length === 0) return
     for (const value of this.#owned) this.#owner.store.discard(value)
     this.#owned = []
   }

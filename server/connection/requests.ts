@@ -22,8 +22,6 @@ export class Requests {
   readonly #language: 'resp' | 'line'
   #at = 0
   #isOwn = false
-  /** The run that was admitted last, ahead of its turn. */
-  #admitted: Run | undefined
   /** Accepted requests that have not run yet, in order. They come before the decoded ones. */
   #ahead: Request[] = []
 
@@ -41,18 +39,17 @@ export class Requests {
     return this.#ahead[0] ?? this.#decoded[this.#at]
   }
 
-  /** Admits the next run for the fast path before it is taken. */
-  admit(run: Run): boolean {
-    this.#admitted = admitRun(run, this.#caller) ? run : undefined
-    return this.#admitted === run
+  /** Drops the first requests of the run that comes next. */
+  skip(count: number): void {
+    const run = this.#decoded[this.#at] as Run
+    if (run.from + count === run.count) this.#at++
+    else this.#decoded[this.#at] = { ...run, from: run.from + count }
   }
 
   /** Takes the longest group that begins with the next request. REQUIRES: the requests are not at their end. */
   take({ readsMax, writesMax }: GroupSizes): Request[] | Run {
     const { next } = this
-    const isRun = next?.kind === 'run' && (next === this.#admitted || admitRun(next, this.#caller))
-    this.#admitted = undefined
-    if (isRun) return this.#decoded[this.#at++] as Run
+    if (next?.kind === 'run' && admitRun(next, this.#caller)) return this.#decoded[this.#at++] as Run
     const first = this.#ahead[0] ?? this.#accept()
     const countMax = standsAlone(first) ? 1 : first.kind === 'read' ? readsMax : writesMax
     let count = 1

@@ -10,8 +10,9 @@ import { type Stage, stages } from './stages.ts'
  * returns true if there was one. The connection has to close then.
  */
 export function cutAtUnsent(replies: Reply[], stage: Stage): boolean {
-  const unsent = replies.findIndex((reply) => isUnsent(reply, stage))
-  if (unsent === -1) return false
+  let unsent = 0
+  while (unsent < replies.length && !isUnsent(replies[unsent] as Reply, stage)) unsent++
+  if (unsent === replies.length) return false
   replies.length = unsent
   return true
 }

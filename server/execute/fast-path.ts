@@ -58,26 +58,21 @@ export function answerGets(
   return { reply: { kind: 'encoded', bytes, count: next - from }, next }
 }
 
-/** Writes the SETs of a run. Returns one reply for all of them, or one for each if the store fails. */
-export async function writeSets(run: Run, caller: Caller): Promise<Reply[]> {
-  const count = run.count - run.from
-  try {
-    await caller.server.store.putPlaced(run)
-    return [{ kind: 'encoded', bytes: oks(count), count }]
-  } catch (error) {
-    const requests = requestsOf(run).map((request) => ({ ...admit(request, caller, 'resp'), reply: undefined }))
-    return forwardRefused(refuseRun(run, error, caller), () => requests, caller)
-  }
+/** Returns a reply for each SET of a run that the store has refused. */
+export function refusedSets(run: Run, error: unknown, caller: Caller): Reply[] | Promise<Reply[]> {
+  const requests = requestsOf(run).map((request) => ({ ...admit(request, caller, 'resp'), reply: undefined }))
+  return forwardRefused(refuseRun(run, error, caller), () => requests, caller)
 }
 
 export const refuseRun = (run: Run, error: unknown, caller: Caller): Reply[] =>
   requestsOf(run).map((request) => errorReplyTo(admit(request, caller, 'resp'), error, caller))
 
 const okBytes = encodeResp([ok], 2)
-let okReplies = Buffer.alloc(0)
+const allOks = Buffer.alloc(runItemsMax * okBytes.length, okBytes)
+const okReplies: Reply[] = []
 
-function oks(count: number): Buffer {
-  const bytes = count * okBytes.length
-  if (okReplies.length < bytes) okReplies = Buffer.concat(new Array<Buffer>(count).fill(okBytes))
-  return okReplies.subarray(0, bytes)
+/** One reply for all SETs of a run. */
+export function oks(count: number): Reply {
+  okReplies[count] ??= { kind: 'encoded', bytes: allOks.subarray(0, count * okBytes.length), count }
+  return okReplies[count]
 }

@@ -13,6 +13,8 @@ export interface Connection {
   readonly writableNeedDrain: boolean
   /** Returns false if the connection is full. `done` is called when `bytes` may be changed or freed. */
   write(bytes: Uint8Array, done?: () => void): boolean
+  /** Whether a write of this size would be copied at once, and sent with the other short writes of the turn. */
+  copies?(bytes: number): boolean
   /** Buffers written data until `uncork`. */
   cork(): void
   uncork(): void

@@ -99,8 +99,12 @@ export class ReactorConnection implements Connection {
     return !isFull
   }
 
+  copies(bytes: number): boolean {
+    return bytes <= shortBytes && !this.#isWaiting && this.#corked === undefined
+  }
+
   #write(bytes: Uint8Array): void {
-    if (bytes.length <= shortBytes && !this.#isWaiting) {
+    if (this.copies(bytes.length)) {
       this.#laterBytes += bytes.length
       this.#port.writeLater(this, bytes)
       return

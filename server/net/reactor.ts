@@ -8,6 +8,7 @@
 import { lookup } from 'node:dns/promises'
 import { getSystemErrorName } from 'node:util'
 import native from '#native'
+import { SlabBuffer } from '../../lib/base/slab-buffer.ts'
 import type { Address, Connection, ListenEvents, Listener, ListenOptions } from './connection.ts'
 import { copyShort } from './copy-short.ts'
 import { ReactorConnection, type ReactorPort } from './reactor-connection.ts'
@@ -41,6 +42,8 @@ export class Reactor implements Listener, ReactorPort {
   readonly #connections: (ReactorConnection | undefined)[] = []
   readonly #events = new Int32Array(3 + 3 * eventsMax)
   #slab = Buffer.allocUnsafeSlow(slabBytes)
+  /** `#slab.buffer`, which is a call into the runtime. */
+  #slabMemory = this.#slab.buffer
   #used = 0
   readonly #shortWrites = Buffer.allocUnsafeSlow(sendBytes)
   #shortWritesBytes = 0
@@ -113,6 +116,7 @@ export class Reactor implements Listener, ReactorPort {
     for (let poll = 0; poll < pollsMax && !this.#isReleased; poll++) {
       if (slabBytes - this.#used < roomMin) {
         this.#slab = Buffer.allocUnsafeSlow(slabBytes)
+        this.#slabMemory = this.#slab.buffer
         this.#used = 0
       }
       native.takeEvents(this.#handle, this.#slab, this.#used, this.#events)
@@ -124,7 +128,7 @@ export class Reactor implements Listener, ReactorPort {
   #dispatchEvents(): boolean {
     const events = this.#events
     const [count = 0, bytes = 0, isFull] = events
-    const slab = this.#slab
+    const slab = this.#slabMemory
     let at = this.#used
     this.#used += bytes
     for (let i = 0; i < count; i++) {
@@ -136,7 +140,7 @@ export class Reactor implements Listener, ReactorPort {
       if (this.#isReleased) return false
       try {
         const connection = this.#connections[number]
-        if (what === data) connection?.received(slab.subarray(from, at))
+        if (what === data) connection?.received(new SlabBuffer(slab, from, detail))
         else if (what === accepted) this.#accept(number)
         else if (what === acceptFailed) this.#reportAcceptError(detail)
         else if (connection !== undefined) dispatch(connection, what)

@@ -8,7 +8,7 @@
 import { performance } from 'node:perf_hooks'
 
 export interface Servable {
-  /** Called before the first connection is served, if the turn serves several. Must not throw. */
+  /** Called before the first connection is served. Must not throw. */
   prepare?(): void
   /** Does what is possible at once and continues asynchronously with the rest. Must not throw. */
   serve(): void
@@ -98,7 +98,7 @@ class Turn {
     this.#waiting = []
     this.#isPlanned = false
     this.#isRunning = true
-    if (waiting.length > 1) this.#prepare(waiting)
+    this.#prepare(waiting)
     const served = serveFor(waiting, sliceMs)
     this.#isRunning = false
     this.#sendAll()

@@ -11,19 +11,14 @@ import type { Decoded, RequestLimits } from './request.ts'
 export type Run = Extract<Decoded, { kind: 'run' }>
 type Plain = Extract<Decoded, { kind: 'request' }>
 
-interface Form {
-  readonly name: Run['name']
-  /** The bytes before the length of the key. */
-  readonly head: Buffer
-  /** The number of arguments. */
-  readonly fields: 1 | 2
-}
-
-const forms: readonly Form[] = [
-  { name: 'GET', head: Buffer.from('*2\r\n$3\r\nGET\r\n$'), fields: 1 },
-  { name: 'SET', head: Buffer.from('*3\r\n$3\r\nSET\r\n$'), fields: 2 }
-]
-
+/** The length of "*2\r\n$3\r\nGET\r\n$", which comes before the length of the key. */
+const headBytes = 14
+const star = 0x2a
+const lowerCase = 0x20
+const e = 0x65
+const g = 0x67
+const s = 0x73
+const t = 0x74
 const dollar = 0x24
 const zero = 0x30
 const carriageReturn = 0x0d
@@ -47,36 +42,54 @@ let used = 0
 
 /** Finds the run that begins at `at`. Returns it with the position where it ends. */
 export function runAt(chunk: Buffer, at: number, limits: RequestLimits): { run: Run; end: number } | undefined {
+  const fields = fieldsAt(chunk, at)
+  if (fields === 0) return undefined
   if (poolLength - used < roomMin) {
     pool = new Uint32Array(poolLength)
     used = 0
   }
-  for (const form of forms) {
-    const width = 2 * form.fields
-    const from = used / width
-    const countMax = poolLength / width
-    let count = from
-    let end = at
-    while (count < countMax) {
-      const next = spansOf(form, chunk, end, count * width, limits)
-      if (next === -1) break
-      end = next
-      count++
-    }
-    if (count === from) continue
-    used = Math.ceil((count * width) / alignment) * alignment
-    return { run: { kind: 'run', name: form.name, source: chunk, spans: pool, from, count }, end }
-  }
-  return undefined
+  const width = 2 * fields
+  const from = used / width
+  const countMax = poolLength / width
+  let count = from
+  let end = at
+  do {
+    const next = spansOf(fields, chunk, end + headBytes, count * width, limits)
+    if (next === -1) break
+    end = next
+  } while (++count < countMax && fieldsAt(chunk, end) === fields)
+  if (count === from) return undefined
+  used = Math.ceil((count * width) / alignment) * alignment
+  return { run: { kind: 'run', name: fields === 1 ? 'GET' : 'SET', source: chunk, spans: pool, from, count }, end }
+}
+
+/** Returns 1 if the head of a GET with one argument is at `at`, 2 for a SET with two, and otherwise 0. */
+function fieldsAt(chunk: Buffer, at: number): 0 | 1 | 2 {
+  if (at + headBytes > chunk.length || chunk[at + 5] !== zero + 3) return 0
+  const letter = (chunk[at + 8] as number) | lowerCase
+  const fields = letter === g ? 1 : letter === s ? 2 : 0
+  const isHead =
+    chunk[at] === star &&
+    chunk[at + 1] === zero + 1 + fields &&
+    chunk[at + 2] === carriageReturn &&
+    chunk[at + 3] === lineFeed &&
+    chunk[at + 4] === dollar &&
+    chunk[at + 6] === carriageReturn &&
+    chunk[at + 7] === lineFeed &&
+    ((chunk[at + 9] as number) | lowerCase) === e &&
+    ((chunk[at + 10] as number) | lowerCase) === t &&
+    chunk[at + 11] === carriageReturn &&
+    chunk[at + 12] === lineFeed &&
+    chunk[at + 13] === dollar
+  return isHead ? fields : 0
 }
 
 /**
- * Records the spans of one request. Returns the position where it ends, or -1 if it does not have this form or is
- * incomplete.
+ * Records the spans of the arguments that follow the head of a request. Returns the position where they end, or -1 if
+ * they do not have the plain form or are incomplete.
  */
-function spansOf({ head, fields }: Form, chunk: Buffer, from: number, slot: number, limits: RequestLimits): number {
-  if (!beginsWith(chunk, from, head)) return -1
-  let at = from + head.length
+function spansOf(fields: 1 | 2, chunk: Buffer, from: number, slot: number, limits: RequestLimits): number {
+  let at = from
   // The chunk may end anywhere within its last request, so every read is checked against its length.
   if (at + shortestEnd * fields > chunk.length) return -1
   let bytesMax = Math.min(keyBytesMax, limits.bulkBytesMax)
@@ -102,17 +115,6 @@ function spansOf({ head, fields }: Form, chunk: Buffer, from: number, slot: numb
     bytesMax = Math.min(limits.bulkBytesMax, limits.requestBytesMax - length)
   }
   return at
-}
-
-/** Compares without regard to the case of letters. */
-function beginsWith(chunk: Buffer, at: number, head: Buffer): boolean {
-  if (at + head.length > chunk.length) return false
-  for (let i = 0; i < head.length; i++) {
-    const byte = chunk[at + i] as number
-    const wanted = head[i] as number
-    if (byte !== wanted && (byte !== wanted + 0x20 || wanted < 0x41)) return false
-  }
-  return true
 }
 
 /** The requests of a run from `from` on, as the codec would have decoded them. */

@@ -9,6 +9,7 @@
 // 2. Every byte is examined once and copied a bounded number of times.
 // 3. Malformed input gets an error reply and ends the connection, because nothing after it can be decoded reliably.
 
+import { SlabBuffer } from '../../lib/base/slab-buffer.ts'
 import { decodeInline, inlineTooBig } from './inline.ts'
 import { LineSplitter } from './lines.ts'
 import { noteOwnBuffer } from './long-arguments.ts'
@@ -29,16 +30,6 @@ const headBytesMax = 32
 const argumentBytes = 96
 /** The longest name that is kept for error messages; no command has a longer one. */
 const nameBytesMax = 128
-/**
- * The constructor behind Buffer.prototype.subarray, without its checks. This is the most frequent call of the server.
- */
-const Bytes = (Buffer as unknown as Record<symbol, new (b: ArrayBufferLike, o: number, n: number) => Buffer>)[
-  Symbol.species
-] as new (
-  buffer: ArrayBufferLike,
-  offset: number,
-  length: number
-) => Buffer
 
 export class RespCodec implements Codec {
   readonly name = 'resp'
@@ -162,7 +153,7 @@ export class RespCodec implements Codec {
           return at
         }
         memory ??= chunk.buffer
-        this.#args.push(new Bytes(memory, chunk.byteOffset + at, this.#bulk))
+        this.#args.push(new SlabBuffer(memory, chunk.byteOffset + at, this.#bulk))
         this.#argsBytes += this.#bulk
         this.#bulk = -1
         at = end + 2
@@ -219,7 +210,7 @@ export class RespCodec implements Codec {
       const end = at + headerNumber
       if (at === -1 || end + 2 > length || chunk[end] !== carriageReturn || chunk[end + 1] !== lineFeed) return -1
       if (headerNumber > bulkBytesMax || end - from > requestBytesMax) return -1
-      if (i >= 0) args[i] = new Bytes(memory, byteOffset + at, headerNumber)
+      if (i >= 0) args[i] = new SlabBuffer(memory, byteOffset + at, headerNumber)
       else if (!spells(chunk, spelt, at, end)) spelt = chunk.latin1Slice(at, Math.min(end, at + nameBytesMax))
       at = end + 2
     }

@@ -110,7 +110,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
 
   'server/protocol': ['lib/base'],
   'server/rdb': ['lib/base', 'lib/bytes', 'lib/collections'],
-  'server/net': [],
+  'server/net': ['lib/base'],
   'server/topology': [],
   'server/backup': ['lib'],
   'server/config': ['lib/base', 'server/net'],
@@ -174,7 +174,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib/write',
     ...server('lua commands commands/sessions commands/connection')
   ],
-  'server/connection': server('auth net protocol store services commands commands/base execute'),
+  'server/connection': ['lib/base', ...server('auth net protocol store services commands commands/base execute')],
   'server/cluster/forwarding': server(
     'protocol store topology services commands/base commands/cluster execute connection'
   ),

@@ -42,51 +42,69 @@ function storeOf() {
   return { calls, store: { getFramed } as unknown as Reads }
 }
 
-const textOf = (prefetched: ReturnType<Lookahead['add']>) => prefetched?.reply?.bytes.toString()
+/** A lookahead, and what it has passed on as "count text". */
+function aheadOf() {
+  const ahead = new Lookahead(() => {})
+  const asker = { lookedUp: (_: Run, count: number, bytes: Buffer) => void replies.push(`${count} ${bytes}`) }
+  const replies: string[] = []
+  const add = (store: Reads, keys: string[], version: 2 | 3 = 2) => ahead.add(runOf(...keys), store, version, asker)
+  const lookUp = () => {
+    ahead.lookUp()
+    return replies.splice(0)
+  }
+  return { add, lookUp }
+}
 
 test('each run gets its own replies from a common lookup', () => {
   const { calls, store } = storeOf()
-  const ahead = new Lookahead(() => {})
+  const { add, lookUp } = aheadOf()
   const long = 'k'.repeat(100)
-  const runs = [runOf('a', 'bb'), runOf(long), runOf('', 'c')].map((run) => ahead.add(run, store, 2))
-  ahead.lookUp()
+  for (const keys of [['a', 'bb'], [long], ['', 'c']]) add(store, keys)
+  expect(lookUp()).toEqual(['2 [a][bb]', `1 [${long}]`, '2 [][c]'])
   expect(calls).toEqual([['a', 'bb', long, '', 'c']])
-  expect(runs.map(textOf)).toEqual(['[a][bb]', `[${long}]`, '[][c]'])
-  expect(runs.map((run) => run?.count)).toEqual([2, 1, 2])
-  // The lookup of the next turn does not change earlier replies.
-  ahead.add(runOf('x'), store, 2)
-  ahead.add(runOf('y'), store, 2)
-  ahead.lookUp()
-  expect(runs.map(textOf)).toEqual(['[a][bb]', `[${long}]`, '[][c]'])
+  add(store, ['x'])
+  expect(lookUp()).toEqual(['1 [x]'])
 })
 
 test('values that are not in memory, and all after them, are left to their sessions', () => {
   const { store } = storeOf()
-  const ahead = new Lookahead(() => {})
-  const runs = [runOf('a'), runOf('b', 'stop', 'c'), runOf('d')].map((run) => ahead.add(run, store, 2))
-  ahead.lookUp()
-  expect(runs.map((run) => run?.count)).toEqual([1, 1, 0])
-  expect(runs.map(textOf)).toEqual(['[a]', '[b]', undefined])
-  const broken = [runOf('a'), runOf('throw')].map((run) => ahead.add(run, store, 2))
-  ahead.lookUp()
-  expect(broken.map((run) => run?.count)).toEqual([0, 0])
+  const { add, lookUp } = aheadOf()
+  for (const keys of [['a'], ['b', 'stop', 'c'], ['d']]) add(store, keys)
+  expect(lookUp()).toEqual(['1 [a]', '1 [b]'])
+  for (const key of ['a', 'throw']) add(store, [key])
+  expect(lookUp()).toEqual([])
 })
 
-test('a single run, runs that do not match and runs that do not fit are not looked up', () => {
-  const { calls, store } = storeOf()
-  const ahead = new Lookahead(() => {})
-  expect(ahead.add(runOf('a'), store, 2)?.count).toBe(0)
-  expect(ahead.add(runOf('a'), store, 3)).toBe(undefined)
-  expect(ahead.add(runOf('a'), storeOf().store, 2)).toBe(undefined)
-  expect(ahead.add(runOf('k'.repeat(65_536 - 1)), store, 2)).not.toBe(undefined)
-  expect(ahead.add(runOf('k'), store, 2)).toBe(undefined)
-  ahead.lookUp()
-  expect(calls.length).toBe(1)
-  ahead.add(runOf('a'), store, 2)
-  ahead.lookUp()
-  expect(calls.length).toBe(1)
-  for (let i = 0; i < 512; i++) expect(ahead.add(runOf('a'), store, 2)).not.toBe(undefined)
-  expect(ahead.add(runOf('a'), store, 2)).toBe(undefined)
+test('runs that do not match and runs that do not fit are not looked up', () => {
+  const { store } = storeOf()
+  const { add, lookUp } = aheadOf()
+  expect(add(store, ['a'])).toBe(true)
+  expect(add(store, ['a'], 3)).toBe(false)
+  expect(add(storeOf().store, ['a'])).toBe(false)
+  expect(add(store, ['k'.repeat(65_536 - 1)])).toBe(true)
+  expect(add(store, ['k'])).toBe(false)
+  expect(lookUp().length).toBe(2)
+  for (let i = 0; i < 1_024; i++) expect(add(store, ['a'])).toBe(true)
+  expect(add(store, ['a'])).toBe(false)
+})
+
+test('replies of a common lookup stay whole and in order, whatever their size and whatever follows them', async () => {
+  stopTurnClock()
+  const server = await served({ store: await databaseStore() })
+  const sizes = [0, 1, 100, 2_000, 2_100, 5_000, 70_000, 140_000]
+  const peers = await Promise.all(sizes.map(() => RespPeer.connect(server.address)))
+  atEnd(() => {
+    for (const peer of peers) peer[Symbol.dispose]()
+  })
+  const values = sizes.map((size, i) => String(i).repeat(size))
+  await Promise.all(peers.map((peer, i) => peer.ask([requestOf('SET', `key ${i}`, values[i] as string)])))
+  for (let round = 0; round < sizes.length; round++) {
+    const keysOf = (i: number) => [i, (i + round) % sizes.length]
+    const gets = (i: number) => keysOf(i).map((key) => requestOf('GET', `key ${key}`))
+    const bulks = (i: number) => keysOf(i).map((key) => `$${sizes[key]}\r\n${values[key]}\r\n`)
+    const replies = await Promise.all(peers.map((peer, i) => peer.ask([...gets(i), requestOf('PING'), ...gets(i)])))
+    expect(replies).toEqual(peers.map((_, i) => [...bulks(i), '+PONG\r\n', ...bulks(i)]))
+  }
 })
 
 test('many connections share few lookups and read current values', async () => {

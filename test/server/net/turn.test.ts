@@ -67,7 +67,7 @@ test('all sessions are prepared before the first is served', async () => {
   expect(seen.splice(0)).toEqual(['prepare a', 'prepare b', 'prepared a', 'prepared b', 'a', 'b', 'c'])
   turn.serve(prepared('alone'))
   await nextTurn()
-  expect(seen).toEqual(['alone'])
+  expect(seen).toEqual(['prepare alone', 'prepared alone', 'alone'])
 })
 
 test('output outside a turn is released after the present callback', async () => {
