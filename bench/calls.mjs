@@ -96,6 +96,7 @@ function readsOf(db, entries) {
       call: (some) => db.hasMany(some),
       bare: (some) => bareAnswer(some.length, bareFlag)
     },
+    { name: 'getInto', call: () => db.getInto(keyOf(live), Buffer.alloc(value.length)) },
     {
       name: 'get, has, getEntry, ttl',
       call: () => Promise.all(['get', 'has', 'getEntry', 'ttl'].map((m) => db[m]('k')))

@@ -37,6 +37,10 @@ function reads({ entries, valueBytes, random, value }) {
   const getSync = (store) => () => {
     for (let i = 0; i < 1000; i++) expect(store.getSync(any())?.length, valueBytes)
   }
+  const target = Buffer.alloc(valueBytes)
+  const getInto = (store) => () => {
+    for (let i = 0; i < 1000; i++) expect(store.getInto(any(), target), valueBytes)
+  }
   const getMany = (store) => async () => {
     const keys = []
     while (keys.length < 100) keys.push(any())
@@ -46,6 +50,7 @@ function reads({ entries, valueBytes, random, value }) {
     'get.c1': (store) => ({ calls: 1000, work: get(store) }),
     'get.c64': (store) => ({ inFlight: 64, work: get(store) }),
     getSync: (store) => ({ calls: 1, weight: 1000, work: store.getSync && getSync(store) }),
+    getInto: (store) => ({ calls: 1, weight: 1000, work: store.getInto && getInto(store) }),
     getMany100: (store) => ({ weight: 100, work: getMany(store) }),
     'getmiss.c64': (store) => ({
       inFlight: 64,

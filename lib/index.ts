@@ -45,6 +45,7 @@ export type {
   Entry,
   FirstOptions,
   PutOptions,
+  ReadIntoOptions,
   ReadOptions,
   SpaceOptions,
   WriteOptions

@@ -227,6 +227,8 @@ declare namespace native {
   ): void
   /** Gives a read-only engine the log and the visible sequence of another one. */
   function adoptWal(engine: Engine, other: Engine): void
+  /** Returns an engine, only for reads, that keeps showing the present view and visible sequence of `engine`. */
+  function holdView(engine: Engine): Engine
   /** The first value under a prefix, as a string if it is ASCII. -1: there is none. -2: it needs a scan. */
   function firstValue(
     engine: Engine,
@@ -409,7 +411,8 @@ declare namespace native {
    * on, that has enough room. sizes[i] becomes the length of the value, an Answer, or -16 - length for a value over
    * `valueBytesMax`, which is not copied. Without slabs, sizes[i] is 0 for an existing key. Returns the number of the
    * first key for whose value no slab had room, or `count` if there is none. The result n is encoded as -n - 1 if a
-   * copied value is not ASCII.
+   * copied value is not ASCII. The call also ends when the values over `valueBytesMax` have 1 MiB together. With `own`,
+   * those of them that `getBytes` returns as Buffers become own[i].
    */
   function getMany(
     engine: Engine,
@@ -423,7 +426,8 @@ declare namespace native {
     tier: number,
     slabs: readonly Uint8Array[],
     valueBytesMax: number,
-    sizes: Int32Array
+    sizes: Int32Array,
+    own?: unknown[]
   ): number
 
   type Read = [engine: Engine, space: number, sequence: number, nowMs: number, tier: number]

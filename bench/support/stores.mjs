@@ -1,7 +1,8 @@
 // Opens varve, or another store behind the same functions.
 //
 // --engine=FILE:NAME selects another store. FILE is a module that exports `engines`, and engines[NAME] takes a path and
-// resolves to an object with the functions of `openVarve`. `putDurable` and `getSync` may be null.
+// resolves to an object with the functions of `openVarve`. `putDurable`, `getSync` and `getInto` may be null.
+// `getInto` returns the size of the value. It may leave the bytes in a buffer of the store, as lmdb's getBinaryFast does.
 
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -15,6 +16,7 @@ async function openVarve(path, largeValueBytes) {
     batch: (entries) => db.batch(entries.map(([key, value]) => ({ type: 'put', key, value }))),
     get: (key) => db.get(key),
     getSync: (key) => db.getSync(key),
+    getInto: (key, target) => db.getIntoSync(key, target),
     getMany: (keys) => db.getMany(keys),
     scan: (gte, limit) => scan(db, gte, limit),
     flush: async () => {

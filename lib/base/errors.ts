@@ -18,7 +18,7 @@ export const errorCodes = {
   VARVE_READ_ONLY: 'The database was opened with readOnly.',
   VARVE_OWNER_ONLY: 'The call is not available in a thread that opened the database with attach.',
   VARVE_CLOSED: 'The database, snapshot or iterator was closed, or the space dropped.',
-  VARVE_TOO_LARGE: 'A key, value or batch is over its limit.',
+  VARVE_TOO_LARGE: 'A key, value or batch is over its limit, or a value does not fit into the given buffer.',
   VARVE_CONFLICT: 'A transaction conflicted with other writes more often than it may be retried.',
   VARVE_TRANSACTION_TOO_LARGE: 'A transaction read more entries than it may.',
   VARVE_DUPLICATE_KEY: 'Two entries would have the same key in a unique index.',
@@ -39,6 +39,7 @@ export interface ErrorDetails {
   readonly file?: string | undefined
   readonly offset?: number | undefined
   readonly sequence?: number
+  readonly valueBytes?: number
 }
 
 /**
@@ -51,6 +52,8 @@ export class VarveError extends Error {
   readonly offset: number | undefined
   /** Only if a change feed cannot decode a change: its sequence. */
   declare readonly sequence?: number
+  /** Only if the target of `getInto` is too short: the size of the value. */
+  declare readonly valueBytes?: number
 
   constructor(code: ErrorCode, message: string, details: ErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause })
@@ -59,6 +62,7 @@ export class VarveError extends Error {
     this.file = details.file
     this.offset = details.offset
     if (details.sequence !== undefined) this.sequence = details.sequence
+    if (details.valueBytes !== undefined) this.valueBytes = details.valueBytes
   }
 }
 

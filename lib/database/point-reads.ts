@@ -1,24 +1,42 @@
 // PointReads: the reads of given keys in a key space. Space has their public types and documentation.
 
+import native from '#native'
 import { invalid } from '../base/errors.ts'
 import type { Spans } from '../base/spans.ts'
 import { type Encoding, encodeKey, nameOf } from '../bytes/codec.ts'
-import { type Encodings, encodingsOf, type KeyEncoding, type ValueEncoding } from '../bytes/encodings.ts'
+import {
+  type Encodings,
+  encodingsOf,
+  type KeyEncoding,
+  type ValueEncoding,
+  valueEncodingOf
+} from '../bytes/encodings.ts'
 import { decodeValueAt, holdsCollection } from '../bytes/explained.ts'
 import { isChunked } from '../collections/head.ts'
+import { attempt } from '../disk/fs.ts'
 import { limits } from '../options/options.ts'
 import { EntryReader, type StoredEntry } from '../read/entry.ts'
 import { reserve } from '../read/long-answer.ts'
-import { diskNeeded, type Framed, isHead, Reader, tiers } from '../read/reader.ts'
+import { diskNeeded, type Framed, isHead, ManyRead, Reader, tiers } from '../read/reader.ts'
 import type { Snapshot } from '../read/snapshot.ts'
+import { checkTarget, copyInto, fitting } from '../read/target.ts'
+import { weightOf } from '../read/turn.ts'
 import { never } from '../write/expiry.ts'
 import { parkedAt } from '../write/parked-writes.ts'
 import { firstProvisionalId } from '../write/space-records.ts'
 import { checkNotDropped, type KnownSpace } from '../write/spaces.ts'
 import type { Parts } from './parts.ts'
-import type { Entry, ReadOptions } from './space-options.ts'
+import type { Entry, ReadIntoOptions, ReadOptions } from './space-options.ts'
 
 type AnyReadOptions = ReadOptions<KeyEncoding, ValueEncoding>
+type AnyIntoOptions = ReadIntoOptions<KeyEncoding>
+
+/** A snapshot, or a view that a read holds during its pauses. */
+interface FixedState {
+  readonly engine: native.Engine | undefined
+  readonly timeMs: number
+  check(): number
+}
 
 export class PointReads {
   readonly #parts: Parts
@@ -70,12 +88,12 @@ export class PointReads {
   }
 
   /** The reader for a snapshot. It differs from the usual one only after all tables were replaced. */
-  #readerAt(snapshot: Snapshot | undefined): Reader {
+  #readerAt(snapshot: FixedState | undefined): Reader {
     const engine = snapshot?.engine
     return engine === undefined ? this.#reader : this.#reader.on(engine)
   }
 
-  #entriesAt(snapshot: Snapshot | undefined): EntryReader {
+  #entriesAt(snapshot: FixedState | undefined): EntryReader {
     const engine = snapshot?.engine
     return engine === undefined ? this.#parts.entries : new EntryReader(engine)
   }
@@ -87,15 +105,16 @@ export class PointReads {
     sequence: number,
     nowMs: number
   ): Promise<Found | undefined> {
-    const value = this.#readerAt(snapshot).get(key, encoding, sequence, nowMs, tiers.noWait)
+    const reader = this.#readerAt(snapshot)
+    const value = reader.get(key, encoding, sequence, nowMs, tiers.noWait)
     if (value === diskNeeded || value === isHead)
       return this.#getSlowly(value, snapshot, key, encoding) as Promise<Found | undefined>
-    return this.#parts.turn.answer(value as Found | undefined)
+    return this.#parts.turn.answer(value as Found | undefined, reader.weight)
   }
 
   async #getSlowly(
     obstacle: typeof diskNeeded | typeof isHead,
-    snapshot: Snapshot | undefined,
+    snapshot: FixedState | undefined,
     key: string | Uint8Array,
     encoding: Encoding
   ): Promise<unknown> {
@@ -108,7 +127,7 @@ export class PointReads {
     return entry && toEntry(key, entry, encoding).value
   }
 
-  #wholeEntry(key: string | Uint8Array, snapshot: Snapshot | undefined): Promise<StoredEntry | undefined> {
+  #wholeEntry(key: string | Uint8Array, snapshot: FixedState | undefined): Promise<StoredEntry | undefined> {
     const clock = (): number => snapshot?.timeMs ?? this.#parts.time.now()
     return this.#entriesAt(snapshot).getWholeInSlices(this.#space.id, key, snapshot?.check() ?? -1, clock)
   }
@@ -129,18 +148,92 @@ export class PointReads {
     return entry && toEntry<Found>(keyed, entry as StoredEntry, valueEncoding).value
   }
 
+  getInto(key: unknown, target: Uint8Array, options: AnyIntoOptions | undefined): Promise<number | undefined> {
+    try {
+      this.checkReadable()
+      const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
+      checkTarget(target)
+      const snapshot = options?.snapshot
+      const { sequence, nowMs } = pointOf(options)
+      const parked = snapshot === undefined ? parkedAt(this.#space, keyed) : undefined
+      if (parked !== undefined) return parked.then(() => this.getInto(key, target, options))
+      const { writer, turn } = this.#parts
+      const read = (): Promise<number | undefined> => {
+        checkTarget(target)
+        const reader = this.#readerAt(snapshot)
+        const size = reader.getInto(keyed, target, sequence, nowMs, tiers.noWait)
+        if (typeof size !== 'symbol') return turn.answer(fitting(keyed, size, target), reader.weight)
+        // The caller may use or detach the target at any time, so no other thread writes to it.
+        const value = this.#getSlowly(size, snapshot, keyed, valueEncodingOf('buffer'))
+        return value.then((bytes) => copyInto(keyed, bytes as Buffer | undefined, target))
+      }
+      return writer.settle() === undefined ? read() : writer.inOrder(read)
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+
+  getIntoSync(key: unknown, target: Uint8Array, options: AnyIntoOptions | undefined): number | undefined {
+    this.checkReadable()
+    const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
+    checkTarget(target)
+    const { sequence, nowMs } = pointOf(options)
+    this.#parts.writer.settleSync()
+    const size = this.#readerAt(options?.snapshot).getInto(keyed, target, sequence, nowMs, tiers.mayBlock)
+    if (typeof size !== 'symbol') return fitting(keyed, size, target)
+    return copyInto(keyed, this.getSync<Buffer>(key, { ...options, valueEncoding: 'buffer' }), target)
+  }
+
   async getMany<Found>(keys: readonly unknown[], options: AnyReadOptions | undefined): Promise<(Found | undefined)[]> {
     const { valueEncoding } = encodingsOf(options, this.#encodings)
+    const snapshot = options?.snapshot
     return this.#eachSlice('getMany', keys, options, async (reader, slice, { sequence, nowMs }) => {
-      const values = reader.getMany(slice, valueEncoding, sequence, nowMs, tiers.noWait)
-      if (!values.includes(diskNeeded) && !values.includes(isHead)) return values as (Found | undefined)[]
-      const fetched = values.map((value, i) =>
-        value === diskNeeded || value === isHead
-          ? this.#getSlowly(value, options?.snapshot, slice[i] as Uint8Array, valueEncoding)
-          : value
-      )
-      return Promise.all(fetched) as Promise<(Found | undefined)[]>
+      const [only] = slice
+      // A single key uses the slab of point reads; several keys get slabs of their own.
+      if (slice.length === 1 && only !== undefined)
+        return [await this.#getSettled<Found>(snapshot, only, valueEncoding, sequence, nowMs)]
+      const many = new ManyRead(slice, valueEncoding, sequence, nowMs)
+      const pause = this.#getUntilPause(reader, many)
+      const values = pause === undefined ? this.#completed(many, snapshot) : this.#getAfter(pause, many, snapshot)
+      return values as (Found | undefined)[] | Promise<(Found | undefined)[]>
     })
+  }
+
+  /** Returns the pause after which the read has to continue, unless it is done. */
+  #getUntilPause(reader: Reader, many: ManyRead): Promise<void> | undefined {
+    let pause: Promise<void> | undefined
+    while (!many.isDone && pause === undefined) {
+      reader.getSome(many, tiers.noWait)
+      pause = this.#parts.turn.spend(reader.weight)
+    }
+    return many.isDone ? undefined : pause
+  }
+
+  /** Reads the other keys at the present state, whatever is written or closed in the pauses. */
+  async #getAfter(first: Promise<void>, many: ManyRead, snapshot: Snapshot | undefined): Promise<unknown[]> {
+    const { time, tree, sweeper } = this.#parts
+    many.nowMs ||= time.now()
+    const engine = attempt(() => native.holdView(snapshot?.engine ?? this.#parts.engine))
+    try {
+      const reader = this.#reader.on(engine)
+      for (let pause: Promise<void> | undefined = first; pause !== undefined; pause = this.#getUntilPause(reader, many))
+        await pause
+      return await this.#completed(many, { engine, timeMs: many.nowMs, check: () => many.sequence })
+    } finally {
+      native.release(engine)
+      if (tree.obsolete.size > 0 && !this.#parts.isClosed) void sweeper.sweep()
+    }
+  }
+
+  /** Adds the values that need the disk or have chunks. */
+  #completed({ keys, encoding, values }: ManyRead, snapshot: FixedState | undefined): unknown[] | Promise<unknown[]> {
+    if (!values.includes(diskNeeded) && !values.includes(isHead)) return values
+    const fetched = values.map((value, i) =>
+      value === diskNeeded || value === isHead
+        ? this.#getSlowly(value, snapshot, keys[i] as Uint8Array, encoding)
+        : value
+    )
+    return Promise.all(fetched)
   }
 
   /**
@@ -255,7 +348,7 @@ export class PointReads {
       const whole = (found: StoredEntry | undefined) =>
         found && isChunked(found) ? this.#wholeEntry(key, snapshot) : undefined
       const entry = entries.get(id, key, sequence, nowMs, tiers.noWait, wantsValue)
-      if (entry !== diskNeeded) return whole(entry) ?? turn.answer(entry)
+      if (entry !== diskNeeded) return whole(entry) ?? turn.answer(entry, 1 + weightOf(entry?.value.length ?? 0))
       return entries.getFromDisk(id, key, sequence, nowMs, wantsValue).then((found) => whole(found) ?? found)
     }
     return writer.settle() === undefined ? read() : writer.inOrder(read)
@@ -284,7 +377,7 @@ const latest: { readonly sequence: number; readonly nowMs: number } = { sequence
  * The point to read at: the sequence and time of a snapshot, or -1 and 0 for the latest state.
  * @internal
  */
-export function pointOf(options: { readonly snapshot?: Snapshot } | undefined): typeof latest {
+export function pointOf(options: { readonly snapshot?: FixedState } | undefined): typeof latest {
   const snapshot = options?.snapshot
   return snapshot === undefined ? latest : { sequence: snapshot.check(), nowMs: snapshot.timeMs }
 }

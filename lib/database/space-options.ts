@@ -35,6 +35,9 @@ export interface ReadOptions<AskedKey extends KeyEncoding = never, AskedValue ex
   readonly snapshot?: Snapshot
 }
 
+/** Options of `getInto` and `getIntoSync`, which decode no value. */
+export type ReadIntoOptions<AskedKey extends KeyEncoding = never> = Omit<ReadOptions<AskedKey>, 'valueEncoding'>
+
 /**
  * The condition of `putIf` and `delIf`: the key has no entry, its entry has this sequence (see `getEntry`), or its
  * entry has this value.

@@ -55,6 +55,7 @@ import type {
   FirstOptions,
   PutOptions,
   QueryIn,
+  ReadIntoOptions,
   ReadOptions,
   WriteOptions
 } from './space-options.ts'
@@ -115,6 +116,33 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options?: ReadOptions<AskedKey, AskedValue>
   ): ValueOf<AskedValue, Value> | undefined {
     return this.#points.getSync(key, options)
+  }
+
+  /**
+   * Copies the stored bytes of the value to the start of `target`, which saves the allocation of a Buffer. Resolves to
+   * their number, or to undefined if the key is missing. If they do not fit, it rejects with VARVE_TOO_LARGE, whose
+   * `valueBytes` is their number, and leaves the target unchanged. Do not use the target until the call has resolved.
+   *
+   * @example
+   * const target = Buffer.alloc(65_536)
+   * const size = await db.getInto('page', target)
+   * if (size !== undefined) console.log(target.subarray(0, size))
+   */
+  getInto<AskedKey extends KeyEncoding = KeyEncoding>(
+    key: Input<KeyOf<AskedKey, Key>>,
+    target: Uint8Array,
+    options?: ReadIntoOptions<AskedKey>
+  ): Promise<number | undefined> {
+    return this.#points.getInto(key, target, options)
+  }
+
+  /** The same as `getInto`, but returns the result. Blocks the event loop if the disk is needed. */
+  getIntoSync<AskedKey extends KeyEncoding = KeyEncoding>(
+    key: Input<KeyOf<AskedKey, Key>>,
+    target: Uint8Array,
+    options?: ReadIntoOptions<AskedKey>
+  ): number | undefined {
+    return this.#points.getIntoSync(key, target, options)
   }
 
   /**

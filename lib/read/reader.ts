@@ -8,6 +8,7 @@ import { decodeValueAt, withKey } from '../bytes/explained.ts'
 import { attempt } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'
 import { newSlab, type Slabs, slabBytes, slabValueBytesMax } from './slabs.ts'
+import { weightOf } from './turn.ts'
 
 export const missing = -1
 export const wouldBlock = -2
@@ -16,6 +17,9 @@ const typed = -4
 const left = -16
 const roomBytesMin = slabValueBytesMax / 8
 const slabsMax = 32
+const keysPerCallMax = 256
+/** A native `getMany` ends after this many bytes of long values (native/binding/read_many.cc). */
+const longBytesPerCall = 1 << 20
 export const tiers = { cacheOnly: 0, noWait: 1, mayBlock: 2 } as const
 export type Tier = (typeof tiers)[keyof typeof tiers]
 
@@ -46,17 +50,54 @@ export interface Framed {
   readonly ends: Uint32Array
 }
 
+/** The state of a read of several keys, which takes one or more calls of `getSome`. */
+export class ManyRead {
+  readonly keys: readonly Key[]
+  readonly encoding: Encoding
+  readonly sequence: number
+  /** 0 until an entry can expire. */
+  nowMs: number
+  readonly packed: { readonly bytes: Buffer; readonly sizes: Uint32Array }
+  readonly sizes: Int32Array
+  /** In the order of the keys, as `get` returns them. */
+  readonly values: unknown[]
+  /** The number of the first key that was not read. */
+  from = 0
+
+  constructor(keys: readonly Key[], encoding: Encoding, sequence: number, nowMs: number) {
+    this.keys = keys
+    this.encoding = encoding
+    this.sequence = sequence
+    this.nowMs = nowMs
+    this.packed = packKeys(keys)
+    this.sizes = new Int32Array(keys.length)
+    this.values = new Array(keys.length)
+  }
+
+  get isDone(): boolean {
+    return this.from === this.keys.length
+  }
+}
+
 export class Reader {
   readonly #context: ReaderContext
   readonly #slabs: Slabs
   /** The room that the next value probably needs. A value that does not fit is looked up twice. */
   #roomBytes = roomBytesMin
-  /** The slab bytes that each key took in the last `getMany`. */
+  /** The slab bytes that each key took in the last `getSome`. */
   #bytesPerKey = 0
+  /** How many keys the next `getSome` will probably answer. Further ones would be looked up in vain. */
+  #keysPerCall = keysPerCallMax
+  #weight = 1
 
   constructor(context: ReaderContext) {
     this.#context = context
     this.#slabs = context.slabs
+  }
+
+  /** The cost of the last `get`, `getInto` or `getSome`, in point reads of short values. */
+  get weight(): number {
+    return this.#weight
   }
 
   /** A reader of the same space in another engine. */
@@ -71,12 +112,29 @@ export class Reader {
   get(key: Key, encoding: Encoding, sequence: number, nowMs: number, tier: number): unknown {
     if (encoding.isText) {
       const answer = attempt(() => this.#getText(key, sequence, nowMs, tier))
+      this.#weight = typeof answer === 'string' ? 1 + weightOf(answer.length) : 1
       return typeof answer === 'string' ? fromTextAt(key, encoding, answer) : answer
     }
     const answer = attempt(() => this.#getBytes(key, encoding.kind === 'view', sequence, nowMs, tier))
+    this.#weight = typeof answer === 'object' ? 1 + weightOf(answer.length) : 1
     return encoding.kind === 'codec' && answer instanceof Uint8Array
       ? decodeValueAt(key, encoding, answer as Buffer)
       : answer
+  }
+
+  /**
+   * Returns the size of the value, and copies it to the start of `target` if it fits. The other results are those of
+   * `get`. `target` must not be detached.
+   */
+  getInto(key: Key, target: Uint8Array, sequence: number, nowMs: number, tier: number): number | NoValue {
+    const { engine, space, clock } = this.#context
+    let size = attempt(() => native.get(engine, space, key, sequence, nowMs, tier, target, 0))
+    if (size === needsTime) size = attempt(() => native.get(engine, space, key, sequence, clock(), tier, target, 0))
+    this.#weight = 1 + weightOf(Math.max(0, size))
+    if (size >= 0) return size
+    if (size === missing) return undefined
+    if (size === wouldBlock) return diskNeeded
+    return size === typed ? this.#head() : left - size
   }
 
   #head(): undefined | typeof isHead {
@@ -155,45 +213,39 @@ export class Reader {
     return (await outcome(job)) !== undefined
   }
 
-  /** Returns the values in the order of the keys. Those that need the disk are `diskNeeded`. */
-  getMany(keys: readonly Key[], encoding: Encoding, sequence: number, atMs: number, tier: number): unknown[] {
+  /** Reads the next values of `many`, with about a millisecond of work at most. */
+  getSome(many: ManyRead, tier: number): void {
     const { engine, space, clock } = this.#context
-    const [only] = keys
-    // A single key uses the slab of point reads; several keys get slabs of their own.
-    if (keys.length === 1 && only !== undefined) return [this.get(only, encoding, sequence, atMs, tier)]
-    const packed = packKeys(keys)
-    const sizes = new Int32Array(keys.length)
-    const values: unknown[] = new Array(keys.length)
-    let from = 0
-    let nowMs = atMs
-    while (from < keys.length) {
-      const slabs = this.#slabsFor(keys.length - from)
-      const answer = attempt(() =>
-        native.getMany(
-          engine,
-          space,
-          packed.bytes,
-          packed.sizes,
-          from,
-          keys.length,
-          sequence,
-          nowMs,
-          tier,
-          slabs,
-          slabValueBytesMax,
-          sizes
-        )
+    const { keys, encoding, sequence, packed, sizes, values, from } = many
+    const to = Math.min(keys.length, from + this.#keysPerCall)
+    const slabs = this.#slabsFor(to - from)
+    const own = encoding.isText ? undefined : values
+    const answer = attempt(() =>
+      native.getMany(
+        engine,
+        space,
+        packed.bytes,
+        packed.sizes,
+        from,
+        to,
+        sequence,
+        many.nowMs,
+        tier,
+        slabs,
+        slabValueBytesMax,
+        sizes,
+        own
       )
-      const isAscii = answer >= 0
-      const next = isAscii ? answer : -answer - 1
-      if (nowMs === 0 && sizes.subarray(from, next).includes(needsTime)) {
-        nowMs = clock()
-        continue
-      }
-      this.#take(keys, encoding, from, next, sizes, slabs, isAscii, values, { sequence, nowMs, tier })
-      from = next
+    )
+    const isAscii = answer >= 0
+    const next = isAscii ? answer : -answer - 1
+    if (many.nowMs === 0 && sizes.subarray(from, next).includes(needsTime)) {
+      many.nowMs = clock()
+      values.fill(undefined, from, next)
+      return
     }
-    return values
+    this.#take(many, next, slabs, isAscii, tier)
+    many.from = next
   }
 
   // If the slabs are too few, the native call has looked up further keys in vain.
@@ -216,22 +268,14 @@ export class Reader {
     )
   }
 
-  #take(
-    keys: readonly Key[],
-    encoding: Encoding,
-    from: number,
-    to: number,
-    sizes: Int32Array,
-    slabs: Buffer[],
-    isAscii: boolean,
-    values: unknown[],
-    at: { readonly sequence: number; readonly nowMs: number; readonly tier: number }
-  ): void {
+  #take(many: ManyRead, to: number, slabs: Buffer[], isAscii: boolean, tier: number): void {
+    const { keys, encoding, sizes, values, from } = many
     const { kind } = encoding
     let slabAt = 0
     let slab = slabs[0] ?? newSlab()
     let { buffer } = slab
     let offset = 0
+    let longBytes = 0
     for (let i = from; i < to; i++) {
       const size = sizes[i] ?? missing
       if (size >= 0) {
@@ -251,9 +295,22 @@ export class Reader {
       } else if (size === missing) values[i] = undefined
       else if (size === wouldBlock) values[i] = diskNeeded
       else if (size === typed) values[i] = this.#head()
-      else values[i] = this.get(keys[i] as Key, encoding, at.sequence, at.nowMs, at.tier)
+      else {
+        longBytes += left - size
+        values[i] = this.#takeLong(many, i, tier)
+      }
     }
-    this.#bytesPerKey = (slabAt * slabBytes + offset) / Math.max(1, to - from)
+    const count = Math.max(1, to - from)
+    const shortBytes = slabAt * slabBytes + offset
+    this.#bytesPerKey = shortBytes / count
+    this.#keysPerCall = Math.min(keysPerCallMax, Math.ceil((count * longBytesPerCall) / Math.max(1, longBytes)))
+    this.#weight = count + weightOf(shortBytes + longBytes)
+  }
+
+  #takeLong({ keys, encoding, sequence, nowMs, values }: ManyRead, i: number, tier: number): unknown {
+    const own = values[i] as Buffer | undefined
+    if (own === undefined) return this.get(keys[i] as Key, encoding, sequence, nowMs, tier)
+    return encoding.kind === 'buffer' ? own : decodeValueAt(keys[i] as Key, encoding, own)
   }
 }
 

@@ -10,6 +10,9 @@ const sliceMs = 1
 // The clock is read once per this many units of work, because reading it costs about a tenth of a point read.
 const checkEvery = 16
 
+/** The cost of copying this many bytes, in point reads. */
+export const weightOf = (bytes: number): number => bytes >>> 11
+
 export class Turn {
   #work = 0
   #since = timers.nowMs()

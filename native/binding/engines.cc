@@ -126,9 +126,19 @@ napi_value AdoptWal(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
+napi_value HoldView(napi_env env, napi_callback_info info) {
+  Arguments<1> arguments(env, info);
+  const Engine* engine = arguments.Handle<Engine>(0, "engine");
+  if (arguments.failed()) return nullptr;
+  auto held = std::make_shared<Engine>(engine->shared_fs(), engine->executor(), engine->cache());
+  held->Follow(engine->view(), engine->visible_sequence());
+  return GiveHandle(&arguments.environment(), std::move(held));
+}
+
 constexpr Export kEngineExports[] = {
     {"createCache", CreateCache}, {"createEngine", CreateEngine}, {"setCacheBytes", SetCacheBytes},
     {"engineStats", EngineStats}, {"setView", SetView},           {"adoptWal", AdoptWal},
+    {"holdView", HoldView},
 };
 
 }  // namespace

@@ -1,5 +1,8 @@
-// Reads many keys in one call, and copies their values into buffers of the caller (slabs).
+// Reads many keys in one call. Short values are copied into buffers of the caller (slabs), and long
+// ones into new Buffers.
 #include <cstring>
+#include <utility>
+#include <vector>
 
 #include "binding/answers.h"
 #include "binding/arguments.h"
@@ -13,7 +16,11 @@ namespace varve::binding {
 
 namespace {
 
+// A call ends when its long values have this many bytes, because the caller may have to pause.
+constexpr size_t kManyLongBytesMax = 1 << 20;
+
 struct ManyRequest {
+  napi_env env = nullptr;
   const View* view = nullptr;
   ReadContext context;
   const char* keys = nullptr;
@@ -23,6 +30,9 @@ struct ManyRequest {
   uint64_t value_bytes_max = 0;
   int32_t* sizes = nullptr;
   std::string prefix;
+  bool creates_buffers = false;
+  std::vector<std::pair<size_t, napi_value>> buffers;  // with the numbers of their keys
+  size_t long_bytes = 0;
   // The next key, its offset in `keys`, and where the next value goes.
   size_t next = 0, key_at = 0, slab = 0, slab_at = 0;
   bool ascii = true;
@@ -61,8 +71,8 @@ bool CopyToSlab(ManyRequest* request, Slice value, const LookupScratch& scratch)
   return true;
 }
 
-// Stores the answer for the key that was looked up as number `i`. *full: no slab has room for its
-// value.
+// Stores the answer for the key that was looked up as number `i`. *full: the call has no room for
+// its value.
 Status AnswerKey(ManyRequest* request, size_t i, const LookupScratch& scratch, bool* full) {
   int32_t* size = &request->sizes[request->next];
   if (scratch.blocked[i]) {
@@ -71,8 +81,13 @@ Status AnswerKey(ManyRequest* request, size_t i, const LookupScratch& scratch, b
   }
   ReadAnswer answer;
   VARVE_TRY(CheckExpiry(scratch.results[i], request->context.now_ms, &answer));
+  const bool is_long = answer.size > request->value_bytes_max;
+  *full = is_long && request->long_bytes >= kManyLongBytesMax;
+  if (*full) return Status::Ok();
+  const bool is_own = is_long && request->creates_buffers && answer.size >= kOwnBytesMin &&
+                      answer.size <= kOwnBytesMax;
   BlockPin pin;
-  if (!scratch.slabs.empty() && answer.size <= request->value_bytes_max) {
+  if (!scratch.slabs.empty() && (!is_long || is_own)) {
     VARVE_TRY(LoadValue(*request->view, scratch.keys[i].key, scratch.results[i],
                         request->context.tier, &pin, &answer));
   }
@@ -83,7 +98,9 @@ Status AnswerKey(ManyRequest* request, size_t i, const LookupScratch& scratch, b
     *size = 0;
   } else if (IsTyped(scratch.results[i].kind)) {
     *size = kTyped;
-  } else if (answer.size > request->value_bytes_max) {
+  } else if (is_long) {
+    if (is_own) request->buffers.emplace_back(request->next, MakeBuffer(request->env, value));
+    request->long_bytes += answer.size;
     *size = kTooLong - static_cast<int32_t>(answer.size);
   } else if (CopyToSlab(request, value, scratch)) {
     *size = static_cast<int32_t>(value.size());
@@ -123,7 +140,7 @@ bool ReadSlabs(napi_env env, LookupScratch* scratch) {
 }
 
 // Reads all arguments except for the engine and the slabs. False: an exception is pending.
-bool ReadRequest(napi_env env, Arguments<12>* arguments, ManyRequest* request) {
+bool ReadRequest(napi_env env, Arguments<13>* arguments, ManyRequest* request) {
   size_t key_sizes = 0, sizes = 0;
   request->prefix = SpacePrefix(arguments->Integer(1, "space", kSpaceMax));
   request->keys = arguments->Bytes(2, "keys", &request->keys_bytes);
@@ -132,6 +149,7 @@ bool ReadRequest(napi_env env, Arguments<12>* arguments, ManyRequest* request) {
   request->count = arguments->Integer(5, "count");
   request->value_bytes_max = arguments->Integer(10, "valueBytesMax", kValueBytesMax);
   request->sizes = arguments->Int32Array(11, "sizes", &sizes);
+  request->creates_buffers = !arguments->IsUndefined(12);
   if (arguments->failed()) return false;
   if (request->count > key_sizes || request->count > sizes || request->next > request->count) {
     ThrowInvalid(env, "count",
@@ -145,13 +163,14 @@ bool ReadRequest(napi_env env, Arguments<12>* arguments, ManyRequest* request) {
 }
 
 napi_value GetMany(napi_env env, napi_callback_info info) {
-  Arguments<12> arguments(env, info);
+  Arguments<13> arguments(env, info);
   LookupScratch* scratch = &arguments.environment().scratch();
   Engine* engine = arguments.Handle<Engine>(0, "engine");
   if (!engine) return nullptr;
   const std::shared_ptr<const View> view = engine->view();
   if (!view) return Throw(env, Status::InvalidArgument("the engine has no view yet"));
   ManyRequest request;
+  request.env = env;
   request.view = view.get();
   request.context = ReadContextArguments(*engine, &arguments, 6);
   // The elements of the array come first: reading them may run JavaScript, which would invalidate
@@ -163,6 +182,12 @@ napi_value GetMany(napi_env env, napi_callback_info info) {
   const Status status = LookUpAll(&request, scratch);
   scratch->Recycle();
   if (!status.ok()) return Throw(env, status);
+  // This comes last, because it may run JavaScript.
+  for (const auto& [key, buffer] : request.buffers) {
+    if (napi_set_element(env, arguments[12], static_cast<uint32_t>(key), buffer) != napi_ok) {
+      return ThrowInvalid(env, "own", "must be an array");
+    }
+  }
   const double next = static_cast<double>(request.next);
   return MakeNumber(env, request.ascii ? next : -next - 1);
 }

@@ -53,6 +53,8 @@ describe('dropping', () => {
         ]),
       () => space.get('a'),
       () => space.getSync('a'),
+      () => space.getInto('a', Buffer.alloc(1)),
+      () => space.getIntoSync('a', Buffer.alloc(1)),
       () => space.get('a', { snapshot }),
       () => space.getMany(['a']),
       () => space.has('a'),

@@ -108,6 +108,8 @@ describe('CORRUPTION', () => {
     for (const read of [
       () => db.get('k0'),
       () => db.getSync('k0'),
+      () => db.getInto('k0', Buffer.alloc(200)),
+      () => db.getIntoSync('k0', Buffer.alloc(200)),
       () => db.iterator().all(),
       () => [...db.keys()],
       () => db.getMany(['k0']),

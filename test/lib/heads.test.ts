@@ -59,6 +59,8 @@ describe.each(['in memory', 'replayed', 'flushed', 'compacted'])('heads that are
       () => db.get(key),
       () => db.get(key, { valueEncoding: 'buffer' }),
       () => db.getSync(key),
+      () => db.getInto(key, Buffer.alloc(10)),
+      () => db.getIntoSync(key, Buffer.alloc(10)),
       () => db.getMany(['a', key]),
       () => db.getEntry(key),
       () => db.increment(key),

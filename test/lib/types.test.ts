@@ -58,6 +58,10 @@ test('types of a call follow from its encodings', async () => {
   await db.put([1, 'a'], '1', { keyEncoding: 'ordered', sync: false })
   expectTypeOf(db.get('a', { valueEncoding: 'buffer' })).resolves.toEqualTypeOf<Buffer | undefined>()
   expectTypeOf(db.get([1], { keyEncoding: 'ordered' })).resolves.toEqualTypeOf<string | undefined>()
+  expectTypeOf(db.getInto([1], Buffer.alloc(99), { keyEncoding: 'ordered' })).resolves.toEqualTypeOf<
+    number | undefined
+  >()
+  expectTypeOf(db.getIntoSync('a', new Uint8Array(99))).toEqualTypeOf<number | undefined>()
   expectTypeOf(db.getSync('a', { valueEncoding: 'json' })).toEqualTypeOf<unknown>()
   expectTypeOf(db.get('none', { valueEncoding: date })).resolves.toEqualTypeOf<Date | undefined>()
   expectTypeOf(db.getMany(['a'], { valueEncoding: 'view' })).resolves.toEqualTypeOf<(Uint8Array | undefined)[]>()

@@ -97,6 +97,12 @@ describe('getMany', () => {
     expect(String(slabs[0])).toBe('ddddddbbbbbb\0')
   })
 
+  test('ends after 1 MiB of long values', async () => {
+    const database = await memory()
+    database.write({ put: 'a', value: 'a'.repeat(400_000) })
+    expect(many(database, [...'aaaaa'], [Buffer.alloc(100)]).next).toBe(3)
+  })
+
   test('reports values that are not ASCII, and omits values that are longer than the limit', async () => {
     const database = await memory()
     database.write({ put: 'a', value: 'a' }, { put: 'b', value: 'é' }, { put: 'c', value: 'c'.repeat(20) })

@@ -143,6 +143,7 @@ export const validArguments: Record<FunctionName, Make> = {
     ]
   },
   adoptWal: ({ engine }) => [engine, engine],
+  holdView: ({ engine }) => [engine],
   firstValue: ({ engine }) => [engine, 0, 'k', 1],
   openPort: ({ engine }) => [engine, 'not shared', false, () => {}],
   refPort: ({ port }) => [port, false],

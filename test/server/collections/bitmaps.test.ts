@@ -285,6 +285,10 @@ test('the library reads it as a value, also at a snapshot and after a compaction
   expectSame([await db.get('k', { snapshot }), db.getSync('k', { snapshot })], [value, value])
   expectSame([await db.get('k'), db.getSync('k'), (await db.getEntry('k'))?.value], [later, later, later])
   expectSame(await db.getMany(['a', 'k']), ['1', later])
+  const target = Buffer.alloc(300_000)
+  expectSame(target.toString('utf8', 0, await db.getInto('k', target)), later)
+  expectSame(target.toString('utf8', 0, db.getIntoSync('k', target, { snapshot })), value)
+  await expect(db.getInto('k', Buffer.alloc(1000))).rejects.toMatchObject({ valueBytes: Buffer.byteLength(later) })
   expectSame(
     [[...db.values({ reverse: true })], await db.values({ gt: 'a', limit: 1 }).all()],
     [['2', later, '1'], [later]]
