@@ -17,6 +17,7 @@ const titles = {
   'get.c1': 'gets, one at a time',
   'get.c64': 'gets, 64 in flight',
   getSync: 'gets at once (getSync)',
+  getInto: 'gets into a buffer (getIntoSync)',
   getMany100: 'gets of 100 keys',
   'getmiss.c64': 'gets of absent keys',
   scanall: 'a scan of everything',

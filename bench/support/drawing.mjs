@@ -61,7 +61,7 @@ function axisOf({ start, end }, marks, goal, unit) {
 const ratios = axisOf(speed, [0.5, 1, 2, 4, 8, 16], 1, '×')
 const gaps = axisOf(gap, [1, gapGoalMs, 100], gapGoalMs, ' ms')
 
-function drawRow({ name, title, varve, best, ratio, gapMs }, y) {
+function drawRow({ title, varve, best, ratio, gapMs }, y) {
   const rate = `${shortNumber(varve)}/s`
   const shapes = [
     text(labelsEnd, y, title, { anchor: 'end' }),
@@ -69,7 +69,7 @@ function drawRow({ name, title, varve, best, ratio, gapMs }, y) {
   ]
   if (ratio !== undefined) shapes.push(bar(ratios.place(1), ratios.place(ratio), y, ratio >= 1))
   // The caller of a synchronous method blocks the event loop on purpose.
-  if (gapMs === undefined || name.includes('Sync')) return shapes
+  if (gapMs === undefined || title.includes('Sync')) return shapes
   return [...shapes, bar(gap.start, gaps.place(gapMs), y, gapMs <= gapGoalMs), text(gap.end + 8, y, `${at(gapMs)} ms`)]
 }
 

@@ -13,6 +13,7 @@ async function openLmdb(path) {
       }),
     get: async (key) => db.get(key),
     getSync: (key) => db.get(key),
+    getInto: (key) => db.getBinaryFast(key)?.length,
     getMany: (keys) => db.getMany(keys),
     scan: async (start, limit) => {
       let bytes = 0
