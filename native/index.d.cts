@@ -234,6 +234,29 @@ declare namespace native {
     prefix: string | Uint8Array,
     nowMs: number
   ): string | Buffer | -1 | -2
+  /**
+   * Reads up to 256 entries of the space `index` without waiting for the disk, and looks their values up as keys of `space`.
+   * Returns twice the number of entries, plus 1 if the range has ended. `keys`, `primaries` and `sizes` are filled as by
+   * `scanPage`. The values that were found follow each other in `values`. `answers` has for each entry twice the size of its
+   * value, plus 1 if that is ASCII; -1 if it was not read: it is missing, a head, too long, damaged, or needs the disk.
+   */
+  function indexPage(
+    engine: Engine,
+    index: number,
+    space: number,
+    isReverse: boolean,
+    start: Uint8Array | null,
+    end: Uint8Array | null,
+    sequence: number,
+    nowMs: number,
+    entriesMax: number,
+    keys: Uint8Array,
+    primaries: Uint8Array,
+    sizes: Uint32Array,
+    values: Uint8Array,
+    valueBytesMax: number,
+    answers: Int32Array
+  ): number
 
   // ── write-ahead log ────────────────────────────────────────────────────────────────────────────────────────
   type LogPosition = structures.LogPosition

@@ -16,6 +16,8 @@ export class Condition {
   readonly terms: readonly string[] | undefined
   /** The sorted ranges of the index entries. */
   readonly spans: readonly Span[]
+  /** The only term, if the condition is an equality. */
+  readonly term: string | undefined
   readonly #span: Span
   readonly #listed: ReadonlySet<string> | undefined
 
@@ -31,6 +33,15 @@ export class Condition {
   constructor(live: LiveIndex, range: IndexRange) {
     this.live = live
     try {
+      if (isEquality(range)) {
+        const term = termOf(range.eq)
+        live.definition.checkWanted(range.eq)
+        this.#span = prefixed(term, everything)
+        this.term = term
+        this.terms = [term]
+        this.spans = [this.#span]
+        return
+      }
       const span = termSpanOf(range)
       const listed = listedIn(range)
       for (const key of listed ?? []) live.definition.checkWanted(key)
@@ -42,17 +53,23 @@ export class Condition {
     }
     this.terms = this.#listed && [...this.#listed].sort()
     this.spans = this.terms?.map((term) => prefixed(term, everything)) ?? [this.#span]
-  }
-
-  /** The only term, if the condition is an equality. */
-  get term(): string | undefined {
-    return this.terms?.length === 1 ? this.terms[0] : undefined
+    this.term = this.terms?.length === 1 ? this.terms[0] : undefined
   }
 
   accepts(term: string): boolean {
+    if (this.term !== undefined) return term === this.term
     return this.#listed?.has(term) ?? contains(this.#span, term)
   }
 }
+
+const isEquality = (range: IndexRange): boolean =>
+  range.eq !== undefined &&
+  !('in' in range) &&
+  range.gt === undefined &&
+  range.gte === undefined &&
+  range.lt === undefined &&
+  range.lte === undefined &&
+  range.prefix === undefined
 
 function listedIn(range: IndexRange): readonly unknown[] | undefined {
   if (!('in' in range)) return range.eq === undefined ? undefined : [range.eq]

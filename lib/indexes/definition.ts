@@ -34,6 +34,8 @@ export class Definition {
   readonly fields: IndexFields | undefined
   readonly version: IndexOptions['version']
   readonly keysOf: KeysOf
+  /** The last result of `termsOf` for a single string. The entries that a read of an index meets often share their key. */
+  #last: { readonly key: string; readonly primaryBytes: number; readonly terms: ReadonlySet<string> } | undefined
 
   constructor(name: string, source: KeysOf | IndexFields, options: IndexOptions, encodings: Encodings) {
     if (typeof name !== 'string' || name === '')
@@ -75,7 +77,7 @@ export class Definition {
   }
 
   /** The distinct terms of an entry as it is stored. A missing entry has none. */
-  storedTermsOf(primary: string, entry: Indexable | undefined): Set<string> {
+  storedTermsOf(primary: string, entry: Indexable | undefined): ReadonlySet<string> {
     if (entry === undefined || entry.isTyped) return new Set()
     const { keyEncoding, valueEncoding } = this.encodings
     let key: unknown
@@ -92,7 +94,7 @@ export class Definition {
   }
 
   /** `storedTermsOf` for an entry that is already written. If the index refuses it, it has no index entries. */
-  indexedTermsOf(primary: string, entry: Indexable | undefined): Set<string> {
+  indexedTermsOf(primary: string, entry: Indexable | undefined): ReadonlySet<string> {
     try {
       return this.storedTermsOf(primary, entry)
     } catch {
@@ -101,10 +103,13 @@ export class Definition {
   }
 
   /** `storedTermsOf` for a decoded entry. */
-  termsOf(primary: string, value: unknown, key: unknown): Set<string> {
-    const terms = new Set<string>()
+  termsOf(primary: string, value: unknown, key: unknown): ReadonlySet<string> {
     try {
       const keys = this.keysOf(value, key)
+      const only = Array.isArray(keys) && keys.length === 1 ? keys[0] : keys
+      const last = this.#last
+      if (last !== undefined && only === last.key && primary.length <= last.primaryBytes) return last.terms
+      const terms = new Set<string>()
       for (const one of Array.isArray(keys) ? keys : [keys]) {
         if (one === undefined || one === null) continue
         const term = termOf(one)
@@ -114,10 +119,11 @@ export class Definition {
         }
         terms.add(term)
       }
+      if (typeof only === 'string') this.#last = { key: only, primaryBytes: primary.length, terms }
+      return terms
     } catch (error) {
       throw this.#refusal(primary, error)
     }
-    return terms
   }
 
   #refusal(primary: string, error: unknown): Error {

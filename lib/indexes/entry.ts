@@ -3,17 +3,20 @@
 
 import { decodeBytes } from '../bytes/codec.ts'
 import type { Encodings } from '../bytes/encodings.ts'
-import { decodeValueAt } from '../bytes/explained.ts'
+import { decodeValueAt, fromTextAt } from '../bytes/explained.ts'
 import { bytesOf, isAscii } from '../write/pending.ts'
 import type { Definition } from './definition.ts'
 
+/** The bytes of a value. For a text encoding, ASCII may be a string instead. */
+export type Stored = Buffer | string
+
 export class ReadEntry {
   readonly #primary: string
-  readonly #stored: Buffer
+  readonly #stored: Stored
   readonly #encodings: Encodings
   #decoded: [unknown, unknown] | undefined
 
-  constructor(primary: string, stored: Buffer, encodings: Encodings) {
+  constructor(primary: string, stored: Stored, encodings: Encodings) {
     this.#primary = primary
     this.#stored = stored
     this.#encodings = encodings
@@ -26,20 +29,23 @@ export class ReadEntry {
       // ASCII text is its own latin1 text.
       const isPlain = keyEncoding.kind === 'utf8' && isAscii(this.#primary)
       const key = isPlain ? this.#primary : bytesOf(this.#primary)
-      const value = decodeValueAt(key, valueEncoding, this.#stored)
+      const stored = this.#stored
+      const value =
+        typeof stored === 'string' ? fromTextAt(key, valueEncoding, stored) : decodeValueAt(key, valueEncoding, stored)
       this.#decoded = [isPlain ? key : decodeBytes(keyEncoding, key as Buffer), value]
     }
     return this.#decoded
   }
 
-  termsIn(definition: Definition): Set<string> {
+  termsIn(definition: Definition): ReadonlySet<string> {
     const { keyEncoding, valueEncoding } = definition.encodings
     const isAlike =
       valueEncoding === this.#encodings.valueEncoding &&
       (definition.fields !== undefined || keyEncoding === this.#encodings.keyEncoding)
     const decoded = isAlike ? this.#decodedIfFitting() : undefined
-    if (decoded === undefined) return definition.storedTermsOf(this.#primary, { value: this.#stored })
-    return definition.termsOf(this.#primary, decoded[1], decoded[0])
+    if (decoded !== undefined) return definition.termsOf(this.#primary, decoded[1], decoded[0])
+    const stored = this.#stored
+    return definition.storedTermsOf(this.#primary, { value: typeof stored === 'string' ? bytesOf(stored) : stored })
   }
 
   // The definition decides what bytes mean that do not fit.

@@ -23,57 +23,74 @@ import type { IndexRange, IndexReadOptions } from './types.ts'
 /** @internal */
 export type AnyIndexOptions = IndexRange & IndexReadOptions & CallEncodings<KeyEncoding, ValueEncoding>
 
+type Pairs = [unknown, unknown][]
+
 const optionNames = [...rangeNames, ...readNames]
 
 /** An iterator over entries `[key, value]`, returned by `index.iterator()`. Close it unless you read it to its end. */
 export class IndexIterator<Key, Value> {
   readonly #reading: Promise<Reading>
-  readonly #entries: AsyncGenerator<[unknown, unknown], void>
+  readonly #answers: AsyncGenerator<Pairs, Pairs | undefined>
   readonly #signal: AbortSignal | undefined
   /** The entries that a loop reads ahead. A transaction reads none, because their changes would be conflicts. */
   readonly #loopEntries: number
   #left: number
-  #lastCall: Promise<unknown> = Promise.resolve()
+  /** The entries for the current call, and how many it wants. */
+  #answer: Pairs = []
+  #wanted = 0
+  #lastCall: Promise<unknown> | undefined
   #isClosed = false
 
   /** @internal */
   constructor(scope: Scope, live: LiveIndex, options: AnyIndexOptions) {
     checkOptions(`A read of the index '${live.record.name}'`, options, optionNames)
     const condition = new Condition(live, options)
-    this.#entries = this.#read(condition, encodingsOf(options, scope.encodings), options.reverse === true)
+    this.#answers = this.#read(condition, encodingsOf(options, scope.encodings), options.reverse === true)
     this.#signal = options.signal
     this.#loopEntries = scope.transaction === undefined ? 16 : 1
     this.#left = limitOf(options.limit)
-    this.#reading = Reading.open(scope, [live], { ...options })
+    this.#reading = Reading.open(scope, [live], { snapshot: options.snapshot, signal: options.signal })
     // The first read reports the error.
     this.#reading.catch(noop)
   }
 
-  async *#read(condition: Condition, encodings: Encodings, reverse: boolean): AsyncGenerator<[unknown, unknown], void> {
+  // Yields the answer of each call that gets all the entries that it wants, and returns the last answer.
+  async *#read(condition: Condition, encodings: Encodings, reverse: boolean): AsyncGenerator<Pairs, Pairs> {
     const { live, spans } = condition
     const reading = await this.#reading
     try {
-      if (this.#left === 0) return
+      if (this.#left === 0) return []
       const own = reading.isInTransaction ? await ownEntriesOf(reading, condition, encodings, reverse) : []
-      for await (const page of scan(reading, { space: live.record.id, spans, condition }, reverse)) {
-        for (const { primary, term = '' } of page) {
+      const wanted = (): number => Math.min(this.#left, this.#wanted - this.#answer.length)
+      const demand = { reverse, asText: encodings.valueEncoding.isText, wanted }
+      for await (const page of scan(reading, { space: live.record.id, spans, condition }, demand)) {
+        for (const { primary, term = '', stored: ahead } of page) {
           for (let next = own.at(-1); next !== undefined && next.rank < term + primary !== reverse; next = own.at(-1)) {
             own.pop()
-            yield next.entry.decoded()
-            if (--this.#left === 0) return
+            if (this.#add(next.entry)) yield this.#answer
+            if (this.#left === 0) return this.#answer
           }
-          const stored = await reading.stored(primary)
-          const entry = stored && new ReadEntry(primary, stored, encodings)
+          const pause = ahead === undefined ? undefined : reading.take()
+          if (pause !== undefined) await pause
+          const stored = ahead ?? (await reading.stored(primary))
+          const entry = stored === undefined ? undefined : new ReadEntry(primary, stored, encodings)
           // The index entry may be left over from a deleted range.
           if (entry === undefined || !entry.termsIn(live.definition).has(term)) continue
-          yield entry.decoded()
-          if (--this.#left === 0) return
+          if (this.#add(entry)) yield this.#answer
+          if (this.#left === 0) return this.#answer
         }
       }
-      for (const { entry } of own.reverse().slice(0, this.#left)) yield entry.decoded()
+      for (const { entry } of own.reverse().slice(0, this.#left)) if (this.#add(entry)) yield this.#answer
+      return this.#answer
     } finally {
       reading.close()
     }
+  }
+
+  /** Returns whether the current call has all the entries that it wants. */
+  #add(entry: ReadEntry): boolean {
+    this.#left--
+    return this.#answer.push(entry.decoded()) === this.#wanted
   }
 
   /** Resolves to the next entry, or undefined at the end. */
@@ -82,33 +99,39 @@ export class IndexIterator<Key, Value> {
   }
 
   /** Resolves to up to `count` entries; an empty array at the end. After an error, every call rejects with it. */
-  async nextv(count: number): Promise<[Key, Value][]> {
+  nextv(count: number): Promise<[Key, Value][]> {
     if (!Number.isSafeInteger(count) || count < 1)
-      throw invalid(`nextv takes a count of at least 1, not ${String(count)}.`)
-    if (this.#isClosed) throw new VarveError('VARVE_CLOSED', 'The iterator is closed.')
-    const answer = this.#lastCall.then(async () => {
-      const entries: [Key, Value][] = []
-      while (entries.length < count) {
-        const { done, value } = await this.#entries.next()
-        if (done) break
-        entries.push(value as [Key, Value])
-      }
-      return entries
-    })
-    const abortable = unlessAborted(theRead, this.#signal, answer)
-    this.#lastCall = abortable
-    return abortable
+      return Promise.reject(invalid(`nextv takes a count of at least 1, not ${String(count)}.`))
+    if (this.#isClosed) return Promise.reject(new VarveError('VARVE_CLOSED', 'The iterator is closed.'))
+    const answer = unlessAborted(theRead, this.#signal, this.#answerAfter(this.#lastCall, count))
+    this.#lastCall = answer
+    return answer
+  }
+
+  async #answerAfter(before: Promise<unknown> | undefined, count: number): Promise<[Key, Value][]> {
+    if (before !== undefined) await before
+    this.#answer = []
+    this.#wanted = count
+    return ((await this.#answers.next()).value ?? []) as [Key, Value][]
   }
 
   /** Resolves to all remaining entries, and closes the iterator. */
   async all(): Promise<[Key, Value][]> {
-    return (await Promise.all([this.nextv(Number.MAX_SAFE_INTEGER), this.close()]))[0]
+    const entries = this.nextv(Number.MAX_SAFE_INTEGER)
+    this.#isClosed = true
+    try {
+      // The read has closed the snapshot if it has come to its end.
+      return await entries
+    } catch (error) {
+      void this.close()
+      throw error
+    }
   }
 
   /** Closes the iterator after all earlier calls have been answered. */
   async close(): Promise<void> {
     this.#isClosed = true
-    await this.#lastCall.catch(noop)
+    await this.#lastCall?.catch(noop)
     void this.#reading.then((reading) => reading.close(), noop)
   }
 

@@ -2,6 +2,7 @@
 // several index keys.
 
 import type { Condition } from './condition.ts'
+import { aheadEntriesMax, type IndexEntry, pageAhead } from './read-ahead.ts'
 import type { Reading, TrackedScan } from './reading.ts'
 import type { Candidate, Selection } from './selection.ts'
 import { beyond, intersection, isEmpty, prefixed, type Span } from './spans.ts'
@@ -14,6 +15,15 @@ export interface Source {
   readonly spans: readonly Span[]
   /** undefined for the range of the space itself. */
   readonly condition: Condition | undefined
+}
+
+/** How the caller of a scan uses its entries. */
+export interface Demand {
+  readonly reverse: boolean
+  /** Whether the values are decoded as text. */
+  readonly asText: boolean
+  /** Returns how many more entries the caller takes at least. */
+  readonly wanted: () => number
 }
 
 const intersectedKeysMax = 64
@@ -76,12 +86,14 @@ export class Plans {
   }
 
   /** Yields the entries that all of the sources have. */
-  candidates(sources: readonly Source[]): AsyncGenerator<Candidate, void> {
-    return sources.length === 1 ? this.#scan(sources[0] as Source) : this.#intersect(sources)
+  candidates(sources: readonly Source[], wanted: Demand['wanted']): AsyncGenerator<Candidate, void> {
+    return sources.length === 1 ? this.#scan(sources[0] as Source, wanted) : this.#intersect(sources)
   }
 
-  async *#scan(source: Source): AsyncGenerator<Candidate, void> {
-    for await (const page of scan(this.#reading, source, this.#selection.reverse)) for (const one of page) yield one
+  async *#scan(source: Source, wanted: Demand['wanted']): AsyncGenerator<Candidate, void> {
+    const { reverse, encodings } = this.#selection
+    const demand = { reverse, asText: encodings.valueEncoding.isText, wanted }
+    for await (const page of scan(this.#reading, source, demand)) for (const one of page) yield one
   }
 
   // Reads a page of each source from the same primary key on. Then it skips to the first key that all could still have.
@@ -117,15 +129,29 @@ export class Plans {
 export async function* scan(
   reading: Reading,
   source: Source,
-  reverse: boolean
+  { reverse, asText, wanted }: Demand
 ): AsyncGenerator<Iterable<Candidate>, void> {
   const { space, spans, condition } = source
-  for (const span of reverse ? spans.toReversed() : spans) {
+  const { store, snapshot } = reading
+  for (let span of reverse ? spans.toReversed() : spans) {
     reading.check()
-    const part = { space, span, reverse, snapshot: reading.snapshot, values: condition !== undefined }
-    const tracked = reading.track(part)
-    for await (const page of reading.store.pages(part)) yield candidatesIn(page, condition, tracked)
-    tracked?.end()
+    // A transaction reads each value itself, because it has to note the read.
+    if (condition === undefined || reading.isInTransaction) {
+      const part = { space, span, reverse, snapshot, values: condition !== undefined }
+      const tracked = reading.track(part)
+      for await (const page of store.pages(part)) yield candidatesIn(page, condition, tracked)
+      tracked?.end()
+      continue
+    }
+    // The entries that are read ahead in vain are at most half as many as those before them.
+    for (let passed = 0; ; ) {
+      const limit = Math.min(aheadEntriesMax, Math.max(1, wanted(), passed >> 1))
+      const { entries, isLast } = await pageAhead(condition.live, { span, reverse, snapshot, limit, asText })
+      yield entries.map((entry) => candidateOf(entry, condition))
+      if (isLast) break
+      passed += entries.length
+      span = beyond(span, (entries.at(-1) as IndexEntry)[0], reverse)
+    }
   }
 }
 
@@ -134,8 +160,15 @@ function* candidatesIn(
   through: Condition | undefined,
   tracked: TrackedScan | undefined
 ): Generator<Candidate> {
-  for (const [key, primary] of page) {
-    tracked?.pass(key)
-    yield through === undefined ? { primary: key } : { primary, through, term: termIn(through.live, key, primary) }
+  for (const entry of page) {
+    tracked?.pass(entry[0])
+    yield through === undefined ? { primary: entry[0] } : candidateOf(entry, through)
   }
 }
+
+const candidateOf = (entry: IndexEntry, through: Condition): Candidate => ({
+  primary: entry[1],
+  through,
+  term: through.term ?? termIn(through.live, entry[0], entry[1]),
+  stored: entry[2]
+})

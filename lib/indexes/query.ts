@@ -79,7 +79,7 @@ class Run {
     this.selection = selection
     this.#reading = reading
     this.#plans = new Plans(space, selection, reading)
-    this.#inOrder = this.#plans.candidates(this.#plans.inOrder)
+    this.#inOrder = this.#plans.candidates(this.#plans.inOrder, () => selection.limit - this.#found)
   }
 
   async matches(): Promise<Match[]> {
@@ -167,7 +167,7 @@ class Run {
         : ` Reading ${nameOf(this.#plans.inOrder)} in order had not ended after ${this.#entriesRead} entries.`
     const ranking = this.#matches && new Ranking(this.selection)
     let found = 0
-    for await (const candidate of this.#plans.candidates([source])) {
+    for await (const candidate of this.#plans.candidates([source], () => keys)) {
       const match = await this.#test(candidate)
       if (match === undefined) continue
       found++
@@ -180,7 +180,9 @@ class Run {
 
   async #test(candidate: Candidate): Promise<Match | undefined> {
     this.#entriesRead++
-    const stored = await this.#reading.stored(candidate.primary)
+    let { stored } = candidate
+    if (stored === undefined) stored = await this.#reading.stored(candidate.primary)
+    else await this.#reading.take()
     return stored === undefined ? undefined : this.selection.match(candidate, stored)
   }
 

@@ -15,7 +15,6 @@ import type { IndexedSpace } from './indexed-space.ts'
 import type { LiveIndex } from './live-index.ts'
 import { markKey } from './records.ts'
 import type { IndexStore, Scan } from './store.ts'
-import type { IndexReadOptions } from './types.ts'
 
 /** Where a read is called: on a space, or in a transaction on it. */
 export interface Scope {
@@ -23,6 +22,11 @@ export interface Scope {
   readonly indexed: IndexedSpace
   readonly encodings: Encodings
   readonly transaction?: { readonly attempt: Attempt; readonly access: Access }
+}
+
+interface ReadingOptions {
+  readonly snapshot?: Snapshot | undefined
+  readonly signal?: AbortSignal | undefined
 }
 
 /** Begins the message of VARVE_ABORTED. */
@@ -37,11 +41,13 @@ export class Reading {
   /** The writes that the transaction had made when the read was called. */
   readonly #own: PendingWrites | undefined
   readonly #transaction: Scope['transaction']
-  readonly #reader: Reader
+  readonly #space: number
+  /** Created for the first value that was not read ahead. */
+  #reader: Reader | undefined
   readonly #ownsSnapshot: boolean
 
   /** Without a snapshot in the options, it reads the state at the call, or at the end of the last build. */
-  static async open(scope: Scope, indexes: readonly LiveIndex[], options: IndexReadOptions): Promise<Reading> {
+  static async open(scope: Scope, indexes: readonly LiveIndex[], options: ReadingOptions): Promise<Reading> {
     const { indexed, transaction } = scope
     const { store, space } = indexed
     if (transaction !== undefined && options.snapshot !== undefined)
@@ -64,7 +70,7 @@ export class Reading {
     this.signal = signal
     this.#own = own
     this.#transaction = scope.transaction
-    this.#reader = store.reader(space.id)
+    this.#space = space.id
     this.#ownsSnapshot = given === undefined
   }
 
@@ -77,11 +83,20 @@ export class Reading {
     this.#transaction?.attempt.check()
   }
 
+  /** Accounts for a value that was read ahead. Returns a promise if the caller has to wait before it uses the value. */
+  take(): Promise<void> | undefined {
+    this.check()
+    this.snapshot.check()
+    return this.store.context.turn.spend(4)
+  }
+
   /** Resolves to the value in the snapshot; undefined if there is none, or if the transaction has replaced it. */
   stored(primary: string): Promise<Buffer | undefined> {
     this.check()
-    if (this.#transaction === undefined)
+    if (this.#transaction === undefined) {
+      this.#reader ??= this.store.reader(this.#space)
       return this.store.get(this.#reader, primary, asBuffer, this.snapshot) as Promise<Buffer | undefined>
+    }
     if (this.#own?.get(primary) !== undefined) return this.store.context.turn.answer(undefined)
     const { attempt, access } = this.#transaction
     return attempt.read(access, bytesOf(primary), primary).then((entry) => (entry?.isTyped ? undefined : entry?.value))

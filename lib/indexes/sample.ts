@@ -16,7 +16,7 @@ const keptEntriesMin = 8
 const bytesMax = 1 << 20
 
 /** A program may declare an index again for each lookup, so the sample for that is kept, and shrinks with each use. */
-const keptSamples = new WeakMap<Target, { primary: string; entry: StoredEntry; terms: Set<string> }[]>()
+const keptSamples = new WeakMap<Target, { primary: string; entry: StoredEntry; terms: ReadonlySet<string> }[]>()
 
 /** Whether the index has the terms of the sampled entries, and with `isSwept` only those. */
 export function agreesWithIndex(target: Target, isSwept: boolean): boolean {

@@ -13,7 +13,7 @@ import {
 import { limitOf } from '../read/bounds.ts'
 import { Condition } from './condition.ts'
 import { cursorOf, type Place, placeOf } from './cursor.ts'
-import { ReadEntry } from './entry.ts'
+import { ReadEntry, type Stored } from './entry.ts'
 import type { Scope } from './reading.ts'
 import { beyond, boundNames, contains, everything, intersection, keySpanOf, type Span } from './spans.ts'
 import type { Query } from './types.ts'
@@ -25,6 +25,8 @@ export interface Candidate {
   readonly primary: string
   readonly through?: Condition
   readonly term?: string
+  /** The value in the snapshot, if it was read ahead. */
+  readonly stored?: Stored | undefined
 }
 
 export interface Match {
@@ -47,7 +49,7 @@ export class Selection {
   /** The result begins behind this place. */
   readonly after: Place | undefined
   readonly filter: AnyQuery['filter']
-  readonly #encodings: Encodings
+  readonly encodings: Encodings
 
   constructor({ indexed, encodings }: Scope, query: AnyQuery) {
     checkOptions('query', query, queryNames)
@@ -63,9 +65,9 @@ export class Selection {
     this.reverse = query.reverse === true
     this.limit = limitOf(query.limit)
     this.filter = filter
-    this.#encodings = encodingsOf(query, encodings)
+    this.encodings = encodingsOf(query, encodings)
     this.after = cursor === undefined ? undefined : placeOf(this.#orderName, cursor)
-    this.keys = keySpanOf(range, this.#encodings.keyEncoding)
+    this.keys = keySpanOf(range, this.encodings.keyEncoding)
     if (this.after !== undefined && this.order === undefined)
       this.keys = intersection(this.keys, beyond(everything, this.after.primary, this.reverse))
   }
@@ -81,9 +83,9 @@ export class Selection {
   /** Whether `a` comes before `b` in the direction of the query. */
   readonly precedes = (a: string, b: string): boolean => (this.reverse ? a > b : a < b)
 
-  match({ primary, through, term }: Candidate, stored: Buffer): Match | undefined {
+  match({ primary, through, term }: Candidate, stored: Stored): Match | undefined {
     if (!contains(this.keys, primary)) return undefined
-    const read = new ReadEntry(primary, stored, this.#encodings)
+    const read = new ReadEntry(primary, stored, this.encodings)
     let rank = primary
     for (const condition of this.conditions) {
       let first: string | undefined

@@ -3,8 +3,8 @@
 
 import native from '#native'
 import type { Spans } from '../base/spans.ts'
-import { decodeText, type Encoding, fromText, SlabBuffer } from '../bytes/codec.ts'
-import { decodeValueAt, withKey } from '../bytes/explained.ts'
+import { decodeText, type Encoding, SlabBuffer } from '../bytes/codec.ts'
+import { decodeValueAt, fromTextAt } from '../bytes/explained.ts'
 import { attempt } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'
 import { newSlab, type Slabs, slabBytes, slabValueBytesMax } from './slabs.ts'
@@ -254,14 +254,6 @@ export class Reader {
       else values[i] = this.get(keys[i] as Key, encoding, at.sequence, at.nowMs, at.tier)
     }
     this.#bytesPerKey = (slabAt * slabBytes + offset) / Math.max(1, to - from)
-  }
-}
-
-function fromTextAt(key: Key, encoding: Encoding, text: string): unknown {
-  try {
-    return fromText(encoding, text)
-  } catch (error) {
-    throw withKey(error, key)
   }
 }
 

@@ -1,9 +1,15 @@
-// Finds the primary key to which a secondary index refers, in one call and without a scan handle.
+// Reads through a secondary index, each in one call and without a scan handle: the first primary
+// key of a term, and a page of index entries with the values to which they refer.
 #include <algorithm>
+#include <cstring>
+#include <utility>
 
+#include "binding/bounds.h"
 #include "binding/convert.h"
 #include "binding/exports.h"
 #include "binding/look_up.h"
+#include "binding/scan_job.h"
+#include "binding/scratch.h"
 #include "core/table/level_cursor.h"
 #include "core/util/ascii.h"
 
@@ -109,7 +115,96 @@ napi_value FirstValue(napi_env env, napi_callback_info info) {
   return MakeKey(env, Slice(value, page.values_bytes));
 }
 
-constexpr Export kIndexReadExports[] = {{"firstValue", FirstValue}};
+// The values to which the entries of a page of an index refer.
+struct ReferredValues {
+  static constexpr int32_t kUnread = -1;
+
+  const View* view = nullptr;
+  ReadContext context;
+  uint64_t space = 0;
+  char* bytes = nullptr;
+  size_t room = 0;
+  size_t value_bytes_max = 0;
+  int32_t* answers = nullptr;
+
+  // A failure leaves values unread. The caller then meets it at its entry, if it gets that far.
+  void Read(const ScanPage& page, LookupScratch* scratch) {
+    const std::string prefix = SpacePrefix(space);
+    scratch->bytes.resize(page.values_bytes + page.entries * prefix.size());
+    char* to = scratch->bytes.data();
+    const char* primary = page.values;
+    for (size_t i = 0; i < page.entries; ++i) {
+      const size_t size = page.sizes[2 * i + 1];
+      to = scratch->WriteKey(i, to, prefix, Slice(primary, size), context.sequence);
+      primary += size;
+    }
+    const Status status = view->GetMany(scratch->keys.data(), page.entries, context.tier,
+                                        scratch->results.data(), scratch->blocked.data());
+    const bool has_results = status.ok() || status.IsWouldBlock();
+    for (size_t i = 0; i < page.entries; ++i) {
+      const bool has_result = has_results && !scratch->blocked[i];
+      answers[i] = has_result ? Copy(scratch->keys[i].key, scratch->results[i]) : kUnread;
+    }
+    scratch->Recycle();
+  }
+
+  int32_t Copy(Slice key, const LookupResult& result) {
+    ReadAnswer answer;
+    if (!CheckExpiry(result, context.now_ms, &answer).ok()) return kUnread;
+    if (IsTyped(result.kind) || answer.size > std::min(room, value_bytes_max)) return kUnread;
+    BlockPin pin;
+    const Status status = LoadValue(*view, key, result, context.tier, &pin, &answer);
+    if (!status.ok() || answer.code != kFound) return kUnread;
+    if (answer.size != 0) std::memcpy(bytes, answer.value.data(), answer.size);
+    bytes += answer.size;
+    room -= answer.size;
+    return static_cast<int32_t>(2 * answer.size) + (IsAscii(answer.value) ? 1 : 0);
+  }
+};
+
+napi_value IndexPage(napi_env env, napi_callback_info info) {
+  Arguments<15> arguments(env, info);
+  const Engine* engine = arguments.Handle<Engine>(0, "engine");
+  if (!engine) return nullptr;
+  const uint64_t index = arguments.Integer(1, "index", kSpaceMax);
+  ReferredValues values;
+  values.space = arguments.Integer(2, "space", kSpaceMax);
+  ScanOptions options;
+  options.reverse = arguments.Boolean(3, "isReverse");
+  ReadBounds(&arguments, 4, index, &options);
+  options.sequence = SequenceArgument(*engine, &arguments, 6);
+  options.now_ms = arguments.Integer(7, "nowMs");
+  options.limit = arguments.Integer(8, "entriesMax", LookupScratch::kKeys);
+  options.strip = SpacePrefix(index).size();
+  ScanPage page;
+  size_t sizes = 0, answers = 0;
+  page.entries_max = options.limit;
+  page.keys = arguments.Bytes(9, "keys", &page.keys_capacity);
+  page.values = arguments.Bytes(10, "primaries", &page.values_capacity);
+  page.sizes = arguments.Uint32Array(11, "sizes", &sizes);
+  values.bytes = arguments.Bytes(12, "values", &values.room);
+  values.value_bytes_max = arguments.Integer(13, "valueBytesMax", kOwnBytesMax);
+  values.answers = arguments.Int32Array(14, "answers", &answers);
+  if (arguments.failed()) return nullptr;
+  if (page.values_capacity == 0) return ThrowInvalid(env, "primaries", "must not be empty");
+  if (page.entries_max > sizes / 2) return ThrowInvalid(env, "sizes", "must have two per entry");
+  if (page.entries_max > answers) return ThrowInvalid(env, "answers", "must have one per entry");
+  const std::shared_ptr<const View> view = engine->view();
+  if (!view) return ThrowNoView(env);
+  values.view = view.get();
+  values.context = {options.sequence, options.now_ms, ReadTier::kNoWait};
+  // The sizes are read again, so they lie where no other argument can overlap them.
+  uint32_t own_sizes[2 * LookupScratch::kKeys];
+  uint32_t* const given_sizes = std::exchange(page.sizes, own_sizes);
+  const Status status = Scan(view, std::move(options)).Fill(ReadTier::kNoWait, &page);
+  CountVisits(*engine, page.visits);
+  if (!status.ok() && !status.IsWouldBlock()) return Throw(env, status);
+  values.Read(page, &arguments.environment().scratch());
+  std::copy_n(own_sizes, 2 * page.entries, given_sizes);
+  return MakeInteger(env, static_cast<int32_t>(2 * page.entries) + (page.done ? 1 : 0));
+}
+
+constexpr Export kIndexReadExports[] = {{"firstValue", FirstValue}, {"indexPage", IndexPage}};
 
 }  // namespace
 

@@ -144,6 +144,10 @@ export const validArguments: Record<FunctionName, Make> = {
   },
   adoptWal: ({ engine }) => [engine, engine],
   firstValue: ({ engine }) => [engine, 0, 'k', 1],
+  indexPage: ({ engine }) => [
+    ...[engine, 0, 0, false, bytes(1), null, -1, 1, 2],
+    ...[bytes(100), bytes(100), new Uint32Array(4), bytes(100), 50, new Int32Array(2)]
+  ],
   openPort: ({ engine }) => [engine, 'not shared', false, () => {}],
   refPort: ({ port }) => [port, false],
   postMessage: ({ port }) => [port, 0, 'text', bytes(10)],

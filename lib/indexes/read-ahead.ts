@@ -1,0 +1,112 @@
+// Reads a page of an index together with the values to which it refers, in one native call. A value that is long, needs
+// the disk or cannot be read is left out. Its own read, when the entry is reached, then waits or reports the error.
+
+import native from '#native'
+import { SlabBuffer } from '../bytes/codec.ts'
+import { attempt } from '../disk/fs.ts'
+import { type Slabs, slabValueBytesMax } from '../read/slabs.ts'
+import type { Snapshot } from '../read/snapshot.ts'
+import { bytesOf } from '../write/pending.ts'
+import type { Stored } from './entry.ts'
+import type { Span } from './spans.ts'
+import type { Target } from './target.ts'
+
+export type IndexEntry = readonly [key: string, primary: string, stored?: Stored | undefined]
+
+export interface IndexPage {
+  readonly entries: readonly IndexEntry[]
+  /** Whether the span has no further entries. */
+  readonly isLast: boolean
+}
+
+export interface AheadRequest {
+  readonly span: Span
+  readonly reverse: boolean
+  readonly snapshot: Snapshot
+  /** At most `aheadEntriesMax`. */
+  readonly limit: number
+  /** true: ASCII values are returned as strings. */
+  readonly asText: boolean
+}
+
+export const aheadEntriesMax = 64
+/** The cost of a page in point reads. With this weight, the clock is read before each one. */
+const pageWeight = 16
+
+// Each page is converted before the next native call, so all reads share these buffers.
+const keys = Buffer.allocUnsafeSlow(16 << 10)
+const primaries = Buffer.allocUnsafeSlow(16 << 10)
+const values = Buffer.allocUnsafeSlow(aheadEntriesMax * slabValueBytesMax)
+const sizes = new Uint32Array(2 * aheadEntriesMax)
+const answers = new Int32Array(aheadEntriesMax)
+
+/** Resolves to the first entries of a span. Only the last page may be empty; any page may be shorter than the limit. */
+export async function pageAhead(target: Target, request: AheadRequest): Promise<IndexPage> {
+  const { store, record } = target
+  const { context } = store
+  const pause = context.turn.spend(pageWeight)
+  if (pause !== undefined) await pause
+  const applied = context.writer.settle()
+  if (applied !== undefined) await applied
+  context.checkOpen()
+  const page = pageNow(target, request)
+  if (page !== undefined) return page
+  const entries = await store.page({ ...request, space: record.id }, request.limit)
+  return { entries, isLast: entries.length < request.limit }
+}
+
+// Returns undefined if the first entry needs the disk, is very long, or follows many deleted ones.
+function pageNow({ store, record }: Target, request: AheadRequest): IndexPage | undefined {
+  const { span, snapshot, asText } = request
+  const result = attempt(() =>
+    native.indexPage(
+      snapshot.engine ?? store.context.engine,
+      record.id,
+      record.spaceId,
+      request.reverse,
+      bytesOf(span.start),
+      span.end === undefined ? null : bytesOf(span.end),
+      snapshot.check(),
+      snapshot.timeMs,
+      request.limit,
+      keys,
+      primaries,
+      sizes,
+      values,
+      slabValueBytesMax,
+      answers
+    )
+  )
+  if (result === 0) return undefined
+  return { entries: entriesOf(result >> 1, asText, store.context.slabs), isLast: (result & 1) === 1 }
+}
+
+// Primary keys and values reach the user, so each is a string of its own. A substring would keep the whole page alive.
+function entriesOf(count: number, asText: boolean, slabs: Slabs): IndexEntry[] {
+  let keysBytes = 0
+  for (let i = 0; i < count; i++) keysBytes += sizes[2 * i] as number
+  const allKeys = keys.latin1Slice(0, keysBytes)
+  const entries: IndexEntry[] = []
+  for (let i = 0, keyAt = 0, primaryAt = 0, valueAt = 0; i < count; i++) {
+    const keyEnd = keyAt + (sizes[2 * i] as number)
+    const primaryEnd = primaryAt + (sizes[2 * i + 1] as number)
+    const answer = answers[i] as number
+    let stored: Stored | undefined
+    if (answer >= 0) {
+      const valueEnd = valueAt + (answer >> 1)
+      stored = asText && (answer & 1) === 1 ? values.latin1Slice(valueAt, valueEnd) : copied(valueAt, valueEnd, slabs)
+      valueAt = valueEnd
+    }
+    entries.push([allKeys.substring(keyAt, keyEnd), primaries.latin1Slice(primaryAt, primaryEnd), stored])
+    keyAt = keyEnd
+    primaryAt = primaryEnd
+  }
+  return entries
+}
+
+function copied(start: number, end: number, slabs: Slabs): Buffer {
+  slabs.reserve(end - start)
+  const bytes = new SlabBuffer(slabs.buffer, slabs.offset, end - start)
+  slabs.offset += values.copy(bytes, 0, start, end)
+  return bytes
+}
