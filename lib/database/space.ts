@@ -197,14 +197,14 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   keys<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     options: IteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> & CollectionsOption = {}
   ): Iterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, KeyOf<AskedKey, Key>> {
-    return this.#ranges.iterate({ ...options, values: false }, 'key', this.keys)
+    return this.#ranges.iterate(without(options, 'values'), 'key', this.keys)
   }
 
   /** Iterates over the values of a range. */
   values<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     options: IteratorOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue> = {}
   ): Iterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, ValueOf<AskedValue, Value>> {
-    return this.#ranges.iterate({ ...options, keys: false }, 'value', this.values)
+    return this.#ranges.iterate(without(options, 'keys'), 'value', this.values)
   }
 
   /** Resolves to the first entry of the range, or to undefined if the range is empty. */
@@ -731,3 +731,8 @@ function expectedOf(condition: unknown, { valueEncoding }: Encodings): Expected 
 // Copies the bytes, because the caller may overwrite them after its call has returned.
 const kept = (bytes: string | Uint8Array): string | Uint8Array =>
   typeof bytes === 'string' ? bytes : Uint8Array.prototype.slice.call(bytes)
+
+// After a spread, a further property makes V8 create a new hidden class on every call, which takes several microseconds.
+function without<Options extends object>(options: Options, part: 'keys' | 'values'): Options {
+  return Object.assign({}, options, part === 'keys' ? { keys: false } : { values: false })
+}
