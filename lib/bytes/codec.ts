@@ -6,6 +6,7 @@
 
 import { invalid, VarveError } from '../base/errors.ts'
 import type {} from './buffer.ts'
+import { parseJson } from './json.ts'
 
 /**
  * Describes how keys or values are converted. All Encodings have the same object shape, which keeps the code that reads
@@ -124,7 +125,7 @@ export function fromText(encoding: Encoding, text: string): unknown {
 
 function fromJson(text: string): unknown {
   try {
-    return JSON.parse(text)
+    return parseJson(text)
   } catch (error) {
     throw mismatch("A value is not JSON (valueEncoding 'json')", error)
   }
