@@ -1,4 +1,4 @@
-// TableWriter: refused entries, failing disks and compression. TableIndex: separators.
+// TableWriter: refused entries, failing disks, writes and compression. TableIndex: separators.
 #include "core/table/index.h"
 #include "table_support.h"
 #include "testing/seeded_random.h"
@@ -30,6 +30,27 @@ TEST(TableWriterTest, EveryFaultIsReported) {
     }
     EXPECT_EQ(status.code(), Code::kIoError) << call;
   }
+}
+
+// The end of the file moves over the end of a write, byte by byte.
+TEST(TableWriterTest, WritesWholePiecesOf64KiB) {
+  constexpr size_t kPieceBytes = 64 << 10;
+  bool has_ended_with_a_piece = false;
+  for (size_t size = 2 * kPieceBytes - 1200; size < 2 * kPieceBytes - 200; ++size) {
+    MemoryFileSystem fs;
+    FaultPlan writes;
+    writes.operations = 4;
+    fs.SetFaults(writes);
+    TableProperties properties;
+    const TableEntry entry{"key", PackTrailer(5, Kind::kPut), std::string(size, 'v')};
+    ASSERT_OK(WriteTable(&fs, {}, {entry}, {}, &properties));
+    ASSERT_EQ(fs.calls(), (properties.file_bytes + kPieceBytes - 1) / kPieceBytes) << size;
+    has_ended_with_a_piece |= properties.file_bytes % kPieceBytes == 0;
+    std::shared_ptr<TableReader> table;
+    ASSERT_OK(OpenTable(&fs, nullptr, &table, std::make_shared<ReadCounters>()));
+    ASSERT_OK(table->Verify(nullptr, nullptr));
+  }
+  EXPECT_TRUE(has_ended_with_a_piece);
 }
 
 // Each value fills a block: first 100 random ones, then 100 that compress well.

@@ -11,6 +11,8 @@
 namespace varve {
 namespace {
 
+// Each write but the last has this size, and so is aligned to it. The page cache can then keep it in
+// one piece of memory, which makes writing, reading and removing the file cheaper.
 constexpr size_t kWriteBytes = 64 << 10;
 constexpr size_t kWritebackBytes = 1 << 20;
 // An estimate of the bytes that an entry takes in a block in addition to its key and value.
@@ -227,18 +229,16 @@ void TableWriter::FinishFile() {
 }
 
 void TableWriter::Write(Slice bytes) {
-  // A long block passes through the buffer in pieces, so that it is not in memory twice.
-  for (; bytes.size() > kWritebackBytes; bytes.remove_prefix(kWritebackBytes)) {
-    if (!status_.ok()) return;
-    buffer_.append(bytes.substr(0, kWritebackBytes));
-    WriteOut();
+  while (status_.ok() && !bytes.empty()) {
+    const Slice part = bytes.substr(0, kWriteBytes - buffer_.size());
+    buffer_.append(part);
+    bytes.remove_prefix(part.size());
+    if (buffer_.size() == kWriteBytes) WriteOut();
   }
-  buffer_.append(bytes);
-  if (buffer_.size() >= kWriteBytes) WriteOut();
 }
 
 void TableWriter::WriteOut() {
-  if (!status_.ok()) return;
+  if (!status_.ok() || buffer_.empty()) return;
   status_ = file_->WriteAt(written_, buffer_);
   if (!status_.ok()) return;
   written_ += buffer_.size();
