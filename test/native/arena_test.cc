@@ -1,12 +1,17 @@
-// Arena: alignment, large and empty requests, and the reserved bytes.
+// Arena: alignment, large and empty requests, the reserved bytes, and the reuse of blocks.
 #include "core/memtable/arena.h"
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <cstdint>
 #include <cstring>
+#include <memory>
+#include <random>
 #include <utility>
 #include <vector>
+
+#include "seed.h"
 
 namespace varve::arena_test {
 namespace {
@@ -53,6 +58,39 @@ TEST(Arena, CountsWhatItReserves) {
   EXPECT_EQ(arena.bytes_reserved(), one);
   EXPECT_NE(arena.Allocate(10000), nullptr);
   EXPECT_GE(arena.bytes_reserved(), one + 10000);
+}
+
+// Together the arenas free more blocks than are kept for reuse.
+TEST(Arena, ReusedBlocksBelongToOneArena) {
+  constexpr size_t kPieceBytes = 60 << 10;
+  struct Filled {
+    Arena arena;
+    std::vector<char*> pieces;
+  };
+  const uint64_t seed = TestSeed();
+  SCOPED_TRACE(seed);
+  std::mt19937_64 random(seed);
+  std::array<std::unique_ptr<Filled>, 4> all;
+  for (int round = 1; round <= 12; ++round) {
+    for (size_t i = 0; i < all.size(); ++i) {
+      std::unique_ptr<Filled>& one = all[i];
+      if (one == nullptr) {
+        one = std::make_unique<Filled>();
+        one->pieces.resize(random() % 500);
+        for (char*& piece : one->pieces) {
+          piece = one->arena.Allocate(kPieceBytes);
+          piece[0] = piece[kPieceBytes - 1] = static_cast<char>(i + 1);
+        }
+      }
+    }
+    for (size_t i = 0; i < all.size(); ++i) {
+      for (const char* piece : all[i]->pieces) {
+        ASSERT_EQ(static_cast<size_t>(piece[0]), i + 1);
+        ASSERT_EQ(static_cast<size_t>(piece[kPieceBytes - 1]), i + 1);
+      }
+      if (random() % 3 != 0) all[i].reset();
+    }
+  }
 }
 
 }  // namespace

@@ -1,7 +1,9 @@
 // Blocks of memory in a linked list, see arena.h.
 #include "core/memtable/arena.h"
 
+#include <algorithm>
 #include <array>
+#include <atomic>
 #include <cstring>
 #include <mutex>
 #include <new>
@@ -13,6 +15,9 @@
 namespace varve {
 namespace {
 
+// An arena that holds less may never use the rest of its block.
+constexpr size_t kBusyFromBytes = 1 << 20;
+
 // The start of each block. Its 16 bytes keep the alignment of the system's allocator.
 struct alignas(16) Link {
   char* previous;
@@ -20,22 +25,37 @@ struct alignas(16) Link {
 };
 
 // Blocks of destroyed arenas, for the next ones. The allocator would return them to the system, and
-// each memtable would then pay for its page faults again. The last arena of the process frees them.
+// each memtable would then pay for its page faults again. In a burst of writes one flush frees
+// several memtables, so more blocks are kept while more are in use. The last arena of the process
+// frees them.
 class SpareBlocks {
  public:
-  char* Take(size_t size) {
+  // `will_fill`: all of the block will probably be written.
+  char* Take(size_t size, bool will_fill) {
     if (size == kBlockBytes) {
       const std::lock_guard lock(mutex_);
+      ++used_;
       if (count_ > 0) return std::exchange(blocks_[--count_], nullptr);
     }
-    return static_cast<char*>(::operator new(sizeof(Link) + size, std::nothrow));
+    char* const block = static_cast<char*>(::operator new(sizeof(Link) + size, std::nothrow));
+    if (block == nullptr) {
+      if (size == kBlockBytes) --used_;
+      return nullptr;
+    }
+    PreferHugePages(block, size);
+    if (will_fill) PopulatePages(block, size);
+    return block;
   }
   void Return(char* block, size_t size) {
+    char* excess = nullptr;
     if (size == kBlockBytes) {
       const std::lock_guard lock(mutex_);
-      if (count_ < blocks_.size()) blocks_[count_++] = std::exchange(block, nullptr);
+      const size_t count_max = std::min(kAlwaysKept + --used_, blocks_.size());
+      if (count_ < count_max) blocks_[count_++] = std::exchange(block, nullptr);
+      if (count_ > count_max) excess = std::exchange(blocks_[--count_], nullptr);
     }
     ::operator delete(block);
+    ::operator delete(excess);
   }
   void CountArenas(int change) {
     const std::lock_guard lock(mutex_);
@@ -45,10 +65,12 @@ class SpareBlocks {
 
  private:
   static constexpr size_t kBlockBytes = 256 << 10;
+  static constexpr size_t kAlwaysKept = 64;
 
   std::mutex mutex_;
-  std::array<char*, 64> blocks_{};
+  std::array<char*, 256> blocks_{};
   size_t count_ = 0;
+  std::atomic<size_t> used_{0};  // blocks of this size in arenas
   int arenas_ = 0;
 };
 
@@ -84,9 +106,8 @@ char* Arena::AllocateSlow(size_t size) {
 }
 
 char* Arena::NewBlock(size_t size) {
-  char* const block = Spares()->Take(size);
+  char* const block = Spares()->Take(size, bytes_reserved() >= kBusyFromBytes);
   if (block == nullptr) return nullptr;
-  PreferHugePages(block, size);
   const Link link{newest_block_, size};
   std::memcpy(block, &link, sizeof(link));
   newest_block_ = block;

@@ -20,8 +20,8 @@ namespace varve {
 // updated.
 //
 // Each key touches another page of a large array. So the index begins with a small array, and
-// moves to larger ones as it fills. The old ones stay for their readers, which cannot see the
-// sequences of later entries anyway.
+// moves to larger ones as it fills. If the entries are long, it does not need the largest one. The
+// old arrays stay for their readers, which cannot see the sequences of later entries anyway.
 class KeyIndex {
  public:
   // One slot per 64 expected bytes, rounded up to a power of two.
@@ -78,9 +78,10 @@ class KeyIndex {
   const Slots* current() const { return current_.load(std::memory_order_acquire); }
   // Moves to the next array. Returns false if there is none, or no memory for it.
   bool Grow();
+  size_t NextCount() const;
 
   const size_t slots_max_;
-  std::array<Slots, 3> arrays_;
+  std::array<Slots, 4> arrays_;
   size_t arrays_used_ = 0;  // used by the writer
   size_t room_ = 0;         // how many more keys the present array accepts; used by the writer
   std::atomic<const Slots*> current_{nullptr};

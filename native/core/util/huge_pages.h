@@ -14,4 +14,8 @@ constexpr size_t kHugePagesMin = size_t{1} << 20;
 // system may ignore the request.
 void PreferHugePages(const char* data, size_t size);
 
+// Maps the pages of `data` in one system call, which is cheaper than a page fault for each. It is
+// for memory that will be written soon. Its contents stay. The system may ignore the request.
+void PopulatePages(const void* data, size_t size);
+
 }  // namespace varve
