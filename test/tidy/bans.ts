@@ -103,6 +103,13 @@ export const bans: readonly Ban[] = [
     look: 'code'
   },
   {
+    what: 'a prefetch that GCC may remove',
+    pattern: /\b__builtin_prefetch\([^,;]*\);/g,
+    files: /^native\/core\/(block|table|read)\//,
+    instead: 'PrefetchAddress or PrefetchBytes of core/util/prefetch.h',
+    look: 'code'
+  },
+  {
     what: 'a header without #pragma once',
     pattern: /^(?![\s\S]*#pragma once)[\s\S]/g,
     files: /^(native|test\/native)\/.*\.h$/,

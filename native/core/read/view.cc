@@ -120,6 +120,7 @@ Status View::Get(const LookupKey& key, ReadTier tier, LookupResult* result) cons
   result->state = LookupResult::State::kMissing;
   result->covering = 0;
   memtable_->Prefetch(key.hash);
+  for (const auto& memtable : frozen_) memtable->Prefetch(key.hash);
   Candidates candidates;
   FindCandidates(key, &candidates);
   memtable_->Get(key, result);

@@ -5,6 +5,7 @@
 #include <cmath>
 
 #include "core/util/coding.h"
+#include "core/util/prefetch.h"
 
 namespace varve {
 namespace {
@@ -99,9 +100,7 @@ bool Filter::MayContain(uint64_t hash) const {
 
 void Filter::Prefetch(uint64_t hash) const {
   if (line_count_ == 0) return;
-  const char* line = lines_ + LineOf(hash, line_count_);
-  __builtin_prefetch(line);
-  __builtin_prefetch(line + kLineBytes - 1);  // the section may start in the middle of a cache line
+  PrefetchBytes(lines_ + LineOf(hash, line_count_), kLineBytes);
 }
 
 }  // namespace varve
