@@ -99,6 +99,8 @@ export class Reader {
     let size = native.getBytes(engine, space, key, sequence, nowMs, tier, slabs.slab, slabs.offset)
     if (size === needsTime)
       size = native.getBytes(engine, space, key, sequence, clock(), tier, slabs.slab, slabs.offset)
+    // Every read makes this comparison, so the first absent key does not make V8 discard the optimised code.
+    if (size === missing) return undefined
     if (typeof size !== 'number') return asView ? new Uint8Array(size.buffer, size.byteOffset, size.length) : size
     if (size >= 0) {
       const start = slabs.offset
@@ -107,7 +109,6 @@ export class Reader {
       if (asView) return new Uint8Array(slabs.buffer, start, size)
       return new SlabBuffer(slabs.buffer, start, size)
     }
-    if (size === missing) return undefined
     if (size === wouldBlock) return diskNeeded
     if (size === typed) return this.#head()
     return this.#getLong(key, asView, sequence, nowMs, tier, left - size)
