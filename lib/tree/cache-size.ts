@@ -3,8 +3,8 @@
 // The block cache and the page cache of the operating system compete for the same memory. The page cache holds more
 // entries in it, because its blocks are compressed, and a read from it is much faster than one from the disk. So beside
 // files that may not fit into memory, a block cache of the default size grows only while few reads need the disk,
-// and only while it is hit often enough. It is not shrunk again, because the allocator would keep most of the freed
-// memory.
+// and only while it is hit often enough. It is not shrunk again, because the remaining blocks would keep most of
+// the freed memory from returning to the system.
 
 import native from '#native'
 import type { Settings } from '../options/options.ts'

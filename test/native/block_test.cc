@@ -31,7 +31,7 @@ bool Before(const Entry& a, const Entry& b) {
 // Copies the contents to memory of exactly this size, so that AddressSanitizer detects reads
 // outside.
 Status Parse(Slice contents, Block* block) {
-  auto bytes = std::make_unique<char[]>(contents.size());
+  BlockMemory bytes = AllocateBlock(contents.size(), BlockLife::kShort);
   std::memcpy(bytes.get(), contents.data(), contents.size());
   return Block::Parse(std::move(bytes), contents.size(), block);
 }

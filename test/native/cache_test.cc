@@ -24,7 +24,7 @@ Block BlockOf(uint64_t number) {
   const std::string key = "key" + std::to_string(1'000'000 + number);
   builder.Add(key, Hash64(key), PackTrailer(1, Kind::kPut), std::string(kValueBytes, 'v'));
   const Slice contents = builder.Finish();
-  auto bytes = std::make_unique<char[]>(contents.size());
+  BlockMemory bytes = AllocateBlock(contents.size(), BlockLife::kCached);
   std::memcpy(bytes.get(), contents.data(), contents.size());
   Block block;
   EXPECT_TRUE(Block::Parse(std::move(bytes), contents.size(), &block).ok());

@@ -22,7 +22,7 @@ class CompressionTest : public testing::TestWithParam<Compression> {
  protected:
   Compressor compressor_;
   Slice stored_;
-  std::unique_ptr<char[]> read_;
+  BlockMemory read_;
 };
 
 INSTANTIATE_TEST_SUITE_P(Compressions, CompressionTest,
@@ -34,7 +34,7 @@ TEST_P(CompressionTest, DecompressionRestoresTheContents) {
     while (contents.size() < size) contents += "entry " + std::to_string(contents.size());
     ASSERT_TRUE(compressor_.Compress(GetParam(), contents, &stored_)) << size;
     EXPECT_LE(stored_.size(), contents.size() - contents.size() / 8);
-    ASSERT_TRUE(Decompress(GetParam(), stored_, &read_).ok());
+    ASSERT_TRUE(Decompress(GetParam(), stored_, BlockLife::kShort, &read_).ok());
     EXPECT_EQ(Slice(read_.get(), DecompressedSize(stored_)), contents);
   }
 }
@@ -51,17 +51,18 @@ TEST_P(CompressionTest, ContentsAreCompressedUpToTheLimit) {
   const std::string contents(kCompressedContentsMax + 1, 'x');
   EXPECT_FALSE(compressor_.Compress(GetParam(), contents, &stored_));
   ASSERT_TRUE(compressor_.Compress(GetParam(), Slice(contents).substr(1), &stored_));
-  EXPECT_TRUE(Decompress(GetParam(), stored_, &read_).ok());
+  EXPECT_TRUE(Decompress(GetParam(), stored_, BlockLife::kShort, &read_).ok());
 }
 
 TEST_P(CompressionTest, DamageIsReportedOrKeepsTheSize) {
   ASSERT_TRUE(compressor_.Compress(GetParam(), std::string(4096, 'x'), &stored_));
   for (size_t at = 0; at < stored_.size(); ++at) {
-    EXPECT_TRUE(Decompress(GetParam(), stored_.substr(0, at), &read_).IsCorruption());
+    EXPECT_TRUE(
+        Decompress(GetParam(), stored_.substr(0, at), BlockLife::kShort, &read_).IsCorruption());
     for (int bit = 0; bit < 8; ++bit) {
       std::string damaged(stored_);
       damaged[at] = static_cast<char>(damaged[at] ^ (1 << bit));
-      if (Decompress(GetParam(), damaged, &read_).ok()) {
+      if (Decompress(GetParam(), damaged, BlockLife::kShort, &read_).ok()) {
         EXPECT_EQ(DecompressedSize(damaged), 4096u);
       }
     }
@@ -72,7 +73,7 @@ TEST_P(CompressionTest, AnImpossibleSizeIsRefusedWithoutAnAllocation) {
   ASSERT_TRUE(compressor_.Compress(GetParam(), std::string(4096, 'x'), &stored_));
   std::string damaged(stored_);
   EncodeFixed32(damaged.data(), 1u << 30);
-  EXPECT_TRUE(Decompress(GetParam(), damaged, &read_).IsCorruption());
+  EXPECT_TRUE(Decompress(GetParam(), damaged, BlockLife::kShort, &read_).IsCorruption());
   EXPECT_FALSE(read_);
 }
 

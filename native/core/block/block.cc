@@ -37,7 +37,7 @@ bool FindRestart(const Block& block, Slice key, uint64_t trailer, uint32_t* rest
   return true;
 }
 
-Status Block::Parse(std::unique_ptr<char[]> contents, size_t size, Block* block) {
+Status Block::Parse(BlockMemory contents, size_t size, Block* block) {
   if (size < kBlockFooterBytes || size > UINT32_MAX) {
     return Status::Corruption("a block has an impossible size");
   }

@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "core/block/memory.h"
 #include "core/entry/cursor.h"
 
 namespace varve {
@@ -29,7 +30,7 @@ class Block {
   static char TagOf(uint64_t hash) { return static_cast<char>(hash); }
 
   // Takes over the decompressed contents, without the compression type and the checksum.
-  static Status Parse(std::unique_ptr<char[]> contents, size_t size, Block* block);
+  static Status Parse(BlockMemory contents, size_t size, Block* block);
 
   // Finds the newest version of `key` that is not newer than seek_trailer, with the hash index if
   // there is one. Slices point into the block. kFound: *trailer and *value are set. kAbsent: the
@@ -62,7 +63,7 @@ class Block {
   Found Scan(uint32_t restart, uint32_t interval_end, Slice key, uint64_t seek_trailer,
              uint64_t* trailer, Slice* value) const;
 
-  std::unique_ptr<char[]> contents_;
+  BlockMemory contents_;
   size_t size_ = 0;
   uint32_t entries_end_ = 0;
   uint32_t restarts_ = 0;

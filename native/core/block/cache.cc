@@ -32,7 +32,8 @@ BlockPin& BlockPin::operator=(BlockPin&& other) noexcept {
 void BlockPin::Release() {
   CachedBlock* const block = std::exchange(block_, nullptr);
   if (block == nullptr || block->references.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
-  const std::unique_ptr<CachedBlock> last(block);
+  const BlockMemory memory(reinterpret_cast<char*>(block));
+  std::destroy_at(block);
 }
 
 const Block* BlockPin::get() const { return block_ == nullptr ? nullptr : &block_->block; }
@@ -75,10 +76,10 @@ bool BlockSlots::PrefetchBlock(uint32_t block) const {
 }
 
 BlockPin BlockSlots::Insert(uint32_t block, Block contents, CacheFill fill) {
-  auto owned = std::make_unique<CachedBlock>();
-  owned->block = std::move(contents);
-  owned->references.store(1, std::memory_order_relaxed);
-  CachedBlock* const cached = owned.release();
+  char* const memory = AllocateBlock(sizeof(CachedBlock), LifeOf(fill)).release();
+  CachedBlock* const cached = std::construct_at(reinterpret_cast<CachedBlock*>(memory));
+  cached->block = std::move(contents);
+  cached->references.store(1, std::memory_order_relaxed);
   BlockPin pin(cached);
   if (cache_ == nullptr) return pin;
   return cache_->ShardOf(table_hash_, block)

@@ -22,6 +22,10 @@ enum class CacheFill : uint8_t {
   kAlways,
 };
 
+inline BlockLife LifeOf(CacheFill fill) {
+  return fill == CacheFill::kNever ? BlockLife::kShort : BlockLife::kCached;
+}
+
 struct CachedBlock;
 
 struct CacheSlot {
@@ -33,12 +37,12 @@ struct CachedBlock {
   Block block;
   std::atomic<uint32_t> references{0};
   // Protected by the shard's mutex while the cache has a reference.
+  uint8_t hits = 0;
+  bool in_main = false;
   CachedBlock* previous = nullptr;
   CachedBlock* next = nullptr;
   CacheSlot* slot = nullptr;
   uint64_t fingerprint = 0;
-  uint8_t hits = 0;
-  bool in_main = false;
 };
 
 // A counted reference to a block.

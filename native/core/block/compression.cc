@@ -116,10 +116,10 @@ size_t DecompressedSize(Slice stored) {
   return stored.size() <= kSizeBytes ? 0 : DecodeFixed32(stored.data());
 }
 
-Status Decompress(Compression compression, Slice stored, std::unique_ptr<char[]>* contents) {
+Status Decompress(Compression compression, Slice stored, BlockLife life, BlockMemory* contents) {
   const size_t size = DecompressedSize(stored);
   if (size == 0 || !IsPossible(compression, stored.substr(kSizeBytes), size)) return Malformed();
-  auto bytes = std::make_unique_for_overwrite<char[]>(size);
+  BlockMemory bytes = AllocateBlock(size, life);
   VARVE_TRY(Decode(compression, stored.substr(kSizeBytes), bytes.get(), size));
   *contents = std::move(bytes);
   return Status::Ok();

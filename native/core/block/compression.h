@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "core/block/memory.h"
 #include "core/util/status.h"
 
 struct ZSTD_CCtx_s;
@@ -43,6 +44,6 @@ class Compressor {
 size_t DecompressedSize(Slice stored);
 
 // kCorruption if the bytes do not decompress to the size that they state.
-Status Decompress(Compression compression, Slice stored, std::unique_ptr<char[]>* contents);
+Status Decompress(Compression compression, Slice stored, BlockLife life, BlockMemory* contents);
 
 }  // namespace varve

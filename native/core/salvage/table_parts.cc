@@ -101,7 +101,7 @@ bool TableParts::ReadBytes(uint64_t offset, size_t size, char* to) const {
 bool TableParts::Read(const Part& part, Block* block) const {
   const auto size = static_cast<size_t>(part.bytes);
   if (size <= kBlockTrailerBytes) return false;
-  auto bytes = std::make_unique_for_overwrite<char[]>(size);
+  BlockMemory bytes = AllocateBlock(size, BlockLife::kShort);
   if (!ReadBytes(part.offset, size, bytes.get())) return false;
   const size_t covered = size - kTableChecksumBytes;
   if (seed_.Of(KindOf(TablePart::kBlock), part.offset, bytes.get(), covered) !=
@@ -109,7 +109,7 @@ bool TableParts::Read(const Part& part, Block* block) const {
     return false;
   }
   const Slice stored(bytes.get(), covered);
-  return ParseTableBlock(stored, std::move(bytes), block).ok();
+  return ParseTableBlock(stored, std::move(bytes), BlockLife::kShort, block).ok();
 }
 
 Status TableParts::Locate() {

@@ -8,7 +8,7 @@
 
 namespace varve {
 
-Status ParseTableBlock(Slice stored, std::unique_ptr<char[]> owner, Block* block) {
+Status ParseTableBlock(Slice stored, BlockMemory owner, BlockLife life, Block* block) {
   const size_t size = ContentsBytes(stored);
   const auto compression = static_cast<Compression>(stored.back());
   stored.remove_suffix(1);
@@ -16,9 +16,9 @@ Status ParseTableBlock(Slice stored, std::unique_ptr<char[]> owner, Block* block
     return Status::Unsupported("a block's compression is not known");
   }
   if (compression != Compression::kNone) {
-    VARVE_TRY(Decompress(compression, stored, &owner));
+    VARVE_TRY(Decompress(compression, stored, life, &owner));
   } else if (!owner) {
-    owner = std::make_unique_for_overwrite<char[]>(size);
+    owner = AllocateBlock(size, life);
     std::memcpy(owner.get(), stored.data(), size);
   }
   return Block::Parse(std::move(owner), size, block);

@@ -9,7 +9,7 @@ namespace varve {
 
 // `stored` is the contents and the compression byte, whose checksum is correct. If `owner` is not
 // null, it begins with these bytes, and an uncompressed block takes it over instead of copying them.
-Status ParseTableBlock(Slice stored, std::unique_ptr<char[]> owner, Block* block);
+Status ParseTableBlock(Slice stored, BlockMemory owner, BlockLife life, Block* block);
 
 // The size of the contents after decompression.
 size_t ContentsBytes(Slice stored);

@@ -184,7 +184,7 @@ Status TableCursor::LoadAhead(uint32_t block) {
   const char* const bytes =
       ahead_.get() + (index().block_offset(block) - index().block_offset(ahead_first_));
   Block parsed;
-  VARVE_TRY(table_->AdoptBlock(block, bytes, nullptr, options_.tier, &parsed));
+  VARVE_TRY(table_->AdoptBlock(block, bytes, nullptr, options_.tier, Fill(), &parsed));
   pin_ = table_->slots_->Insert(block, std::move(parsed), Fill());
   return Status::Ok();
 }

@@ -7,7 +7,6 @@
 #include "core/block/entry.h"
 #include "core/table/block.h"
 #include "core/util/coding.h"
-#include "core/util/huge_pages.h"
 
 namespace varve {
 namespace {
@@ -182,17 +181,16 @@ Status TableReader::FetchBlock(uint32_t block, ReadTier tier, CacheFill fill, Bl
   }
   // Compressed bytes are needed only for a moment. On the heap they would leave gaps between cached blocks.
   char stack[kStackBlockBytesMax];
-  std::unique_ptr<char[]> owner;
+  BlockMemory owner;
   if (size > sizeof(stack) || properties_.compressed_blocks * 2 < properties_.blocks) {
-    owner = std::make_unique_for_overwrite<char[]>(size);
-    PreferHugePages(owner.get(), size);
+    owner = AllocateBlock(size, LifeOf(fill));
   }
   char* const bytes = owner ? owner.get() : stack;
   VARVE_TRY(ReadRange(index_.block_offset(block), size, tier, bytes));
   Increment(tier == ReadTier::kNoWait ? &counters_->blocks_from_page_cache
                                       : &counters_->blocks_from_disk);
   Block parsed;
-  VARVE_TRY(AdoptBlock(block, bytes, std::move(owner), tier, &parsed));
+  VARVE_TRY(AdoptBlock(block, bytes, std::move(owner), tier, fill, &parsed));
   *pin = slots_->Insert(block, std::move(parsed), fill);
   return Status::Ok();
 }
@@ -211,8 +209,8 @@ Status TableReader::ReadRange(uint64_t offset, size_t size, ReadTier tier, char*
   return status;
 }
 
-Status TableReader::AdoptBlock(uint32_t block, const char* bytes, std::unique_ptr<char[]> owner,
-                               ReadTier tier, Block* parsed) const {
+Status TableReader::AdoptBlock(uint32_t block, const char* bytes, BlockMemory owner, ReadTier tier,
+                               CacheFill fill, Block* parsed) const {
   const uint64_t offset = index_.block_offset(block);
   const size_t size = index_.block_bytes(block) - kTableChecksumBytes;
   const uint32_t checksum = seed_.Of(static_cast<uint8_t>(TablePart::kBlock), offset, bytes, size);
@@ -224,7 +222,7 @@ Status TableReader::AdoptBlock(uint32_t block, const char* bytes, std::unique_pt
     Increment(&counters_->would_block);
     return Status::WouldBlock();
   }
-  return ParseTableBlock(stored, std::move(owner), parsed).At(path_, offset);
+  return ParseTableBlock(stored, std::move(owner), LifeOf(fill), parsed).At(path_, offset);
 }
 
 Status TableReader::DamagedBlock(uint32_t block) const {

@@ -113,8 +113,8 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   Status ReadRange(uint64_t offset, size_t size, ReadTier tier, char* to) const;
   // Verifies and parses a block that was just read with its trailer. `owner`: see ParseTableBlock.
   // kWouldBlock: it decompresses to more than the tier allows.
-  Status AdoptBlock(uint32_t block, const char* bytes, std::unique_ptr<char[]> owner, ReadTier tier,
-                    Block* parsed) const;
+  Status AdoptBlock(uint32_t block, const char* bytes, BlockMemory owner, ReadTier tier,
+                    CacheFill fill, Block* parsed) const;
   Status DamagedBlock(uint32_t block) const;
 
   std::string path_;

@@ -75,7 +75,7 @@ class TableVerifier {
     }
     const size_t size = index_.block_offset(*end) - batch_offset_;
     if (size > capacity_) {
-      batch_ = std::make_unique_for_overwrite<char[]>(size);
+      batch_ = AllocateBlock(size, BlockLife::kShort);
       capacity_ = size;
     }
     VARVE_TRY(table_.ReadRange(batch_offset_, size, ReadTier::kMayBlock, batch_.get()));
@@ -88,13 +88,14 @@ class TableVerifier {
     const char* const bytes = batch_.get() + (index_.block_offset(number) - batch_offset_);
     if (bytes[size - kBlockTrailerBytes] != 0) ++seen_.compressed_blocks;
     // A block that fills the buffer takes it over, so that a long value is not in memory twice.
-    std::unique_ptr<char[]> owner;
+    BlockMemory owner;
     if (size == capacity_) {
       capacity_ = 0;
       owner = std::move(batch_);
     }
     Block block;
-    VARVE_TRY(table_.AdoptBlock(number, bytes, std::move(owner), ReadTier::kMayBlock, &block));
+    VARVE_TRY(table_.AdoptBlock(number, bytes, std::move(owner), ReadTier::kMayBlock,
+                                CacheFill::kNever, &block));
     BlockWalker walker;
     walker.Attach(&block);
     bool first = true;
@@ -190,7 +191,7 @@ class TableVerifier {
   const std::atomic<bool>* const cancelled_;
   std::atomic<uint64_t>* const bytes_done_;
   uint64_t batch_offset_ = 0;
-  std::unique_ptr<char[]> batch_;
+  BlockMemory batch_;
   size_t capacity_ = 0;
   TableProperties seen_;
   std::string last_key_;

@@ -1,0 +1,221 @@
+// BlockHeap: chunks with boundary tags, and the regions that they divide.
+#include "core/block/memory.h"
+
+#if defined(__linux__)
+#include <sys/mman.h>
+#endif
+
+#include <algorithm>
+#include <bit>
+#include <new>
+#include <utility>
+
+#include "core/util/huge_pages.h"
+#include "core/util/immortal.h"
+
+namespace varve {
+
+// Precedes the bytes of every allocation.
+struct alignas(16) ChunkHeader {
+  uint32_t size = 0;           // with the header; 0: not a part of a region
+  uint32_t previous_size = 0;  // 0: the first chunk of its region
+  bool is_last = false;
+  bool is_free = false;
+};
+
+namespace {
+
+constexpr size_t kHugePageBytes = 2 << 20;
+// Regions are small until they add up to a huge page, so that a small cache takes little memory.
+constexpr size_t kSmallRegionBytes = 256 << 10;
+// Each region may be a mapping of its own, of which a process can have only so many. So regions
+// grow with the heap.
+constexpr size_t kRegionGrowthDivisor = 128, kRegionBytesMax = 1 << 30;
+
+// Large regions bypass the system's allocator. It would keep a freed one for the thread that
+// allocated it, while another thread fills the cache again.
+#if defined(__linux__)
+
+// Returns nullptr if there is no memory. The start is aligned to a huge page.
+void* MapRegion(size_t size) {
+  void* const mapped = mmap(nullptr, size + kHugePageBytes, PROT_READ | PROT_WRITE,
+                            MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  if (mapped == MAP_FAILED) return nullptr;
+  const size_t after = reinterpret_cast<uintptr_t>(mapped) % kHugePageBytes;
+  char* const start = static_cast<char*>(mapped) + kHugePageBytes - after;
+  munmap(mapped, kHugePageBytes - after);
+  if (after != 0) munmap(start + size, after);
+  PreferHugePages(start, size);
+  return start;
+}
+
+void UnmapRegion(void* start, size_t size) { munmap(start, size); }
+
+#else
+
+void* MapRegion(size_t size) { return ::operator new(size, std::nothrow); }
+void UnmapRegion(void* start, size_t) { ::operator delete(start); }
+
+#endif
+
+ChunkHeader* HeaderOf(char* bytes) { return reinterpret_cast<ChunkHeader*>(bytes) - 1; }
+
+BlockHeap* SharedBlockHeap() {
+  static Immortal<BlockHeap> heap;
+  return heap.get();
+}
+
+// AddressSanitizer knows only the bounds of what the system's allocator returns.
+#if defined(__SANITIZE_ADDRESS__)
+constexpr bool kUsesBlockHeap = false;
+#else
+constexpr bool kUsesBlockHeap = true;
+#endif
+
+}  // namespace
+
+struct BlockHeap::Chunk : ChunkHeader {
+  Chunk* At(ptrdiff_t offset) {
+    return reinterpret_cast<Chunk*>(reinterpret_cast<char*>(this) + offset);
+  }
+  void Resize(size_t bytes, bool ends_region) {
+    size = static_cast<uint32_t>(bytes);
+    is_last = ends_region;
+    if (!is_last) At(size)->previous_size = size;
+  }
+
+  // Only in a free chunk; otherwise the caller's bytes begin here.
+  Chunk* before = nullptr;
+  Chunk* after = nullptr;
+};
+
+BlockMemory AllocateBlock(size_t size, BlockLife life) {
+  if (kUsesBlockHeap && life == BlockLife::kCached && size <= BlockHeap::kBytesMax) {
+    return BlockMemory(SharedBlockHeap()->Allocate(size));
+  }
+  auto* const header = static_cast<ChunkHeader*>(::operator new(sizeof(ChunkHeader) + size));
+  char* const bytes = reinterpret_cast<char*>(std::construct_at(header) + 1);
+  PreferHugePages(bytes, size);
+  return BlockMemory(bytes);
+}
+
+void FreeBlockMemory::operator()(char* bytes) const {
+  if (HeaderOf(bytes)->size != 0) return SharedBlockHeap()->Free(bytes);
+  ::operator delete(HeaderOf(bytes));
+}
+
+BlockHeap::~BlockHeap() { DeleteRegion(spare_); }
+
+char* BlockHeap::Allocate(size_t size) {
+  static_assert(sizeof(Chunk) == kUnitBytes);
+  const size_t needed = (sizeof(ChunkHeader) + size + kUnitBytes - 1) / kUnitBytes * kUnitBytes;
+  std::unique_lock lock(mutex_);
+  Chunk* chunk = TakeFitting(needed);
+  if (chunk == nullptr) chunk = TakeRegion(&lock);
+  if (chunk->size > needed) {
+    Chunk* const rest = std::construct_at(chunk->At(static_cast<ptrdiff_t>(needed)));
+    rest->Resize(chunk->size - needed, chunk->is_last);
+    chunk->Resize(needed, false);
+    Link(rest);
+  }
+  return reinterpret_cast<char*>(chunk) + sizeof(ChunkHeader);
+}
+
+void BlockHeap::Free(char* bytes) {
+  std::unique_lock lock(mutex_);
+  Chunk* const chunk = JoinNeighbours(static_cast<Chunk*>(HeaderOf(bytes)));
+  if (chunk->previous_size != 0 || !chunk->is_last) return Link(chunk);
+  // Without a spare, one block that comes and goes could cost a new region each time.
+  used_region_bytes_ -= chunk->size;
+  Chunk* const old_spare = std::exchange(spare_, chunk);
+  const bool is_too_large = used_region_bytes_ == 0 && chunk->size > kSmallRegionBytes;
+  if (is_too_large) spare_ = nullptr;
+  lock.unlock();
+  DeleteRegion(old_spare);
+  if (is_too_large) DeleteRegion(chunk);
+}
+
+size_t BlockHeap::region_bytes() const {
+  const std::lock_guard lock(mutex_);
+  return used_region_bytes_ + (spare_ == nullptr ? 0 : spare_->size);
+}
+
+size_t BlockHeap::ListOf(const Chunk& chunk) {
+  return std::min(chunk.size / kUnitBytes, kLists - 1);
+}
+
+void BlockHeap::DeleteRegion(Chunk* region) {
+  if (region != nullptr && region->size > kSmallRegionBytes)
+    return UnmapRegion(region, region->size);
+  ::operator delete(region);
+}
+
+void BlockHeap::Link(Chunk* chunk) {
+  const size_t list = ListOf(*chunk);
+  chunk->is_free = true;
+  chunk->before = nullptr;
+  chunk->after = std::exchange(lists_[list], chunk);
+  if (chunk->after != nullptr) chunk->after->before = chunk;
+  filled_[list / 64] |= uint64_t{1} << list % 64;
+}
+
+void BlockHeap::Unlink(Chunk* chunk) {
+  const size_t list = ListOf(*chunk);
+  chunk->is_free = false;
+  (chunk->before == nullptr ? lists_[list] : chunk->before->after) = chunk->after;
+  if (chunk->after != nullptr) chunk->after->before = chunk->before;
+  if (lists_[list] == nullptr) filled_[list / 64] &= ~(uint64_t{1} << list % 64);
+}
+
+BlockHeap::Chunk* BlockHeap::TakeFitting(size_t size) {
+  const size_t first = size / kUnitBytes;
+  uint64_t wanted = ~uint64_t{0} << first % 64;
+  for (size_t word = first / 64; word < filled_.size(); ++word, wanted = ~uint64_t{0}) {
+    const uint64_t found = filled_[word] & wanted;
+    if (found == 0) continue;
+    Chunk* const chunk = lists_[word * 64 + static_cast<size_t>(std::countr_zero(found))];
+    Unlink(chunk);
+    return chunk;
+  }
+  return nullptr;
+}
+
+BlockHeap::Chunk* BlockHeap::NewRegion(size_t heap_bytes) {
+  const size_t share = std::min(heap_bytes / kRegionGrowthDivisor, kRegionBytesMax);
+  size_t size = (share / kHugePageBytes + 1) * kHugePageBytes;
+  void* memory = heap_bytes < kHugePageBytes ? nullptr : MapRegion(size);
+  if (memory == nullptr) {
+    size = kSmallRegionBytes;
+    memory = ::operator new(size);
+  }
+  Chunk* const region = std::construct_at(static_cast<Chunk*>(memory));
+  region->Resize(size, true);
+  return region;
+}
+
+BlockHeap::Chunk* BlockHeap::TakeRegion(std::unique_lock<std::mutex>* lock) {
+  Chunk* region = std::exchange(spare_, nullptr);
+  if (region == nullptr) {
+    const size_t heap_bytes = used_region_bytes_;
+    lock->unlock();  // the fault of a huge page can take milliseconds
+    region = NewRegion(heap_bytes);
+    lock->lock();
+  }
+  used_region_bytes_ += region->size;
+  return region;
+}
+
+BlockHeap::Chunk* BlockHeap::JoinNeighbours(Chunk* chunk) {
+  if (!chunk->is_last && chunk->At(chunk->size)->is_free) {
+    Chunk* const next = chunk->At(chunk->size);
+    Unlink(next);
+    chunk->Resize(chunk->size + next->size, next->is_last);
+  }
+  Chunk* const previous = chunk->At(-static_cast<ptrdiff_t>(chunk->previous_size));
+  if (previous == chunk || !previous->is_free) return chunk;
+  Unlink(previous);
+  previous->Resize(previous->size + chunk->size, chunk->is_last);
+  return previous;
+}
+
+}  // namespace varve

@@ -1,0 +1,65 @@
+// The memory of blocks. A cache that fills needs a new page for nearly every block, and the page
+// fault takes longer than reading the block. So cached blocks are packed into huge pages.
+//
+// Thread safety: any thread.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+
+namespace varve {
+
+struct FreeBlockMemory {
+  void operator()(char* bytes) const;
+};
+using BlockMemory = std::unique_ptr<char[], FreeBlockMemory>;
+
+enum class BlockLife : uint8_t {
+  kShort,   // from the system's allocator, so that compactions do not take the heap's mutex
+  kCached,  // from a BlockHeap that the process shares, unless the block is very large
+};
+
+// The memory is not initialized, and is aligned to 16 bytes.
+BlockMemory AllocateBlock(size_t size, BlockLife life);
+
+// A best-fit allocator within large regions. Free neighbours are joined. An empty region is given
+// back to the system, except for one spare.
+class BlockHeap {
+ public:
+  static constexpr size_t kBytesMax = 64 << 10;
+
+  BlockHeap() = default;
+  BlockHeap(const BlockHeap&) = delete;
+  BlockHeap& operator=(const BlockHeap&) = delete;
+  ~BlockHeap();  // REQUIRES: everything was freed
+
+  char* Allocate(size_t size);  // REQUIRES: size <= kBytesMax
+  void Free(char* bytes);
+  size_t region_bytes() const;
+
+ private:
+  struct Chunk;
+  static constexpr size_t kUnitBytes = 32;
+  // List n has the free chunks of n units. The last one has all larger ones too.
+  static constexpr size_t kLists = kBytesMax / kUnitBytes + 2;
+
+  static size_t ListOf(const Chunk& chunk);
+  static Chunk* NewRegion(size_t heap_bytes);
+  static void DeleteRegion(Chunk* region);
+  void Link(Chunk* chunk);
+  void Unlink(Chunk* chunk);
+  Chunk* TakeFitting(size_t size);
+  Chunk* TakeRegion(std::unique_lock<std::mutex>* lock);
+  Chunk* JoinNeighbours(Chunk* chunk);
+
+  mutable std::mutex mutex_;
+  std::array<Chunk*, kLists> lists_{};
+  std::array<uint64_t, kLists / 64 + 1> filled_{};  // a bit for each list that is not empty
+  Chunk* spare_ = nullptr;
+  size_t used_region_bytes_ = 0;  // without the spare
+};
+
+}  // namespace varve

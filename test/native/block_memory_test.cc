@@ -1,0 +1,130 @@
+// BlockHeap: allocations never overlap, and freed memory is used again or given back.
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <cstring>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "core/block/memory.h"
+#include "testing/seeded_random.h"
+
+namespace varve::block_memory_test {
+namespace {
+
+constexpr size_t kMiB = 1 << 20;
+
+// Allocations that are filled with a byte each, which is checked when they are freed.
+class Filled {
+ public:
+  explicit Filled(BlockHeap* heap) : heap_(heap) {}
+  ~Filled() {
+    while (count() > 0) Free(count() - 1);
+  }
+  void Add(size_t size) {
+    const One one{heap_->Allocate(size), size, static_cast<char>(++added_)};
+    EXPECT_EQ(reinterpret_cast<uintptr_t>(one.bytes) % 16, 0u);
+    std::memset(one.bytes, one.fill, size);
+    all_.push_back(one);
+    bytes_ += size;
+  }
+  void Free(size_t at) {
+    const One one = std::exchange(all_[at], all_.back());
+    all_.pop_back();
+    EXPECT_TRUE(std::string_view(one.bytes, one.size) == std::string(one.size, one.fill));
+    heap_->Free(one.bytes);
+    bytes_ -= one.size;
+  }
+  size_t count() const { return all_.size(); }
+  size_t bytes() const { return bytes_; }
+
+ private:
+  struct One {
+    char* bytes;
+    size_t size;
+    char fill;
+  };
+  BlockHeap* const heap_;
+  std::vector<One> all_;
+  size_t bytes_ = 0, added_ = 0;
+};
+
+// Replaces random allocations by others, as a full cache does.
+void Churn(Filled* filled, SeededRandom* random, size_t capacity, size_t size_max, int rounds) {
+  for (int i = 0; i < rounds; ++i) {
+    filled->Add(random->Below(size_max + 1));
+    while (filled->bytes() > capacity) filled->Free(random->Below(filled->count()));
+  }
+}
+
+TEST(BlockHeap, EverySizeAtTheEdgesKeepsItsBytes) {
+  BlockHeap heap;
+  Filled filled(&heap);
+  for (size_t size = 0; size <= 70; ++size) {
+    filled.Add(size);
+    filled.Add(BlockHeap::kBytesMax - size);
+  }
+}
+
+TEST(BlockHeap, PacksBlocksTightly) {
+  BlockHeap heap;
+  Filled filled(&heap);
+  filled.Add(4000);
+  EXPECT_LE(heap.region_bytes(), kMiB / 4);
+  while (filled.bytes() < 11 * kMiB + kMiB / 2) filled.Add(4000);
+  EXPECT_LE(heap.region_bytes(), 12 * kMiB);
+}
+
+TEST(BlockHeap, StaysNearWhatIsAllocatedWhileSizesChange) {
+  BlockHeap heap;
+  Filled filled(&heap);
+  SeededRandom random(1);
+  for (const size_t size_max : {size_t{8192}, size_t{2000}, BlockHeap::kBytesMax, size_t{8192}}) {
+    Churn(&filled, &random, 6 * kMiB, size_max, static_cast<int>(48 * kMiB / size_max));
+    EXPECT_LE(heap.region_bytes(), 12 * kMiB) << size_max;
+  }
+}
+
+TEST(BlockHeap, GivesEmptyRegionsBack) {
+  for (uint64_t seed = 0; seed < 4; ++seed) {
+    BlockHeap heap;
+    Filled filled(&heap);
+    SeededRandom random(seed);
+    Churn(&filled, &random, 7 * kMiB, 16 << 10, 2000);
+    EXPECT_GE(heap.region_bytes(), filled.bytes());
+    while (filled.count() > 0) filled.Free(random.Below(filled.count()));
+    EXPECT_LE(heap.region_bytes(), kMiB / 4) << seed;
+  }
+}
+
+TEST(BlockHeap, ManyThreads) {
+  BlockHeap heap;
+  std::vector<std::thread> threads;
+  for (uint64_t seed = 0; seed < 4; ++seed) {
+    threads.emplace_back([&heap, seed] {
+      Filled filled(&heap);
+      SeededRandom random(seed);
+      Churn(&filled, &random, kMiB, 8192, 2000);
+    });
+  }
+  for (std::thread& thread : threads) thread.join();
+  EXPECT_LE(heap.region_bytes(), kMiB / 4);
+}
+
+TEST(BlockMemory, HasAnySizeWithEitherLife) {
+  for (const BlockLife life : {BlockLife::kShort, BlockLife::kCached}) {
+    for (const size_t size :
+         {size_t{0}, BlockHeap::kBytesMax, BlockHeap::kBytesMax + 1, 3 * kMiB}) {
+      const BlockMemory one = AllocateBlock(size, life), other = AllocateBlock(size, life);
+      std::memset(one.get(), 'a', size);
+      std::memset(other.get(), 'b', size);
+      EXPECT_TRUE(std::string_view(one.get(), size) == std::string(size, 'a')) << size;
+    }
+  }
+}
+
+}  // namespace
+}  // namespace varve::block_memory_test
