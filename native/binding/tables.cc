@@ -26,8 +26,10 @@ struct OpenTableWork {
       file =
           std::make_unique<ReopenableFile>(engine->shared_fs(), std::move(file), OpenMode::kRead);
     }
-    return TableReader::Open(std::move(file), number, id, engine->cache(), engine->counters(),
-                             &reader);
+    VARVE_TRY(TableReader::Open(std::move(file), number, id, engine->cache(), engine->counters(),
+                                &reader));
+    reader->set_preloader(engine->preloader());
+    return Status::Ok();
   }
   napi_value Result(Environment* environment) {
     ObjectBuilder opened(environment->env());

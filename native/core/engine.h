@@ -67,6 +67,7 @@ class Engine {
   const std::shared_ptr<Executor>& executor() const { return executor_; }
   const std::shared_ptr<BlockCache>& cache() const { return cache_; }
   const std::shared_ptr<ReadCounters>& counters() const { return counters_; }
+  const std::shared_ptr<Preloader>& preloader() const { return preloader_; }
   std::atomic<uint64_t>& scans() { return scans_; }  // the number of open scans; any thread
 
   // All further reads and writes use `view`. If it has another memtable, writes that are running or
@@ -139,6 +140,7 @@ class Engine {
   const std::shared_ptr<Executor> executor_;
   const std::shared_ptr<BlockCache> cache_;
   const std::shared_ptr<ReadCounters> counters_;
+  const std::shared_ptr<Preloader> preloader_ = std::make_shared<Preloader>(executor_);
   const std::shared_ptr<EmptySpans> empty_spans_ = std::make_shared<EmptySpans>();
   std::atomic<uint64_t> scans_{0};
   std::atomic<Sequence> visible_{0};

@@ -59,6 +59,10 @@ BlockPin BlockSlots::Find(uint32_t block) {
   return cache_->ShardOf(table_hash_, block)->Find(&slots_[block]);
 }
 
+bool BlockSlots::Has(uint32_t block) const {
+  return cache_ != nullptr && slots_[block].block.load(std::memory_order_relaxed) != nullptr;
+}
+
 void BlockSlots::PrefetchSlots(uint32_t first, uint32_t count) const {
   if (cache_ != nullptr) PrefetchBytes(slots_.get() + first, count * sizeof(CacheSlot));
 }

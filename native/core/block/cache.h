@@ -73,6 +73,8 @@ class BlockSlots {
   ~BlockSlots();
   // The cached block, pinned and counted as a hit; empty after a miss.
   BlockPin Find(uint32_t block);
+  // Whether the block is cached. It counts neither a hit nor a miss.
+  bool Has(uint32_t block) const;
   // Starts loading the slots of these blocks, which Find reads first.
   void PrefetchSlots(uint32_t first, uint32_t count) const;
   // Starts loading the cached block. Returns false if there is none.

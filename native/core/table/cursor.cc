@@ -186,6 +186,7 @@ Status TableCursor::LoadAhead(uint32_t block) {
   Block parsed;
   VARVE_TRY(table_->AdoptBlock(block, bytes, nullptr, options_.tier, Fill(), &parsed));
   pin_ = table_->slots_->Insert(block, std::move(parsed), Fill());
+  table_->CountMiss(block, Fill());
   return Status::Ok();
 }
 

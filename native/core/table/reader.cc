@@ -28,7 +28,9 @@ bool IsKnownSection(Slice name) {
 TableReader::TableReader(Key, std::string path, uint64_t number, const FileId& id)
     : path_(std::move(path)), number_(number), id_(id), seed_(id) {}
 
-TableReader::~TableReader() = default;
+TableReader::~TableReader() {
+  if (preloader_) preloader_->Remove(this);
+}
 
 Status TableReader::Open(FileSystem* fs, const std::string& path, uint64_t number, const FileId& id,
                          std::shared_ptr<BlockCache> cache, std::shared_ptr<ReadCounters> counters,
@@ -192,7 +194,41 @@ Status TableReader::FetchBlock(uint32_t block, ReadTier tier, CacheFill fill, Bl
   Block parsed;
   VARVE_TRY(AdoptBlock(block, bytes, std::move(owner), tier, fill, &parsed));
   *pin = slots_->Insert(block, std::move(parsed), fill);
+  CountMiss(block, fill);
   return Status::Ok();
+}
+
+// A value file is not preloaded: its blocks serve one key each, and many of them may be garbage.
+void TableReader::CountMiss(uint32_t block, CacheFill fill) const {
+  if (fill != CacheFill::kAlways || !preloader_ || properties_.values > 0) return;
+  if (!misses_.Add(block, index_.blocks())) return;
+  const CacheStats cache = cache_->Stats();
+  const uint64_t bytes =
+      std::max(properties_.data_bytes, properties_.key_bytes + properties_.value_bytes);
+  if (cache.used_bytes + bytes <= cache.capacity_bytes) preloader_->Add(this);
+}
+
+bool TableReader::Preload(uint32_t* next, char* buffer, size_t buffer_bytes) const {
+  const uint32_t first = *next;
+  const uint64_t start = index_.block_offset(first);
+  uint32_t end = first;
+  while (end < index_.blocks() && index_.block_offset(end + 1) - start <= buffer_bytes) ++end;
+  *next = std::max(end, first + 1);  // skips a block that is larger than the buffer
+  if (!ReadRange(start, index_.block_offset(end) - start, ReadTier::kNoWait, buffer).ok()) {
+    return false;
+  }
+  for (uint32_t block = first; block < end; ++block) {
+    if (slots_->Has(block)) continue;
+    const char* const bytes = buffer + (index_.block_offset(block) - start);
+    Block parsed;
+    if (!AdoptBlock(block, bytes, nullptr, ReadTier::kNoWait, CacheFill::kIfRoom, &parsed).ok()) {
+      return false;
+    }
+    Increment(&counters_->blocks_from_page_cache);
+    slots_->Insert(block, std::move(parsed), CacheFill::kIfRoom);
+    if (!slots_->Has(block)) return false;
+  }
+  return *next < index_.blocks();
 }
 
 Status TableReader::ReadRange(uint64_t offset, size_t size, ReadTier tier, char* to) const {

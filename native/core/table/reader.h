@@ -17,6 +17,7 @@
 #include "core/table/format.h"
 #include "core/table/index.h"
 #include "core/table/layout.h"
+#include "core/table/preloader.h"
 
 namespace varve {
 
@@ -42,6 +43,9 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
                      std::shared_ptr<BlockCache> cache, std::shared_ptr<ReadCounters> counters,
                      std::shared_ptr<TableReader>* table);
   ~TableReader();
+
+  // Lets reads have the table preloaded. REQUIRES: it has a cache, and nothing has been read yet.
+  void set_preloader(std::shared_ptr<Preloader> preloader) { preloader_ = std::move(preloader); }
 
   // The limit for reads with kNoWait: for one block, and for all blocks that a cursor reads until
   // its tier is set again. To read, verify and copy more bytes would occupy the thread for too
@@ -92,6 +96,7 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   Status Verify(const std::atomic<bool>* cancelled, std::atomic<uint64_t>* bytes_done) const;
 
  private:
+  friend class Preloader;
   friend class TableCursor;
   friend class TableProbes;
   friend class TableVerifier;
@@ -110,6 +115,11 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   Status ReadBlock(uint32_t block, ReadTier tier, CacheFill fill, BlockPin* pin) const;
   // Reads a block that is not in the cache, as the tier allows, and caches it as `fill` says.
   Status FetchBlock(uint32_t block, ReadTier tier, CacheFill fill, BlockPin* pin) const;
+  // Has the table preloaded after enough misses of point reads and short scans.
+  void CountMiss(uint32_t block, CacheFill fill) const;
+  // Caches the blocks from *next on that fit into the buffer, and advances *next. Returns false at
+  // the end of the table, or if a block cannot be read without waiting or cached without evicting.
+  bool Preload(uint32_t* next, char* buffer, size_t buffer_bytes) const;
   Status ReadRange(uint64_t offset, size_t size, ReadTier tier, char* to) const;
   // Verifies and parses a block that was just read with its trailer. `owner`: see ParseTableBlock.
   // kWouldBlock: it decompresses to more than the tier allows.
@@ -132,6 +142,8 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   std::shared_ptr<ReadCounters> counters_;
   TableProperties properties_;
   RangeTombstones range_tombstones_;
+  std::shared_ptr<Preloader> preloader_;  // may be null
+  mutable MissCount misses_;
 };
 
 }  // namespace varve
