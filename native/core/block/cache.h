@@ -22,6 +22,10 @@ enum class CacheFill : uint8_t {
   kAlways,
 };
 
+inline BlockLife LifeOf(CacheFill fill) {
+  return fill == CacheFill::kNever ? BlockLife::kShort : BlockLife::kCached;
+}
+
 struct CachedBlock;
 
 struct CacheSlot {
@@ -33,12 +37,12 @@ struct CachedBlock {
   Block block;
   std::atomic<uint32_t> references{0};
   // Protected by the shard's mutex while the cache has a reference.
+  uint8_t hits = 0;
+  bool in_main = false;
   CachedBlock* previous = nullptr;
   CachedBlock* next = nullptr;
   CacheSlot* slot = nullptr;
   uint64_t fingerprint = 0;
-  uint8_t hits = 0;
-  bool in_main = false;
 };
 
 // A counted reference to a block.
@@ -69,6 +73,8 @@ class BlockSlots {
   ~BlockSlots();
   // The cached block, pinned and counted as a hit; empty after a miss.
   BlockPin Find(uint32_t block);
+  // Whether the block is cached. It counts neither a hit nor a miss.
+  bool Has(uint32_t block) const;
   // Starts loading the slots of these blocks, which Find reads first.
   void PrefetchSlots(uint32_t first, uint32_t count) const;
   // Starts loading the cached block. Returns false if there is none.
