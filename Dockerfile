@@ -13,6 +13,7 @@ RUN if [ ! -d dist ]; then \
     fi
 RUN npm ci --omit=dev --omit=peer --ignore-scripts --no-audit --no-fund --loglevel=error \
   && find dist node_modules \( -name '*.d.ts' -o -name '*.d.cts' -o -name '*.map' \) -delete \
+  && { grep -rlZ '^// Only for tests and benchmarks' dist | xargs -0r rm; } \
   && addon="prebuilds/linux-$(node -p process.arch)/varve.glibc.node" \
   && install -D "$addon" "/image/opt/varve/$addon" \
   && install -D -m 644 native/index.cjs /image/opt/varve/native/index.cjs \

@@ -38,15 +38,16 @@ function isMusl() {
 
 function chosenBinding() {
   const path = process.env.VARVE_NATIVE_BINDING
-  return path ? attempt(`VARVE_NATIVE_BINDING=${path}`, () => require(resolve(path))) : undefined
+  return attempt(`VARVE_NATIVE_BINDING=${path}`, () => require(resolve(path)))
 }
 
 function localBuild() {
   for (const directory of [root, __dirname]) {
-    if (!existsSync(join(directory, 'build'))) continue
-    const binding = attempt(`a local build in ${join(directory, 'build')}`, () =>
-      require(require('node-gyp-build').resolve(directory))
-    )
+    const build = join(directory, 'build')
+    if (!existsSync(build)) continue
+    const [release, debug] = ['Release', 'Debug'].map((kind) => join(build, kind, 'varve.node'))
+    const path = existsSync(debug) && !existsSync(release) ? debug : release
+    const binding = attempt(`a local build in ${build}`, () => require(path))
     if (binding) return binding
   }
   return undefined
@@ -104,13 +105,12 @@ function helpPage(target) {
 }
 
 function load() {
-  const chosen = chosenBinding()
-  if (chosen) return chosen
+  const isChosen = Boolean(process.env.VARVE_NATIVE_BINDING)
+  const built = isChosen ? chosenBinding() : localBuild()
+  if (built) return built
   const target = `${process.platform}-${process.arch}${isMusl() ? '-musl' : ''}`
-  if (!process.env.VARVE_NATIVE_BINDING) {
-    const binding = localBuild() ?? prebuild(target)
-    if (binding) return binding
-  }
+  const prebuilt = isChosen ? undefined : prebuild(target)
+  if (prebuilt) return prebuilt
   const error = new Error(helpPage(target))
   error.code = 'VARVE_NATIVE_UNAVAILABLE'
   return unavailable(error)

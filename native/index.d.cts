@@ -75,6 +75,8 @@ declare namespace native {
    * MiB.
    */
   function preferHugePages(bytes: Uint8Array): void
+  /** Fills up to 256 bytes from the system's secure generator. Returns false for more, on Windows, or if that fails. */
+  function fillRandom(bytes: Uint8Array): boolean
   /**
    * Frees the buffer's memory at once, which leaves it detached, instead of with the next garbage collection. Does
    * nothing if the runtime does not allow that.

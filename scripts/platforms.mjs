@@ -41,6 +41,9 @@ function prepare() {
   const absent = names.filter((name) => !existsSync(join(project, 'node_modules', 'varve', pathOf(name))))
   if (absent.length > 0)
     throw new CheckError(`the tarball has no addon for ${absent.join(', ')}; see "npm run prebuilds"`)
+  // The interpreter imports single modules. The package has their code, but not the files that export it by module.
+  const installed = join(project, 'node_modules', 'varve', 'dist', 'lib')
+  cpSync(inRoot('dist', 'lib'), installed, { recursive: true, force: false })
   const language = inRoot('test', 'support', 'scenario')
   mkdirSync(join(project, 'scenario'))
   for (const file of readdirSync(language)) {

@@ -8,13 +8,21 @@
 //   packages   installs all packages, those of tests and benchmarks too
 //   vendor     copies the sources of LZ4 and Zstandard
 //   addon      compiles the C++
-//   modules    compiles the TypeScript to dist/, and adds Lua in WebAssembly
+//   modules    bundles the TypeScript into dist/, and adds Lua in WebAssembly
 //   types      writes the declarations to dist/
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { buildAddon } from './setup/addon.mjs'
-import { hasDeclarations, hasModules, pageFiles, sourceFiles, writeDeclarations, writeModules } from './setup/dist.mjs'
+import {
+  compilerFiles,
+  hasDeclarations,
+  hasModules,
+  pageFiles,
+  sourceFiles,
+  writeDeclarations,
+  writeModules
+} from './setup/dist.mjs'
 import { withLock } from './setup/lock.mjs'
 import { installPackages, manifestOf } from './setup/packages.mjs'
 import { printDone, withProgress } from './setup/progress.mjs'
@@ -25,12 +33,6 @@ import { nativeFiles } from './support/prebuild.mjs'
 import { ensureScratch, filesUnder, inRoot, scratch } from './support/project.mjs'
 
 const platform = `${process.platform}-${process.arch}`
-const compilerFiles = [
-  'package-lock.json',
-  'scripts/setup/dist.mjs',
-  'scripts/setup/lua.mjs',
-  'scripts/setup/uplot.mjs'
-]
 
 const installing = (title, stamp, manifest) => ({
   title,
@@ -71,7 +73,7 @@ const steps = {
     stamp: join(scratch, 'types.stamp'),
     inputs: () => {
       const ofAddon = filesUnder('native', (name) => name.endsWith('.d.cts'))
-      return hashFiles([...compilerFiles, 'tsconfig.json', ...ofAddon, ...sourceFiles()])
+      return hashFiles([...compilerFiles, ...ofAddon, ...sourceFiles()])
     },
     complete: hasDeclarations,
     make: writeDeclarations

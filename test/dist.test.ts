@@ -1,7 +1,7 @@
 // Every module and file that dist/ refers to exists in an installed package, also those that only a rare path loads.
 import { readdirSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { expect, test } from 'vitest'
 import { open } from '../lib/index.ts'
 import { Package, referencesOf } from './support/specifiers.ts'
@@ -9,14 +9,20 @@ import { root } from './support/varve.ts'
 
 const textOf = (path: string): string => readFileSync(join(root, path), 'utf8')
 const varve = new Package(root, JSON.parse(textOf('package.json')))
-const built = readdirSync(join(root, 'dist'), { recursive: true, encoding: 'utf8' }).map((name) => join('dist', name))
-/** It loads the packages of other stores from the user's project. test/system/cli/ imports with each of them. */
-const ofOtherStores = join('dist', 'server', 'cli', 'import', 'stores', 'packages.js')
+const built = readdirSync(join(root, 'dist'), { recursive: true, withFileTypes: true })
+  .filter((entry) => entry.isFile())
+  .map((entry) => relative(root, join(entry.parentPath, entry.name)))
+const packed = built.filter((path) => varve.isPacked(path))
 
 test.each(['.js', '.cjs', '.d.ts', '.d.cts'])('every reference of the %s files resolves', (ending) => {
-  const paths = built.filter((path) => path.endsWith(ending) && path !== ofOtherStores)
-  expect(paths.length).toBeGreaterThan(50)
+  const paths = packed.filter((path) => path.endsWith(ending))
+  expect(paths.length).toBeGreaterThan(20)
   expect(paths.flatMap((path) => varve.faultsOf(path, textOf(path)))).toEqual([])
+})
+
+test('the package has all files of dist/ except those that export single modules to tests', () => {
+  const isForTests = (path: string): boolean => textOf(path).startsWith('// Only for tests and benchmarks')
+  expect(built.filter((path) => varve.isPacked(path) === isForTests(path))).toEqual([])
 })
 
 test.each([
@@ -24,6 +30,7 @@ test.each([
   ['a.js', `export * from './gone.js'`, 'does not exist'],
   ['a.js', `async function f() { try { await import('./index.ts') } finally {} }`, 'does not exist'],
   ['a.js', `import '../../lib/index.ts'`, 'is not among the files'],
+  ['a.js', `import './base/errors.js'`, 'is not among the files'],
   ['a.js', `import native from '#gone'`, 'is not among the imports'],
   ['a.js', `createRequire(import.meta.url).resolve('#gone')`, 'is not among the imports'],
   ['a.js', `import 'vitest'`, 'is neither a dependency nor a peer'],

@@ -6,6 +6,7 @@
 
 import { toVarveError, VarveError } from '../base/errors.ts'
 import { isFull, isPermanent } from '../disk/fs.ts'
+import { Alarm } from '../tree/alarm.ts'
 import { Pacing } from '../tree/pacing.ts'
 import { bytesOf } from '../tree/version.ts'
 import { Flusher, type FlusherContext } from './flusher.ts'
@@ -36,6 +37,7 @@ const retryMsMax = 5_000
 const toldTries = 7
 /** A merge of level 0 may be followed by that of another level, and by a collection. */
 const followingMax = 3
+const firstWakeMs = 50
 
 export class Scheduler {
   readonly #context: SchedulerContext
@@ -44,6 +46,7 @@ export class Scheduler {
   readonly #pacing: Pacing
   readonly #gate: WriterGate
   readonly #pauses = new RetryPauses()
+  readonly #firstWake = new Alarm(() => this.wake())
   #flushing: Promise<void> | undefined
   #compacting: Promise<void> | undefined
   #closing = false
@@ -95,6 +98,11 @@ export class Scheduler {
       })
     }
     this.#wakeCompaction()
+  }
+
+  /** `wake` after a moment. A process that ends before then would only pay for a compaction that it cancels. */
+  wakeSoon(): void {
+    this.#firstWake.set(firstWakeMs)
   }
 
   #wakeCompaction(): void {
@@ -299,6 +307,7 @@ export class Scheduler {
 
   async close(): Promise<void> {
     this.#closing = true
+    this.#firstWake.end()
     this.#pauses.cut()
     this.#gate.disable()
     this.#compactions.close()

@@ -35,7 +35,6 @@ export class AttachedParts extends Parts {
   override readonly conditional: RemoteConditional
   override readonly transactions: Transactions
   override readonly pins: SharedPins
-  override readonly collections: AttachedCalls = new AttachedCalls(this)
   readonly #port: native.Port
   readonly #link: Link
   readonly #source: RemoteSource
@@ -144,6 +143,10 @@ export class AttachedParts extends Parts {
     this.pins.dropReserved()
     this.#catchUpQuietly()
     this.#alarm.set(tickMs)
+  }
+
+  protected override collectionCalls(): AttachedCalls {
+    return new AttachedCalls(this)
   }
 
   protected override changeSource(): ChangeSource {

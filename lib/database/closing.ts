@@ -26,7 +26,7 @@ export function closeParts(parts: Parts): Promise<void> {
 async function closeOnce(parts: Parts): Promise<void> {
   const { recovered, environment, writer, scheduler, idleMaintenance, health, engine } = parts
   parts.isClosed = true
-  parts.collections.endWaits()
+  parts.endWaits()
   await endCopies(parts)
   await parts.spaceCompressions.store()
   // An earlier failure was already reported by an event and by every later write.

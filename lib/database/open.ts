@@ -120,7 +120,7 @@ async function partsOf(directory: string, settings: Settings, environment: Envir
 
 // Reads the names of the spaces and the records of the indexes.
 async function load(parts: Parts): Promise<void> {
-  if (parts instanceof AttachedParts) return parts.greet()
+  if (parts.settings.attach) return (parts as AttachedParts).greet()
   await parts.spaces.load()
   if (parts.spaces.isLoaded) parts.spaceCompressions.prune(parts.spaces)
   if (parts.recovered.version.member === undefined) await IndexedSpace.load(parts)

@@ -41,7 +41,7 @@ import { CollectionSweeper } from './collections/sweeper.ts'
 import { KeyCounts } from './key-counts.ts'
 import { budgetOf } from './memory-budget.ts'
 import type { Recovered } from './recovery.ts'
-import { shrinkWhileIdle } from './shrinking.ts'
+import { hasQuickCompactions, shrinkWhileIdle } from './shrinking.ts'
 import { SpaceCompressions } from './space-compressions.ts'
 
 export class Parts {
@@ -69,7 +69,6 @@ export class Parts {
   readonly conditional: Conditional
   readonly transactions: Transactions
   readonly spaces: Spaces
-  readonly collections: CollectionCalls = new CollectionCalls(this)
   readonly collectionSweeper: CollectionSweeper = new CollectionSweeper(this)
   readonly turn = new Turn()
   readonly slabs = new Slabs()
@@ -91,6 +90,7 @@ export class Parts {
   readonly #picker: Picker
   #nextNumber: number
   #dispatcher: Dispatcher | undefined
+  #collections: CollectionCalls | undefined
 
   constructor(directory: string, asked: Settings, environment: Environment, recovered: Recovered) {
     const { options } = recovered.version
@@ -143,7 +143,8 @@ export class Parts {
     this.transactions = new Transactions(this.transactionsContext())
     if (recovered.manifest !== undefined) {
       if (this.#isMember) void this.log.prepare().catch(() => undefined)
-      this.scheduler.wake()
+      if (this.#isMember || this.tree.pressure() > 0 || hasQuickCompactions(this)) this.scheduler.wake()
+      else this.scheduler.wakeSoon()
       this.idleMaintenance.wake()
     }
   }
@@ -306,6 +307,23 @@ export class Parts {
       },
       recovered.version.flushed
     )
+  }
+
+  /** It is created at its first use, which loads the code of collections. */
+  get collections(): CollectionCalls {
+    if (this.#collections !== undefined) return this.#collections
+    this.#collections = this.collectionCalls()
+    if (this.isClosed) this.endWaits()
+    return this.#collections
+  }
+
+  protected collectionCalls(): CollectionCalls {
+    return new CollectionCalls(this)
+  }
+
+  /** Ends the calls that wait for an element of a collection. */
+  endWaits(): void {
+    this.#collections?.endWaits()
   }
 
   /** Serves the change feeds. */

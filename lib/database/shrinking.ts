@@ -30,6 +30,8 @@ const quickBytes = 4 << 20
 
 const fileBytesOf = ({ tree }: ShrinkingContext): number => bytesOf(tree.version.levels.flat())
 
+export const hasQuickCompactions = (parts: ShrinkingContext): boolean => fileBytesOf(parts) <= quickBytes
+
 function isLogLong(parts: ShrinkingContext, bytesMin: number): boolean {
   const { log } = parts
   return !log.isKeptForOthers && log.usedBytes > Math.max(bytesMin, fileBytesOf(parts) * longShare)
@@ -50,7 +52,7 @@ async function dropFlushed({ log, tree }: ShrinkingContext): Promise<void> {
 
 // A process that ends soon would cancel each compaction, and its tables would pile up.
 async function finishQuickCompactions(parts: ShrinkingContext): Promise<void> {
-  if (fileBytesOf(parts) > quickBytes) return
+  if (!hasQuickCompactions(parts)) return
   await parts.scheduler.finishCompactions()
   await parts.sweeper.sweep()
 }

@@ -234,8 +234,14 @@ export function realEnvironment({ readThreads }: Pick<Settings, 'readThreads'> =
   return {
     fs: native.posixFileSystem(),
     executor: native.threadExecutor(readThreads, compactThreads),
-    random: (bytes) => crypto.getRandomValues(new Uint8Array(bytes))
+    random: randomBytes
   }
+}
+
+// Node.js takes several milliseconds to load `crypto`.
+function randomBytes(count: number): Uint8Array {
+  const bytes = new Uint8Array(count)
+  return native.fillRandom(bytes) ? bytes : crypto.getRandomValues(bytes)
 }
 
 /** The names of the options of `open`. @internal */

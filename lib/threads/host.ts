@@ -37,23 +37,31 @@ const shortBatchBytesMax = 16 << 10
 
 export class Host {
   readonly #context: HostContext
-  readonly #calls: HostedCalls
-  readonly #source: HostedSource
   readonly #port: native.Port
   readonly #attached = new Set<number>()
   readonly #replying = new Set<Promise<void>>()
   /** The waits of each thread, by their questions. */
   readonly #waits = new Map<number, Map<number, AbortController>>()
   readonly #alarm = new Alarm(() => this.#tick())
+  /** They are created with the first message, which loads their code. */
+  readonly #hosted: { calls?: HostedCalls; source?: HostedSource } = {}
   #starting: Promise<void> = Promise.resolve()
   #isClosed = false
 
   constructor(context: HostContext, name: string) {
     this.#context = context
-    this.#calls = new HostedCalls(context)
-    this.#source = new HostedSource(context.history)
     this.#port = native.openPort(context.engine, name, true, () => this.#receive()) as native.Port
     context.pins.ofOtherThreads = () => native.sharedPins(this.#port, context.position().timeMs)
+  }
+
+  get #calls(): HostedCalls {
+    this.#hosted.calls ??= new HostedCalls(this.#context)
+    return this.#hosted.calls
+  }
+
+  get #source(): HostedSource {
+    this.#hosted.source ??= new HostedSource(this.#context.history)
+    return this.#hosted.source
   }
 
   #receive(): void {

@@ -8,6 +8,9 @@
 #if defined(__GLIBC__)
 #include <malloc.h>
 #endif
+#if defined(__linux__) || defined(__APPLE__)
+#include <sys/random.h>
+#endif
 
 #include "binding/arguments.h"
 #include "binding/convert.h"
@@ -165,6 +168,27 @@ napi_value PreferHugePagesFor(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
+// Fills at most 256 bytes from the generator of the system, and returns whether it could.
+bool FillFromSystem([[maybe_unused]] char* data, [[maybe_unused]] size_t size) {
+#if defined(__linux__)
+  return size <= 256 && getrandom(data, size, GRND_NONBLOCK) == static_cast<ssize_t>(size);
+#elif defined(__APPLE__)
+  return getentropy(data, size) == 0;
+#else
+  return false;
+#endif
+}
+
+napi_value FillRandom(napi_env env, napi_callback_info info) {
+  Arguments<1> arguments(env, info);
+  size_t size = 0;
+  char* data = arguments.Bytes(0, "bytes", &size);
+  if (arguments.failed()) return nullptr;
+  napi_value is_filled = nullptr;
+  napi_get_boolean(env, FillFromSystem(data, size), &is_filled);
+  return is_filled;
+}
+
 // If the runtime does not detach the buffer, the garbage collector frees its memory later.
 napi_value FreeBuffer(napi_env env, napi_callback_info info) {
   Arguments<1> arguments(env, info);
@@ -192,6 +216,7 @@ constexpr Export kEnvironmentExports[] = {
     {"about", About},
     {"crc32c", Crc32c},
     {"preferHugePages", PreferHugePagesFor},
+    {"fillRandom", FillRandom},
 };
 
 }  // namespace

@@ -1,12 +1,13 @@
 // Provokes every error code with calls of the public API. The type of the table makes sure that no code is missing.
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, readdirSync, readFileSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { loadMsgpack } from '../../lib/bytes/msgpack.ts'
 import { type ErrorCode, errorCodes, open, VarveError } from '../../lib/index.ts'
 import { becomeMember } from '../../lib/replica/member.ts'
+import { copyLibrary } from '../support/fresh-copy.ts'
 import { root } from '../support/varve.ts'
 import { lineOf, openMemory, scratch } from './support/databases.ts'
 import { putHead } from './support/heads.ts'
@@ -41,9 +42,7 @@ interface Unavailable {
 /** Installs the package without an addon, and returns the error of importing it. */
 function withoutAddon(broken?: string, load = `import('varve')`): Unavailable {
   const directory = join(realpathSync(scratch()), 'varve')
-  mkdirSync(join(directory, 'native'), { recursive: true })
-  for (const name of ['package.json', 'native/index.cjs']) cpSync(join(root, name), join(directory, name))
-  cpSync(join(root, 'dist', 'lib'), join(directory, 'dist', 'lib'), { recursive: true })
+  copyLibrary(directory)
   symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'), 'junction')
   if (broken !== undefined) {
     mkdirSync(join(directory, 'build', 'Release'), { recursive: true })
@@ -52,7 +51,7 @@ function withoutAddon(broken?: string, load = `import('varve')`): Unavailable {
   const program = `new Promise((resolve) => resolve(${load})).then(
     () => console.log('{}'),
     async (error) => {
-      const { VarveError } = await import('./dist/lib/base/errors.js')
+      const { VarveError } = require('./dist/bundles/loader.cjs').load('base', 'lib/base/errors.ts')
       const { name, code, message } = error
       console.log(JSON.stringify({ name, code, message, isVarveError: error instanceof VarveError }))
     })`

@@ -1,12 +1,12 @@
 // Values in MessagePack, which the package msgpackr encodes.
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, symlinkSync } from 'node:fs'
-import { createRequire } from 'node:module'
-import { dirname, join } from 'node:path'
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { open } from '../../lib/index.ts'
 import { seedOf } from '../support/campaign.ts'
+import { copyLibrary } from '../support/fresh-copy.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import { root } from '../support/varve.ts'
 import { failureOf, scratch } from './support/databases.ts'
@@ -59,12 +59,8 @@ describe('msgpack', () => {
 
   test('without msgpackr the error tells what to install, and everything else works', () => {
     const directory = join(scratch(), 'varve')
-    mkdirSync(join(directory, 'native'), { recursive: true })
-    for (const name of ['package.json', 'native/index.cjs']) cpSync(join(root, name), join(directory, name))
-    cpSync(join(root, 'dist', 'lib'), join(directory, 'dist', 'lib'), { recursive: true })
+    copyLibrary(directory)
     mkdirSync(join(directory, 'node_modules'))
-    const gypBuild = dirname(createRequire(import.meta.url).resolve('node-gyp-build/package.json'))
-    symlinkSync(gypBuild, join(directory, 'node_modules', 'node-gyp-build'), 'junction')
     const program = `
       const { open } = await import(${JSON.stringify(pathToFileURL(join(directory, 'dist/lib/index.js')).href)})
       const said = ({ code, message, cause }) => console.log(JSON.stringify({ code, message, cause: cause?.code }))

@@ -1,5 +1,5 @@
 // Finds the modules and files that a built file refers to, and checks that each exists in an installed package.
-import { existsSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { createRequire, isBuiltin } from 'node:module'
 import { dirname, join, relative, sep } from 'node:path'
 import ts from 'typescript'
@@ -112,9 +112,15 @@ export class Package {
 
   #fileFault(path: string): string | undefined {
     if (!existsSync(join(this.#root, path))) return 'does not exist'
+    // Of a name that the program completes, only the folder is known.
+    const inside = path.endsWith('/') ? readdirSync(join(this.#root, path)).map((name) => join(path, name)) : [path]
+    return inside.some((one) => this.isPacked(one)) ? undefined : 'is not among the files of package.json'
+  }
+
+  isPacked(path: string): boolean {
     const packed = relative(this.#root, join(this.#root, path)).replaceAll(sep, '/')
     const holds = (pattern: string): boolean =>
       new RegExp(`^${pattern.replaceAll('.', '\\.').replace(/\*+/g, '.*')}(/|$)`).test(packed)
-    return this.#manifest.files.some(holds) ? undefined : 'is not among the files of package.json'
+    return this.#manifest.files.some(holds)
   }
 }

@@ -98,6 +98,7 @@ export const validArguments: Record<FunctionName, Make> = {
   nowMs: () => [],
   crc32c: () => [bytes(10), 0],
   preferHugePages: () => [bytes(10)],
+  fillRandom: () => [bytes(10)],
   freeBuffer: () => [new ArrayBuffer(10)],
   returnFreeMemory: () => [],
   threadExecutor: () => [1, 1],

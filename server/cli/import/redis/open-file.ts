@@ -1,6 +1,7 @@
 // OpenFile: the bytes of a file at any offset. Redis replaces its files by renaming, which does not affect an open one.
 import { once } from 'node:events'
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { Worker } from 'node:worker_threads'
 import { Checksum } from '../../../rdb/checksum.ts'
 import type { Bytes } from '../../../rdb/input.ts'
@@ -54,7 +55,7 @@ export class OpenFile implements Bytes {
   /** Begins `checksumOf` on another thread. */
   sumAhead(end: number): void {
     const workerData = { descriptor: this.#descriptor, end }
-    const thread = new Worker(new URL('./checksum-thread.js', import.meta.url), { workerData })
+    const thread = new Worker(createRequire(import.meta.url).resolve('#checksum-thread'), { workerData })
     this.#ahead = { end, thread, checksum: once(thread, 'message') }
     this.#ahead.checksum.catch(() => {})
   }

@@ -1,0 +1,74 @@
+// Decides which sources share a bundle. A bundle is loaded when one of its names is first used.
+//
+// Code at the top level of a module runs when its bundle is loaded. So it should not use a name of a bundle that is
+// needed less often, and two bundles must not need each other there. test/bundles.test.ts checks both.
+
+/** The modules that package.json exports. Each gets a file for `import` and one for `require`. */
+export const entries = [
+  'lib/index.ts',
+  'lib/adapters/level/index.ts',
+  'lib/adapters/keyv.ts',
+  'lib/adapters/unstorage.ts',
+  'server/client/index.ts',
+  'server/embed/index.ts'
+]
+
+/** What a process or a thread runs. These belong to no bundle, and nothing imports them. */
+export const programs = ['server/cli.ts', 'server/lua/worker.ts', 'server/cli/import/redis/checksum-thread.ts']
+
+/**
+ * These load all bundles that they import, directly or not. So a running server never pauses to load code, and does
+ * not need a descriptor or its package for that.
+ */
+export const completeBundles = ['server', 'embed', 'cluster', 'http', 'cli-server', 'simulation']
+
+/** Other packages are loaded with the bundle that imports them. These are slow to load, and are loaded when used. */
+export const lazyPackages = ['yaml']
+
+/** The first line that matches the path without `.ts` names the bundle. */
+const rules = [
+  // The functions that lib/index.ts exports, and the parts that every open database has.
+  ['database', /^lib\/copies\/(backups|destroy|restore)$/],
+  ['database', /^lib\/(changes\/history|threads\/(host|messages)|database\/collections\/(collections|sweeper))$/],
+  ['database', /^lib\/base\/(addon|events|timers)$/],
+  // The client and the command line use these four without the addon.
+  ['base', /^lib\/(base\/|bytes\/(codec|explained|ordered)$|collections\/(head|items|memory)$)/],
+  ['structures', /^lib\/(collections\/|write\/(workspace)$)/],
+  ['write-sets', /^lib\/write\/(key-index|sorted-keys|write-set)$/],
+  ['typed', /^lib\/typed\//],
+  ['collections', /^lib\/(waits|database\/collections)\//],
+  ['transactions', /^lib\/(database\/transaction|write\/(attempt|read-set|transaction-iterator))$/],
+  ['stored-indexes', /^lib\/indexes\/(indexed-space|records|store|entry|spans)$/],
+  ['indexes', /^lib\/indexes\//],
+  ['feeds', /^lib\/changes\//],
+  ['copies', /^lib\/(copies\/|database\/(checkpoint-copies|inspect|other-stores)$)/],
+  ['sharing', /^lib\/(threads\/|database\/(attached-parts|follow.*|live-recovery|observation)$)/],
+  ['sharing', /^lib\/(read\/kept-view|tree\/manifest-tail)$/],
+  ['replica', /^lib\/(replica\/|log\/entry-log$|write\/applier$)/],
+  ['sources', /^lib\/(database\/(loan|stored-source)|read\/(chunk-scan|counted-ranges))$/],
+  ['level', /^lib\/adapters\/level\//],
+  ['adapters', /^lib\/adapters\//],
+  ['database', /^lib\//],
+
+  ['common', /^server\/(store\/(store|decisions)|embed\/errors|config\/version)$/],
+  ['common', /^server\/net\/(addresses|keep-alive|pem|tls-causes)$/],
+  [
+    'cli',
+    /^server\/cli\/(program|version|support\/(exit|help-flags|leading-flags|output|paths|server-url|databases))$/
+  ],
+  ['cli-server', /^server\/cli\/serve\/(?!serve$|signals$)/],
+  ['cli-support', /^server\/(cli\/(support\/|serve\/|import\/(encoding|entry|report)$))/],
+  ['cli-asn1', /^server\/cli\/certificates\/(?!certs$)/],
+  ['cli-$1', /^server\/cli\/(bench|doctor|export|import|shell)\/.*/],
+  ['cli-commands', /^server\/cli\//],
+  ['$1', /^server\/(auth|backup|client|config|embed|http|logging|lua|protocol|rdb|simulation)\/.*/],
+  ['cluster', /^server\/cluster\/(?!forwarding\/)/],
+  ['server', /^server\//]
+]
+
+/** The name of the bundle that has this source. */
+export function bundleOf(source) {
+  const path = source.replace(/\.ts$/, '')
+  const [name, pattern] = rules.find(([, each]) => each.test(path))
+  return name.replace('$1', pattern.exec(path)[1])
+}

@@ -1,0 +1,155 @@
+// Turns the sources into bundles with rolldown, without a check of their types, which is the job of `npm run lint`.
+//
+// The bundles are CommonJS, because only `require` can load code in the middle of a synchronous call. Each is built by
+// itself, with the modules of other bundles as externals. Their `require` calls then become calls of the loader
+// (loader.cjs), which run at the first use of a name. Names are kept, and `//#region` lines name the source files.
+import { readFileSync } from 'node:fs'
+import { isBuiltin } from 'node:module'
+import { posix, relative } from 'node:path'
+import { inRoot, root } from '../support/project.mjs'
+import { bundleOf, completeBundles, entries, lazyPackages } from './bundle-table.mjs'
+import { SetupError } from './run.mjs'
+
+export const loaderFile = 'dist/bundles/loader.cjs'
+export const bundleFile = (name) => `dist/bundles/${name}.cjs`
+export const builtFile = (source, extension) => `dist/${source.replace(/\.ts$/, extension)}`
+
+const [listId, addonId] = ['\0exports', '\0native']
+const isSource = (id) => /^(lib|server)\/.*\.ts$/.test(id)
+const loadCall = (source) => `load('${bundleOf(source)}', '${source}')`
+const escaped = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
+const loaderFrom = (source) => posix.relative(posix.dirname(`dist/${source}`), loaderFile)
+
+/** Bundles `sources`, and leaves out all other modules. Adds the bundles that they import to `imports`. */
+async function generate(input, sources, format, { plugin = {}, imports = new Set() } = {}) {
+  const { rolldown } = await import('rolldown')
+  const resolveId = (specifier, importer, { kind }) => {
+    if (importer === undefined || importer === listId) return specifier === listId ? listId : inRoot(specifier)
+    // As a default import, the addon would be copied into an object of getters.
+    if (specifier === '#native' && importer !== addonId) return addonId
+    if (specifier.startsWith('@oxc-project/runtime') || importer.includes('@oxc-project')) return null
+    if (!specifier.startsWith('.')) return { id: specifier, external: true, moduleSideEffects: false }
+    const source = posix.join(posix.dirname(relative(root, importer).replaceAll('\\', '/')), specifier)
+    if (kind !== 'dynamic-import') {
+      if (sources.includes(source)) return inRoot(source)
+      imports.add(bundleOf(source))
+    }
+    return { id: source, external: true, moduleSideEffects: false }
+  }
+  const load = (id) => (id === addonId ? `export default require('#native')` : null)
+  const build = await rolldown({
+    input,
+    cwd: root,
+    platform: 'node',
+    tsconfig: inRoot('tsconfig.json'),
+    transform: { target: 'node20.19', define: format === 'cjs' ? { 'import.meta.url': '__filename' } : {} },
+    plugins: [{ name: 'modules', resolveId, load }, plugin],
+    onLog: (level, log, print) => print(level === 'warn' ? 'error' : level, log)
+  })
+  try {
+    const { output } = await build.generate({ format, dynamicImportInCjs: false, comments: false })
+    // With one such character, V8 would keep and scan the whole text with two bytes for each.
+    return output[0].code.replace(/[\u0080-\uffff]/g, escaped)
+  } catch (error) {
+    throw new SetupError(`TypeScript did not compile:\n${error.message}`)
+  } finally {
+    await build.close()
+  }
+}
+
+async function exportsOf(context, source) {
+  const text = readFileSync(inRoot(source), 'utf8')
+  if (/^export (let|var) /m.test(text))
+    throw new Error(`${source} exports a variable, whose changes other bundles would not see. Export a function.`)
+  const { exports } = await context.load({ id: inRoot(source) })
+  const stars = (text.match(/(?<=^export \* from ')[^']+/gm) ?? []).map((to) => posix.join(posix.dirname(source), to))
+  const more = await Promise.all(stars.map((other) => exportsOf(context, other)))
+  return [...exports.filter((name) => name !== '*'), ...more.flat()]
+}
+
+/** A module that exports a function for each source, which returns the exports of that source. */
+function listOf(exported) {
+  const all = [...exported].map(([source, names], index) => ({ source, names, as: `m${index}` }))
+  const membersOf = ({ names, as }) => names.map((name) => `${name}: ${as}.${name}`).join(', ')
+  return `${all.map(({ source, as }) => `import * as ${as} from '${source}'`).join('\n')}
+export default {\n${all.map((one) => `'${one.source}': () => ({ ${membersOf(one)} })`).join(',\n')}\n}`
+}
+
+function withLazyImports(code) {
+  const deferred = (line, name, id) => {
+    // Fake timers replace the functions of this module, and must not affect a server that was imported before.
+    if (id === 'node:timers/promises') return `const ${name} = { ...require("${id}") };`
+    // A default or namespace import reads all names at once.
+    if (code.includes(`\n${name} = __toESM(`)) return line
+    const isLazy = isSource(id) || isBuiltin(id) || lazyPackages.includes(id)
+    return isLazy ? `let ${name} = $lazily(() => ${name} = require("${id}"));` : line
+  }
+  return code
+    .replace(/^let ([\w$]+) = require\("([^"]+)"\);$/gm, deferred)
+    .replace(/__toESM\((require\("[^"]+"\))(, 1)?\)/g, '$1')
+    .replace(/\brequire\("([^"]+)"\)/g, (call, id) => (isSource(id) ? `$${loadCall(id)}` : call))
+}
+
+/** The files of a bundle, by their paths: the bundle, and for each source a module that exports its names. */
+export async function bundleFiles(name, sources, hash) {
+  const [exported, imports] = [new Map(), new Set()]
+  const plugin = {
+    name: 'exports',
+    async load(id) {
+      if (id !== listId) return null
+      const names = await Promise.all(sources.map((source) => exportsOf(this, source)))
+      for (const [index, source] of sources.entries()) exported.set(source, names[index].sort())
+      return listOf(exported)
+    }
+  }
+  const code = withLazyImports(await generate(listId, sources, 'cjs', { plugin, imports }))
+  // V8 compiles a function in parentheses at once. It would parse any other twice.
+  const bundle = `'use strict';
+exports.hash = '${hash}';
+exports.imports = ${JSON.stringify([...imports].sort())};
+exports.isComplete = ${completeBundles.includes(name)};
+exports.run = (function ($load, $lazily) {
+${code.replace(/^module\.exports = (?=.*;\s*$)/m, 'return ')}});
+`
+  return [[bundleFile(name), bundle], ...[...exported].flatMap(([source, names]) => moduleFiles(source, names))]
+}
+
+function moduleFiles(source, names) {
+  const [loader, isEntry] = [loaderFrom(source), entries.includes(source)]
+  const named = names.filter((name) => name !== 'default')
+  const lines = [
+    ...(isEntry ? [] : ['// Only for tests and benchmarks; not a part of the package.']),
+    `import bundles from '${loader}'`,
+    // What a module does at its top level must not happen in the middle of a test with virtual time.
+    ...(isEntry ? [] : [`bundles.complete('${bundleOf(source)}')`]),
+    `const exported = bundles.${loadCall(source)}`,
+    `export const { ${named.join(', ')} } = exported`,
+    ...(names.includes('default') ? ['export default exported.default'] : [])
+  ]
+  const module = [builtFile(source, '.js'), `${lines.join('\n')}\n`]
+  if (!isEntry) return [module]
+  // Node.js finds the names for an `import` of this file by these assignments.
+  const commonJs = `'use strict'
+Object.defineProperty(exports, '__esModule', { value: true })
+const exported = require('${loader}').${loadCall(source)}
+${names.map((name) => `exports.${name} = exported.${name}\n`).join('')}`
+  return [module, [builtFile(source, '.cjs'), commonJs]]
+}
+
+/** A program is an ES module, because it may use `await` at its top level. */
+export async function programFiles(source) {
+  const code = await generate(source, [source], 'esm')
+  const loading = (line, names, id) =>
+    isSource(id) ? `const ${names.replaceAll(' as ', ': ')} = bundles.${loadCall(id)};` : line
+  const text = code
+    .replace(/^import (\{.*\}) from "([^"]+)";$/gm, loading)
+    .replace(/^(#!.*\n)?/, `$&import bundles from '${loaderFrom(source)}';\n`)
+  return [[builtFile(source, '.js'), text]]
+}
+
+/** `hashes`: pairs of the name and the hash of each bundle. The paths are literal, so that tools find the files. */
+export function loaderText(hashes) {
+  const lines = hashes.map(([name, hash]) => `  '${name}': ['${hash}', () => require('./${name}.cjs')]`)
+  const template = readFileSync(inRoot('scripts', 'setup', 'loader.cjs'), 'utf8')
+  return template.replace('const files = {}', `const files = {\n${lines.join(',\n')}\n}`)
+}

@@ -1,0 +1,62 @@
+// Loads the bundles of varve, each when it is first used. All entry points get their modules from here, so `import` and
+// `require` share one instance of each.
+//
+// A bundle is a function, and its result is kept here and not in `require.cache`. So a copy of varve stays complete and
+// separate if that cache is cleared, as by `jest.resetModules()`.
+'use strict'
+
+/** The build fills in the hash and a function that requires the file, for each bundle. */
+const files = {}
+/** For each bundle that has run, the functions that return the exports of its modules. */
+const bundles = new Map()
+const running = new Set()
+const completed = new Set()
+const toComplete = []
+
+function fileOf(name) {
+  const [hash, read] = files[name]
+  let file
+  try {
+    file = read()
+  } catch (cause) {
+    const advice = 'The package must stay installed while the process runs, and a file descriptor must be free.'
+    throw new Error(`varve could not load its bundle '${name}' from ${__dirname}. ${advice}`, { cause })
+  }
+  if (file.hash === hash) return file
+  throw new Error(`The files of varve in ${__dirname} were replaced while this process was running. Restart it.`)
+}
+
+function run(name) {
+  if (bundles.has(name)) return
+  if (running.has(name)) throw new Error(`The bundles ${[...running].join(', ')} need each other while they load.`)
+  const file = fileOf(name)
+  running.add(name)
+  try {
+    bundles.set(name, file.run(load, lazily))
+  } finally {
+    running.delete(name)
+  }
+  if (file.isComplete) toComplete.push(name)
+  while (running.size === 0 && toComplete.length > 0) complete(toComplete.pop())
+}
+
+/** Loads a bundle and all that it imports, directly or not. */
+function complete(name) {
+  if (completed.has(name)) return
+  run(name)
+  completed.add(name)
+  for (const imported of fileOf(name).imports) complete(imported)
+}
+
+/** The exports of the module that was built from `source`. */
+function load(name, source) {
+  run(name)
+  return bundles.get(name)[source]()
+}
+
+/** Stands in for a module until its first use. `replace` loads the module, and puts it in the place of the result. */
+function lazily(replace) {
+  return new Proxy({}, { get: (_, key) => replace()[key] })
+}
+
+module.exports = { load, complete }

@@ -1,0 +1,100 @@
+// What a process loads of dist/bundles/ and of Node.js, and when.
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { open } from '../lib/index.ts'
+import { scratch } from './lib/support/databases.ts'
+import { copyLibrary, freshCopy } from './support/fresh-copy.ts'
+import { root, runNode } from './support/varve.ts'
+
+const require = createRequire(import.meta.url)
+
+/** Runs the body of an async function in a new process. Returns the files and the built-in modules that it adds. */
+async function loadedBy(body: string): Promise<{ files: string[]; builtIns: string[] }> {
+  const program = `const before = new Set(process.moduleLoadList)
+    ;(async () => { ${body} })().then(() => {
+      const added = process.moduleLoadList.filter((name) => !before.has(name))
+      const builtIns = added.flatMap((name) => /^NativeModule (.*)/.exec(name)?.[1] ?? [])
+      const files = Object.keys(require.cache).map((path) => require('node:path').basename(path))
+      console.log(JSON.stringify({ files: files.filter((name) => !name.endsWith('.node')).sort(), builtIns }))
+    })`
+  const path = join(scratch(), 'program.cjs')
+  writeFileSync(path, program)
+  const { stdout, stderr } = await runNode([path])
+  expect(stderr).toBe('')
+  const { files, builtIns } = JSON.parse(stdout)
+  return { files: files.filter((name: string) => name !== 'program.cjs'), builtIns }
+}
+
+const requiring = (path: string): string => `require(${JSON.stringify(join(root, 'dist', path))})`
+const heavy = /^(crypto|net|tls|http|zlib|v8|child_process|perf_hooks)$|^internal\/crypto\//
+
+test('open, put, get and close load no other features, and no heavy module of Node.js', async () => {
+  const path = scratch()
+  const db = await open(path)
+  await db.space('users').index('by value', (value) => value).ready
+  await db.close()
+  const { files, builtIns } = await loadedBy(`
+    const db = await ${requiring('lib/index.cjs')}.open(${JSON.stringify(path)}, { valueEncoding: 'json' })
+    await db.put('a', { n: 1 })
+    await db.get('a')
+    await db.close()`)
+  // The two files named index.cjs are the entry point and native/index.cjs.
+  expect(files).toEqual(['base.cjs', 'database.cjs', 'index.cjs', 'index.cjs', 'loader.cjs', 'stored-indexes.cjs'])
+  // On Windows, random bytes come from `crypto`.
+  if (process.platform !== 'win32') expect(builtIns.filter((name) => heavy.test(name))).toEqual([])
+})
+
+test('the client and the commands that talk to a server load neither the engine nor the server', async () => {
+  const { files } = await loadedBy(`
+    await ${requiring('server/client/index.cjs')}.Client.connect({ socket: ${JSON.stringify(join(scratch(), 'none'))} }).catch(() => {})
+    await ${requiring('bundles/loader.cjs')}.load('cli', 'server/cli/program.ts').createProgram('get')`)
+  expect(files).toEqual(expect.arrayContaining(['client.cjs', 'cli-commands.cjs']))
+  expect(files.filter((name) => /^(database|server|cluster)\.cjs$/.test(name))).toEqual([])
+})
+
+test('a server has loaded all features of the library before it starts', async () => {
+  const { files } = await loadedBy(requiring('server/embed/index.cjs'))
+  const features = ['collections', 'copies', 'feeds', 'indexes', 'lua', 'rdb', 'server', 'sharing', 'transactions']
+  expect(files).toEqual(expect.arrayContaining(features.map((name) => `${name}.cjs`)))
+})
+
+test('all bundles load, and have the modules that others ask them for', () => {
+  const { load } = require('../dist/bundles/loader.cjs')
+  const folder = join(root, 'dist', 'bundles')
+  const texts = readdirSync(folder).map((name) => readFileSync(join(folder, name), 'utf8'))
+  const calls = texts.flatMap((text) => [...text.matchAll(/\$load\('([^']+)', '([^']+)'\)/g)])
+  expect(calls.length).toBeGreaterThan(100)
+  for (const [, bundle, source] of calls) expect(load(bundle, source), source).toBeTypeOf('object')
+})
+
+test('import and require give the same instance', async () => {
+  await loadedBy(`
+    const imported = await import(require('node:url').pathToFileURL(${JSON.stringify(join(root, 'dist/lib/index.js'))}))
+    require('node:assert').deepStrictEqual({ ...imported }, { ...${requiring('lib/index.cjs')} })`)
+})
+
+test('a feature that loads after the cache of require was cleared belongs to the same copy', async () => {
+  const before = freshCopy('lib/index')
+  await using db = await before.open(scratch())
+  freshCopy('lib/index')
+  await db.hash('h').set('field', 'value')
+  await using snapshot = db.snapshot()
+  expect(await db.hash('h').get('field', { snapshot })).toBe('value')
+})
+
+test('a feature of a package that was replaced is refused, and what has been loaded keeps working', async () => {
+  const directory = scratch()
+  copyLibrary(directory)
+  writeFileSync(join(directory, 'native/index.cjs'), `module.exports = ${requiring('../native/index.cjs')}`)
+  const varve: typeof import('../lib/index.ts') = require(join(directory, 'dist/lib/index.cjs'))
+  await using db = await varve.open(scratch())
+  const file = join(directory, 'dist/bundles/typed.cjs')
+  writeFileSync(file, readFileSync(file, 'utf8').replace(/hash = '\w+'/, "hash = 'other'"))
+  expect(() => db.hash('h')).toThrow(/were replaced while this process was running\. Restart it\./)
+  rmSync(join(directory, 'dist'), { recursive: true })
+  await db.put('a', '1')
+  expect(await db.get('a')).toBe('1')
+  await expect(db.transaction(() => {})).rejects.toThrow(/could not load its bundle 'transactions'/)
+})
