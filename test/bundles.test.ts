@@ -41,7 +41,7 @@ test('open, put, get and close load no other features, and no heavy module of No
     await db.get('a')
     await db.close()`)
   // The two files named index.cjs are the entry point and native/index.cjs.
-  expect(files).toEqual(['base.cjs', 'database.cjs', 'index.cjs', 'index.cjs', 'loader.cjs', 'stored-indexes.cjs'])
+  expect(files).toEqual(['base.cjs', 'database.cjs', 'index.cjs', 'index.cjs', 'loader.cjs'])
   // On Windows, random bytes come from `crypto`.
   if (process.platform !== 'win32') expect(builtIns.filter((name) => heavy.test(name))).toEqual([])
 })

@@ -145,7 +145,7 @@ export class AttachedParts extends Parts {
     this.#alarm.set(tickMs)
   }
 
-  protected override collectionCalls(): AttachedCalls {
+  protected override makeCollections(): AttachedCalls {
     return new AttachedCalls(this)
   }
 

@@ -4,7 +4,6 @@
 import native from '#native'
 import { isFull, isNotFound } from '../disk/fs.ts'
 import type { Manifest } from '../tree/manifest.ts'
-import { endCopies } from './copying.ts'
 import type { Parts } from './parts.ts'
 import { shrinkAtClose } from './shrinking.ts'
 
@@ -25,9 +24,8 @@ export function closeParts(parts: Parts): Promise<void> {
 
 async function closeOnce(parts: Parts): Promise<void> {
   const { recovered, environment, writer, scheduler, idleMaintenance, health, engine } = parts
-  parts.isClosed = true
-  parts.endWaits()
-  await endCopies(parts)
+  parts.beginClosing()
+  await Promise.allSettled(parts.copies)
   await parts.spaceCompressions.store()
   // An earlier failure was already reported by an event and by every later write.
   const wasHealthy = writer.failure === undefined

@@ -1,6 +1,5 @@
 // Runs the checkpoints and backups of an open database.
 
-import { VarveError } from '../base/errors.ts'
 import type { CopySource } from '../copies/source.ts'
 import { Disk } from '../disk/fs.ts'
 import type { Parts } from './parts.ts'
@@ -35,10 +34,4 @@ export function runCopy<Result>(parts: Parts, work: (source: CopySource) => Prom
   const running = work(copySourceOf(parts)).finally(() => parts.copies.delete(running))
   parts.copies.add(running)
   return running
-}
-
-/** Aborts the running copies, and waits for their end. */
-export async function endCopies({ closing, copies }: Parts): Promise<void> {
-  closing.abort(new VarveError('VARVE_ABORTED', 'The copy was cancelled by closing its database.'))
-  await Promise.allSettled(copies)
 }

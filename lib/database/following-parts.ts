@@ -37,7 +37,6 @@ class FollowedHistory extends History {
 
 export class FollowingParts extends Parts {
   declare tree: Tree
-  override readonly history: History = new FollowedHistory(this)
   readonly #context: LiveContext
   #last: Promise<void> = Promise.resolve()
   /** The refresh that has not begun yet. All calls until then share it. */
@@ -77,6 +76,10 @@ export class FollowingParts extends Parts {
     super(directory, settings, environment, unlocked({ ...state, disk, engine }))
     this.#context = context
     this.endSharing = () => this.#last
+  }
+
+  protected override makeHistory(): History {
+    return new FollowedHistory(this)
   }
 
   protected override changeSource(): ChangeSource {

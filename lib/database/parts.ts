@@ -78,9 +78,6 @@ export class Parts {
   readonly copies = new Set<Promise<unknown>>()
   /** Running sweeps of indexes and collections. Closing the database waits for them. */
   readonly sweeps = new Set<Promise<void>>()
-  readonly closing = new AbortController()
-  readonly history: History = new History(this)
-  readonly keyCounts: KeyCounts = new KeyCounts(this.history)
   /** Whether an index that cannot take a write is left to a rebuild, instead of refusing the write. */
   acceptsAllWrites = false
   isClosed = false
@@ -90,7 +87,11 @@ export class Parts {
   readonly #picker: Picker
   #nextNumber: number
   #dispatcher: Dispatcher | undefined
+  // These are created at their first use, which loads their code.
   #collections: CollectionCalls | undefined
+  #history: History | undefined
+  #keyCounts: KeyCounts | undefined
+  #closing: AbortController | undefined
 
   constructor(directory: string, asked: Settings, environment: Environment, recovered: Recovered) {
     const { options } = recovered.version
@@ -309,21 +310,48 @@ export class Parts {
     )
   }
 
-  /** It is created at its first use, which loads the code of collections. */
+  get history(): History {
+    this.#history ??= this.makeHistory()
+    return this.#history
+  }
+
+  protected makeHistory(): History {
+    return new History(this)
+  }
+
+  get keyCounts(): KeyCounts {
+    this.#keyCounts ??= new KeyCounts(this.history)
+    return this.#keyCounts
+  }
+
+  /** It is aborted when the database begins to close. */
+  get closing(): AbortController {
+    this.#closing ??= new AbortController()
+    if (this.isClosed) this.#abort()
+    return this.#closing
+  }
+
+  #abort(): void {
+    if (this.#closing?.signal.aborted === false)
+      this.#closing.abort(new VarveError('VARVE_ABORTED', 'The copy was cancelled by closing its database.'))
+  }
+
   get collections(): CollectionCalls {
     if (this.#collections !== undefined) return this.#collections
-    this.#collections = this.collectionCalls()
-    if (this.isClosed) this.endWaits()
+    this.#collections = this.makeCollections()
+    if (this.isClosed) this.#collections.endWaits()
     return this.#collections
   }
 
-  protected collectionCalls(): CollectionCalls {
+  protected makeCollections(): CollectionCalls {
     return new CollectionCalls(this)
   }
 
-  /** Ends the calls that wait for an element of a collection. */
-  endWaits(): void {
+  /** Refuses further calls, ends those that wait, and cancels the running copies. */
+  beginClosing(): void {
+    this.isClosed = true
     this.#collections?.endWaits()
+    this.#abort()
   }
 
   /** Serves the change feeds. */

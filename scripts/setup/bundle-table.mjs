@@ -29,7 +29,8 @@ export const lazyPackages = ['yaml']
 const rules = [
   // The functions that lib/index.ts exports, and the parts that every open database has.
   ['database', /^lib\/copies\/(backups|destroy|restore)$/],
-  ['database', /^lib\/(changes\/history|threads\/(host|messages)|database\/collections\/(collections|sweeper))$/],
+  ['database', /^lib\/(threads\/(host|messages)|database\/collections\/(collections|sweeper))$/],
+  ['database', /^lib\/indexes\/(indexed-space|records|spans|store)$/],
   ['database', /^lib\/base\/(addon|events|timers)$/],
   // The client and the command line use these four without the addon.
   ['base', /^lib\/(base\/|bytes\/(codec|explained|ordered)$|collections\/(head|items|memory)$)/],
@@ -38,14 +39,13 @@ const rules = [
   ['typed', /^lib\/typed\//],
   ['collections', /^lib\/(waits|database\/collections)\//],
   ['transactions', /^lib\/(database\/transaction|write\/(attempt|read-set|transaction-iterator))$/],
-  ['stored-indexes', /^lib\/indexes\/(indexed-space|records|store|entry|spans)$/],
   ['indexes', /^lib\/indexes\//],
-  ['feeds', /^lib\/changes\//],
-  ['copies', /^lib\/(copies\/|database\/(checkpoint-copies|inspect|other-stores)$)/],
+  ['feeds', /^lib\/(changes\/|log\/entry$)/],
+  ['copies', /^lib\/(copies\/|database\/(checkpoint-copies|copying|inspect|other-stores)$)/],
   ['sharing', /^lib\/(threads\/|database\/(attached-parts|follow.*|live-recovery|observation)$)/],
   ['sharing', /^lib\/(read\/kept-view|tree\/manifest-tail)$/],
   ['replica', /^lib\/(replica\/|log\/entry-log$|write\/applier$)/],
-  ['sources', /^lib\/(database\/(loan|stored-source)|read\/(chunk-scan|counted-ranges))$/],
+  ['sources', /^lib\/(database\/(key-counts|loan|stored-source)|read\/(chunk-scan|counted-ranges))$/],
   ['level', /^lib\/adapters\/level\//],
   ['adapters', /^lib\/adapters\//],
   ['database', /^lib\//],
