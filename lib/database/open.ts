@@ -106,7 +106,7 @@ export async function openParts(
     parts.collectionSweeper.start()
   }
   if (parts.settings.logExpiries && parts.recovered.manifest !== undefined && role === 'standalone') {
-    void new ExpiryLogger(parts.history, new IndexStore(parts)).run()
+    await closingOnError(parts, async () => void new ExpiryLogger(parts.history, new IndexStore(parts)).run())
   }
   return parts
 }

@@ -30,6 +30,7 @@ const quickBytes = 4 << 20
 
 const fileBytesOf = ({ tree }: ShrinkingContext): number => bytesOf(tree.version.levels.flat())
 
+/** Whether `open` and `close` wait for the compactions that are due. */
 export const hasQuickCompactions = (parts: ShrinkingContext): boolean => fileBytesOf(parts) <= quickBytes
 
 function isLogLong(parts: ShrinkingContext, bytesMin: number): boolean {

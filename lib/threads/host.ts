@@ -69,7 +69,7 @@ export class Host {
     for (const { from, text, bytes } of native.takeMessages(this.#port)) {
       if (text === '') {
         this.#attached.delete(from)
-        this.#source.forget(from)
+        this.#hosted.source?.forget(from)
         for (const wait of this.#waits.get(from)?.values() ?? []) wait.abort()
         this.#waits.delete(from)
         continue
@@ -83,9 +83,9 @@ export class Host {
   }
 
   async #answer(from: number, { question, call }: Question): Promise<void> {
-    const { bytes = noBytes, ...outcome } = await this.#source
-      .run(from, call)
-      .catch((error: unknown) => ({ error: sentError(error), bytes: noBytes }))
+    const run = async () => this.#source.run(from, call)
+    const failed = (error: unknown) => ({ error: sentError(error), bytes: noBytes })
+    const { bytes = noBytes, ...outcome } = await run().catch(failed)
     const answer: Answer = { question, ...outcome }
     if (!this.#isClosed) native.postMessage(this.#port, from, JSON.stringify(answer), bytes)
   }

@@ -1,7 +1,8 @@
 // The files of a database follow its data, and not the number of its starts.
 import { beforeAll, expect, test } from 'vitest'
 import native from '#native'
-import type { Database } from '../../lib/database/database.ts'
+import { timers } from '../../lib/base/timers.ts'
+import { Database } from '../../lib/database/database.ts'
 import { outcome } from '../../lib/disk/jobs.ts'
 import type { OpenOptions } from '../../lib/index.ts'
 import { batchesOf } from '../../lib/replica/member.ts'
@@ -179,4 +180,22 @@ test('a busy log reserves whole segments ahead, and an idle one gives them back'
   }
   await machine.run(db.close())
   machine.release()
+})
+
+test('a large database begins a compaction that is due only if it stays open for a moment', async () => {
+  const machine = new Machine(0)
+  const options = { compression: 'none', largeValueBytes: 1 << 20 } as const
+  await start(machine, options, killed, async (db) => {
+    for (let table = 0; table < 4; table++) {
+      await db.batch(Array.from({ length: 600 }, (_, i) => ({ type: 'put', key: `${i}`, value: 'v'.repeat(2000) })))
+      await db.flush()
+    }
+    native.memoryKill(machine.fs)
+  })
+  await start(machine, options, closed, async (db) => {
+    const { tree } = Database.partsOf(db)
+    expect([tree.version.levels[0]?.length, tree.busy.size]).toEqual([4, 0])
+    await new Promise<void>((resolve) => timers.after(100, resolve))
+    expect(tree.version.levels[0]).toEqual([])
+  })
 })

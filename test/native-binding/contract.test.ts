@@ -44,3 +44,13 @@ test('freeBuffer detaches a buffer', () => {
   native.freeBuffer(bytes.buffer)
   expect(failure(() => native.freeBuffer({} as ArrayBuffer)).code).toBe('INVALID_ARGUMENT')
 })
+
+test('fillRandom() fills exactly its view, or reports that it has filled nothing', () => {
+  const [whole, other, long] = [Buffer.alloc(96), Buffer.alloc(32), Buffer.alloc(257)]
+  const isFilled = native.fillRandom(whole.subarray(32, 64))
+  expect(isFilled).toBe(process.platform !== 'win32')
+  native.fillRandom(other)
+  expect(other.equals(whole.subarray(32, 64))).toBe(!isFilled)
+  expect(native.fillRandom(long)).toBe(false)
+  expect(Buffer.concat([whole.subarray(0, 32), whole.subarray(64), long]).every((byte) => byte === 0)).toBe(true)
+})
