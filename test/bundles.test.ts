@@ -46,12 +46,19 @@ test('open, put, get and close load no other features, and no heavy module of No
   if (process.platform !== 'win32') expect(builtIns.filter((name) => heavy.test(name))).toEqual([])
 })
 
-test('the client and the commands that talk to a server load neither the engine nor the server', async () => {
+test('the client and the help of all commands load neither the engine nor the server', async () => {
   const { files } = await loadedBy(`
     await ${requiring('server/client/index.cjs')}.Client.connect({ socket: ${JSON.stringify(join(scratch(), 'none'))} }).catch(() => {})
-    await ${requiring('bundles/loader.cjs')}.load('cli', 'server/cli/program.ts').createProgram('get')`)
+    await ${requiring('bundles/loader.cjs')}.load('cli', 'server/cli/program.ts').createProgram()`)
   expect(files).toEqual(expect.arrayContaining(['client.cjs', 'cli-commands.cjs']))
   expect(files.filter((name) => /^(database|server|cluster)\.cjs$/.test(name))).toEqual([])
+})
+
+test('the shell and the import into a server do not load the engine, which needs the addon', async () => {
+  const { files } = await loadedBy(`const { load } = ${requiring('bundles/loader.cjs')}
+    load('cli-shell', 'server/cli/shell/session.ts')
+    load('cli-redis', 'server/cli/import/redis/open-file.ts')`)
+  expect(files).not.toContain('database.cjs')
 })
 
 test('a server has loaded all features of the library before it starts', async () => {

@@ -20,7 +20,7 @@ export const programs = ['server/cli.ts', 'server/lua/worker.ts', 'server/cli/im
  * These load all bundles that they import, directly or not. So a running server never pauses to load code, and does
  * not need a descriptor or its package for that.
  */
-export const completeBundles = ['server', 'embed', 'cluster', 'http', 'cli-server', 'simulation']
+export const completeBundles = ['embed', 'cluster', 'http', 'cli-server', 'simulation']
 
 /** Other packages are loaded with the bundle that imports them. These are slow to load, and are loaded when used. */
 export const lazyPackages = ['yaml']
@@ -50,8 +50,8 @@ const rules = [
   ['adapters', /^lib\/adapters\//],
   ['database', /^lib\//],
 
-  ['common', /^server\/(store\/(store|decisions)|embed\/errors|config\/version)$/],
-  ['common', /^server\/net\/(addresses|keep-alive|pem|tls-causes)$/],
+  ['common', /^server\/(store\/(store|decisions)|embed\/(errors|mode)|config\/version)$/],
+  ['common', /^server\/net\/(addresses|keep-alive|loopback|pem|tls-causes)$/],
   [
     'cli',
     /^server\/cli\/(program|version|support\/(exit|help-flags|leading-flags|output|paths|server-url|databases))$/
@@ -59,6 +59,9 @@ const rules = [
   ['cli-server', /^server\/cli\/serve\/(?!serve$|signals$)/],
   ['cli-support', /^server\/(cli\/(support\/|serve\/|import\/(encoding|entry|report)$))/],
   ['cli-asn1', /^server\/cli\/certificates\/(?!certs$)/],
+  ['cli-commands', /^server\/cli\/shell\/(history|shell)$/],
+  ['cli-aof', /^server\/cli\/import\/redis\/aof\//],
+  ['cli-redis', /^server\/cli\/import\/redis\//],
   ['cli-$1', /^server\/cli\/(bench|doctor|export|import|shell)\/.*/],
   ['cli-commands', /^server\/cli\//],
   ['$1', /^server\/(auth|backup|client|config|embed|http|logging|lua|protocol|rdb|simulation)\/.*/],

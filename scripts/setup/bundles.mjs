@@ -6,6 +6,7 @@
 import { readFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { posix, relative } from 'node:path'
+import { stripVTControlCharacters } from 'node:util'
 import { inRoot, root } from '../support/project.mjs'
 import { bundleOf, completeBundles, entries, lazyPackages } from './bundle-table.mjs'
 import { SetupError } from './run.mjs'
@@ -51,7 +52,7 @@ async function generate(input, sources, format, { plugin = {}, imports = new Set
     // With one such character, V8 would keep and scan the whole text with two bytes for each.
     return output[0].code.replace(/[\u0080-\uffff]/g, escaped)
   } catch (error) {
-    throw new SetupError(`TypeScript did not compile:\n${error.message}`)
+    throw new SetupError(`TypeScript did not compile:\n${stripVTControlCharacters(error.message)}`)
   } finally {
     await build.close()
   }

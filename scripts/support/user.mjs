@@ -12,8 +12,10 @@ export function stageUser(folder, addon, prebuild) {
   mkdirSync(dirname(join(varve, prebuild)), { recursive: true })
   cpSync(addon, join(varve, prebuild))
   const { dependencies } = JSON.parse(readFileSync(inRoot('package.json'), 'utf8'))
-  for (const name of Object.keys(dependencies))
+  for (const name of Object.keys(dependencies)) {
+    mkdirSync(dirname(join(modules, name)), { recursive: true })
     symlinkSync(inRoot('node_modules', name), join(modules, name), 'junction')
+  }
   for (const name of ['library.mjs', 'client.mjs']) cpSync(inRoot('test', 'runtimes', name), join(folder, name))
   writeFileSync(join(folder, 'package.json'), '{ "name": "user", "private": true, "type": "module" }\n')
 }
