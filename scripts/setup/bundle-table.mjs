@@ -23,7 +23,7 @@ export const programs = ['server/cli.ts', 'server/lua/worker.ts', 'server/cli/im
 export const completeBundles = ['embed', 'cluster', 'http', 'cli-server', 'simulation']
 
 /** Other packages are loaded with the bundle that imports them. These are slow to load, and are loaded when used. */
-export const lazyPackages = ['yaml']
+export const lazyPackages = ['commander', 'yaml']
 
 /** The first line that matches the path without `.ts` names the bundle. */
 const rules = [

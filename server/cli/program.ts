@@ -57,7 +57,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
   }
 }
 
-/** If `name` is that of a command, the program has only that one, because loading all takes a third of a second. */
+/** If `name` is that of a command, the program has only that one, because loading all takes longer. */
 export async function createProgram(name = ''): Promise<Command> {
   const isCommand = Object.values(groups).some((commands) => Object.hasOwn(commands, name))
   const isAlone = isCommand ? name !== 'completion' : name === '--version' || name === '-V'
@@ -83,6 +83,11 @@ export async function createProgram(name = ''): Promise<Command> {
 
 /** Runs a command line; returns the exit code. */
 export async function runProgram(argv: readonly string[]): Promise<number> {
+  // This answer needs no commander, which takes longer to load than all else.
+  if (argv.length === 3 && argv[2] === '--version') {
+    process.stdout.write(`${version()}\n`)
+    return exitCodes.done
+  }
   try {
     const program = await createProgram(withFlagsLast(argv)[2])
     await program.parseAsync(withFlagsLast(withHelpSpeltOut(program, argv)))
