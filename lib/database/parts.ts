@@ -41,7 +41,7 @@ import { CollectionSweeper } from './collections/sweeper.ts'
 import { KeyCounts } from './key-counts.ts'
 import { budgetOf } from './memory-budget.ts'
 import type { Recovered } from './recovery.ts'
-import { shrinkWhileIdle } from './shrinking.ts'
+import { hasQuickCompactions, shrinkWhileIdle } from './shrinking.ts'
 import { SpaceCompressions } from './space-compressions.ts'
 
 export class Parts {
@@ -69,7 +69,6 @@ export class Parts {
   readonly conditional: Conditional
   readonly transactions: Transactions
   readonly spaces: Spaces
-  readonly collections: CollectionCalls = new CollectionCalls(this)
   readonly collectionSweeper: CollectionSweeper = new CollectionSweeper(this)
   readonly turn = new Turn()
   readonly slabs = new Slabs()
@@ -79,9 +78,6 @@ export class Parts {
   readonly copies = new Set<Promise<unknown>>()
   /** Running sweeps of indexes and collections. Closing the database waits for them. */
   readonly sweeps = new Set<Promise<void>>()
-  readonly closing = new AbortController()
-  readonly history: History = new History(this)
-  readonly keyCounts: KeyCounts = new KeyCounts(this.history)
   /** Whether an index that cannot take a write is left to a rebuild, instead of refusing the write. */
   acceptsAllWrites = false
   isClosed = false
@@ -91,6 +87,11 @@ export class Parts {
   readonly #picker: Picker
   #nextNumber: number
   #dispatcher: Dispatcher | undefined
+  // These are created at their first use, which loads their code.
+  #collections: CollectionCalls | undefined
+  #history: History | undefined
+  #keyCounts: KeyCounts | undefined
+  #closing: AbortController | undefined
 
   constructor(directory: string, asked: Settings, environment: Environment, recovered: Recovered) {
     const { options } = recovered.version
@@ -143,7 +144,8 @@ export class Parts {
     this.transactions = new Transactions(this.transactionsContext())
     if (recovered.manifest !== undefined) {
       if (this.#isMember) void this.log.prepare().catch(() => undefined)
-      this.scheduler.wake()
+      if (this.#isMember || this.tree.pressure() > 0 || hasQuickCompactions(this)) this.scheduler.wake()
+      else this.scheduler.wakeSoon()
       this.idleMaintenance.wake()
     }
   }
@@ -306,6 +308,50 @@ export class Parts {
       },
       recovered.version.flushed
     )
+  }
+
+  get history(): History {
+    this.#history ??= this.makeHistory()
+    return this.#history
+  }
+
+  protected makeHistory(): History {
+    return new History(this)
+  }
+
+  get keyCounts(): KeyCounts {
+    this.#keyCounts ??= new KeyCounts(this.history)
+    return this.#keyCounts
+  }
+
+  /** It is aborted when the database begins to close. */
+  get closing(): AbortController {
+    this.#closing ??= new AbortController()
+    if (this.isClosed) this.#abort()
+    return this.#closing
+  }
+
+  #abort(): void {
+    if (this.#closing?.signal.aborted === false)
+      this.#closing.abort(new VarveError('VARVE_ABORTED', 'The copy was cancelled by closing its database.'))
+  }
+
+  get collections(): CollectionCalls {
+    if (this.#collections !== undefined) return this.#collections
+    this.#collections = this.makeCollections()
+    if (this.isClosed) this.#collections.endWaits()
+    return this.#collections
+  }
+
+  protected makeCollections(): CollectionCalls {
+    return new CollectionCalls(this)
+  }
+
+  /** Refuses further calls, ends those that wait, and cancels the running copies. */
+  beginClosing(): void {
+    this.isClosed = true
+    this.#collections?.endWaits()
+    this.#abort()
   }
 
   /** Serves the change feeds. */
