@@ -45,9 +45,11 @@ function localBuild() {
   for (const directory of [root, __dirname]) {
     const build = join(directory, 'build')
     if (!existsSync(build)) continue
-    const [release, debug] = ['Release', 'Debug'].map((kind) => join(build, kind, 'varve.node'))
-    const path = existsSync(debug) && !existsSync(release) ? debug : release
-    const binding = attempt(`a local build in ${build}`, () => require(path))
+    // The usual place is tried first, because node-gyp-build takes a few milliseconds to load.
+    const usual = join(build, 'Release', 'varve.node')
+    const binding = attempt(`a local build in ${build}`, () =>
+      require(existsSync(usual) ? usual : require('node-gyp-build').resolve(directory))
+    )
     if (binding) return binding
   }
   return undefined

@@ -25,13 +25,6 @@ export interface Encoding {
   readonly encodePrefix: (key: unknown) => string | Uint8Array
 }
 
-interface Slabs {
-  readonly prototype: Buffer
-  new (buffer: ArrayBufferLike, offset: number, length: number): Buffer
-}
-// The class that Buffer.prototype.subarray constructs. Constructing it directly skips the argument checks of subarray.
-export const SlabBuffer = (Buffer as unknown as Record<symbol, Slabs>)[Symbol.species] as Slabs
-
 /** Returns the key as a string or bytes. Throws if the encoding does not accept it. */
 export function encodeKey(encoding: Encoding, key: unknown): string | Uint8Array {
   if (encoding.kind === 'utf8') {

@@ -1,5 +1,5 @@
 // Buffers for collections. A command needs about ten, and Buffer.allocUnsafe and subarray would take a third of its time.
-import { SlabBuffer } from '../bytes/codec.ts'
+import { SlabBuffer } from '../base/slab-buffer.ts'
 
 /** Uninitialised bytes from slabs, each of which stays in memory as long as any of its buffers. */
 export function allocatorOf(slabBytes: number): (size: number) => Buffer {

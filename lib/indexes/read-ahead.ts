@@ -2,7 +2,7 @@
 // the disk or cannot be read is left out. Its own read, when the entry is reached, then waits or reports the error.
 
 import native from '#native'
-import { SlabBuffer } from '../bytes/codec.ts'
+import { SlabBuffer } from '../base/slab-buffer.ts'
 import { attempt } from '../disk/fs.ts'
 import { type Slabs, slabValueBytesMax } from '../read/slabs.ts'
 import type { Snapshot } from '../read/snapshot.ts'

@@ -3,9 +3,9 @@
 
 import native from '#native'
 import { toVarveError } from '../base/errors.ts'
+import { SlabBuffer } from '../base/slab-buffer.ts'
 import type { Values } from '../base/source.ts'
 import { timers } from '../base/timers.ts'
-import { SlabBuffer } from '../bytes/codec.ts'
 import { isChunked } from '../collections/head.ts'
 import { attempt } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'

@@ -1,7 +1,8 @@
 // Decodes a page of a scan into the entries that the caller receives. All keys of a page lie in a buffer that the next
 // page overwrites. The values lie in a slab that never changes.
 
-import { decodeBytes, decodeText, type Encoding, fromText, SlabBuffer } from '../bytes/codec.ts'
+import { SlabBuffer } from '../base/slab-buffer.ts'
+import { decodeBytes, decodeText, type Encoding, fromText } from '../bytes/codec.ts'
 import { withKey } from '../bytes/explained.ts'
 import { newSlab } from './slabs.ts'
 

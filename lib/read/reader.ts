@@ -2,8 +2,9 @@
 // to come from the disk does a read thread take over. Keys are passed encoded; values are returned decoded.
 
 import native from '#native'
+import { SlabBuffer } from '../base/slab-buffer.ts'
 import type { Spans } from '../base/spans.ts'
-import { decodeText, type Encoding, SlabBuffer } from '../bytes/codec.ts'
+import { decodeText, type Encoding } from '../bytes/codec.ts'
 import { decodeValueAt, fromTextAt } from '../bytes/explained.ts'
 import { attempt } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'

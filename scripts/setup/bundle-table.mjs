@@ -32,8 +32,8 @@ const rules = [
   ['database', /^lib\/(threads\/(host|messages)|database\/collections\/(collections|sweeper))$/],
   ['database', /^lib\/indexes\/(indexed-space|records|spans|store)$/],
   ['database', /^lib\/base\/(addon|events|timers)$/],
-  // The client and the command line use these four without the addon.
-  ['base', /^lib\/(base\/|bytes\/(codec|explained|ordered)$|collections\/(head|items|memory)$)/],
+  // The client and the command line use these without the addon.
+  ['base', /^lib\/(base\/|bytes\/(codec|explained|json|ordered)$|collections\/(head|items|memory)$)/],
   ['structures', /^lib\/(collections\/|write\/(workspace)$)/],
   ['write-sets', /^lib\/write\/(key-index|sorted-keys|write-set)$/],
   ['typed', /^lib\/typed\//],

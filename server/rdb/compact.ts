@@ -8,7 +8,7 @@
 //
 // A count of FFFF, in a zipmap from FE on, means that the items have to be counted.
 import { noBytes } from '../../lib/base/empty.ts'
-import { SlabBuffer } from '../../lib/bytes/codec.ts'
+import { SlabBuffer } from '../../lib/base/slab-buffer.ts'
 import { malformed } from './fault.ts'
 import { textOf } from './input.ts'
 
