@@ -74,17 +74,27 @@ TEST(BlockHeap, PacksBlocksTightly) {
   Filled filled(&heap);
   filled.Add(4000);
   EXPECT_LE(heap.region_bytes(), kMiB / 4);
-  while (filled.bytes() < 11 * kMiB + kMiB / 2) filled.Add(4000);
-  EXPECT_LE(heap.region_bytes(), 12 * kMiB);
+  // The regions are full whenever the heap grows.
+  while (filled.bytes() < 12 * kMiB) {
+    const size_t before = heap.region_bytes();
+    filled.Add(4000);
+    if (heap.region_bytes() == before) continue;
+    EXPECT_LE(before, filled.bytes() + filled.bytes() / 50);
+  }
 }
 
 TEST(BlockHeap, StaysNearWhatIsAllocatedWhileSizesChange) {
   BlockHeap heap;
   Filled filled(&heap);
   SeededRandom random(1);
-  for (const size_t size_max : {size_t{8192}, size_t{2000}, BlockHeap::kBytesMax, size_t{8192}}) {
-    Churn(&filled, &random, 6 * kMiB, size_max, static_cast<int>(48 * kMiB / size_max));
-    EXPECT_LE(heap.region_bytes(), 12 * kMiB) << size_max;
+  // What is allocated, a sixth for gaps, and a region that has just begun.
+  constexpr size_t kAllocated = 6 * kMiB, kSteady = kAllocated + kAllocated / 6 + 2 * kMiB;
+  Churn(&filled, &random, kAllocated, 8192, 6000);
+  EXPECT_LE(heap.region_bytes(), kSteady);
+  // Small allocations that stay keep large ones out of their regions for a while.
+  for (const size_t size_max : {size_t{2000}, BlockHeap::kBytesMax, size_t{8192}}) {
+    Churn(&filled, &random, kAllocated, size_max, static_cast<int>(48 * kMiB / size_max));
+    EXPECT_LE(heap.region_bytes(), 2 * kSteady) << size_max;
   }
 }
 

@@ -3,6 +3,7 @@
 
 #if defined(__linux__)
 #include <sys/mman.h>
+#include <unistd.h>
 #endif
 
 #include <algorithm>
@@ -51,10 +52,21 @@ void* MapRegion(size_t size) {
 
 void UnmapRegion(void* start, size_t size) { munmap(start, size); }
 
+// Whether a small region has its pages already, judging by the one in its middle.
+bool IsResident(void* region) {
+  const auto page_bytes = static_cast<uintptr_t>(sysconf(_SC_PAGESIZE));
+  const uintptr_t middle = reinterpret_cast<uintptr_t>(region) + kSmallRegionBytes / 2;
+  unsigned char state = 0;
+  return mincore(reinterpret_cast<void*>(middle - middle % page_bytes), 1, &state) == 0 &&
+         (state & 1) != 0;
+}
+
 #else
 
-void* MapRegion(size_t size) { return ::operator new(size, std::nothrow); }
-void UnmapRegion(void* start, size_t) { ::operator delete(start); }
+// Elsewhere all regions are small.
+void* MapRegion(size_t) { return nullptr; }
+void UnmapRegion(void*, size_t) {}
+bool IsResident(void*) { return true; }
 
 #endif
 
@@ -180,13 +192,18 @@ BlockHeap::Chunk* BlockHeap::TakeFitting(size_t size) {
   return nullptr;
 }
 
+// What the system's allocator has kept of freed memory, such as flushed memtables, is used up
+// first. It needs no page faults, and does not enlarge the process.
 BlockHeap::Chunk* BlockHeap::NewRegion(size_t heap_bytes) {
-  const size_t share = std::min(heap_bytes / kRegionGrowthDivisor, kRegionBytesMax);
-  size_t size = (share / kHugePageBytes + 1) * kHugePageBytes;
-  void* memory = heap_bytes < kHugePageBytes ? nullptr : MapRegion(size);
-  if (memory == nullptr) {
-    size = kSmallRegionBytes;
-    memory = ::operator new(size);
+  size_t size = kSmallRegionBytes;
+  void* memory = ::operator new(size);
+  if (heap_bytes >= kHugePageBytes && !IsResident(memory)) {
+    const size_t share = std::min(heap_bytes / kRegionGrowthDivisor, kRegionBytesMax);
+    const size_t large = (share / kHugePageBytes + 1) * kHugePageBytes;
+    if (void* const mapped = MapRegion(large); mapped != nullptr) {
+      ::operator delete(std::exchange(memory, mapped));
+      size = large;
+    }
   }
   Chunk* const region = std::construct_at(static_cast<Chunk*>(memory));
   region->Resize(size, true);
