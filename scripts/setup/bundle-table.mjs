@@ -65,6 +65,7 @@ const rules = [
   ['cli-$1', /^server\/cli\/(bench|doctor|export|import|shell)\/.*/],
   ['cli-commands', /^server\/cli\//],
   ['$1', /^server\/(auth|backup|client|config|embed|http|logging|lua|protocol|rdb|simulation)\/.*/],
+  ['raft', /^server\/cluster\/raft\//],
   ['cluster', /^server\/cluster\/(?!forwarding\/)/],
   ['server', /^server\//]
 ]

@@ -121,8 +121,6 @@ function moduleFiles(source, names) {
   const lines = [
     ...(isEntry ? [] : ['// Only for tests and benchmarks; not a part of the package.']),
     `import bundles from '${loader}'`,
-    // What a module does at its top level must not happen in the middle of a test with virtual time.
-    ...(isEntry ? [] : [`bundles.complete('${bundleOf(source)}')`]),
     `const exported = bundles.${loadCall(source)}`,
     `export const { ${named.join(', ')} } = exported`,
     ...(names.includes('default') ? ['export default exported.default'] : [])

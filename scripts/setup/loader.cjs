@@ -59,4 +59,4 @@ function lazily(replace) {
   return new Proxy({}, { get: (_, key) => replace()[key] })
 }
 
-module.exports = { load, complete }
+module.exports = { load }
