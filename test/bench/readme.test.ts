@@ -1,30 +1,38 @@
 // The manual's figures of speed are those of the results that it names.
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { comparison } from '../../bench/support/comparison.mjs'
+import { comparison, comparisons, runsIn } from '../../bench/support/comparison.mjs'
+import { drawPicture, shortNumber } from '../../bench/support/drawing.mjs'
 
 const textOf = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
 
-interface Bar {
-  readonly engine: string
-  readonly opsPerSecond: number
-  readonly ratio: number
+const runsOf = (name: string) => runsIn(textOf(`bench/results/${name}.jsonl`))
+const drawn = ['sizes-100', 'sizes-1000', 'sizes-16000', 'everyday', 'registry']
+
+/** The rows of the first table of a section, without its head. */
+function tableOf(heading: string): string[] {
+  const section = textOf('docs/internals/performance.md').split(`\n## ${heading}\n`)[1] ?? ''
+  return /^\|---.*\n((?:\|.*\n)+)/m.exec(section)?.[1]?.trimEnd().split('\n') ?? []
 }
 
-test('the table of speed', () => {
-  const rows = textOf('bench/results/peers.jsonl')
-    .trim()
-    .split('\n')
-    .map((line) => JSON.parse(line) as object)
-  const { workloads } = comparison(rows) as { workloads: { title: string; bars: Bar[] }[] }
-  const expected = workloads.map(({ title, bars: [varve, ...others] }) => {
-    const best = others.sort((a, b) => b.opsPerSecond - a.opsPerSecond)[0]
-    return `| ${title} | ${varve?.opsPerSecond} | ${best?.opsPerSecond} (${best?.engine}) | ${varve?.ratio.toFixed(2)} |`
-  })
-  expect(expected.length).toBe(14)
-  const section = /## The library\n(.*?)\n## /s.exec(textOf('docs/internals/performance.md'))?.[1] ?? ''
-  const lines = section.split('\n').filter((line) => line.startsWith('| ') && !line.startsWith('| |'))
-  expect(lines).toEqual(expected)
+test.each([
+  ['Bytes', drawn.slice(0, 3)],
+  ['Objects and indexes', ['everyday']],
+  ['Real keys', ['registry']]
+])('the table of "%s" has every workload', (heading, names) => {
+  const columns = names.map((name) => comparison(runsOf(name)))
+  const cellsOf = (title: string) =>
+    columns.map((rows) => {
+      const { varve, ratio, best } = rows.find((row) => row.title === title) ?? {}
+      return `${ratio?.toFixed(2)} (${best}), ${shortNumber(varve)}`
+    })
+  const expected = columns[0]?.map(({ title }) => `| ${title} | ${cellsOf(title).join(' | ')} |`)
+  expect(expected?.length).toBeGreaterThanOrEqual(5)
+  expect(tableOf(heading)).toEqual(expected)
+})
+
+test('the picture shows these results', () => {
+  expect(textOf('docs/images/performance.svg')).toBe(drawPicture(comparisons(drawn.flatMap(runsOf))))
 })
 
 test('the README repeats ratios of the page on performance', () => {
@@ -32,7 +40,7 @@ test('the README repeats ratios of the page on performance', () => {
   const rows = [...textOf('README.md').matchAll(/^\| (library|server|cluster): .* \| \**([\d.]+)\** \|$/gm)]
   expect(rows.length).toBeGreaterThanOrEqual(4)
   const sections = {
-    library: /## The library\n.*?## Real keys/s,
+    library: /## Bytes\n.*?## Real keys/s,
     server: /## The server\n.*?\n## /s,
     cluster: /## The cluster\n.*?\n## /s
   }
