@@ -196,7 +196,8 @@ napi_value IndexPage(napi_env env, napi_callback_info info) {
   // The sizes are read again, so they lie where no other argument can overlap them.
   uint32_t own_sizes[2 * LookupScratch::kKeys];
   uint32_t* const given_sizes = std::exchange(page.sizes, own_sizes);
-  const Status status = Scan(view, std::move(options)).Fill(ReadTier::kNoWait, &page);
+  Scan scan(view, std::move(options));
+  const Status status = scan.Fill(ReadTier::kNoWait, &page);
   CountVisits(*engine, page.visits);
   if (!status.ok() && !status.IsWouldBlock()) return Throw(env, status);
   values.Read(page, &arguments.environment().scratch());
