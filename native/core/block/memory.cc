@@ -13,6 +13,7 @@
 
 #include "core/util/huge_pages.h"
 #include "core/util/immortal.h"
+#include "core/util/spare_blocks.h"
 
 namespace varve {
 
@@ -28,7 +29,7 @@ namespace {
 
 constexpr size_t kHugePageBytes = 2 << 20;
 // Regions are small until they add up to a huge page, so that a small cache takes little memory.
-constexpr size_t kSmallRegionBytes = 256 << 10;
+constexpr size_t kSmallRegionBytes = SpareBlocks::kBytes;
 // Each region may be a mapping of its own, of which a process can have only so many. So regions
 // grow with the heap.
 constexpr size_t kRegionGrowthDivisor = 128, kRegionBytesMax = 1 << 30;
@@ -192,11 +193,12 @@ BlockHeap::Chunk* BlockHeap::TakeFitting(size_t size) {
   return nullptr;
 }
 
-// What the system's allocator has kept of freed memory, such as flushed memtables, is used up
-// first. It needs no page faults, and does not enlarge the process.
+// The memory of flushed memtables, and what the system's allocator has kept of freed memory, is
+// used up first. It needs no page faults, and does not enlarge the process.
 BlockHeap::Chunk* BlockHeap::NewRegion(size_t heap_bytes) {
   size_t size = kSmallRegionBytes;
-  void* memory = ::operator new(size);
+  void* memory = SpareBlocks::OfProcess()->Release();
+  if (memory == nullptr) memory = ::operator new(size);
   if (heap_bytes >= kHugePageBytes && !IsResident(memory)) {
     const size_t share = std::min(heap_bytes / kRegionGrowthDivisor, kRegionBytesMax);
     const size_t large = (share / kHugePageBytes + 1) * kHugePageBytes;
