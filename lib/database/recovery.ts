@@ -76,7 +76,7 @@ export async function recover(
   const disk = await enter(new Disk(environment.fs, environment.executor), directory, settings)
   const held: Held = new Set<native.Handle>([disk.fs])
   try {
-    const lock = await lockDirectory(disk, directory, !settings.readOnly)
+    const lock = await lockDirectory(disk, directory, !settings.readOnly, settings.lockTimeoutMs)
     held.add(lock)
     const engine = createEngine(disk, settings)
     held.add(engine)

@@ -3,6 +3,7 @@
 import { hostname } from 'node:os'
 import native from '#native'
 import { VarveError } from '../base/errors.ts'
+import { timers } from '../base/timers.ts'
 import { join, lockName, parentOf } from './files.ts'
 import type { Disk } from './fs.ts'
 
@@ -22,26 +23,40 @@ export async function makeDirectories(disk: Disk, directory: string): Promise<st
 export const noDatabase = (directory: string): VarveError =>
   new VarveError('VARVE_NOT_FOUND', `There is no database in ${directory}.`, { file: directory })
 
+const lockPauseMs = 10
+
 /**
- * Locks an existing directory. The error VARVE_LOCKED names the process that holds it. Locks that are not exclusive are
- * shared among readers.
+ * Locks an existing directory, and waits up to `timeoutMs` for that. The error VARVE_LOCKED names the process that holds
+ * it. Locks that are not exclusive are shared among readers.
  */
-export async function lockDirectory(disk: Disk, directory: string, exclusive: boolean): Promise<native.Lock> {
+export async function lockDirectory(
+  disk: Disk,
+  directory: string,
+  exclusive: boolean,
+  timeoutMs = 0
+): Promise<native.Lock> {
   const owner = `process ${process.pid} on ${hostname()}`
-  try {
-    return await disk.lock(join(directory, lockName), exclusive, owner)
-  } catch (error) {
-    if (!(error instanceof VarveError) || error.code !== 'VARVE_LOCKED') throw error
-    const holder = String((error.cause as Error | undefined)?.message ?? 'another process')
-    throw new VarveError(
-      'VARVE_LOCKED',
-      `${directory} is open already, by ${holder}. Close it there first. Several processes can share a database through varve serve, and threads through the option attach.`,
-      {
-        cause: error,
-        file: directory
-      }
-    )
+  const endMs = timers.nowMs() + timeoutMs
+  for (;;) {
+    const isLast = timers.nowMs() >= endMs
+    try {
+      return await disk.lock(join(directory, lockName), exclusive, owner)
+    } catch (error) {
+      if (!(error instanceof VarveError) || error.code !== 'VARVE_LOCKED') throw error
+      if (isLast) throw locked(directory, error)
+    }
+    await new Promise<void>((resolve) => timers.after(Math.min(lockPauseMs, timeoutMs), resolve, true))
   }
+}
+
+/** The end of the message of VARVE_LOCKED. It concerns only callers of `open`. */
+export const lockAdvice =
+  ' Processes can share a database if all open it with the option shared, and threads with attach. The option lockTimeoutMs waits for a process that is closing.'
+
+function locked(directory: string, cause: VarveError): VarveError {
+  const holder = String((cause.cause as Error | undefined)?.message ?? 'another process')
+  const text = `${directory} is open already, by ${holder}. Close it there first.${lockAdvice}`
+  return new VarveError('VARVE_LOCKED', text, { cause, file: directory })
 }
 
 /**

@@ -14,6 +14,10 @@ const digits = (number: number): string => String(number).padStart(6, '0')
 export const currentName = 'CURRENT'
 export const lockName = 'LOCK'
 export const identityName = 'IDENTITY'
+/** Other processes reach the owner of a shared directory through it. It has no data, so its kind is 'foreign'. */
+export const socketName = 'SOCKET'
+/** Also true for the files that exist while the socket is created, or while a process connects. */
+export const isSocketName = (name: string): boolean => /^SOCKET(-[0-9a-f]{24,48}(\.seen)?)?$/.test(name)
 /** Describes the cluster that a member belongs to; the server writes it. */
 export const clusterFileName = 'cluster.json'
 export const walName = (number: number): string => `${digits(number)}.wal`

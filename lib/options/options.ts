@@ -145,6 +145,11 @@ export interface OpenOptions<
   readonly lock?: boolean
   /** Shares the database that another thread of this process has open for writing. Default false. */
   readonly attach?: boolean
+  /**
+   * How long `open` waits in milliseconds while the directory is open elsewhere, for example in a process that is still
+   * closing. Then it rejects with VARVE_LOCKED. Default 0.
+   */
+  readonly lockTimeoutMs?: number
   /** Creates the directory and the database if they are missing. Default true. */
   readonly createIfMissing?: boolean
   /** Rejects with VARVE_EXISTS if the directory already contains a database. Default false. */
@@ -183,6 +188,7 @@ export interface Settings extends Encodings {
   readonly attach: boolean
   readonly createIfMissing: boolean
   readonly errorIfExists: boolean
+  readonly lockTimeoutMs: number
   readonly limits: Limits
   readonly logger: Logger | undefined
   readonly events: EventListeners
@@ -238,8 +244,8 @@ export function realEnvironment({ readThreads }: Pick<Settings, 'readThreads'> =
   }
 }
 
-// Node.js takes several milliseconds to load `crypto`.
-function randomBytes(count: number): Uint8Array {
+/** Avoids `crypto`, which Node.js takes several milliseconds to load. @internal */
+export function randomBytes(count: number): Uint8Array {
   const bytes = new Uint8Array(count)
   return native.fillRandom(bytes) ? bytes : crypto.getRandomValues(bytes)
 }
@@ -265,6 +271,7 @@ export const optionNames: readonly string[] = [
   'attach',
   'createIfMissing',
   'errorIfExists',
+  'lockTimeoutMs',
   'limits',
   'logger',
   'events',
@@ -315,6 +322,7 @@ export function settingsOf(options: OpenOptions = {}): Settings {
     attach: flag('attach', options.attach, false),
     createIfMissing: flag('createIfMissing', options.createIfMissing, true),
     errorIfExists: flag('errorIfExists', options.errorIfExists, false),
+    lockTimeoutMs: bytesOption('lockTimeoutMs', options.lockTimeoutMs, 0, 0, 2 ** 31 - 1),
     limits: limitsOf(options.limits),
     logger: options.logger,
     events: eventsOf(options.events),

@@ -18,6 +18,8 @@ interface Ban {
 // them from their callers, so that the simulator can replace them.
 const shells =
   /^lib\/(options\/options|base\/timers)\.ts$|^server\/cluster\/member\/node\.ts$|^server\/simulation\/production\/time\.ts$/
+// The socket between the processes of a shared directory exists only in the real file system.
+const localSocket = /^lib\/processes\/(channel|socket|socket-file)\.ts$/
 const typescript = /\.ts$/
 const cpp = /^native\/.*\.(cc|h)$/
 // The files of tidy contain the banned patterns as text.
@@ -28,6 +30,7 @@ export const bans: readonly Ban[] = [
     what: 'node:fs in the engine',
     pattern: /['"](node:)?fs(\/promises)?['"]/g,
     files: /^lib\//,
+    except: localSocket,
     instead: 'lib/disk/fs.ts, the one door to the disk',
     look: 'text'
   },
@@ -35,6 +38,7 @@ export const bans: readonly Ban[] = [
     what: 'a socket outside the server',
     pattern: /['"](node:)?(net|tls|http|https|dgram)['"]/g,
     files: /^lib\//,
+    except: localSocket,
     instead: 'server/',
     look: 'text'
   },
