@@ -14,6 +14,10 @@ export interface SourceOptions {
   readonly path?: string
   /** The options with which `path` is opened. Of several adapters with one path, the first that is used opens it. */
   readonly open?: OpenOptions
+  /** Short for `open: { shared }`: several processes use `path` at once. */
+  readonly shared?: boolean
+  /** Short for `open: { lockTimeoutMs }`. */
+  readonly lockTimeoutMs?: number
   /** An open database. The adapter does not close it. */
   readonly db?: AnyDatabase
   /** The name of the space for the entries. Default: 'keyv' or 'unstorage'. */
@@ -57,7 +61,13 @@ async function release(path: string, shared: Shared): Promise<void> {
   }
 }
 
-const optionNames = ['path', 'open', 'db', 'space']
+const optionNames = ['path', 'open', 'shared', 'lockTimeoutMs', 'db', 'space']
+
+const openOptionsOf = ({ open: given, shared, lockTimeoutMs }: SourceOptions): OpenOptions => ({
+  ...given,
+  ...(shared !== undefined && { shared }),
+  ...(lockTimeoutMs !== undefined && { lockTimeoutMs })
+})
 
 /** @internal */
 export class Source<Space> {
@@ -81,6 +91,9 @@ export class Source<Space> {
         'The adapter takes either { path } with a directory, or { db } with an open database.'
       )
     }
+    if (options.db !== undefined && (options.shared ?? options.lockTimeoutMs) !== undefined) {
+      throw new VarveError('VARVE_INVALID_ARGUMENT', 'With { db }, give shared and lockTimeoutMs to open().')
+    }
     refuseUrl(path)
     this.#options = options
     this.#path = resolve(path)
@@ -91,7 +104,7 @@ export class Source<Space> {
   space(): Promise<Space> {
     if (this.#use !== undefined) return this.#use.space
     const { db } = this.#options
-    const shared = db === undefined ? acquire(this.#path, this.#options.open) : undefined
+    const shared = db === undefined ? acquire(this.#path, openOptionsOf(this.#options)) : undefined
     const space = (shared?.database ?? Promise.resolve(db as Database)).then(this.#spaceOf)
     this.#use = { space, shared }
     space.catch(() => (this.#use?.space === space ? this.close() : undefined)).catch(() => undefined)

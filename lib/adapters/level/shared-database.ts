@@ -5,6 +5,7 @@
 
 import { timers } from '../../base/timers.ts'
 import { type Database, type ErrorCode, type OpenOptions, open, VarveError } from '../../index.ts'
+import { settingsOf } from '../../options/options.ts'
 import type { Inner } from './iterators.ts'
 import type { Data } from './options.ts'
 
@@ -160,12 +161,14 @@ const pauseMs = 5
 const waitMsMax = 30_000
 
 // A thread that is opening or closing the database has the lock, but accepts no other thread. So this function waits
-// for it, unless the lock belongs to another process.
+// for it, and for another process only as long as `lockTimeoutMs` says.
 async function ownOrAttach(path: string, options: OpenOptions): Promise<Opened> {
-  const endMs = timers.nowMs() + waitMsMax
+  const startMs = timers.nowMs()
+  const { lockTimeoutMs } = settingsOf(options)
+  const mayAttach = !options.readOnly && !options.errorIfExists
   for (;;) {
-    const locked = await open(path, options).catch((error: unknown) => {
-      if (hasCode(error, 'VARVE_LOCKED') && !options.readOnly && !options.errorIfExists) return error
+    const locked = await open(path, mayAttach ? { ...options, lockTimeoutMs: 0 } : options).catch((error: unknown) => {
+      if (hasCode(error, 'VARVE_LOCKED') && mayAttach) return error
       throw error
     })
     if (!(locked instanceof VarveError)) return { database: locked as Db, isOwner: true }
@@ -175,7 +178,7 @@ async function ownOrAttach(path: string, options: OpenOptions): Promise<Opened> 
       if (!hasCode(error, 'VARVE_NOT_FOUND') && !hasCode(error, 'VARVE_CLOSED')) throw error
     }
     const holder = Number(/, by process (\d+) /.exec(locked.message)?.[1] ?? process.pid)
-    if (holder !== process.pid || timers.nowMs() > endMs) throw locked
+    if (timers.nowMs() - startMs >= Math.max(lockTimeoutMs, holder === process.pid ? waitMsMax : 0)) throw locked
     await new Promise<void>((resolve) => timers.after(pauseMs, resolve, true))
   }
 }
