@@ -2,7 +2,7 @@
 
 import { VarveError } from '../base/errors.ts'
 import { lockDirectory, removeLock } from '../disk/directory.ts'
-import { clusterFileName, isSocketName, join, parseName } from '../disk/files.ts'
+import { clusterFileName, isSocketName, join, parseName, positionName } from '../disk/files.ts'
 import type { Disk } from '../disk/fs.ts'
 import { refuseOtherStore } from '../disk/other-stores.ts'
 import { checkPath } from './cancellation.ts'
@@ -35,7 +35,7 @@ const order = ['table', 'wal', 'current']
 function filesOf(names: readonly string[]): string[] {
   const rankOf = (name: string): number => order.indexOf(parseName(name).kind) + 1 || order.length + 1
   return names
-    .filter((name) => isSocketName(name) || !['foreign', 'lock'].includes(parseName(name).kind))
+    .filter((name) => isSocketName(name) || name === positionName || !['foreign', 'lock'].includes(parseName(name).kind))
     .sort((a, b) => rankOf(a) - rankOf(b))
 }
 

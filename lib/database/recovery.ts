@@ -6,7 +6,7 @@
 import native from '#native'
 import { VarveError } from '../base/errors.ts'
 import { lockDirectory, makeDirectories, noDatabase } from '../disk/directory.ts'
-import { currentName, identityName, join, manifestName, parseName, tableName, walName } from '../disk/files.ts'
+import { currentName, identityName, isSocketName, join, manifestName, parseName, tableName, walName } from '../disk/files.ts'
 import { Disk, isNotFound } from '../disk/fs.ts'
 import { checkIdentity, writeIdentity } from '../disk/identity.ts'
 import { outcome } from '../disk/jobs.ts'
@@ -350,7 +350,7 @@ async function removeOrphans(
   const live = new Set(version.levels.flat().map(({ number }) => tableName(number)))
   const orphans = names.filter((name) => {
     const { kind } = parseName(name)
-    return (kind === 'table' && !live.has(name)) || kind === 'manifest' || kind === 'temporary'
+    return (kind === 'table' && !live.has(name)) || kind === 'manifest' || kind === 'temporary' || isSocketName(name)
   })
   for (const name of orphans) await disk.unlink(join(directory, name)).catch(() => undefined)
   for (const path of unused) await disk.unlink(path).catch(() => undefined)

@@ -18,6 +18,8 @@ export const identityName = 'IDENTITY'
 export const socketName = 'SOCKET'
 /** Also true for the files that exist while the socket is created, or while a process connects. */
 export const isSocketName = (name: string): boolean => /^SOCKET(-[0-9a-f]{24,48}(\.seen)?)?$/.test(name)
+/** The owner of a shared directory publishes the end of its log in it. It stays after `close`, and is 'foreign', too. */
+export const positionName = 'POSITION'
 /** Describes the cluster that a member belongs to; the server writes it. */
 export const clusterFileName = 'cluster.json'
 export const walName = (number: number): string => `${digits(number)}.wal`

@@ -3,7 +3,7 @@
 //   frame = textBytes:u32le dataBytes:u32le text:utf8 data
 
 import type { Socket } from 'node:net'
-import { noBytes, noop } from '../base/empty.ts'
+import { noBytes } from '../base/empty.ts'
 import { VarveError } from '../base/errors.ts'
 import { timers } from '../base/timers.ts'
 
@@ -16,7 +16,8 @@ const lingerMs = 1_000
 
 interface Receiver {
   readonly onMessage: (text: string, bytes: Buffer) => void
-  readonly onClose: () => void
+  /** `isComplete`: all messages of the peer were delivered. After a failed write or `destroy`, some may be lost. */
+  readonly onClose: (isComplete: boolean) => void
   readonly bytesMax: number
 }
 
@@ -31,13 +32,21 @@ export class Channel {
   #partial: { readonly frame: Buffer; filled: number } | undefined
   #drained: Promise<void> | undefined
   #isPaused = false
-  #isEnding = false
+  #isDestroyed = false
+  #isComplete = false
   #isClosed = false
 
   constructor(socket: Socket) {
-    this.#socket = socket.unref().on('error', noop)
+    this.#socket = socket.unref()
+    socket.on('end', () => {
+      this.#isComplete = true
+    })
+    // A peer that ends with unread input resets the connection, which a read reports after the last data.
+    socket.on('error', ({ syscall }: NodeJS.ErrnoException) => {
+      this.#isComplete ||= syscall === 'read' && socket.readableLength === 0
+    })
     socket.on('data', (chunk: Buffer) => {
-      if (this.#isEnding) return
+      if (this.#isDestroyed) return
       this.#unread = this.#unread.length === 0 ? chunk : Buffer.concat([this.#unread, chunk])
       if (this.#receiver === undefined) socket.pause()
       this.#deliver()
@@ -55,7 +64,7 @@ export class Channel {
    * Delivers all further messages, and then calls `onClose` once. Neither is called within this call. The receiver may
    * keep the bytes. If `onMessage` throws, the channel is destroyed.
    */
-  start(onMessage: Receiver['onMessage'], onClose: () => void): void {
+  start(onMessage: Receiver['onMessage'], onClose: Receiver['onClose']): void {
     this.#receiver = { onMessage, onClose, bytesMax: frameBytesMax }
     this.resume()
   }
@@ -68,7 +77,7 @@ export class Channel {
         this.#receiver = undefined
         resolve(received)
       }
-      this.#receiver = { onMessage: end, onClose: end, bytesMax: greetingBytesMax }
+      this.#receiver = { onMessage: end, onClose: () => end(), bytesMax: greetingBytesMax }
       this.resume()
     })
   }
@@ -95,6 +104,11 @@ export class Channel {
     return this.#socket.writableLength
   }
 
+  /** false: a write has failed, or either side has ended the channel. */
+  get isWritable(): boolean {
+    return this.#socket.writable
+  }
+
   /** Resolves when the queue has room, or the channel is closed. */
   drained(): Promise<void> {
     if (!this.#socket.writableNeedDrain) return Promise.resolve()
@@ -110,7 +124,7 @@ export class Channel {
   }
 
   pause(): void {
-    if (this.#isEnding) return
+    if (this.#isDestroyed) return
     this.#isPaused = true
     this.#socket.pause()
   }
@@ -128,24 +142,18 @@ export class Channel {
   }
 
   /**
-   * Delivers no more messages. Resolves when the operating system has all sent ones, or after a second without that.
+   * Sends no more messages. Resolves when the operating system has all sent ones, or after a second without that.
    * The socket stays open until the peer closes it, because a peer whose write fails loses its unread messages.
    */
   async end(): Promise<void> {
-    this.#discardInput()
-    this.keepAlive(false)
     const timer = timers.after(lingerMs, () => this.destroy(), true)
     await Promise.race([new Promise<void>((resolve) => this.#socket.end(resolve)), this.#closed])
     timers.cancel(timer)
   }
 
   destroy(): void {
-    this.#discardInput()
     this.#socket.destroy()
-  }
-
-  #discardInput(): void {
-    this.#isEnding = true
+    this.#isDestroyed = true
     this.#unread = Buffer.alloc(0)
     this.#partial = undefined
     this.resume()
@@ -165,7 +173,7 @@ export class Channel {
     if (!this.#isClosed || this.#isPaused) return
     const receiver = this.#receiver
     this.#receiver = undefined
-    receiver?.onClose()
+    receiver?.onClose(this.#isComplete && !this.#isDestroyed)
   }
 
   #nextFrame(bytesMax: number): Buffer | undefined {

@@ -8,7 +8,7 @@ import { constants, lstatSync, type Stats, unlinkSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import type { Server } from 'node:net'
 import { noop } from '../base/empty.ts'
-import { isSocketName, join, socketName } from '../disk/files.ts'
+import { join, socketName } from '../disk/files.ts'
 import { randomBytes as random } from '../options/options.ts'
 
 export interface SocketFile {
@@ -33,9 +33,6 @@ const pipeOf = (id: string): string => `\\\\.\\pipe\\varve-${id}`
 
 /** Makes the server listen. REQUIRES: this process holds the lock of the directory. */
 export async function createSocketFile(directory: string, server: Server): Promise<SocketFile> {
-  for (const name of await fs.readdir(directory)) {
-    if (isSocketName(name)) await fs.unlink(join(directory, name)).catch(noop)
-  }
   const id = newId()
   const draftName = `${socketName}-${id}`
   const draft = join(directory, draftName)
