@@ -134,8 +134,8 @@ declare namespace native {
   type Place = { device: number; inode: number; isDirectory: boolean }
   type Stat = Place & { size: number; allocatedBytes: number; modifiedMs: number }
   function readFile(executor: Executor, fs: FileSystem, path: string, bytesMax: number): Job<Buffer>
-  /** The first bytes of a file of any size. */
-  function readStart(executor: Executor, fs: FileSystem, path: string, bytesMax: number): Job<Buffer>
+  /** A part of a file. It is shorter than `bytesMax` only at the end of the file. */
+  function readRange(executor: Executor, fs: FileSystem, path: string, offset: number, bytesMax: number): Job<Buffer>
   /** Creates the file, writes `bytes` and syncs it. */
   function writeFile(executor: Executor, fs: FileSystem, path: string, bytes: Uint8Array): Job<void>
   function rename(executor: Executor, fs: FileSystem, from: string, to: string): Job<void>

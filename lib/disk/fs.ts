@@ -40,9 +40,9 @@ export class Disk {
     return outcome(native.readFile(this.executor, this.fs, path, bytesMax))
   }
 
-  /** The first bytes of a file of any size. */
-  readStart(path: string, bytesMax: number): Promise<Buffer> {
-    return outcome(native.readStart(this.executor, this.fs, path, bytesMax))
+  /** A part of a file. It is shorter than `bytesMax` only at the end of the file. */
+  readRange(path: string, offset: number, bytesMax: number): Promise<Buffer> {
+    return outcome(native.readRange(this.executor, this.fs, path, offset, bytesMax))
   }
 
   /**

@@ -26,7 +26,7 @@ export async function otherStoreAt(disk: Disk, path: string): Promise<OtherStore
     throw error
   }
   const startOf = async (name: string): Promise<Buffer> =>
-    names.includes(name) ? disk.readStart(join(path, name), startBytes).catch(emptyIfGone) : Buffer.alloc(0)
+    names.includes(name) ? disk.readRange(join(path, name), 0, startBytes).catch(emptyIfGone) : Buffer.alloc(0)
   const current = await startOf(currentName)
   if (contentOfFile(current) !== undefined) return undefined
 
@@ -93,7 +93,7 @@ const lmdbMagic = Buffer.of(0xde, 0xc0, 0xef, 0xbe)
 async function isLmdbFile(disk: Disk, path: string): Promise<boolean> {
   try {
     // The size of a pipe is 0. Opening one would block.
-    return (await disk.stat(path)).size > 0 && (await disk.readStart(path, 32)).includes(lmdbMagic)
+    return (await disk.stat(path)).size > 0 && (await disk.readRange(path, 0, 32)).includes(lmdbMagic)
   } catch {
     // It is missing, unreadable or a directory.
     return false

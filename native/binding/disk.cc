@@ -59,20 +59,22 @@ napi_value ReadFile(napi_env env, napi_callback_info info) {
   });
 }
 
-struct ReadStartWork : ReadFileWork {
+struct ReadRangeWork : ReadFileWork {
+  uint64_t offset = 0;
   Status Run(JobProgress*) {
     std::unique_ptr<File> file;
     VARVE_TRY(fs->Open(path, OpenMode::kRead, &file));
     contents.resize(bytes_max);
     size_t read = 0;
-    VARVE_TRY(file->ReadAt(0, contents.size(), contents.data(), &read));
+    VARVE_TRY(file->ReadAt(offset, contents.size(), contents.data(), &read));
     contents.resize(read);
     return Status::Ok();
   }
 };
-napi_value ReadStart(napi_env env, napi_callback_info info) {
-  return StartDiskJob<ReadStartWork, 4>(env, info, [](auto* arguments, ReadStartWork* work) {
-    work->bytes_max = arguments->Integer(3, "bytesMax");
+napi_value ReadRange(napi_env env, napi_callback_info info) {
+  return StartDiskJob<ReadRangeWork, 5>(env, info, [](auto* arguments, ReadRangeWork* work) {
+    work->offset = arguments->Integer(3, "offset");
+    work->bytes_max = arguments->Integer(4, "bytesMax", 1 << 30);
   });
 }
 
@@ -230,7 +232,7 @@ constexpr Export kDiskExports[] = {
     {"posixFileSystem", PosixFiles},
     {"memoryFileSystem", MemoryFiles},
     {"readFile", ReadFile},
-    {"readStart", ReadStart},
+    {"readRange", ReadRange},
     {"writeFile", WriteFile},
     {"rename", Rename},
     {"link", Link},
