@@ -66,6 +66,11 @@ struct Place {
 // Finds the device and inode of the file at `place`. Returns 0 or an errno.
 int FindFile(const Place& place, FileKey* key);
 
+// Opens a file, and returns its descriptor, or -1 with errno set. The accounts that share a held
+// directory must be able to open each other's files. So root gives a new file to the owner of the
+// directory, and a group-writable setgid directory gets group-writable files if the umask allows.
+int OpenAt(const Place& place, int flags);
+
 Status MakeAbsolute(const std::string& path, std::string* absolute);
 Status OpenDirectory(const Place& place, const std::string& path, int* descriptor);
 Status HoldDirectory(const Place& place, const std::string& path,

@@ -308,11 +308,28 @@ int SyncDescriptor(int descriptor) {
   return fsync(descriptor);
 }
 
+int OpenAt(const Place& place, int flags) {
+  mode_t mode = 0644;
+  const auto open_with = [&](int all) {
+    return Uninterrupted([&] { return openat(place.at(), place.name.c_str(), all, mode); });
+  };
+  struct stat directory;
+  const bool creates_in_held =
+      (flags & O_CREAT) != 0 && place.directory && place.name.find('/') == std::string::npos;
+  if (!creates_in_held || fstat(place.at(), &directory) == -1) return open_with(flags);
+  if ((directory.st_mode & S_ISGID) != 0) mode |= directory.st_mode & S_IWGRP;
+  if (directory.st_uid == 0 || geteuid() != 0) return open_with(flags);
+  // A file that exists may be a link to any file, so it keeps its owner.
+  const int descriptor = open_with(flags | O_EXCL);
+  if (descriptor == -1) return errno == EEXIST ? open_with(flags) : -1;
+  // Some file systems have no owners.
+  if (fchown(descriptor, directory.st_uid, directory.st_gid) == -1) errno = 0;
+  return descriptor;
+}
+
 Status OpenFile(const Place& place, const std::string& path, OpenMode mode,
                 std::unique_ptr<File>* file) {
-  const int flags = OpenFlags(mode) | O_CLOEXEC;
-  const int descriptor =
-      Uninterrupted([&] { return openat(place.at(), place.name.c_str(), flags, 0644); });
+  const int descriptor = OpenAt(place, OpenFlags(mode) | O_CLOEXEC);
   if (descriptor == -1) return Status::FromErrno(errno, "cannot open", path);
   struct stat stat;
   int error = fstat(descriptor, &stat) == -1 ? errno : 0;

@@ -122,9 +122,7 @@ class HeldLock {
   static Status Take(const Place& place, const std::string& path, bool exclusive, bool creates,
                      HeldLock* held) {
     const int flags = (exclusive ? O_RDWR | O_CREAT : O_RDONLY) | O_CLOEXEC;
-    const int descriptor = Uninterrupted([&] {
-      return openat(place.at(), place.name.c_str(), flags | (creates ? O_EXCL : 0), 0644);
-    });
+    const int descriptor = OpenAt(place, flags | (creates ? O_EXCL : 0));
     if (descriptor == -1) return Status::FromErrno(errno, "cannot open", path);
     Status status = TakeOpen(descriptor, path, exclusive, held);
     if (!status.ok()) close(descriptor);
