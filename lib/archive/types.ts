@@ -1,0 +1,49 @@
+// The public types that describe an archive. Its options are in options/archive.ts.
+
+/**
+ * - 'starting': the bucket has not answered yet.
+ * - 'ok': the last upload has succeeded.
+ * - 'failing': the last upload has failed, and is tried again.
+ * - 'conflict': another database writes to the archive. This one uploads nothing more.
+ * - 'standby': this member of a cluster does not lead, so another one uploads.
+ */
+export type ArchiveState = 'starting' | 'ok' | 'failing' | 'conflict' | 'standby'
+
+/** `db.stats().archive`. Counters start at 0 when the database is opened. */
+export interface ArchiveStats {
+  readonly url: string
+  readonly state: ArchiveState
+  /** The age in milliseconds of the oldest write that a restore would lack; 0 if there is none, and in standby. */
+  readonly lagMs: number
+  /** A restore has the writes up to this sequence. It is 0 until that is known. */
+  readonly sequence: number
+  /** The number of the series that this database writes; 0 until it is known. */
+  readonly series: number
+  /** Uploaded chunks of the log, uploaded base backups, and the size of both. */
+  readonly chunks: number
+  readonly bases: number
+  readonly bytes: number
+  readonly failures: number
+  /** How often records were removed from the local log before they were uploaded. */
+  readonly gaps: number
+  /** When the newest chunk and the newest base backup were made, in milliseconds since 1970. */
+  readonly lastUploadMs: number | undefined
+  readonly lastBaseMs: number | undefined
+  /** The reason for the states 'failing' and 'conflict'. */
+  readonly error: string | undefined
+}
+
+/** A state of an archived database. */
+export interface ArchiveMoment {
+  /** Milliseconds since 1970. */
+  readonly timeMs: number
+  readonly sequence: number
+}
+
+/** Every moment from `first` to `last` can be restored. */
+export interface ArchiveSpan {
+  /** Each restored, repaired or recovered database that takes over the archive begins a new series. */
+  readonly series: number
+  readonly first: ArchiveMoment
+  readonly last: ArchiveMoment
+}
