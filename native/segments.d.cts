@@ -24,4 +24,37 @@ declare module './index.cjs' {
   function trimWal(engine: Engine): Job<void>
   /** Closes the files of the log until their next use. Returns false if some records are held or not on disk. */
   function closeWalFiles(engine: Engine): boolean
+
+  /** core/archive/packed_records.h specifies the body and its contents. */
+  interface PackedRecords {
+    /** `roomBytes` of zeros, and the body. */
+    bytes: Buffer
+    bodyCrc: number
+    contentsCrc: number
+    contentsBytes: number
+    firstTimeMs: number
+    last: LogPosition
+  }
+  /** Lane `read`. Packs entries for an archive. The one with which the contents reach `bytesMax` is the last. */
+  function packRecords(
+    engine: Engine,
+    firstIndex: number,
+    lastIndex: number,
+    bytesMax: number,
+    roomBytes: number
+  ): Job<PackedRecords>
+  /** The position after which records are applied. Without a memtable they are only checked. */
+  interface UnpackRequest extends LogPosition {
+    bodyCrc: number
+    sequenceMax: number
+    timeMsMax: number
+    memtable?: Memtable | undefined
+  }
+  interface UnpackedRecords {
+    last: LogPosition
+    /** The next record exceeds `sequenceMax` or `timeMsMax`. */
+    isAtLimit: boolean
+  }
+  /** Lane `write`. Until the job has ended, nothing else may change the body or the memtable. */
+  function unpackRecords(executor: Executor, body: Uint8Array, request: UnpackRequest): Job<UnpackedRecords>
 }

@@ -39,6 +39,7 @@ Exports CountExports();
 Exports MergeExports();
 Exports CopyExports();
 Exports SalvageExports();
+Exports ArchiveExports();
 Exports PortExports();
 Exports IndexReadExports();
 Exports ReactorExports();

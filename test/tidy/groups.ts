@@ -302,13 +302,14 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'native/core/wal': core('util', 'entry', 'file', 'memtable'),
   'native/core/read': core('util', 'entry', 'block', 'memtable', 'table'),
   'native/core/compaction': core('util', 'entry', 'memtable', 'table', 'read'),
+  'native/core/archive': core('util', 'block', 'memtable', 'wal'),
   'native/core/salvage': core('util', 'entry', 'file', 'block', 'memtable', 'table', 'wal', 'compaction'),
   // The engine, which connects the parts, and the ports through which threads share it.
   'native/core': core('util', 'file', 'block', 'memtable', 'table', 'wal', 'read'),
   'native/testing': core('util', 'file'),
   'native/net': core('util'),
   'native/binding': [
-    ...core('util', 'entry', 'file', 'block', 'memtable', 'table', 'wal', 'read', 'compaction', 'salvage'),
+    ...core('util', 'entry', 'file', 'block', 'memtable', 'table', 'wal', 'read', 'compaction', 'salvage', 'archive'),
     'native/core',
     'native/testing',
     'native/net'

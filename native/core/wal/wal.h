@@ -128,6 +128,9 @@ class Wal {
   // payload). Reads at least one record, and further ones up to bytes_max. Their checksums are
   // verified.
   Status Read(uint64_t from, uint64_t bytes_max, std::string* records) const;
+  // Shows the verified records of the entries [from, to], and reads `window_bytes` at a time.
+  using EntryVisitor = std::function<Status(const RecordHeader&, Slice record, bool* go_on)>;
+  Status Visit(uint64_t from, uint64_t to, size_t window_bytes, const EntryVisitor& visitor) const;
   // Applies the entries [from, to], but stops after bytes_max of records. *applied is the position
   // of the last applied entry.
   Status Apply(uint64_t from, uint64_t to, uint64_t bytes_max, Memtable* memtable,
@@ -161,7 +164,6 @@ class Wal {
     std::shared_ptr<WalSegment> segment;
     uint64_t end = 0;
   };
-  using EntryVisitor = std::function<Status(const RecordHeader&, Slice record, bool* go_on)>;
 
   // Segments: wal/wal.cc and restart.cc.
   Status CheckNewSegment(const WalSegment& segment, const SegmentIdentity& identity) const;
@@ -192,7 +194,6 @@ class Wal {
 
   // Reading: read.cc. Truncation: truncate.cc.
   std::vector<PlacedEntry> Locate(uint64_t from, uint64_t to) const;
-  Status Visit(uint64_t from, uint64_t to, size_t window_bytes, const EntryVisitor& visitor) const;
   Status PositionAt(uint64_t index, LogPosition* position) const;
   void TruncateTo(const LogPosition& last);  // REQUIRES the mutex
 

@@ -205,6 +205,11 @@ export const validArguments: Record<FunctionName, Make> = {
   holdWrites: ({ engine }) => [engine, true],
   pauseForSync: () => [1],
   readRecords: ({ engine }) => [engine, 1, 1000],
+  packRecords: ({ engine }) => [engine, 1, 1, 1000, 10],
+  unpackRecords: ({ executor, memtable }) => {
+    const after = { index: 1, term: 1, sequence: 1, timeMs: 1 }
+    return [executor, bytes(0), { ...after, bodyCrc: 0, sequenceMax: 10, timeMsMax: 10, memtable }]
+  },
   recordTerm: ({ engine }) => [engine, 1],
   truncateAfter: ({ engine }) => [engine, 1],
   dropSegments: ({ engine }) => [engine, 1],

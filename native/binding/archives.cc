@@ -1,0 +1,101 @@
+// Jobs that pack records of the log for an archive, and that apply packed records.
+#include "binding/arguments.h"
+#include "binding/convert.h"
+#include "binding/exports.h"
+#include "binding/jobs.h"
+#include "binding/log_state.h"
+#include "core/archive/packed_records.h"
+
+namespace varve::binding {
+
+namespace {
+
+napi_value MakeLogPosition(napi_env env, const LogPosition& position) {
+  ObjectBuilder object(env);
+  object.Number("index", position.index);
+  object.Number("term", position.term);
+  object.Number("sequence", position.sequence);
+  object.Number("timeMs", position.time_ms);
+  return object.value();
+}
+
+struct PackWork {
+  std::shared_ptr<Engine> engine;
+  std::shared_ptr<Wal> wal;
+  PackRequest request;
+  PackedRecords packed;
+
+  Status Run(JobProgress*) { return PackRecords(*wal, request, &packed); }
+  napi_value Result(Environment* environment) {
+    const napi_env env = environment->env();
+    ObjectBuilder object(env);
+    object.Set("bytes", MakeBuffer(env, std::move(packed.bytes), packed.size));
+    object.Number("bodyCrc", uint64_t{packed.body_crc});
+    object.Number("contentsCrc", uint64_t{packed.contents_crc});
+    object.Number("contentsBytes", packed.contents_bytes);
+    object.Number("firstTimeMs", packed.first_time_ms);
+    object.Set("last", MakeLogPosition(env, packed.last));
+    return object.value();
+  }
+};
+
+napi_value PackRecordsJob(napi_env env, napi_callback_info info) {
+  Arguments<5> arguments(env, info);
+  PackWork work;
+  work.engine = arguments.Share<Engine>(0, "engine");
+  work.request.first_index = arguments.Integer(1, "firstIndex");
+  work.request.last_index = arguments.Integer(2, "lastIndex");
+  work.request.bytes_max = arguments.Integer(3, "bytesMax", 64 << 20);
+  work.request.room_bytes = arguments.Integer(4, "roomBytes", 1 << 20);
+  if (arguments.failed() || !RequireWal(env, work.engine.get())) return nullptr;
+  work.wal = work.engine->wal();
+  const std::shared_ptr<Executor> executor = work.engine->executor();
+  return StartJob(&arguments.environment(), executor, Lane::kRead, std::move(work));
+}
+
+struct UnpackWork {
+  std::shared_ptr<void> body_reference;
+  std::shared_ptr<Memtable> memtable;
+  UnpackRequest request;
+  UnpackedRecords unpacked;
+
+  Status Run(JobProgress*) { return UnpackRecords(request, &unpacked); }
+  napi_value Result(Environment* environment) {
+    ObjectBuilder object(environment->env());
+    object.Set("last", MakeLogPosition(environment->env(), unpacked.last));
+    object.Boolean("isAtLimit", unpacked.is_at_limit);
+    return object.value();
+  }
+};
+
+napi_value UnpackRecordsJob(napi_env env, napi_callback_info info) {
+  Arguments<3> arguments(env, info);
+  const auto executor = arguments.Share<ExecutorHandle>(0, "executor");
+  if (arguments.failed()) return nullptr;
+  UnpackWork work;
+  ObjectReader request(&arguments.environment(), arguments[2], "request");
+  work.request.after = ReadPosition(&request);
+  work.request.body_crc = static_cast<uint32_t>(request.Integer("bodyCrc", UINT32_MAX));
+  work.request.sequence_max = request.Integer("sequenceMax");
+  work.request.time_ms_max = request.Integer("timeMsMax");
+  if (request.Has("memtable")) work.memtable = request.Share<Memtable>("memtable");
+  if (request.failed()) return nullptr;
+  work.request.memtable = work.memtable.get();
+  // The body is borrowed last, because a getter of the request could detach it.
+  work.request.body = arguments.Bytes(1, "body");
+  napi_ref body = nullptr;
+  if (arguments.failed() || napi_create_reference(env, arguments[1], 1, &body) != napi_ok) {
+    return nullptr;
+  }
+  work.body_reference.reset(body, [env](napi_ref held) { napi_delete_reference(env, held); });
+  return StartJob(&arguments.environment(), executor->executor, Lane::kWrite, std::move(work));
+}
+
+constexpr Export kArchiveExports[] = {{"packRecords", PackRecordsJob},
+                                      {"unpackRecords", UnpackRecordsJob}};
+
+}  // namespace
+
+Exports ArchiveExports() { return kArchiveExports; }
+
+}  // namespace varve::binding
