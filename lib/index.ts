@@ -9,6 +9,7 @@
 
 export { type ErrorCode, errorCodes, VarveError } from './base/errors.ts'
 export type { EventListeners, EventName, Events, HealthState } from './base/events.ts'
+export type { BucketCredentials, BucketOptions } from './buckets/options.ts'
 export type { CallEncodings, Codec, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from './bytes/encodings.ts'
 export type { OrderedKey } from './bytes/ordered.ts'
 export type { Change, CollectionChange } from './changes/change.ts'
@@ -17,6 +18,7 @@ export type { Backup, BackupOptions } from './copies/backup.ts'
 export {
   type BackupInfo,
   backups,
+  type ListBackupsOptions,
   type Pruned,
   type PruneOptions,
   pruneBackups,

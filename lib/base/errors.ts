@@ -10,7 +10,7 @@ export const errorCodes = {
   VARVE_MEMBER: 'The directory of a cluster member was opened as a standalone database, or the other way round.',
   VARVE_OTHER_STORE: 'The path holds a database of LevelDB, RocksDB or lmdb.',
   VARVE_CORRUPTION: 'Bytes on disk are not what was written.',
-  VARVE_UNSUPPORTED: 'The files were written by a newer format.',
+  VARVE_UNSUPPORTED: 'The files were written by a newer format, or a bucket lacks conditional writes.',
   VARVE_IO_ERROR: 'The operating system refused to read or write.',
   VARVE_DISK_FULL: 'There is no space left on the disk.',
   VARVE_POISONED:
@@ -26,6 +26,8 @@ export const errorCodes = {
   VARVE_NO_GROUP: 'The stream or its consumer group does not exist.',
   VARVE_HISTORY_GONE: 'A change feed needs changes that were removed from the log, or that belong to another history.',
   VARVE_ENCODING_MISMATCH: 'Stored bytes do not fit the encoding that they are read with.',
+  VARVE_BUCKET: 'A bucket cannot be reached or has refused a request, or there are no credentials for it.',
+  VARVE_ENCRYPTION_KEY: 'The encryption key is wrong or missing, or was given for objects that are not encrypted.',
   VARVE_MISSING_PACKAGE: 'An encoding needs a package that could not be loaded.',
   VARVE_ABORTED: 'The call was cancelled by its signal or by closing.',
   VARVE_NATIVE_UNAVAILABLE: 'The native addon could not be loaded.'

@@ -1,21 +1,21 @@
-// Makes a backup: a copy of the database in a backup directory (vault.ts). Tables that an earlier backup has stored
+// Makes a backup: a copy of the database in a directory or a bucket (vault.ts). Tables that an earlier backup has stored
 // there are not copied again.
 //
-// The memtable is flushed first, so only tables have to be copied. Every copied table is read back and verified before
-// the catalogue is written. The backup exists as soon as its catalogue does.
+// The memtable is flushed first, so only tables have to be copied. Every copied table is verified before the catalogue
+// is written. The backup exists as soon as its catalogue does.
 
 import { invalid, VarveError } from '../base/errors.ts'
+import { type BucketOptions, bucketOptionNames } from '../buckets/options.ts'
 import { readIdentity } from '../disk/identity.ts'
 import { bytesOf, type TableFile, type Version } from '../tree/version.ts'
-import { Cancellation, type CopyOptions, checkOptions, checkPath, Progress } from './cancellation.ts'
+import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
 import { type CataloguedTable, idText } from './catalogue.ts'
 import { type CopySource, withPinned } from './source.ts'
-import { copyTable } from './tables.ts'
 import { versionOfCopy } from './target.ts'
-import { Vault } from './vault.ts'
+import { checkDestination, type Destination, type Vault, withVault } from './vault.ts'
 
 /** Options of `backup`. */
-export interface BackupOptions extends CopyOptions {
+export interface BackupOptions extends CopyOptions, BucketOptions {
   /**
    * false copies all tables again, even those that an earlier backup has stored. This repairs damaged files of earlier
    * backups. Default true.
@@ -40,25 +40,37 @@ export interface Backup {
 /** The tables of all earlier backups by their identity. */
 type Known = ReadonlyMap<string, CataloguedTable>
 
+/** What an archive decides about a base backup. @internal */
+export interface BaseOptions {
+  /** The backup rejects with VARVE_EXISTS if this id is taken. Default: the next free one. */
+  readonly id?: number
+  /** Called when all tables are stored. */
+  readonly beforeCatalogue?: (version: Version) => Promise<void>
+}
+
 /** @internal */
-export async function backup(source: CopySource, dest: string, options: BackupOptions = {}): Promise<Backup> {
-  checkPath('backup', dest)
-  checkOptions('backup', options, ['incremental'])
+export async function backup(
+  source: CopySource,
+  dest: Destination,
+  options: BackupOptions = {},
+  base?: BaseOptions
+): Promise<Backup> {
+  checkDestination('backup', dest)
+  checkOptions('backup', options, ['incremental', ...bucketOptionNames])
   if (options.incremental !== undefined && typeof options.incremental !== 'boolean') {
     throw invalid('incremental must be true or false.')
   }
-  const path = source.outside.absolute(dest)
   const cancellation = new Cancellation('The backup', source.closing, options.signal)
   cancellation.check()
   try {
-    const vault = await Vault.write(source.outside, path, true)
-    try {
-      return await withPinned(source, cancellation, ({ version }) =>
-        new BackupRun(source, vault, options, cancellation).run(version)
+    return await withVault(source.outside, dest, 'add', { ...options, signal: cancellation.signal }, async (vault) => {
+      if (base === undefined && (await vault.isArchive())) {
+        throw invalid(`${vault.place} holds an archive, which makes its own backups. Use another prefix or directory.`)
+      }
+      return withPinned(source, cancellation, ({ version }) =>
+        new BackupRun(source, vault, options, cancellation).run(version, base)
       )
-    } finally {
-      vault.close()
-    }
+    })
   } catch (error) {
     throw cancellation.reason(error)
   }
@@ -69,8 +81,8 @@ class BackupRun {
   readonly #vault: Vault
   readonly #options: BackupOptions
   readonly #cancellation: Cancellation
-  /** Files that this run has created and that no catalogue names yet. */
-  readonly #made: string[] = []
+  /** Tables that this run has stored and that no catalogue names yet. */
+  readonly #made: TableFile[] = []
   #tablesCopied = 0
   #bytesCopied = 0
 
@@ -81,38 +93,44 @@ class BackupRun {
     this.#cancellation = cancellation
   }
 
-  async run(version: Version): Promise<Backup> {
+  async run(version: Version, base: BaseOptions = {}): Promise<Backup> {
     await this.#vault.collect()
     const listed = await this.#vault.list()
     const known: Known = new Map(
       listed.flatMap(({ catalogue }) => catalogue?.tables ?? []).map((one) => [idText(one.table.id), one])
     )
-    const id = 1 + Math.max(0, ...listed.map((one) => one.id))
+    let id = base.id ?? 1 + Math.max(0, ...listed.map((one) => one.id))
     const { clock, disk, directory } = this.#source
     try {
       const tables = await this.#copyTables(version, known)
-      await this.#vault.syncTables()
+      await base.beforeCatalogue?.(version)
       const database = await readIdentity(disk, directory)
       this.#cancellation.check()
       const { flushed, options, lineage, allowsCollections } = versionOfCopy(version)
-      await this.#vault.add({ id, createdMs: clock(), database, flushed, options, lineage, allowsCollections, tables })
+      const described = { createdMs: clock(), database, flushed, options, lineage, allowsCollections, tables }
+      for (; !(await this.#vault.add({ id, ...described })); id++) {
+        if (base.id !== undefined)
+          throw new VarveError('VARVE_EXISTS', `${this.#vault.place} has a backup ${id} already.`)
+      }
       const bytes = bytesOf(version.levels.flat())
       const { sequence } = version.flushed
       const copied = { tablesCopied: this.#tablesCopied, bytesCopied: this.#bytesCopied }
       return { id, tables: tables.length, bytes, ...copied, sequence }
     } catch (error) {
-      await this.#discard(id)
+      // Files that are not removed here are removed by a later backup.
+      await this.#vault.discard(id, this.#made).catch(() => undefined)
       throw error
     }
   }
 
   async #copyTables(version: Version, known: Known): Promise<CataloguedTable[]> {
     const progress = new Progress(bytesOf(version.levels.flat()), this.#options)
+    const isStored = await this.#vault.storedTables()
     const catalogued: CataloguedTable[] = []
     for (const [level, tables] of version.levels.entries()) {
       for (const table of tables) {
         this.#cancellation.check()
-        const checksum = await this.#checksumOf(table, known)
+        const checksum = await this.#checksumOf(table, known.get(idText(table.id)), isStored(table))
         catalogued.push({ level, table, checksum })
         progress.add(table.fileBytes)
       }
@@ -121,36 +139,13 @@ class BackupRun {
   }
 
   // Makes sure that the table is in the vault, and returns the checksum of its file.
-  async #checksumOf(table: TableFile, known: Known): Promise<number> {
-    const { disk } = this.#vault
-    const path = this.#vault.tablePath(table.id)
-    const there = known.get(idText(table.id))
-    if (there !== undefined && this.#options.incremental !== false) {
-      const stat = await disk.statIfThere(path)
-      if (stat?.size === table.fileBytes && there.table.fileBytes === table.fileBytes) return there.checksum
-    }
-    const temporary = `${path}.tmp`
-    if ((await disk.statIfThere(temporary)) !== undefined) await disk.unlink(temporary)
-    this.#made.push(temporary)
-    const checksum = await copyTable(this.#source, table, disk, temporary, this.#cancellation)
-    if (there !== undefined && there.checksum !== checksum) {
-      throw new VarveError('VARVE_CORRUPTION', `A table is not the one that was backed up before (${path} at 0).`, {
-        file: path,
-        offset: 0
-      })
-    }
-    if (there === undefined) this.#made.push(path)
-    await disk.rename(temporary, path)
+  async #checksumOf(table: TableFile, known: CataloguedTable | undefined, isStored: boolean): Promise<number> {
+    if (isStored && known?.table.fileBytes === table.fileBytes && this.#options.incremental !== false)
+      return known.checksum
+    const checksum = await this.#vault.addTable(this.#source, table, known?.checksum)
+    if (known === undefined && !isStored) this.#made.push(table)
     this.#tablesCopied++
     this.#bytesCopied += table.fileBytes
     return checksum
-  }
-
-  // Files that cannot be removed here are removed by the next backup.
-  async #discard(id: number): Promise<void> {
-    const listed = await this.#vault.list().catch(() => undefined)
-    // The catalogue may exist even though syncing it failed. Its tables must stay then.
-    if (listed === undefined || listed.some((one) => one.id === id)) return
-    for (const path of this.#made) await this.#vault.disk.unlink(path).catch(() => undefined)
   }
 }

@@ -1,14 +1,14 @@
-// Lists, verifies and removes the backups in a directory.
+// Lists, verifies and removes the backups in a directory or a bucket.
 
-import { sep } from 'node:path'
-import type native from '#native'
 import { invalid, toVarveError, VarveError } from '../base/errors.ts'
+import { isUrl } from '../base/urls.ts'
+import { type BucketOptions, bucketOptionNames } from '../buckets/options.ts'
 import { type Environment, realEnvironment } from '../options/options.ts'
 import { bytesOf } from '../tree/version.ts'
-import { Cancellation, type CopyOptions, checkOptions, checkPath, Progress } from './cancellation.ts'
+import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
 import { type Catalogue, type CataloguedTable, idText } from './catalogue.ts'
 import { withDisk } from './environment.ts'
-import { holdBackups, type Listed, listCatalogues, Vault } from './vault.ts'
+import { checkDestination, type Destination, type Listed, storedName, type Vault, withVault } from './vault.ts'
 
 /** The description of a backup that `backups` returns. */
 export interface BackupInfo {
@@ -36,34 +36,38 @@ const infoOf = ({ id, catalogue, error }: Listed): BackupInfo => ({
   ...(error === undefined ? {} : { error: error.message })
 })
 
+/** Options of `backups`. */
+export interface ListBackupsOptions extends BucketOptions, Pick<CopyOptions, 'signal'> {}
+
 /**
- * Lists the backups in the directory of backups `dest`, the oldest first.
+ * Lists the backups in the directory or bucket `dest`, the oldest first.
  *
- * @throws VarveError: VARVE_NOT_FOUND
+ * @throws VarveError: VARVE_NOT_FOUND, VARVE_BUCKET, VARVE_ENCRYPTION_KEY
  * @example
  * import { backups } from 'varve'
  * for (const { id, createdMs, bytes } of await backups('./backups')) console.log(id, new Date(createdMs), bytes)
  */
-export async function backups(dest: string): Promise<BackupInfo[]> {
-  return backupsIn(dest, realEnvironment)
+export async function backups(dest: string, options: ListBackupsOptions = {}): Promise<BackupInfo[]> {
+  return backupsIn(dest, realEnvironment, options)
 }
 
 /** @internal */
-export async function backupsIn(dest: string, environmentOf: () => Environment): Promise<BackupInfo[]> {
-  checkPath('backups', dest)
-  return withDisk(async (outside) => {
-    const path = outside.absolute(dest)
-    const disk = await holdBackups(outside, path)
-    try {
-      return (await listCatalogues(disk, path)).map(infoOf)
-    } finally {
-      disk.release()
-    }
-  }, environmentOf)
+export async function backupsIn(
+  dest: Destination,
+  environmentOf: () => Environment,
+  options: ListBackupsOptions = {}
+): Promise<BackupInfo[]> {
+  checkDestination('backups', dest)
+  if (typeof dest === 'string' && isUrl(dest)) checkOptions('backups', options, bucketOptionNames)
+  const listed = await withDisk(
+    (disk) => withVault(disk, dest, 'list', options, (vault) => vault.list()),
+    environmentOf
+  )
+  return listed.map(infoOf)
 }
 
-/** Options of `pruneBackups`. Exactly one of them must be given. */
-export interface PruneOptions {
+/** Options of `pruneBackups`. Either `keep` or `remove` must be given. */
+export interface PruneOptions extends ListBackupsOptions {
   /** Keeps this many of the newest backups, and removes all older ones. */
   readonly keep?: number
   /** Removes the backups with these numbers. */
@@ -80,11 +84,11 @@ export interface Pruned {
 }
 
 /**
- * Removes backups from the directory of backups `dest`, and the table files that no remaining backup needs. With the
+ * Removes backups from the directory or bucket `dest`, and the table files that no remaining backup needs. With the
  * option `keep`, backups whose description is unreadable are never removed; with `remove` they can be. As long as there
  * is such a backup, no table file is removed, because the backup may need any of them.
  *
- * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED, VARVE_INVALID_ARGUMENT
+ * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED, VARVE_INVALID_ARGUMENT, VARVE_BUCKET, VARVE_ENCRYPTION_KEY
  * @example
  * import { pruneBackups } from 'varve'
  * const { removed, bytes } = await pruneBackups('./backups', { keep: 7 })
@@ -95,11 +99,12 @@ export async function pruneBackups(dest: string, options: PruneOptions): Promise
 
 /** @internal */
 export async function pruneBackupsIn(
-  dest: string,
-  { keep, remove }: PruneOptions,
+  dest: Destination,
+  options: PruneOptions,
   environmentOf: () => Environment
 ): Promise<Pruned> {
-  checkPath('pruneBackups', dest)
+  checkDestination('pruneBackups', dest)
+  const { keep, remove } = options
   if ((keep === undefined) === (remove === undefined)) throw invalid('pruneBackups takes either keep or remove.')
   if (keep !== undefined && !(Number.isSafeInteger(keep) && keep >= 0)) {
     throw invalid(`keep must be a whole number from 0, not ${String(keep)}.`)
@@ -107,17 +112,16 @@ export async function pruneBackupsIn(
   if (remove !== undefined && !(Array.isArray(remove) && remove.every((id) => Number.isSafeInteger(id)))) {
     throw invalid('remove must be an array of the numbers of backups.')
   }
-  return withDisk(async (disk) => {
-    const vault = await Vault.write(disk, disk.absolute(dest), false)
-    try {
-      const listed = await vault.list()
-      const gone = keep === undefined ? chosen(dest, listed, remove ?? []) : oldest(listed, keep)
-      for (const one of gone) await vault.remove(one)
-      return { removed: gone.map(({ id }) => id), ...(await vault.collect()) }
-    } finally {
-      vault.close()
-    }
-  }, environmentOf)
+  // A misspelt endpoint would select another bucket.
+  if (typeof dest === 'string' && isUrl(dest))
+    checkOptions('pruneBackups', options, ['keep', 'remove', ...bucketOptionNames])
+  const prune = async (vault: Vault): Promise<Pruned> => {
+    const listed = await vault.list()
+    const gone = keep === undefined ? chosen(vault.place, listed, remove ?? []) : oldest(listed, keep)
+    for (const one of gone) await vault.remove(one)
+    return { removed: gone.map(({ id }) => id), ...(await vault.collect()) }
+  }
+  return withDisk((disk) => withVault(disk, dest, 'remove', options, prune), environmentOf)
 }
 
 function oldest(listed: readonly Listed[], keep: number): Listed[] {
@@ -150,27 +154,6 @@ export function catalogueOf(dest: string, listed: readonly Listed[], id?: number
   return catalogue
 }
 
-/**
- * Compares a table file with its size and checksum in the catalogue. Throws VARVE_CORRUPTION if they differ.
- * @internal
- */
-export async function checkTable(vault: Vault, one: CataloguedTable, cancellation: Cancellation): Promise<void> {
-  const { disk } = vault
-  const path = vault.tablePath(one.table.id)
-  const stat = await disk.statIfThere(path)
-  const damaged = (what: string, offset: number): VarveError =>
-    new VarveError('VARVE_CORRUPTION', `${what} (${path} at ${offset}).`, { file: path, offset })
-  if (stat === undefined) throw damaged('A table of the backup is missing', 0)
-  if (stat.size !== one.table.fileBytes) {
-    throw damaged(
-      `A table of the backup has ${stat.size} bytes instead of ${one.table.fileBytes}`,
-      Math.min(stat.size, one.table.fileBytes)
-    )
-  }
-  const { crc } = await disk.checksumFile(path, cancellation.signal)
-  if (crc !== one.checksum) throw damaged('A table of the backup does not match its checksum', 0)
-}
-
 /** The result of `verifyBackup`. */
 export interface VerifiedBackup {
   /** Whether all files are intact. */
@@ -185,16 +168,16 @@ export interface VerifiedBackup {
 }
 
 /** Options of `verifyBackup`. */
-export interface VerifyBackupOptions extends CopyOptions {
+export interface VerifyBackupOptions extends CopyOptions, BucketOptions {
   /** The number of the backup to verify. Default: all backups. */
   readonly backup?: number
 }
 
 /**
- * Verifies every byte of the backups in the directory of backups `dest`. If there is damage, the call does not reject;
+ * Verifies every byte of the backups in the directory or bucket `dest`. If there is damage, the call does not reject;
  * the result reports the damage.
  *
- * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED, VARVE_ABORTED
+ * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED, VARVE_ABORTED, VARVE_BUCKET, VARVE_ENCRYPTION_KEY
  * @example
  * import { verifyBackup } from 'varve'
  * const { ok, files } = await verifyBackup('./backups')
@@ -206,26 +189,24 @@ export async function verifyBackup(dest: string, options: VerifyBackupOptions = 
 
 /** @internal */
 export async function verifyBackupIn(
-  dest: string,
+  dest: Destination,
   options: VerifyBackupOptions,
   environmentOf: () => Environment
 ): Promise<VerifiedBackup> {
-  checkPath('verifyBackup', dest)
-  checkOptions('verifyBackup', options, ['backup'])
+  checkDestination('verifyBackup', dest)
+  checkOptions('verifyBackup', options, ['backup', ...bucketOptionNames])
   const cancellation = new Cancellation('The verification', options.signal)
   cancellation.check()
-  return withDisk(async (disk) => {
-    const vault = await Vault.read(disk, disk.absolute(dest))
-    try {
-      const listed = await vault.list()
-      const looked = options.backup === undefined ? listed : [pick(dest, listed, options.backup)]
-      return await verifyListed(vault, looked, options, cancellation)
-    } catch (error) {
-      throw cancellation.reason(error)
-    } finally {
-      vault.close()
-    }
-  }, environmentOf)
+  const verify = async (vault: Vault): Promise<VerifiedBackup> => {
+    const listed = await vault.list()
+    const looked = options.backup === undefined ? listed : [pick(vault.place, listed, options.backup)]
+    return verifyListed(vault, looked, options, cancellation)
+  }
+  try {
+    return await withDisk((disk) => withVault(disk, dest, 'read', options, verify), environmentOf)
+  } catch (error) {
+    throw cancellation.reason(error)
+  }
 }
 
 async function verifyListed(
@@ -236,14 +217,8 @@ async function verifyListed(
 ): Promise<VerifiedBackup> {
   const files: VerifiedBackup['files'][number][] = []
   const tables = new Map<string, CataloguedTable>()
-  for (const { path, catalogue, error } of listed) {
-    const { size }: native.Stat = await vault.disk.stat(path)
-    files.push({
-      name: path.slice(vault.path.length + 1).replaceAll(sep, '/'),
-      bytes: size,
-      ok: error === undefined,
-      ...told(error)
-    })
+  for (const { name, bytes, catalogue, error } of listed) {
+    files.push({ name, bytes, ok: error === undefined, ...told(error) })
     for (const one of catalogue?.tables ?? []) tables.set(idText(one.table.id), one)
   }
   const progress = new Progress(bytesOf([...tables.values()].map(({ table }) => table)), options)
@@ -251,11 +226,13 @@ async function verifyListed(
     cancellation.check()
     let found: unknown
     try {
-      await checkTable(vault, one, cancellation)
+      await vault.checkTable(one)
     } catch (error) {
+      // A bucket that cannot be reached is not damaged.
+      if (error instanceof VarveError && error.code === 'VARVE_BUCKET') throw error
       found = error
     }
-    const name = `tables/${idText(one.table.id)}.sst`
+    const name = storedName(one.table)
     files.push({ name, bytes: one.table.fileBytes, ok: found === undefined, ...told(found) })
     progress.add(one.table.fileBytes)
   }

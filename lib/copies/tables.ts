@@ -1,17 +1,16 @@
 // Links or copies table files. Every copied byte is read back and verified.
 
-import { constants } from 'node:os'
 import native from '#native'
 import { toVarveError, VarveError } from '../base/errors.ts'
 import { join, tableName } from '../disk/files.ts'
-import type { Disk } from '../disk/fs.ts'
+import { type Disk, isLinkRefused } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'
 import type { TableFile } from '../tree/version.ts'
-import type { Cancellation } from './cancellation.ts'
 import type { CopySource } from './source.ts'
 
-const { EXDEV, EPERM, EMLINK, ENOSYS, EOPNOTSUPP, ENOTSUP } = constants.errno
-const linkRefusals = new Set<unknown>([EXDEV, EPERM, EMLINK, ENOSYS, EOPNOTSUPP, ENOTSUP])
+interface Cancellable {
+  readonly signal?: AbortSignal | undefined
+}
 
 /**
  * Creates a hard link on `target`. Returns false if the file system does not support it, or if the paths are on
@@ -22,8 +21,7 @@ export async function linkFile(disk: Disk, from: string, target: Disk, to: strin
     await disk.link(from, target, to)
     return true
   } catch (error) {
-    const cause = error instanceof VarveError ? error.cause : error
-    if (linkRefusals.has((cause as { readonly errno?: unknown } | undefined)?.errno)) return false
+    if (isLinkRefused(error)) return false
     throw error
   }
 }
@@ -34,29 +32,37 @@ export async function copyTable(
   table: TableFile,
   target: Disk,
   to: string,
-  cancellation: Cancellation
+  cancellation: Cancellable
 ): Promise<number> {
   const { disk, engine } = source
   const from = join(source.directory, tableName(table.number))
   const { bytes, crc } = await disk.copyFile(from, target, to, cancellation.signal)
-  if (bytes !== table.fileBytes) {
-    throw new VarveError(
-      'VARVE_CORRUPTION',
-      `A table has ${bytes} bytes instead of ${table.fileBytes} (${from} at ${Math.min(bytes, table.fileBytes)}).`,
-      { file: from, offset: Math.min(bytes, table.fileBytes) }
-    )
-  }
-  const reader = native.createEngine(target.executor, target.fs, 0)
+  checkTableSize(from, table, bytes)
   try {
-    await verifyTableFile(reader, to, table, cancellation)
+    await verifyTableOn(target, to, table, cancellation)
   } catch (error) {
     // If the original is damaged as well, the error names the original.
     await verifyTableFile(engine, from, table, cancellation)
     throw error
+  }
+  return crc
+}
+
+export function checkTableSize(file: string, { fileBytes }: TableFile, bytes: number): void {
+  if (bytes === fileBytes) return
+  const offset = Math.min(bytes, fileBytes)
+  const message = `A table has ${bytes} bytes instead of ${fileBytes} (${file} at ${offset}).`
+  throw new VarveError('VARVE_CORRUPTION', message, { file, offset })
+}
+
+/** Verifies every byte of a table file, with an engine of its own. */
+export async function verifyTableOn(disk: Disk, path: string, table: TableFile, options: Cancellable): Promise<void> {
+  const reader = native.createEngine(disk.executor, disk.fs, 0)
+  try {
+    await verifyTableFile(reader, path, table, options)
   } finally {
     native.release(reader)
   }
-  return crc
 }
 
 /** Verifies the parts of a table file without which it cannot be opened: all but its data blocks. */
@@ -69,7 +75,7 @@ export async function verifyTableFile(
   engine: native.Engine,
   path: string,
   { number, id }: TableFile,
-  { signal }: { readonly signal?: AbortSignal }
+  { signal }: Cancellable
 ): Promise<void> {
   const { table } = await outcome(native.openTable(engine, path, number, id), signal)
   try {

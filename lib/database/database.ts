@@ -311,11 +311,12 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   }
 
   /**
-   * Adds a backup to the directory of backups `dest`. The backups in a directory share their table files, so only those
+   * Adds a backup to the directory or bucket `dest`. The backups there share their table files, so only those
    * tables are copied that no earlier backup contains. Every copied byte is verified. Other writes are not blocked
    * meanwhile. `restore` creates a database from a backup.
    *
-   * @throws VarveError: VARVE_CORRUPTION, VARVE_LOCKED, VARVE_IO_ERROR, VARVE_DISK_FULL, VARVE_ABORTED
+   * @throws VarveError: VARVE_CORRUPTION, VARVE_LOCKED, VARVE_IO_ERROR, VARVE_DISK_FULL, VARVE_ABORTED, VARVE_BUCKET,
+   * VARVE_ENCRYPTION_KEY
    * @example
    * const { id, tablesCopied } = await db.backup('./backups')
    */

@@ -172,6 +172,12 @@ export function isOutOfDescriptors(error: unknown): boolean {
   return errno === EMFILE || errno === ENFILE
 }
 
+/** Whether the file system has no hard links, or the two paths are on different file systems. */
+export function isLinkRefused(error: unknown): boolean {
+  const { EXDEV, EMLINK, ENOSYS, EOPNOTSUPP, ENOTSUP } = constants.errno
+  return [EXDEV, EPERM, EMLINK, ENOSYS, EOPNOTSUPP, ENOTSUP].includes(errnoOf(error) as number)
+}
+
 function errnoOf(error: unknown): unknown {
   const cause = error instanceof VarveError ? error.cause : error
   return (cause as { readonly errno?: unknown } | undefined)?.errno

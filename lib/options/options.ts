@@ -230,6 +230,9 @@ export interface Environment {
   readonly random: (bytes: number) => Uint8Array
 }
 
+/** `Date.now` is looked up at each call, because a test may replace it after a database was opened. @internal */
+export const systemClock = (): number => Date.now()
+
 const readThreadsByDefault = 2
 const byDefault = { readThreads: readThreadsByDefault }
 // The scheduler runs one compaction at a time.
@@ -326,8 +329,7 @@ export function settingsOf(options: OpenOptions = {}): Settings {
     limits: limitsOf(options.limits),
     logger: options.logger,
     events: eventsOf(options.events),
-    // `Date.now` is looked up at each call, because a test may replace it after the database was opened.
-    clock: options.clock ?? (() => Date.now())
+    clock: options.clock ?? systemClock
   })
 }
 

@@ -23,7 +23,7 @@ export const programs = ['server/cli.ts', 'server/lua/worker.ts', 'server/cli/im
 export const completeBundles = ['embed', 'cluster', 'http', 'cli-server', 'simulation']
 
 /** Other packages are loaded with the bundle that imports them. These are slow to load, and are loaded when used. */
-export const lazyPackages = ['commander', 'yaml']
+export const lazyPackages = ['aws4fetch', 'commander', 'yaml']
 
 /** The first line that matches the path without `.ts` names the bundle. */
 const rules = [
@@ -41,6 +41,8 @@ const rules = [
   ['transactions', /^lib\/(database\/transaction|write\/(attempt|read-set|transaction-iterator))$/],
   ['indexes', /^lib\/indexes\//],
   ['feeds', /^lib\/(changes\/|log\/entry$)/],
+  ['s3', /^lib\/buckets\/aws\//],
+  ['buckets', /^lib\/buckets\//],
   ['copies', /^lib\/(copies\/|database\/(checkpoint-copies|copying|inspect|other-stores)$)/],
   ['sharing', /^lib\/(threads\/|database\/(attached-parts|follow.*|live-recovery|observation)$)/],
   ['sharing', /^lib\/(read\/kept-view|tree\/manifest-tail)$/],

@@ -5,8 +5,9 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { loadMsgpack } from '../../lib/bytes/msgpack.ts'
-import { type ErrorCode, errorCodes, open, VarveError } from '../../lib/index.ts'
+import { backups, type ErrorCode, errorCodes, open, VarveError } from '../../lib/index.ts'
 import { becomeMember } from '../../lib/replica/member.ts'
+import { startMockS3 } from '../support/buckets/mock-s3.ts'
 import { copyLibrary } from '../support/fresh-copy.ts'
 import { root } from '../support/varve.ts'
 import { lineOf, openMemory, scratch } from './support/databases.ts'
@@ -168,6 +169,16 @@ const provocations: Readonly<Record<ErrorCode, () => Promise<unknown>>> = {
     await using db = await open(scratch())
     await db.put('a', 'not json')
     return await db.get('a', { valueEncoding: 'json' })
+  },
+  async VARVE_BUCKET() {
+    await using s3 = await startMockS3()
+    await backups('s3://missing', s3.options)
+  },
+  async VARVE_ENCRYPTION_KEY() {
+    const dest = scratch()
+    await using db = await open(scratch())
+    await db.backup(dest, { encryptionKey: new Uint8Array(32) })
+    await backups(dest)
   },
   async VARVE_MISSING_PACKAGE() {
     return loadMsgpack(() => {

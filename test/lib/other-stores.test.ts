@@ -120,9 +120,11 @@ describe('the database of another store', () => {
 describe('a URL', () => {
   test.each(['example://user:secret@bucket/x', 'example:/bucket', 'file:///example'])('%s is refused', async (url) => {
     for (const [name, call] of Object.entries(calls)) {
+      const takesUrls = /backup|restore from/i.test(name)
+      if (takesUrls && url.startsWith('file:')) continue
       const { code, message } = await failureOf(() => call(url))
       expect(code, name).toBe('VARVE_INVALID_ARGUMENT')
-      expect(message, name).toContain('not a URL')
+      expect(message, name).toContain(takesUrls ? 'must be s3://' : 'not a URL')
       expect(message, name).not.toContain('secret')
     }
     expect(readdirSync('.').filter((name) => name.endsWith(':'))).toEqual([])

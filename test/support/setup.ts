@@ -1,5 +1,6 @@
 // vitest runs this module before each test file.
 import { afterAll, afterEach, expect, vi } from 'vitest'
+import { isolateFromAws } from './buckets/isolation.ts'
 import { isInstrumented } from './campaign.ts'
 import { cleanUpFile, cleanUpTest } from './cleanup.ts'
 
@@ -11,6 +12,7 @@ const sharedState = () => ({
   listeners: ['unhandledRejection', 'uncaughtException', 'warning'].map((name) => process.listenerCount(name))
 })
 
+isolateFromAws()
 const before = sharedState()
 afterEach(cleanUpTest)
 afterAll(async () => {

@@ -38,7 +38,7 @@ export const bans: readonly Ban[] = [
     what: 'a socket outside the server',
     pattern: /['"](node:)?(net|tls|http|https|dgram)['"]/g,
     files: /^lib\//,
-    except: localSocket,
+    except: new RegExp(`${localSocket.source}|^lib/buckets/aws/http\\.ts$`),
     instead: 'server/',
     look: 'text'
   },

@@ -34,7 +34,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/tree': ['lib/base', 'lib/bytes', 'lib/disk', 'lib/options'],
   'lib/compaction': ['lib/base', 'lib/disk', 'lib/options', 'lib/log', 'lib/tree'],
   'lib/read': ['lib/base', 'lib/bytes', 'lib/collections', 'lib/disk', 'lib/tree'],
-  'lib/copies': ['lib/base', 'lib/disk', 'lib/options', 'lib/log', 'lib/tree'],
+  'lib/buckets': ['lib/base', 'lib/disk', 'lib/options'],
+  'lib/copies': ['lib/base', 'lib/buckets', 'lib/disk', 'lib/options', 'lib/log', 'lib/tree'],
   'lib/write': [
     'lib/base',
     'lib/bytes',
@@ -95,6 +96,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   // lib/index.ts, the public API.
   lib: [
+    'lib/buckets',
     'lib/typed',
     'lib/indexes',
     'lib/changes',

@@ -6,6 +6,7 @@ import ts from 'typescript'
 import { expect, test } from 'vitest'
 import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
+import { startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { blocksOf, pages, withPorts } from '../../support/pages.ts'
 import { root, runNode, temporaryDirectory } from '../../support/varve.ts'
 import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
@@ -32,7 +33,10 @@ test.each(programs)('%s', async (_, text) => {
   const start = text.includes('port: 9002') ? serveCluster : serve
   const served = text.includes('port: 9000') ? await start(join(cwd, 'served')) : undefined
   writeFileSync(join(cwd, 'program.mjs'), served === undefined ? text : withPorts(text, served.ports))
-  const { code, stdout, stderr } = await runNode(['program.mjs'], { cwd })
+  const bucket = /s3:\/\/([\w-]+)/.exec(text)?.[1]
+  await using s3 = bucket === undefined ? undefined : await startMockS3(bucket)
+  const env = { ...s3?.env, BACKUP_KEY: 'ab'.repeat(32) }
+  const { code, stdout, stderr } = await runNode(['program.mjs'], { cwd, env })
   await served?.stop()
   const promised = [...text.matchAll(/^.*console\.log\(.*\/\/ (.*)$/gm)].map((match) => match[1])
   expect([code, stderr]).toEqual([0, ''])
