@@ -28,6 +28,7 @@ constexpr Exports (*kFiles[])() = {
     ReadExports,        ReadManyExports,   EntryExports,      ScanExports,     ScanPageExports,
     CountExports,       MergeExports,      CopyExports,       SalvageExports,  FramedReadExports,
     PlacedPutExports,   ReactorExports,    ConnectionExports, PortExports,     IndexReadExports,
+    MirrorExports,
 };
 
 }  // namespace

@@ -17,9 +17,10 @@
 //    `space` write the id as a varint before the user's key. The result is the "stored form" of the key.
 //  - `Lane x` in a comment names the executor's queue that runs the job.
 //
-// Larger types are in recovery.d.cts and structures.d.cts, the functions for threads in ports.d.cts, and those for the
-// files of the log in segments.d.cts.
+// Larger types are in recovery.d.cts and structures.d.cts, the functions for threads in ports.d.cts, those for processes in
+// mirrors.d.cts, and those for the files of the log in segments.d.cts.
 
+import './mirrors.cjs'
 import './ports.cjs'
 import './segments.cjs'
 
@@ -43,7 +44,7 @@ declare namespace native {
   type Receiver = number & { readonly brand: 'Receiver' }
   type Timer = number & { readonly brand: 'Timer' }
   type StoreHandle = FileSystem | Executor | Engine | Memtable | Table | Segment | Scan | AppendFile | Lock
-  type Handle = StoreHandle | Cache | Reactor | Port
+  type Handle = StoreHandle | Cache | Reactor | Port | PositionFile | Tail
   /** A job is a number. `Result` only tells the type checker what its outcome is. */
   type Job<Result> = number & { readonly result?: Result }
 

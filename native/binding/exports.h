@@ -40,6 +40,7 @@ Exports MergeExports();
 Exports CopyExports();
 Exports SalvageExports();
 Exports PortExports();
+Exports MirrorExports();
 Exports IndexReadExports();
 Exports ReactorExports();
 Exports ConnectionExports();

@@ -12,6 +12,7 @@
 #include "core/read/scan.h"
 #include "core/table/reader.h"
 #include "core/util/executor.h"
+#include "core/wal/tail.h"
 #include "core/wal/wal.h"
 #include "testing/memory_disk.h"
 #include "testing/stepped_executor.h"
@@ -73,6 +74,8 @@ VARVE_HANDLE(WalSegment, kSegment, "Segment handle");
 VARVE_HANDLE(ScanHandle, kScan, "Scan handle");
 VARVE_HANDLE(AppendFile, kAppendFile, "AppendFile handle");
 VARVE_HANDLE(FileLock, kLock, "Lock handle");
+VARVE_HANDLE(File, kPositionFile, "PositionFile handle");
+VARVE_HANDLE(SegmentTail, kTail, "Tail handle");
 #undef VARVE_HANDLE
 
 }  // namespace varve::binding

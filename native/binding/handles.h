@@ -29,6 +29,8 @@ enum class HandleKind : uint8_t {
   kReactor,
   kPort,
   kCache,
+  kPositionFile,
+  kTail,
 };
 
 // Specialised for each type T that has handles: their kind, and the rule that error messages name.

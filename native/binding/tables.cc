@@ -44,6 +44,7 @@ struct OpenTableWork {
   }
 };
 
+template <bool kBlocks>
 napi_value OpenTable(napi_env env, napi_callback_info info) {
   Arguments<5> arguments(env, info);
   OpenTableWork work;
@@ -53,6 +54,10 @@ napi_value OpenTable(napi_env env, napi_callback_info info) {
   work.id = arguments.Id(3, "id");
   work.may_close = !arguments.IsUndefined(4) && arguments.Boolean(4, "mayClose");
   if (arguments.failed()) return nullptr;
+  if (kBlocks) {
+    const Status status = work.Run(nullptr);
+    return status.ok() ? work.Result(&arguments.environment()) : Throw(env, status);
+  }
   const std::shared_ptr<Executor> executor = work.engine->executor();
   return StartJob(&arguments.environment(), executor, Lane::kDisk, std::move(work));
 }
@@ -111,7 +116,8 @@ napi_value SampleGarbageJob(napi_env env, napi_callback_info info) {
 }
 
 constexpr Export kTableExports[] = {
-    {"sampleGarbage", SampleGarbageJob}, {"openTable", OpenTable},     {"tableUses", TableUses},
+    {"sampleGarbage", SampleGarbageJob}, {"openTable", OpenTable<false>},
+    {"openTableNow", OpenTable<true>},   {"tableUses", TableUses},
     {"tableOffset", TableOffset},        {"verifyTable", VerifyTable},
 };
 

@@ -20,21 +20,6 @@ Registry& TheRegistry() {
   return *registry.get();
 }
 
-// The parts of collections are in the system space too, but tell attached threads nothing.
-bool ConcernsOnlyParts(const Operation& operation) {
-  const Slice first("\0\1", 2), end("\0\3", 2);
-  if (operation.key < first) return false;
-  return operation.kind == Kind::kRangeTombstone ? operation.value <= end : operation.key < end;
-}
-
-bool WritesSystemSpace(Slice payload) {
-  OperationReader reader(payload);
-  for (Operation operation; reader.Next(&operation);) {
-    if (operation.key.starts_with('\0') && !ConcernsOnlyParts(operation)) return true;
-  }
-  return false;
-}
-
 }  // namespace
 
 void SharedState::SetView(std::shared_ptr<const View> view) {

@@ -5,6 +5,16 @@
 
 namespace varve {
 
+namespace {
+
+bool ConcernsOnlyParts(const Operation& operation) {
+  const Slice first("\0\1", 2), end("\0\3", 2);
+  if (operation.key < first) return false;
+  return operation.kind == Kind::kRangeTombstone ? operation.value <= end : operation.key < end;
+}
+
+}  // namespace
+
 bool OperationReader::NextBatch() {
   if (end_ - at_ < 8) return Fail(Code::kCorruption, "a batch ends within its header");
   const uint64_t bytes = DecodeFixed32(at_);
@@ -42,6 +52,14 @@ bool HoldsHeads(Slice payload) {
   OperationReader reader(payload);
   for (Operation operation; reader.Next(&operation);) {
     if (IsTyped(operation.kind)) return true;
+  }
+  return false;
+}
+
+bool WritesSystemSpace(Slice payload) {
+  OperationReader reader(payload);
+  for (Operation operation; reader.Next(&operation);) {
+    if (operation.key.starts_with('\0') && !ConcernsOnlyParts(operation)) return true;
   }
   return false;
 }

@@ -48,6 +48,10 @@ Status CheckBatches(Slice payload, uint64_t* operations);
 // Whether the payload puts the head of a collection, before its end or its first invalid byte.
 bool HoldsHeads(Slice payload);
 
+// Whether the payload may change spaces or indexes. The parts of collections are in the system
+// space too, but do not count.
+bool WritesSystemSpace(Slice payload);
+
 // Applies up to operations_max more operations. Operation i of the payload gets the sequence
 // first_sequence + i.
 Status ApplyOperations(OperationReader* reader, Sequence first_sequence, uint64_t operations_max,

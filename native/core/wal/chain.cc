@@ -43,17 +43,16 @@ Status CheckIdentity(ListedSegment* segment) {
   return Status::Ok();
 }
 
-Status OpenOne(FileSystem* fs, const ReplaySegment& listed, ListedSegment* segment) {
+}  // namespace
+
+Status OpenListedSegment(FileSystem* fs, const ReplaySegment& listed, ListedSegment* segment) {
   segment->listed = &listed;
   Status status = fs->Open(listed.path, OpenMode::kRead, &segment->file);
-  if (status.IsNotFound()) status = Status::Corruption("a wal segment is missing");
   if (status.ok()) status = segment->file->Size(&segment->size);
   if (status.ok()) status = ReadHeader(segment);
   if (status.ok() && segment->begun) status = CheckIdentity(segment);
   return status.ok() ? status : status.At(listed.path, 0);
 }
-
-}  // namespace
 
 Status OpenListedSegments(FileSystem* fs, const ReplayOptions& options,
                           std::vector<ListedSegment>* segments) {
@@ -64,7 +63,11 @@ Status OpenListedSegments(FileSystem* fs, const ReplayOptions& options,
     }
     number = listed.number;
     segments->emplace_back();
-    VARVE_TRY(OpenOne(fs, listed, &segments->back()));
+    const Status status = OpenListedSegment(fs, listed, &segments->back());
+    if (status.IsNotFound()) {
+      return Status::Corruption("a wal segment is missing").At(listed.path, 0);
+    }
+    if (!status.ok()) return status;
     if (options.reopens_in == nullptr) continue;
     std::unique_ptr<File>& file = segments->back().file;
     file = std::make_unique<ReopenableFile>(options.reopens_in, std::move(file), OpenMode::kRead);

@@ -21,6 +21,9 @@ struct ListedSegment {
   uint64_t header_bytes() const { return SegmentHeaderBytes(header); }
 };
 
+// Opens one segment and reads its header. kNotFound: the file is missing.
+Status OpenListedSegment(FileSystem* fs, const ReplaySegment& listed, ListedSegment* segment);
+
 // Opens all listed segments and reads their headers. A segment with a torn header counts as not
 // begun. A header that contradicts the file's name or the manifest is kCorruption.
 Status OpenListedSegments(FileSystem* fs, const ReplayOptions& options,
