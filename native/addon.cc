@@ -28,7 +28,11 @@ constexpr Exports (*kFiles[])() = {
     ReadExports,        ReadManyExports,   EntryExports,      ScanExports,     ScanPageExports,
     CountExports,       MergeExports,      CopyExports,       SalvageExports,  FramedReadExports,
     PlacedPutExports,   ReactorExports,    ConnectionExports, PortExports,     IndexReadExports,
+<<<<<<< HEAD
     MirrorExports,
+=======
+    ArchiveExports,
+>>>>>>> archive-native
 };
 
 }  // namespace

@@ -19,6 +19,7 @@ import {
 import { type Backup, type BackupOptions, backup } from '../copies/backup.ts'
 import type { CopyOptions } from '../copies/cancellation.ts'
 import { type Checkpoint, checkpoint } from '../copies/checkpoint.ts'
+import type { CopySource } from '../copies/source.ts'
 import { compressionOf } from '../options/options.ts'
 import { slabValueBytesMax } from '../read/slabs.ts'
 import type { Snapshot } from '../read/snapshot.ts'
@@ -28,6 +29,7 @@ import { runCopy } from './copying.ts'
 import { FollowingParts } from './following-parts.ts'
 import { describeTree } from './inspect.ts'
 import type { Parts } from './parts.ts'
+import type { SharedParts } from './shared/shared-parts.ts'
 import { Space } from './space.ts'
 import type { SpaceOptions } from './space-options.ts'
 import { type Stats, statsOf } from './stats.ts'
@@ -86,7 +88,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     this.parts.checkOpen()
     const known = this.parts.spaces.of(name)
     if (options?.compression !== undefined)
-      this.parts.spaceCompressions.set(known.id, compressionOf(options.compression))
+      this.parts.setCompression(known, compressionOf(options.compression))
     return new Space(this.parts, known, encodingsOf(options, this.encodings))
   }
 
@@ -206,7 +208,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    */
   async dropSpace(name: string, options?: { readonly sync?: boolean }): Promise<void> {
     this.parts.checkWritable()
-    await this.parts.spaces.drop(name, options?.sync === true)
+    await this.parts.dropSpace(name, options?.sync === true)
   }
 
   /**
@@ -235,7 +237,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    */
   get health(): HealthState {
     this.parts.checkNotAttached()
-    return this.parts.health.state
+    return this.parts.healthState
   }
 
   /** The error of puts while the disk is full. @internal */
@@ -251,7 +253,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    */
   async resume(): Promise<void> {
     this.parts.checkOwner()
-    await this.parts.health.resume()
+    await this.parts.resume()
   }
 
   /**
@@ -293,8 +295,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     this.parts.checkOpen()
     // A read-only database never flushes or compacts, whatever its tables look like.
     if (this.parts.settings.readOnly) return
-    await this.parts.scheduler.drain()
-    await this.parts.sweeper.sweep()
+    await this.parts.drain()
   }
 
   /**
@@ -307,7 +308,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * const { bytes, linkMs } = await db.checkpoint('./checkpoint')
    */
   async checkpoint(directory: string, options: CopyOptions = {}): Promise<Checkpoint> {
-    return runCopy(this.parts, (source) => checkpoint(source, directory, options))
+    return this.#copy((source) => checkpoint(source, directory, options))
   }
 
   /**
@@ -320,14 +321,22 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * const { id, tablesCopied } = await db.backup('./backups')
    */
   async backup(dest: string, options: BackupOptions = {}): Promise<Backup> {
-    return runCopy(this.parts, (source) => backup(source, dest, options))
+    return this.#copy((source) => backup(source, dest, options))
+  }
+
+  #copy<Result>(work: (source: CopySource) => Promise<Result>): Promise<Result> {
+    return this.#shared?.copy(work) ?? runCopy(this.parts, work)
+  }
+
+  get #shared(): SharedParts | undefined {
+    return this.parts.settings.shared ? (this.parts as SharedParts) : undefined
   }
 
   /** Statistics of all parts of the database, as plain data. */
   stats(): Stats {
     this.parts.checkNotAttached()
     this.parts.checkOpen()
-    return statsOf(this.parts)
+    return this.#shared?.stats() ?? statsOf(this.parts)
   }
 
   /** A readable summary of the log, the memtable, the spaces and the levels. */
@@ -335,7 +344,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     this.parts.checkNotAttached()
     this.parts.checkOpen()
     const { tree, log, spaces } = this.parts
-    return describeTree(tree, log.state(), spaces)
+    return describeTree(tree, this.#shared?.logState() ?? log.state(), spaces)
   }
 
   /**

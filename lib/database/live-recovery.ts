@@ -19,7 +19,7 @@ import type { Settings } from '../options/options.ts'
 import { currentManifest } from '../tree/manifest.ts'
 import type { ManifestTail } from '../tree/manifest-tail.ts'
 import type { OpenedTable } from '../tree/tree.ts'
-import type { TableFile, Version } from '../tree/version.ts'
+import { identityOf, type TableFile, type Version } from '../tree/version.ts'
 import { loadState, numbersOf, openTables, type Recovered } from './recovery.ts'
 
 export interface LiveContext {
@@ -44,8 +44,6 @@ export interface LiveState extends Pick<Recovered, 'version' | 'tables' | 'memta
 const flushesMax = 3
 const sameErrorsMax = 3
 const attemptsMax = 1_000
-
-const identityOf = ({ number, id }: TableFile): string => `${number} ${id.join()}`
 
 export class LiveRecovery {
   readonly #context: LiveContext

@@ -19,6 +19,7 @@ import { Database } from './database.ts'
 import { FollowingParts } from './following-parts.ts'
 import { Parts } from './parts.ts'
 import { type Role, recover } from './recovery.ts'
+import { SharedParts } from './shared/shared-parts.ts'
 import { shrinkAtOpen } from './shrinking.ts'
 
 const openLogs = new OpenLogs()
@@ -46,6 +47,11 @@ export function open<Key, Value>(
   ...options: OptionsFor<Omit<OpenOptions, 'keyEncoding' | 'valueEncoding'> & EncodingsFor<Key, Value>>
 ): Promise<Database<Key, Value>>
 export async function open(path: string, options?: OpenOptions): Promise<Database<unknown, unknown>> {
+  if (options?.shared === true) {
+    checkPath(path)
+    const openOwned = (directory: string, given: OpenOptions) => openMaintained(directory, given, realEnvironment)
+    return new Database<unknown, unknown>(await SharedParts.open(path, settingsOf(options), openOwned))
+  }
   const parts = await openMaintained(path, options, realEnvironment)
   if (parts.recovered.manifest !== undefined) await closingOnError(parts, share)
   return new Database<unknown, unknown>(parts)
@@ -84,8 +90,7 @@ export async function openParts(
   environmentOf: (settings: Settings) => Environment,
   role: Role
 ): Promise<Parts> {
-  if (typeof path !== 'string' || path === '') throw invalid('open takes the path of a directory.')
-  if (path.includes('\0')) throw invalid('A path must not contain a null character.')
+  checkPath(path)
   const settings = settingsOf(options)
   const environment = environmentOf(settings)
   let parts: Parts
@@ -109,6 +114,11 @@ export async function openParts(
     await closingOnError(parts, async () => void new ExpiryLogger(parts.history, new IndexStore(parts)).run())
   }
   return parts
+}
+
+function checkPath(path: string): void {
+  if (typeof path !== 'string' || path === '') throw invalid('open takes the path of a directory.')
+  if (path.includes('\0')) throw invalid('A path must not contain a null character.')
 }
 
 async function partsOf(directory: string, settings: Settings, environment: Environment, role: Role): Promise<Parts> {

@@ -18,7 +18,7 @@ import {
 import type { Input } from '../bytes/input.ts'
 import type { CollectionChange } from '../changes/change.ts'
 import { ChangeFeed, type ChangesOptions } from '../changes/feed.ts'
-import { compactSpan, everySpace } from '../compaction/manual.ts'
+import { everySpace } from '../compaction/manual.ts'
 import type { DeclaredIndexes, IndexDeclarations } from '../indexes/declarations.ts'
 import { Definition, type KeysOf } from '../indexes/definition.ts'
 import { IndexedSpace } from '../indexes/indexed-space.ts'
@@ -720,13 +720,11 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * optional: the database also compacts its tables by itself. `db.compact()` without a range compacts all spaces.
    */
   async compact(range?: RangeOptions<Input<Key>>): Promise<void> {
-    const { log, tree } = this.parts
     this.parts.checkOwner()
     checkNotDropped(this.knownSpace)
     await this.parts.flush()
-    await log.shrink(tree.version.flushed.index)
     const isWhole = range === undefined && this.knownSpace.id === defaultSpaceId
-    await compactSpan(this.parts, isWhole ? everySpace : this.#ranges.storedSpan(range === undefined ? {} : range))
+    await this.parts.compact(isWhole ? everySpace : this.#ranges.storedSpan(range === undefined ? {} : range))
   }
 }
 

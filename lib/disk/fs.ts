@@ -40,6 +40,16 @@ export class Disk {
     return outcome(native.readFile(this.executor, this.fs, path, bytesMax))
   }
 
+  /** `readFile` that blocks. */
+  readFileNow(path: string, bytesMax = 1 << 30): Buffer {
+    return attempt(() => native.readFileNow(this.fs, path, bytesMax))
+  }
+
+  /** `list` that blocks. */
+  listNow(path: string): string[] {
+    return attempt(() => native.listNow(this.fs, path))
+  }
+
   /** The first bytes of a file of any size. */
   readStart(path: string, bytesMax: number): Promise<Buffer> {
     return outcome(native.readStart(this.executor, this.fs, path, bytesMax))

@@ -20,9 +20,10 @@ import type { Target } from './target.ts'
 export class LiveIndex implements Target {
   readonly store: IndexStore
   readonly space: KnownSpace
-  readonly record: IndexRecord
-  readonly indexReader: Reader
-  readonly spaceReader: Reader
+  /** The record and the readers change only in `awaitOwner`. */
+  record: IndexRecord
+  indexReader: Reader
+  spaceReader: Reader
   definition: Definition
   /** Settles when the build has ended. */
   built: Promise<void> = Promise.resolve()
@@ -137,8 +138,26 @@ export class LiveIndex implements Target {
 
   /** Starts the build after `begun`, the write of the record. */
   build(begun: Promise<void>): void {
+    this.#await(begun.then(() => this.#build()))
+  }
+
+  /** In a shared database: lets reads wait for `building`, which passes the record of the complete index to `use`. */
+  awaitOwner(building: (use: (record: IndexRecord) => void) => Promise<void>): void {
+    this.#await(
+      building((record) => {
+        this.record = record
+        this.indexReader = this.store.reader(record.id)
+        this.spaceReader = this.store.reader(record.spaceId)
+        this.isComplete = true
+        this.follow()
+      })
+    )
+  }
+
+  #await(built: Promise<void>): void {
     this.isComplete = false
-    this.built = begun.then(() => this.#build())
+    this.#ready = undefined
+    this.built = built
     this.built.catch((error) => {
       if (error !== this.refusal) this.failure ??= toVarveError(error)
     })

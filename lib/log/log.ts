@@ -88,6 +88,8 @@ export class Log {
   #firstIndex: number
   /** Set while a change feed waits for the next record. */
   onAppend: (() => void) | undefined = undefined
+  /** Set while other processes read the files. It is called after each record, and no record is held in memory. */
+  publish: (() => void) | undefined = undefined
 
   constructor(options: LogOptions) {
     this.#options = options
@@ -149,6 +151,7 @@ export class Log {
     this.#bytes += bytes
     if (bytes > longRecordBytes) this.#longIndex = undefined
     this.#appended = true
+    this.publish?.()
     this.onAppend?.()
     if (this.#isResting) this.#noteUse()
     if (!this.#reservesAhead) this.#noteRecent(bytes)
@@ -265,7 +268,7 @@ export class Log {
    * stay in memory until the next sync.
    */
   expect(waitsForDisk: boolean): void {
-    this.#buffering.expect(waitsForDisk)
+    this.#buffering.expect(waitsForDisk && this.publish === undefined)
   }
 
   /** Whether appended records stay in memory until the next sync. */

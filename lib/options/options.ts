@@ -146,6 +146,13 @@ export interface OpenOptions<
   /** Shares the database that another thread of this process has open for writing. Default false. */
   readonly attach?: boolean
   /**
+   * Lets any number of processes and threads of this machine read and write the database. One of them owns the
+   * directory, and another one takes over when it ends. Default false.
+   */
+  readonly shared?: boolean
+  /** With `shared`: how long calls wait in milliseconds for an owner that does not answer. Default 10 000. */
+  readonly ownerTimeoutMs?: number
+  /**
    * How long `open` waits in milliseconds while the directory is open elsewhere, for example in a process that is still
    * closing. Then it rejects with VARVE_LOCKED. Default 0.
    */
@@ -185,7 +192,10 @@ export interface Settings extends Encodings {
   readonly readThreads: number
   readonly readOnly: boolean
   readonly lock: boolean
+  /** Whether writes go to an owner. It is also true in the parts that the user of a shared database holds. */
   readonly attach: boolean
+  readonly shared: boolean
+  readonly ownerTimeoutMs: number
   readonly createIfMissing: boolean
   readonly errorIfExists: boolean
   readonly lockTimeoutMs: number
@@ -269,6 +279,8 @@ export const optionNames: readonly string[] = [
   'readOnly',
   'lock',
   'attach',
+  'shared',
+  'ownerTimeoutMs',
   'createIfMissing',
   'errorIfExists',
   'lockTimeoutMs',
@@ -293,6 +305,9 @@ export function settingsOf(options: OpenOptions = {}): Settings {
   }
   if (options.attach === true && options.errorIfExists === true) {
     throw invalid('attach shares a database that exists, so it cannot be combined with errorIfExists.')
+  }
+  if (options.shared === true && (options.readOnly === true || options.attach === true)) {
+    throw invalid('shared cannot be combined with readOnly or attach. Threads pass only shared, and readers only readOnly.')
   }
   const memtableBytes = bytesOption('memtableBytes', options.memtableBytes, 16 * MiB, 16 * KiB, 1024 * MiB)
   const memoryBudget = checkedBudget(options)
@@ -320,6 +335,8 @@ export function settingsOf(options: OpenOptions = {}): Settings {
     readOnly: flag('readOnly', options.readOnly, false),
     lock: flag('lock', options.lock, options.readOnly !== true && options.attach !== true),
     attach: flag('attach', options.attach, false),
+    shared: flag('shared', options.shared, false),
+    ownerTimeoutMs: bytesOption('ownerTimeoutMs', options.ownerTimeoutMs, 10_000, 1, 2 ** 31 - 1),
     createIfMissing: flag('createIfMissing', options.createIfMissing, true),
     errorIfExists: flag('errorIfExists', options.errorIfExists, false),
     lockTimeoutMs: bytesOption('lockTimeoutMs', options.lockTimeoutMs, 0, 0, 2 ** 31 - 1),

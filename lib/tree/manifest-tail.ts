@@ -15,6 +15,14 @@ export class ManifestTail {
 
   /** REQUIRES: calls do not overlap. */
   async read(path: string, bytes: Buffer): Promise<Version> {
+    for (let steps = this.steps(path, bytes), step = steps.next(); ; step = steps.next()) {
+      if (step.done === true) return step.value
+      await new Promise<void>((resolve) => timers.nextTurn(resolve))
+    }
+  }
+
+  /** `read` that yields where the event loop should continue. */
+  *steps(path: string, bytes: Buffer): Generator<void, Version> {
     let [at, version] = [this.#decoded.length, this.#version]
     if (at === 0 || !this.#decoded.equals(bytes.subarray(0, at))) {
       at = bytes.indexOf(newline) + 1 || bytes.length
@@ -26,7 +34,7 @@ export class ManifestTail {
       if (edit === undefined) return readManifest(path, bytes).version
       version = applyEdit(version, edit)
       at = end + 1
-      if (lines % linesPerTurn === 0) await new Promise<void>((resolve) => timers.nextTurn(resolve))
+      if (lines % linesPerTurn === 0) yield
     }
     this.#decoded = bytes.subarray(0, at)
     this.#version = version

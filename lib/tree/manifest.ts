@@ -186,7 +186,11 @@ export function readableEdits(bytes: Buffer): VersionEdit[] {
 export async function currentManifest(disk: Disk, directory: string): Promise<string | undefined> {
   const path = join(directory, currentName)
   if ((await disk.statIfThere(path)) === undefined) return undefined
-  const bytes = await disk.readFile(path, 4096)
+  return manifestNameIn(path, await disk.readFile(path, 4096))
+}
+
+/** The name in the bytes of CURRENT. */
+export function manifestNameIn(path: string, bytes: Buffer): string {
   const name = contentOfFile(bytes)?.toString('latin1')
   if (name === undefined || !/^MANIFEST-\d{6,15}$/.test(name)) {
     throw new VarveError('VARVE_CORRUPTION', `CURRENT does not name a manifest (${path} at 0).`, {

@@ -78,6 +78,8 @@ export class Tree {
   #frozen: readonly FrozenMemtable[] = []
   #viewNumber = 0
   #garbageBacklog = 0
+  /** Is called after each change of the view. */
+  onView: (() => void) | undefined
 
   constructor(
     options: TreeOptions,
@@ -210,6 +212,19 @@ export class Tree {
     }
   }
 
+  /**
+   * Takes a version that another process has installed, and the handles of all its tables. Only the `kept` frozen
+   * memtables stay.
+   */
+  follow(version: Version, tables: ReadonlyMap<number, OpenedTable>, kept: readonly FrozenMemtable[]): void {
+    for (const [number, table] of this.#tables) if (tables.get(number) !== table) this.forget(number)
+    for (const [number, table] of tables) this.#tables.set(number, table)
+    for (const one of this.#frozen) if (!kept.includes(one)) native.release(one.memtable)
+    this.#version = version
+    this.#frozen = kept
+    this.#publish()
+  }
+
   /** Makes the current view visible to the readers of an engine. */
   showTo(engine: native.Engine): void {
     const levels = this.#version.levels.map((tables) =>
@@ -230,6 +245,7 @@ export class Tree {
     this.showTo(engine)
     const taken = this.#frozen.reduce((sum, one) => sum + one.fullBytes, this.pinnedBytes() + memtableSize.bytes)
     cacheSize.update(taken, bytesOf(this.#version.levels.flat()))
+    this.onView?.()
   }
 
   /** Memory for the indexes and filters of all tables. */

@@ -3,6 +3,7 @@
 import { abortedError, checkSignal, onAbort } from '../../base/abort.ts'
 import { noop } from '../../base/empty.ts'
 import type { VarveError } from '../../base/errors.ts'
+import { timers } from '../../base/timers.ts'
 import { Batch } from '../../bytes/batch.ts'
 import { addItem, addKeys, receivedAnswer } from '../../threads/collection-messages.ts'
 import type { SentWait } from '../../threads/messages.ts'
@@ -16,8 +17,19 @@ export class AttachedCalls extends CollectionCalls {
   /** They ask the owner to end the waits of this thread. */
   readonly #ends = new Set<() => void>()
 
-  override wait(space: KnownSpace, request: Request, sync: boolean, wait: WaitLimits): Promise<unknown> {
-    return this.write(space, request, sync, { wait })
+  /** An owner that leaves a shared database ends its waits. They continue at the next one. */
+  override async wait(space: KnownSpace, request: Request, sync: boolean, wait: WaitLimits): Promise<unknown> {
+    const endMs = timers.nowMs() + wait.waitMs
+    for (let { waitMs, signal } = wait; ; waitMs = Math.max(1, endMs - timers.nowMs())) {
+      try {
+        return await this.write(space, request, sync, { wait: { waitMs, signal } })
+      } catch (error) {
+        const { code } = error as VarveError
+        if (code !== 'VARVE_ABORTED' && !(code === 'VARVE_OUTCOME_UNKNOWN' && request.name === 'readAfter')) throw error
+        if (signal?.aborted === true) throw abortedError('The wait', signal)
+        if (this.parts.isClosed) throw closedWhileWaiting()
+      }
+    }
   }
 
   override endWaits(): void {
@@ -84,9 +96,6 @@ export class AttachedCalls extends CollectionCalls {
     this.#ends.add(end)
     try {
       return await answered
-    } catch (error) {
-      if ((error as VarveError).code !== 'VARVE_ABORTED') throw error
-      throw signal?.aborted === true ? abortedError('The wait', signal) : closedWhileWaiting()
     } finally {
       stopListening?.()
       this.#ends.delete(end)

@@ -1,0 +1,209 @@
+// Succession: connects a process to the owner of a shared database, or makes it the owner. Only the lock of the directory
+// decides that, so there is never a second writer.
+
+import { noop } from '../../base/empty.ts'
+import { VarveError } from '../../base/errors.ts'
+import { type EventName, published } from '../../base/events.ts'
+import { timers } from '../../base/timers.ts'
+import { join } from '../../disk/files.ts'
+import { Disk } from '../../disk/fs.ts'
+import type { OpenOptions } from '../../options/options.ts'
+import type { Outbox } from '../../processes/outbox.ts'
+import { connect } from '../../processes/socket.ts'
+import { localWires, type Wire } from '../../processes/wire.ts'
+import { sentError } from '../../threads/messages.ts'
+import { Alarm } from '../../tree/alarm.ts'
+import type { Parts } from '../parts.ts'
+import type { DeclaredIndexes } from './declared-indexes.ts'
+import { Owner } from './owner.ts'
+
+/** Opens the directory for writing, in the ordinary way. */
+export type OpenOwned = (directory: string, options: OpenOptions) => Promise<Parts>
+
+interface Context extends Parts {
+  readonly declarations: DeclaredIndexes
+  readonly outbox: Outbox
+  noteOwner(wire: Wire, isOwner: boolean): void
+}
+
+const pausesMs = { locked: 10, failed: 250, idle: 1_000 } as const
+/** For how long a process leaves the lock to those that have the functions of the indexes. */
+const deferMs = 250
+/** Closing waits for a connection that has begun. */
+const connectMsMax = 2_000
+
+const pause = (ms: number): Promise<void> => new Promise((resolve) => void timers.after(ms, resolve, true))
+const isTaken = ({ code }: VarveError): boolean => code === 'VARVE_LOCKED' || code === 'VARVE_OWNER_TIMEOUT'
+
+/** All databases share one listener of the process. */
+const exits = new Set<() => void>()
+function beforeExit(): void {
+  for (const call of exits) call()
+}
+
+export class Succession {
+  /** Why the last attempt to find an owner has failed. */
+  obstacle: VarveError | undefined
+  /** Is set while a writer without `shared` has the directory, whose writes the mirror does not see. */
+  refusal: VarveError | undefined
+  readonly #context: Context
+  readonly #openOwned: OpenOwned
+  readonly #alarm = new Alarm(() => this.#retry())
+  #owner: Owner | undefined
+  #searching: Promise<void> | undefined
+  #isExiting = false
+  #isClosed = false
+
+  constructor(context: Context, openOwned: OpenOwned) {
+    this.#context = context
+    this.#openOwned = openOwned
+  }
+
+  /** The ordinary database, while this process owns it. */
+  get owned(): Parts | undefined {
+    return this.#owner?.parts.isClosed === false ? this.#owner.parts : undefined
+  }
+
+  /** Finds the first owner. */
+  async start(): Promise<void> {
+    const { directory, settings, recovered } = this.#context
+    const limitMs = settings.lockTimeoutMs || settings.ownerTimeoutMs
+    if (exits.size === 0) process.on('beforeExit', beforeExit)
+    exits.add(this.#handOver)
+    for (let endMs = timers.nowMs() + limitMs; ; await pause(pausesMs.locked)) {
+      try {
+        if (!(await this.#connect())) return await this.#own({})
+        if (!settings.errorIfExists) return
+        throw new VarveError('VARVE_EXISTS', `There is a database in ${directory} already.`, { file: directory })
+      } catch (error) {
+        if (!isTaken(error as VarveError)) throw error
+        // The process with the lock is restoring the archive.
+        if (await recovered.disk.statIfThere(join(directory, 'RESTORE.tmp'))) endMs = timers.nowMs() + limitMs
+        if (timers.nowMs() >= endMs) throw error
+      }
+    }
+  }
+
+  /** Finds the next owner, unless that is under way. */
+  search(defers: boolean): void {
+    const { outbox, settings } = this.#context
+    if (this.#isExiting && !outbox.isNeeded) this.#alarm.set(pausesMs.idle)
+    else this.#begin(defers, settings.ownerTimeoutMs)
+  }
+
+  #retry(): void {
+    this.#begin(false, 0)
+  }
+
+  #begin(defers: boolean, limitMs: number): void {
+    const { outbox } = this.#context
+    if (this.#isClosed || !outbox.isVacant) return
+    this.#isExiting = false
+    this.#searching ??= this.#search(defers, limitMs).then(() => {
+      this.#searching = undefined
+      if (outbox.isNeeded) this.search(false)
+      else this.#alarm.set(pausesMs.idle)
+    })
+  }
+
+  // It keeps the process alive, so it ends after `limitMs` unless a call waits.
+  async #search(defers: boolean, limitMs: number): Promise<void> {
+    const { outbox, emit } = this.#context
+    await this.#owner?.leave().catch(noop)
+    this.#owner = undefined
+    const startMs = timers.nowMs()
+    const ownFromMs = startMs + (defers || this.#lacksFunction() ? deferMs : 0)
+    while (!this.#isClosed && outbox.isVacant) {
+      try {
+        await this.#checkPlace()
+        if (await this.#connect()) return
+        if (timers.nowMs() < ownFromMs || this.#isClosed) await pause(pausesMs.locked)
+        else await this.#own({ createIfMissing: false, errorIfExists: false })
+      } catch (cause) {
+        const error = cause as VarveError
+        if (!isTaken(error) && error.code !== this.obstacle?.code) emit('background-error', { what: 'taking over', error })
+        this.obstacle = error
+        const isLate = timers.nowMs() - startMs >= limitMs
+        if (isLate && error.code === 'VARVE_LOCKED') this.refusal = error
+        if (isLate && !outbox.isNeeded) return
+        await pause(isTaken(error) && !isLate ? pausesMs.locked : pausesMs.failed)
+      }
+    }
+  }
+
+  #lacksFunction(): boolean {
+    try {
+      if (!this.#context.isClosed) this.#context.checkOpen()
+      return this.#context.declarations.lacksFunction
+    } catch {
+      // Opening reports what is wrong with the files.
+      return false
+    }
+  }
+
+  // The mirror reads the directory that was opened, but the socket and the lock are found by its path.
+  async #checkPlace(): Promise<void> {
+    const { directory, recovered, environment } = this.#context
+    const outside = new Disk(environment.fs, environment.executor)
+    const [held, named] = await Promise.all([recovered.disk.statIfThere(directory), outside.statIfThere(directory)])
+    if (named !== undefined && held?.inode === named.inode && held.device === named.device) return
+    const text = `${directory} was moved, removed or replaced. Close the database, and open it again.`
+    throw new VarveError('VARVE_NOT_FOUND', text, { file: directory })
+  }
+
+  /** Resolves to false if no owner listens. */
+  async #connect(): Promise<boolean> {
+    const { directory, settings } = this.#context
+    const channel = await connect(directory, Math.min(connectMsMax, settings.ownerTimeoutMs))
+    if (channel === 'silent') {
+      const text = `The owner of ${directory} does not answer: it is stopped or hangs. Let it continue, or end it. The file LOCK names its process.`
+      throw new VarveError('VARVE_OWNER_TIMEOUT', text, { file: directory })
+    }
+    if (channel !== 'absent') this.#use(channel, false)
+    return channel !== 'absent'
+  }
+
+  async #own(options: OpenOptions): Promise<void> {
+    const { directory, settings, declarations } = this.#context
+    const events = Object.fromEntries(published.map((name) => [name, this.#pass.bind(this, name as EventName)]))
+    const parts = await this.#openOwned(directory, { ...settings.given, ...options, events, lockTimeoutMs: 0 })
+    const owner = new Owner(parts, declarations)
+    await owner.start().catch(async (error: unknown) => {
+      await owner.leave().catch(noop)
+      throw error
+    })
+    const [near, far] = localWires()
+    this.#owner = owner
+    owner.admit(far, true)
+    this.#use(near, true)
+  }
+
+  #use(wire: Wire, isOwner: boolean): void {
+    this.obstacle = this.refusal = undefined
+    this.#context.noteOwner(wire, isOwner)
+  }
+
+  // Passes an event of the owned database to all processes.
+  #pass(name: EventName, detail: { readonly error?: Error }): void {
+    const { error, ...rest } = detail
+    this.#owner?.announce({ notice: 'event', name, detail: rest, error: error && sentError(error) })
+    this.#context.events.emit(name, detail)
+  }
+
+  // If an owner just ended, the writes that others have sent to it would have an unknown outcome.
+  readonly #handOver = (): void => {
+    if (this.owned === undefined || this.#owner?.hasOthers !== true) return
+    this.#isExiting = true
+    this.#owner.leaveInBackground()
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#alarm.end()
+    exits.delete(this.#handOver)
+    if (exits.size === 0) process.off('beforeExit', beforeExit)
+    await this.#searching
+    this.#context.outbox.close()
+    await this.#owner?.leave()
+  }
+}

@@ -1,0 +1,140 @@
+// HostedRequests: runs the requests of other threads or processes in the order of their arrival, and answers them.
+
+import { noBytes } from '../base/empty.ts'
+import type { History } from '../changes/history.ts'
+import { type Operands, operandsInSlices } from './collection-messages.ts'
+import { HostedCalls, type HostedCallsContext, type Request } from './hosted-calls.ts'
+import { HostedSource } from './hosted-source.ts'
+import { type Answer, type Question, type Replies, type Requests, type Result, type SentError, type SentWait, sentError } from './messages.ts'
+
+export interface HostedRequestsContext extends HostedCallsContext {
+  readonly history: History
+}
+
+interface Senders<Sender> {
+  post(to: Sender, message: Replies | Answer, bytes: Uint8Array): void
+  /** Returns `onIdle` for the wait of another process (database/collections/waits.ts). */
+  watchWait?(from: Sender, question: number): ((isIdle: boolean) => void) | undefined
+}
+
+/** A longer batch is copied in slices, between which the event loop continues. */
+const shortBatchBytesMax = 16 << 10
+
+export class HostedRequests<Sender> {
+  readonly #context: HostedRequestsContext
+  readonly #senders: Senders<Sender>
+  readonly #calls: HostedCalls
+  readonly #source: HostedSource<Sender>
+  readonly #attached = new Set<Sender>()
+  readonly #replying = new Set<Promise<void>>()
+  /** The waits of each sender, by their questions. */
+  readonly #waits = new Map<Sender, Map<number, AbortController>>()
+  #starting: Promise<void> = Promise.resolve()
+  #isClosed = false
+
+  constructor(context: HostedRequestsContext, senders: Senders<Sender>) {
+    this.#context = context
+    this.#senders = senders
+    this.#calls = new HostedCalls(context)
+    this.#source = new HostedSource(context.history)
+  }
+
+  get hasSenders(): boolean {
+    return this.#attached.size > 0
+  }
+
+  /** Resolves when all received requests have begun, and before any later one does. */
+  get begun(): Promise<void> {
+    return this.#starting
+  }
+
+  receive(from: Sender, message: Requests | Question, bytes: Buffer): void {
+    this.#attached.add(from)
+    if ('question' in message) void this.#answer(from, message)
+    else this.#starting = this.#starting.then(() => this.#start(from, message, bytes))
+  }
+
+  /** Aborts the waits of a sender, and closes its readers of the log. */
+  forget(from: Sender): void {
+    this.#attached.delete(from)
+    this.#source.forget(from)
+    for (const wait of this.#waits.get(from)?.values() ?? []) wait.abort()
+    this.#waits.delete(from)
+  }
+
+  async #answer(from: Sender, { question, call }: Question): Promise<void> {
+    const run = async () => this.#source.run(from, call)
+    const failed = (error: unknown) => ({ error: sentError(error), bytes: noBytes })
+    const { bytes = noBytes, ...outcome } = await run().catch(failed)
+    const answer: Answer = { question, ...outcome }
+    if (!this.#isClosed) this.#senders.post(from, answer, bytes)
+  }
+
+  // Resolves when all calls of the message have begun.
+  async #start(from: Sender, { id, calls, names }: Requests, bytes: Buffer): Promise<void> {
+    const results: (Promise<Result | SentError> | SentError)[] = []
+    let start = 0
+    for (const [call, sync, end, isShrinking] of calls) {
+      if (call.type === 'endWait') {
+        this.#waits.get(from)?.get(call.question)?.abort()
+        results.push(Promise.resolve(null))
+        start = end
+        continue
+      }
+      const request = { call, sync, isShrinking, names, payload: bytes.subarray(start, end) }
+      try {
+        const long = end - start > shortBatchBytesMax ? call.type : undefined
+        const copied = long === 'write' || long === 'commit' ? await this.#calls.copy(request) : undefined
+        const operands = long === 'collection' ? await operandsInSlices(request.payload, this.#context.turn) : undefined
+        const wait = call.type === 'collection' ? call.wait : undefined
+        const ran =
+          wait === undefined ? this.#calls.run(request, copied, operands) : this.#wait(from, wait, request, operands)
+        results.push(ran.then(resultOf, sentError))
+      } catch (error) {
+        results.push(sentError(error))
+      }
+      const pause = this.#context.turn.spend(2 + ((end - start) >>> 6))
+      if (pause !== undefined) await pause
+      start = end
+    }
+    const replying = Promise.all(results).then((settled) => {
+      const replies: Replies = { id, results: settled, timeMs: this.#context.time.now() }
+      this.#senders.post(from, replies, noBytes)
+      this.#replying.delete(replying)
+    })
+    this.#replying.add(replying)
+  }
+
+  /** Resolves when the first run of the call is visible. */
+  async #wait(from: Sender, { question, waitMs }: SentWait, request: Request, operands?: Operands): Promise<void> {
+    if (!this.#attached.has(from)) return
+    const ending = new AbortController()
+    const waits = this.#waits.get(from) ?? new Map<number, AbortController>()
+    const onIdle = this.#senders.watchWait?.(from, question)
+    const limits = { waitMs: waitMs ?? Number.POSITIVE_INFINITY, signal: ending.signal, onIdle }
+    // The wait must not keep the bytes of the whole message.
+    const replying: Promise<void> = this.#calls
+      .run({ ...request, payload: Buffer.from(request.payload) }, undefined, operands, limits)
+      .then(
+        (result) => ({ result: result as string }),
+        (error: unknown) => ({ error: sentError(error) })
+      )
+      .then((outcome) => {
+        waits.delete(question)
+        this.#senders.post(from, { question, ...outcome }, noBytes)
+        this.#replying.delete(replying)
+      })
+    this.#waits.set(from, waits.set(question, ending))
+    this.#replying.add(replying)
+    await this.#context.writer.settle()?.catch(() => undefined)
+  }
+
+  /** Answers the requests that have begun. So a request without an answer has written nothing. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.#starting
+    await Promise.all(this.#replying)
+  }
+}
+
+const resultOf = (value: unknown): Result => (value ?? null) as Result
