@@ -28,11 +28,7 @@ constexpr Exports (*kFiles[])() = {
     ReadExports,        ReadManyExports,   EntryExports,      ScanExports,     ScanPageExports,
     CountExports,       MergeExports,      CopyExports,       SalvageExports,  FramedReadExports,
     PlacedPutExports,   ReactorExports,    ConnectionExports, PortExports,     IndexReadExports,
-<<<<<<< HEAD
-    MirrorExports,
-=======
-    ArchiveExports,
->>>>>>> archive-native
+    MirrorExports,      ArchiveExports,
 };
 
 }  // namespace
