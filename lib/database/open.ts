@@ -47,14 +47,21 @@ export function open<Key, Value>(
   ...options: OptionsFor<Omit<OpenOptions, 'keyEncoding' | 'valueEncoding'> & EncodingsFor<Key, Value>>
 ): Promise<Database<Key, Value>>
 export async function open(path: string, options?: OpenOptions): Promise<Database<unknown, unknown>> {
-  if (options?.shared === true) {
-    checkPath(path)
-    const openOwned = (directory: string, given: OpenOptions) => openMaintained(directory, given, realEnvironment)
-    return new Database<unknown, unknown>(await SharedParts.open(path, settingsOf(options), openOwned))
-  }
+  if (options?.shared === true) return openShared(path, options, false)
   const parts = await openMaintained(path, options, realEnvironment)
   if (parts.recovered.manifest !== undefined) await closingOnError(parts, share)
   return new Database<unknown, unknown>(parts)
+}
+
+/**
+ * `open` with the option `shared`. A guest is a tool that lacks the options of the application, so it becomes the owner
+ * only if no other process does.
+ * @internal
+ */
+export async function openShared<Key, Value>(path: string, options: OpenOptions, isGuest: boolean): Promise<Database<Key, Value>> {
+  checkPath(path)
+  const openOwned = (directory: string, given: OpenOptions) => openMaintained(directory, given, realEnvironment)
+  return new Database<Key, Value>(await SharedParts.open(path, settingsOf({ ...options, shared: true }), { openOwned, isGuest }))
 }
 
 /**

@@ -3,7 +3,7 @@
 import { noop } from '../base/empty.ts'
 import type { Channel } from './channel.ts'
 
-export type Wire = Pick<Channel, 'peerPid' | 'queuedBytes' | 'start' | 'send' | 'keepAlive' | 'end' | 'destroy'>
+export type Wire = Pick<Channel, 'peerPid' | 'isWritable' | 'queuedBytes' | 'start' | 'send' | 'keepAlive' | 'end' | 'destroy'>
 
 /** Returns both ends. REQUIRES: both are started before the next microtask after a `send`, and sent bytes do not change. */
 export function localWires(): [Wire, Wire] {
@@ -15,6 +15,7 @@ export function localWires(): [Wire, Wire] {
     })
   const wire = (side: 0 | 1): Wire => ({
     peerPid: process.pid,
+    isWritable: true,
     queuedBytes: 0,
     start: (...receiver) => {
       receivers[side] = receiver

@@ -230,5 +230,5 @@ function send({ wire }: Peer, message: FromOwner, bytes: Uint8Array = noBytes): 
 // has the notice. Otherwise it ends, and the process begins it again.
 function noteIdle(peer: Peer, wait: number, isIdle: boolean): void {
   send(peer, { notice: 'idle', wait, isIdle })
-  if (!isIdle && peer.wire.queuedBytes > 0) throw new VarveError('VARVE_ABORTED', 'The process is behind.')
+  if (!isIdle && (peer.wire.queuedBytes > 0 || !peer.wire.isWritable)) throw new VarveError('VARVE_ABORTED', 'The process is behind.')
 }

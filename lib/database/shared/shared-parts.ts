@@ -27,7 +27,7 @@ import { createEngine } from '../memory-budget.ts'
 import { enter } from '../recovery.ts'
 import { type Stats, statsOf } from '../stats.ts'
 import { DeclaredIndexes } from './declared-indexes.ts'
-import { type OpenOwned, Succession } from './succession.ts'
+import { type Candidacy, Succession } from './succession.ts'
 
 /** The mirror also follows between reads, so that a read has little to apply, and removed files are released. */
 const followMs = { busy: 4, idle: 64 } as const
@@ -46,14 +46,14 @@ export class SharedParts extends LinkedParts {
   #nextCopy = 0
   #hasMirror = true
 
-  static async open(path: string, settings: Settings, openOwned: OpenOwned): Promise<SharedParts> {
+  static async open(path: string, settings: Settings, candidacy: Candidacy): Promise<SharedParts> {
     const environment = realEnvironment(settings)
     let parts: SharedParts | undefined
     try {
       const outside = new Disk(environment.fs, environment.executor)
       const directory = outside.absolute(path)
       await refuseOtherStore(outside, directory)
-      parts = new SharedParts(directory, settings, environment, await enter(outside, directory, settings), openOwned)
+      parts = new SharedParts(directory, settings, environment, await enter(outside, directory, settings), candidacy)
       await parts.#succession.start()
       await parts.source.greet()
       await parts.#followInSlices()
@@ -66,7 +66,7 @@ export class SharedParts extends LinkedParts {
     }
   }
 
-  private constructor(directory: string, settings: Settings, environment: Environment, disk: Disk, openOwned: OpenOwned) {
+  private constructor(directory: string, settings: Settings, environment: Environment, disk: Disk, candidacy: Candidacy) {
     const outbox = new Outbox({
       directory,
       timeoutMs: settings.ownerTimeoutMs,
@@ -78,7 +78,7 @@ export class SharedParts extends LinkedParts {
     super(directory, { ...settings, attach: true }, environment, emptyState(disk, createEngine(disk, settings)), outbox)
     this.outbox = outbox
     this.declarations = new DeclaredIndexes(this, (functions) => outbox.notify({ notice: 'functions', functions }))
-    this.#succession = new Succession(this, openOwned)
+    this.#succession = new Succession(this, candidacy)
     this.endSharing = () =>
       this.#succession.close().finally(() => {
         this.#hasMirror = false

@@ -17,8 +17,11 @@ import type { Parts } from '../parts.ts'
 import type { DeclaredIndexes } from './declared-indexes.ts'
 import { Owner } from './owner.ts'
 
-/** Opens the directory for writing, in the ordinary way. */
-export type OpenOwned = (directory: string, options: OpenOptions) => Promise<Parts>
+export interface Candidacy {
+  /** Opens the directory for writing, in the ordinary way. */
+  readonly openOwned: (directory: string, options: OpenOptions) => Promise<Parts>
+  readonly isGuest: boolean
+}
 
 interface Context extends Parts {
   readonly declarations: DeclaredIndexes
@@ -29,6 +32,7 @@ interface Context extends Parts {
 const pausesMs = { locked: 10, failed: 250, idle: 1_000 } as const
 /** For how long a process leaves the lock to those that have the functions of the indexes. */
 const deferMs = 250
+const guestDeferMs = 1_000
 /** Closing waits for a connection that has begun. */
 const connectMsMax = 2_000
 
@@ -47,16 +51,16 @@ export class Succession {
   /** Is set while a writer without `shared` has the directory, whose writes the mirror does not see. */
   refusal: VarveError | undefined
   readonly #context: Context
-  readonly #openOwned: OpenOwned
-  readonly #alarm = new Alarm(() => this.#retry())
+  readonly #candidacy: Candidacy
+  readonly #alarm = new Alarm(() => this.#begin(false, 0))
   #owner: Owner | undefined
   #searching: Promise<void> | undefined
   #isExiting = false
   #isClosed = false
 
-  constructor(context: Context, openOwned: OpenOwned) {
+  constructor(context: Context, candidacy: Candidacy) {
     this.#context = context
-    this.#openOwned = openOwned
+    this.#candidacy = candidacy
   }
 
   /** The ordinary database, while this process owns it. */
@@ -68,13 +72,16 @@ export class Succession {
   async start(): Promise<void> {
     const { directory, settings, recovered } = this.#context
     const limitMs = settings.lockTimeoutMs || settings.ownerTimeoutMs
+    const ownFromMs = this.#ownFromMs(false)
     if (exits.size === 0) process.on('beforeExit', beforeExit)
     exits.add(this.#handOver)
     for (let endMs = timers.nowMs() + limitMs; ; await pause(pausesMs.locked)) {
       try {
-        if (!(await this.#connect())) return await this.#own({})
-        if (!settings.errorIfExists) return
-        throw new VarveError('VARVE_EXISTS', `There is a database in ${directory} already.`, { file: directory })
+        const isConnected = await this.#connect()
+        if (isConnected && settings.errorIfExists)
+          throw new VarveError('VARVE_EXISTS', `There is a database in ${directory} already.`, { file: directory })
+        if (isConnected) return
+        if (timers.nowMs() >= ownFromMs) return await this.#own({})
       } catch (error) {
         if (!isTaken(error as VarveError)) throw error
         // The process with the lock is restoring the archive.
@@ -89,10 +96,6 @@ export class Succession {
     const { outbox, settings } = this.#context
     if (this.#isExiting && !outbox.isNeeded) this.#alarm.set(pausesMs.idle)
     else this.#begin(defers, settings.ownerTimeoutMs)
-  }
-
-  #retry(): void {
-    this.#begin(false, 0)
   }
 
   #begin(defers: boolean, limitMs: number): void {
@@ -112,7 +115,7 @@ export class Succession {
     await this.#owner?.leave().catch(noop)
     this.#owner = undefined
     const startMs = timers.nowMs()
-    const ownFromMs = startMs + (defers || this.#lacksFunction() ? deferMs : 0)
+    const ownFromMs = this.#ownFromMs(defers || this.#lacksFunction())
     while (!this.#isClosed && outbox.isVacant) {
       try {
         await this.#checkPlace()
@@ -129,6 +132,10 @@ export class Succession {
         await pause(isTaken(error) && !isLate ? pausesMs.locked : pausesMs.failed)
       }
     }
+  }
+
+  #ownFromMs(defers: boolean): number {
+    return timers.nowMs() + (this.#candidacy.isGuest ? guestDeferMs : defers ? deferMs : 0)
   }
 
   #lacksFunction(): boolean {
@@ -166,7 +173,7 @@ export class Succession {
   async #own(options: OpenOptions): Promise<void> {
     const { directory, settings, declarations } = this.#context
     const events = Object.fromEntries(published.map((name) => [name, this.#pass.bind(this, name as EventName)]))
-    const parts = await this.#openOwned(directory, { ...settings.given, ...options, events, lockTimeoutMs: 0 })
+    const parts = await this.#candidacy.openOwned(directory, { ...settings.given, ...options, events, lockTimeoutMs: 0 })
     const owner = new Owner(parts, declarations)
     await owner.start().catch(async (error: unknown) => {
       await owner.leave().catch(noop)

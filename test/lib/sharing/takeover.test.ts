@@ -1,0 +1,105 @@
+// A shared database whose owner closes, ends, hangs or is killed.
+import { renameSync } from 'node:fs'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { timers } from '../../../lib/base/timers.ts'
+import { scratch } from '../support/databases.ts'
+import { codeOf, inThread, isOwner, join, type Options, pair } from '../support/sharers.ts'
+
+async function besideThread(options?: Options) {
+  const path = scratch()
+  return { thread: await inThread(path), db: await join(path, options) }
+}
+
+/** Until the returned function is called, timers ring at once. */
+function hurry(): () => void {
+  const { after } = timers
+  const spy = vi.spyOn(timers, 'after').mockImplementation((_, ...rest) => after(1, ...rest))
+  onTestFinished(() => spy.mockRestore())
+  return () => spy.mockRestore()
+}
+
+test('when the owner closes, every write is executed once and in order', async () => {
+  const { owner, db } = await pair()
+  const [changes, sums]: [unknown[], Promise<number>[]] = [[], []]
+  db.on('owner-changed', (detail) => changes.push(detail))
+  while (changes.length === 0) {
+    if (sums.push(db.increment('n')) === 10) void owner.close()
+    await new Promise(setImmediate)
+  }
+  expect(await Promise.all(sums)).toEqual(sums.map((_, i) => i + 1))
+  expect(changes).toEqual([{ isOwner: true, ownerPid: process.pid }])
+})
+
+test('all may close at once, with writes on their way', async () => {
+  const { owner, db } = await pair()
+  await Promise.all([owner.close(), db.put('a', '1'), db.list('jobs').push('one'), db.close()])
+  const next = await join(db.path)
+  expect([next.getSync('a'), await next.list('jobs').size()]).toEqual(['1', 1])
+})
+
+test.each(['kill', 'runOutOfWork'] as const)('feeds, waits and transactions continue after %s', async (end) => {
+  const { thread, db } = await besideThread()
+  const space = db.space('events')
+  const feed = space.changes()
+  await space.put('before', '')
+  expect((await feed.next()).value).toMatchObject({ key: 'before' })
+  const job = db.list('jobs').shift({ waitMs: Number.POSITIVE_INFINITY })
+  const changed = new Promise((resolve) => db.on('owner-changed', resolve))
+  await db.transaction(async (tx) => {
+    await tx.get('n')
+    await Promise.all([thread[end](), changed])
+    tx.put('n', '1')
+  })
+  await Promise.all([space.put('after', ''), db.list('jobs').push('one')])
+  expect([await job, (await feed.next()).value]).toMatchObject(['one', { key: 'after' }])
+  await space.put('last', '')
+  expect((await space.changes({ since: feed.token }).next()).value).toMatchObject({ key: 'last' })
+  expect([isOwner(db), db.getSync('n')]).toEqual([true, '1'])
+})
+
+test('a feed that is behind continues although the owner has flushed its changes', async () => {
+  const { owner, db } = await pair()
+  const feed = db.changes({ since: 'start' })
+  await db.put('a', 'x'.repeat(100_000))
+  await db.flush()
+  await owner.close()
+  expect((await feed.next()).value).toMatchObject({ key: 'a' })
+})
+
+test('after a kill, a sent write and a served wait have an unknown outcome, and a task is repeated', async () => {
+  const { thread, db } = await besideThread({ durability: 'sync' })
+  await db.list('other').push('one')
+  const served = codeOf(() => db.list('jobs').shift({ waitMs: Number.POSITIVE_INFINITY }))
+  await db.increment('n')
+  await thread.pushAndHang()
+  const calls = [served, codeOf(() => db.increment('n')), db.flush()]
+  await thread.kill()
+  expect(await Promise.all(calls)).toEqual(['VARVE_OUTCOME_UNKNOWN', 'VARVE_OUTCOME_UNKNOWN', undefined])
+  expect(await db.increment('n')).toBe(2)
+})
+
+test('an owner that hangs fails writes but not reads, and stays the only writer', async () => {
+  const { thread, db } = await besideThread()
+  await db.put('n', '1')
+  await thread.hang()
+  const calm = hurry()
+  expect(await codeOf(() => db.increment('n', 10))).toBe('VARVE_OUTCOME_UNKNOWN')
+  expect(await codeOf(() => db.increment('n', 100))).toBe('VARVE_OWNER_TIMEOUT')
+  calm()
+  expect(await codeOf(() => join(db.path, { ownerTimeoutMs: 1 }))).toBe('VARVE_OWNER_TIMEOUT')
+  expect(await db.get('n')).toBe('1')
+  const next = db.increment('n', 1000)
+  thread.resume()
+  expect([await next, isOwner(db)]).toEqual([1011, false])
+})
+
+test('no process takes over another directory at the same path', async () => {
+  const { owner, db } = await pair()
+  const reported = new Promise((resolve) => db.on('background-error', resolve))
+  const moved = `${scratch()}/moved`
+  renameSync(db.path, moved)
+  await owner.close()
+  expect(await reported).toMatchObject({ what: 'taking over', error: { code: 'VARVE_NOT_FOUND' } })
+  renameSync(moved, db.path)
+  expect(await db.increment('n')).toBe(1)
+})
