@@ -87,8 +87,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   space(name: string, options?: CallEncodings<KeyEncoding, ValueEncoding> & SpaceOptions): Space<unknown, unknown> {
     this.parts.checkOpen()
     const known = this.parts.spaces.of(name)
-    if (options?.compression !== undefined)
-      this.parts.setCompression(known, compressionOf(options.compression))
+    if (options?.compression !== undefined) this.parts.setCompression(known, compressionOf(options.compression))
     return new Space(this.parts, known, encodingsOf(options, this.encodings))
   }
 

@@ -64,4 +64,3 @@ export function emptyState(disk: Disk, engine: native.Engine): Recovered {
   const memtable = native.createMemtable(engine, 16 << 10)
   return unlocked({ disk, engine, memtable, version: emptyVersion, tables: new Map(), cut: null })
 }
-

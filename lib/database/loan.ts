@@ -23,7 +23,9 @@ export class Loan {
     }
     const parts = Database.partsOf(lender)
     if (parts.settings.attach) {
-      const text = parts.settings.shared ? 'A database that was opened with shared cannot be served. Open it without shared, and let the other processes connect to the server.' : 'A database that was opened with attach cannot be served. Call serve in the thread that owns it.'
+      const text = parts.settings.shared
+        ? 'A database that was opened with shared cannot be served. Open it without shared, and let the other processes connect to the server.'
+        : 'A database that was opened with attach cannot be served. Call serve in the thread that owns it.'
       throw new VarveError('VARVE_OWNER_ONLY', text)
     }
     parts.checkWritable()

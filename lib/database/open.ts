@@ -58,10 +58,16 @@ export async function open(path: string, options?: OpenOptions): Promise<Databas
  * only if no other process does.
  * @internal
  */
-export async function openShared<Key, Value>(path: string, options: OpenOptions, isGuest: boolean): Promise<Database<Key, Value>> {
+export async function openShared<Key, Value>(
+  path: string,
+  options: OpenOptions,
+  isGuest: boolean
+): Promise<Database<Key, Value>> {
   checkPath(path)
   const openOwned = (directory: string, given: OpenOptions) => openMaintained(directory, given, realEnvironment)
-  return new Database<Key, Value>(await SharedParts.open(path, settingsOf({ ...options, shared: true }), { openOwned, isGuest }))
+  return new Database<Key, Value>(
+    await SharedParts.open(path, settingsOf({ ...options, shared: true }), { openOwned, isGuest })
+  )
 }
 
 /**

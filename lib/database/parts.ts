@@ -107,7 +107,8 @@ export class Parts {
     const { memtableBytes, tableBytes } = settings
     // The memory of an attached thread belongs to the owner.
     this.cacheSize =
-      (settings.attach && !settings.shared ? undefined : budgetOf(settings)?.join(this)) ?? new CacheSize(this.engine, settings)
+      (settings.attach && !settings.shared ? undefined : budgetOf(settings)?.join(this)) ??
+      new CacheSize(this.engine, settings)
     const memtableSize = new MemtableSize(settings, () => this.health.freeBytes)
     this.tree = new Tree(
       { engine: this.engine, directory, memtableBytes, tableBytes, memtableSize, cacheSize: this.cacheSize },

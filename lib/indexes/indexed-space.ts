@@ -103,8 +103,7 @@ export class IndexedSpace implements Derived {
 
   #remove(name: string): void {
     const live = this.#live.get(name)
-    if (live !== undefined)
-      live.failure ??= droppedIndexError(name)
+    if (live !== undefined) live.failure ??= droppedIndexError(name)
     this.#live.delete(name)
     this.#records.delete(name)
     if (this.#records.size === 0) this.space.owner.setDerived(this.space, undefined)
@@ -257,10 +256,11 @@ export class IndexedSpace implements Derived {
   }
 }
 
-export const droppedIndexError = (name: string): VarveError => new VarveError(
-        'VARVE_CLOSED',
-        `The index '${name}' was dropped or replaced. Call index('${name}', …) again to get the present one.`
-      )
+export const droppedIndexError = (name: string): VarveError =>
+  new VarveError(
+    'VARVE_CLOSED',
+    `The index '${name}' was dropped or replaced. Call index('${name}', …) again to get the present one.`
+  )
 
 function checkMayBuild({ settings }: IndexContext, name: string, reason: string): void {
   if (settings.attach) {

@@ -307,7 +307,9 @@ export function settingsOf(options: OpenOptions = {}): Settings {
     throw invalid('attach shares a database that exists, so it cannot be combined with errorIfExists.')
   }
   if (options.shared === true && (options.readOnly === true || options.attach === true)) {
-    throw invalid('shared cannot be combined with readOnly or attach. Threads pass only shared, and readers only readOnly.')
+    throw invalid(
+      'shared cannot be combined with readOnly or attach. Threads pass only shared, and readers only readOnly.'
+    )
   }
   const memtableBytes = bytesOption('memtableBytes', options.memtableBytes, 16 * MiB, 16 * KiB, 1024 * MiB)
   const memoryBudget = checkedBudget(options)

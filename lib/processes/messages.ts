@@ -42,7 +42,12 @@ export type NoticeToOwner =
 /** `stats` answers a ping, and precedes events and the answers of tasks. */
 export type News =
   | { readonly notice: 'stats'; readonly stats: unknown }
-  | { readonly notice: 'event'; readonly name: EventName; readonly detail: object; readonly error: SentError | undefined }
+  | {
+      readonly notice: 'event'
+      readonly name: EventName
+      readonly detail: object
+      readonly error: SentError | undefined
+    }
   | { readonly notice: 'progress'; readonly index: SentIndex; readonly done: number; readonly total: number }
 
 export type ToOwner = Requests | Question | Question<TaskCall> | NoticeToOwner

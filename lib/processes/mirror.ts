@@ -216,7 +216,10 @@ export class Mirror {
   // A recovery copies the end of the log, so the newest segment that begins early enough is the valid one.
   #openTail(): native.Tail | undefined {
     const { directory } = this.#context
-    const segments = this.#disk.listNow(directory).map(parseName).filter(({ kind }) => kind === 'wal')
+    const segments = this.#disk
+      .listNow(directory)
+      .map(parseName)
+      .filter(({ kind }) => kind === 'wal')
     for (const { number } of segments.sort((a, b) => b.number - a.number)) {
       const tail = attempt(() => native.openTail(this.#disk.fs, join(directory, walName(number)), number, this.#index))
       if (tail !== undefined) return tail

@@ -40,7 +40,9 @@ const keyOf = (message: { readonly id: number } | { readonly question: number })
   'id' in message ? message.id : -1 - message.question
 
 const waitsOf = (message: Unanswered['message']): number[] =>
-  'id' in message ? message.calls.flatMap(([call]) => (call.type === 'collection' && call.wait ? call.wait.question : [])) : []
+  'id' in message
+    ? message.calls.flatMap(([call]) => (call.type === 'collection' && call.wait ? call.wait.question : []))
+    : []
 
 export class Outbox implements Carrier {
   /** Whether a caller waits for an answer. */
@@ -146,7 +148,8 @@ export class Outbox implements Carrier {
     const unknown = this.#unknown('has ended before it answered')
     this.#wire = undefined
     this.#state = 'vacant'
-    for (const [question, isIdle] of this.#waits) this.#answer({ question, error: isIdle && isAllRead ? interrupted : unknown })
+    for (const [question, isIdle] of this.#waits)
+      this.#answer({ question, error: isIdle && isAllRead ? interrupted : unknown })
     for (const unanswered of this.#unanswered.values()) {
       if (unanswered.ticks === undefined && 'id' in unanswered.message) this.#fail(unanswered, unknown)
       else unanswered.ticks ??= 0

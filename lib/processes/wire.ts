@@ -3,7 +3,10 @@
 import { noop } from '../base/empty.ts'
 import type { Channel } from './channel.ts'
 
-export type Wire = Pick<Channel, 'peerPid' | 'isWritable' | 'queuedBytes' | 'start' | 'send' | 'keepAlive' | 'end' | 'destroy'>
+export type Wire = Pick<
+  Channel,
+  'peerPid' | 'isWritable' | 'queuedBytes' | 'start' | 'send' | 'keepAlive' | 'end' | 'destroy'
+>
 
 /** Returns both ends. REQUIRES: both are started before the next microtask after a `send`, and sent bytes do not change. */
 export function localWires(): [Wire, Wire] {

@@ -5,7 +5,16 @@ import type { History } from '../changes/history.ts'
 import { type Operands, operandsInSlices } from './collection-messages.ts'
 import { HostedCalls, type HostedCallsContext, type Request } from './hosted-calls.ts'
 import { HostedSource } from './hosted-source.ts'
-import { type Answer, type Question, type Replies, type Requests, type Result, type SentError, type SentWait, sentError } from './messages.ts'
+import {
+  type Answer,
+  type Question,
+  type Replies,
+  type Requests,
+  type Result,
+  type SentError,
+  type SentWait,
+  sentError
+} from './messages.ts'
 
 export interface HostedRequestsContext extends HostedCallsContext {
   readonly history: History

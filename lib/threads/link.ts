@@ -89,7 +89,9 @@ export class Link {
   }
 
   /** Sends a question, after the earlier requests. The thread may end while it only waits for a write. */
-  ask<Answer, Asked extends { readonly type: string } = SourceCall>(call: Asked): Promise<[result: Answer, bytes: Buffer]> {
+  ask<Answer, Asked extends { readonly type: string } = SourceCall>(
+    call: Asked
+  ): Promise<[result: Answer, bytes: Buffer]> {
     if (this.#refusal !== undefined) return Promise.reject(this.#refusal)
     const { carrier } = this.#options
     this.#send()

@@ -67,7 +67,12 @@ export interface Replies {
 export type SourceCall =
   | { readonly type: 'greet' }
   | { readonly type: 'open'; readonly reader: number; readonly since: number | 'start' }
-  | { readonly type: 'next'; readonly reader: number; readonly since: number | 'start'; readonly keptIndex: number | undefined }
+  | {
+      readonly type: 'next'
+      readonly reader: number
+      readonly since: number | 'start'
+      readonly keptIndex: number | undefined
+    }
   | { readonly type: 'close'; readonly reader: number }
   | { readonly type: 'sync'; readonly index: number }
   | { readonly type: 'wait'; readonly sequence: number }

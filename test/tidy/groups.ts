@@ -62,7 +62,16 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib/read',
     'lib/write'
   ],
-  'lib/processes': ['lib/base', 'lib/disk', 'lib/options', 'lib/log', 'lib/tree', 'lib/read', 'lib/indexes', 'lib/threads'],
+  'lib/processes': [
+    'lib/base',
+    'lib/disk',
+    'lib/options',
+    'lib/log',
+    'lib/tree',
+    'lib/read',
+    'lib/indexes',
+    'lib/threads'
+  ],
   'lib/database': [
     'lib/processes',
     'lib/waits',

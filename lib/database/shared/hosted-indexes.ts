@@ -46,7 +46,8 @@ export class HostedIndexes {
       const definition = this.#definitionOf(index)
       if (definition !== undefined) return indexed.declare(definition)
       // The process has dropped or replaced the index since.
-      if (!from.functions.some((one) => indexKey(one) === indexKey(index) && one.fingerprint === index.fingerprint)) break
+      if (!from.functions.some((one) => indexKey(one) === indexKey(index) && one.fingerprint === index.fingerprint))
+        break
       const offered = new Set(from.functions.map(indexKey))
       const lacking = this.#own.functions.find((one) => !offered.has(indexKey(one)))
       if (lacking === undefined && waitedMs > 0) from.takeOver()

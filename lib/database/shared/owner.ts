@@ -66,7 +66,11 @@ export class Owner {
     this.#position = position
     const firstStamp = Buffer.from(environment.random(6)).readUIntLE(0, 6)
     const publish = (): void =>
-      position.write(firstStamp + tree.viewNumber, log.state().index, (tree.frozen[0]?.upTo ?? tree.version.flushed).index)
+      position.write(
+        firstStamp + tree.viewNumber,
+        log.state().index,
+        (tree.frozen[0]?.upTo ?? tree.version.flushed).index
+      )
     publish()
     log.publish = tree.onView = () => {
       try {
@@ -116,7 +120,8 @@ export class Owner {
     if ('notice' in message) this.#note(peer, message)
     else if (peer.isGone) return
     else if (peer.held !== undefined) peer.held.push([message, bytes])
-    else if ('question' in message && message.call.type === 'task') void this.#answer(peer, message.question, message.call.task)
+    else if ('question' in message && message.call.type === 'task')
+      void this.#answer(peer, message.question, message.call.task)
     else this.#requests.receive(peer, message as Requests | Question, bytes)
   }
 
@@ -230,5 +235,6 @@ function send({ wire }: Peer, message: FromOwner, bytes: Uint8Array = noBytes): 
 // has the notice. Otherwise it ends, and the process begins it again.
 function noteIdle(peer: Peer, wait: number, isIdle: boolean): void {
   send(peer, { notice: 'idle', wait, isIdle })
-  if (!isIdle && (peer.wire.queuedBytes > 0 || !peer.wire.isWritable)) throw new VarveError('VARVE_ABORTED', 'The process is behind.')
+  if (!isIdle && (peer.wire.queuedBytes > 0 || !peer.wire.isWritable))
+    throw new VarveError('VARVE_ABORTED', 'The process is behind.')
 }

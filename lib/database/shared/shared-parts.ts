@@ -66,7 +66,13 @@ export class SharedParts extends LinkedParts {
     }
   }
 
-  private constructor(directory: string, settings: Settings, environment: Environment, disk: Disk, candidacy: Candidacy) {
+  private constructor(
+    directory: string,
+    settings: Settings,
+    environment: Environment,
+    disk: Disk,
+    candidacy: Candidacy
+  ) {
     const outbox = new Outbox({
       directory,
       timeoutMs: settings.ownerTimeoutMs,

@@ -124,7 +124,8 @@ export class Succession {
         else await this.#own({ createIfMissing: false, errorIfExists: false })
       } catch (cause) {
         const error = cause as VarveError
-        if (!isTaken(error) && error.code !== this.obstacle?.code) emit('background-error', { what: 'taking over', error })
+        if (!isTaken(error) && error.code !== this.obstacle?.code)
+          emit('background-error', { what: 'taking over', error })
         this.obstacle = error
         const isLate = timers.nowMs() - startMs >= limitMs
         if (isLate && error.code === 'VARVE_LOCKED') this.refusal = error
@@ -173,7 +174,12 @@ export class Succession {
   async #own(options: OpenOptions): Promise<void> {
     const { directory, settings, declarations } = this.#context
     const events = Object.fromEntries(published.map((name) => [name, this.#pass.bind(this, name as EventName)]))
-    const parts = await this.#candidacy.openOwned(directory, { ...settings.given, ...options, events, lockTimeoutMs: 0 })
+    const parts = await this.#candidacy.openOwned(directory, {
+      ...settings.given,
+      ...options,
+      events,
+      lockTimeoutMs: 0
+    })
     const owner = new Owner(parts, declarations)
     await owner.start().catch(async (error: unknown) => {
       await owner.leave().catch(noop)

@@ -7,13 +7,16 @@ import { randomOf } from '../../support/random.mjs'
 import { failureOf, scratch } from '../support/databases.ts'
 import { codeOf, inThread, isOwner, join, pair } from '../support/sharers.ts'
 
-test.each(['os', 'sync'] as const)('with durability %s, getSync sees each resolved write of all', async (durability) => {
-  const { owner, db } = await pair({ durability })
-  for (let i = 1; i <= 20; i++) {
-    await (i % 2 === 0 ? owner : db).space('counts').increment('n')
-    expect([owner, db].map((one) => one.space('counts').getSync('n'))).toEqual([`${i}`, `${i}`])
+test.each(['os', 'sync'] as const)(
+  'with durability %s, getSync sees each resolved write of all',
+  async (durability) => {
+    const { owner, db } = await pair({ durability })
+    for (let i = 1; i <= 20; i++) {
+      await (i % 2 === 0 ? owner : db).space('counts').increment('n')
+      expect([owner, db].map((one) => one.space('counts').getSync('n'))).toEqual([`${i}`, `${i}`])
+    }
   }
-})
+)
 
 test('of several that open a new directory at once, one becomes the owner', async () => {
   const [path, memoryBudget] = [`${scratch()}/new`, createMemoryBudget()]
@@ -58,7 +61,10 @@ test('maintenance, statistics and events work in a process that is not the owner
   expect(db.stats().values.bytes).toBeGreaterThan(50_000)
   expect([db.health, space.estimateCount(), db.describe()]).toEqual(['ok', 1, owner.describe()])
   await owner.dropSpace('plain')
-  expect([await codeOf(() => space.get('a')), await codeOf(() => space.put('a', ''))]).toEqual(['VARVE_CLOSED', 'VARVE_CLOSED'])
+  expect([await codeOf(() => space.get('a')), await codeOf(() => space.put('a', ''))]).toEqual([
+    'VARVE_CLOSED',
+    'VARVE_CLOSED'
+  ])
 })
 
 test('checkpoints and backups have all earlier writes, and release their tables', async () => {

@@ -42,7 +42,7 @@ test.each(['kill', 'runOutOfWork'] as const)('feeds, waits and transactions cont
   const space = db.space('events')
   const feed = space.changes()
   await space.put('before', '')
-  expect((await feed.next()).value).toMatchObject({ key: 'before' })
+  expect(await feed.next()).toMatchObject({ key: 'before' })
   const job = db.list('jobs').shift({ waitMs: Number.POSITIVE_INFINITY })
   const changed = new Promise((resolve) => db.on('owner-changed', resolve))
   await db.transaction(async (tx) => {
@@ -51,9 +51,9 @@ test.each(['kill', 'runOutOfWork'] as const)('feeds, waits and transactions cont
     tx.put('n', '1')
   })
   await Promise.all([space.put('after', ''), db.list('jobs').push('one')])
-  expect([await job, (await feed.next()).value]).toMatchObject(['one', { key: 'after' }])
+  expect([await job, await feed.next()]).toMatchObject(['one', { key: 'after' }])
   await space.put('last', '')
-  expect((await space.changes({ since: feed.token }).next()).value).toMatchObject({ key: 'last' })
+  expect(await space.changes({ since: feed.token }).next()).toMatchObject({ key: 'last' })
   expect([isOwner(db), db.getSync('n')]).toEqual([true, '1'])
 })
 
@@ -63,7 +63,7 @@ test('a feed that is behind continues although the owner has flushed its changes
   await db.put('a', 'x'.repeat(100_000))
   await db.flush()
   await owner.close()
-  expect((await feed.next()).value).toMatchObject({ key: 'a' })
+  expect(await feed.next()).toMatchObject({ key: 'a' })
 })
 
 test('after a kill, a sent write and a served wait have an unknown outcome, and a task is repeated', async () => {

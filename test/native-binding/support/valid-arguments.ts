@@ -18,6 +18,8 @@ export interface NativeObjects {
   /** Not a live handle on systems without a reactor. */
   readonly reactor: native.Reactor
   readonly port: native.Port
+  readonly position: native.PositionFile
+  readonly tail: native.Tail
 }
 
 export function createObjects(): NativeObjects {
@@ -44,13 +46,15 @@ export function createObjects(): NativeObjects {
     scan: native.openScan(engine, 0, 0, null, null, -1, 0),
     file: stepped(executor, native.openAppend(executor, fs, '/d/log', 1)),
     port: native.openPort(engine, 'shared', true, () => {}) as native.Port,
+    position: native.openPositionFile(fs, '/d/POSITION', true),
+    tail: native.openTail(fs, '/d/1.wal', 1, 1) as native.Tail,
     reactor: isLinux ? native.openReactor(() => {}) : (0 as native.Reactor)
   }
 }
 
 export function releaseObjects(objects: NativeObjects): void {
-  const { port, reactor, scan, file, segment, table, memtable, engine, fs, executor } = objects
-  for (const handle of [port, reactor, scan, file, segment, table, memtable, engine, fs, executor]) {
+  const { position, tail, port, reactor, scan, file, segment, table, memtable, engine, fs, executor } = objects
+  for (const handle of [position, tail, port, reactor, scan, file, segment, table, memtable, engine, fs, executor]) {
     try {
       native.release(handle)
     } catch {
@@ -159,6 +163,14 @@ export const validArguments: Record<FunctionName, Make> = {
   pin: ({ port }) => [port, 1, 1],
   unpin: ({ port }) => [port, 1, 1],
   sharedPins: ({ port }) => [port, 1],
+  listNow: ({ fs }) => [fs, '/d'],
+  readFileNow: ({ fs }) => [fs, '/d/log', 1000],
+  openTableNow: ({ engine }) => [engine, '/d/1.sst', 1, idOf(1)],
+  openPositionFile: ({ fs }) => [fs, '/d/POSITION', false],
+  writePositionFile: ({ position }) => [position, new Float64Array(3)],
+  readPositionFile: ({ position }) => [position, new Float64Array(3)],
+  openTail: ({ fs }) => [fs, '/d/1.wal', 1, 0],
+  applyTail: ({ engine, tail }) => [engine, tail, 2, 1000, new Float64Array(2)],
   memoryCrash: ({ fs }) => [fs, 1],
   memoryKill: ({ fs }) => [fs],
   memoryFaults: ({ fs }) => [fs, { atCall: 0 }],
