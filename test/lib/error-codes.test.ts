@@ -11,6 +11,8 @@ import { copyLibrary } from '../support/fresh-copy.ts'
 import { root } from '../support/varve.ts'
 import { lineOf, openMemory, scratch } from './support/databases.ts'
 import { putHead } from './support/heads.ts'
+import { hurry } from './support/hurry.ts'
+import { inThread } from './support/sharers.ts'
 
 /** Creates a closed database, and returns the path of its first file whose name matches. */
 async function closedDatabase(pattern: RegExp): Promise<{ path: string; file: string }> {
@@ -61,6 +63,15 @@ function withoutAddon(broken?: string, load = `import('varve')`): Unavailable {
   const { stdout, stderr, status } = child
   expect({ stderr: stderr.replace(/^.*ExperimentalWarning.*\n.*\n/gm, ''), status }).toEqual({ stderr: '', status: 0 })
   return { ...JSON.parse(stdout), directory }
+}
+
+async function besideHungOwner(call: 'flush' | 'clear'): Promise<void> {
+  const path = scratch()
+  const thread = await inThread(path)
+  await using db = await open(path, { shared: true })
+  await thread.hang()
+  hurry()
+  await db[call]()
 }
 
 const provocations: Readonly<Record<ErrorCode, () => Promise<unknown>>> = {

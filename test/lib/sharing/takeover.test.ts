@@ -1,21 +1,13 @@
 // A shared database whose owner closes, ends, hangs or is killed.
 import { renameSync } from 'node:fs'
-import { expect, onTestFinished, test, vi } from 'vitest'
-import { timers } from '../../../lib/base/timers.ts'
+import { expect, test } from 'vitest'
 import { scratch } from '../support/databases.ts'
+import { hurry } from '../support/hurry.ts'
 import { codeOf, inThread, isOwner, join, type Options, pair } from '../support/sharers.ts'
 
 async function besideThread(options?: Options) {
   const path = scratch()
   return { thread: await inThread(path), db: await join(path, options) }
-}
-
-/** Until the returned function is called, timers ring at once. */
-function hurry(): () => void {
-  const { after } = timers
-  const spy = vi.spyOn(timers, 'after').mockImplementation((_, ...rest) => after(1, ...rest))
-  onTestFinished(() => spy.mockRestore())
-  return () => spy.mockRestore()
 }
 
 test('when the owner closes, every write is executed once and in order', async () => {
