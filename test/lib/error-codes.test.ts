@@ -150,6 +150,8 @@ const provocations: Readonly<Record<ErrorCode, () => Promise<unknown>>> = {
     await using db = await open(owner.path, { attach: true })
     return await db.flush()
   },
+  VARVE_OWNER_TIMEOUT: () => besideHungOwner('flush'),
+  VARVE_OUTCOME_UNKNOWN: () => besideHungOwner('clear'),
   async VARVE_CLOSED() {
     const db = await open(scratch())
     await db.close()
