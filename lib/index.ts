@@ -8,8 +8,8 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 export { type ErrorCode, errorCodes, VarveError } from './base/errors.ts'
-export type { EventListeners, EventName, Events, HealthState } from './base/events.ts'
 export type { BucketCredentials, BucketOptions } from './buckets/options.ts'
+export type { EventListeners, EventName, Events, HealthState, Ownership } from './base/events.ts'
 export type { CallEncodings, Codec, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from './bytes/encodings.ts'
 export type { OrderedKey } from './bytes/ordered.ts'
 export type { Change, CollectionChange } from './changes/change.ts'

@@ -12,7 +12,7 @@ export interface CopySource {
   /** The disk for all other paths. */
   readonly outside: Disk
   readonly engine: native.Engine
-  readonly tree: Tree
+  readonly tree: Pick<Tree, 'pin'>
   readonly random: (bytes: number) => Uint8Array
   /** Milliseconds since 1970. */
   readonly clock: () => number

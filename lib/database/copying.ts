@@ -21,7 +21,7 @@ export function copySourceOf(parts: Parts): CopySource {
 }
 
 /** Like `Parts.flush`, but waits only for writes that were made before the call. */
-async function flushVisible(parts: Parts): Promise<void> {
+export async function flushVisible(parts: Parts): Promise<void> {
   await parts.writer.settle()
   await parts.writer.whenFree(() => parts.rotate())
   const [newest] = parts.tree.frozen

@@ -30,13 +30,24 @@ import { type IndexContext, IndexStore } from './store.ts'
 const sampleWeight = 300
 const disagrees = 'it disagrees with a sample of the entries'
 
+/** Keeps the declared indexes of a shared database, whose owner builds and maintains them. */
+export interface Declarations {
+  declare(space: KnownSpace, definition: Definition): LiveIndex
+  of(space: KnownSpace): LiveIndex[]
+  drop(space: KnownSpace, name: string): Promise<void>
+}
+
+type Context = IndexContext & { readonly declarations?: Declarations }
+
 export class IndexedSpace implements Derived {
   readonly store: IndexStore
   readonly space: KnownSpace
   readonly #records = new Map<string, IndexRecord>()
   readonly #live = new Map<string, LiveIndex>()
+  readonly #shared: Declarations | undefined
 
-  private constructor(context: IndexContext, space: KnownSpace) {
+  private constructor(context: Context, space: KnownSpace) {
+    this.#shared = context.declarations
     this.store = new IndexStore(context)
     this.space = space
   }
@@ -92,23 +103,26 @@ export class IndexedSpace implements Derived {
 
   #remove(name: string): void {
     const live = this.#live.get(name)
-    if (live !== undefined)
-      live.failure ??= new VarveError(
-        'VARVE_CLOSED',
-        `The index '${name}' was dropped or replaced. Call index('${name}', …) again to get the present one.`
-      )
+    if (live !== undefined) live.failure ??= droppedIndexError(name)
     this.#live.delete(name)
     this.#records.delete(name)
     if (this.#records.size === 0) this.space.owner.setDerived(this.space, undefined)
   }
 
   names(): string[] {
-    return [...this.#records.keys()].sort()
+    const declared = this.#shared?.of(this.space).filter(({ failure }) => failure === undefined) ?? []
+    return [...new Set([...this.#records.keys(), ...declared.map(({ record }) => record.name)])].sort()
+  }
+
+  /** The record of an index, if it was built for this declaration. */
+  recordFor({ name, fingerprint }: Pick<Definition, 'name' | 'fingerprint'>): IndexRecord | undefined {
+    const record = this.#records.get(name)
+    return record !== undefined && isBuiltFor(record, fingerprint) ? record : undefined
   }
 
   /** Returns a declared index, or a stored index by field. */
   named(name: string): LiveIndex {
-    const live = this.#live.get(name)
+    const live = this.#live.get(name) ?? this.#shared?.of(this.space).find(({ record }) => record.name === name)
     const stored = this.#records.get(name)?.definition
     if (live !== undefined && (live.failure === undefined || stored === undefined)) return live
     if (stored !== undefined) {
@@ -131,6 +145,7 @@ export class IndexedSpace implements Derived {
 
   declare(definition: Definition): LiveIndex {
     const { store, space } = this
+    if (this.#shared !== undefined) return this.#shared.declare(space, definition)
     const { name, fingerprint } = definition
     const record = this.#records.get(name)
     const known = this.#live.get(name)
@@ -184,6 +199,7 @@ export class IndexedSpace implements Derived {
   }
 
   async drop(name: string): Promise<void> {
+    if (this.#shared !== undefined) return this.#shared.drop(this.space, name)
     const { readOnly, attach } = this.store.context.settings
     if (readOnly || attach) {
       const text = `Only the writer can drop the index '${name}'. Call dropIndex where the database is open without readOnly and attach.`
@@ -239,6 +255,12 @@ export class IndexedSpace implements Derived {
     for (const { id } of this.#records.values()) eraseIndex(batch, id)
   }
 }
+
+export const droppedIndexError = (name: string): VarveError =>
+  new VarveError(
+    'VARVE_CLOSED',
+    `The index '${name}' was dropped or replaced. Call index('${name}', …) again to get the present one.`
+  )
 
 function checkMayBuild({ settings }: IndexContext, name: string, reason: string): void {
   if (settings.attach) {

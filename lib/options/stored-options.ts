@@ -40,5 +40,8 @@ export function optionsAtOpen(stored: StoredOptions = {}, settings: Settings): S
 }
 
 export function settingsWith(settings: Settings, { spaces: _, ...options }: StoredOptions = {}): Settings {
-  return Object.freeze({ ...settings, ...options })
+  const merged = { ...settings, ...options }
+  // The feeds of other processes continue at the next owner, which knows nothing of them when it opens the log.
+  if (merged.shared) merged.historyBytes = Math.max(merged.historyBytes, 2 * merged.memtableBytes, 1 << 20)
+  return Object.freeze(merged)
 }

@@ -96,7 +96,8 @@ export class PageReader<Item> {
   /** Opens the scan. It sees what is applied at this moment. */
   open(): native.Scan {
     if (this.#scan !== undefined) return this.#scan
-    const { engine, space, view } = this.#context
+    const { space, view } = this.#context
+    const engine = this.#kept?.engine ?? this.#context.engine
     const { bounds, isReverse, fillsCache, heads, at, limit } = this.#request
     const flags = (isReverse ? 1 : 0) | (fillsCache ? 0 : 2) | (heads === 'included' || heads === 'marked' ? 4 : 0)
     const wanted = Number.isSafeInteger(limit) ? limit : 0

@@ -1,4 +1,4 @@
-// HostedSource: reads the owner's log for the change feeds of attached threads.
+// HostedSource: reads the owner's log for the change feeds of other threads and processes.
 
 import { noBytes } from '../base/empty.ts'
 import { Batch } from '../bytes/batch.ts'
@@ -12,27 +12,29 @@ import type { Answer, SourceCall } from './messages.ts'
 
 type Outcome = Pick<Answer, 'result'> & { readonly bytes?: Uint8Array }
 
-export class HostedSource {
+export class HostedSource<Sender> {
   readonly #source: LocalSource
-  /** By the port of the thread, and the id that the thread has given to the reader. */
-  readonly #readers = new Map<number, Map<number, LogReader>>()
+  /** By the sender, and the id that it has given to the reader. */
+  readonly #readers = new Map<Sender, Map<number, LogReader>>()
 
   constructor(history: History) {
     this.#source = new LocalSource(history)
   }
 
-  async run(thread: number, call: SourceCall): Promise<Outcome> {
+  async run(sender: Sender, call: SourceCall): Promise<Outcome> {
     const source = this.#source
     source.checkOpen()
-    const readers = this.#readers.get(thread) ?? new Map<number, LogReader>()
-    this.#readers.set(thread, readers)
+    const readers = this.#readers.get(sender) ?? new Map<number, LogReader>()
+    this.#readers.set(sender, readers)
     const { lineage } = source
     if (call.type === 'greet') return { result: { lineage, start: source.start } }
-    if (call.type === 'next') return sent(await (readers.get(call.reader) as LogReader).next(call.keptIndex))
     if (call.type === 'sync') await source.sync(call.index)
     else if (call.type === 'wait') await source.wait(call.sequence)
-    else if (call.type === 'open') {
-      readers.set(call.reader, source.open(call.since === 'start' ? 'start' : { sequence: call.since, lineage }))
+    else if (call.type !== 'close') {
+      const reader =
+        readers.get(call.reader) ?? source.open(call.since === 'start' ? 'start' : { sequence: call.since, lineage })
+      readers.set(call.reader, reader)
+      if (call.type === 'next') return sent(await reader.next(call.keptIndex))
     } else {
       readers.get(call.reader)?.close()
       readers.delete(call.reader)
@@ -40,10 +42,10 @@ export class HostedSource {
     return {}
   }
 
-  /** Closes the readers of a thread that has detached. */
-  forget(thread: number): void {
-    for (const reader of this.#readers.get(thread)?.values() ?? []) reader.close()
-    this.#readers.delete(thread)
+  /** Closes the readers of a sender that has left. */
+  forget(sender: Sender): void {
+    for (const reader of this.#readers.get(sender)?.values() ?? []) reader.close()
+    this.#readers.delete(sender)
   }
 }
 

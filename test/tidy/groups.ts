@@ -63,7 +63,18 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib/read',
     'lib/write'
   ],
+  'lib/processes': [
+    'lib/base',
+    'lib/disk',
+    'lib/options',
+    'lib/log',
+    'lib/tree',
+    'lib/read',
+    'lib/indexes',
+    'lib/threads'
+  ],
   'lib/database': [
+    'lib/processes',
     'lib/waits',
     'lib/collections',
     'lib/typed',

@@ -1,6 +1,6 @@
 // The backends of the library: one for a space, and one for a space within a transaction.
 import { checkSignal } from '../../base/abort.ts'
-import { invalid } from '../../base/errors.ts'
+import { invalid, type VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
 import { Snapshot } from '../../read/snapshot.ts'
 import type { Backend, CollectionReadOptions } from '../../typed/backend.ts'
@@ -40,6 +40,7 @@ export function spaceBackend(parts: Parts, space: KnownSpace): Backend {
     iterate: (request, options) => parts.collections.iterate(space, request, snapshotOf(options)),
     spend: (count) => parts.turn.spend(count),
     nowMs: () => timers.nowMs(),
+    isReplyLost: (error) => (error as VarveError).code === 'VARVE_OUTCOME_UNKNOWN',
     invalid
   }
 }
