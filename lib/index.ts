@@ -8,7 +8,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 export { type ErrorCode, errorCodes, VarveError } from './base/errors.ts'
-export type { BucketCredentials, BucketOptions } from './buckets/options.ts'
 export type { EventListeners, EventName, Events, HealthState, Ownership } from './base/events.ts'
 export type { CallEncodings, Codec, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from './bytes/encodings.ts'
 export type { OrderedKey } from './bytes/ordered.ts'
@@ -72,6 +71,7 @@ export type {
   Query,
   QueryPage
 } from './indexes/types.ts'
+export type { BucketCredentials, BucketOptions } from './options/bucket.ts'
 export type {
   CompressionName,
   Durability,

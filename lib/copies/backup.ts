@@ -5,8 +5,8 @@
 // is written. The backup exists as soon as its catalogue does.
 
 import { invalid, VarveError } from '../base/errors.ts'
-import { type BucketOptions, bucketOptionNames } from '../buckets/options.ts'
 import { readIdentity } from '../disk/identity.ts'
+import { type BucketOptions, bucketOptionNames } from '../options/bucket.ts'
 import { bytesOf, type TableFile, type Version } from '../tree/version.ts'
 import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
 import { type CataloguedTable, idText } from './catalogue.ts'

@@ -2,7 +2,7 @@
 
 import { invalid, toVarveError, VarveError } from '../base/errors.ts'
 import { isUrl } from '../base/urls.ts'
-import { type BucketOptions, bucketOptionNames } from '../buckets/options.ts'
+import { type BucketOptions, bucketOptionNames } from '../options/bucket.ts'
 import { type Environment, realEnvironment } from '../options/options.ts'
 import { bytesOf } from '../tree/version.ts'
 import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'

@@ -3,7 +3,7 @@
 // The copied bytes are compared with the checksums of the catalogue. A backup in a directory is also verified before
 // anything is written; one in a bucket is downloaded only once.
 
-import { type BucketOptions, bucketOptionNames } from '../buckets/options.ts'
+import { type BucketOptions, bucketOptionNames } from '../options/bucket.ts'
 import { type Environment, realEnvironment } from '../options/options.ts'
 import { bytesOf } from '../tree/version.ts'
 import { catalogueOf } from './backups.ts'

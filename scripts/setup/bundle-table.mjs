@@ -42,7 +42,7 @@ const rules = [
   ['indexes', /^lib\/indexes\//],
   ['feeds', /^lib\/(changes\/|log\/entry$)/],
   ['s3', /^lib\/buckets\/aws\//],
-  ['buckets', /^lib\/buckets\//],
+  ['buckets', /^lib\/(buckets\/|options\/bucket$)/],
   ['copies', /^lib\/(copies\/|database\/(checkpoint-copies|copying|inspect|other-stores)$)/],
   ['sharing', /^lib\/(threads\/|database\/(attached-parts|linked-parts|follow.*|live-recovery|observation)$)/],
   ['sharing', /^lib\/(read\/kept-view|tree\/manifest-tail)$/],

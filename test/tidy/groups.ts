@@ -107,7 +107,6 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   // lib/index.ts, the public API.
   lib: [
-    'lib/buckets',
     'lib/typed',
     'lib/indexes',
     'lib/changes',

@@ -3,7 +3,7 @@
 
 import { onAbort, unlessAborted } from '../../base/abort.ts'
 import { timers } from '../../base/timers.ts'
-import type { BucketCredentials, BucketOptions } from '../options.ts'
+import type { BucketCredentials, BucketOptions } from '../../options/bucket.ts'
 import { bucketError } from '../store.ts'
 import {
   type Context,

@@ -4,7 +4,7 @@
 import { exec } from 'node:child_process'
 import { invalid } from '../../base/errors.ts'
 import type { Disk } from '../../disk/fs.ts'
-import { type BucketCredentials, parseCredentials, parseEndpoint } from '../options.ts'
+import { type BucketCredentials, parseCredentials, parseEndpoint } from '../../options/bucket.ts'
 import { bucketError } from '../store.ts'
 import { type HttpRequest, reasonOf, send, textOf } from './http.ts'
 import { type AwsSettings, amazonEndpoint, configuredEndpoint, readText, variable } from './settings.ts'

@@ -3,7 +3,7 @@
 import { homedir } from 'node:os'
 import { invalid } from '../../base/errors.ts'
 import { type Disk, isPermanent } from '../../disk/fs.ts'
-import { type BucketOptions, isRegion, parseEndpoint } from '../options.ts'
+import { type BucketOptions, isRegion, parseEndpoint } from '../../options/bucket.ts'
 import { bucketError } from '../store.ts'
 
 /** A nested key is joined to its parent, as in "s3.endpoint_url". */

@@ -1,7 +1,7 @@
 // Signs requests with Signature Version 4.
 
 import { AwsV4Signer } from 'aws4fetch'
-import type { BucketCredentials } from '../options.ts'
+import type { BucketCredentials } from '../../options/bucket.ts'
 
 interface Unsigned {
   readonly service: 's3' | 'sts'

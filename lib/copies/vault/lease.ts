@@ -37,8 +37,8 @@ export class Lease {
     if (signal.aborted) this.#ended.abort()
   }
 
-  static async take(vault: Bucket, kind: Kind, signal = new AbortController().signal): Promise<Lease> {
-    const lease = new Lease(vault, kind, signal)
+  static async take(vault: Bucket, kind: Kind, signal?: AbortSignal): Promise<Lease> {
+    const lease = new Lease(vault, kind, signal ?? new AbortController().signal)
     try {
       await lease.#renew()
       return lease

@@ -2,8 +2,8 @@
 import { createCipheriv } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { type Bucket, openBucket } from '../../../lib/buckets/bucket.ts'
-import type { BucketOptions } from '../../../lib/buckets/options.ts'
 import { gather } from '../../../lib/buckets/pieces.ts'
+import type { BucketOptions } from '../../../lib/options/bucket.ts'
 import { atEnd } from '../cleanup.ts'
 
 export const encryptionKey = '5a'.repeat(32)

@@ -5,7 +5,7 @@
 //     await using s3 = await startSeaweed()
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { AwsClient } from 'aws4fetch'
@@ -15,6 +15,7 @@ import { skipUnless } from '../skip.ts'
 import { temporaryDirectory, tracked } from '../varve.ts'
 import { credentials, type S3Server, s3ServerAt } from './servers.ts'
 
+const parts = ['s3', 'master', 'volume', 'filer']
 let found = process.env['SEAWEEDFS'] || undefined
 
 function program(): string {
@@ -36,10 +37,7 @@ export async function startSeaweed(): Promise<S3Server> {
   writeFileSync(join(directory.path, 's3.json'), JSON.stringify({ identities: [identity] }))
   const ports = await steadyPorts(8)
   const flags = [
-    ...['s3', 'master', 'volume', 'filer'].flatMap((part, i) => [
-      `-${part}.port=${ports[i]}`,
-      `-${part}.port.grpc=${ports[i + 4]}`
-    ]),
+    ...parts.flatMap((part, i) => [`-${part}.port=${ports[i]}`, `-${part}.port.grpc=${ports[i + 4]}`]),
     ...['-dir=.', '-ip=127.0.0.1', '-ip.bind=127.0.0.1', '-master.telemetry=false', '-master.peers=none'],
     ...['-s3', '-s3.config=s3.json', '-s3.port.iceberg=0', '-s3.localSocket=s3.sock', '-filer.localSocket=filer.sock'],
     ...['-volume.max=100', '-volume.minFreeSpace=0', '-master.volumeSizeLimitMB=1024']
@@ -57,6 +55,8 @@ export async function startSeaweed(): Promise<S3Server> {
   const server = s3ServerAt(`http://127.0.0.1:${ports[0]}`, 'bucket', async () => {
     child.kill('SIGKILL')
     await ended
+    // No flag moves these sockets.
+    for (const [i, part] of parts.entries()) rmSync(`/tmp/seaweedfs-${part}-grpc-${ports[i + 4]}.sock`, { force: true })
     directory[Symbol.dispose]()
   })
   const client = new AwsClient({ ...credentials, service: 's3', retries: 0 })
