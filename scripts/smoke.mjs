@@ -3,7 +3,7 @@
 //
 //   node scripts/smoke.mjs                  with the prebuild of this platform, and without a compiler on PATH
 //   node scripts/smoke.mjs --from-source    without a prebuild: runs the build command that the loader's error gives
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { helpIfAsked } from './support/help.mjs'
@@ -132,6 +132,11 @@ function useServer() {
   }
 }
 
+function useBucket() {
+  copyFileSync(inRoot('scripts', 'support', 'bundled-server.mjs'), join(user, 'bucket.mjs'))
+  runIn(user, process.execPath, ['bucket.mjs', 'visits'])
+}
+
 const typed = `
 import { open, VarveError, type Database } from 'varve'
 import { Client, ClientError } from 'varve/client'
@@ -188,6 +193,7 @@ function use(tarball) {
   const steps = {
     'quick start by import and by require': () => playQuickStarts(user),
     'varve/server by import and by require': useServer,
+    'the S3 client': useBucket,
     'the command varve': () => runIn(user, join(user, 'node_modules', '.bin', 'varve'), ['--version']),
     'publint and attw': () => judge(tarball)
   }

@@ -46,6 +46,14 @@ test('open, put, get and close load no other features, and no heavy module of No
   if (process.platform !== 'win32') expect(builtIns.filter((name) => heavy.test(name))).toEqual([])
 })
 
+test('a backup to a directory does not load the S3 client', async () => {
+  const { files } = await loadedBy(`
+    const db = await ${requiring('lib/index.cjs')}.open(${JSON.stringify(scratch())})
+    await db.backup(${JSON.stringify(scratch())}, { encryptionKey: new Uint8Array(32) })
+    await db.close()`)
+  expect(files.filter((name) => /^(buckets|s3|aws4fetch)\./.test(name))).toEqual(['buckets.cjs'])
+})
+
 test('the client and the help of all commands load neither the engine nor the server', async () => {
   const { files } = await loadedBy(`
     await ${requiring('server/client/index.cjs')}.Client.connect({ socket: ${JSON.stringify(join(scratch(), 'none'))} }).catch(() => {})

@@ -56,10 +56,11 @@ function objectTests(fresh: () => Bucket): void {
     await expect(gather(bucket.download('f/o'))).rejects.toMatchObject({ code: 'VARVE_NOT_FOUND' })
   })
 
-  test('one of eight competing creations succeeds', async () => {
+  // SeaweedFS may take a second for each competitor.
+  test('one of three competing creations succeeds', async () => {
     const bucket = fresh()
     await bucket.checkConditionalWrites()
-    const results = await Promise.all(Array.from({ length: 8 }, (_, i) => bucket.create('f/g/o', Buffer.of(i))))
+    const results = await Promise.all(Array.from({ length: 3 }, (_, i) => bucket.create('f/g/o', Buffer.of(i))))
     expect(results.filter(Boolean)).toHaveLength(1)
     const winner = Buffer.of(results.indexOf(true))
     expect(await bucket.get('f/g/o')).toEqual(winner)

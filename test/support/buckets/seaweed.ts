@@ -40,10 +40,11 @@ export async function startSeaweed(): Promise<S3Server> {
     ...parts.flatMap((part, i) => [`-${part}.port=${ports[i]}`, `-${part}.port.grpc=${ports[i + 4]}`]),
     ...['-dir=.', '-ip=127.0.0.1', '-ip.bind=127.0.0.1', '-master.telemetry=false', '-master.peers=none'],
     ...['-s3', '-s3.config=s3.json', '-s3.port.iceberg=0', '-s3.localSocket=s3.sock', '-filer.localSocket=filer.sock'],
-    ...['-volume.max=100', '-volume.minFreeSpace=0', '-master.volumeSizeLimitMB=1024']
+    ...['-volume.max=100', '-volume.minFreeSpace=0', '-master.volumeSizeLimitMB=30000']
   ]
-  // SeaweedFS also reads settings from the home directory and from variables.
-  const env = { HOME: directory.path, TMPDIR: directory.path }
+  // SeaweedFS also reads settings from the home directory and from variables. In its first 15 s it creates only one
+  // volume, and some writes would wait for the other six that it wants by default.
+  const env = { HOME: directory.path, TMPDIR: directory.path, WEED_MASTER_VOLUME_GROWTH_COPY_1: '1' }
   const child = tracked(
     spawn(program(), ['server', ...flags], { cwd: directory.path, env, stdio: ['ignore', 'ignore', 'pipe'] })
   )
