@@ -154,6 +154,10 @@ export function invalid(message: string): VarveError {
   return new VarveError('VARVE_INVALID_ARGUMENT', message)
 }
 
+/** The end of the message of VARVE_LOCKED. The command line leaves it out. @internal */
+export const lockAdvice =
+  ' Processes can share a database if all open it with the option shared, and threads with attach. The option lockTimeoutMs waits for a process that is closing.'
+
 /** The error for all writes after the database was poisoned, with advice for the user. */
 export function poisoned(cause: Error): VarveError {
   if (cause instanceof VarveError && cause.code === 'VARVE_POISONED') return cause

@@ -6,7 +6,7 @@ import { splitKey } from '../bytes/codec.ts'
 import { withDatabase, withDisk } from '../copies/environment.ts'
 import { noDatabase } from '../disk/directory.ts'
 import { join, parseName, tableName } from '../disk/files.ts'
-import type { Disk } from '../disk/fs.ts'
+import { type Disk, isNotFound } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'
 import { currentManifest, formatOf, readManifest } from '../tree/manifest.ts'
 import type { Tree } from '../tree/tree.ts'
@@ -108,8 +108,12 @@ export function inspectWal(path: string, write: Write): Promise<void> {
     await loadVersion(disk, directory)
     const names = (await disk.list(directory)).filter((name) => parseName(name).kind === 'wal')
     for (const name of names) {
+      const text = await disk.describeSegment(join(directory, name)).catch((error: unknown) => {
+        // A writer has removed the segment.
+        if (!isNotFound(error)) throw error
+      })
+      if (text === undefined) continue
       write(name)
-      const text = await disk.describeSegment(join(directory, name))
       for (const line of text.split('\n')) if (line !== '') write(`  ${line}`)
     }
   })
@@ -155,9 +159,15 @@ export function inspectTable(path: string, write: Write, options: { readonly fil
     }
     const engine = native.createEngine(disk.executor, disk.fs, 0)
     for (const file of files) {
-      const { table, properties } = await outcome(
+      const opened = await outcome(
         native.openTable(engine, join(directory, tableName(file.number)), file.number, file.id)
-      )
+      ).catch(async (error: unknown) => {
+        // A writer may have compacted the table meanwhile.
+        const { levels } = (await loadVersion(disk, directory)).version
+        if (levels.flat().some(({ number }) => number === file.number)) throw error
+      })
+      if (opened === undefined) continue
+      const { table, properties } = opened
       write(tableName(file.number))
       for (const [name, value] of Object.entries(properties))
         write(`  ${name}: ${Buffer.isBuffer(value) ? keyText(value) : String(value)}`)

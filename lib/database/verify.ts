@@ -1,10 +1,10 @@
-// verify: checks every byte of the files of a closed database, and then the collections in them.
+// verify: checks every byte of the files of a closed or shared database, and then the collections in them.
 
 import native from '#native'
-import { toVarveError } from '../base/errors.ts'
+import { isCorruption, toVarveError, VarveError } from '../base/errors.ts'
 import { withDatabase } from '../copies/environment.ts'
 import { lockDirectory } from '../disk/directory.ts'
-import { identityName, join, parseName, tableName } from '../disk/files.ts'
+import { identityName, join, nameOf, parseName, positionName, tableName } from '../disk/files.ts'
 import type { Disk } from '../disk/fs.ts'
 import { checkIdentity } from '../disk/identity.ts'
 import { outcome } from '../disk/jobs.ts'
@@ -15,6 +15,7 @@ import { checkCollections, type VerifiedCollections } from './collections/check.
 import { Database } from './database.ts'
 import { loadVersion } from './inspect.ts'
 import { openParts } from './open.ts'
+import type { Parts } from './parts.ts'
 
 /** A file that `verify` has checked. All segments of the log are reported as one file with the name 'wal'. */
 export interface VerifiedFile {
@@ -44,8 +45,8 @@ export interface VerifyOptions {
 }
 
 /**
- * Verifies every byte of a closed database, and every collection in it. If there is damage, the call does not reject;
- * the result reports the damage.
+ * Verifies every byte of a closed or shared database, and every collection in it. If there is damage, the call does not
+ * reject; the result reports the damage.
  *
  * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED; VARVE_CORRUPTION if no manifest describes the files
  * @example
@@ -70,14 +71,13 @@ export function verifyIn(
     directory,
     async (disk, path) => {
       // The lock excludes other processes: changes during the verification would look like damage.
-      const lock = await lockDirectory(disk, path, false)
+      const lock = await lockUnlessShared(disk, path)
+      if (lock === undefined) return verifyShared(disk, path, options, environmentOf)
       try {
         const loaded = await loadVersion(disk, path)
         const files = await verifyFiles(disk, path, loaded, options)
         if (loaded.version.allowsCollections !== true) return files
-        const collections = await verifyCollections(path, files, options, environmentOf)
-        // Unreadable names of spaces are an error of the check, but no damage of a file or a collection.
-        return { ...files, ok: files.ok && collections.damaged.length === 0, collections }
+        return await withCollections(files, options, () => openAlone(path, true, environmentOf))
       } finally {
         native.release(lock)
       }
@@ -86,14 +86,58 @@ export function verifyIn(
   )
 }
 
+async function lockUnlessShared(disk: Disk, directory: string): Promise<native.Lock | undefined> {
+  try {
+    return await lockDirectory(disk, directory, false)
+  } catch (error) {
+    const isLocked = error instanceof VarveError && error.code === 'VARVE_LOCKED'
+    if (isLocked && (await disk.statIfThere(join(directory, positionName))) !== undefined) return undefined
+    throw error
+  }
+}
+
+// A reader checks the manifest and the log when it opens, and keeps its tables open while the owner replaces them.
+async function verifyShared(
+  disk: Disk,
+  directory: string,
+  options: VerifyOptions,
+  environmentOf: () => Environment
+): Promise<Verification> {
+  let parts: Parts
+  try {
+    parts = await openParts(directory, { readOnly: true }, environmentOf, 'standalone')
+  } catch (error) {
+    if (!isCorruption(error) || error.file === undefined) throw error
+    const name = nameOf(error.file)
+    const bytes = (await disk.statIfThere(join(directory, name)))?.size ?? 0
+    return { ok: false, files: [{ name, bytes, ok: false, error: error.message }] }
+  }
+  const database = new Database<unknown, unknown>(parts)
+  try {
+    const { version } = parts.tree
+    const files = await verifyFiles(
+      disk,
+      directory,
+      { ...(await loadVersion(disk, directory)), version },
+      options,
+      parts
+    )
+    return version.allowsCollections === true ? await withCollections(files, options, async () => database) : files
+  } finally {
+    await database.close()
+  }
+}
+
+/** `reader` has opened the tables and replayed the log. */
 async function verifyFiles(
   disk: Disk,
   directory: string,
   { name, version, bytes }: Awaited<ReturnType<typeof loadVersion>>,
-  options: VerifyOptions
+  options: VerifyOptions,
+  reader?: Parts
 ): Promise<Verification> {
   const wals = (await disk.list(directory)).filter((one) => parseName(one).kind === 'wal')
-  const walBytes = await Promise.all(wals.map(async (one) => (await disk.stat(join(directory, one))).size))
+  const walBytes = await Promise.all(wals.map(async (one) => (await disk.statIfThere(join(directory, one)))?.size ?? 0))
   const tables = version.levels.flat()
   const identity = await disk.statIfThere(join(directory, identityName))
   const total = bytes.length + (identity?.size ?? 0) + bytesOf(tables) + walBytes.reduce((sum, one) => sum + one, 0)
@@ -113,16 +157,17 @@ async function verifyFiles(
   const engine = native.createEngine(disk.executor, disk.fs, 0)
   for (const table of tables) {
     await note(tableName(table.number), table.fileBytes, async () => {
+      if (reader !== undefined) return outcome(native.verifyTable(reader.tree.table(table.number).handle))
       const opened = await outcome(
         native.openTable(engine, join(directory, tableName(table.number)), table.number, table.id)
       )
-      await outcome(native.verifyTable(opened.table)).finally(() => native.release(opened.table))
+      return outcome(native.verifyTable(opened.table)).finally(() => native.release(opened.table))
     })
   }
   await note(
     'wal',
     walBytes.reduce((sum, one) => sum + one, 0),
-    () => replayOnly(engine, directory, wals, version)
+    async () => reader ?? replayOnly(engine, directory, wals, version)
   )
   native.release(engine)
   return { ok: files.every((file) => file.ok), files }
@@ -159,19 +204,20 @@ export async function openAlone(
   return new Database(await openParts(path, options, environmentOf, 'standalone'))
 }
 
-async function verifyCollections(
-  path: string,
+async function withCollections(
   files: Verification,
   { onCollectionProgress: onProgress }: VerifyOptions,
-  environmentOf: () => Environment
-): Promise<VerifiedCollections> {
+  open: () => Promise<Database<unknown, unknown>>
+): Promise<Verification> {
   let database: Database<unknown, unknown> | undefined
   try {
-    database = await openAlone(path, true, environmentOf)
-    return await checkCollections(database, { onProgress })
+    database = await open()
+    const collections = await checkCollections(database, { onProgress })
+    // Unreadable names of spaces are an error of the check, but no damage of a file or a collection.
+    return { ...files, ok: files.ok && collections.damaged.length === 0, collections }
   } catch (error) {
     if (files.ok) throw error
-    return { count: 0, damaged: [], orphans: 0, error: toVarveError(error).message }
+    return { ...files, collections: { count: 0, damaged: [], orphans: 0, error: toVarveError(error).message } }
   } finally {
     await database?.close()
   }

@@ -2,7 +2,7 @@
 
 import { hostname } from 'node:os'
 import native from '#native'
-import { VarveError } from '../base/errors.ts'
+import { lockAdvice, VarveError } from '../base/errors.ts'
 import { timers } from '../base/timers.ts'
 import { join, lockName, parentOf } from './files.ts'
 import type { Disk } from './fs.ts'
@@ -48,10 +48,6 @@ export async function lockDirectory(
     await new Promise<void>((resolve) => timers.after(Math.min(lockPauseMs, timeoutMs), resolve, true))
   }
 }
-
-/** The end of the message of VARVE_LOCKED. It concerns only callers of `open`. */
-export const lockAdvice =
-  ' Processes can share a database if all open it with the option shared, and threads with attach. The option lockTimeoutMs waits for a process that is closing.'
 
 function locked(directory: string, cause: VarveError): VarveError {
   const holder = String((cause.cause as Error | undefined)?.message ?? 'another process')

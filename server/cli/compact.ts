@@ -1,9 +1,10 @@
-// `varve compact <dir>`: merges all tables of a data directory that no process has open. Afterwards the directory takes
+// `varve compact <dir>`: merges all tables of a closed or shared data directory. Afterwards the directory takes
 // the least space, and reads are fastest.
 import { Command, Option } from 'commander'
 import type { CopyOptions, Database, Stats } from '../../lib/index.ts'
 import { storedOptionsOf } from '../config/stored-options.ts'
 import { copyingFrom, type JsonFlag, plural } from './support/copying.ts'
+import { exit, exitCodes } from './support/exit.ts'
 import { examples, print, printJson } from './support/output.ts'
 import { effectiveConfig } from './support/server-config.ts'
 
@@ -20,7 +21,7 @@ const progressIntervalMs = 100
 
 export const compactCommand = (): Command =>
   new Command('compact')
-    .description('merge all tables of a data directory that no process has open, to save space and speed up reads')
+    .description('merge all tables of a closed or shared data directory, to save space and speed up reads')
     .argument('<dir>', 'data directory')
     .addOption(
       new Option('--compression <name>', 'compression of the new files; overrides storage.compression').choices(
@@ -33,7 +34,12 @@ export const compactCommand = (): Command =>
     .action(async (dir: string, flags: Flags) => {
       const compression = await compressionOf(flags)
       const start = performance.now()
-      const done = await copyingFrom('compact', dir, compact, compression && { compression })
+      const work: typeof compact = (db, options) => {
+        if (compression === undefined || db.stats().shared?.isOwner !== false) return compact(db, options)
+        const text = `The processes that share ${dir} choose its compression. Give the option to their open(), or stop them first.`
+        throw exit(exitCodes.usage, text)
+      }
+      const done = await copyingFrom('compact', dir, work, compression && { compression })
       if (done === undefined) return
       const { before, after } = done
       const seconds = Math.round(performance.now() - start) / 1000

@@ -14,7 +14,7 @@ interface RepairFlags extends JsonFlag {
 export const repairCommand = (): Command =>
   new Command('repair')
     .description('save the readable part of a damaged data directory; exit code 4 if data is lost')
-    .argument('<dir>', 'data directory')
+    .argument('<dir>', 'data directory that no process has open')
     .option('--dry-run', 'change nothing, only report what would be lost')
     .option('--json', 'print the result as one line of JSON')
     .addHelpText('after', examples('varve repair ./data --dry-run', 'varve repair ./data'))

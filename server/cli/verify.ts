@@ -16,7 +16,7 @@ export const verifyCommand = (): Command =>
     .description(
       'check every file and collection of a data directory, or a backup directory; exit code 1 if one is damaged'
     )
-    .argument('<dir>', 'backup directory, or data directory that no process has open')
+    .argument('<dir>', 'backup directory, or data directory that is closed or shared')
     .option('--json', 'print the result as one line of JSON')
     .addHelpText('after', examples('varve verify ./data', 'varve verify ./data --json', 'varve verify /mnt/backups'))
     .action(async (dir: string, flags: { json?: boolean }) => {

@@ -263,7 +263,7 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
     const formats = { keyEncoding: this.keyEncoding().format, valueEncoding: this.valueEncoding().format }
     const opening = { ...openOptionsOf(options), ...formats }
     try {
-      if (options.multithreading) this.#shared = await SharedDatabase.open(this.location, opening)
+      if (options.multithreading && !options.shared) this.#shared = await SharedDatabase.open(this.location, opening)
       else this.#database = await open(this.location, opening)
     } catch (error) {
       rethrowOpening(error, this.location)

@@ -2,7 +2,8 @@
 // because they skip the entries of tables; `varve verify` reads every byte.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { codeOf, messageOf } from '../support/exit.ts'
+import { codeOf, lockedText, messageOf } from '../support/exit.ts'
+import { isShared } from '../support/sharing.ts'
 import { bad, type Finding, sizeText, warning, well } from './finding.ts'
 
 export async function databaseFindings(directory: string): Promise<readonly Finding[]> {
@@ -21,20 +22,22 @@ export async function databaseFindings(directory: string): Promise<readonly Find
   return [lock, ...files, ...(isBad ? [warning('what to do', advice)] : [])]
 }
 
-/** Opens the database read-only: this takes the lock, replays the whole log and reads the manifest. */
+/** Opens the database read-only: this takes the lock unless it is shared, replays the whole log and reads the manifest. */
 async function lockFinding(directory: string): Promise<Finding> {
   const { open } = await import('../../../lib/index.ts')
+  const hasSocket = isShared(directory)
   try {
-    const database = await open(directory, { readOnly: true, lock: true })
+    const database = await open(directory, { readOnly: true, lock: !hasSocket })
     try {
       const { log, levels } = database.stats()
       const bytes = levels.reduce((total, level) => total + level.bytes, 0)
-      return well('database', `no process has it open; ${sizeText(bytes)} of tables, sequence ${log.lastSequence}`)
+      const use = hasSocket ? 'it was last opened with the option shared' : 'no process has it open'
+      return well('database', `${use}; ${sizeText(bytes)} of tables, sequence ${log.lastSequence}`)
     } finally {
       await database.close()
     }
   } catch (error) {
-    if (codeOf(error) === 'VARVE_LOCKED') return well('database', `in use: ${messageOf(error)}`)
+    if (codeOf(error) === 'VARVE_LOCKED') return well('database', `in use: ${lockedText(error)}`)
     return bad('database', `cannot be opened: ${messageOf(error)}`)
   }
 }

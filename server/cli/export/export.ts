@@ -52,7 +52,7 @@ export function exportCommand(): Command {
     .addOption(
       new Option('--for <server>', 'server that loads the RDB file; needed only if the export says so').choices(loaders)
     )
-    .option('--dir <dir>', 'read this data directory, which no process may have open, instead of a server')
+    .option('--dir <dir>', 'read this data directory, which must be closed or shared, instead of a server')
     .option('--space <name>', 'with --dir: read this space')
     .option('--raw', 'in a CSV file, put no apostrophe before cells that a spreadsheet would compute, such as =1+2')
     .option('--skip-collections', 'leave out hashes, lists, sets, sorted sets and streams, which CSV cannot hold')

@@ -1,4 +1,4 @@
-// What an export reads: a server, or a data directory that no process has open. All pages show one moment.
+// What an export reads: a server, or a closed or shared data directory. All pages show one moment.
 import type { Page, PageRange, Source } from '../../../lib/base/source.ts'
 import type { Collection } from '../../../lib/collections/collection.ts'
 import { fetched } from '../../../lib/collections/store.ts'

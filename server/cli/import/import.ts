@@ -100,7 +100,7 @@ const importOptions = (): Option[] => [
   ).choices(timeUnits),
   new Option('--skip-unsupported', 'from Redis: leave out what varve cannot hold, such as the types of modules'),
   new Option('--source-db <number>', 'from Redis: import only this database (default: all)').argParser(parseSourceDb),
-  new Option('--dir <dir>', 'write into this data directory, which no process may have open, instead of to a server'),
+  new Option('--dir <dir>', 'write into this data directory, which must be closed or shared, instead of to a server'),
   new Option('--space <name>', 'with --dir: write into this space')
 ]
 

@@ -6,6 +6,7 @@ import { RequestError, takesRequests, withRequestedCheckpoint } from '../../back
 import { codeOf, databaseExit, exit, exitCodes, interruptedExitCode } from './exit.ts'
 import { say } from './output.ts'
 import { Progress } from './progress.ts'
+import { openBeside } from './sharing.ts'
 
 type Library = typeof import('../../../lib/index.ts')
 
@@ -36,15 +37,15 @@ export async function copying<Result>(
   }
 }
 
-/** Like `copying`, with the database of `dir`, which must exist and must not be open in another process. */
+/** Like `copying`, with the database of `dir`, which must exist, and be closed or shared. */
 export function copyingFrom<Result>(
   title: string,
   dir: string,
   work: (db: Database, options: Required<CopyOptions>) => Promise<Result>,
   layout: Pick<OpenOptions, 'compression'> = {}
 ): Promise<Result | undefined> {
-  return copying(title, async ({ open }, options) => {
-    await using db = await open(dir, { ...layout, createIfMissing: false })
+  return copying(title, async (_, options) => {
+    await using db = await openBeside<string, string>(dir, { ...layout, createIfMissing: false })
     return await work(db, options)
   })
 }
@@ -55,9 +56,9 @@ export function copyingFromServed<Result>(
   dir: string,
   work: (copies: Copies, options: Required<CopyOptions>) => Promise<Result>
 ): Promise<Result | undefined> {
-  return copying(title, async ({ open }, options) => {
+  return copying(title, async (_, options) => {
     let isMember = false
-    await using db = await open(dir, { createIfMissing: false }).catch((error: unknown) => {
+    await using db = await openBeside<string, string>(dir, { createIfMissing: false }).catch((error: unknown) => {
       isMember = codeOf(error) === 'VARVE_MEMBER'
       if (isMember || (codeOf(error) === 'VARVE_LOCKED' && takesRequests(dir))) return undefined
       throw error

@@ -4,9 +4,9 @@ import type { OtherStore } from '../../../lib/database/other-stores.ts'
 import type { Database } from '../../../lib/index.ts'
 import type { KeySpace } from '../../store/databases.ts'
 import { codeOf, databaseExit } from './exit.ts'
+import { openBeside } from './sharing.ts'
 
-export const spaceNeedsDirectory =
-  'A server has no spaces: --space needs --dir with a data directory that no process has open.'
+export const spaceNeedsDirectory = 'A server has no spaces: --space needs --dir with a data directory.'
 
 /** An export reads each block once, and an import hardly any, so a larger cache would only take memory. */
 const blockCacheBytes = 8 * 2 ** 20
@@ -17,9 +17,8 @@ export async function withDirectory<T>(
   readOnly: boolean,
   use: (db: Database<Buffer, Buffer>) => Promise<T>
 ): Promise<T> {
-  const { open } = await import('../../../lib/index.ts')
   try {
-    const db = await open(dir, {
+    const db = await openBeside<Buffer, Buffer>(dir, {
       keyEncoding: 'buffer',
       valueEncoding: 'buffer',
       blockCacheBytes,

@@ -6,8 +6,10 @@
 //   3  no connection to a server, or the server could not start (port in use, data directory locked)
 //   4  damaged data
 //   130  stopped by Ctrl-C
+import { lockAdvice } from '../../../lib/base/errors.ts'
 import { codeOf, messageOf } from '../../embed/errors.ts'
 import { type Endpoint, endpointText } from '../../net/addresses.ts'
+import { isShared } from './sharing.ts'
 
 export const exitCodes = { done: 0, failed: 1, usage: 2, connection: 3, damaged: 4 } as const
 
@@ -107,9 +109,17 @@ export function databaseExit(error: unknown): Exit {
   const code = codeOf(error)
   if (code === 'VARVE_INVALID_ARGUMENT' || code === 'VARVE_OTHER_STORE') return exit(exitCodes.usage, messageOf(error))
   if (code === 'VARVE_NOT_FOUND') return exit(exitCodes.failed, messageOf(error))
+  if (code === 'VARVE_LOCKED') return exit(exitCodes.connection, lockedText(error))
   if (code === 'VARVE_CORRUPTION') return exit(exitCodes.damaged, messageOf(error))
   if (code.startsWith('VARVE_') || code.startsWith('E')) return exit(exitCodes.connection, messageOf(error))
   throw error
+}
+
+/** The message of VARVE_LOCKED for users of the command line, which has no options of `open`. */
+export function lockedText(error: unknown): string {
+  const { file } = error as { readonly file?: string }
+  const advice = ' This command needs the directory alone, so stop all processes that share it.'
+  return messageOf(error).replace(lockAdvice, file !== undefined && isShared(file) ? advice : '')
 }
 
 export const capital = (sentence: string): string => sentence.charAt(0).toUpperCase() + sentence.slice(1)

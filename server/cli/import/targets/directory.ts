@@ -1,4 +1,4 @@
-// DirectoryTarget: an import writes batches into a database that no other process has open. It reads the next entries
+// DirectoryTarget: an import writes batches into a database that is open only here, or shared. It reads the next entries
 // while a batch is stored. Like SET, it does not read what a key held, and leaves the parts of a collection to the sweep.
 import { setImmediate } from 'node:timers/promises'
 import type { Steps } from '../../../../lib/base/source.ts'
@@ -48,10 +48,13 @@ export class DirectoryTarget implements Target {
   #adding: Promise<void> | undefined
   /** The collection whose next part follows. */
   #open: Collection<unknown> | undefined
+  /** Other processes could change a collection between two of its batches, so beside them it is stored in one. */
+  readonly #isShared: boolean
 
   constructor(database: Database<Buffer, Buffer>, { space, db }: Place) {
     this.#database = database
     this.#writer = new LoneWriter(database as Database<unknown, unknown>)
+    this.#isShared = database.stats().shared !== undefined
     this.#writer.readsHeads = false
     this.#databases = new Databases(database, () => false)
     this.#space = space === undefined ? this.#databases.nameOf(db ?? 0) : database.space(space).name
@@ -59,6 +62,7 @@ export class DirectoryTarget implements Target {
 
   room(): Promise<void> | undefined {
     if (this.#adding !== undefined) return this.#adding.then(() => this.room())
+    if (this.#isShared && this.#open !== undefined) return undefined
     if (this.#libraries.length > 0 && this.#first !== undefined) return this.#write()
     const keysMax = this.#first?.isChecked === true ? batchMax.checkedKeys : batchMax.keys
     return this.#keys >= keysMax || this.#writer.batch.payloadBytes >= batchMax.bytes ? this.#write() : undefined
@@ -143,7 +147,9 @@ export class DirectoryTarget implements Target {
     if (isLastPart(entry)) collection.expiresAt = entry.expiresAt
     collection.isChanged = true
     collection.save()
-    if (isLastPart(entry)) this.#keys++
+    if (!isLastPart(entry)) return
+    this.#keys++
+    this.#open = undefined
   }
 
   #storeOf({ space, db }: FileEntry): LocalStore {
@@ -154,21 +160,27 @@ export class DirectoryTarget implements Target {
 
   /** Only Lua can tell which functions a library has, so a server in this process stores them. */
   async #loadLibraries(): Promise<void> {
+    if (this.#isShared) {
+      for (const item of this.#libraries.splice(0))
+        this.#refuseLibrary(item, 'a shared database has no server to load it')
+      return
+    }
     const { serve } = await import('../../../embed/index.ts')
     const server = await serve({ db: this.#database })
     try {
       const client = await server.client()
       for (const item of this.#libraries.splice(0)) {
-        const error = await client.call(loadOf(item.code)).then(
-          () => undefined,
-          (cause: Error) => Object.assign(new Error(`varve refuses it: ${cause.message}`), { code: 'ERR_ELEMENT' })
-        )
-        if (error !== undefined && item.onRefused === undefined) this.#stop(item, error)
-        else if (error !== undefined) item.onRefused?.(error)
+        await client.call(loadOf(item.code)).catch((cause: Error) => this.#refuseLibrary(item, cause.message))
       }
     } finally {
       await server.close()
     }
+  }
+
+  #refuseLibrary(item: FileLibrary, reason: string): void {
+    const error = Object.assign(new Error(`varve refuses it: ${reason}`), { code: 'ERR_ELEMENT' })
+    if (item.onRefused === undefined) this.#stop(item, error)
+    else item.onRefused(error)
   }
 }
 
