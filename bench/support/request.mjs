@@ -39,6 +39,7 @@ export const suites = {
   collections: { file: './collections.mjs', names: ['collections'], entries: 1_000_000 },
   collections_memory: { file: './collections-memory.mjs', names: ['collections_memory'], entries: 2_000_000 },
   threads: { file: './threads.mjs', names: ['threads'], entries: 1_000_000 },
+  processes: { file: './processes.mjs', names: ['processes'], entries: 200_000 },
   level: { file: './level.mjs', names: ['level'], entries: 500_000 },
   raft: { file: './raft.mjs', names: ['raft'], entries: 200_000 },
   range_deletes: { file: './range-deletes.mjs', names: ['range_deletes'], entries: 500_000 },
