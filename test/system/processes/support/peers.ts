@@ -1,0 +1,66 @@
+// Peer: another process that has a directory open with the option `shared`.
+import { type ChildProcess, fork } from 'node:child_process'
+import { once } from 'node:events'
+import type { Database, OpenOptions } from '../../../../lib/index.ts'
+import { atEnd } from '../../../support/cleanup.ts'
+
+/** No machine is slow enough to reach this limit. */
+export const patient = { shared: true, ownerTimeoutMs: 600_000 } as const
+
+export interface Account {
+  readonly uid: number
+  readonly groups: readonly number[]
+  readonly umask: number
+}
+
+interface Answer {
+  readonly id: number
+  readonly result?: unknown
+  readonly error?: { readonly code?: string; readonly message: string }
+}
+
+export class Peer {
+  readonly child: ChildProcess
+  readonly #exited: Promise<unknown>
+  readonly #waiting: ((answer: Omit<Answer, 'id'>) => void)[] = []
+
+  static async open(path: string, options: OpenOptions = {}, account?: Account): Promise<Peer> {
+    const peer = new Peer(JSON.stringify({ path, options: { ...patient, ...options }, account }))
+    await peer.run(() => undefined)
+    return peer
+  }
+
+  private constructor(plan: string) {
+    this.child = fork(new URL('peer.mjs', import.meta.url), [plan], { execArgv: [] })
+    this.child.on('message', (answer: Answer) => this.#waiting[answer.id]?.(answer))
+    this.#exited = once(this.child, 'exit').then(() => {
+      for (const answer of this.#waiting) answer({ error: { message: 'The process has ended.' } })
+    })
+    atEnd(() => this.kill())
+  }
+
+  /** The function is sent as text, so it can use only its parameters. `kept` lasts from call to call. */
+  run<Result, Argument = undefined>(
+    work: (db: Database, kept: Record<string, unknown>, argument: Argument) => Result | Promise<Result>,
+    argument?: Argument
+  ): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      this.child.send({ id: this.#waiting.length, code: String(work), argument })
+      this.#waiting.push(({ result, error }) =>
+        error === undefined ? resolve(result as Result) : reject(Object.assign(new Error(error.message), error))
+      )
+    })
+  }
+
+  async kill(): Promise<void> {
+    this.child.kill('SIGKILL')
+    await this.#exited
+  }
+
+  /** Resolves when this process knows the successor of an owner. */
+  outlive(owner: Peer): Promise<void> {
+    return this.run(async (db, _, pid) => {
+      while ((db.stats().shared?.ownerPid || pid) === pid) await new Promise((resolve) => setTimeout(resolve, 2))
+    }, owner.child.pid)
+  }
+}
