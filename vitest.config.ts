@@ -39,7 +39,7 @@ export default defineConfig({
     projects: [
       project('isolated', isolated),
       project('shared', ['test/**/*.test.ts'], { exclude: [...isolated, system, long, tidy], isolate: false }),
-      project('system', [system]),
+      project('system', [system], { globalSetup: ['test/support/buckets/seaweed.ts'] }),
       project('long', [long]),
       project('tidy', [tidy])
     ],

@@ -37,7 +37,8 @@ function runNativeTests() {
 
 function runVitest() {
   const project = isSystem ? ['--project=system'] : args.length === 0 ? ['--project=isolated', '--project=shared'] : []
-  return resultOf('vitest', runTool('vitest', ['run', ...project, ...args], { env: environmentOf('vitest') }))
+  const env = { ...environmentOf('vitest'), ...(args.length === 0 && { VARVE_ALL_TESTS: '1' }) }
+  return resultOf('vitest', runTool('vitest', ['run', ...project, ...args], { env }))
 }
 
 /** The reason of each skip, by its name. */

@@ -6,7 +6,9 @@ import { join } from 'node:path'
 import { inspect, promisify } from 'node:util'
 import { beforeEach, expect, test, vi } from 'vitest'
 import { containerUrl } from '../../../lib/buckets/aws/providers.ts'
+import { configuredEndpoint, readSettings } from '../../../lib/buckets/aws/settings.ts'
 import type { Bucket } from '../../../lib/buckets/bucket.ts'
+import { withDisk } from '../../../lib/copies/environment.ts'
 import { type BucketOptions, parseEndpoint } from '../../../lib/options/bucket.ts'
 import { bucketAt, encryptionKey } from '../../support/buckets/contract.ts'
 import { isolatingVariables } from '../../support/buckets/isolation.ts'
@@ -212,6 +214,19 @@ test('a function that hangs or throws, and a server that repeats secrets, give e
   const credentials = issue('hush-id')
   s3.fault = errorReply(403, 'SignatureDoesNotMatch', JSON.stringify(credentials))
   await expectFailure('SignatureDoesNotMatch', opened({ credentials, encryptionKey }))
+})
+
+test('the endpoint may come from a profile or its services', async () => {
+  const config = `[default]\nendpoint_url = ${aws}/all\nservices = own\n[services own]\ns3 =\n  endpoint_url = ${aws}/s3\n`
+  setVariables({
+    AWS_CONFIG_FILE: fileWith(config),
+    AWS_ENDPOINT_URL: '',
+    AWS_ENDPOINT_URL_S3: '',
+    AWS_ENDPOINT_URL_STS: ''
+  })
+  const settings = await withDisk((disk) => readSettings(disk, {}))
+  expect(configuredEndpoint(settings, 's3')?.pathname).toBe('/s3')
+  expect(configuredEndpoint(settings, 'sts')?.pathname).toBe('/all')
 })
 
 test('the URL of the credentials of a container is local or uses TLS', () => {

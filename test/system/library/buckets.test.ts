@@ -30,6 +30,17 @@ describe.runIf(seaweed.isThere())('SeaweedFS', () => {
     expect(await namesIn(bucket, 'log', '1004')).toEqual(names.slice(5))
   })
 
+  test('takes the backup of a shared database that is not the owner', async () => {
+    const [path, copy] = [scratch(), scratch()]
+    await using owner = await open(path, { shared: true })
+    await using other = await open(path, { shared: true })
+    await owner.put('a', '1')
+    await other.backup(`${s3.url}/shared`, s3.options)
+    await restore(`${s3.url}/shared`, copy, s3.options)
+    await using restored = await open(copy)
+    expect(await restored.get('a')).toBe('1')
+  })
+
   test('keeps encrypted backups with large values and collections', async () => {
     const [url, options, value] = [`${s3.url}/backups`, { ...s3.options, encryptionKey }, noise(2 * largeBytes)]
     await using db = await open(scratch(), { valueEncoding: 'buffer' })
