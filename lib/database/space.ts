@@ -40,7 +40,7 @@ import type { SpaceKey } from '../write/conditional.ts'
 import { expiresAtOf, never } from '../write/expiry.ts'
 import type { AnyOperation, CheckedOperations } from '../write/operations.ts'
 import { defaultSpaceId } from '../write/space-records.ts'
-import { checkNotDropped, foreignSpaceError, type KnownSpace } from '../write/spaces.ts'
+import { checkNotDropped, foreignSpaceError, isPlain, type KnownSpace } from '../write/spaces.ts'
 import { spaceBackend } from './collections/backends.ts'
 import { Collections } from './collections/collections.ts'
 import type { Parts } from './parts.ts'
@@ -730,10 +730,6 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
 
 /** So few operations give only a rough estimate of the size of a batch. */
 const firstSample = { operations: 16, bytesMax: 32 << 20 } as const
-
-// Whether a write needs nothing of `spaces.write`.
-const isPlain = ({ state, derived, parked }: KnownSpace): boolean =>
-  state === 'stored' && derived === undefined && parked === undefined
 
 // Requires at least one bound, so that a forgotten bound cannot delete everything.
 function boundsOfSome(range: RangeOptions<unknown>, keyEncoding: Encodings['keyEncoding']): Bounds {

@@ -41,7 +41,10 @@ export function optionsAtOpen(stored: StoredOptions = {}, settings: Settings): S
 
 export function settingsWith(settings: Settings, { spaces: _, ...options }: StoredOptions = {}): Settings {
   const merged = { ...settings, ...options }
+  if (!merged.shared) return Object.freeze(merged)
+  // Every process has a copy of the memtables, and a takeover replays them.
+  merged.memtableBytesMax = merged.memtableBytes
   // The feeds of other processes continue at the next owner, which knows nothing of them when it opens the log.
-  if (merged.shared) merged.historyBytes = Math.max(merged.historyBytes, 2 * merged.memtableBytes, 1 << 20)
+  merged.historyBytes = Math.max(merged.historyBytes, 2 * merged.memtableBytes, 1 << 20)
   return Object.freeze(merged)
 }

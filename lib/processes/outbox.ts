@@ -131,7 +131,10 @@ export class Outbox implements Carrier {
 
   #fail({ message }: Unanswered, error: SentError): void {
     if ('question' in message) this.#answer({ question: message.question, error })
-    else this.#answer({ id: message.id, results: message.calls.map(() => error), timeMs: 0 })
+    else {
+      const count = message.calls.reduce((sum, [call]) => sum + (call.type === 'singles' ? call.count : 1), 0)
+      this.#answer({ id: message.id, results: Array(count).fill(error), timeMs: 0 })
+    }
   }
 
   #noteFarewell(defers: boolean): void {

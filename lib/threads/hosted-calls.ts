@@ -11,7 +11,7 @@ import type { Request as CollectionRequest } from '../typed/backend.ts'
 import type { Conditional } from '../write/conditional.ts'
 import type { Decisions } from '../write/decisions.ts'
 import { never } from '../write/expiry.ts'
-import type { KnownSpace, Spaces } from '../write/spaces.ts'
+import { isPlain, type KnownSpace, type Spaces } from '../write/spaces.ts'
 import type { Writer } from '../write/writer.ts'
 import { type Operands, operandsAtOnce, sentAnswer } from './collection-messages.ts'
 import { type Call, type Requests, receivedCheck } from './messages.ts'
@@ -39,7 +39,7 @@ export interface HostedCallsContext {
 }
 
 export interface Request {
-  readonly call: Exclude<Call, { type: 'endWait' }>
+  readonly call: Exclude<Call, { type: 'endWait' | 'singles' }>
   readonly sync: boolean
   readonly isShrinking: boolean
   readonly names: Requests['names']
@@ -88,6 +88,23 @@ export class HostedCalls {
     const expected = call.expected === 'value' ? { value: second.value } : call.expected
     if (first.type === 'del') return conditional.delIf(place, expected, sync)
     return conditional.putIf(place, expected, first.value, first.expiresAt ?? never, sync)
+  }
+
+  /** Writes a put or a delete. Those of one write group share their promise. */
+  single(operation: LoggedOperation, sync: boolean): Promise<void> {
+    const { writer, spaces } = this.#context
+    try {
+      this.#context.checkWritable()
+      const space = this.#storedSpace(operation.space)
+      if (operation.type === 'put' && isPlain(space))
+        return writer.put(space.id, operation.key, operation.value as Uint8Array, sync, operation.expiresAt ?? never)
+      return spaces.write((batch, into) => {
+        into(space)
+        addOperation(batch, space.id, operation)
+      }, sync)
+    } catch (error) {
+      return Promise.reject(error)
+    }
   }
 
   /** Prepares a long batch without holding the event loop. */
@@ -140,11 +157,14 @@ export class HostedCalls {
   }
 
   #spaceOf(id: number, { names }: Request): KnownSpace {
+    const name = names[id]
+    return name === undefined ? this.#storedSpace(id) : this.#context.spaces.of(name)
+  }
+
+  #storedSpace(id: number): KnownSpace {
     const { spaces } = this.#context
     if (id === spaces.default.id) return spaces.default
     if (id === spaces.system.id) return spaces.system
-    const name = names[id]
-    if (name !== undefined) return spaces.of(name)
     if (!this.#spacesById.has(id)) this.#spacesById = new Map(spaces.some(spaces.count).map((one) => [one.id, one]))
     const space = this.#spacesById.get(id)
     if (space !== undefined) return space

@@ -1,6 +1,7 @@
 // HostedRequests: runs the requests of other threads or processes in the order of their arrival, and answers them.
 
 import { noBytes } from '../base/empty.ts'
+import { operationsOf } from '../bytes/batch-reader.ts'
 import type { History } from '../changes/history.ts'
 import { type Operands, operandsInSlices } from './collection-messages.ts'
 import { HostedCalls, type HostedCallsContext, type Request } from './hosted-calls.ts'
@@ -22,6 +23,8 @@ export interface HostedRequestsContext extends HostedCallsContext {
 
 interface Senders<Sender> {
   post(to: Sender, message: Replies | Answer, bytes: Uint8Array): void
+  /** The sender's message is not valid. */
+  dismiss?(from: Sender): void
   /** Returns `onIdle` for the wait of another process (database/collections/waits.ts). */
   watchWait?(from: Sender, question: number): ((isIdle: boolean) => void) | undefined
 }
@@ -60,7 +63,10 @@ export class HostedRequests<Sender> {
   receive(from: Sender, message: Requests | Question, bytes: Buffer): void {
     this.#attached.add(from)
     if ('question' in message) void this.#answer(from, message)
-    else this.#starting = this.#starting.then(() => this.#start(from, message, bytes))
+    else
+      this.#starting = this.#starting
+        .then(() => this.#start(from, message, bytes))
+        .catch(() => this.#senders.dismiss?.(from))
   }
 
   /** Aborts the waits of a sender, and closes its readers of the log. */
@@ -81,32 +87,40 @@ export class HostedRequests<Sender> {
 
   // Resolves when all calls of the message have begun.
   async #start(from: Sender, { id, calls, names }: Requests, bytes: Buffer): Promise<void> {
-    const results: (Promise<Result | SentError> | SentError)[] = []
+    const results = new Results()
     let start = 0
     for (const [call, sync, end, isShrinking] of calls) {
-      if (call.type === 'endWait') {
-        this.#waits.get(from)?.get(call.question)?.abort()
-        results.push(Promise.resolve(null))
-        start = end
+      const payload = bytes.subarray(start, end)
+      start = end
+      if (call.type === 'singles') {
+        for (const operation of operationsOf(payload, true)) {
+          results.add(this.#calls.single(operation, sync))
+          const pause = this.#context.turn.spend(2)
+          if (pause !== undefined) await pause
+        }
         continue
       }
-      const request = { call, sync, isShrinking, names, payload: bytes.subarray(start, end) }
+      if (call.type === 'endWait') {
+        this.#waits.get(from)?.get(call.question)?.abort()
+        results.add(Promise.resolve())
+        continue
+      }
+      const request = { call, sync, isShrinking, names, payload }
       try {
-        const long = end - start > shortBatchBytesMax ? call.type : undefined
+        const long = payload.length > shortBatchBytesMax ? call.type : undefined
         const copied = long === 'write' || long === 'commit' ? await this.#calls.copy(request) : undefined
         const operands = long === 'collection' ? await operandsInSlices(request.payload, this.#context.turn) : undefined
         const wait = call.type === 'collection' ? call.wait : undefined
         const ran =
           wait === undefined ? this.#calls.run(request, copied, operands) : this.#wait(from, wait, request, operands)
-        results.push(ran.then(resultOf, sentError))
+        results.add(ran)
       } catch (error) {
-        results.push(sentError(error))
+        results.add(Promise.reject(error))
       }
-      const pause = this.#context.turn.spend(2 + ((end - start) >>> 6))
+      const pause = this.#context.turn.spend(2 + (payload.length >>> 6))
       if (pause !== undefined) await pause
-      start = end
     }
-    const replying = Promise.all(results).then((settled) => {
+    const replying = results.all().then((settled) => {
       const replies: Replies = { id, results: settled, timeMs: this.#context.time.now() }
       this.#senders.post(from, replies, noBytes)
       this.#replying.delete(replying)
@@ -146,4 +160,21 @@ export class HostedRequests<Sender> {
   }
 }
 
-const resultOf = (value: unknown): Result => (value ?? null) as Result
+/** The results of one message. Consecutive calls with the same promise need only one reaction to it. */
+class Results {
+  readonly #outcomes: Promise<Result | SentError>[] = []
+  /** For each call, the number of its outcome. */
+  readonly #places: number[] = []
+  #last: Promise<unknown> | undefined
+
+  add(running: Promise<unknown>): void {
+    if (running !== this.#last) this.#outcomes.push(running.then((value) => (value ?? null) as Result, sentError))
+    this.#last = running
+    this.#places.push(this.#outcomes.length - 1)
+  }
+
+  async all(): Promise<Replies['results']> {
+    const outcomes = await Promise.all(this.#outcomes)
+    return this.#places.map((place) => outcomes[place] ?? null)
+  }
+}

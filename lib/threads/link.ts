@@ -81,9 +81,29 @@ export class Link {
     }
     this.#batch = batch
     const isShrinking = batch.puts === (begun === undefined ? mark.puts : 0)
-    const count = this.#open.calls.push([call, sync || this.#options.isDurable, batch.payloadBytes, isShrinking])
+    this.#open.calls.push([call, sync || this.#options.isDurable, batch.payloadBytes, isShrinking])
+    return this.#join()
+  }
+
+  /** `request` for one put or delete in a stored space. */
+  single(sync: boolean, add: (batch: Batch) => void): Promise<void> {
+    const last = this.#open.calls.at(-1)
+    if (this.#refusal !== undefined || last?.[0].type !== 'singles' || last[1] !== (sync || this.#options.isDurable))
+      return this.request({ type: 'singles', count: 1 }, sync, add)
+    try {
+      add(this.#batch)
+    } finally {
+      this.#batch.endBatch()
+    }
+    last[0].count++
+    last[2] = this.#batch.payloadBytes
+    return this.#join()
+  }
+
+  #join<Answer>(): Promise<Answer> {
+    const count = this.#waiters.length + 1
     const answer = new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }))
-    if (count >= limits.slicedOperations || batch.payloadBytes >= limits.slicedBytes) this.#send()
+    if (count >= limits.slicedOperations || this.#batch.payloadBytes >= limits.slicedBytes) this.#send()
     else if (count === 1) void Promise.resolve().then(() => this.#send())
     return answer as Promise<Answer>
   }

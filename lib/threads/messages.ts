@@ -23,11 +23,15 @@ export interface SentWait {
   readonly waitMs: number | null
 }
 
-/** The calls from `writeIf` on concern the key of the first operation of their batch. */
+/**
+ * `singles` stands for consecutive puts and deletes, each of which has a result of its own. The calls from `writeIf` on
+ * concern the key of the first operation of their batch.
+ */
 export type Call =
   | { readonly type: 'attach' }
   | { readonly type: 'prepareCollections' }
   | { readonly type: 'write' }
+  | { readonly type: 'singles'; count: number }
   | { readonly type: 'collection'; readonly request: SentRequest; readonly wait?: SentWait }
   | { readonly type: 'endWait'; readonly question: number }
   | { readonly type: 'commit'; readonly checks: readonly SentCheck[]; readonly timeMs: number }

@@ -27,11 +27,11 @@ export class RemoteWriter extends Writer {
   }
 
   override put(space: number, key: Bytes, value: Bytes, sync: boolean, expiresAtMs: number): Promise<void> {
-    return this.#link.request(write, sync, (batch) => batch.put(space, key, value, expiresAtMs))
+    return this.#link.single(sync, (batch) => batch.put(space, key, value, expiresAtMs))
   }
 
   override del(space: number, key: Bytes, sync: boolean): Promise<void> {
-    return this.#link.request(write, sync, (batch) => batch.del(space, key))
+    return this.#link.single(sync, (batch) => batch.del(space, key))
   }
 
   // `settleSync` does not wait for the owner, which may itself be waiting for this thread.

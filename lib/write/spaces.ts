@@ -405,6 +405,10 @@ export function checkNotDropped(space: KnownSpace): void {
   )
 }
 
+/** Whether a write needs nothing of `Spaces.write`. */
+export const isPlain = ({ state, derived, parked }: KnownSpace): boolean =>
+  state === 'stored' && derived === undefined && parked === undefined
+
 function exists({ state }: KnownSpace): boolean {
   return state === 'stored' || state === 'begun'
 }

@@ -1,6 +1,7 @@
 // DeclaredIndexes: the indexes that this process has declared on a shared database. The owner builds and maintains them.
 // A declaration lasts through changes of the owner and through rebuilds, until its index is dropped or replaced.
 
+import { noop } from '../../base/empty.ts'
 import { invalid } from '../../base/errors.ts'
 import type { Definition } from '../../indexes/definition.ts'
 import { type Declarations, droppedIndexError, IndexedSpace } from '../../indexes/indexed-space.ts'
@@ -12,6 +13,7 @@ import type { SentIndex, Task } from '../../processes/messages.ts'
 import { checkNotDropped, type KnownSpace } from '../../write/spaces.ts'
 
 interface Context extends IndexContext {
+  readonly isOwner: boolean
   ask(task: Task): Promise<unknown>
 }
 
@@ -62,7 +64,10 @@ export class DeclaredIndexes implements Declarations {
     const key = indexKey({ space: space.name, name })
     const known = this.#live.get(key)
     if (known !== undefined && known.failure === undefined && isSame(known, definition)) {
+      const isOther = fields === undefined && definition.keysOf !== known.definition.keysOf
       known.redeclare(definition)
+      // The function may differ for entries that are written later.
+      if (isOther && this.#context.isOwner) this.#context.ask({ type: 'build', index: sentIndex(known) }).catch(noop)
       return known
     }
     this.#remove(key)
@@ -87,7 +92,7 @@ export class DeclaredIndexes implements Declarations {
         if (record === undefined || live.failure !== undefined) throw droppedIndexError(live.record.name)
       } while (!this.#isComplete(record))
       use(record)
-      if (live.definition.fields !== undefined || agreesWithIndex(live, live.isSwept)) return
+      if (live.definition.fields !== undefined || this.#context.isOwner || agreesWithIndex(live, live.isSwept)) return
       throw invalid(
         `The function of the index '${record.name}' returns other keys here than in the process that owns the database. Give each variant of the function its own version.`
       )

@@ -51,6 +51,7 @@ export class Owner {
         if (peer.durability === 'interval' && parts.settings.durability === 'os') parts.log.syncSoon()
         send(peer, message, bytes)
       },
+      dismiss: ({ wire }) => wire.destroy(),
       watchWait: (peer, wait) => (peer.isLocal ? undefined : (isIdle) => noteIdle(peer, wait, isIdle))
     })
   }

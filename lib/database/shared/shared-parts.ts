@@ -93,6 +93,10 @@ export class SharedParts extends LinkedParts {
       })
   }
 
+  get isOwner(): boolean {
+    return this.#succession.owned !== undefined
+  }
+
   noteOwner(wire: Wire, isOwner: boolean): void {
     const ownership = { isOwner, ownerPid: wire.peerPid }
     const { functions } = this.declarations
@@ -232,7 +236,7 @@ export class SharedParts extends LinkedParts {
     const { reads, levels, values, spaces, transactions, snapshots, iterators } = statsOf(this)
     const { walBytesAppended, walSyncs } = owner.reads
     const own = { reads: { ...reads, walBytesAppended, walSyncs }, transactions, snapshots, iterators }
-    const shared = { ...this.#ownership, isOwner: owned !== undefined }
+    const shared = { ...this.#ownership, isOwner: this.isOwner }
     return { ...owner, ...own, levels, values, spaces, shared }
   }
 

@@ -6,6 +6,7 @@ import { codeOf, isOwner, join, pair } from '../support/sharers.ts'
 
 const lower = (value: string): string => value.toLowerCase()
 const length = (value: string): number => value.length
+const prefix = (count: number) => (value: string) => value.slice(0, count)
 const usersOf = (db: Database) => db.space<string, { email: string }>('users', { valueEncoding: 'json' })
 
 test('the owner builds an index by field for another process, before its next write', async () => {
@@ -44,6 +45,22 @@ test('functions may be declared in any order, and need no build after a takeover
   expect([await first.get('ada'), await second.get(2), builds]).toEqual(['Ada', 'Bo', 1])
 })
 
+test('the owner takes its latest function, even if no entry shows the difference', async () => {
+  const db = await join(scratch())
+  await db.index('prefix', prefix(1)).ready
+  const index = db.index('prefix', prefix(2))
+  await db.put('a', 'Ada')
+  expect(await index.get('Ad')).toBe('Ada')
+})
+
+test('of the puts in one message, only the duplicate fails, although their process knows no index', async () => {
+  const { owner, db } = await pair()
+  const { ready } = owner.index('lower', lower, { unique: true })
+  const puts = await Promise.allSettled([db.put('a', 'Ada'), db.put('b', 'ADA'), db.del('a'), db.put('c', 'ada')])
+  await ready
+  expect(puts.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled', 'fulfilled'])
+})
+
 test('a new version of the program replaces an index for good', async () => {
   const { owner, db } = await pair()
   await owner.put('a', 'Ada')
@@ -58,7 +75,6 @@ test('a new version of the program replaces an index for good', async () => {
 test('a function that no owner can maintain is refused', async () => {
   const owner = await join(scratch(), { ownerTimeoutMs: 50 })
   const db = await join(owner.path)
-  const prefix = (count: number) => (value: string) => value.slice(0, count)
   await db.put('a', 'Ada')
   await owner.index('prefix', prefix(1)).ready
   expect(await codeOf(() => db.index('lower', lower).ready)).toBe('VARVE_OWNER_ONLY')

@@ -64,9 +64,10 @@ test('after a kill, a sent write and a served wait have an unknown outcome, and 
   const served = codeOf(() => db.list('jobs').shift({ waitMs: Number.POSITIVE_INFINITY }))
   await db.increment('n')
   await thread.pushAndHang()
-  const calls = [served, codeOf(() => db.increment('n')), db.flush()]
+  const writes = [db.put('a', ''), db.put('b', ''), db.increment('n')].map((write) => codeOf(() => write))
+  const calls = [served, ...writes, db.flush()]
   await thread.kill()
-  expect(await Promise.all(calls)).toEqual(['VARVE_OUTCOME_UNKNOWN', 'VARVE_OUTCOME_UNKNOWN', undefined])
+  expect(await Promise.all(calls)).toEqual([...Array(4).fill('VARVE_OUTCOME_UNKNOWN'), undefined])
   expect(await db.increment('n')).toBe(2)
 })
 
