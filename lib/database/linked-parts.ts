@@ -39,8 +39,14 @@ export abstract class LinkedParts extends Parts {
     this.conditional = new RemoteConditional(this)
     this.transactions = new Transactions({
       ...this.transactionsContext(),
+      inTurn: (attempt) => this.inTurn(attempt),
       commit: (attempt, sync, prepared) => commitRemotely(this.spaces, attempt, sync, prepared)
     })
+  }
+
+  /** Runs the attempt of a transaction or decision that has had several conflicts. */
+  inTurn<Result>(attempt: () => Promise<Result>): Promise<Result> {
+    return attempt()
   }
 
   /** The owner has answered writes, whose callers continue next. */

@@ -69,6 +69,11 @@ export class Mirror {
     return this.#applied[0] as number
   }
 
+  /** Between two steps, this is true only after an error. */
+  get hasGoneBack(): boolean {
+    return this.#index < this.#shownIndex
+  }
+
   /** Blocks until the engine shows every write that has resolved in any process. */
   catchUp(): void {
     while (this.step());
@@ -90,7 +95,7 @@ export class Mirror {
     if (steps === undefined) return false
     this.#steps = undefined
     do if (steps.next().done === true) return false
-    while (this.#index < this.#shownIndex)
+    while (this.hasGoneBack)
     this.#steps = steps
     return true
   }

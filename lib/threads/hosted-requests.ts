@@ -23,6 +23,8 @@ export interface HostedRequestsContext extends HostedCallsContext {
 
 interface Senders<Sender> {
   post(to: Sender, message: Replies | Answer, bytes: Uint8Array): void
+  /** Returns a promise if a commit of the sender has to wait. */
+  beforeCommit?(from: Sender): Promise<void> | undefined
   /** The sender's message is not valid. */
   dismiss?(from: Sender): void
   /** Returns `onIdle` for the wait of another process (database/collections/waits.ts). */
@@ -111,9 +113,10 @@ export class HostedRequests<Sender> {
         const copied = long === 'write' || long === 'commit' ? await this.#calls.copy(request) : undefined
         const operands = long === 'collection' ? await operandsInSlices(request.payload, this.#context.turn) : undefined
         const wait = call.type === 'collection' ? call.wait : undefined
-        const ran =
+        const turn = call.type === 'commit' ? this.#senders.beforeCommit?.(from) : undefined
+        const run = (): Promise<unknown> =>
           wait === undefined ? this.#calls.run(request, copied, operands) : this.#wait(from, wait, request, operands)
-        results.add(ran)
+        results.add(turn?.then(run) ?? run())
       } catch (error) {
         results.add(Promise.reject(error))
       }

@@ -8,6 +8,7 @@ import type { Expected } from '../write/checks.ts'
 import { Conditional, type ConditionalContext, checkAddend, type Outcome, type SpaceKey } from '../write/conditional.ts'
 import { textOfKey } from '../write/pending.ts'
 import { checkNotDropped, type KnownSpace } from '../write/spaces.ts'
+import { conflictsMax } from '../write/transactions.ts'
 import type { Writer } from '../write/writer.ts'
 import { type Call, type SentCheck, sentCheck } from './messages.ts'
 import type { RemoteSpaces } from './remote-writes.ts'
@@ -16,6 +17,7 @@ interface RemoteContext extends ConditionalContext {
   readonly spaces: RemoteSpaces
   readonly writer: Writer
   checkOpen(): void
+  inTurn<Result>(attempt: () => Promise<Result>): Promise<Result>
 }
 
 type Into = (space: KnownSpace) => void
@@ -113,22 +115,26 @@ export class RemoteConditional extends Conditional {
     sync: boolean
   ): Promise<Result> {
     const { spaces, writer, time } = this.#context
+    const once = async (): Promise<{ readonly result: Result } | undefined> => {
+      await writer.settle()
+      this.#context.checkOpen()
+      checkNotDropped(space)
+      const nowMs = time.now()
+      const entries = await this.#read(keys, nowMs)
+      const { result, writeTo } = decide(entries, nowMs)
+      if (writeTo === undefined) return { result }
+      const checks = keys.map((one, i): SentCheck => [one.space.id, textOfKey(one.key), entries[i]?.sequence ?? null])
+      const each = (batch: Batch, into: Into): void => {
+        for (const one of keys) into(one.space)
+        writeTo(batch, into)
+      }
+      return (await spaces.request({ type: 'commit', checks, timeMs: nowMs }, each, sync)) ? { result } : undefined
+    }
     const decided = this.#deciding.then(async () => {
       await spaces.parked.lastOf()
-      for (;;) {
-        await writer.settle()
-        this.#context.checkOpen()
-        checkNotDropped(space)
-        const nowMs = time.now()
-        const entries = await this.#read(keys, nowMs)
-        const { result, writeTo } = decide(entries, nowMs)
-        if (writeTo === undefined) return result
-        const checks = keys.map((one, i): SentCheck => [one.space.id, textOfKey(one.key), entries[i]?.sequence ?? null])
-        const each = (batch: Batch, into: Into): void => {
-          for (const one of keys) into(one.space)
-          writeTo(batch, into)
-        }
-        if (await spaces.request({ type: 'commit', checks, timeMs: nowMs }, each, sync)) return result
+      for (let conflicts = 0; ; conflicts++) {
+        const outcome = await (conflicts < conflictsMax ? once() : this.#context.inTurn(once))
+        if (outcome !== undefined) return outcome.result
       }
     })
     this.#deciding = decided.catch(() => undefined)

@@ -46,17 +46,23 @@ export class RemoteSource implements ChangeSource {
   }
 
   open(since: Position | 'start'): LogReader {
-    const reader = this.#nextReader++
+    let reader = this.#nextReader++
+    const close = (): void => void this.#link.ask({ type: 'close', reader }).catch(noop)
     let position = since === 'start' ? since : since.sequence
     // If the reader cannot be opened, `next` reports that.
     this.#link.ask({ type: 'open', reader, since: position }).catch(noop)
     return {
       next: async (keptIndex) => {
-        const slice = await this.#next({ type: 'next', reader, since: position, keptIndex })
+        const slice = await this.#next({ type: 'next', reader, since: position, keptIndex }).catch((error: unknown) => {
+          // The reader may have passed a slice that has not arrived.
+          close()
+          reader = this.#nextReader++
+          throw error
+        })
         position = slice.sequence
         return slice
       },
-      close: () => void this.#link.ask({ type: 'close', reader }).catch(noop)
+      close
     }
   }
 

@@ -13,8 +13,8 @@ import { ReadSet } from './read-set.ts'
 import type { KnownSpace, Spaces } from './spaces.ts'
 import type { Writer } from './writer.ts'
 
-/** After this many conflicts a transaction runs exclusively. */
-const conflictsMax = 3
+/** After this many conflicts a transaction runs exclusively. @internal */
+export const conflictsMax = 3
 
 /** Options of `transaction`. */
 export interface TransactionOptions {
@@ -40,6 +40,8 @@ export interface TransactionsContext {
   readonly entriesMax: number
   /** In an attached thread: lets the owner check and write an attempt. Resolves to false after a conflict. */
   readonly commit?: (attempt: Attempt, sync: boolean, prepared: Batch | undefined) => Promise<boolean>
+  /** Runs an exclusive attempt while other processes do not commit. */
+  readonly inTurn?: <Result>(attempt: () => Promise<Result>) => Promise<Result>
 }
 
 /** @internal */
@@ -69,7 +71,8 @@ export class Transactions {
     this.counts.alone++
     return this.#admission.alone(async () => {
       for (let conflicts = conflictsMax; ; conflicts++) {
-        const outcome = await this.#once(work, options.sync === true, undefined)
+        const once = () => this.#once(work, options.sync === true, undefined)
+        const outcome = await (this.#context.inTurn?.(once) ?? once())
         if (outcome !== undefined) return outcome.result
         if (conflicts >= retriesMax) throw conflict(conflicts)
       }

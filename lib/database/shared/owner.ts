@@ -19,6 +19,7 @@ import type { Parts } from '../parts.ts'
 import { statsOf } from '../stats.ts'
 import type { DeclaredIndexes } from './declared-indexes.ts'
 import { type Declarer, HostedIndexes } from './hosted-indexes.ts'
+import { Turns } from './turns.ts'
 
 interface Peer extends Declarer {
   readonly wire: Wire
@@ -36,6 +37,7 @@ export class Owner {
   readonly parts: Parts
   readonly #requests: HostedRequests<Peer>
   readonly #indexes: HostedIndexes
+  readonly #turns = new Turns()
   readonly #peers = new Set<Peer>()
   /** An unwritten space keeps its id, and so its compression, only while it is referenced. */
   readonly #compressed = new Map<string, KnownSpace>()
@@ -52,6 +54,7 @@ export class Owner {
         send(peer, message, bytes)
       },
       dismiss: ({ wire }) => wire.destroy(),
+      beforeCommit: (peer) => this.#turns.wait(peer),
       watchWait: (peer, wait) => (peer.isLocal ? undefined : (isIdle) => noteIdle(peer, wait, isIdle))
     })
   }
@@ -153,7 +156,7 @@ export class Owner {
     if (task?.type === 'declare') this.#hold(peer, running)
     const [outcome] = await Promise.allSettled([running])
     if (peer.isGone) return
-    this.#sendStats(peer)
+    if (task?.type !== 'takeTurn' && task?.type !== 'endTurn') this.#sendStats(peer)
     if (outcome.status === 'rejected') send(peer, { question, error: sentError(outcome.reason) })
     else send(peer, { question }, outcome.value instanceof Buffer ? outcome.value : noBytes)
   }
@@ -166,6 +169,10 @@ export class Owner {
       case 'resume':
       case 'prepareCollections':
         return parts[task.type]()
+      case 'takeTurn':
+        return this.#turns.take(peer)
+      case 'endTurn':
+        return this.#turns.end(peer)
       case 'compact':
         return parts.compact({ first: bytesOf(task.first), last: bytesOf(task.last) })
       case 'compress': {
@@ -198,6 +205,7 @@ export class Owner {
 
   #forget(peer: Peer): void {
     peer.isGone = true
+    this.#turns.end(peer)
     this.#requests.forget(peer)
     for (const copy of peer.pinned.keys()) void this.#unpin(peer, copy)
   }

@@ -131,7 +131,7 @@ export class SharedParts extends LinkedParts {
       await new Promise<void>((resolve) => timers.nextTurn(resolve))
       sinceMs = timers.nowMs()
     }
-    if (this.#hasMirror) this.#followSystem()
+    if (this.#hasMirror && !this.#mirror.hasGoneBack) this.#followSystem()
     return true
   }
 
@@ -167,6 +167,11 @@ export class SharedParts extends LinkedParts {
   // A write needs no mirror.
   override checkOwner(): void {
     super.checkOpen()
+  }
+
+  override async inTurn<Result>(attempt: () => Promise<Result>): Promise<Result> {
+    await this.ask({ type: 'takeTurn' })
+    return attempt().finally(() => void this.ask({ type: 'endTurn' }).catch(noop))
   }
 
   override async dropSpace(name: unknown, sync: boolean): Promise<void> {

@@ -31,6 +31,30 @@ test('of several that open a new directory at once, one becomes the owner', asyn
   for (const db of all) expect([await db.get('n'), await db.list('log').size()]).toEqual(['6', 6])
 })
 
+test('an owner that commits all the time does not starve the transactions and decisions of another process', async () => {
+  const { owner, db } = await pair()
+  const add = (one: Database) => one.transaction(async (tx) => tx.put('n', `${Number((await tx.get('n')) ?? 0) + 1}`))
+  let [isDone, count] = [false, 2]
+  const others = add(db)
+    .then(() =>
+      db.decide(['n'], ([n]) => ({
+        result: 0,
+        operations: [{ type: 'put', key: 'n', value: `${Number(n?.value) + 1}` }]
+      }))
+    )
+    .finally(() => (isDone = true))
+  for (; !isDone; count++) await add(owner)
+  await others
+  expect(await db.get('n')).toBe(`${count}`)
+})
+
+test('a full disk refuses the puts of all processes, but not their deletes', async () => {
+  const { db } = await pair({ limits: { diskReserveBytes: 2 ** 50 } })
+  expect(await codeOf(() => db.resume())).toBe('VARVE_DISK_FULL')
+  expect(await Promise.all([db.del('a'), codeOf(() => db.put('a', '1'))])).toEqual([undefined, 'VARVE_DISK_FULL'])
+  expect(db.health).toBe('stopped')
+})
+
 test('snapshots and iterators keep their state through compactions and a takeover', async () => {
   const { owner, db } = await pair()
   await owner.put('a', 'old')
