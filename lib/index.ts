@@ -17,6 +17,7 @@ export type { Backup, BackupOptions } from './copies/backup.ts'
 export {
   type BackupInfo,
   backups,
+  type ListBackupsOptions,
   type Pruned,
   type PruneOptions,
   pruneBackups,
@@ -70,6 +71,7 @@ export type {
   Query,
   QueryPage
 } from './indexes/types.ts'
+export type { BucketCredentials, BucketOptions } from './options/bucket.ts'
 export type {
   CompressionName,
   Durability,
