@@ -13,6 +13,7 @@ const roundMs = sized(400, 1)
 const workloads = {
   'put, 1 at a time': { width: 1, putEvery: 1 },
   'put, 64 at a time': { width: 64, putEvery: 1 },
+  'put, 4096 at a time': { width: 4096, putEvery: 1 },
   get: { width: 1, putEvery: 0 },
   '19 gets to 1 put': { width: 1, putEvery: 20 }
 }
@@ -96,7 +97,7 @@ export async function run({ entries, directory }) {
     }
     printRows(takeovers)
     const limits = [
-      ...results.slice(0, 2).map(({ name, ratio }) => floor(name, ratio, 1, 'times lmdb')),
+      ...results.slice(0, 3).map(({ name, ratio }) => floor(name, ratio, 1, 'times lmdb')),
       ...takeovers.map(({ name, longestMs }) => limit(name, longestMs, 1000, 'ms'))
     ]
     return { results: [...results, ...takeovers], limits }

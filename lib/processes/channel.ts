@@ -16,7 +16,7 @@ const lingerMs = 1_000
 
 interface Receiver {
   readonly onMessage: (text: string, bytes: Buffer) => void
-  /** `isComplete`: all messages of the peer were delivered. After a failed write or `destroy`, some may be lost. */
+  /** `isComplete`: all messages of the peer were delivered. After an error or `destroy`, some may be lost. */
   readonly onClose: (isComplete: boolean) => void
   readonly bytesMax: number
 }
@@ -34,10 +34,12 @@ export class Channel {
   #isPaused = false
   #isDestroyed = false
   #isComplete = false
+  #hasFailedWrite = false
   #isClosed = false
 
   constructor(socket: Socket) {
     this.#socket = socket.unref()
+    this.#readOnAfterFailedWrite()
     socket.on('end', () => {
       this.#isComplete = true
     })
@@ -58,6 +60,19 @@ export class Channel {
         this.#deliver()
       })
     })
+  }
+
+  // Node.js destroys a socket whose write fails. That would lose the last messages of a peer that has ended.
+  #readOnAfterFailedWrite(): void {
+    const socket = this.#socket
+    const [write, writev] = [socket._write.bind(socket), socket._writev?.bind(socket)]
+    const tolerant = (done: (error?: Error | null) => void) => (error?: NodeJS.ErrnoException | null) => {
+      if (error?.code !== 'EPIPE') return done(error)
+      this.#hasFailedWrite = true
+      done()
+    }
+    socket._write = (chunk, encoding, done) => write(chunk, encoding, tolerant(done))
+    if (writev !== undefined) socket._writev = (chunks, done) => writev(chunks, tolerant(done))
   }
 
   /**
@@ -84,7 +99,7 @@ export class Channel {
 
   /** Copies the bytes. Does nothing if the channel is closed. false: the caller should wait for `drained`. */
   send(text: string, bytes: Uint8Array): boolean {
-    if (!this.#socket.writable) return true
+    if (!this.isWritable) return true
     const textBytes = Buffer.byteLength(text)
     const size = headBytes + textBytes + bytes.length
     if (size > frameBytesMax) {
@@ -106,7 +121,7 @@ export class Channel {
 
   /** false: a write has failed, or either side has ended the channel. */
   get isWritable(): boolean {
-    return this.#socket.writable
+    return this.#socket.writable && !this.#hasFailedWrite
   }
 
   /** Resolves when the queue has room, or the channel is closed. */
@@ -143,7 +158,7 @@ export class Channel {
 
   /**
    * Sends no more messages. Resolves when the operating system has all sent ones, or after a second without that.
-   * The socket stays open until the peer closes it, because a peer whose write fails loses its unread messages.
+   * The socket stays open until the peer closes it.
    */
   async end(): Promise<void> {
     const timer = timers.after(lingerMs, () => this.destroy(), true)

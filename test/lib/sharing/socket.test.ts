@@ -172,8 +172,9 @@ describe.runIf(skipUnless('Unix sockets', !isWindows, 'needs Unix sockets'))('a 
   test('delivers the last messages of an owner to a process that is still writing', async () => {
     const [owner, other] = await (await listening()).pair()
     owner.send('last', none)
-    await owner.end()
+    owner.destroy()
     other.send('late', none)
+    expect(other.isWritable).toBe(false)
     expect(await received(other)).toEqual({ messages: [['last', none]], isComplete: true })
   })
 
