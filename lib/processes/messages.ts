@@ -33,9 +33,18 @@ export interface TaskCall {
   readonly task: Task
 }
 
+/** How well a process suits as the owner. `unable`: its last attempt to open the directory has failed. */
+export const ranks = { unable: 0, guest: 1, plain: 2, archiving: 3 } as const
+
 /** `functions`: all indexes by function that the process has declared. */
 export type NoticeToOwner =
-  | { readonly notice: 'hello'; readonly functions: readonly SentIndex[]; readonly durability: Durability }
+  | {
+      readonly notice: 'hello'
+      readonly functions: readonly SentIndex[]
+      readonly durability: Durability
+      readonly rank: number
+      readonly isOpening: boolean
+    }
   | { readonly notice: 'functions'; readonly functions: readonly SentIndex[] }
   | { readonly notice: 'ping' }
 

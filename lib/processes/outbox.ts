@@ -8,7 +8,6 @@
 // The connection to a silent owner stays open. So if it continues, it runs the old requests before any later one.
 
 import { noBytes } from '../base/empty.ts'
-import { timers } from '../base/timers.ts'
 import type { Carrier } from '../threads/link.ts'
 import type { Answer, Question, Replies, Requests, SentError } from '../threads/messages.ts'
 import { Alarm } from '../tree/alarm.ts'
@@ -174,13 +173,8 @@ export class Outbox implements Carrier {
         unanswered.ticks = (unanswered.ticks ?? 0) + 1
         if (unanswered.ticks > this.#ticksMax) this.#fail(unanswered, this.#timeout())
       }
-    } else if (++this.#silentTicks === 1) this.#ping()
+    } else if (++this.#silentTicks === 1) this.notify({ notice: 'ping' })
     else if (this.#silentTicks > this.#ticksMax) this.#noteSilence()
-  }
-
-  // The socket is read first, because a write that fails loses the last messages of the owner.
-  #ping(): void {
-    timers.nextTurn(() => this.notify({ notice: 'ping' }))
   }
 
   #noteSilence(): void {

@@ -8,12 +8,13 @@ import { timers } from '../../base/timers.ts'
 import { Definition, fieldEncodings } from '../../indexes/definition.ts'
 import { IndexedSpace } from '../../indexes/indexed-space.ts'
 import type { LiveIndex } from '../../indexes/live-index.ts'
-import type { News, SentIndex } from '../../processes/messages.ts'
+import { type News, ranks, type SentIndex } from '../../processes/messages.ts'
 import type { Parts } from '../parts.ts'
 import { type DeclaredIndexes, indexKey } from './declared-indexes.ts'
 
 export interface Declarer {
   readonly functions: readonly SentIndex[]
+  readonly rank: number
   /** Whether it has left, or the owner is leaving. */
   readonly isGone: boolean
   takeOver(): void
@@ -38,6 +39,11 @@ export class HostedIndexes {
     return IndexedSpace.of(this.#parts, space === '' ? spaces.default : spaces.of(space))
   }
 
+  /** Whether the process has all functions of the owner. */
+  areMaintainedBy(other: Declarer): boolean {
+    return this.#own.functions.every((index) => hasFunction(other, index))
+  }
+
   /** With 'if stored' it neither creates an index nor replaces one of another declaration. */
   async declare(index: SentIndex, from: Declarer, when: 'always' | 'if stored'): Promise<LiveIndex | undefined> {
     for (let waitedMs = 0; !from.isGone; waitedMs += pauseMs) {
@@ -46,12 +52,12 @@ export class HostedIndexes {
       const definition = this.#definitionOf(index)
       if (definition !== undefined) return indexed.declare(definition)
       // The process has dropped or replaced the index since.
-      if (!from.functions.some((one) => indexKey(one) === indexKey(index) && one.fingerprint === index.fingerprint))
-        break
+      if (!hasFunction(from, index)) break
       const offered = new Set(from.functions.map(indexKey))
       const lacking = this.#own.functions.find((one) => !offered.has(indexKey(one)))
-      if (lacking === undefined && waitedMs > 0) from.takeOver()
-      if (lacking !== undefined && waitedMs >= this.#parts.settings.ownerTimeoutMs) throw noOwnerFor(index, lacking)
+      const isAble = lacking === undefined && from.rank !== ranks.unable
+      if (isAble && waitedMs > 0) from.takeOver()
+      if (!isAble && waitedMs >= this.#parts.settings.ownerTimeoutMs) throw noOwnerFor(index, lacking)
       await new Promise<void>((resolve) => timers.after(pauseMs, resolve))
     }
     return undefined
@@ -66,8 +72,13 @@ export class HostedIndexes {
   }
 }
 
-const noOwnerFor = (wanted: SentIndex, lacking: SentIndex): VarveError =>
-  new VarveError(
+const hasFunction = ({ functions }: Declarer, index: SentIndex): boolean =>
+  functions.some((one) => indexKey(one) === indexKey(index) && one.fingerprint === index.fingerprint)
+
+function noOwnerFor(wanted: SentIndex, lacking: SentIndex | undefined): VarveError {
+  const reason = lacking === undefined ? 'has failed to take over' : `has not declared that of '${lacking.name}'`
+  return new VarveError(
     'VARVE_OWNER_ONLY',
-    `The index '${wanted.name}' cannot be maintained: the owner, process ${process.pid}, has not declared its function, and this process has not declared that of '${lacking.name}'. Declare all indexes by function directly after open, or use indexes by field.`
+    `The index '${wanted.name}' cannot be maintained: the owner, process ${process.pid}, has not declared its function, and this process ${reason}. Declare all indexes by function directly after open, or use indexes by field.`
   )
+}

@@ -28,15 +28,21 @@ interface Peer extends Declarer {
   readonly pinned: Map<number, Promise<PinnedVersion>>
   functions: readonly SentIndex[]
   durability: Durability
+  rank: number
+  /** The size of the requests that it has sent since it was last paused. */
+  receivedBytes: number
   isGone: boolean
   /** The messages that wait for the declaration of an index. */
   held: [ToOwner, Buffer][] | undefined
 }
 
+const queuedBytesMax = 1 << 20
+
 export class Owner {
   readonly parts: Parts
   readonly #requests: HostedRequests<Peer>
   readonly #indexes: HostedIndexes
+  readonly #rank: number
   readonly #turns = new Turns()
   readonly #peers = new Set<Peer>()
   /** An unwritten space keeps its id, and so its compression, only while it is referenced. */
@@ -45,7 +51,8 @@ export class Owner {
   #listener: Listener | undefined
   #left: Promise<void> | undefined
 
-  constructor(parts: Parts, declared: DeclaredIndexes) {
+  constructor(parts: Parts, declared: DeclaredIndexes, rank: number) {
+    this.#rank = rank
     this.parts = parts
     this.#indexes = new HostedIndexes(parts, declared, (news) => this.announce(news))
     this.#requests = new HostedRequests(parts, {
@@ -93,6 +100,8 @@ export class Owner {
       pinned: new Map(),
       functions: [],
       durability: 'os',
+      rank: 0,
+      receivedBytes: 0,
       isGone: false,
       held: undefined,
       takeOver: () => this.leaveInBackground(peer)
@@ -110,7 +119,7 @@ export class Owner {
   /** A process that does not read its messages misses the news. */
   announce(news: News): void {
     for (const peer of this.#peers) {
-      if (peer.wire.queuedBytes > newsBytesMax || (peer.isLocal && news.notice === 'event')) continue
+      if (peer.wire.queuedBytes > queuedBytesMax || (peer.isLocal && news.notice === 'event')) continue
       if (news.notice === 'event') this.#sendStats(peer)
       send(peer, news)
     }
@@ -126,13 +135,31 @@ export class Owner {
     else if (peer.held !== undefined) peer.held.push([message, bytes])
     else if ('question' in message && message.call.type === 'task')
       void this.#answer(peer, message.question, message.call.task)
-    else this.#requests.receive(peer, message as Requests | Question, bytes)
+    else this.#accept(peer, message as Requests | Question, bytes)
+  }
+
+  // A burst of requests waits in the memory of its sender.
+  #accept(peer: Peer, message: Requests | Question, bytes: Buffer): void {
+    this.#requests.receive(peer, message, bytes)
+    peer.receivedBytes += bytes.length
+    if (peer.receivedBytes < queuedBytesMax) return
+    peer.receivedBytes = 0
+    peer.wire.pause()
+    void this.#requests.begun.then(() => peer.wire.resume())
   }
 
   #note(peer: Peer, message: NoticeToOwner): void {
     this.#sendStats(peer)
-    if (message.notice !== 'ping') peer.functions = message.functions
-    if (message.notice !== 'hello') return
+    if (message.notice === 'ping') return
+    peer.functions = message.functions
+    if (message.notice === 'hello') this.#greet(peer, message)
+    if (peer.rank > this.#rank && this.#indexes.areMaintainedBy(peer)) peer.takeOver()
+  }
+
+  #greet(peer: Peer, message: Extract<NoticeToOwner, { notice: 'hello' }>): void {
+    // An `open` ends the refusal of writes, as it does without `shared`.
+    if (message.isOpening && this.parts.writer.failure !== undefined) this.leaveInBackground()
+    peer.rank = message.rank
     peer.durability = message.durability
     const declaring = message.functions.map((index) => this.#indexes.declare(index, peer, 'if stored'))
     this.#hold(peer, Promise.allSettled(declaring))
@@ -233,8 +260,6 @@ export class Owner {
     }
   }
 }
-
-const newsBytesMax = 1 << 20
 
 function send({ wire }: Peer, message: FromOwner, bytes: Uint8Array = noBytes): void {
   wire.send(JSON.stringify(message), bytes)

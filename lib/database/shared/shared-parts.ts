@@ -100,9 +100,11 @@ export class SharedParts extends LinkedParts {
   noteOwner(wire: Wire, isOwner: boolean): void {
     const ownership = { isOwner, ownerPid: wire.peerPid }
     const { functions } = this.declarations
+    const { rank } = this.#succession
+    const isOpening = this.#ownership.ownerPid === 0
     this.#ownership = ownership
     this.#mirror.closePosition()
-    this.outbox.connect(wire, { notice: 'hello', functions, durability: this.settings.durability })
+    this.outbox.connect(wire, { notice: 'hello', functions, durability: this.settings.durability, rank, isOpening })
     callListener(() => this.emit('owner-changed', ownership))
   }
 

@@ -8,6 +8,7 @@ import { timers } from '../../base/timers.ts'
 import { join } from '../../disk/files.ts'
 import { Disk } from '../../disk/fs.ts'
 import type { OpenOptions } from '../../options/options.ts'
+import { ranks } from '../../processes/messages.ts'
 import type { Outbox } from '../../processes/outbox.ts'
 import { connect } from '../../processes/socket.ts'
 import { localWires, type Wire } from '../../processes/wire.ts'
@@ -55,6 +56,7 @@ export class Succession {
   readonly #alarm = new Alarm(() => this.#begin(false, 0))
   #owner: Owner | undefined
   #searching: Promise<void> | undefined
+  #isUnable = false
   #isExiting = false
   #isClosed = false
 
@@ -66,6 +68,12 @@ export class Succession {
   /** The ordinary database, while this process owns it. */
   get owned(): Parts | undefined {
     return this.#owner?.parts.isClosed === false ? this.#owner.parts : undefined
+  }
+
+  get rank(): number {
+    if (this.#isUnable) return ranks.unable
+    if (this.#candidacy.isGuest) return ranks.guest
+    return this.#context.settings.given.archive === undefined ? ranks.plain : ranks.archiving
   }
 
   /** Finds the first owner. */
@@ -127,6 +135,7 @@ export class Succession {
         if (!isTaken(error) && error.code !== this.obstacle?.code)
           emit('background-error', { what: 'taking over', error })
         this.obstacle = error
+        this.#isUnable ||= !isTaken(error)
         const isLate = timers.nowMs() - startMs >= limitMs
         if (isLate && error.code === 'VARVE_LOCKED') this.refusal = error
         if (isLate && !outbox.isNeeded) return
@@ -180,7 +189,8 @@ export class Succession {
       events,
       lockTimeoutMs: 0
     })
-    const owner = new Owner(parts, declarations)
+    this.#isUnable = false
+    const owner = new Owner(parts, declarations, this.rank)
     await owner.start().catch(async (error: unknown) => {
       await owner.leave().catch(noop)
       throw error

@@ -1,5 +1,6 @@
 // A shared database whose owner closes, ends, hangs or is killed.
-import { renameSync } from 'node:fs'
+import { readdirSync, renameSync, rmSync } from 'node:fs'
+import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
 import { scratch } from '../support/databases.ts'
 import { hurry } from '../support/hurry.ts'
@@ -84,6 +85,23 @@ test('an owner that hangs fails writes but not reads, and stays the only writer'
   const next = db.increment('n', 1000)
   thread.resume()
   expect([await next, isOwner(db)]).toEqual([1011, false])
+})
+
+test('an owner without the option archive hands over to a process that has it', async () => {
+  const cron = await join(scratch())
+  const db = await join(cron.path, { archive: { url: pathToFileURL(scratch()).href } })
+  await cron.put('a', '1')
+  await cron.flushArchive()
+  expect([isOwner(cron), isOwner(db)]).toEqual([false, true])
+})
+
+test('a poisoned database accepts writes again after an open in any process', async () => {
+  const { db } = await pair({ durability: 'sync' })
+  await db.put('a', '1')
+  for (const name of readdirSync(db.path)) if (name.endsWith('.wal')) rmSync(`${db.path}/${name}`)
+  expect([await codeOf(() => db.put('b', '2')), db.health]).toEqual(['VARVE_POISONED', 'poisoned'])
+  await join(db.path)
+  expect([await db.increment('a'), db.getSync('a'), db.health]).toEqual([2, '2', 'ok'])
 })
 
 test('no process takes over another directory at the same path', async () => {
