@@ -25,6 +25,7 @@ export const errorCodes = {
   VARVE_WRONG_TYPE: 'The key holds another type than the call works on.',
   VARVE_NO_GROUP: 'The stream or its consumer group does not exist.',
   VARVE_HISTORY_GONE: 'A change feed needs changes that were removed from the log, or that belong to another history.',
+  VARVE_ARCHIVE_CONFLICT: 'Another database writes to the archive.',
   VARVE_ENCODING_MISMATCH: 'Stored bytes do not fit the encoding that they are read with.',
   VARVE_MISSING_PACKAGE: 'An encoding needs a package that could not be loaded.',
   VARVE_ABORTED: 'The call was cancelled by its signal or by closing.',

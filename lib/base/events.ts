@@ -51,6 +51,13 @@ export interface Events {
   }
   /** Background work failed, for example a flush (`what`). It is tried again. */
   readonly 'background-error': { readonly what: string; readonly error: Error }
+  /**
+   * An upload to the archive has failed and is tried again. With the code VARVE_HISTORY_GONE the archive has a gap. With
+   * VARVE_ARCHIVE_CONFLICT it has another writer, and the uploads have ended.
+   */
+  readonly 'archive-error': { readonly error: Error }
+  /** Uploads succeed again. */
+  readonly 'archive-recovered': { readonly url: string }
   /** The files could not be written. All writes are refused until the database is opened again. */
   readonly poisoned: { readonly error: Error }
   /** Only in an attached thread: the owner has closed the database, or its thread has ended. */
@@ -76,6 +83,8 @@ const names: Readonly<Record<EventName, boolean>> = {
   flush: true,
   compaction: true,
   'background-error': true,
+  'archive-error': true,
+  'archive-recovered': true,
   poisoned: true,
   'owner-closed': true,
   'time-wanted': false
@@ -106,7 +115,7 @@ export function logEvent(
   event: EventName,
   detail: unknown
 ): void {
-  if (event === 'background-error' || event === 'poisoned') logger?.error(`varve ${event}: ${messageOf(detail)}`)
+  if (event === 'background-error' || event === 'archive-error' || event === 'poisoned') logger?.error(`varve ${event}: ${messageOf(detail)}`)
   if (event === 'snapshot-old') logger?.warn(`varve: ${oldOf(detail)}`)
   if (event === 'stall') logger?.warn(`varve: ${stallOf(detail)}`)
 }

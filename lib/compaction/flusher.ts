@@ -50,7 +50,7 @@ export class Flusher {
     const batch: readonly FrozenMemtable[] = [...tree.frozen].reverse()
     const newest = batch.at(-1)
     if (newest === undefined) return
-    const synced = log.syncHistory()
+    const synced = log.beforeFlush()
     if (synced !== undefined) await synced
     try {
       await this.#write(batch, newest)
@@ -81,7 +81,7 @@ export class Flusher {
     if (separates || table.compression !== undefined) await installer.requireFormat2()
     const output = newFile(this.#context)
     const values = separates ? { bytesMin, output: newFile(this.#context), table: lasting } : undefined
-    const facts = { snapshots: snapshots(), expiredMs: 0, bottommost: false, deeper: everything }
+    const facts = flushFacts(snapshots())
     const result = await outcome(native.flushJob(engine, { memtables, output, table, facts, values }))
     const tables = writtenTables(values === undefined ? [output] : [output, values.output], result)
     const add = tables.map((file) => ({ level: isValueFile(file) ? valueLevel : 0, table: file }))
@@ -98,3 +98,7 @@ export class Flusher {
 
 // A flush does not look at the tables below, so it must assume that they may contain every key.
 const everything: readonly (readonly Uint8Array[])[] = [[new Uint8Array(0), new Uint8Array(65_600).fill(255)]]
+
+export function flushFacts(snapshots: number[]): native.MergeFacts {
+  return { snapshots, expiredMs: 0, bottommost: false, deeper: everything }
+}

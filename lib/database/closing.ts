@@ -39,6 +39,7 @@ async function closeOnce(parts: Parts): Promise<void> {
   await writer.close()
   if (parts.endSharing !== undefined) await parts.endSharing()
   await parts.applier?.close()
+  if (parts.archiver !== undefined) await parts.archiver.close()
   await Promise.all(parts.pins.live().map((pinned) => pinned.release()))
   parts.pins.close()
   let failure = recovered.manifest === undefined ? undefined : await closeFiles(parts, recovered.manifest)

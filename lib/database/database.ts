@@ -23,6 +23,7 @@ import { compressionOf } from '../options/options.ts'
 import { slabValueBytesMax } from '../read/slabs.ts'
 import type { Snapshot } from '../read/snapshot.ts'
 import type { TransactionOptions } from '../write/transactions.ts'
+import { flushArchive } from './archiving.ts'
 import { closeParts } from './closing.ts'
 import { runCopy } from './copying.ts'
 import { FollowingParts } from './following-parts.ts'
@@ -321,6 +322,16 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    */
   async backup(dest: string, options: BackupOptions = {}): Promise<Backup> {
     return runCopy(this.parts, (source) => backup(source, dest, options))
+  }
+
+  /**
+   * Uploads at once, and resolves when all earlier writes can be restored from the archive. If it rejects, the upload is
+   * still repeated in the background.
+   *
+   * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_INVALID_ARGUMENT
+   */
+  flushArchive(): Promise<void> {
+    return flushArchive(this.parts)
   }
 
   /** Statistics of all parts of the database, as plain data. */

@@ -13,6 +13,7 @@ import { OpenLogs } from '../log/open-logs.ts'
 import { type Environment, type OpenOptions, realEnvironment, type Settings, settingsOf } from '../options/options.ts'
 import { Host } from '../threads/host.ts'
 import { sharedName } from '../threads/messages.ts'
+import { startArchiver } from './archiving.ts'
 import { AttachedParts } from './attached-parts.ts'
 import { closeParts } from './closing.ts'
 import { Database } from './database.ts'
@@ -104,6 +105,10 @@ export async function openParts(
     await shrinkAtOpen(parts)
     parts.health.check()
     parts.collectionSweeper.start()
+    const { archive } = settings
+    if (archive !== undefined && role !== 'joining') {
+      await closingOnError(parts, async () => startArchiver(parts, archive, () => environmentOf(settings)))
+    }
   }
   if (parts.settings.logExpiries && parts.recovered.manifest !== undefined && role === 'standalone') {
     await closingOnError(parts, async () => void new ExpiryLogger(parts.history, new IndexStore(parts)).run())

@@ -2,6 +2,7 @@
 
 import { EventEmitter } from 'node:events'
 import native from '#native'
+import type { Archiver } from '../archive/archiver.ts'
 import { VarveError } from '../base/errors.ts'
 import { type Emit, logEvent } from '../base/events.ts'
 import { Dispatcher } from '../changes/dispatcher.ts'
@@ -80,6 +81,7 @@ export class Parts {
   readonly sweeps = new Set<Promise<void>>()
   /** Whether an index that cannot take a write is left to a rebuild, instead of refusing the write. */
   acceptsAllWrites = false
+  archiver: Archiver | undefined
   isClosed = false
   closed: Promise<void> | undefined
   /** Ends the work for or with other threads and processes, when the database closes. */

@@ -4,9 +4,10 @@
 // file, and files that the manifest does not name are removed. A read-only open writes nothing.
 
 import native from '#native'
+import { restoreMissing } from '../archive/missing.ts'
 import { VarveError } from '../base/errors.ts'
 import { lockDirectory, makeDirectories, noDatabase } from '../disk/directory.ts'
-import { currentName, identityName, isSocketName, join, manifestName, parseName, tableName, walName } from '../disk/files.ts'
+import { currentName, identityName, isSocketName, join, manifestName, parseName, restoringName, tableName, walName } from '../disk/files.ts'
 import { Disk, isNotFound } from '../disk/fs.ts'
 import { checkIdentity, writeIdentity } from '../disk/identity.ts'
 import { outcome } from '../disk/jobs.ts'
@@ -78,6 +79,7 @@ export async function recover(
   try {
     const lock = await lockDirectory(disk, directory, !settings.readOnly, settings.lockTimeoutMs)
     held.add(lock)
+    if (role === 'standalone' && restoresIfMissing(settings)) await restoreMissing(disk, directory, settings, environment)
     const engine = createEngine(disk, settings)
     held.add(engine)
     return await recoverLocked(disk, directory, settings, environment, { role, lock, engine, held })
@@ -87,12 +89,14 @@ export async function recover(
   }
 }
 
+const restoresIfMissing = ({ archive, readOnly }: Settings): boolean => archive?.restoreIfMissing === true && !readOnly
+
 // Opens the directory before it is locked, so that the lock and all files are in the same directory even if it is
 // renamed.
 export async function enter(outside: Disk, directory: string, settings: Settings): Promise<Disk> {
   const isThere = (await outside.statIfThere(directory)) !== undefined
   if (!isThere) {
-    if (!settings.createIfMissing || settings.readOnly) throw noDatabase(directory)
+    if (settings.readOnly || !(settings.createIfMissing || restoresIfMissing(settings))) throw noDatabase(directory)
     await makeDirectories(outside, directory)
   }
   return outside.hold(directory)
@@ -145,7 +149,8 @@ async function recoverLocked(
     manifest = await Manifest.create(disk, directory, number, version, nextNumber)
     try {
       await removeOrphans(disk, directory, names, state.version, replayed.unused)
-      retention = await trimReplayed({ engine, disk, directory, walNumbers }, droppable(version), settings.historyBytes)
+      const log = { engine, disk, directory, walNumbers }
+      retention = await trimReplayed(log, droppable(version), settings.historyBytes, settings.archive !== undefined)
     } catch (error) {
       await manifest.close()
       throw error
@@ -179,7 +184,7 @@ async function newSegment(
   number: number,
   segmentBytes: number,
   version: Version,
-  { historyBytes }: Settings,
+  { historyBytes, archive }: Settings,
   { random }: Environment
 ): Promise<NonNullable<native.ReplayRequest['copyTo']>> {
   const bytes = version.member === undefined ? firstReservedBytes : segmentBytes
@@ -191,7 +196,7 @@ async function newSegment(
     number,
     id: random(16),
     life: random(8),
-    ...mergingOf(segmentBytes, droppable(version), historyBytes)
+    ...mergingOf(segmentBytes, archive === undefined ? droppable(version) : 0, historyBytes)
   }
 }
 
@@ -264,6 +269,10 @@ export async function loadState(
 ): Promise<State> {
   const name = await currentManifest(disk, directory)
   if (name === undefined) {
+    if (names.includes(restoringName)) {
+      const text = `The restore into ${directory} is not complete. Open it with archive.restoreIfMissing, or remove it.`
+      throw new VarveError('VARVE_NOT_FOUND', text, { file: directory })
+    }
     const left = names.filter((one) => ['table', 'manifest'].includes(parseName(one).kind))
     // If there are no tables, the creation of the database was interrupted before CURRENT existed, and nothing is lost.
     // Tables contain data, so CURRENT must have existed and was lost.

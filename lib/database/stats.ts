@@ -1,6 +1,7 @@
 // The statistics that `db.stats()` returns.
 
 import native from '#native'
+import type { ArchiveStats } from '../archive/types.ts'
 import type { HealthState } from '../base/events.ts'
 import { valueSizesOf } from '../tree/version.ts'
 import type { Parts } from './parts.ts'
@@ -18,6 +19,8 @@ export interface OpenReads {
 /** The statistics that `db.stats()` returns. Counters start at 0 when the database is opened. */
 export interface Stats {
   readonly health: HealthState
+  /** Only with the option `archive`. */
+  readonly archive?: ArchiveStats
   readonly disk: {
     /** The last measured free space; undefined if it is not known. */
     readonly freeBytes: number | undefined
@@ -141,6 +144,7 @@ export function statsOf(parts: Parts): Stats {
   const { index, sequence, syncedIndex, term } = log.state()
   return {
     health: health.state,
+    ...(parts.archiver && { archive: parts.archiver.stats() }),
     disk: { freeBytes: health.freeBytes, reserveBytes: health.reserveBytes, stops: health.counts.stops },
     log: {
       lastIndex: index,

@@ -22,6 +22,8 @@ export const isSocketName = (name: string): boolean => /^SOCKET(-[0-9a-f]{24,48}
 export const positionName = 'POSITION'
 /** Describes the cluster that a member belongs to; the server writes it. */
 export const clusterFileName = 'cluster.json'
+/** Exists while `open` restores the database from its archive. */
+export const restoringName = 'RESTORE.tmp'
 export const walName = (number: number): string => `${digits(number)}.wal`
 export const tableName = (number: number): string => `${digits(number)}.sst`
 export const manifestName = (number: number): string => `MANIFEST-${digits(number)}`
@@ -32,7 +34,7 @@ const fixed: Readonly<Record<string, FileKind>> = { CURRENT: 'current', LOCK: 'l
 export function parseName(name: string): FileName {
   const kind = Object.hasOwn(fixed, name) ? fixed[name] : undefined
   if (kind !== undefined) return { kind, number: 0 }
-  if (/^(CURRENT|IDENTITY)\.tmp$/.test(name)) return { kind: 'temporary', number: 0 }
+  if (/^(CURRENT|IDENTITY|RESTORE)\.tmp$/.test(name)) return { kind: 'temporary', number: 0 }
   const numbered = /^(?:(MANIFEST)-)?(\d{6,15})(?:\.(wal|sst))?$/.exec(name)
   if (numbered === null) return { kind: 'foreign', number: 0 }
   const number = Number(numbered[2])

@@ -21,7 +21,7 @@ import { attempt, type Disk, isFull, isOutOfDescriptors, isPermanent } from '../
 import { outcome } from '../disk/jobs.ts'
 import type { OpenLogs } from './open-logs.ts'
 import { RecycledSegments } from './recycled-segments.ts'
-import type { Retention } from './retention.ts'
+import type { LogReader, Retention } from './retention.ts'
 import { SyncChoice } from './sync-choice.ts'
 import { SyncSleep } from './sync-sleep.ts'
 import { WriteBuffering } from './write-buffering.ts'
@@ -88,6 +88,8 @@ export class Log {
   #firstIndex: number
   /** Set while a change feed waits for the next record. */
   onAppend: (() => void) | undefined = undefined
+  /** Set if the log is archived. */
+  onFlush: (() => void) | undefined = undefined
 
   constructor(options: LogOptions) {
     this.#options = options
@@ -357,13 +359,14 @@ export class Log {
     return true
   }
 
-  /** Called before a flush. Recovery discards a log that ends before the tables do, and with it the history. */
-  syncHistory(): Promise<void> | undefined {
-    return this.#retention.hasHistory ? this.sync().catch((error: Error) => this.#noteFailedSync(error)) : undefined
+  /** Recovery discards a log that ends before the tables do, and with it the history. */
+  beforeFlush(): Promise<void> | undefined {
+    this.onFlush?.()
+    return this.#retention.outlivesProcess ? this.sync().catch((error: Error) => this.#noteFailedSync(error)) : undefined
   }
 
   /** Keeps the entries from this index on, even if they are flushed, as far as the size of the log allows. */
-  keepFrom(index: number, reader?: 'feeds'): void {
+  keepFrom(index: number, reader?: LogReader): void {
     this.#retention.keepFrom(index, reader)
   }
 
@@ -390,6 +393,11 @@ export class Log {
     const { disk, directory } = this.#options
     const free = await disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY)
     await this.dropAll(Math.min(index, this.#retention.droppable(this.#activeBytes, free)))
+  }
+
+  /** `dropBelow`, if a reader has released a segment since the flush. */
+  async dropReleased(index: number): Promise<void> {
+    if (this.#retention.hasUnneeded(index)) await this.dropBelow(index)
   }
 
   /** `dropBelow` without regard to `keepFrom`. */

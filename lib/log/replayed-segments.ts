@@ -39,21 +39,22 @@ interface Replayed {
 }
 
 /**
- * Removes the segments up to the entry `droppable`, except for the history. REQUIRES: files that are not part of the
- * log were removed.
+ * Removes the segments up to the entry `droppable`, except for the history. An archived log is kept until the bucket tells
+ * what it has. REQUIRES: files that are not part of the log were removed.
  */
-export async function trimReplayed(replayed: Replayed, droppable: number, historyBytes: number): Promise<Retention> {
+export async function trimReplayed(replayed: Replayed, droppable: number, historyBytes: number, isArchived: boolean): Promise<Retention> {
   const { engine, disk, directory, walNumbers } = replayed
   const lastIndex = native.walState(engine).index
   const drop = async (index: number): Promise<void> => {
     for (const path of native.dropSegments(engine, index)) await disk.unlink(path)
   }
-  if (historyBytes === 0) {
+  if (historyBytes === 0 && !isArchived) {
     await drop(droppable)
     const bytes = await bytesOf(disk, directory, walNumbers)
     return new Retention(bytes > 0 ? [{ lastIndex, bytes }] : [], 0)
   }
   const retention = new Retention(await segmentsOf(replayed, lastIndex), historyBytes)
+  if (isArchived) retention.keepFrom(0, 'archive')
   const freeBytes = await disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY)
   await drop(Math.min(droppable, retention.droppable(0, freeBytes)))
   retention.noteFirst(native.walState(engine).firstIndex)
@@ -77,7 +78,7 @@ async function segmentsOf({ disk, directory, walNumbers }: Replayed, lastIndex: 
     const bytes = (await disk.statIfThere(path))?.size ?? 0
     if (bytes < previousIndexAt + 8) continue
     segments.unshift({ lastIndex: end, bytes })
-    end = Math.min(end, Number((await disk.readFile(path, bytes)).readBigUInt64LE(previousIndexAt)))
+    end = Math.min(end, Number((await disk.readStart(path, previousIndexAt + 8)).readBigUInt64LE(previousIndexAt)))
   }
   return segments
 }

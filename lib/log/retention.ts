@@ -1,6 +1,6 @@
 // Retention: the part of the log that is kept although it is flushed: for other members of a cluster, for open change
-// feeds, and as the history for later feeds. Its size is limited, so that a reader that has stopped does not fill the
-// disk. A member that needs an older entry gets a snapshot instead.
+// feeds, for an archive, and as the history for later feeds. Its size is limited, so that a reader that has stopped does
+// not fill the disk. A member that needs an older entry gets a snapshot instead, and an archive a new base backup.
 
 /** The log takes at most this many bytes on disk, apart from entries that are not flushed yet. */
 const keptBytesMax = 512 << 20
@@ -12,11 +12,13 @@ export interface SealedSegment {
   readonly bytes: number
 }
 
+export type LogReader = 'members' | 'feeds' | 'archive'
+
 export class Retention {
   /** Segments to which nothing is appended any more, in the order of their entries. */
   #sealed: SealedSegment[]
   #keepFrom = Number.POSITIVE_INFINITY
-  readonly #needed = { members: Number.POSITIVE_INFINITY, feeds: Number.POSITIVE_INFINITY }
+  readonly #needed = { members: Number.POSITIVE_INFINITY, feeds: Number.POSITIVE_INFINITY, archive: Number.POSITIVE_INFINITY }
   readonly #historyBytes: number
 
   /** `replayed`: the segments that earlier processes have written. */
@@ -40,9 +42,20 @@ export class Retention {
   }
 
   /** Keeps the entries from this index on. Infinity keeps none. */
-  keepFrom(index: number, reader: 'members' | 'feeds' = 'members'): void {
+  keepFrom(index: number, reader: LogReader = 'members'): void {
     this.#needed[reader] = index
-    this.#keepFrom = Math.min(this.#needed.members, this.#needed.feeds)
+    this.#keepFrom = Math.min(this.#needed.members, this.#needed.feeds, this.#needed.archive)
+  }
+
+  /** Whether a later process may need flushed entries. */
+  get outlivesProcess(): boolean {
+    return this.hasHistory || this.#needed.archive !== Number.POSITIVE_INFINITY
+  }
+
+  /** Whether a segment up to this index is kept although nothing needs it. */
+  hasUnneeded(index: number): boolean {
+    const [oldest] = this.#sealed
+    return oldest !== undefined && oldest.lastIndex <= Math.min(index, this.droppable(0, Number.POSITIVE_INFINITY))
   }
 
   noteSealed(lastIndex: number, bytes: number): void {

@@ -13,6 +13,8 @@ import {
   type KeyEncoding,
   type ValueEncoding
 } from '../bytes/encodings.ts'
+import { type ArchiveOptions, type ArchiveSettings, archiveSettingsOf } from './archive.ts'
+import { bytesOption, flag } from './values.ts'
 
 /** When a write resolves. The option `durability` of `open` explains the values. */
 export type Durability = 'interval' | 'sync' | 'os'
@@ -154,6 +156,8 @@ export interface OpenOptions<
   readonly createIfMissing?: boolean
   /** Rejects with VARVE_EXISTS if the directory already contains a database. Default false. */
   readonly errorIfExists?: boolean
+  /** Uploads the log every second, and base backups. It has no effect with `readOnly` or `attach`. Default: none. */
+  readonly archive?: ArchiveOptions | undefined
   readonly limits?: LimitOptions
   /** Receives messages about stalls, old snapshots and failed background work. Default: none. */
   readonly logger?: Logger
@@ -189,6 +193,7 @@ export interface Settings extends Encodings {
   readonly createIfMissing: boolean
   readonly errorIfExists: boolean
   readonly lockTimeoutMs: number
+  readonly archive: ArchiveSettings | undefined
   readonly limits: Limits
   readonly logger: Logger | undefined
   readonly events: EventListeners
@@ -272,6 +277,7 @@ export const optionNames: readonly string[] = [
   'createIfMissing',
   'errorIfExists',
   'lockTimeoutMs',
+  'archive',
   'limits',
   'logger',
   'events',
@@ -323,6 +329,7 @@ export function settingsOf(options: OpenOptions = {}): Settings {
     createIfMissing: flag('createIfMissing', options.createIfMissing, true),
     errorIfExists: flag('errorIfExists', options.errorIfExists, false),
     lockTimeoutMs: bytesOption('lockTimeoutMs', options.lockTimeoutMs, 0, 0, 2 ** 31 - 1),
+    archive: options.archive === undefined ? undefined : archiveSettingsOf(options.archive),
     limits: limitsOf(options.limits),
     logger: options.logger,
     events: eventsOf(options.events),
@@ -376,20 +383,6 @@ function limitsOf(given: LimitOptions = {}): Limits {
 function suggestion(name: string, names: readonly string[]): string {
   const near = names.find((other) => other.startsWith(name) || name.startsWith(other)) ?? nearest(name, names)
   return near === undefined ? '' : `; did you mean '${near}'`
-}
-
-function bytesOption(name: string, value: unknown, fallback: number, least: number, most: number): number {
-  if (value === undefined) return fallback
-  if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < least || value > most) {
-    throw invalid(`${name} must be a whole number from ${least} to ${most}, not ${String(value)}.`)
-  }
-  return value
-}
-
-function flag(name: string, value: unknown, fallback: boolean): boolean {
-  if (value === undefined) return fallback
-  if (typeof value !== 'boolean') throw invalid(`${name} must be true or false, not ${String(value)}.`)
-  return value
 }
 
 function choice<Choice extends string>(

@@ -16,6 +16,7 @@
 //    VARVE_READ_ONLY.
 
 import native from '#native'
+import type { Archiver } from '../archive/archiver.ts'
 import { assert } from '../base/assert.ts'
 import { invalid, VarveError } from '../base/errors.ts'
 import { Batch } from '../bytes/batch.ts'
@@ -41,6 +42,7 @@ export { partOperationsMax, partsOf } from '../bytes/batch-parts.ts'
 export { operationsOf } from '../bytes/batch-reader.ts'
 export { type EntryBody, type EntryKind, emptyBody, type LogEntry } from '../log/entry.ts'
 export type { EntryLog, HardState } from '../log/entry-log.ts'
+export { archiveSettingsOf } from '../options/archive.ts'
 export { lineOfTable, type TableLine, tableOfLine } from '../tree/manifest.ts'
 export type { PinnedVersion } from '../tree/tree.ts'
 export type { FlushedState, MemberIdentity, TableFile, Version } from '../tree/version.ts'
@@ -185,6 +187,11 @@ export class Member {
       failure: () => parts.writer.failure,
       onPoison: (error) => parts.poison(error)
     })
+  }
+
+  /** Only with the option `archive`. */
+  get archiver(): Pick<Archiver, 'lead'> | undefined {
+    return this.#parts.archiver
   }
 
   /** The position of the last applied entry, with the membership at that entry. */

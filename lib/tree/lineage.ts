@@ -63,7 +63,7 @@ export function withSession(lineage: Lineage | undefined, sequence: number, rand
   return { ...rest, sessions: [...written, [idOf(random, 4), sequence]] }
 }
 
-function pointAt({ line, sessions }: Lineage, sequence: number): ResumePoint {
+export function pointAt({ line, sessions }: Lineage, sequence: number): ResumePoint {
   return { line, session: sessions.findLast(([, after]) => after < sequence)?.[0] ?? unnamed, sequence }
 }
 
@@ -74,11 +74,16 @@ function names(point: ResumePoint, { line, session, sequence }: ResumePoint): bo
   return point.line === unnamed || (point.line === line && (point.session === session || session === unnamed))
 }
 
+/** Whether the position is a state of this line, which ends at `lastSequence`. */
+export function isInHistory(point: ResumePoint, lineage: Lineage, lastSequence: number): boolean {
+  return point.sequence <= lastSequence && names(point, pointAt(lineage, point.sequence))
+}
+
 /** The sequence after which a feed continues. Throws VARVE_HISTORY_GONE for a position of another history. */
 export function sequenceOf(point: ResumePoint, lineage: Lineage, lastSequence: number): number {
   const { fork } = lineage
   if (fork !== undefined && names(point, fork.origin)) return fork.sequence
-  if (point.sequence <= lastSequence && names(point, pointAt(lineage, point.sequence))) return point.sequence
+  if (isInHistory(point, lineage, lastSequence)) return point.sequence
   const position = point.line === unnamed ? `Sequence ${point.sequence}` : `The token ${encodeToken(point)}`
   throw new VarveError(
     'VARVE_HISTORY_GONE',

@@ -1,0 +1,90 @@
+// Finds the spans of an archive that can be restored, and the base and chunks that lead to a moment in them. It reads
+// the catalogues and one chunk of each stretch, so it does not notice damage of the other objects.
+
+import { VarveError } from '../base/errors.ts'
+import type { Catalogue } from '../copies/catalogue.ts'
+import { emptyVersion } from '../tree/version.ts'
+import type { Chain } from './chain.ts'
+import type { Link } from './chunk.ts'
+import type { ArchiveMoment, ArchiveSpan } from './types.ts'
+
+export interface Span extends ArchiveSpan {
+  /** The bases from which the log leads into the span, the oldest first. There is at least one. */
+  readonly bases: readonly Catalogue[]
+  readonly firstNumber: number
+  readonly lastNumber: number
+  /** The archive knows of no other state than `last` until this time. */
+  readonly untilMs: number
+}
+
+/** Without either field, the newest moment. */
+export type Moment = Partial<ArchiveMoment>
+
+export interface Route {
+  readonly span: Span
+  readonly base: Catalogue
+  /** The moment is reached in this chunk or before it. */
+  readonly lastNumber: number
+}
+
+const emptyBase: Catalogue = { id: 0, createdMs: 0, database: '', flushed: emptyVersion.flushed, tables: [] }
+
+/** The newest span comes first. `catalogues` are the readable ones, and were listed before this call. */
+export async function* spansOf(chain: Chain, catalogues: readonly Catalogue[]): AsyncGenerator<Span> {
+  const all = (await chain.firstNumber()) === 1 ? [emptyBase, ...catalogues] : catalogues
+  let next: Link | undefined
+  for await (const { link, lastNumber } of chain.stretches((await chain.findEnd()).number)) {
+    const { series, stretch } = link
+    const momentOf = ({ timeMs, sequence }: ArchiveMoment) => ({ timeMs: Math.max(timeMs, stretch.timeMs), sequence })
+    const place = { series, firstNumber: stretch.number, lastNumber }
+    const bases = all.filter(({ id }) => id >= link.basesFrom && id <= lastNumber)
+    // If a gap has followed while a base was uploaded, that base is a span of one moment.
+    const newest = bases.at(-1)
+    if (newest !== undefined && newest.id > stretch.number && newest.flushed.index > link.last.index) {
+      const only = momentOf(newest.flushed)
+      yield { ...place, first: only, last: only, bases: bases.splice(-1), untilMs: only.timeMs }
+    }
+    const [oldest] = bases
+    if (oldest !== undefined) {
+      const [first, last] = [momentOf(oldest.id < stretch.number ? stretch : oldest.flushed), momentOf(link.last)]
+      const endMs = next?.series === series ? 0 : (next?.stretch.timeMs ?? Number.POSITIVE_INFINITY)
+      yield { ...place, first, last, bases, untilMs: Math.max(endMs, last.timeMs) }
+    }
+    next = link
+  }
+}
+
+function contains({ first, last, untilMs }: Span, { timeMs, sequence }: Moment): boolean {
+  if (sequence !== undefined) return sequence >= first.sequence && sequence <= last.sequence
+  return timeMs === undefined || (timeMs >= first.timeMs && timeMs <= untilMs)
+}
+
+/** Rejects with VARVE_NOT_FOUND if no span has the moment. */
+export async function routeTo(chain: Chain, catalogues: readonly Catalogue[], moment: Moment): Promise<Route> {
+  const { timeMs = Number.POSITIVE_INFINITY, sequence = Number.POSITIVE_INFINITY } = moment
+  const others: Span[] = []
+  for await (const span of spansOf(chain, catalogues)) {
+    others.unshift(span)
+    if (!contains(span, moment)) continue
+    const at = span.bases.findLastIndex(
+      ({ id, flushed }) => id < span.firstNumber || (flushed.timeMs <= timeMs && flushed.sequence <= sequence)
+    )
+    // The next base is beyond the moment. The log had reached it when the base after it was announced.
+    return { span, base: span.bases[at] as Catalogue, lastNumber: span.bases[at + 2]?.id ?? span.lastNumber }
+  }
+  throw notRestorable(chain.bucket.url, moment, others)
+}
+
+const namedSpansMax = 5
+
+function notRestorable(url: string, moment: Moment, spans: readonly Span[]): VarveError {
+  const text = ({ timeMs = 0, sequence }: Moment): string =>
+    moment.sequence === undefined ? new Date(timeMs).toISOString() : `sequence ${sequence}`
+  const named = spans.slice(-namedSpansMax).map(({ first, last }) => `${text(first)} to ${text(last)}`)
+  const more = spans.length > named.length ? ', and earlier spans that varve backups lists' : ''
+  const message =
+    spans.length === 0
+      ? `The archive ${url} has no complete base backup, so nothing can be restored.`
+      : `The archive ${url} cannot restore ${text(moment)}. It has ${named.join(', ')}${more}.`
+  return new VarveError('VARVE_NOT_FOUND', message, { file: url })
+}

@@ -1,0 +1,34 @@
+// Connects an open database with its archive.
+
+import { Archiver } from '../archive/archiver.ts'
+import { LocalLog } from '../archive/local-log.ts'
+import { invalid } from '../base/errors.ts'
+import type { Emit } from '../base/events.ts'
+import { openBucket } from '../buckets/bucket.ts'
+import type { ArchiveSettings } from '../options/archive.ts'
+import type { Environment } from '../options/options.ts'
+import { copySourceOf } from './copying.ts'
+import type { Parts } from './parts.ts'
+
+export function startArchiver(parts: Parts, settings: ArchiveSettings, environmentOf: () => Environment): void {
+  const emit: Emit = (event, detail) => {
+    // A backup must not fail without notice.
+    const isHeard = parts.settings.logger !== undefined || parts.events.listenerCount(event) > 0
+    if (!isHeard && 'error' in detail) process.emitWarning(`varve: ${detail.error.message}`)
+    // A listener that throws must not end the uploads.
+    queueMicrotask(() => parts.emit(event, detail))
+  }
+  const bucket = openBucket(settings.url, settings, environmentOf)
+  const source = { ...copySourceOf(parts), clock: parts.time.local }
+  parts.archiver = new Archiver({ settings, bucket, local: new LocalLog(parts), source, emit })
+  parts.log.onFlush = parts.archiver.noteFlush
+}
+
+export async function flushArchive(parts: Parts): Promise<void> {
+  parts.checkOwner()
+  const { archiver, writer } = parts
+  if (archiver === undefined) throw invalid('flushArchive needs a database that was opened with the option archive.')
+  await writer.settle()
+  await archiver.flush()
+  if (writer.failure !== undefined) throw writer.failure
+}
