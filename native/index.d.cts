@@ -17,9 +17,10 @@
 //    `space` write the id as a varint before the user's key. The result is the "stored form" of the key.
 //  - `Lane x` in a comment names the executor's queue that runs the job.
 //
-// Larger types are in recovery.d.cts and structures.d.cts, the functions for threads in ports.d.cts, and those for the
-// files of the log in segments.d.cts.
+// Larger types are in recovery.d.cts and structures.d.cts, the functions for threads in ports.d.cts, those for processes in
+// mirrors.d.cts, and those for the files of the log in segments.d.cts.
 
+import './mirrors.cjs'
 import './ports.cjs'
 import './segments.cjs'
 
@@ -43,7 +44,7 @@ declare namespace native {
   type Receiver = number & { readonly brand: 'Receiver' }
   type Timer = number & { readonly brand: 'Timer' }
   type StoreHandle = FileSystem | Executor | Engine | Memtable | Table | Segment | Scan | AppendFile | Lock
-  type Handle = StoreHandle | Cache | Reactor | Port
+  type Handle = StoreHandle | Cache | Reactor | Port | PositionFile | Tail
   /** A job is a number. `Result` only tells the type checker what its outcome is. */
   type Job<Result> = number & { readonly result?: Result }
 
@@ -134,8 +135,8 @@ declare namespace native {
   type Place = { device: number; inode: number; isDirectory: boolean }
   type Stat = Place & { size: number; allocatedBytes: number; modifiedMs: number }
   function readFile(executor: Executor, fs: FileSystem, path: string, bytesMax: number): Job<Buffer>
-  /** The first bytes of a file of any size. */
-  function readStart(executor: Executor, fs: FileSystem, path: string, bytesMax: number): Job<Buffer>
+  /** A part of a file. It is shorter than `bytesMax` only at the end of the file. */
+  function readRange(executor: Executor, fs: FileSystem, path: string, offset: number, bytesMax: number): Job<Buffer>
   /** Creates the file, writes `bytes` and syncs it. */
   function writeFile(executor: Executor, fs: FileSystem, path: string, bytes: Uint8Array): Job<void>
   function rename(executor: Executor, fs: FileSystem, from: string, to: string): Job<void>

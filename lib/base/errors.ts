@@ -17,6 +17,8 @@ export const errorCodes = {
     'A write or sync of the log failed, so nothing more may be written until the database is opened again.',
   VARVE_READ_ONLY: 'The database was opened with readOnly.',
   VARVE_OWNER_ONLY: 'The call is not available in a thread that opened the database with attach.',
+  VARVE_OWNER_TIMEOUT: 'No owner of a shared database has answered in time. A write was not executed.',
+  VARVE_OUTCOME_UNKNOWN: 'The owner of a shared database has not answered a write, which it may have executed.',
   VARVE_CLOSED: 'The database, snapshot or iterator was closed, or the space dropped.',
   VARVE_TOO_LARGE: 'A key, value or batch is over its limit, or a value does not fit into the given buffer.',
   VARVE_CONFLICT: 'A transaction conflicted with other writes more often than it may be retried.',

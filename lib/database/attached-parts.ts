@@ -4,24 +4,16 @@
 import native from '#native'
 import { noop } from '../base/empty.ts'
 import { VarveError } from '../base/errors.ts'
-import type { ChangeSource } from '../changes/source.ts'
 import { Disk, isNotFound } from '../disk/fs.ts'
 import { IndexedSpace } from '../indexes/indexed-space.ts'
 import type { Environment, Settings } from '../options/options.ts'
 import type { Point } from '../read/pins.ts'
-import { Link, ownerClosed } from '../threads/link.ts'
-import { sharedName } from '../threads/messages.ts'
-import { commitRemotely, RemoteConditional } from '../threads/remote-decisions.ts'
-import { RemoteSource } from '../threads/remote-source.ts'
-import { RemoteSpaces, RemoteWriter } from '../threads/remote-writes.ts'
+import { ownerClosed } from '../threads/link.ts'
+import { ownerPort, sharedName } from '../threads/messages.ts'
 import { SharedPins } from '../threads/shared-pins.ts'
 import { Alarm } from '../tree/alarm.ts'
-import { emptyVersion } from '../tree/version.ts'
-import { Transactions } from '../write/transactions.ts'
 import { closeParts } from './closing.ts'
-import { AttachedCalls } from './collections/attached-calls.ts'
-import { unlocked } from './live-recovery.ts'
-import { Parts } from './parts.ts'
+import { emptyState, LinkedParts } from './linked-parts.ts'
 import type { Recovered } from './recovery.ts'
 
 /** The bits of `native.catchUp`. */
@@ -29,20 +21,15 @@ const [newView, newSystem, closed] = [1, 2, 4]
 /** How often an idle thread releases the view that it has read last. */
 const tickMs = 1_000
 
-export class AttachedParts extends Parts {
-  override readonly writer: RemoteWriter
-  override readonly spaces: RemoteSpaces
-  override readonly conditional: RemoteConditional
-  override readonly transactions: Transactions
+export class AttachedParts extends LinkedParts {
   override readonly pins: SharedPins
   readonly #port: native.Port
-  readonly #link: Link
-  readonly #source: RemoteSource
   readonly #alarm = new Alarm(() => this.#tick())
   #viewNumber = 0
   /** Whether the names of spaces and the records of indexes have to be read again. */
   #isOutdated = true
   #hasOwnerClosed = false
+  #hasPort = true
   /** What the owner has answered last. */
   #allowsCollections = false
   /** Why the engine could not move to the state after the last replies. */
@@ -55,7 +42,7 @@ export class AttachedParts extends Parts {
     })
     const disk = await outside.hold(directory)
     const engine = native.createEngine(disk.executor, disk.fs, 0)
-    const port = native.openPort(engine, name, false, () => parts.#link.receive())
+    const port = native.openPort(engine, name, false, () => parts.#receive())
     if (port === undefined) {
       native.release(engine)
       disk.release()
@@ -72,37 +59,18 @@ export class AttachedParts extends Parts {
     empty: Recovered,
     port: native.Port
   ) {
-    super(directory, settings, environment, empty)
+    super(directory, settings, environment, empty, {
+      post: (message, bytes) => native.postMessage(port, ownerPort, JSON.stringify(message), bytes),
+      keepAlive: (isOn) => native.refPort(port, isOn)
+    })
     const { time, emit } = this
     this.#port = port
-    this.#link = new Link({
-      port,
-      isDurable: settings.durability === 'sync',
-      onReplies: (timeMs) => {
-        time.reach(timeMs)
-        this.#catchUpQuietly()
-      },
-      onOwnerClosed: () => {
-        this.#hasOwnerClosed = true
-        void closeParts(this)
-        emit('owner-closed', { error: ownerClosed() })
-      }
-    })
-    this.#source = new RemoteSource(this.#link, this)
     const ageMsMax = settings.limits.snapshotAgeMaxMs
     this.pins = new SharedPins({ clock: time.local, ageMsMax, emit, onClosed: noop, onRefreshed: noop }, port)
-    this.writer = new RemoteWriter(this.writerContext(), this.#link, () => {
-      if (this.#lag !== undefined) throw this.#lag
-    })
-    this.spaces = new RemoteSpaces(this.spacesContext(), this.#link)
-    this.conditional = new RemoteConditional(this)
-    this.transactions = new Transactions({
-      ...this.transactionsContext(),
-      commit: (attempt, sync, prepared) => commitRemotely(this.spaces, attempt, sync, prepared)
-    })
     this.endSharing = async () => {
       this.#alarm.end()
       this.pins.forgetPort()
+      this.#hasPort = false
       native.release(port)
     }
     this.#alarm.set(tickMs)
@@ -110,10 +78,25 @@ export class AttachedParts extends Parts {
 
   /** Resolves when the owner has answered. */
   async greet(): Promise<void> {
-    const [allows] = await Promise.all([this.#link.request<boolean>({ type: 'attach' }, false), this.#source.greet()])
+    const [allows] = await Promise.all([this.link.request<boolean>({ type: 'attach' }, false), this.source.greet()])
     this.#allowsCollections = allows
     this.#isOutdated = true
     this.checkOpen()
+  }
+
+  #receive(): void {
+    for (const { text, bytes } of this.#hasPort ? native.takeMessages(this.#port) : []) {
+      if (text === '') this.#noteOwnerClosed()
+      else this.link.receive(JSON.parse(text), bytes)
+    }
+  }
+
+  #noteOwnerClosed(): void {
+    this.link.abandon()
+    if (this.isClosed) return
+    this.#hasOwnerClosed = true
+    void closeParts(this)
+    this.emit('owner-closed', { error: ownerClosed() })
   }
 
   #catchUp(): void {
@@ -145,12 +128,12 @@ export class AttachedParts extends Parts {
     this.#alarm.set(tickMs)
   }
 
-  protected override makeCollections(): AttachedCalls {
-    return new AttachedCalls(this)
+  protected override noteReplies(): void {
+    this.#catchUpQuietly()
   }
 
-  protected override changeSource(): ChangeSource {
-    return this.#source
+  protected override checkView(): void {
+    if (this.#lag !== undefined) throw this.#lag
   }
 
   override get viewNumber(): number {
@@ -164,7 +147,7 @@ export class AttachedParts extends Parts {
   override async prepareCollections(): Promise<void> {
     if (this.#allowsCollections) return
     this.checkWritable()
-    await this.#link.request({ type: 'prepareCollections' }, false)
+    await this.link.request({ type: 'prepareCollections' }, false)
     this.#allowsCollections = true
   }
 
@@ -198,16 +181,9 @@ export class AttachedParts extends Parts {
   }
 }
 
-function emptyState(disk: Disk, engine: native.Engine): Recovered {
-  const position = { ...emptyVersion.flushed, hardTerm: 0, hardVote: 0, hardCommit: 0, syncedIndex: 0 }
-  native.openWal(engine, position, new Uint8Array(0))
-  const memtable = native.createMemtable(engine, 16 << 10)
-  return unlocked({ disk, engine, memtable, version: emptyVersion, tables: new Map(), cut: null })
-}
-
 const noOwner = (directory: string): VarveError =>
   new VarveError(
     'VARVE_NOT_FOUND',
-    `No thread of this process has ${directory} open for writing. Open it without attach first. Other processes can read it with readOnly.`,
+    `No thread of this process has ${directory} open for writing. Open it without attach first. If it is open with shared, pass shared here, too, in place of attach.`,
     { file: directory }
   )

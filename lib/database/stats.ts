@@ -2,7 +2,7 @@
 
 import native from '#native'
 import type { ArchiveStats } from '../archive/types.ts'
-import type { HealthState } from '../base/events.ts'
+import type { HealthState, Ownership } from '../base/events.ts'
 import { valueSizesOf } from '../tree/version.ts'
 import type { Parts } from './parts.ts'
 
@@ -132,6 +132,8 @@ export interface Stats {
   readonly spaces: number
   readonly snapshots: OpenReads
   readonly iterators: OpenReads
+  /** Only with the option `shared`. */
+  readonly shared?: Ownership
 }
 
 /** @internal */

@@ -40,9 +40,19 @@ export class Disk {
     return outcome(native.readFile(this.executor, this.fs, path, bytesMax))
   }
 
-  /** The first bytes of a file of any size. */
-  readStart(path: string, bytesMax: number): Promise<Buffer> {
-    return outcome(native.readStart(this.executor, this.fs, path, bytesMax))
+  /** `readFile` that blocks. */
+  readFileNow(path: string, bytesMax = 1 << 30): Buffer {
+    return attempt(() => native.readFileNow(this.fs, path, bytesMax))
+  }
+
+  /** `list` that blocks. */
+  listNow(path: string): string[] {
+    return attempt(() => native.listNow(this.fs, path))
+  }
+
+  /** A part of a file. It is shorter than `bytesMax` only at the end of the file. */
+  readRange(path: string, offset: number, bytesMax: number): Promise<Buffer> {
+    return outcome(native.readRange(this.executor, this.fs, path, offset, bytesMax))
   }
 
   /**

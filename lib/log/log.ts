@@ -90,6 +90,8 @@ export class Log {
   onAppend: (() => void) | undefined = undefined
   /** Set if the log is archived. */
   onFlush: (() => void) | undefined = undefined
+  /** Set while other processes read the files. It is called after each record, and no record is held in memory. */
+  publish: (() => void) | undefined = undefined
 
   constructor(options: LogOptions) {
     this.#options = options
@@ -151,6 +153,7 @@ export class Log {
     this.#bytes += bytes
     if (bytes > longRecordBytes) this.#longIndex = undefined
     this.#appended = true
+    this.publish?.()
     this.onAppend?.()
     if (this.#isResting) this.#noteUse()
     if (!this.#reservesAhead) this.#noteRecent(bytes)
@@ -267,7 +270,7 @@ export class Log {
    * stay in memory until the next sync.
    */
   expect(waitsForDisk: boolean): void {
-    this.#buffering.expect(waitsForDisk)
+    this.#buffering.expect(waitsForDisk && this.publish === undefined)
   }
 
   /** Whether appended records stay in memory until the next sync. */

@@ -59,6 +59,11 @@ export class Snapshot {
     return this.#state.kept?.engine
   }
 
+  /** The view of that engine. @internal */
+  get kept(): KeptView | undefined {
+    return this.#state.kept
+  }
+
   /** Closes the snapshot, so that compaction can remove the entries that only this snapshot could see. */
   close(): void {
     this.#state.isClosed = true

@@ -19,6 +19,7 @@ import { type Call, type Requests, receivedCheck } from './messages.ts'
 interface WaitLimits {
   readonly waitMs: number
   readonly signal: AbortSignal
+  readonly onIdle: ((isIdle: boolean) => void) | undefined
 }
 
 export interface HostedCallsContext {

@@ -1,6 +1,5 @@
-// Link: an attached thread's connection to the owner. The requests of one turn of the event loop share a message.
+// Link: the calls of a thread or process to the owner. The requests of one turn of the event loop share a message.
 
-import native from '#native'
 import { noBytes, noop } from '../base/empty.ts'
 import { VarveError } from '../base/errors.ts'
 import { Batch } from '../bytes/batch.ts'
@@ -8,7 +7,6 @@ import { frameStartBytes } from '../bytes/frame.ts'
 import { limits } from '../options/options.ts'
 import {
   type Call,
-  ownerPort,
   type Question,
   type Replies,
   type Requests,
@@ -18,13 +16,20 @@ import {
   type SourceCall
 } from './messages.ts'
 
+/** Takes the messages of a link to the owner. */
+export interface Carrier {
+  /** The bytes are only valid during the call. */
+  post(message: Requests | Question<unknown>, bytes: Uint8Array): void
+  /** While on, the thread does not end. */
+  keepAlive(isOn: boolean): void
+}
+
 export interface LinkOptions {
-  readonly port: native.Port
+  readonly carrier: Carrier
   /** true: every write waits for the disk. */
   readonly isDurable: boolean
   /** Called with the owner's time, before the callers get their answers. */
   readonly onReplies: (timeMs: number) => void
-  readonly onOwnerClosed: () => void
 }
 
 interface Waiter {
@@ -83,14 +88,17 @@ export class Link {
     return answer as Promise<Answer>
   }
 
-  /** Sends a call of the change source. The thread may end while it only waits for a write. */
-  ask<Answer>(call: SourceCall): Promise<[result: Answer, bytes: Buffer]> {
+  /** Sends a question, after the earlier requests. The thread may end while it only waits for a write. */
+  ask<Answer, Asked extends { readonly type: string } = SourceCall>(
+    call: Asked
+  ): Promise<[result: Answer, bytes: Buffer]> {
     if (this.#refusal !== undefined) return Promise.reject(this.#refusal)
-    const { port } = this.#options
-    const message: Question = { question: this.#nextQuestion++, call }
+    const { carrier } = this.#options
+    this.#send()
+    const message = { question: this.#nextQuestion++, call }
     const keepsAlive = call.type !== 'wait'
-    if (keepsAlive) native.refPort(port, true)
-    native.postMessage(port, ownerPort, JSON.stringify(message), noBytes)
+    if (keepsAlive) carrier.keepAlive(true)
+    carrier.post(message, noBytes)
     const answer = new Promise((resolve, reject) => this.#asked.set(message.question, { resolve, reject, keepsAlive }))
     return answer as Promise<[Answer, Buffer]>
   }
@@ -120,17 +128,17 @@ export class Link {
   }
 
   #send(): void {
-    const { port } = this.#options
+    const { carrier } = this.#options
     const [requests, waiters, batch] = [this.#open, this.#waiters, this.#batch]
     if (waiters.length === 0) return
     this.#open = { id: requests.id + 1, calls: [], names: {} }
     this.#waiters = []
     const answered = new Promise((resolve) => waiters.push({ resolve, reject: resolve }))
     this.#answered = this.#answered.then(() => answered)
-    if (this.#sent.size === 0) native.refPort(port, true)
+    if (this.#sent.size === 0) carrier.keepAlive(true)
     this.#sent.set(requests.id, waiters)
     const payload = batch.frame.subarray(frameStartBytes, frameStartBytes + batch.payloadBytes)
-    native.postMessage(port, ownerPort, JSON.stringify(requests), payload)
+    carrier.post(requests, payload)
     batch.reset()
   }
 
@@ -140,15 +148,9 @@ export class Link {
     return this.#sent.size === 0 ? undefined : this.#answered
   }
 
-  receive(): void {
-    const { port } = this.#options
-    if (this.#refusal !== undefined && this.#sent.size + this.#later.size === 0) return
-    for (const { text, bytes } of native.takeMessages(port)) {
-      const message = text === '' ? undefined : (JSON.parse(text) as Replies | SourceAnswer)
-      if (message === undefined) this.#abandon()
-      else if ('question' in message) this.#answerQuestion(message, bytes)
-      else this.#answer(message)
-    }
+  receive(message: Replies | SourceAnswer, bytes: Buffer): void {
+    if ('question' in message) this.#answerQuestion(message, bytes)
+    else this.#answer(message)
     this.#afterAnswers()
   }
 
@@ -156,7 +158,7 @@ export class Link {
     if (this.#later.size === 0) this.#whenNoneLater?.()
     if (this.#sent.size + this.#later.size > 0) return
     for (const { keepsAlive } of this.#asked.values()) if (keepsAlive) return
-    native.refPort(this.#options.port, false)
+    this.#options.carrier.keepAlive(false)
   }
 
   #answerQuestion({ question, result, error }: SourceAnswer, bytes: Buffer): void {
@@ -182,14 +184,15 @@ export class Link {
     this.#sent.delete(id)
   }
 
-  #abandon(): void {
+  /** Rejects all calls, because the owner has closed. */
+  abandon(): void {
     this.#refusal = ownerClosed()
     for (const { reject } of [...this.#sent.values(), this.#waiters.splice(0)].flat()) reject(this.#refusal)
     this.#sent.clear()
     for (const { reject } of this.#later.values()) reject(this.#refusal)
     this.#later.clear()
     this.#rejectQuestions(this.#refusal)
-    this.#options.onOwnerClosed()
+    this.#afterAnswers()
   }
 
   /** Waits for the answers to earlier requests, and refuses later ones. */

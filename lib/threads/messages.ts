@@ -60,11 +60,19 @@ export interface Replies {
   readonly timeMs: number
 }
 
-/** A call of the change source (changes/source.ts). `reader` is an id that the attached thread has chosen. */
+/**
+ * A call of the change source (changes/source.ts). `reader` is an id that the sender has chosen. `next` states its
+ * position, so that the next owner of a shared database can answer it, too.
+ */
 export type SourceCall =
   | { readonly type: 'greet' }
   | { readonly type: 'open'; readonly reader: number; readonly since: number | 'start' }
-  | { readonly type: 'next'; readonly reader: number; readonly keptIndex: number | undefined }
+  | {
+      readonly type: 'next'
+      readonly reader: number
+      readonly since: number | 'start'
+      readonly keptIndex: number | undefined
+    }
   | { readonly type: 'close'; readonly reader: number }
   | { readonly type: 'sync'; readonly index: number }
   | { readonly type: 'wait'; readonly sequence: number }
@@ -82,9 +90,9 @@ export interface SentSlice {
 }
 
 /** A question has a message of its own, so that writes and reads do not wait for its answer. */
-export interface Question {
+export interface Question<Asked = SourceCall> {
   readonly question: number
-  readonly call: SourceCall
+  readonly call: Asked
 }
 
 export interface Answer {

@@ -1,15 +1,18 @@
-// RemoteSource: the changes of an attached thread, which the owner reads from its log (hosted-source.ts).
+// RemoteSource: the changes of another thread or process, which the owner reads from its log (hosted-source.ts).
 
 import { noop } from '../base/empty.ts'
 import { operationsOf } from '../bytes/batch-reader.ts'
 import type { ChangeSource, LogReader, Position, Slice } from '../changes/source.ts'
 import type { Lineage } from '../tree/lineage.ts'
+import type { Tree } from '../tree/tree.ts'
 import type { Writer } from '../write/writer.ts'
 import type { Link } from './link.ts'
-import type { SentSlice, SourceGreeting } from './messages.ts'
+import type { SentSlice, SourceCall, SourceGreeting } from './messages.ts'
 
 export interface RemoteSourceContext {
   readonly writer: Writer
+  /** It is empty in an attached thread. In a shared database it has the lineage of the present owner. */
+  readonly tree: Tree
   /** Also moves the thread to the latest state of the owner. */
   checkOpen(): void
 }
@@ -31,7 +34,7 @@ export class RemoteSource implements ChangeSource {
   }
 
   get lineage(): Lineage {
-    return (this.#greeting as SourceGreeting).lineage
+    return this.#context.tree.version.lineage ?? (this.#greeting as SourceGreeting).lineage
   }
 
   get start(): number {
@@ -44,16 +47,21 @@ export class RemoteSource implements ChangeSource {
 
   open(since: Position | 'start'): LogReader {
     const reader = this.#nextReader++
-    const opened = this.#link.ask({ type: 'open', reader, since: since === 'start' ? since : since.sequence })
-    opened.catch(noop)
+    let position = since === 'start' ? since : since.sequence
+    // If the reader cannot be opened, `next` reports that.
+    this.#link.ask({ type: 'open', reader, since: position }).catch(noop)
     return {
-      next: (keptIndex) => opened.then(() => this.#next(reader, keptIndex)),
+      next: async (keptIndex) => {
+        const slice = await this.#next({ type: 'next', reader, since: position, keptIndex })
+        position = slice.sequence
+        return slice
+      },
       close: () => void this.#link.ask({ type: 'close', reader }).catch(noop)
     }
   }
 
-  async #next(reader: number, keptIndex: number | undefined): Promise<Slice> {
-    const [{ places, ...rest }, bytes] = await this.#link.ask<SentSlice>({ type: 'next', reader, keptIndex })
+  async #next(call: SourceCall): Promise<Slice> {
+    const [{ places, ...rest }, bytes] = await this.#link.ask<SentSlice>(call)
     // The operations may have created a space, whose id this thread has to learn.
     this.checkOpen()
     const operations = Array.from(operationsOf(bytes, true), (operation, i) => {

@@ -231,3 +231,6 @@ export function spanOf(tables: readonly TableFile[]): { first: Buffer; last: Buf
   }
   return { first, last }
 }
+
+/** Differs between any two files, even if a restore has reused a number. */
+export const identityOf = ({ number, id }: TableFile): string => `${number} ${id.join()}`

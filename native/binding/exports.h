@@ -41,6 +41,7 @@ Exports CopyExports();
 Exports SalvageExports();
 Exports ArchiveExports();
 Exports PortExports();
+Exports MirrorExports();
 Exports IndexReadExports();
 Exports ReactorExports();
 Exports ConnectionExports();
