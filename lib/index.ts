@@ -7,6 +7,7 @@
 /// <reference types="node" preserve="true" />
 /// <reference lib="esnext.disposable" preserve="true" />
 
+export type { ArchiveMoment, ArchiveSpan, ArchiveState, ArchiveStats } from './archive/types.ts'
 export { type ErrorCode, errorCodes, VarveError } from './base/errors.ts'
 export type { EventListeners, EventName, Events, HealthState, Ownership } from './base/events.ts'
 export type { CallEncodings, Codec, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from './bytes/encodings.ts'
@@ -14,22 +15,20 @@ export type { OrderedKey } from './bytes/ordered.ts'
 export type { Change, CollectionChange } from './changes/change.ts'
 export type { ChangeFeed, ChangesOptions } from './changes/feed.ts'
 export type { Backup, BackupOptions } from './copies/backup.ts'
-export {
-  type BackupInfo,
-  backups,
-  type ListBackupsOptions,
-  type Pruned,
-  type PruneOptions,
-  pruneBackups,
-  type VerifiedBackup,
-  type VerifyBackupOptions,
-  verifyBackup
+export type {
+  BackupInfo,
+  ListBackupsOptions,
+  Pruned,
+  PruneOptions,
+  VerifiedBackup,
+  VerifyBackupOptions
 } from './copies/backups.ts'
 export type { CopyOptions } from './copies/cancellation.ts'
 export type { Checkpoint } from './copies/checkpoint.ts'
 export { destroy } from './copies/destroy.ts'
 export type { DamagedFile, KeyBound, Lost, LostKeys, LostWrites } from './copies/repair/lost.ts'
-export { type Restored, type RestoreOptions, restore } from './copies/restore.ts'
+export type { Restored, RestoreOptions } from './copies/restore.ts'
+export { archiveSpans, backups, pruneBackups, restore, verifyBackup } from './database/backups.ts'
 export type { DamagedCollection, VerifiedCollections } from './database/collections/check.ts'
 export type { MemberEncoding } from './database/collections/collections.ts'
 export type { RepairedCollection } from './database/collections/repair.ts'
@@ -71,6 +70,7 @@ export type {
   Query,
   QueryPage
 } from './indexes/types.ts'
+export type { ArchiveOptions } from './options/archive.ts'
 export type { BucketCredentials, BucketOptions } from './options/bucket.ts'
 export type {
   CompressionName,

@@ -25,7 +25,9 @@ export async function withArchive<Result>(
   const { signal } = cancellation
   const bucket = openBucket(isUrl(place) ? place : pathToFileURL(place).href, options)
   try {
-    return await withVault(disk, bucket, 'read', { signal }, (vault) => use({ chain: new Chain(bucket, signal), vault }))
+    return await withVault(disk, bucket, 'read', { signal }, (vault) =>
+      use({ chain: new Chain(bucket, signal), vault })
+    )
   } catch (error) {
     throw cancellation.reason(error)
   } finally {

@@ -34,6 +34,7 @@ interface Waiter {
 const pauseMs = { soon: 10, retryMax: 5000, standby: 10_000 } as const
 /** A lasting failure is reported again after this time. */
 const reportMs = 60_000
+const handoverMs = 300
 
 const isConflict = (error: unknown): boolean => error instanceof VarveError && error.code === 'VARVE_ARCHIVE_CONFLICT'
 
@@ -47,6 +48,7 @@ export class Archiver {
   /** Aborted when the role changes, and at the end. */
   #role = new AbortController()
   #isLeading: boolean
+  #closeTimeoutMs: number
   #isClosed = false
   #isWoken = false
   #round = 0
@@ -60,6 +62,7 @@ export class Archiver {
     const { local, source, emit } = context
     this.#context = context
     this.#isLeading = !local.isMember
+    this.#closeTimeoutMs = context.settings.closeTimeoutMs
     this.#uploader = new Uploader({
       local,
       clock: source.clock,
@@ -194,7 +197,7 @@ export class Archiver {
 
   /** Resolves when a restore has all records that the log has at the call. Rejects if an attempt fails. */
   flush(alsoBase = false): Promise<void> {
-    if (this.#isClosed) return Promise.reject(new VarveError('VARVE_CLOSED', 'The database is closed.'))
+    if (this.#isClosed) return Promise.reject(closed())
     if (!this.#isLeading) return Promise.reject(notLeading())
     if (isConflict(this.#roundError)) return Promise.reject(this.#roundError)
     const { lastIndex } = this.#context.local
@@ -218,19 +221,33 @@ export class Archiver {
     return isCovered && restorable !== undefined && restorable.index >= index
   }
 
-  /**
-   * Uploads the rest within the time limit, and reports if that fails. It also waits for a base backup, because short
-   * processes would never complete one. REQUIRES: nothing is written any more.
-   */
-  async close(timeoutMs: number = this.#context.settings.closeTimeoutMs): Promise<void> {
+  // Resolves to the reason if it fails. It also waits for a base, because short processes would never complete one.
+  async #finish(): Promise<Error | undefined> {
+    const text = `The upload to ${this.#context.bucket.url} took more than ${this.#closeTimeoutMs} ms.`
+    const timer = timers.after(this.#closeTimeoutMs, () => this.#reject(new VarveError('VARVE_BUCKET', text)), true)
+    try {
+      await this.flush(true)
+      return undefined
+    } catch (error) {
+      return error as Error
+    } finally {
+      timers.cancel(timer)
+    }
+  }
+
+  /** Other processes cannot write while their owner closes. So it waits for the bucket beforehand, and then only briefly. */
+  async prepareHandover(): Promise<void> {
+    await this.#finish()
+    this.#closeTimeoutMs = Math.min(this.#closeTimeoutMs, handoverMs)
+  }
+
+  /** Uploads the rest within the time limit, and reports if that fails. REQUIRES: nothing is written any more. */
+  async close(): Promise<void> {
     const { bucket, local, emit } = this.#context
-    const late = new VarveError('VARVE_BUCKET', `The upload to ${bucket.url} took more than ${timeoutMs} ms.`)
-    const timer = timers.after(timeoutMs, () => this.#reject(late), true)
-    const cause = await this.flush(true).catch((error: Error) => error)
-    timers.cancel(timer)
+    const cause = await this.#finish()
     this.#isClosed = true
     this.#role.abort()
-    this.#reject(cause ?? late)
+    this.#reject(closed())
     this.#wake()
     await this.#running
     await this.#bases.ended()
@@ -241,5 +258,6 @@ export class Archiver {
   }
 }
 
+const closed = (): VarveError => new VarveError('VARVE_CLOSED', 'The database is closed.')
 const notLeading = (): VarveError =>
   new VarveError('VARVE_READ_ONLY', 'Only the leader of a cluster uploads to the archive.')

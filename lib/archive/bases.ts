@@ -103,7 +103,12 @@ export class Bases {
       wake()
       return new Cancellation('The base backup', chain.signal).race(reached)
     }
-    const { bytesCopied } = await backup({ ...source, closing: chain.signal }, chain.bucket, {}, { id, beforeCatalogue })
+    const { bytesCopied } = await backup(
+      { ...source, closing: chain.signal },
+      chain.bucket,
+      {},
+      { id, beforeCatalogue }
+    )
     this.counts.bases++
     this.counts.bytes += bytesCopied
     uploader.noteBase(id)

@@ -37,12 +37,18 @@ interface Call<Result> {
   readonly archive: (archive: Archive, cancellation: Cancellation) => Promise<Result>
 }
 
-async function dispatch<Result>(disk: Disk, dest: string, options: ListBackupsOptions, call: Call<Result>): Promise<Result> {
+async function dispatch<Result>(
+  disk: Disk,
+  dest: string,
+  options: ListBackupsOptions,
+  call: Call<Result>
+): Promise<Result> {
   const cancellation = new Cancellation(call.what, options.signal)
   cancellation.check()
   const place = isUrl(dest) ? dest : disk.absolute(dest)
   const location = isUrl(dest) ? parseLocation(dest) : ({ kind: 'file', path: place } as const)
-  const hasLog = location.kind === 's3' || (await disk.stat(join(location.path, 'log')).catch(() => undefined))?.isDirectory
+  const hasLog =
+    location.kind === 's3' || (await disk.stat(join(location.path, 'log')).catch(() => undefined))?.isDirectory
   if (!hasLog) return call.plain(place)
   return withArchive(disk, place, options, cancellation, async (archive) =>
     (await archive.vault.isArchive()) ? call.archive(archive, cancellation) : call.plain(place)

@@ -2,7 +2,7 @@
 
 import { isCorruption, VarveError } from '../base/errors.ts'
 import type { Bucket } from '../buckets/bucket.ts'
-import { catalogueIdOf } from '../copies/catalogue.ts'
+import { cataloguePattern } from '../copies/vault/files.ts'
 import { type Chunk, type ChunkHeader, damagedChunk, decodeChunk, encodeChunk, type Link } from './chunk.ts'
 
 export interface ListedChunk {
@@ -35,6 +35,8 @@ const damagedMax = 16
 
 const digitsOf = (number: number): string => String(number).padStart(12, '0')
 export const chunkName = (number: number): string => `log/${digitsOf(number)}`
+export const bytesOfChunks = (listed: readonly ListedChunk[]): number =>
+  listed.reduce((sum, { bytes }) => sum + bytes, 0)
 
 export class Chain {
   readonly bucket: Bucket
@@ -82,7 +84,7 @@ export class Chain {
   async findEnd(known = 0): Promise<ChainEnd> {
     let base = 0
     for await (const { name } of this.bucket.list('backups', { signal: this.signal })) {
-      base = Math.max(base, catalogueIdOf(name) ?? 0)
+      base = Math.max(base, Number(cataloguePattern.exec(`backups/${name}`)?.[1] ?? 0))
     }
     const first = Math.max(1, base, known)
     let [number, missing] = [first - 1, 0]

@@ -45,8 +45,9 @@ export interface ChunkHeader {
   readonly stretch: { readonly number: number; readonly timeMs: number; readonly sequence: number }
   /** The log leads to this chunk from each base with at least this number. 0: also from an empty database. */
   readonly basesFrom: number
-  /** The latest chunk of the kind 'base', or 0, and the uncompressed size of the records since then. */
+  /** The latest chunk of the kind 'base', or 0, its time, and the uncompressed size of the records since then. */
   readonly announced: number
+  readonly announcedMs: number
   readonly logBytes: number
   readonly allowsCollections: boolean
   readonly last: Position
@@ -122,9 +123,11 @@ function isHeader(header: Partial<ChunkHeader>): header is ChunkHeader {
     values.every((value) => isCount(value) && (value as number) <= most)
   return (
     kinds.some((known) => known === kind) &&
-    [number, header.series, header.logBytes, stretch?.sequence, last?.index, last?.term, last?.sequence].every(isCount) &&
+    [number, header.series, header.logBytes, stretch?.sequence, last?.index, last?.term, last?.sequence].every(
+      isCount
+    ) &&
     isUpTo(number, stretch?.number, header.basesFrom, header.announced) &&
-    isUpTo(timeMsMax, header.createdMs, stretch?.timeMs, last?.timeMs) &&
+    isUpTo(timeMsMax, header.createdMs, header.announcedMs, stretch?.timeMs, last?.timeMs) &&
     isUpTo(0xffff_ffff, header.previous) &&
     (kind === 'records'
       ? isCount(records?.firstIndex) && isUpTo(0xffff_ffff, records?.bodyCrc, records?.contentsCrc)

@@ -83,7 +83,8 @@ export class LocalLog {
   /** Whether the chunk belongs to the history of this database. Its records are compared if the log still has them. */
   async has({ lineage, last, records }: Link): Promise<boolean> {
     const { end } = this
-    if (last.index > end.index || !isInHistory(pointAt(lineage, last.sequence), this.lineage, end.sequence)) return false
+    if (last.index > end.index || !isInHistory(pointAt(lineage, last.sequence), this.lineage, end.sequence))
+      return false
     const all = records && (await this.pack(records.firstIndex, last.index))
     if (all?.last.index === last.index) return all.contentsCrc === records?.contentsCrc
     const own = (await this.pack(last.index, last.index))?.last ?? last

@@ -47,7 +47,7 @@ export interface ReplayContext {
   readonly chain: Chain
   readonly route: Route
   readonly moment: Moment
-  readonly target: Target
+  readonly target: Pick<Target, 'disk' | 'pathOf' | 'finish'>
   readonly random: (bytes: number) => Uint8Array
   readonly progress: Progress
 }
@@ -106,7 +106,12 @@ class ReplayedState {
     const isBelowBase = link.last.index < last.index
     const { line, sessions } = link.lineage
     const lineage = { line, sessions: isBelowBase ? (route.base.lineage?.sessions ?? []) : sessions }
-    this.#version = { ...this.#version, flushed: last, lineage, ...(link.allowsCollections && { allowsCollections: true }) }
+    this.#version = {
+      ...this.#version,
+      flushed: last,
+      lineage,
+      ...(link.allowsCollections && { allowsCollections: true })
+    }
     if (native.memtableStats(this.#memtable).bytes >= memtableBytes) await this.flush()
     return isAtLimit || last.sequence === moment.sequence
   }

@@ -31,7 +31,9 @@ export function momentOf({ time, sequence, backup }: RestoreOptions): Moment {
   if (time === undefined) return {}
   const timeMs = timeMsOf(time)
   if (timeMs >= 0) return { timeMs }
-  throw invalid(`time must be a Date, milliseconds since 1970, or a text like 2026-01-31T12:00:00Z, not ${String(time)}.`)
+  throw invalid(
+    `time must be a Date, milliseconds since 1970, or a text like 2026-01-31T12:00:00Z, not ${String(time)}.`
+  )
 }
 
 /** Fills the target and makes it a database. After a failure, the caller removes its files. */

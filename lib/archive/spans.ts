@@ -4,7 +4,7 @@
 import { VarveError } from '../base/errors.ts'
 import type { Catalogue } from '../copies/catalogue.ts'
 import { emptyVersion } from '../tree/version.ts'
-import type { Chain } from './chain.ts'
+import type { Archive } from './archive.ts'
 import type { Link } from './chunk.ts'
 import type { ArchiveMoment, ArchiveSpan } from './types.ts'
 
@@ -29,8 +29,10 @@ export interface Route {
 
 const emptyBase: Catalogue = { id: 0, createdMs: 0, database: '', flushed: emptyVersion.flushed, tables: [] }
 
-/** The newest span comes first. `catalogues` are the readable ones, and were listed before this call. */
-export async function* spansOf(chain: Chain, catalogues: readonly Catalogue[]): AsyncGenerator<Span> {
+/** The newest span comes first. A base with a damaged catalogue is passed over if an earlier one serves too. */
+export async function* spansOf({ chain, vault }: Archive): AsyncGenerator<Span> {
+  const listed = await vault.list()
+  const catalogues = listed.flatMap(({ catalogue }) => catalogue ?? [])
   const all = (await chain.firstNumber()) === 1 ? [emptyBase, ...catalogues] : catalogues
   let next: Link | undefined
   for await (const { link, lastNumber } of chain.stretches((await chain.findEnd()).number)) {
@@ -38,6 +40,9 @@ export async function* spansOf(chain: Chain, catalogues: readonly Catalogue[]): 
     const momentOf = ({ timeMs, sequence }: ArchiveMoment) => ({ timeMs: Math.max(timeMs, stretch.timeMs), sequence })
     const place = { series, firstNumber: stretch.number, lastNumber }
     const bases = all.filter(({ id }) => id >= link.basesFrom && id <= lastNumber)
+    const damaged = listed.find(({ id, error }) => error !== undefined && id >= link.basesFrom && id <= lastNumber)
+    // An older span must not pass for the newest one.
+    if (next === undefined && bases.length === 0 && damaged !== undefined) throw damaged.error
     // If a gap has followed while a base was uploaded, that base is a span of one moment.
     const newest = bases.at(-1)
     if (newest !== undefined && newest.id > stretch.number && newest.flushed.index > link.last.index) {
@@ -60,10 +65,10 @@ function contains({ first, last, untilMs }: Span, { timeMs, sequence }: Moment):
 }
 
 /** Rejects with VARVE_NOT_FOUND if no span has the moment. */
-export async function routeTo(chain: Chain, catalogues: readonly Catalogue[], moment: Moment): Promise<Route> {
+export async function routeTo(archive: Archive, moment: Moment): Promise<Route> {
   const { timeMs = Number.POSITIVE_INFINITY, sequence = Number.POSITIVE_INFINITY } = moment
   const others: Span[] = []
-  for await (const span of spansOf(chain, catalogues)) {
+  for await (const span of spansOf(archive)) {
     others.unshift(span)
     if (!contains(span, moment)) continue
     const at = span.bases.findLastIndex(
@@ -72,7 +77,7 @@ export async function routeTo(chain: Chain, catalogues: readonly Catalogue[], mo
     // The next base is beyond the moment. The log had reached it when the base after it was announced.
     return { span, base: span.bases[at] as Catalogue, lastNumber: span.bases[at + 2]?.id ?? span.lastNumber }
   }
-  throw notRestorable(chain.bucket.url, moment, others)
+  throw notRestorable(archive.vault.place, moment, others)
 }
 
 const namedSpansMax = 5

@@ -63,6 +63,7 @@ export async function startOf(
     stretch: { number, timeMs: joint === undefined ? nowMs : openedMs, sequence: last.sequence },
     basesFrom: joint === undefined ? number : (tail?.basesFrom ?? 0),
     announced: tail?.announced ?? 0,
+    announcedMs: tail?.announcedMs ?? 0,
     logBytes: tail?.logBytes ?? 0,
     ...local.describe(last.sequence, last)
   }

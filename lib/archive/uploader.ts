@@ -183,7 +183,8 @@ export class Uploader {
   /** Resolves to the number for a new base, or to undefined if the chain has grown. REQUIRES: `isAttached`. */
   async announce(chain: Chain): Promise<number | undefined> {
     const header = following(this.#tail as Link, 'base', this.#context.clock())
-    return (await this.#append(chain, { ...header, announced: header.number, logBytes: 0 })) ? header.number : undefined
+    const announcement = { ...header, announced: header.number, announcedMs: header.createdMs, logBytes: 0 }
+    return (await this.#append(chain, announcement)) ? header.number : undefined
   }
 
   async #append(chain: Chain, header: ChunkHeader, packed?: Buffer): Promise<boolean> {

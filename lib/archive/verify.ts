@@ -28,7 +28,9 @@ export async function verifyArchive(
     onProgress?.(done, total + logBytes)
   }
   const files = [...(await verifyListed(vault, bases, { onProgress: onTables }, cancellation)).files]
-  const progress = new Progress(logBytes, { onProgress: (done, total) => onProgress?.(tableBytes + done, tableBytes + total) })
+  const progress = new Progress(logBytes, {
+    onProgress: (done, total) => onProgress?.(tableBytes + done, tableBytes + total)
+  })
   let before: Link | undefined
   for (const [{ number, bytes }, read] of chain.readAhead(listed)) {
     const file = { name: chunkName(number), bytes }

@@ -126,7 +126,8 @@ export function logEvent(
   event: EventName,
   detail: unknown
 ): void {
-  if (event === 'background-error' || event === 'archive-error' || event === 'poisoned') logger?.error(`varve ${event}: ${messageOf(detail)}`)
+  if (event === 'background-error' || event === 'archive-error' || event === 'poisoned')
+    logger?.error(`varve ${event}: ${messageOf(detail)}`)
   if (event === 'snapshot-old') logger?.warn(`varve: ${oldOf(detail)}`)
   if (event === 'stall') logger?.warn(`varve: ${stallOf(detail)}`)
 }

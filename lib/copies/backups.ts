@@ -3,7 +3,7 @@
 import { invalid, toVarveError, VarveError } from '../base/errors.ts'
 import { isUrl } from '../base/urls.ts'
 import { type BucketOptions, bucketOptionNames } from '../options/bucket.ts'
-import { type Environment, realEnvironment } from '../options/options.ts'
+import type { Environment } from '../options/options.ts'
 import { bytesOf } from '../tree/version.ts'
 import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
 import { type Catalogue, type CataloguedTable, idText } from './catalogue.ts'
@@ -39,18 +39,6 @@ const infoOf = ({ id, catalogue, error }: Listed): BackupInfo => ({
 /** Options of `backups`. */
 export interface ListBackupsOptions extends BucketOptions, Pick<CopyOptions, 'signal'> {}
 
-/**
- * Lists the backups in the directory or bucket `dest`, the oldest first.
- *
- * @throws VarveError: VARVE_NOT_FOUND, VARVE_BUCKET, VARVE_ENCRYPTION_KEY
- * @example
- * import { backups } from 'varve'
- * for (const { id, createdMs, bytes } of await backups('./backups')) console.log(id, new Date(createdMs), bytes)
- */
-export async function backups(dest: string, options: ListBackupsOptions = {}): Promise<BackupInfo[]> {
-  return backupsIn(dest, realEnvironment, options)
-}
-
 /** @internal */
 export async function backupsIn(
   dest: Destination,
@@ -81,20 +69,8 @@ export interface Pruned {
   /** The number of removed table files, and their total size. */
   readonly tables: number
   readonly bytes: number
-}
-
-/**
- * Removes backups from the directory or bucket `dest`, and the table files that no remaining backup needs. With the
- * option `keep`, backups whose description is unreadable are never removed; with `remove` they can be. As long as there
- * is such a backup, no table file is removed, because the backup may need any of them.
- *
- * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED, VARVE_INVALID_ARGUMENT, VARVE_BUCKET, VARVE_ENCRYPTION_KEY
- * @example
- * import { pruneBackups } from 'varve'
- * const { removed, bytes } = await pruneBackups('./backups', { keep: 7 })
- */
-export async function pruneBackups(dest: string, options: PruneOptions): Promise<Pruned> {
-  return pruneBackupsIn(dest, options, realEnvironment)
+  /** Only for an archive: the number of removed chunks of its log. `bytes` includes them. */
+  readonly chunks?: number
 }
 
 /** @internal */
@@ -103,6 +79,18 @@ export async function pruneBackupsIn(
   options: PruneOptions,
   environmentOf: () => Environment
 ): Promise<Pruned> {
+  checkPruneOptions(dest, options)
+  const prune = async (vault: Vault): Promise<Pruned> => {
+    const listed = await vault.list()
+    const gone = toPrune(vault.place, listed, options)
+    for (const one of gone) await vault.remove(one)
+    return { removed: gone.map(({ id }) => id), ...(await vault.collect()) }
+  }
+  return withDisk((disk) => withVault(disk, dest, 'remove', options, prune), environmentOf)
+}
+
+/** @internal */
+export function checkPruneOptions(dest: Destination, options: PruneOptions): void {
   checkDestination('pruneBackups', dest)
   const { keep, remove } = options
   if ((keep === undefined) === (remove === undefined)) throw invalid('pruneBackups takes either keep or remove.')
@@ -115,13 +103,11 @@ export async function pruneBackupsIn(
   // A misspelt endpoint would select another bucket.
   if (typeof dest === 'string' && isUrl(dest))
     checkOptions('pruneBackups', options, ['keep', 'remove', ...bucketOptionNames])
-  const prune = async (vault: Vault): Promise<Pruned> => {
-    const listed = await vault.list()
-    const gone = keep === undefined ? chosen(vault.place, listed, remove ?? []) : oldest(listed, keep)
-    for (const one of gone) await vault.remove(one)
-    return { removed: gone.map(({ id }) => id), ...(await vault.collect()) }
-  }
-  return withDisk((disk) => withVault(disk, dest, 'remove', options, prune), environmentOf)
+}
+
+/** @internal */
+export function toPrune(place: string, listed: readonly Listed[], { keep, remove = [] }: PruneOptions): Listed[] {
+  return keep === undefined ? chosen(place, listed, remove) : oldest(listed, keep)
 }
 
 function oldest(listed: readonly Listed[], keep: number): Listed[] {
@@ -173,20 +159,6 @@ export interface VerifyBackupOptions extends CopyOptions, BucketOptions {
   readonly backup?: number
 }
 
-/**
- * Verifies every byte of the backups in the directory or bucket `dest`. If there is damage, the call does not reject;
- * the result reports the damage.
- *
- * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED, VARVE_ABORTED, VARVE_BUCKET, VARVE_ENCRYPTION_KEY
- * @example
- * import { verifyBackup } from 'varve'
- * const { ok, files } = await verifyBackup('./backups')
- * if (!ok) console.log(files.filter((file) => !file.ok))
- */
-export async function verifyBackup(dest: string, options: VerifyBackupOptions = {}): Promise<VerifiedBackup> {
-  return verifyBackupIn(dest, options, realEnvironment)
-}
-
 /** @internal */
 export async function verifyBackupIn(
   dest: Destination,
@@ -209,7 +181,8 @@ export async function verifyBackupIn(
   }
 }
 
-async function verifyListed(
+/** @internal */
+export async function verifyListed(
   vault: Vault,
   listed: readonly Listed[],
   options: CopyOptions,

@@ -35,7 +35,9 @@ const order = ['table', 'wal', 'current']
 function filesOf(names: readonly string[]): string[] {
   const rankOf = (name: string): number => order.indexOf(parseName(name).kind) + 1 || order.length + 1
   return names
-    .filter((name) => isSocketName(name) || name === positionName || !['foreign', 'lock'].includes(parseName(name).kind))
+    .filter(
+      (name) => isSocketName(name) || name === positionName || !['foreign', 'lock'].includes(parseName(name).kind)
+    )
     .sort((a, b) => rankOf(a) - rankOf(b))
 }
 

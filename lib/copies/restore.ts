@@ -4,7 +4,7 @@
 // anything is written; one in a bucket is downloaded only once.
 
 import { type BucketOptions, bucketOptionNames } from '../options/bucket.ts'
-import { type Environment, realEnvironment } from '../options/options.ts'
+import type { Environment } from '../options/options.ts'
 import { bytesOf } from '../tree/version.ts'
 import { catalogueOf } from './backups.ts'
 import { Cancellation, type CopyOptions, checkOptions, checkPath, Progress } from './cancellation.ts'
@@ -17,31 +17,23 @@ import { checkDestination, type Destination, withVault } from './vault.ts'
 export interface RestoreOptions extends CopyOptions, BucketOptions {
   /** The number of the backup. Default: the newest backup. */
   readonly backup?: number
+  /** Only for an archive: restores the writes up to this time. A text needs its zone, as in `2026-01-31T12:00:00Z`. */
+  readonly time?: Date | number | string | undefined
+  /** Only for an archive: restores the whole records up to this sequence. */
+  readonly sequence?: number | undefined
 }
 
 /** The result of `restore`. */
 export interface Restored {
-  /** The number of the backup. */
+  /** The number of the backup. In an archive, 0 stands for the empty database with which its log began. */
   readonly id: number
   readonly tables: number
   readonly bytes: number
   /** The database contains all writes up to this sequence. */
   readonly sequence: number
-}
-
-/**
- * Creates a database from a backup. `dest` is the directory or URL of the backups, and `directory` the directory for the
- * database, which must be empty or missing. A damaged backup leaves nothing there.
- *
- * @throws VarveError: VARVE_NOT_FOUND, VARVE_CORRUPTION, VARVE_INVALID_ARGUMENT, VARVE_LOCKED, VARVE_DISK_FULL,
- * VARVE_ABORTED, VARVE_BUCKET, VARVE_ENCRYPTION_KEY
- * @example
- * import { open, restore } from 'varve'
- * await restore('./backups', './restored')
- * const db = await open('./restored')
- */
-export async function restore(dest: string, directory: string, options: RestoreOptions = {}): Promise<Restored> {
-  return restoreIn(dest, directory, options, realEnvironment)
+  /** Only for a moment of an archive: the time of the restored state, and its series. */
+  readonly timeMs?: number
+  readonly series?: number
 }
 
 /**

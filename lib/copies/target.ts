@@ -34,6 +34,16 @@ export function versionOfCopy(version: Version): Version {
   }
 }
 
+const manifestNumberOf = ({ levels }: Version): number => 1 + Math.max(0, ...levels.flat().map(({ number }) => number))
+
+/** Makes a locked directory with the tables of this version a database. */
+export async function finishCopy(disk: Disk, directory: string, version: Version, identity: Uint8Array): Promise<void> {
+  const number = manifestNumberOf(version)
+  await writeIdentity(disk, directory, identity)
+  await disk.writeFile(join(directory, manifestName(number)), encodeState(versionOfCopy(version), number + 1))
+  await putInForce(disk, directory, manifestName(number))
+}
+
 export class Target {
   readonly directory: string
   /** The disk that is bound to the directory. */
@@ -81,7 +91,7 @@ export class Target {
   }
 
   /** The path for a table. `discard` removes it. */
-  pathOf(table: TableFile): string {
+  pathOf(table: Pick<TableFile, 'number'>): string {
     const name = tableName(table.number)
     this.#names.push(name)
     return join(this.directory, name)
@@ -90,12 +100,9 @@ export class Target {
   /** Makes the directory a database with this version, and releases it. */
   async finish(version: Version, identity: Uint8Array): Promise<void> {
     const { disk } = this
-    const number = 1 + Math.max(0, ...version.levels.flat().map((table) => table.number))
-    const name = manifestName(number)
+    const name = manifestName(manifestNumberOf(version))
     this.#names.push(identityName, name, temporaryName(identityName), temporaryName(currentName))
-    await writeIdentity(disk, this.directory, identity)
-    await disk.writeFile(join(this.directory, name), encodeState(versionOfCopy(version), number + 1))
-    await putInForce(disk, this.directory, name)
+    await finishCopy(disk, this.directory, version, identity)
     native.release(this.#lock)
     disk.release()
   }

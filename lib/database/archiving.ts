@@ -2,7 +2,6 @@
 
 import { Archiver } from '../archive/archiver.ts'
 import { LocalLog } from '../archive/local-log.ts'
-import { invalid } from '../base/errors.ts'
 import type { Emit } from '../base/events.ts'
 import { openBucket } from '../buckets/bucket.ts'
 import type { ArchiveSettings } from '../options/archive.ts'
@@ -22,13 +21,4 @@ export function startArchiver(parts: Parts, settings: ArchiveSettings, environme
   const source = { ...copySourceOf(parts), clock: parts.time.local }
   parts.archiver = new Archiver({ settings, bucket, local: new LocalLog(parts), source, emit })
   parts.log.onFlush = parts.archiver.noteFlush
-}
-
-export async function flushArchive(parts: Parts): Promise<void> {
-  parts.checkOwner()
-  const { archiver, writer } = parts
-  if (archiver === undefined) throw invalid('flushArchive needs a database that was opened with the option archive.')
-  await writer.settle()
-  await archiver.flush()
-  if (writer.failure !== undefined) throw writer.failure
 }

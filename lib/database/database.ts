@@ -24,7 +24,6 @@ import { compressionOf } from '../options/options.ts'
 import { slabValueBytesMax } from '../read/slabs.ts'
 import type { Snapshot } from '../read/snapshot.ts'
 import type { TransactionOptions } from '../write/transactions.ts'
-import { flushArchive } from './archiving.ts'
 import { closeParts } from './closing.ts'
 import { runCopy } from './copying.ts'
 import { FollowingParts } from './following-parts.ts'
@@ -340,7 +339,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_INVALID_ARGUMENT
    */
   flushArchive(): Promise<void> {
-    return flushArchive(this.parts)
+    return this.parts.flushArchive()
   }
 
   /** Statistics of all parts of the database, as plain data. */

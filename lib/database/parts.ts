@@ -3,7 +3,7 @@
 import { EventEmitter } from 'node:events'
 import native from '#native'
 import type { Archiver } from '../archive/archiver.ts'
-import { VarveError } from '../base/errors.ts'
+import { invalid, VarveError } from '../base/errors.ts'
 import { type Emit, type HealthState, logEvent } from '../base/events.ts'
 import { Dispatcher } from '../changes/dispatcher.ts'
 import { History } from '../changes/history.ts'
@@ -480,6 +480,15 @@ export class Parts {
 
   get healthState(): HealthState {
     return this.health.state
+  }
+
+  async flushArchive(): Promise<void> {
+    this.checkOwner()
+    const { archiver, writer } = this
+    if (archiver === undefined) throw invalid('flushArchive needs a database that was opened with the option archive.')
+    await writer.settle()
+    await archiver.flush()
+    if (writer.failure !== undefined) throw writer.failure
   }
 
   /** Starts a flush of the memtable. Returns false if the database cannot flush. */

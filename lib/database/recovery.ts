@@ -7,7 +7,17 @@ import native from '#native'
 import { restoreMissing } from '../archive/missing.ts'
 import { VarveError } from '../base/errors.ts'
 import { lockDirectory, makeDirectories, noDatabase } from '../disk/directory.ts'
-import { currentName, identityName, isSocketName, join, manifestName, parseName, restoringName, tableName, walName } from '../disk/files.ts'
+import {
+  currentName,
+  identityName,
+  isSocketName,
+  join,
+  manifestName,
+  parseName,
+  restoringName,
+  tableName,
+  walName
+} from '../disk/files.ts'
 import { Disk, isNotFound } from '../disk/fs.ts'
 import { checkIdentity, writeIdentity } from '../disk/identity.ts'
 import { outcome } from '../disk/jobs.ts'
@@ -79,7 +89,8 @@ export async function recover(
   try {
     const lock = await lockDirectory(disk, directory, !settings.readOnly, settings.lockTimeoutMs)
     held.add(lock)
-    if (role === 'standalone' && restoresIfMissing(settings)) await restoreMissing(disk, directory, settings, environment)
+    if (role === 'standalone' && restoresIfMissing(settings))
+      await restoreMissing(disk, directory, settings, environment)
     const engine = createEngine(disk, settings)
     held.add(engine)
     return await recoverLocked(disk, directory, settings, environment, { role, lock, engine, held })

@@ -365,7 +365,9 @@ export class Log {
   /** Recovery discards a log that ends before the tables do, and with it the history. */
   beforeFlush(): Promise<void> | undefined {
     this.onFlush?.()
-    return this.#retention.outlivesProcess ? this.sync().catch((error: Error) => this.#noteFailedSync(error)) : undefined
+    return this.#retention.outlivesProcess
+      ? this.sync().catch((error: Error) => this.#noteFailedSync(error))
+      : undefined
   }
 
   /** Keeps the entries from this index on, even if they are flushed, as far as the size of the log allows. */

@@ -42,7 +42,12 @@ interface Replayed {
  * Removes the segments up to the entry `droppable`, except for the history. An archived log is kept until the bucket tells
  * what it has. REQUIRES: files that are not part of the log were removed.
  */
-export async function trimReplayed(replayed: Replayed, droppable: number, historyBytes: number, isArchived: boolean): Promise<Retention> {
+export async function trimReplayed(
+  replayed: Replayed,
+  droppable: number,
+  historyBytes: number,
+  isArchived: boolean
+): Promise<Retention> {
   const { engine, disk, directory, walNumbers } = replayed
   const lastIndex = native.walState(engine).index
   const drop = async (index: number): Promise<void> => {
@@ -78,7 +83,7 @@ async function segmentsOf({ disk, directory, walNumbers }: Replayed, lastIndex: 
     const bytes = (await disk.statIfThere(path))?.size ?? 0
     if (bytes < previousIndexAt + 8) continue
     segments.unshift({ lastIndex: end, bytes })
-    end = Math.min(end, Number((await disk.readStart(path, previousIndexAt + 8)).readBigUInt64LE(previousIndexAt)))
+    end = Math.min(end, Number((await disk.readRange(path, 0, previousIndexAt + 8)).readBigUInt64LE(previousIndexAt)))
   }
   return segments
 }

@@ -18,7 +18,11 @@ export class Retention {
   /** Segments to which nothing is appended any more, in the order of their entries. */
   #sealed: SealedSegment[]
   #keepFrom = Number.POSITIVE_INFINITY
-  readonly #needed = { members: Number.POSITIVE_INFINITY, feeds: Number.POSITIVE_INFINITY, archive: Number.POSITIVE_INFINITY }
+  readonly #needed = {
+    members: Number.POSITIVE_INFINITY,
+    feeds: Number.POSITIVE_INFINITY,
+    archive: Number.POSITIVE_INFINITY
+  }
   readonly #historyBytes: number
 
   /** `replayed`: the segments that earlier processes have written. */

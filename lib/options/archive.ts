@@ -38,14 +38,24 @@ export interface ArchiveSettings extends ArchiveOptions {
 }
 
 const dayMs = 86_400_000
-const names = ['url', 'intervalMs', 'baseIntervalMs', 'keepMs', 'closeTimeoutMs', 'restoreIfMissing', 'onProgress', 'signal']
+const names = [
+  'url',
+  'intervalMs',
+  'baseIntervalMs',
+  'keepMs',
+  'closeTimeoutMs',
+  'restoreIfMissing',
+  'onProgress',
+  'signal'
+]
 
 /** Throws VARVE_INVALID_ARGUMENT. It makes no request. @internal */
 export function archiveSettingsOf(options: ArchiveOptions): ArchiveSettings {
   checkOptions('archive', options, [...names, ...bucketOptionNames])
   const { url, onProgress, signal, keepMs } = options
   checkBucketOptions(url, options)
-  if (onProgress !== undefined && typeof onProgress !== 'function') throw invalid('archive.onProgress must be a function.')
+  if (onProgress !== undefined && typeof onProgress !== 'function')
+    throw invalid('archive.onProgress must be a function.')
   if (signal !== undefined && !(signal instanceof AbortSignal)) throw invalid('archive.signal must be an AbortSignal.')
   const most = Number.MAX_SAFE_INTEGER
   return {

@@ -88,7 +88,10 @@ export class Channel {
     const textBytes = Buffer.byteLength(text)
     const size = headBytes + textBytes + bytes.length
     if (size > frameBytesMax) {
-      throw new VarveError('VARVE_TOO_LARGE', `A message to another process may have ${frameBytesMax} bytes, not ${size}.`)
+      throw new VarveError(
+        'VARVE_TOO_LARGE',
+        `A message to another process may have ${frameBytesMax} bytes, not ${size}.`
+      )
     }
     const frame = Buffer.allocUnsafe(size)
     frame.writeUInt32LE(textBytes, 0)

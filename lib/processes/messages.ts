@@ -21,7 +21,7 @@ export interface SentIndex {
  * or if there is none.
  */
 export type Task =
-  | { readonly type: 'flush' | 'drain' | 'resume' | 'prepareCollections' }
+  | { readonly type: 'flush' | 'flushArchive' | 'drain' | 'resume' | 'prepareCollections' }
   | { readonly type: 'compact'; readonly first: string; readonly last: string }
   | { readonly type: 'compress'; readonly space: string; readonly compression: CompressionName }
   | { readonly type: 'pin' | 'unpin'; readonly copy: number }

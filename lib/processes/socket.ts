@@ -155,6 +155,7 @@ function explained(cause: unknown, directory: string, verb: 'created' | 'used'):
   if (code === 'ENOSPC' || code === 'EDQUOT') {
     return new VarveError('VARVE_DISK_FULL', `${text} Free some space on its disk.`, { cause, file })
   }
-  const advice = 'The option shared needs the right to write the directory, and a local file system that supports sockets.'
+  const advice =
+    'The option shared needs the right to write the directory, and a local file system that supports sockets.'
   return new VarveError('VARVE_IO_ERROR', `${text} ${advice}`, { cause, file })
 }

@@ -28,7 +28,7 @@ export const lazyPackages = ['aws4fetch', 'commander', 'yaml']
 /** The first line that matches the path without `.ts` names the bundle. */
 const rules = [
   // The functions that lib/index.ts exports, and the parts that every open database has.
-  ['database', /^lib\/copies\/(backups|destroy|restore)$/],
+  ['database', /^lib\/copies\/destroy$/],
   ['database', /^lib\/(threads\/(host|messages)|database\/collections\/(collections|sweeper))$/],
   ['database', /^lib\/indexes\/(indexed-space|records|spans|store)$/],
   ['database', /^lib\/base\/(addon|events|timers)$/],
@@ -41,6 +41,7 @@ const rules = [
   ['transactions', /^lib\/(database\/transaction|write\/(attempt|read-set|transaction-iterator))$/],
   ['indexes', /^lib\/indexes\//],
   ['feeds', /^lib\/(changes\/|log\/entry$)/],
+  ['archive', /^lib\/(archive\/|database\/archiving$|options\/archive$)/],
   ['s3', /^lib\/buckets\/aws\//],
   ['buckets', /^lib\/(buckets\/|options\/bucket$)/],
   ['copies', /^lib\/(copies\/|database\/(checkpoint-copies|copying|inspect|other-stores)$)/],

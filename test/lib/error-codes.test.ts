@@ -10,6 +10,7 @@ import { becomeMember } from '../../lib/replica/member.ts'
 import { startMockS3 } from '../support/buckets/mock-s3.ts'
 import { copyLibrary } from '../support/fresh-copy.ts'
 import { root } from '../support/varve.ts'
+import { archiveWorld } from './support/archives.ts'
 import { lineOf, openMemory, scratch } from './support/databases.ts'
 import { putHead } from './support/heads.ts'
 import { hurry } from './support/hurry.ts'
@@ -186,6 +187,10 @@ const provocations: Readonly<Record<ErrorCode, () => Promise<unknown>>> = {
   async VARVE_BUCKET() {
     await using s3 = await startMockS3()
     await backups('s3://missing', s3.options)
+  },
+  async VARVE_ARCHIVE_CONFLICT() {
+    const world = await archiveWorld()
+    for (const key of ['first', 'second']) await world.write(await world.open(), key)
   },
   async VARVE_ENCRYPTION_KEY() {
     const dest = scratch()

@@ -73,7 +73,20 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib/indexes',
     'lib/threads'
   ],
+  'lib/archive': [
+    'lib/base',
+    'lib/buckets',
+    'lib/changes',
+    'lib/compaction',
+    'lib/copies',
+    'lib/disk',
+    'lib/log',
+    'lib/options',
+    'lib/tree'
+  ],
   'lib/database': [
+    'lib/archive',
+    'lib/buckets',
     'lib/processes',
     'lib/waits',
     'lib/collections',
@@ -94,6 +107,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   // The storage of a cluster member. Its write-ahead log is the log of the Raft group.
   'lib/replica': [
+    'lib/archive',
     'lib/base',
     'lib/bytes',
     'lib/disk',
@@ -107,6 +121,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   // lib/index.ts, the public API.
   lib: [
+    'lib/archive',
     'lib/typed',
     'lib/indexes',
     'lib/changes',

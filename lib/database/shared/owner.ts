@@ -161,6 +161,7 @@ export class Owner {
     const { parts } = this
     switch (task.type) {
       case 'flush':
+      case 'flushArchive':
       case 'drain':
       case 'resume':
       case 'prepareCollections':
@@ -212,6 +213,7 @@ export class Owner {
   }
 
   async #leave(successor: Declarer | undefined): Promise<void> {
+    if (this.hasOthers && this.parts.archiver !== undefined) await this.parts.archiver.prepareHandover()
     const closing = [this.#listener?.close(), this.#requests.close()]
     for (const peer of this.#peers) this.#forget(peer)
     await Promise.allSettled(closing)

@@ -180,6 +180,10 @@ export class SharedParts extends LinkedParts {
     await this.ask({ type: 'flush' })
   }
 
+  override async flushArchive(): Promise<void> {
+    await this.ask({ type: 'flushArchive' })
+  }
+
   override flushSoon(): boolean {
     return false
   }
