@@ -32,7 +32,8 @@ const headerOf = (body: Buffer) => ({
   last: { index: 1, term: 1, sequence: 2, timeMs: 1 },
   records: { firstIndex: 1, bodyCrc: crcOf(body), contentsCrc: crcOf(plain.subarray(5)) }
 })
-const chunkOf = (body: Buffer, json = JSON.stringify(headerOf(body))): Buffer => Buffer.concat([Buffer.from(lineOf(json)), body])
+const chunkOf = (body: Buffer, json = JSON.stringify(headerOf(body))): Buffer =>
+  Buffer.concat([Buffer.from(lineOf(json)), body])
 
 test('chunks that follow the specification are restored, and a later format is refused', async () => {
   const world = await archiveWorld()
@@ -67,7 +68,11 @@ test('each change of a chunk is noticed, and matching checksums lead to no other
   const changed = (bytes: Buffer): Buffer => {
     const at = below(bytes.length)
     if (below(4) === 0) return oneOf([bytes.subarray(0, at), Buffer.concat([bytes, bytes.subarray(at)])])
-    return Buffer.from(bytes).fill((bytes[at] ?? 0) ^ oneOf([1, 128, 255, 1 + below(255)]), at, Math.min(bytes.length, at + 1))
+    return Buffer.from(bytes).fill(
+      (bytes[at] ?? 0) ^ oneOf([1, 128, 255, 1 + below(255)]),
+      at,
+      Math.min(bytes.length, at + 1)
+    )
   }
   const outcomes = new Set<string>()
   for (let left = campaign('damaged chunks', { short: 400, long: 100_000 }); left > 0; left--) {

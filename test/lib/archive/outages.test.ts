@@ -22,31 +22,40 @@ async function until(isDone: () => boolean, step: () => unknown): Promise<void> 
 
 /** Virtual time must not outrun a request to a bucket that works. */
 const untilCaughtUp = (db: Database, held: HeldTime): Promise<void> =>
-  until(() => statsOf(db).lagMs === 0 && statsOf(db).state === 'ok', () => held.advance(200))
+  until(
+    () => statsOf(db).lagMs === 0 && statsOf(db).state === 'ok',
+    () => held.advance(200)
+  )
 
-test.each(['down', 'hang', 503, 'lost-reply'] as const)('writes go on during five minutes of %s, and the upload catches up', async (fault) => {
-  const held = holdTime()
-  const world = await archiveWorld({ intervalMs: 1000 })
-  const path = scratch()
-  await (await world.open(path)).close()
-  const db = await world.open(path, {}, small)
-  await world.write(db, 'before')
-  const recovered = vi.fn()
-  db.on('archive-recovered', recovered)
-  world.s3.fault = fault
-  for (let i = 0; i < 20; i++) {
-    await db.put(`k${i}`, value)
-    world.time.nowMs += 15_000
-    held.advance(15_000)
+test.each(['down', 'hang', 503, 'lost-reply'] as const)(
+  'writes go on during five minutes of %s, and the upload catches up',
+  async (fault) => {
+    const held = holdTime()
+    const world = await archiveWorld({ intervalMs: 1000 })
+    const path = scratch()
+    await (await world.open(path)).close()
+    const db = await world.open(path, {}, small)
+    await world.write(db, 'before')
+    const recovered = vi.fn()
+    db.on('archive-recovered', recovered)
+    world.s3.fault = fault
+    for (let i = 0; i < 20; i++) {
+      await db.put(`k${i}`, value)
+      world.time.nowMs += 15_000
+      held.advance(15_000)
+    }
+    await until(
+      () => world.errors.length > 0,
+      () => held.advance(15_000)
+    )
+    expect(statsOf(db)).toMatchObject({ state: 'failing', lagMs: 300_000, sequence: 1 })
+    world.s3.fault = undefined
+    held.advance(30_000)
+    await untilCaughtUp(db, held)
+    expect([new Set(world.codes()), recovered.mock.calls.length > 0]).toEqual([new Set(['VARVE_BUCKET']), true])
+    expect(await world.keysAt()).toHaveLength(21)
   }
-  await until(() => world.errors.length > 0, () => held.advance(15_000))
-  expect(statsOf(db)).toMatchObject({ state: 'failing', lagMs: 300_000, sequence: 1 })
-  world.s3.fault = undefined
-  held.advance(30_000)
-  await untilCaughtUp(db, held)
-  expect([new Set(world.codes()), recovered.mock.calls.length > 0]).toEqual([new Set(['VARVE_BUCKET']), true])
-  expect(await world.keysAt()).toHaveLength(21)
-})
+)
 
 test('the log that is not uploaded survives flushes and restarts, and is removed after its upload', async () => {
   const world = await archiveWorld()

@@ -19,7 +19,10 @@ async function writeInSessions(world: ArchiveWorld, path: string, keys: string):
 }
 
 test('random moments in a directory match the recorded states', async () => {
-  const { steps, restores } = campaign('moments of an archive', { short: { steps: 60, restores: 6 }, long: { steps: 2000, restores: 300 } })
+  const { steps, restores } = campaign('moments of an archive', {
+    short: { steps: 60, restores: 6 },
+    long: { steps: 2000, restores: 300 }
+  })
   await checkMoments(pathToFileURL(scratch()).href, {}, seedOf('moments of an archive'), steps, restores)
 })
 
@@ -83,7 +86,12 @@ describe.each([undefined, encryptionKey])('with the key %s', (encryptionKey) => 
       bytes[(bytes.length + at) % bytes.length] = (bytes.at(at) as number) ^ 1
       return { bytes }
     }
-    const faults = [[name, flipped(name, -1)], [last, flipped(last, 100)], [name, objects.get(before)], [name, undefined]] as const
+    const faults = [
+      [name, flipped(name, -1)],
+      [last, flipped(last, 100)],
+      [name, objects.get(before)],
+      [name, undefined]
+    ] as const
     for (const [key, changed] of faults) {
       const original = objects.get(key) as { bytes: Buffer }
       if (changed === undefined) objects.delete(key)

@@ -106,7 +106,8 @@ describe('restoreIfMissing', () => {
   test('never starts empty unless the archive is', async () => {
     const world = await archiveWorld({ restoreIfMissing })
     const path = scratch()
-    const codeWith = async (archive = {}, others = {}) => (await failureOf(() => world.open(path, archive, others))).code
+    const codeWith = async (archive = {}, others = {}) =>
+      (await failureOf(() => world.open(path, archive, others))).code
     expect([await codeWith({}, { createIfMissing: false }), world.s3.objects.size]).toEqual(['VARVE_NOT_FOUND', 0])
     const existing = await filled(world, 'a')
     expect(await codeWith({ url: 's3://missing/db' })).toBe('VARVE_BUCKET')

@@ -1,7 +1,16 @@
 // Records the states of a database with all kinds of data through restarts and lost disks, and restores random ones.
 import { rmSync } from 'node:fs'
 import { expect } from 'vitest'
-import { archiveSpans, type BucketOptions, backups, type Database, open, restore, verify, verifyBackup } from '../../../lib/index.ts'
+import {
+  archiveSpans,
+  type BucketOptions,
+  backups,
+  type Database,
+  open,
+  restore,
+  verify,
+  verifyBackup
+} from '../../../lib/index.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { digestOf, patient } from './archives.ts'
 import { scratch } from './databases.ts'
@@ -39,7 +48,13 @@ function writeOne(db: Database, step: number, { below, oneOf }: ReturnType<typeo
   ])()
 }
 
-export async function checkMoments(url: string, bucket: BucketOptions, seed: number, steps: number, restores: number): Promise<void> {
+export async function checkMoments(
+  url: string,
+  bucket: BucketOptions,
+  seed: number,
+  steps: number,
+  restores: number
+): Promise<void> {
   const draws = drawsOf(randomOf(seed))
   const { below } = draws
   let nowMs = 1_700_000_000_000

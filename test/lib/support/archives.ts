@@ -1,7 +1,14 @@
 // Databases with an archive on a mock of S3, and the state that a restore from it has.
 import { createHash } from 'node:crypto'
 import { rmSync } from 'node:fs'
-import { type ArchiveOptions, type Database, type OpenOptions, open, type RestoreOptions, restore } from '../../../lib/index.ts'
+import {
+  type ArchiveOptions,
+  type Database,
+  type OpenOptions,
+  open,
+  type RestoreOptions,
+  restore
+} from '../../../lib/index.ts'
 import { startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { scratch } from './databases.ts'
