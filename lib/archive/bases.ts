@@ -117,9 +117,11 @@ export class Bases {
   }
 
   async #prune(chain: Chain): Promise<void> {
-    const { source, settings } = this.#context
+    const { source, settings, uploader } = this.#context
+    // A local clock that has jumped ahead must not remove all earlier moments.
+    const nowMs = Math.min(source.clock(), (await chain.receivedMs(uploader.tail?.number ?? 1)) + pruneIntervalMs)
     await withVault(source.outside, chain.bucket, 'remove', { signal: chain.signal }, (vault) =>
-      pruneBefore({ chain, vault }, source.clock() - settings.keepMs)
+      pruneBefore({ chain, vault }, nowMs - settings.keepMs, nowMs)
     )
     this.#pruneAtMs = timers.nowMs() + pruneIntervalMs
   }

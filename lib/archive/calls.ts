@@ -22,7 +22,7 @@ import { Target } from '../copies/target.ts'
 import { join } from '../disk/files.ts'
 import type { Disk } from '../disk/fs.ts'
 import { bucketOptionNames, parseLocation } from '../options/bucket.ts'
-import { realEnvironment } from '../options/options.ts'
+import { realEnvironment, settingsOf } from '../options/options.ts'
 import { type Archive, withArchive } from './archive.ts'
 import { pruneArchive } from './prune.ts'
 import { momentOf, restoreRoute } from './restore.ts'
@@ -129,7 +129,7 @@ export function pruneAny(dest: string, options: PruneOptions): Promise<Pruned> {
     dispatch(disk, dest, options, {
       what: 'The pruning',
       plain: (place) => pruneBackupsIn(place, options, realEnvironment),
-      archive: (archive) => pruneArchive(archive, options)
+      archive: (archive) => pruneArchive(archive, options, settingsOf().clock())
     })
   )
 }

@@ -106,6 +106,24 @@ export class Chain {
     return decodeChunk(this.bucket.urlOf(name), number, bytes)
   }
 
+  /** The header of the last chunk. Without it, a writer cannot tell whose archive it is. */
+  async readLast(number: number): Promise<Link> {
+    try {
+      return (await this.read(number)).link
+    } catch (error) {
+      if (!isCorruption(error)) throw error
+      const text = `${error.message} Delete it, and the catalogue of that number if there is one, or use another URL.`
+      throw new VarveError(error.code, text, { file: error.file })
+    }
+  }
+
+  /** When the store has received this chunk, by its own clock. */
+  async receivedMs(number: number): Promise<number> {
+    const options = { after: digitsOf(number - 1), signal: this.signal }
+    for await (const { modifiedMs } of this.bucket.list('log', options)) return modifiedMs
+    return 0
+  }
+
   /** Begins to read the next chunks while the caller works on one. */
   *readAhead(listed: readonly ListedChunk[]): Generator<readonly [ListedChunk, Promise<Chunk>]> {
     const reads: Promise<Chunk>[] = []

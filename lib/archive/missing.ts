@@ -13,6 +13,7 @@ import { Disk } from '../disk/fs.ts'
 import type { ArchiveSettings } from '../options/archive.ts'
 import { parseLocation } from '../options/bucket.ts'
 import type { Environment, Settings } from '../options/options.ts'
+import { lineageOf } from '../tree/lineage.ts'
 import { type Archive, withArchive } from './archive.ts'
 import type { Chain } from './chain.ts'
 import { following } from './chunk.ts'
@@ -45,18 +46,13 @@ export async function restoreMissing(
     const text = `${directory} holds files of a database but no CURRENT. Repair it, or empty it to restore the archive.`
     return unlessEmpty(() => Promise.reject(new VarveError('VARVE_CORRUPTION', text, { file: directory })))
   }
-  const target: ReplayContext['target'] = {
-    disk,
-    pathOf: ({ number }) => join(directory, tableName(number)),
-    finish: (version, identity) => finishCopy(disk, directory, version, identity)
-  }
   await disk.writeFile(join(directory, restoringName), new Uint8Array(0))
   await removeData(disk, directory)
   try {
     await unlessEmpty(async (archive) => {
-      // A writer must not be stopped before it has completed its first base.
+      // A writer must not be stopped before it has completed a base that its log needs.
       await routeTo(archive, {})
-      await seal(archive.chain, settings.clock)
+      const target = targetOf(disk, directory, await sealSeries(archive.chain, settings.clock))
       const context = { route: await routeTo(archive, {}), moment: {}, target, random }
       const onProgress = (done: number, total: number) => options.onProgress?.(done, total)
       const { sequence, timeMs = 0 } = await restoreRoute(archive, context, { onProgress }, cancellation)
@@ -68,6 +64,15 @@ export async function restoreMissing(
     throw error
   }
   await cleanUp(disk, directory)
+}
+
+function targetOf(disk: Disk, directory: string, seal: number): ReplayContext['target'] {
+  return {
+    disk,
+    pathOf: ({ number }) => join(directory, tableName(number)),
+    finish: (version, identity) =>
+      finishCopy(disk, directory, { ...version, lineage: { ...lineageOf(version), seal } }, identity)
+  }
 }
 
 async function removeData(disk: Disk, directory: string): Promise<void> {
@@ -89,11 +94,13 @@ async function checkMounted(outside: Disk, url: string): Promise<void> {
   throw new VarveError('VARVE_BUCKET', text)
 }
 
-async function seal(chain: Chain, clock: () => number): Promise<void> {
+// Returns the number of the seal.
+async function sealSeries(chain: Chain, clock: () => number): Promise<number> {
   for (let attempt = 0, number = 0; attempt < sealAttemptsMax; attempt++) {
     number = (await chain.findEnd(number)).number
-    const { link } = await chain.read(number)
-    if (link.kind === 'seal' || (await chain.create(following(link, 'seal', clock()))) !== undefined) return
+    const link = await chain.readLast(number)
+    if (link.kind === 'seal') return number
+    if ((await chain.create(following(link, 'seal', clock()))) !== undefined) return number + 1
   }
   const text = `The archive ${chain.bucket.url} cannot be taken over while its writer uploads without pause. Stop that writer.`
   throw new VarveError('VARVE_ARCHIVE_CONFLICT', text)

@@ -6,18 +6,22 @@ import { type Pruned, type PruneOptions, toPrune } from '../copies/backups.ts'
 import type { Listed } from '../copies/vault.ts'
 import type { Archive } from './archive.ts'
 import { type Chain, chunkName, requestsMax } from './chain.ts'
+import type { Link } from './chunk.ts'
+
+/** A replaced writer notices that by the name of its next chunk. After this time it has read the chain's end instead. */
+const fenceMs = 1_800_000
 
 /** Keeps every moment from this time on. */
-export async function pruneBefore(archive: Archive, timeMs: number): Promise<void> {
+export async function pruneBefore(archive: Archive, timeMs: number, nowMs: number): Promise<void> {
   const listed = await archive.vault.list()
   // If a clock went back, an old date may follow a kept one.
   const kept = listed.find(({ catalogue }) => catalogue !== undefined && catalogue.createdMs > timeMs)
   const needed = listed.findLast(({ id, catalogue }) => catalogue !== undefined && (kept === undefined || id < kept.id))
-  if (needed !== undefined) await remove(archive, listed.slice(0, listed.indexOf(needed)), needed.id)
+  if (needed !== undefined) await remove(archive, listed.slice(0, listed.indexOf(needed)), needed.id, nowMs)
 }
 
 /** `pruneBackups` for an archive. */
-export async function pruneArchive(archive: Archive, options: PruneOptions): Promise<Pruned> {
+export async function pruneArchive(archive: Archive, options: PruneOptions, nowMs: number): Promise<Pruned> {
   const { vault } = archive
   const listed = await vault.list()
   const gone = toPrune(vault.place, listed, options)
@@ -25,12 +29,20 @@ export async function pruneArchive(archive: Archive, options: PruneOptions): Pro
     throw invalid(`The archive ${vault.place} needs its newest base backup. To remove everything, delete its objects.`)
   }
   const oldest = listed.find((one) => !gone.includes(one))
-  return remove(archive, gone, oldest === listed[0] ? 0 : (oldest?.id ?? 0))
+  return remove(archive, gone, oldest === listed[0] ? 0 : (oldest?.id ?? 0), nowMs)
 }
 
-async function remove({ chain, vault }: Archive, gone: readonly Listed[], firstKept: number): Promise<Pruned> {
+async function remove(
+  { chain, vault }: Archive,
+  gone: readonly Listed[],
+  firstKept: number,
+  nowMs: number
+): Promise<Pruned> {
+  const { value: newest } = await chain.stretches(firstKept).next()
+  const kept: Link | undefined = newest?.link
+  const isFenced = kept !== undefined && kept.series > 1 && nowMs - kept.stretch.timeMs < fenceMs
   for (const one of gone) await vault.remove(one)
-  const log = await removeChunks(chain, firstKept - 1)
+  const log = await removeChunks(chain, isFenced ? 0 : firstKept - 1)
   const { tables, bytes } = await vault.collect()
   return { removed: gone.map(({ id }) => id), tables, chunks: log.chunks, bytes: bytes + log.bytes }
 }

@@ -31,8 +31,7 @@ const emptyBase: Catalogue = { id: 0, createdMs: 0, database: '', flushed: empty
 
 /** The newest span comes first. A base with a damaged catalogue is passed over if an earlier one serves too. */
 export async function* spansOf({ chain, vault }: Archive): AsyncGenerator<Span> {
-  const listed = await vault.list()
-  const catalogues = listed.flatMap(({ catalogue }) => catalogue ?? [])
+  const catalogues = (await vault.list()).flatMap(({ catalogue }) => catalogue ?? [])
   const all = (await chain.firstNumber()) === 1 ? [emptyBase, ...catalogues] : catalogues
   let next: Link | undefined
   for await (const { link, lastNumber } of chain.stretches((await chain.findEnd()).number)) {
@@ -40,9 +39,6 @@ export async function* spansOf({ chain, vault }: Archive): AsyncGenerator<Span> 
     const momentOf = ({ timeMs, sequence }: ArchiveMoment) => ({ timeMs: Math.max(timeMs, stretch.timeMs), sequence })
     const place = { series, firstNumber: stretch.number, lastNumber }
     const bases = all.filter(({ id }) => id >= link.basesFrom && id <= lastNumber)
-    const damaged = listed.find(({ id, error }) => error !== undefined && id >= link.basesFrom && id <= lastNumber)
-    // An older span must not pass for the newest one.
-    if (next === undefined && bases.length === 0 && damaged !== undefined) throw damaged.error
     // If a gap has followed while a base was uploaded, that base is a span of one moment.
     const newest = bases.at(-1)
     if (newest !== undefined && newest.id > stretch.number && newest.flushed.index > link.last.index) {
@@ -59,12 +55,14 @@ export async function* spansOf({ chain, vault }: Archive): AsyncGenerator<Span> 
   }
 }
 
-function contains({ first, last, untilMs }: Span, { timeMs, sequence }: Moment): boolean {
+const isNewest = ({ timeMs, sequence }: Moment): boolean => timeMs === undefined && sequence === undefined
+
+function contains({ first, last, untilMs }: Span, { timeMs = Number.POSITIVE_INFINITY, sequence }: Moment): boolean {
   if (sequence !== undefined) return sequence >= first.sequence && sequence <= last.sequence
-  return timeMs === undefined || (timeMs >= first.timeMs && timeMs <= untilMs)
+  return timeMs >= first.timeMs && timeMs <= untilMs
 }
 
-/** Rejects with VARVE_NOT_FOUND if no span has the moment. */
+/** Rejects if no span has the moment. An older span never stands in for the newest state. */
 export async function routeTo(archive: Archive, moment: Moment): Promise<Route> {
   const { timeMs = Number.POSITIVE_INFINITY, sequence = Number.POSITIVE_INFINITY } = moment
   const others: Span[] = []
@@ -77,19 +75,22 @@ export async function routeTo(archive: Archive, moment: Moment): Promise<Route> 
     // The next base is beyond the moment. The log had reached it when the base after it was announced.
     return { span, base: span.bases[at] as Catalogue, lastNumber: span.bases[at + 2]?.id ?? span.lastNumber }
   }
-  throw notRestorable(archive.vault.place, moment, others)
+  throw (
+    (isNewest(moment) && (await archive.vault.list()).at(-1)?.error) ||
+    notRestorable(archive.vault.place, moment, others)
+  )
 }
 
 const namedSpansMax = 5
 
-function notRestorable(url: string, moment: Moment, spans: readonly Span[]): VarveError {
+function notRestorable(file: string, moment: Moment, spans: readonly Span[]): VarveError {
   const text = ({ timeMs = 0, sequence }: Moment): string =>
-    moment.sequence === undefined ? new Date(timeMs).toISOString() : `sequence ${sequence}`
+    moment.timeMs === undefined ? `sequence ${sequence}` : new Date(timeMs).toISOString()
   const named = spans.slice(-namedSpansMax).map(({ first, last }) => `${text(first)} to ${text(last)}`)
   const more = spans.length > named.length ? ', and earlier spans that varve backups lists' : ''
-  const message =
-    spans.length === 0
-      ? `The archive ${url} has no complete base backup, so nothing can be restored.`
-      : `The archive ${url} cannot restore ${text(moment)}. It has ${named.join(', ')}${more}.`
-  return new VarveError('VARVE_NOT_FOUND', message, { file: url })
+  const has = `It has ${named.join(', ') || 'no moment yet'}${more}.`
+  if (!isNewest(moment))
+    return new VarveError('VARVE_NOT_FOUND', `The archive ${file} cannot restore ${text(moment)}. ${has}`, { file })
+  const message = `The newest state of the archive ${file} lacks a base backup. Let its writer complete that, or restore an earlier moment. ${has}`
+  return new VarveError('VARVE_HISTORY_GONE', message, { file })
 }

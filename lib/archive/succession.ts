@@ -27,6 +27,8 @@ export function conflict({ bucket }: Chain, cause: keyof typeof causes): VarveEr
 /** Rejects with VARVE_ARCHIVE_CONFLICT unless the database may begin a series after this chunk. */
 export async function checkSuccessor(chain: Chain, tail: Link, local: LocalLog, database: string): Promise<void> {
   const { lineage, end } = local
+  // Of several containers that have restored the same state, a slower one would discard the writes of the first.
+  if ((lineage.fork?.seal ?? tail.number) !== tail.number) throw conflict(chain, 'replaced')
   const origins = [local.version.lineage?.line, local.version.lineage?.fork?.origin.line]
   // Only the founder of a cluster knows where its data came from. The others see that it was restored or recovered.
   let isSuccessor = local.isMember && end.sequence >= gapMin

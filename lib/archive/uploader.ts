@@ -121,7 +121,7 @@ export class Uploader {
       this.#missing = missing
       this.#context.onLoss(chain.damage(missing, 'is missing'))
     }
-    return number === 0 ? undefined : (await chain.read(number)).link
+    return number === 0 ? undefined : chain.readLast(number)
   }
 
   /** Finds the place at which the upload continues. Resolves to false if that has to be tried again. */

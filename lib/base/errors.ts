@@ -26,7 +26,8 @@ export const errorCodes = {
   VARVE_DUPLICATE_KEY: 'Two entries would have the same key in a unique index.',
   VARVE_WRONG_TYPE: 'The key holds another type than the call works on.',
   VARVE_NO_GROUP: 'The stream or its consumer group does not exist.',
-  VARVE_HISTORY_GONE: 'A change feed needs changes that were removed from the log, or that belong to another history.',
+  VARVE_HISTORY_GONE:
+    'A change feed or an archive needs changes that were removed from the log, or that belong to another history.',
   VARVE_ARCHIVE_CONFLICT: 'Another database writes to the archive.',
   VARVE_ENCODING_MISMATCH: 'Stored bytes do not fit the encoding that they are read with.',
   VARVE_BUCKET: 'A bucket cannot be reached or has refused a request, or there are no credentials for it.',

@@ -52,7 +52,8 @@ export function skipped(flushed: FlushedState, random: Random): FlushedState {
 export function withNewLine(version: Version, random: Random): Version {
   const before = lineageOf(version)
   const flushed = skipped(version.flushed, random)
-  const fork = { origin: pointAt(before, version.flushed.sequence), sequence: flushed.sequence }
+  const origin = pointAt(before, version.flushed.sequence)
+  const fork = { origin, sequence: flushed.sequence, ...(before.seal !== undefined && { seal: before.seal }) }
   return { ...version, flushed, lineage: { ...newLineage(random), ...(before.ended === 'copied' && { fork }) } }
 }
 

@@ -72,7 +72,9 @@ export interface Lineage {
   /** The latest sessions that have written, oldest first, each with the last sequence before it. */
   readonly sessions: readonly (readonly [id: string, after: number])[]
   /** In a copy: the position at which it left the original, and the sequence of the same state in this line. */
-  readonly fork?: { readonly origin: ResumePoint; readonly sequence: number }
+  readonly fork?: { readonly origin: ResumePoint; readonly sequence: number; readonly seal?: number }
+  /** In a copy that `restoreIfMissing` has made: the chunk that has sealed the archive. The new line keeps it in `fork`. */
+  readonly seal?: number
   /** Why the next open for writing begins a new line. */
   readonly ended?: 'copied' | 'repaired'
 }

@@ -5,7 +5,7 @@ import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { type EventName, published } from '../../base/events.ts'
 import { timers } from '../../base/timers.ts'
-import { join } from '../../disk/files.ts'
+import { join, restoringName } from '../../disk/files.ts'
 import { Disk } from '../../disk/fs.ts'
 import type { OpenOptions } from '../../options/options.ts'
 import type { Outbox } from '../../processes/outbox.ts'
@@ -85,7 +85,7 @@ export class Succession {
       } catch (error) {
         if (!isTaken(error as VarveError)) throw error
         // The process with the lock is restoring the archive.
-        if (await recovered.disk.statIfThere(join(directory, 'RESTORE.tmp'))) endMs = timers.nowMs() + limitMs
+        if (await recovered.disk.statIfThere(join(directory, restoringName))) endMs = timers.nowMs() + limitMs
         if (timers.nowMs() >= endMs) throw error
       }
     }

@@ -52,10 +52,10 @@ test('a feed continues in a restored database from the token of its last change'
   const db = await world.open()
   const feed = db.changes()
   await world.write(db, 'a', 'b')
-  const { value: first } = await feed.next()
+  await feed.next()
   await using copy = await open(await world.restored({ sequence: 1 }))
   await copy.put('c', 'c')
-  expect((await copy.changes({ since: first.token }).next()).value).toMatchObject({ key: 'c' })
+  expect(await copy.changes({ since: feed.token }).next()).toMatchObject({ key: 'c' })
 })
 
 test('plain backups and an archive do not share a place, and a path names an archive too', async () => {
@@ -143,4 +143,27 @@ test('pruning keeps each moment of keepMs, and always the newest one', async () 
   expect(await pruneBackups(url, { ...bucket, keep: 1 })).toMatchObject({ removed, chunks: 6 })
   expect([world.names('log').length, world.names('tables').length]).toEqual([1, bases.at(-1)?.tables])
   expect([(await verifyBackup(url, bucket)).ok, await world.keysAt()]).toEqual([true, [...'abcde']])
+})
+
+test('a clock that jumps ahead prunes no moment', async () => {
+  const world = await archiveWorld({ baseIntervalMs: 1 })
+  const path = scratch()
+  world.time.nowMs = Date.now()
+  await writeInSessions(world, path, 'ab')
+  world.time.nowMs += 365 * 86_400_000
+  await writeInSessions(world, path, 'c')
+  expect(await world.keysAt({ sequence: 1 })).toEqual(['a'])
+})
+
+test('a writer names a damaged last chunk, and continues when it is deleted', async () => {
+  const world = await archiveWorld()
+  const path = scratch()
+  await writeInSessions(world, path, 'ab')
+  const name = world.names('log').at(-1) as string
+  world.s3.objects.set(name, { bytes: Buffer.from('damaged') })
+  const db = await world.open(path)
+  await expect(world.write(db, 'c')).rejects.toThrow(`${name}). Delete it`)
+  world.s3.objects.delete(name)
+  await db.flushArchive()
+  expect(await world.keysAt()).toEqual([...'abc'])
 })

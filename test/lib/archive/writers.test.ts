@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import native from '#native'
-import { archiveSpans, open, repair } from '../../../lib/index.ts'
+import { archiveSpans, open, pruneBackups, repair } from '../../../lib/index.ts'
 import { becomeMember, type LogEntry, type Member, openMember } from '../../../lib/replica/member.ts'
 import { errorReply } from '../../support/buckets/mock-s3.ts'
 import { campaign } from '../../support/campaign.ts'
@@ -101,6 +101,45 @@ describe('restoreIfMissing', () => {
     await old.close()
     await expect(world.write(await world.open(old.path, { restoreIfMissing }), 'x')).rejects.toMatchObject(conflict)
     expect([await world.keysAt(), world.names('backups')]).toEqual([[...'abc'], bases])
+  })
+
+  test('does not let the slower of two new containers discard the writes of the other', async () => {
+    const world = await archiveWorld({ restoreIfMissing })
+    await filled(world, 'a')
+    const onProgress = () => {
+      world.s3.fault = ({ method }) => (method === 'PUT' ? denied : undefined)
+    }
+    const slow = await world.open(scratch(), { onProgress })
+    await slow.close()
+    world.s3.fault = undefined
+    await filled(world, 'b')
+    await expect(world.write(await world.open(slow.path), 'x')).rejects.toMatchObject(conflict)
+    expect(await world.keysAt()).toEqual(['a', 'b'])
+  })
+
+  test('takes no older series for the newest state, and lets the writer complete its base', async () => {
+    const world = await archiveWorld({ restoreIfMissing })
+    await filled(world, 'a', 'mistake')
+    const path = await world.restored({ sequence: 1 })
+    world.s3.fault = ({ method, key }) => (method === 'PUT' && key.includes('/backups/') ? denied : undefined)
+    const db = await world.open(path)
+    await expect(db.flushArchive()).rejects.toMatchObject({ code: 'VARVE_BUCKET' })
+    await expect(world.open()).rejects.toMatchObject({ code: 'VARVE_HISTORY_GONE' })
+    await expect(world.keysAt()).rejects.toThrow('sequence 0 to sequence 2')
+    world.s3.fault = undefined
+    await world.write(db, 'b')
+  })
+
+  test('keeps its seal through pruning until the old writer has noticed it', async () => {
+    const world = await archiveWorld({ restoreIfMissing })
+    world.time.nowMs = Date.now()
+    const old = await world.open(await filled(world, 'a'))
+    await old.flushArchive()
+    const db = await world.open(scratch(), { baseIntervalMs: 1, keepMs: 0 })
+    await world.write(db, 'b')
+    await db.close()
+    await pruneBackups(world.url, { ...world.bucket, keep: 1 })
+    await expect(world.write(old, 'lost')).rejects.toMatchObject(conflict)
   })
 
   test('never starts empty unless the archive is', async () => {

@@ -1,6 +1,7 @@
 // Records the states of a database with all kinds of data through restarts and lost disks, and restores random ones.
 import { rmSync } from 'node:fs'
 import { expect } from 'vitest'
+import { gather } from '../../../lib/buckets/pieces.ts'
 import {
   archiveSpans,
   type BucketOptions,
@@ -23,8 +24,8 @@ async function stateOf(db: Database): Promise<string> {
     db.spaces(),
     await Promise.all(spaces.map((space) => space.iterator().all())),
     await usersOf(db).index('born').iterator().all(),
-    await db.hash('hash').iterator().all(),
-    await db.list('list').iterator().all()
+    await gather(db.hash('hash')),
+    await gather(db.list('list'))
   ])
 }
 
