@@ -39,6 +39,7 @@ async function closeOnce(parts: Parts): Promise<void> {
   await writer.close()
   let failure = parts.endSharing && (await parts.endSharing().catch((error: unknown) => error))
   await parts.applier?.close()
+  if (parts.archiver !== undefined) await parts.archiver.close()
   await Promise.all(parts.pins.live().map((pinned) => pinned.release()))
   parts.pins.close()
   if (recovered.manifest !== undefined) failure = await closeFiles(parts, recovered.manifest)

@@ -332,6 +332,16 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     return this.parts.settings.shared ? (this.parts as SharedParts) : undefined
   }
 
+  /**
+   * Uploads at once, and resolves when all earlier writes can be restored from the archive. If it rejects, the upload is
+   * still repeated in the background.
+   *
+   * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_INVALID_ARGUMENT
+   */
+  flushArchive(): Promise<void> {
+    return this.parts.flushArchive()
+  }
+
   /** Statistics of all parts of the database, as plain data. */
   stats(): Stats {
     this.parts.checkNotAttached()

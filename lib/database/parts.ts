@@ -2,7 +2,8 @@
 
 import { EventEmitter } from 'node:events'
 import native from '#native'
-import { VarveError } from '../base/errors.ts'
+import type { Archiver } from '../archive/archiver.ts'
+import { invalid, VarveError } from '../base/errors.ts'
 import { type Emit, type HealthState, logEvent } from '../base/events.ts'
 import { Dispatcher } from '../changes/dispatcher.ts'
 import { History } from '../changes/history.ts'
@@ -81,6 +82,7 @@ export class Parts {
   readonly sweeps = new Set<Promise<void>>()
   /** Whether an index that cannot take a write is left to a rebuild, instead of refusing the write. */
   acceptsAllWrites = false
+  archiver: Archiver | undefined
   isClosed = false
   closed: Promise<void> | undefined
   /** Ends the work for or with other threads and processes, when the database closes. */
@@ -478,6 +480,15 @@ export class Parts {
 
   get healthState(): HealthState {
     return this.health.state
+  }
+
+  async flushArchive(): Promise<void> {
+    this.checkOwner()
+    const { archiver, writer } = this
+    if (archiver === undefined) throw invalid('flushArchive needs a database that was opened with the option archive.')
+    await writer.settle()
+    await archiver.flush()
+    if (writer.failure !== undefined) throw writer.failure
   }
 
   /** Starts a flush of the memtable. Returns false if the database cannot flush. */
