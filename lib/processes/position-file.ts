@@ -8,17 +8,21 @@ import native from '#native'
 import { toVarveError, VarveError } from '../base/errors.ts'
 import { timers } from '../base/timers.ts'
 import { join, positionName } from '../disk/files.ts'
-import { attempt, type Disk } from '../disk/fs.ts'
+import { attempt, type Disk, isNotFound } from '../disk/fs.ts'
 
 /** A read that overlaps a write finds a wrong checksum. If that lasts for so long, the file is damaged. */
 const tornMsMax = 200
+/** The last stamp in a file that was removed. The next owner creates another file. */
+const removedStamp = -1
 
 export class PositionFile {
+  readonly #disk: Disk
   readonly #path: string
-  readonly #file: native.PositionFile
+  #file: native.PositionFile
   readonly #facts = new Float64Array(3)
 
   constructor(disk: Disk, directory: string, mode: 'read' | 'write') {
+    this.#disk = disk
     this.#path = join(directory, positionName)
     this.#file = attempt(() => native.openPositionFile(disk.fs, this.#path, mode === 'write'))
   }
@@ -43,8 +47,26 @@ export class PositionFile {
     attempt(() => native.writePositionFile(this.#file, this.#facts))
   }
 
+  /** Makes the readers look for a new file. REQUIRES: nothing is written afterwards. */
+  markRemoved(): void {
+    this.write(removedStamp, this.index, this.frozenIndex)
+  }
+
   /** Updates the properties. */
   read(): void {
+    this.#readWhole()
+    if (this.stamp !== removedStamp) return
+    try {
+      const next = attempt(() => native.openPositionFile(this.#disk.fs, this.#path, false))
+      this.close()
+      this.#file = next
+    } catch (error) {
+      if (!isNotFound(error)) throw error
+    }
+    this.#readWhole()
+  }
+
+  #readWhole(): void {
     if (this.#tryToRead()) return
     for (const endMs = timers.nowMs() + tornMsMax; timers.nowMs() < endMs; ) if (this.#tryToRead()) return
     if (this.#tryToRead()) return

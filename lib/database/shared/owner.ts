@@ -2,6 +2,7 @@
 
 import { noBytes, noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
+import { currentName, positionName, socketName } from '../../disk/files.ts'
 import type { Durability } from '../../options/options.ts'
 import type { FromOwner, News, NoticeToOwner, SentIndex, Task, ToOwner } from '../../processes/messages.ts'
 import { PositionFile } from '../../processes/position-file.ts'
@@ -9,6 +10,7 @@ import { type Listener, listen } from '../../processes/socket.ts'
 import type { Wire } from '../../processes/wire.ts'
 import { HostedRequests } from '../../threads/hosted-requests.ts'
 import { type Question, type Requests, sentError } from '../../threads/messages.ts'
+import { Alarm } from '../../tree/alarm.ts'
 import { encodeState } from '../../tree/manifest.ts'
 import type { PinnedVersion } from '../../tree/tree.ts'
 import { bytesOf } from '../../write/pending.ts'
@@ -37,6 +39,7 @@ interface Peer extends Declarer {
 }
 
 const queuedBytesMax = 1 << 20
+const checkMs = 1_000
 
 export class Owner {
   readonly parts: Parts
@@ -47,6 +50,8 @@ export class Owner {
   readonly #peers = new Set<Peer>()
   /** An unwritten space keeps its id, and so its compression, only while it is referenced. */
   readonly #compressed = new Map<string, KnownSpace>()
+  readonly #alarm = new Alarm(() => void this.#checkFiles())
+  #wasFileMissing = false
   #position: PositionFile | undefined
   #listener: Listener | undefined
   #left: Promise<void> | undefined
@@ -91,6 +96,18 @@ export class Owner {
       }
     }
     this.#listener = await listen(directory, (channel) => this.admit(channel, false))
+    this.#alarm.set(checkMs)
+  }
+
+  // The next owner creates the files again that a cleaner has removed. It takes two checks, because new files would
+  // disturb the removal of the whole directory.
+  async #checkFiles(): Promise<void> {
+    const { directory, recovered } = this.parts
+    const names = await recovered.disk.list(directory).catch((): string[] => [])
+    const isMissing = names.includes(currentName) && !(names.includes(socketName) && names.includes(positionName))
+    if (isMissing && this.#wasFileMissing) this.leaveInBackground()
+    this.#wasFileMissing = isMissing
+    this.#alarm.set(checkMs)
   }
 
   admit(wire: Wire, isLocal: boolean): void {
@@ -248,12 +265,22 @@ export class Owner {
     this.leave(successor).catch((error: Error) => this.parts.emit('background-error', { what: 'handing over', error }))
   }
 
+  // It runs after the last write, and before another process can take the lock.
+  #endPublishing(): void {
+    const { directory, recovered, log, tree } = this.parts
+    if (recovered.disk.listNow(directory).includes(positionName)) return
+    log.publish = tree.onView = undefined
+    this.#position?.markRemoved()
+  }
+
   async #leave(successor: Declarer | undefined): Promise<void> {
     if (this.hasOthers && this.parts.archiver !== undefined) await this.parts.archiver.prepareHandover()
+    this.#alarm.end()
     const closing = [this.#listener?.close(), this.#requests.close()]
     for (const peer of this.#peers) this.#forget(peer)
     await Promise.allSettled(closing)
     for (const peer of this.#peers) send(peer, { notice: 'farewell', defers: peer !== (successor ?? peer) })
+    this.parts.endSharing = async () => this.#endPublishing()
     try {
       await closeParts(this.parts)
     } finally {

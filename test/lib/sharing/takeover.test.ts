@@ -83,7 +83,7 @@ test('an owner that hangs fails writes but not reads, and stays the only writer'
   expect(await codeOf(() => join(db.path, { ownerTimeoutMs: 1 }))).toBe('VARVE_OWNER_TIMEOUT')
   expect(await db.get('n')).toBe('1')
   const next = db.increment('n', 1000)
-  thread.resume()
+  await thread.resume()
   expect([await next, isOwner(db)]).toEqual([1011, false])
 })
 
@@ -102,6 +102,25 @@ test('a poisoned database accepts writes again after an open in any process', as
   expect([await codeOf(() => db.put('b', '2')), db.health]).toEqual(['VARVE_POISONED', 'poisoned'])
   await join(db.path)
   expect([await db.increment('a'), db.getSync('a'), db.health]).toEqual([2, '2', 'ok'])
+})
+
+test('a socket that was removed is created again', async () => {
+  const calm = hurry()
+  const db = await join(scratch(), { ownerTimeoutMs: 2 ** 30 })
+  rmSync(`${db.path}/SOCKET`)
+  await new Promise((resolve) => db.on('owner-changed', resolve))
+  calm()
+  expect(await (await join(db.path)).increment('n')).toBe(1)
+})
+
+test('after POSITION was removed, reads follow the next owner before they are connected to it', async () => {
+  const owner = await join(scratch())
+  const thread = await inThread(owner.path)
+  await thread.hang()
+  rmSync(`${owner.path}/POSITION`)
+  await owner.close()
+  await (await join(owner.path)).put('n', '1')
+  expect(await thread.resume()).toEqual(['1'])
 })
 
 test('no process takes over another directory at the same path', async () => {

@@ -31,6 +31,7 @@ const program = `
       const hang = () => {
         parentPort.postMessage('')
         Atomics.wait(gate, 0, 0)
+        parentPort.postMessage(db.getSync('n'))
       }
       if (order === 'hang') return hang()
       // Hangs when the push is in the log, before a sync can end.
@@ -58,9 +59,11 @@ export async function inThread(path: string) {
     hang: () => order('hang', 'message'),
     pushAndHang: () => order('push', 'message'),
     runOutOfWork: () => order('end', 'exit'),
+    /** Resolves to the value of 'n' that the thread reads before its event loop continues. */
     resume: () => {
       Atomics.store(gate, 0, 1)
       Atomics.notify(gate, 0)
+      return once(worker, 'message')
     }
   }
 }
