@@ -47,6 +47,8 @@ const waitsOf = (message: Unanswered['message']): number[] =>
 export class Outbox implements Carrier {
   /** Whether a caller waits for an answer. */
   isNeeded = false
+  /** The number of messages so far. */
+  posts = 0
   readonly #options: OutboxOptions
   readonly #unanswered = new Map<number, Unanswered>()
   /** The waits that the owner has got, by their questions, and whether they are idle. */
@@ -88,6 +90,7 @@ export class Outbox implements Carrier {
 
   post(message: Unanswered['message'], bytes: Uint8Array): void {
     const unanswered = { message, bytes: Buffer.from(bytes), ticks: 0 }
+    this.posts++
     this.#unanswered.set(keyOf(message), unanswered)
     if (this.#state === 'open') this.#send(unanswered)
   }

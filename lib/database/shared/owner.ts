@@ -174,8 +174,8 @@ export class Owner {
   }
 
   #greet(peer: Peer, message: Extract<NoticeToOwner, { notice: 'hello' }>): void {
-    // An `open` ends the refusal of writes, as it does without `shared`.
-    if (message.isOpening && this.parts.writer.failure !== undefined) this.leaveInBackground()
+    // An `open` ends the refusal of writes, as it does without `shared`. It also needs POSITION at once.
+    if (message.isOpening && (this.parts.writer.failure !== undefined || !this.#hasPosition())) this.leaveInBackground()
     peer.rank = message.rank
     peer.durability = message.durability
     const declaring = message.functions.map((index) => this.#indexes.declare(index, peer, 'if stored'))
@@ -265,10 +265,14 @@ export class Owner {
     this.leave(successor).catch((error: Error) => this.parts.emit('background-error', { what: 'handing over', error }))
   }
 
+  #hasPosition(): boolean {
+    return this.parts.recovered.disk.listNow(this.parts.directory).includes(positionName)
+  }
+
   // It runs after the last write, and before another process can take the lock.
   #endPublishing(): void {
-    const { directory, recovered, log, tree } = this.parts
-    if (recovered.disk.listNow(directory).includes(positionName)) return
+    const { log, tree } = this.parts
+    if (this.#hasPosition()) return
     log.publish = tree.onView = undefined
     this.#position?.markRemoved()
   }

@@ -16,6 +16,7 @@ import { sentError } from '../../threads/messages.ts'
 import { Alarm } from '../../tree/alarm.ts'
 import type { Parts } from '../parts.ts'
 import type { DeclaredIndexes } from './declared-indexes.ts'
+import { type Activity, ExitWatch } from './exit-watch.ts'
 import { Owner } from './owner.ts'
 
 export interface Candidacy {
@@ -40,12 +41,6 @@ const connectMsMax = 2_000
 const pause = (ms: number): Promise<void> => new Promise((resolve) => void timers.after(ms, resolve, true))
 const isTaken = ({ code }: VarveError): boolean => code === 'VARVE_LOCKED' || code === 'VARVE_OWNER_TIMEOUT'
 
-/** All databases share one listener of the process. */
-const exits = new Set<() => void>()
-function beforeExit(): void {
-  for (const call of exits) call()
-}
-
 export class Succession {
   /** Why the last attempt to find an owner has failed. */
   obstacle: VarveError | undefined
@@ -54,6 +49,10 @@ export class Succession {
   readonly #context: Context
   readonly #candidacy: Candidacy
   readonly #alarm = new Alarm(() => this.#begin(false, 0))
+  readonly #exitWatch = new ExitWatch(
+    () => this.#activity(),
+    () => this.#handOver()
+  )
   #owner: Owner | undefined
   #searching: Promise<void> | undefined
   #isUnable = false
@@ -81,8 +80,6 @@ export class Succession {
     const { directory, settings, recovered } = this.#context
     const limitMs = settings.lockTimeoutMs || settings.ownerTimeoutMs
     const ownFromMs = this.#ownFromMs(false)
-    if (exits.size === 0) process.on('beforeExit', beforeExit)
-    exits.add(this.#handOver)
     for (let endMs = timers.nowMs() + limitMs; ; await pause(pausesMs.locked)) {
       try {
         const isConnected = await this.#connect()
@@ -213,8 +210,14 @@ export class Succession {
     this.#context.events.emit(name, detail)
   }
 
+  #activity(): Activity | undefined {
+    const { isNeeded, posts } = this.#context.outbox
+    const all = this.owned?.writer.counts.records
+    return isNeeded || all === undefined || !this.#owner?.hasOthers ? undefined : { own: posts, all }
+  }
+
   // If an owner just ended, the writes that others have sent to it would have an unknown outcome.
-  readonly #handOver = (): void => {
+  #handOver(): void {
     if (this.owned === undefined || this.#owner?.hasOthers !== true) return
     this.#isExiting = true
     this.#owner.leaveInBackground()
@@ -223,8 +226,7 @@ export class Succession {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#alarm.end()
-    exits.delete(this.#handOver)
-    if (exits.size === 0) process.off('beforeExit', beforeExit)
+    this.#exitWatch.close()
     await this.#searching
     this.#context.outbox.close()
     await this.#owner?.leave()
