@@ -87,6 +87,41 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has missed a scheduled backup."
           description: "Its log has the reason. Run varve backup to try again."
+      - alert: VarveArchiveBehind
+        expr: varve_archive_lag_seconds > 60
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The archive of {{ $labels.instance }} lacks the writes of the last {{ $value | humanizeDuration }}."
+          description: "The log of the node has the reason. The upload catches up by itself."
+      - alert: VarveArchiveFailing
+        expr: varve_archive_state{state="failing"} == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot write to its archive."
+          description: "Check the bucket, the credentials and their rights."
+      - alert: VarveArchiveConflict
+        expr: varve_archive_state{state="conflict"} == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "The archive of {{ $labels.instance }} has another writer, so this node uploads nothing."
+          description: "Stop one of them, or give it another archive.url."
+      - alert: VarveArchiveGap
+        expr: >-
+          increase(varve_archive_gaps_total[1h]) > 0
+          or (varve_archive_gaps_total > 0 and time() - process_start_time_seconds < 3600)
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has removed a part of its log before it was uploaded."
+          description: "It makes a new base backup. varve backups shows which moments can be restored."
+      - alert: VarveArchiveUnused
+        expr: min by (job) (varve_archive_state{state="standby"}) == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "No member uploads to the archive."
+          description: "Set archive.url on all members."
       - alert: VarveCertificateExpires
         expr: varve_certificate_expiry_timestamp_seconds - time() < 21 * 86400
         for: 30m

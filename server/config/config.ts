@@ -1,5 +1,6 @@
 // The type of the server's configuration. The keys with their allowed values and defaults are in keys.ts; load.ts
 // builds a configuration from a file, the environment and flags.
+import type { BucketOptions } from '../../lib/buckets/options.ts'
 import { bareHost } from '../net/addresses.ts'
 import { table, type Values } from './keys.ts'
 import { durationMs, type Peer, parseEndpoint } from './readers.ts'
@@ -58,6 +59,15 @@ export interface ServerConfig {
   }
   /** `dir` undefined: a folder of the data directory. `everyMs` undefined: there is no schedule. */
   readonly backup: { readonly dir: string | undefined; readonly everyMs: number | undefined; readonly keep: number }
+  /** `url` undefined: there is no archive. */
+  readonly archive: {
+    readonly url: string | undefined
+    readonly bucket: BucketOptions
+    readonly intervalMs: number
+    readonly baseIntervalMs: number
+    readonly keepMs: number
+    readonly restoreIfMissing: boolean
+  }
   readonly logging: { readonly level: LogLevel; readonly format: 'auto' | 'json' | 'text' }
   /** `port` undefined: the HTTP server is off. */
   readonly http: {
@@ -132,6 +142,7 @@ export function configOf(values: Values): ServerConfig {
       logExpiries: values['storage.log_expiries'] || undefined
     },
     backup: backupOf(values),
+    archive: archiveOf(values),
     logging: { level: values['logging.level'], format: values['logging.format'] },
     http: {
       host: bareHost(values['http.host']),
@@ -186,6 +197,25 @@ function socketOf({ 'server.socket': path, 'server.socket_mode': mode }: Values)
 
 function backupOf({ 'backup.dir': dir, 'backup.every': every, 'backup.keep': keep }: Values): ServerConfig['backup'] {
   return { dir, everyMs: every === undefined ? undefined : durationMs(every), keep }
+}
+
+function archiveOf(values: Values): ServerConfig['archive'] {
+  const { 'archive.access_key_id': accessKeyId, 'archive.secret_access_key': secretAccessKey } = values
+  return {
+    url: values['archive.url'],
+    bucket: {
+      endpoint: values['archive.endpoint'],
+      region: values['archive.region'],
+      forcePathStyle: values['archive.force_path_style'],
+      credentials: accessKeyId === undefined || secretAccessKey === undefined ? undefined : { accessKeyId, secretAccessKey },
+      encryptionKey: values['archive.encryption_key'],
+      requireConditionalWrites: values['archive.require_conditional_writes']
+    },
+    intervalMs: durationMs(values['archive.every']),
+    baseIntervalMs: durationMs(values['archive.base_every']),
+    keepMs: durationMs(values['archive.keep']),
+    restoreIfMissing: values['archive.restore_if_missing']
+  }
 }
 
 function readsOf(values: Values): ReadsConfig {

@@ -158,8 +158,11 @@ class FileReader implements LayerResult {
   }
 }
 
-const secretFault = (content: unknown): string =>
-  content === null || content === '' ? 'empty: a value that begins with # needs quotes' : 'what it is: put it in quotes'
+function secretFault(content: unknown): string {
+  if (content === null || content === '') return 'empty: a value that begins with # needs quotes'
+  return typeof content === 'string' ? 'what it is' : 'what it is: put it in quotes'
+}
+
 const isMergeKey = (node: Node): boolean => isScalar(node) && node.source === '<<'
 const offsetOf = (node: Node): number => node.range?.[0] ?? 0
 function contentOf(node: Node): unknown {

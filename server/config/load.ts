@@ -19,6 +19,8 @@ export interface ConfigSources {
   readonly flags?: FlagValues
   /** Reads the file of a secret; throws the error of the system. Left out: secrets are not read from files. */
   readonly readSecret?: ((path: string) => string) | undefined
+  /** Only the secrets of this section are read from their files. */
+  readonly secretsOf?: string | undefined
 }
 
 export interface Effective {
@@ -31,7 +33,7 @@ export type ConfigResult =
   | ({ readonly ok: true } & Effective)
   | { readonly ok: false; readonly faults: readonly string[] }
 
-export function loadConfig({ file, program, env = {}, flags = {}, readSecret }: ConfigSources): ConfigResult {
+export function loadConfig({ file, program, env = {}, flags = {}, readSecret, secretsOf = '' }: ConfigSources): ConfigResult {
   const fromFile = file === undefined ? (program ?? nothing) : readFileLayer(file.text, file.name)
   const fromEnv = readEnvironmentLayer(env)
   const faults = [...fromFile.faults, ...fromEnv.faults]
@@ -41,7 +43,9 @@ export function loadConfig({ file, program, env = {}, flags = {}, readSecret }: 
     for (const [secret, file] of secrets) overrideSecret(secret, file, layer, settings, faults)
   }
   if (readSecret !== undefined) {
-    for (const [secret, file] of secrets) openSecret(secret, file, settings, readSecret, faults)
+    for (const [secret, file] of secrets)
+      if (secret.startsWith(secretsOf)) openSecret(secret, file, settings, readSecret, faults)
+    if (faults.length === 0) faults.push(...archiveSecretFaults(settings))
   }
   const expiries = settings.get('storage.log_expiries')
   if (expiries?.value === true && !settings.get('storage.history')?.value) {
@@ -65,6 +69,19 @@ function listeningFaults(settings: ReadonlyMap<KeyName, Setting>, mustListen: bo
       : []
   const fault = socketPathFault(socket.value)
   return fault === undefined ? [] : [`${socket.origin}: ${fault}`]
+}
+
+/** No reader has seen the secrets that come from files. */
+function archiveSecretFaults(settings: ReadonlyMap<KeyName, Setting>): string[] {
+  const pair: KeyName[] = ['archive.access_key_id', 'archive.secret_access_key']
+  const missing = pair.find((name) => settings.get(name)?.value === undefined)
+  return [...pair, 'archive.encryption_key' as const].flatMap((name) => {
+    const { value, origin } = settings.get(name) ?? byDefault(name)
+    const { read, what } = table[name].reader
+    if (value === undefined) return []
+    if (read(value) === undefined) return `${origin}: the file of ${name} must contain ${what}.`
+    return pair.includes(name) && missing !== undefined ? `${origin}: ${name} needs ${missing}.` : []
+  })
 }
 
 /** Checks a file alone, as `varve config check` does. */

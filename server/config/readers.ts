@@ -3,6 +3,7 @@
 
 import { isIPv6 } from 'node:net'
 import { isUrl } from '../../lib/base/urls.ts'
+import { isRegion, parseEndpoint as parseHttpUrl, parseKey, parseLocation } from '../../lib/buckets/options.ts'
 
 export interface Reader<T> {
   /** The expected value, as the end of a sentence. */
@@ -37,8 +38,33 @@ export const fileMode: Reader<string> = {
 }
 
 export const path: Reader<string> = {
-  what: 'a path in the file system (varve does not use URLs)',
+  what: 'a path in the file system (only archive.url takes the URL of a bucket)',
   read: (value) => (typeof value === 'string' && isUrl(value) ? undefined : text.read(value))
+}
+
+/** A text that `check` does not throw for. */
+const checked = (what: string, check: (given: string) => unknown): Reader<string> => ({
+  what,
+  read: (value) => {
+    if (typeof value !== 'string') return undefined
+    try {
+      check(value)
+      return value.trim()
+    } catch {
+      return undefined
+    }
+  }
+})
+
+export const bucketUrl: Reader<string> = checked('s3://bucket/prefix or file:///directory', (url) => parseLocation(url))
+
+export const httpUrl: Reader<string> = checked('a URL such as https://s3.example.com', (url) => parseHttpUrl('', url))
+
+export const encryptionKey: Reader<string> = checked('32 bytes in hex or base64 (openssl rand -hex 32)', (key) => parseKey(key))
+
+export const region: Reader<string> = {
+  what: 'a region such as eu-central-1',
+  read: (value) => (isRegion(value) ? value : undefined)
 }
 
 /** Removes what editors and `echo` put around a secret: a byte order mark, and line breaks at the end. */
@@ -71,6 +97,12 @@ export const duration: Reader<string> = {
   what: 'a duration from 1s to 24d, such as 30m or 6h',
   read: (value) =>
     typeof value === 'string' && durationMs(value) > 0 && durationMs(value) <= 24 * dayMs ? value : undefined
+}
+
+export const longDuration: Reader<string> = {
+  what: 'a duration such as 12h or 30d',
+  read: (value) =>
+    typeof value === 'string' && durationMs(value) > 0 && Number.isSafeInteger(durationMs(value)) ? value : undefined
 }
 
 export const trueOrFalse: Reader<boolean> = {
@@ -163,8 +195,9 @@ export const peers: ListReader<Peer> = {
 
 export const isList = (reader: Reader<unknown>): reader is ListReader<unknown> => 'item' in reader
 
-/** A value as error messages show it. */
+/** A value as error messages show it. The login and the query of a URL may be secrets. */
 export function shown(value: unknown): string {
   if (Array.isArray(value)) return 'a list'
+  if (typeof value === 'string') return JSON.stringify(value.replace(/^(\w+:\/+)?.*@/s, '$1***@').replace(/\?.+/s, '?***'))
   return typeof value === 'object' && value !== null ? 'a map' : JSON.stringify(value)
 }

@@ -45,6 +45,7 @@ export interface Host extends StoreContext, Pick<ServerOptions, 'onShutdown' | '
 /** The parts that have started. */
 interface Parts {
   http?: AdminServer | undefined
+  restoredShare?: number
   served?: ServedStore
   stalls?: WatchedStalls
   backups?: Backups
@@ -60,14 +61,14 @@ export async function runServer(host: Host): Promise<void> {
   const { config } = effective
   const dataDir = resolve(config.storage.dataDir)
   const parts: Parts = {}
-  const waiting = (): string => waitingReason(config.peers, parts.served?.store.cluster)
+  const waiting = (): string => waitingReason(config.peers, parts.served?.store.cluster, parts.restoredShare)
   const stopLoggingWaits = logWaiting(waiting, log)
   const stopWatching = watchCertificates(log)
   let mustRejoin = false
   try {
     parts.http = await listenHttp(parts, waiting, config, log, names)
     if (host.trustsDirectory !== true) await prepareDirectory(dataDir, log)
-    const served = await openServedStore(dataDir, host)
+    const served = await openServedStore(dataDir, { ...host, onRestoring: (share) => (parts.restoredShare = share) })
     parts.served = served
     const { store, database } = served
     parts.stopLogging = logEngineEvents(database, log)

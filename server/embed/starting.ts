@@ -6,7 +6,8 @@ import { endpointText } from '../net/addresses.ts'
 import { type ClusterView, leaderOf, memberOf } from '../topology/view.ts'
 
 /** `view` is undefined until the data directory is open and belongs to a cluster. */
-export function waitingReason(peers: readonly Peer[], view: ClusterView | undefined): string {
+export function waitingReason(peers: readonly Peer[], view: ClusterView | undefined, restoredShare = 1): string {
+  if (restoredShare < 1) return `The server is restoring its archive: ${Math.floor(100 * restoredShare)} %.`
   const addresses = peers.map(endpointText).join(', ')
   if (view === undefined) {
     return `The server is opening its data directory${peers.length === 0 ? '' : ` and waiting for its peers at ${addresses}`}.`

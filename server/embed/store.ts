@@ -8,6 +8,7 @@ import { storedOptionsOf } from '../config/stored-options.ts'
 import type { Log } from '../logging/log.ts'
 import type { Store, SystemRecords } from '../store/store.ts'
 import type { ClusterEvents } from '../topology/events.ts'
+import { type ArchiveContext, archiveOptionsOf, restoreMissing, uploadRest } from './archive.ts'
 import { logClusterEvents } from './cluster-events.ts'
 import { codeOf, failure, messageOf, rejectable } from './errors.ts'
 import { modeOf } from './mode.ts'
@@ -23,13 +24,9 @@ export interface ServedStore {
   close(): Promise<void>
 }
 
-export interface StoreContext {
-  readonly effective: Effective
-  readonly log: Log
+export interface StoreContext extends ArchiveContext {
   /** The database of the program, in place of the data directory. */
   readonly db?: unknown
-  /** Ends the wait for the other members. */
-  readonly signal?: AbortSignal | undefined
   /** Runs before the code of a member is loaded. */
   readonly prepareMember?: (config: ServerConfig) => Promise<void>
 }
@@ -37,7 +34,7 @@ export interface StoreContext {
 export async function openServedStore(dataDir: string, context: StoreContext): Promise<ServedStore> {
   const { effective, log, db } = context
   if (modeOf(effective, log) === 'member') return openMember(dataDir, context)
-  return db === undefined ? openAlone(dataDir, effective) : share(db)
+  return db === undefined ? openAlone(dataDir, context) : share(db)
 }
 
 async function share(db: unknown): Promise<ServedStore> {
@@ -57,12 +54,14 @@ async function share(db: unknown): Promise<ServedStore> {
   return { store, database: store.database, failed, handOver: async () => {}, close }
 }
 
-async function openAlone(dataDir: string, effective: Effective): Promise<ServedStore> {
+async function openAlone(dataDir: string, context: StoreContext): Promise<ServedStore> {
+  const { effective } = context
+  const archive = archiveOptionsOf(context)
   const { storage, server } = effective.config
   const { cacheBytes, durability, diskReserveBytes } = storage
   try {
     const { DatabaseStore } = await import('../store/stand-alone.ts')
-    const options = { cacheBytes, durability, diskReserveBytes, readThreads: server.threads }
+    const options = { cacheBytes, durability, diskReserveBytes, readThreads: server.threads, ...(archive && { archive }) }
     const store = await DatabaseStore.open(dataDir, { ...options, ...storedOptionsOf(effective) })
     return {
       store,
@@ -91,8 +90,11 @@ async function openMember(directory: string, context: StoreContext): Promise<Ser
   const { startNode } = await import('../cluster/member/node.ts')
   const { promise: failed, reject } = rejectable()
   const options = await nodeOptions(directory, effective, log, reject)
+  const archive = archiveOptionsOf(context)
+  const seed = archive?.restoreIfMissing ? () => restoreMissing(directory, archive) : undefined
+  const engine = { ...options.engine, ...(archive && { archive }) }
   try {
-    const node = await startNode({ ...options, ...(signal && { signal }) })
+    const node = await startNode({ ...options, engine, seed, ...(signal && { signal }) })
     const { store } = node
     log.info({ cluster: node.view.clusterId, member: node.view.ownId, ...node.address }, 'a member of the cluster')
     const { events, stop } = logClusterEvents(node.view, config.cluster.electionTimeoutMs, log)
@@ -101,7 +103,7 @@ async function openMember(directory: string, context: StoreContext): Promise<Ser
       events,
       database: store.database,
       failed,
-      handOver: () => node.handOver(),
+      handOver: () => uploadRest(store.database).then(() => node.handOver()),
       close: () => {
         stop()
         return node.close()

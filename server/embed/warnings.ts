@@ -28,11 +28,14 @@ export function protectDataDirectory(path: string, log: Log): void {
   if (isPublic(path)) log.warn(`Every local account can read the data directory. Run: chmod 700 ${path}`)
 }
 
-/** `file` is the configuration file, which is a secret if it contains the password. */
+/** `file` is the configuration file, which is a secret if it contains one. */
 export function warnOfReadableSecrets({ settings, config }: Effective, file: string | undefined, log: Log): void {
-  const hasPassword = settings.get('auth.password')?.origin.startsWith(`${file}:`) === true
+  const pathOf = (name: 'auth.password' | 'archive.secret_access_key' | 'archive.encryption_key'): unknown =>
+    settings.get(`${name}_file`)?.value ?? (settings.get(name)?.origin.startsWith(`${file}:`) ? file : undefined)
   const secrets = {
-    password: settings.get('auth.password_file')?.value ?? (hasPassword ? file : undefined),
+    password: pathOf('auth.password'),
+    'access key': pathOf('archive.secret_access_key'),
+    'encryption key': pathOf('archive.encryption_key'),
     'private key': config.tls.key
   }
   for (const [secret, path] of Object.entries(secrets)) {

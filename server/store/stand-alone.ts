@@ -40,6 +40,7 @@ export interface DatabaseStoreOptions {
   readonly diskReserveBytes?: number | undefined
   readonly historyBytes?: number
   readonly logExpiries?: boolean
+  readonly archive?: ArchiveOptions
   /** The number of threads for reads from disk. */
   readonly readThreads?: number
 }

@@ -113,7 +113,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/net': ['lib/base'],
   'server/topology': [],
   'server/backup': ['lib'],
-  'server/config': ['lib/base', 'server/net'],
+  'server/config': ['lib/base', 'lib/buckets', 'server/net'],
   'server/store': [
     'lib/waits',
     'lib/collections',

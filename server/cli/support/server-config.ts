@@ -12,15 +12,17 @@ export interface ConfigUse {
    * permission.
    */
   readonly opensSecrets: boolean
+  /** Limits that to the secrets of one section. */
+  readonly secretsOf?: string
 }
 
 /** Ends the program with a list of all errors if the configuration is not valid. */
 export async function effectiveConfig(file: string | undefined, use: ConfigUse): Promise<Effective> {
-  const { flags = {}, env = process.env, opensSecrets } = use
+  const { flags = {}, env = process.env, opensSecrets, secretsOf } = use
   const { loadConfig } = await import('../../config/load.ts')
   const readSecret = opensSecrets ? readTextFile : undefined
   const named = file === undefined ? undefined : { name: file, text: textOf(file) }
-  const result = loadConfig({ file: named, env, flags, readSecret })
+  const result = loadConfig({ file: named, env, flags, readSecret, secretsOf })
   if (!result.ok) throw exit(exitCodes.usage, result.faults.join('\n'))
   return result
 }

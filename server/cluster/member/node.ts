@@ -22,7 +22,7 @@ import { ClusterMember } from './member.ts'
 import { readAcknowledgements } from './membership/acknowledgement-file.ts'
 import { type Arrival, arrivalAt } from './membership/arrival.ts'
 import { Contacts } from './membership/contacts.ts'
-import { Entering, type EnteringOptions } from './membership/entering.ts'
+import { Entering, type EnteringOptions, mustSeed } from './membership/entering.ts'
 import { asExclusion, Excluded } from './membership/exclusion.ts'
 import { decodeInquiry, encodeInquiry, isInquiry } from './membership/inquiry.ts'
 import { Reachability } from './membership/reachability.ts'
@@ -101,8 +101,11 @@ export async function startNode(options: NodeOptions): Promise<ClusterNode> {
     return await parts.begin(plan)
   } catch (error) {
     await parts.close()
-    throw error
+    if (error !== mustSeed) throw error
   }
+  await options.seed?.()
+  options.signal?.throwIfAborted()
+  return startNode({ ...options, seed: undefined })
 }
 
 class NodeParts {
@@ -308,6 +311,7 @@ class NodeParts {
 
   #roleChanged(): void {
     const leader = this.#store?.leadership.leader ?? none
+    this.#member?.archiver?.lead(leader === this.#id)
     // The last leader is only a hint for clients, so a failure to save it is ignored.
     if (leader !== none) void this.#metadata.saveLastLeader(leader).catch(() => undefined)
     this.#view?.changed()

@@ -76,8 +76,9 @@ const status: Command = {
   arity: 2,
   flags: ['admin'],
   group: 'varve',
-  summary: 'The progress of the current backup and the result of the last one, as JSON.',
-  serve: ({ server: { backups } }) => (backups === undefined ? noBackups : textValue(JSON.stringify(backups.status)))
+  summary: 'The progress of the current backup, the result of the last one and the state of the archive, as JSON.',
+  serve: ({ server }) =>
+ server.backups === undefined ? noBackups : textValue(JSON.stringify({ ...server.backups.status, archive: server.engineStats()?.archive }))
 }
 
 export const backupCommands: readonly Command[] = [

@@ -1,4 +1,5 @@
 // The section Varve of INFO: the state of the node, and statistics of the engine if it runs in this process.
+import type { ArchiveStats } from '../../../lib/index.ts'
 import type { ServerView } from '../base/caller.ts'
 import type { Fields } from './info-text.ts'
 
@@ -41,6 +42,19 @@ export function engine(view: ServerView): Fields {
     ['pinned_bytes', memory.pinnedBytes],
     ['cache_bytes', memory.cacheBytes],
     ['snapshots_open', snapshots.count],
-    ['iterators_open', iterators.count]
+    ['iterators_open', iterators.count],
+    ...archiveFields(stats.archive)
+  ]
+}
+
+function archiveFields(archive: ArchiveStats | undefined): Fields {
+  if (archive === undefined) return [['archive_state', 'off']]
+  return [
+    ['archive_state', archive.state],
+    ['archive_lag_ms', Math.round(archive.lagMs)],
+    ['archive_sequence', archive.sequence],
+    ['archive_failures', archive.failures],
+    ['archive_gaps', archive.gaps],
+    ['archive_last_base_time', Math.floor((archive.lastBaseMs ?? 0) / 1000)]
   ]
 }

@@ -30,9 +30,17 @@ export function overviewOf(server: ServerView, access: Access): object {
     commands,
     cluster: cluster && { term: cluster.view.term, members: membersOf(cluster, access) },
     backups: canRun(access, backupStatus) ? backups?.status : { newestMs: backups?.status.newestMs },
+    archive: archiveOf(server, access),
     // Requests contain the keys and values of all users.
     slow: canRun(access, slowLogGet) && canAccessRange(access, {}) ? slowRequestsOf(server) : undefined
   }
+}
+
+function archiveOf(server: ServerView, access: Access): object | undefined {
+  const archive = server.engineStats()?.archive
+  if (archive === undefined || canRun(access, backupStatus)) return archive
+  const { state, lagMs, failures, gaps, bytes, lastBaseMs } = archive
+  return { state, lagMs, failures, gaps, bytes, lastBaseMs }
 }
 
 const membersOf = (cluster: ServedCluster, access: Access): object[] =>

@@ -8,7 +8,7 @@ import { type ClusterView, leaderOf } from '../../topology/view.ts'
 import { type ClusterFigures, exposeCluster, exposeEvents } from './cluster.ts'
 import { exposeEngine } from './engine.ts'
 import { Exposition } from './exposition.ts'
-import { exposeBackups, exposeCertificates } from './operations.ts'
+import { exposeArchive, exposeBackups, exposeCertificates } from './operations.ts'
 import type { ProcessMetrics } from './process.ts'
 import { exposeServer, type ServerFigures } from './server.ts'
 
@@ -38,9 +38,9 @@ export async function exposeAll(sources: MetricSources): Promise<string> {
   ])
   to.gauge('varve_starting', 'Whether the server is starting and accepts no clients yet.', server === undefined ? 1 : 0)
   const isStalled = stalls?.reason !== undefined
+  const stats = database?.stats()
   // A disk that hangs may not report its free space either.
-  if (database !== undefined)
-    exposeEngine(to, await withFreeSpace(database.stats(), isStalled ? undefined : database.path))
+  if (stats !== undefined) exposeEngine(to, await withFreeSpace(stats, isStalled ? undefined : database?.path))
   to.gauge(
     'varve_disk_stalled',
     'Whether a sync, or all writes, have waited for the disk for seconds.',
@@ -51,6 +51,7 @@ export async function exposeAll(sources: MetricSources): Promise<string> {
   if (cluster !== undefined) exposeCluster(to, cluster)
   if (events !== undefined) exposeEvents(to, events)
   if (backups !== undefined) exposeBackups(to, backups)
+  if (stats?.archive !== undefined) exposeArchive(to, stats.archive)
   exposeCertificates(to, CertificateFiles.expiries())
   await process.expose(to)
   return to.text

@@ -1,4 +1,5 @@
-// Metrics of backups and certificates.
+// Metrics of backups, the archive and certificates.
+import type { ArchiveState, ArchiveStats } from '../../../lib/index.ts'
 import type { BackupStatus } from '../../backup/backups.ts'
 import type { CertificateExpiry } from '../../net/certificates.ts'
 import type { Exposition } from './exposition.ts'
@@ -14,6 +15,21 @@ export function exposeBackups(to: Exposition, status: BackupStatus): void {
     newestMs / 1000
   )
   to.gauge('varve_backup_interval_seconds', 'The time between scheduled backups; 0 without a schedule.', everyMs / 1000)
+}
+
+const archiveStates: readonly ArchiveState[] = ['starting', 'ok', 'failing', 'conflict', 'standby']
+
+export function exposeArchive(to: Exposition, archive: ArchiveStats): void {
+  const { lagMs, failures, gaps, chunks, bases, bytes, lastBaseMs = 0 } = archive
+  const states = archiveStates.map((state) => ({ labels: { state }, value: state === archive.state ? 1 : 0 }))
+  to.gauge('varve_archive_state', '1 for the state of the uploads to the archive.', states)
+  to.gauge('varve_archive_lag_seconds', 'The age of the oldest write that is not uploaded; 0 on followers.', lagMs / 1000)
+  to.counter('varve_archive_failures_total', 'Uploads that failed.', failures)
+  to.counter('varve_archive_gaps_total', 'How often the log was removed before it was uploaded.', gaps)
+  to.counter('varve_archive_chunks_total', 'Uploaded chunks of the log.', chunks)
+  to.counter('varve_archive_bases_total', 'Uploaded base backups.', bases)
+  to.counter('varve_archive_uploaded_bytes_total', 'The size of the uploaded chunks and base backups.', bytes)
+  to.gauge('varve_archive_base_timestamp_seconds', 'The time of the newest base backup; 0 if it is unknown.', lastBaseMs / 1000)
 }
 
 export function exposeCertificates(to: Exposition, expiries: readonly CertificateExpiry[]): void {

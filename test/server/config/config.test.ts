@@ -117,7 +117,12 @@ describe('valid configurations', () => {
   test('every key can be set in a file and in the environment', () => {
     const samples: Readonly<Record<string, readonly [yaml: string, variable: string]>> = {
       'a text': ['"x"', 'x'],
-      'a path in the file system (varve does not use URLs)': ['"x"', 'x'],
+      'a path in the file system (only archive.url takes the URL of a bucket)': ['"x"', 'x'],
+      's3://bucket/prefix or file:///directory': ['s3://a/b', 's3://a/b'],
+      'a URL such as https://s3.example.com': ['http://127.0.0.1:1', 'http://127.0.0.1:1'],
+      'a region such as eu-central-1': ['auto', 'auto'],
+      '32 bytes in hex or base64 (openssl rand -hex 32)': ['ab'.repeat(32), 'ab'.repeat(32)],
+      'a duration such as 12h or 30d': ['90d', '90d'],
       'a text in UTF-8': ['"x"', 'x'],
       'a duration from 1s to 24d, such as 30m or 6h': ['6h', '6h'],
       'a size of at least 1MiB, such as 64MiB': ['1MiB', '1MiB'],

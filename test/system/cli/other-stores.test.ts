@@ -78,5 +78,5 @@ test.each(['backup.dir', 'storage.data_dir'])('%s refuses a URL, in the file and
     await varve(['config', 'check', 'server.yaml'], { cwd }),
     await varve(['config', 'print'], { cwd, env })
   ]
-  for (const { code, stderr } of runs) expect([code, stderr]).toEqual([2, expect.stringContaining('not use URLs')])
+  for (const { code, stderr } of runs) expect([code, stderr]).toEqual([2, expect.stringContaining('only archive.url')])
 })

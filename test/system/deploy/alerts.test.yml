@@ -91,3 +91,65 @@ tests:
             exp_annotations:
               summary: "The disk of varve1:9080 will be full within a day."
               description: "Free space, delete keys, or give it a larger disk."
+
+  - name: a bucket that is down for twenty minutes, and one that fails for a moment
+    interval: 1m
+    input_series:
+      - { series: 'varve_archive_lag_seconds{job="varve", instance="varve1:9080"}', values: "0+60x20 1x5" }
+      - { series: 'varve_archive_lag_seconds{job="varve", instance="varve2:9080"}', values: "1x2 70 1x20" }
+      - { series: 'varve_archive_state{job="varve", instance="varve1:9080", state="failing"}', values: "1x20 0x5" }
+      - { series: 'varve_archive_state{job="varve", instance="varve2:9080", state="failing"}', values: "0x15 1 0x5" }
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: VarveArchiveBehind
+        exp_alerts:
+          - exp_labels: { severity: critical, job: varve, instance: "varve1:9080" }
+            exp_annotations:
+              summary: "The archive of varve1:9080 lacks the writes of the last 3m 0s."
+              description: "The log of the node has the reason. The upload catches up by itself."
+      - eval_time: 16m
+        alertname: VarveArchiveFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, job: varve, instance: "varve1:9080", state: failing }
+            exp_annotations:
+              summary: "varve1:9080 cannot write to its archive."
+              description: "Check the bucket, the credentials and their rights."
+      - { eval_time: 22m, alertname: VarveArchiveBehind, exp_alerts: [] }
+
+  - name: a gap before the first scrape, and a second writer
+    interval: 1m
+    input_series:
+      - { series: 'varve_archive_gaps_total{job="varve", instance="varve1:9080"}', values: "1x90" }
+      - { series: 'process_start_time_seconds{job="varve", instance="varve1:9080"}', values: "0x90" }
+      - { series: 'varve_archive_state{job="varve", instance="varve1:9080", state="conflict"}', values: "0 1x5" }
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: VarveArchiveGap
+        exp_alerts:
+          - exp_labels: { severity: warning, job: varve, instance: "varve1:9080" }
+            exp_annotations:
+              summary: "varve1:9080 has removed a part of its log before it was uploaded."
+              description: "It makes a new base backup. varve backups shows which moments can be restored."
+      - { eval_time: 70m, alertname: VarveArchiveGap, exp_alerts: [] }
+      - eval_time: 1m
+        alertname: VarveArchiveConflict
+        exp_alerts:
+          - exp_labels: { severity: critical, job: varve, instance: "varve1:9080", state: conflict }
+            exp_annotations:
+              summary: "The archive of varve1:9080 has another writer, so this node uploads nothing."
+              description: "Stop one of them, or give it another archive.url."
+
+  - name: a member without an archive comes to lead
+    interval: 1m
+    input_series:
+      - { series: 'varve_archive_state{job="varve", instance="varve1:9080", state="standby"}', values: "0x9 1x10" }
+      - { series: 'varve_archive_state{job="varve", instance="varve2:9080", state="standby"}', values: "1x20" }
+    alert_rule_test:
+      - { eval_time: 9m, alertname: VarveArchiveUnused, exp_alerts: [] }
+      - eval_time: 16m
+        alertname: VarveArchiveUnused
+        exp_alerts:
+          - exp_labels: { severity: critical, job: varve }
+            exp_annotations:
+              summary: "No member uploads to the archive."
+              description: "Set archive.url on all members."

@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto'
 import { becomeMember, type MemberOptions } from '../../../../lib/replica/member.ts'
 import type { Clock } from '../../../net/clock.ts'
 import { emptyMembership } from '../../raft/membership.ts'
+import { none } from '../../raft/types.ts'
 import type { OnStatement } from '../../transport/exchange.ts'
 import { badBytes } from '../../transport/fault.ts'
 import type { ExpectedPeer, MemberInfo } from '../../transport/identity.ts'
@@ -21,6 +22,8 @@ export interface EnteringOptions {
   /** The token of `varve cluster add` or `replace`. A member ignores it. */
   readonly joinToken?: string | undefined
   readonly engine: MemberOptions
+  /** May put a database into the directory. Only the node that plans a new cluster calls it, if no node holds data. */
+  readonly seed?: (() => Promise<void>) | undefined
   readonly clock: Clock
   readonly onWaiting: (sentence: string) => void
   /** Receives events that an operator should know of. */
@@ -37,6 +40,9 @@ const aloneMs = 1_200
 /** As many as a cluster has members. */
 const inquirersMax = 64
 const alone = 'This node knows no other member. Name one in peers, or restore a backup if it was the only member.'
+
+/** Ends the entering before any other node has seen a plan. The node has to call `seed`, and start again without it. */
+export const mustSeed: Error = new Error('The new cluster has no data yet.')
 
 export class Entering {
   readonly #options: EnteringOptions
@@ -59,7 +65,10 @@ export class Entering {
       self: { ...self, holdsData, wantsToLead, version: ownVersion },
       peers,
       record,
-      persist: (next) => metadata.saveBootstrap(next),
+      persist: (next) => {
+        const plansEmpty = !next.isFormed && next.plan.dataHolder === none && next.plan.members[0]?.id === self.id
+        return plansEmpty && options.seed !== undefined ? Promise.reject(mustSeed) : metadata.saveBootstrap(next)
+      },
       mintClusterId: randomUUID,
       clock,
       onWaiting

@@ -1,4 +1,5 @@
 // The overview: the figures of the server or the directory, and the actions of administrators.
+import { showArchive } from './archive.js'
 import { showCharts } from './charts.js'
 import { showMembers } from './members.js'
 import { showRequests, showSlowRequests } from './requests.js'
@@ -25,7 +26,7 @@ export function update(state) {
   byId('view-overview').classList.toggle('old', directory?.fault !== undefined)
   setText('hint', hintOf(state))
   showTiles(state, directory === undefined ? showRequests(state) : undefined)
-  const parts = directory === undefined ? [showMembers, showSlowRequests, showBackups] : [showSpaces]
+  const parts = directory === undefined ? [showMembers, showSlowRequests, showBackups, showArchive] : [showSpaces]
   for (const part of [...parts, showTree]) part(state, mayAct)
   if (!byId('view-overview').hidden) showCharts(state)
 }

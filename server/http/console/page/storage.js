@@ -23,9 +23,10 @@ export function showTree({ tree: { levels, memory, background, logBytes, events 
   byId('compact').hidden = !mayAct
 }
 
-export function showBackups({ nowMs, backups: { newestMs, running, last, dir, everyMs } = {} }, mayAct) {
+export function showBackups({ nowMs, archive, backups: { newestMs, running, last, dir, everyMs } = {} }, mayAct) {
+  const noun = archive === undefined ? 'backup' : 'local backup'
   const newest =
-    newestMs === undefined ? 'There is no backup.' : `The newest backup is ${period(nowMs - newestMs)} old.`
+    newestMs === undefined ? `There is no ${noun}.` : `The newest ${noun} is ${period(nowMs - newestMs)} old.`
   setText('backup-state', last?.error === undefined ? newest : `${newest} The last attempt failed: ${last.error}`)
   byId('backup-state').classList.toggle('bad', last?.error !== undefined)
   Object.assign(byId('backup-progress'), {

@@ -1,4 +1,5 @@
 // The tiles at the top of the overview. Each has a figure, and a line that qualifies it.
+import { archiveFault } from './archive.js'
 import { byId, count, element, percent, setChildren, size, timeOf } from './shared.js'
 
 const healthTexts = { ok: 'Healthy', slowed: 'Writes slowed', stopped: 'Disk full', poisoned: 'Log failed' }
@@ -9,7 +10,9 @@ const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1)
 /** A count of keys from the server. */
 export const keysText = ({ keys, isExact }) => (keys === undefined ? '…' : `${isExact ? '' : '≈ '}${count(keys)}`)
 
-function healthOf({ tree: { health }, faults: [fault] }) {
+function healthOf({ tree: { health }, faults: [fault], archive }) {
+  if (health === 'ok' && fault === undefined && archiveFault(archive) !== undefined)
+    return { name: 'Health', text: 'Not archived', line: archiveFault(archive), tone: 'bad' }
   const text = health === 'ok' && fault !== undefined ? 'Not ready' : healthTexts[health]
   const line = health === 'slowed' ? 'Compactions do not keep up' : 'All checks pass'
   return { name: 'Health', text, line: capital(fault ?? line), tone: text === healthTexts.ok ? 'good' : 'bad' }

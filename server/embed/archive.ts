@@ -1,0 +1,55 @@
+// The archive of a server: its options from the configuration, and the restore with which a new cluster begins.
+import { type ArchiveOptions, type Database, open } from '../../lib/index.ts'
+import { invalid } from '../../lib/base/errors.ts'
+import type { Effective } from '../config/load.ts'
+import type { Log } from '../logging/log.ts'
+import { codeOf } from './errors.ts'
+
+export interface ArchiveContext {
+  readonly effective: Effective
+  readonly log: Log
+  /** Ends a restore, and the wait for the other members. */
+  readonly signal?: AbortSignal | undefined
+  /** Receives the share of a restore that is done, from 0 to 1. */
+  readonly onRestoring?: (share: number) => void
+}
+
+/** A stopping leader waits at most this long for its last upload. */
+const lastUploadMs = 2_000
+
+/** Undefined if the server has no archive. */
+export function archiveOptionsOf({ effective, log, signal, onRestoring }: ArchiveContext): ArchiveOptions | undefined {
+  const { url, bucket, ...others } = effective.config.archive
+  if (url === undefined) {
+    if (others.restoreIfMissing) throw invalid('archive.restore_if_missing needs archive.url.')
+    const unused = [...effective.settings].filter(([name, { origin }]) => name.startsWith('archive.') && origin !== 'default')
+    if (unused.length > 0)
+      log.warn(`This server has no archive, despite ${unused.map(([name]) => name).join(', ')}. Set archive.url.`)
+    return undefined
+  }
+  let isLogged = false
+  const onProgress = (done: number, total: number): void => {
+    if (!isLogged) log.info({ event: 'archive-restoring', url }, 'there is no data, so the archive is restored')
+    isLogged = true
+    onRestoring?.(done < total ? done / total : 1)
+  }
+  return { url, ...bucket, ...others, onProgress, ...(signal && { signal }) }
+}
+
+/** Leaves the directory without a database if the archive is empty. */
+export async function restoreMissing(directory: string, archive: ArchiveOptions): Promise<void> {
+  try {
+    await (await open(directory, { archive, createIfMissing: false })).close()
+  } catch (error) {
+    if (codeOf(error) !== 'VARVE_NOT_FOUND') throw error
+  }
+}
+
+/** For a leader that stops. Its successor may be stopping, too, and would then upload nothing. */
+export function uploadRest(database: Pick<Database, 'stats' | 'flushArchive'>): Promise<void> {
+  if (database.stats().archive?.state !== 'ok') return Promise.resolve()
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, lastUploadMs)
+    void database.flushArchive().then(resolve, resolve).finally(() => clearTimeout(timer))
+  })
+}
