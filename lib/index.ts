@@ -8,7 +8,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 export { type ErrorCode, errorCodes, VarveError } from './base/errors.ts'
-export type { EventListeners, EventName, Events, HealthState } from './base/events.ts'
+export type { EventListeners, EventName, Events, HealthState, Ownership } from './base/events.ts'
 export type { CallEncodings, Codec, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from './bytes/encodings.ts'
 export type { OrderedKey } from './bytes/ordered.ts'
 export type { Change, CollectionChange } from './changes/change.ts'
@@ -17,6 +17,7 @@ export type { Backup, BackupOptions } from './copies/backup.ts'
 export {
   type BackupInfo,
   backups,
+  type ListBackupsOptions,
   type Pruned,
   type PruneOptions,
   pruneBackups,
@@ -70,6 +71,7 @@ export type {
   Query,
   QueryPage
 } from './indexes/types.ts'
+export type { BucketCredentials, BucketOptions } from './options/bucket.ts'
 export type {
   CompressionName,
   Durability,

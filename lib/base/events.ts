@@ -9,6 +9,13 @@ import { nearest } from './nearest.ts'
  */
 export type HealthState = 'ok' | 'slowed' | 'stopped' | 'poisoned'
 
+/** Which process owns a database that was opened with `shared`. */
+export interface Ownership {
+  /** Whether this `open` of the database is the owner. */
+  readonly isOwner: boolean
+  readonly ownerPid: number
+}
+
 /** The events by name, each with the details that its listeners receive. */
 export interface Events {
   /**
@@ -55,6 +62,8 @@ export interface Events {
   readonly poisoned: { readonly error: Error }
   /** Only in an attached thread: the owner has closed the database, or its thread has ended. */
   readonly 'owner-closed': { readonly error: VarveError }
+  /** Only with `shared`: the database has reached its first or its next owner. */
+  readonly 'owner-changed': Ownership
   /** Expired entries wait for the log's time to advance. The server proposes an entry for that. @internal */
   readonly 'time-wanted': { readonly timeMs: number }
 }
@@ -78,9 +87,11 @@ const names: Readonly<Record<EventName, boolean>> = {
   'background-error': true,
   poisoned: true,
   'owner-closed': true,
+  'owner-changed': true,
   'time-wanted': false
 }
-const published = Object.keys(names).filter((name) => names[name as EventName])
+/** @internal */
+export const published: readonly string[] = Object.keys(names).filter((name) => names[name as EventName])
 
 /**
  * Throws if the listener is not a function, and warns about an unknown event name. An unknown name is no error, because

@@ -3,18 +3,19 @@
 import { EventEmitter } from 'node:events'
 import native from '#native'
 import { VarveError } from '../base/errors.ts'
-import { type Emit, logEvent } from '../base/events.ts'
+import { type Emit, type HealthState, logEvent } from '../base/events.ts'
 import { Dispatcher } from '../changes/dispatcher.ts'
 import { History } from '../changes/history.ts'
 import { type ChangeSource, LocalSource } from '../changes/source.ts'
 import { IdleMaintenance } from '../compaction/idle-maintenance.ts'
 import { Layout } from '../compaction/layout.ts'
 import { LeveledPicker } from '../compaction/leveled.ts'
+import { compactSpan } from '../compaction/manual.ts'
 import type { Picker } from '../compaction/picker.ts'
 import { Scheduler } from '../compaction/scheduler.ts'
 import { Log } from '../log/log.ts'
 import { Time } from '../log/time.ts'
-import { type Environment, limits, type Settings } from '../options/options.ts'
+import { type CompressionName, type Environment, limits, type Settings } from '../options/options.ts'
 import { settingsWith } from '../options/stored-options.ts'
 import { EntryReader } from '../read/entry.ts'
 import { Pins } from '../read/pins.ts'
@@ -33,7 +34,7 @@ import { Applier } from '../write/applier.ts'
 import { Checker } from '../write/checks.ts'
 import { Conditional } from '../write/conditional.ts'
 import { Decisions } from '../write/decisions.ts'
-import { Spaces, type SpacesContext } from '../write/spaces.ts'
+import { type KnownSpace, Spaces, type SpacesContext } from '../write/spaces.ts'
 import { Transactions, type TransactionsContext } from '../write/transactions.ts'
 import { Writer, type WriterContext } from '../write/writer.ts'
 import { CollectionCalls } from './collections/calls.ts'
@@ -106,7 +107,8 @@ export class Parts {
     const { memtableBytes, tableBytes } = settings
     // The memory of an attached thread belongs to the owner.
     this.cacheSize =
-      (settings.attach ? undefined : budgetOf(settings)?.join(this)) ?? new CacheSize(this.engine, settings)
+      (settings.attach && !settings.shared ? undefined : budgetOf(settings)?.join(this)) ??
+      new CacheSize(this.engine, settings)
     const memtableSize = new MemtableSize(settings, () => this.health.freeBytes)
     this.tree = new Tree(
       { engine: this.engine, directory, memtableBytes, tableBytes, memtableSize, cacheSize: this.cacheSize },
@@ -449,6 +451,33 @@ export class Parts {
     await this.writer.settle()
     await this.writer.whenFree(() => this.rotate())
     await this.scheduler.drainFlushes()
+  }
+
+  async drain(): Promise<void> {
+    await this.scheduler.drain()
+    await this.sweeper.sweep()
+  }
+
+  /** Merges the tables of a span of stored keys. */
+  async compact(span: { readonly first: Buffer; readonly last: Buffer }): Promise<void> {
+    await this.log.shrink(this.tree.version.flushed.index)
+    await compactSpan(this, span)
+  }
+
+  resume(): Promise<void> {
+    return this.health.resume()
+  }
+
+  dropSpace(name: unknown, sync: boolean): Promise<void> {
+    return this.spaces.drop(name, sync)
+  }
+
+  setCompression({ id }: KnownSpace, compression: CompressionName): void {
+    this.spaceCompressions.set(id, compression)
+  }
+
+  get healthState(): HealthState {
+    return this.health.state
   }
 
   /** Starts a flush of the memtable. Returns false if the database cannot flush. */

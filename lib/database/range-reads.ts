@@ -128,6 +128,7 @@ export class RangeReads {
       at,
       shape
     )
+    if (snapshot?.kept !== undefined) iterator.keep(snapshot.kept)
     iterator.pin = pins.add('iterator', at, iterator, opened)
     return iterator
   }

@@ -1,7 +1,7 @@
 // The statistics that `db.stats()` returns.
 
 import native from '#native'
-import type { HealthState } from '../base/events.ts'
+import type { HealthState, Ownership } from '../base/events.ts'
 import { valueSizesOf } from '../tree/version.ts'
 import type { Parts } from './parts.ts'
 
@@ -129,6 +129,8 @@ export interface Stats {
   readonly spaces: number
   readonly snapshots: OpenReads
   readonly iterators: OpenReads
+  /** Only with the option `shared`. */
+  readonly shared?: Ownership
 }
 
 /** @internal */

@@ -119,7 +119,11 @@ export class Transactions {
     const { spaces, decisions, lastSequence, commit } = this.#context
     const prepared = await attempt.writeMany()
     await admission?.wait()
-    if (commit !== undefined) return commit(attempt, sync, prepared)
+    if (commit !== undefined) {
+      const isWritten = await commit(attempt, sync, prepared)
+      if (!isWritten) this.counts.conflicts++
+      return isWritten
+    }
     const written = await decisions.run(
       attempt.writtenSpaces(),
       (tier): Fetch | { readonly done: Promise<void> | undefined } => {

@@ -5,12 +5,15 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { loadMsgpack } from '../../lib/bytes/msgpack.ts'
-import { type ErrorCode, errorCodes, open, VarveError } from '../../lib/index.ts'
+import { backups, type ErrorCode, errorCodes, open, VarveError } from '../../lib/index.ts'
 import { becomeMember } from '../../lib/replica/member.ts'
+import { startMockS3 } from '../support/buckets/mock-s3.ts'
 import { copyLibrary } from '../support/fresh-copy.ts'
 import { root } from '../support/varve.ts'
 import { lineOf, openMemory, scratch } from './support/databases.ts'
 import { putHead } from './support/heads.ts'
+import { hurry } from './support/hurry.ts'
+import { inThread } from './support/sharers.ts'
 
 /** Creates a closed database, and returns the path of its first file whose name matches. */
 async function closedDatabase(pattern: RegExp): Promise<{ path: string; file: string }> {
@@ -61,6 +64,15 @@ function withoutAddon(broken?: string, load = `import('varve')`): Unavailable {
   const { stdout, stderr, status } = child
   expect({ stderr: stderr.replace(/^.*ExperimentalWarning.*\n.*\n/gm, ''), status }).toEqual({ stderr: '', status: 0 })
   return { ...JSON.parse(stdout), directory }
+}
+
+async function besideHungOwner(call: 'flush' | 'clear'): Promise<void> {
+  const path = scratch()
+  const thread = await inThread(path)
+  await using db = await open(path, { shared: true })
+  await thread.hang()
+  hurry()
+  await db[call]()
 }
 
 const provocations: Readonly<Record<ErrorCode, () => Promise<unknown>>> = {
@@ -139,6 +151,8 @@ const provocations: Readonly<Record<ErrorCode, () => Promise<unknown>>> = {
     await using db = await open(owner.path, { attach: true })
     return await db.flush()
   },
+  VARVE_OWNER_TIMEOUT: () => besideHungOwner('flush'),
+  VARVE_OUTCOME_UNKNOWN: () => besideHungOwner('clear'),
   async VARVE_CLOSED() {
     const db = await open(scratch())
     await db.close()
@@ -168,6 +182,16 @@ const provocations: Readonly<Record<ErrorCode, () => Promise<unknown>>> = {
     await using db = await open(scratch())
     await db.put('a', 'not json')
     return await db.get('a', { valueEncoding: 'json' })
+  },
+  async VARVE_BUCKET() {
+    await using s3 = await startMockS3()
+    await backups('s3://missing', s3.options)
+  },
+  async VARVE_ENCRYPTION_KEY() {
+    const dest = scratch()
+    await using db = await open(scratch())
+    await db.backup(dest, { encryptionKey: new Uint8Array(32) })
+    await backups(dest)
   },
   async VARVE_MISSING_PACKAGE() {
     return loadMsgpack(() => {

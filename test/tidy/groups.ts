@@ -34,7 +34,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/tree': ['lib/base', 'lib/bytes', 'lib/disk', 'lib/options'],
   'lib/compaction': ['lib/base', 'lib/disk', 'lib/options', 'lib/log', 'lib/tree'],
   'lib/read': ['lib/base', 'lib/bytes', 'lib/collections', 'lib/disk', 'lib/tree'],
-  'lib/copies': ['lib/base', 'lib/disk', 'lib/options', 'lib/log', 'lib/tree'],
+  'lib/buckets': ['lib/base', 'lib/disk', 'lib/options'],
+  'lib/copies': ['lib/base', 'lib/buckets', 'lib/disk', 'lib/options', 'lib/log', 'lib/tree'],
   'lib/write': [
     'lib/base',
     'lib/bytes',
@@ -62,7 +63,18 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib/read',
     'lib/write'
   ],
+  'lib/processes': [
+    'lib/base',
+    'lib/disk',
+    'lib/options',
+    'lib/log',
+    'lib/tree',
+    'lib/read',
+    'lib/indexes',
+    'lib/threads'
+  ],
   'lib/database': [
+    'lib/processes',
     'lib/waits',
     'lib/collections',
     'lib/typed',
@@ -302,13 +314,14 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'native/core/wal': core('util', 'entry', 'file', 'memtable'),
   'native/core/read': core('util', 'entry', 'block', 'memtable', 'table'),
   'native/core/compaction': core('util', 'entry', 'memtable', 'table', 'read'),
+  'native/core/archive': core('util', 'block', 'memtable', 'wal'),
   'native/core/salvage': core('util', 'entry', 'file', 'block', 'memtable', 'table', 'wal', 'compaction'),
   // The engine, which connects the parts, and the ports through which threads share it.
   'native/core': core('util', 'file', 'block', 'memtable', 'table', 'wal', 'read'),
   'native/testing': core('util', 'file'),
   'native/net': core('util'),
   'native/binding': [
-    ...core('util', 'entry', 'file', 'block', 'memtable', 'table', 'wal', 'read', 'compaction', 'salvage'),
+    ...core('util', 'entry', 'file', 'block', 'memtable', 'table', 'wal', 'read', 'compaction', 'salvage', 'archive'),
     'native/core',
     'native/testing',
     'native/net'

@@ -25,6 +25,11 @@ export interface WaitLimits {
   /** More than 0, and perhaps infinite. */
   readonly waitMs: number
   readonly signal?: AbortSignal | undefined
+  /**
+   * Only for the wait of another process, which does not keep this one alive. Is told when the call has found nothing,
+   * and with false before it may take something. If it throws then, the call takes nothing.
+   */
+  readonly onIdle?: ((isIdle: boolean) => void) | undefined
 }
 
 /** @see CollectionCalls */
@@ -43,9 +48,8 @@ export const closedWhileWaiting = (): VarveError =>
 export const somethingOf = (answer: unknown): unknown =>
   Array.isArray(answer) && answer.length === 0 ? undefined : answer
 
-/** Its timer keeps the process alive. */
-export function after(ms: number, call: () => void): () => void {
-  const timer = timers.after(ms, call, true)
+export function after(ms: number, call: () => void, keepsAlive = true): () => void {
+  const timer = timers.after(ms, call, keepsAlive)
   return () => timers.cancel(timer)
 }
 
@@ -81,7 +85,7 @@ export class LibraryWaits implements TapWatcher {
   /** @see CollectionCalls.wait */
   async run(space: KnownSpace, request: Request, sync: boolean, limits: WaitLimits): Promise<unknown> {
     const waiters = this.open()
-    const wait = this.#waitOf(space, request, sync)
+    const wait = this.#waitOf(space, request, sync, limits)
     let waiter: Waiter<unknown> | undefined
     const orWait = (answer: unknown, isInOrder = true): unknown => {
       if (somethingOf(answer) === undefined) waiter ??= this.#limited(waiters.add(wait, isInOrder), limits)
@@ -169,9 +173,10 @@ export class LibraryWaits implements TapWatcher {
     })
   }
 
-  /** Its timer keeps the process alive. */
-  #limited(waiter: Waiter<unknown>, { waitMs, signal }: WaitLimits): Waiter<unknown> {
-    const cancelTimer = afterAnyTime(after, waitMs, () => waiter.end({ answer: timedOut }))
+  #limited(waiter: Waiter<unknown>, { waitMs, signal, onIdle }: WaitLimits): Waiter<unknown> {
+    onIdle?.(true)
+    const timer: typeof after = (ms, call) => after(ms, call, onIdle === undefined)
+    const cancelTimer = afterAnyTime(timer, waitMs, () => waiter.end({ answer: timedOut }))
     const abort = () => waiter.end({ error: abortedError('The wait', signal as AbortSignal) })
     const stopListening = signal && onAbort(signal, abort)
     this.#own.add(waiter)
@@ -186,7 +191,7 @@ export class LibraryWaits implements TapWatcher {
     return waiter
   }
 
-  #waitOf(space: KnownSpace, request: Request, sync: boolean): Wait<unknown> {
+  #waitOf(space: KnownSpace, request: Request, sync: boolean, { onIdle }: WaitLimits): Wait<unknown> {
     const { line, needsKey, takes } = lineOf(request)
     return {
       space: () => space.name,
@@ -203,11 +208,15 @@ export class LibraryWaits implements TapWatcher {
         const answer = runAtOnce(store, () => begin(store, request), slicesAtOnceMax)
         work.units += store.units + (Array.isArray(answer) ? answer.length : 0)
         if (answer === tooLong || answer instanceof Fetch) throw answer
+        if (somethingOf(answer) !== undefined) onIdle?.(false)
         return somethingOf(answer)
       },
       runAlone: async () => {
         if (this.#parts.isClosed) throw closedWhileWaiting()
-        return somethingOf(await this.#calls.write(space, request, sync))
+        onIdle?.(false)
+        const answer = somethingOf(await this.#calls.write(space, request, sync))
+        if (answer === undefined) onIdle?.(true)
+        return answer
       },
       failed: (error) => ({ error }),
       plan: this.#plan

@@ -1,0 +1,240 @@
+// Owner: serves an ordinary open database to all processes that share its directory, its own process among them.
+
+import { noBytes, noop } from '../../base/empty.ts'
+import { VarveError } from '../../base/errors.ts'
+import type { Durability } from '../../options/options.ts'
+import type { FromOwner, News, NoticeToOwner, SentIndex, Task, ToOwner } from '../../processes/messages.ts'
+import { PositionFile } from '../../processes/position-file.ts'
+import { type Listener, listen } from '../../processes/socket.ts'
+import type { Wire } from '../../processes/wire.ts'
+import { HostedRequests } from '../../threads/hosted-requests.ts'
+import { type Question, type Requests, sentError } from '../../threads/messages.ts'
+import { encodeState } from '../../tree/manifest.ts'
+import type { PinnedVersion } from '../../tree/tree.ts'
+import { bytesOf } from '../../write/pending.ts'
+import type { KnownSpace } from '../../write/spaces.ts'
+import { closeParts } from '../closing.ts'
+import { flushVisible } from '../copying.ts'
+import type { Parts } from '../parts.ts'
+import { statsOf } from '../stats.ts'
+import type { DeclaredIndexes } from './declared-indexes.ts'
+import { type Declarer, HostedIndexes } from './hosted-indexes.ts'
+
+interface Peer extends Declarer {
+  readonly wire: Wire
+  readonly isLocal: boolean
+  /** The versions of its running checkpoints and backups. */
+  readonly pinned: Map<number, Promise<PinnedVersion>>
+  functions: readonly SentIndex[]
+  durability: Durability
+  isGone: boolean
+  /** The messages that wait for the declaration of an index. */
+  held: [ToOwner, Buffer][] | undefined
+}
+
+export class Owner {
+  readonly parts: Parts
+  readonly #requests: HostedRequests<Peer>
+  readonly #indexes: HostedIndexes
+  readonly #peers = new Set<Peer>()
+  /** An unwritten space keeps its id, and so its compression, only while it is referenced. */
+  readonly #compressed = new Map<string, KnownSpace>()
+  #position: PositionFile | undefined
+  #listener: Listener | undefined
+  #left: Promise<void> | undefined
+
+  constructor(parts: Parts, declared: DeclaredIndexes) {
+    this.parts = parts
+    this.#indexes = new HostedIndexes(parts, declared, (news) => this.announce(news))
+    this.#requests = new HostedRequests(parts, {
+      post: (peer, message, bytes) => {
+        if (peer.durability === 'interval' && parts.settings.durability === 'os') parts.log.syncSoon()
+        send(peer, message, bytes)
+      },
+      watchWait: (peer, wait) => (peer.isLocal ? undefined : (isIdle) => noteIdle(peer, wait, isIdle))
+    })
+  }
+
+  get hasOthers(): boolean {
+    return [...this.#peers].some(({ isLocal }) => !isLocal)
+  }
+
+  /** If it rejects, the caller has to `leave`. */
+  async start(): Promise<void> {
+    const { directory, recovered, environment, log, tree } = this.parts
+    const position = new PositionFile(recovered.disk, directory, 'write')
+    this.#position = position
+    const firstStamp = Buffer.from(environment.random(6)).readUIntLE(0, 6)
+    const publish = (): void =>
+      position.write(
+        firstStamp + tree.viewNumber,
+        log.state().index,
+        (tree.frozen[0]?.upTo ?? tree.version.flushed).index
+      )
+    publish()
+    log.publish = tree.onView = () => {
+      try {
+        publish()
+      } catch (error) {
+        this.parts.poison(error as Error)
+      }
+    }
+    this.#listener = await listen(directory, (channel) => this.admit(channel, false))
+  }
+
+  admit(wire: Wire, isLocal: boolean): void {
+    const peer: Peer = {
+      wire,
+      isLocal,
+      pinned: new Map(),
+      functions: [],
+      durability: 'os',
+      isGone: false,
+      held: undefined,
+      takeOver: () => this.leaveInBackground(peer)
+    }
+    this.#peers.add(peer)
+    wire.start(
+      (text, bytes) => this.#receive(peer, JSON.parse(text), bytes),
+      () => {
+        this.#peers.delete(peer)
+        this.#forget(peer)
+      }
+    )
+  }
+
+  /** A process that does not read its messages misses the news. */
+  announce(news: News): void {
+    for (const peer of this.#peers) {
+      if (peer.wire.queuedBytes > newsBytesMax || (peer.isLocal && news.notice === 'event')) continue
+      if (news.notice === 'event') this.#sendStats(peer)
+      send(peer, news)
+    }
+  }
+
+  #sendStats(peer: Peer): void {
+    if (!this.parts.isClosed) send(peer, { notice: 'stats', stats: statsOf(this.parts) })
+  }
+
+  #receive(peer: Peer, message: ToOwner, bytes: Buffer): void {
+    if ('notice' in message) this.#note(peer, message)
+    else if (peer.isGone) return
+    else if (peer.held !== undefined) peer.held.push([message, bytes])
+    else if ('question' in message && message.call.type === 'task')
+      void this.#answer(peer, message.question, message.call.task)
+    else this.#requests.receive(peer, message as Requests | Question, bytes)
+  }
+
+  #note(peer: Peer, message: NoticeToOwner): void {
+    this.#sendStats(peer)
+    if (message.notice !== 'ping') peer.functions = message.functions
+    if (message.notice !== 'hello') return
+    peer.durability = message.durability
+    const declaring = message.functions.map((index) => this.#indexes.declare(index, peer, 'if stored'))
+    this.#hold(peer, Promise.allSettled(declaring))
+  }
+
+  // A write that passed the declaration of an index would leave it incomplete, or break its uniqueness.
+  #hold(peer: Peer, declaring: Promise<unknown>): void {
+    const held: Peer['held'] = []
+    peer.held = held
+    void declaring
+      .catch(noop)
+      .then(() => {
+        peer.held = undefined
+        for (const [message, bytes] of held) this.#receive(peer, message, bytes)
+      })
+      .catch(() => peer.wire.destroy())
+  }
+
+  async #answer(peer: Peer, question: number, task: Task): Promise<void> {
+    const running = this.#requests.begun.then(() => (peer.isGone ? undefined : this.#run(peer, task)))
+    if (task?.type === 'declare') this.#hold(peer, running)
+    const [outcome] = await Promise.allSettled([running])
+    if (peer.isGone) return
+    this.#sendStats(peer)
+    if (outcome.status === 'rejected') send(peer, { question, error: sentError(outcome.reason) })
+    else send(peer, { question }, outcome.value instanceof Buffer ? outcome.value : noBytes)
+  }
+
+  async #run(peer: Peer, task: Task): Promise<unknown> {
+    const { parts } = this
+    switch (task.type) {
+      case 'flush':
+      case 'drain':
+      case 'resume':
+      case 'prepareCollections':
+        return parts[task.type]()
+      case 'compact':
+        return parts.compact({ first: bytesOf(task.first), last: bytesOf(task.last) })
+      case 'compress': {
+        const space = parts.spaces.of(task.space)
+        this.#compressed.set(task.space, space)
+        return parts.setCompression(space, task.compression)
+      }
+      case 'pin': {
+        const pinning = flushVisible(parts).then(() => parts.tree.pin())
+        peer.pinned.set(task.copy, pinning)
+        return encodeState((await pinning).version, parts.nextNumber())
+      }
+      case 'unpin':
+        return this.#unpin(peer, task.copy)
+      case 'declare':
+        return this.#indexes.declare(task.index, peer, 'always')
+      case 'build':
+        return (await this.#indexes.declare(task.index, peer, 'if stored'))?.built
+      case 'dropIndex':
+        return this.#indexes.of(task.space).drop(task.name)
+    }
+  }
+
+  async #unpin({ pinned }: Peer, copy: number): Promise<void> {
+    const pinning = pinned.get(copy)
+    pinned.delete(copy)
+    await pinning?.then(({ unpin }) => unpin(), noop)
+    if (!this.parts.isClosed) await this.parts.sweeper.sweep()
+  }
+
+  #forget(peer: Peer): void {
+    peer.isGone = true
+    this.#requests.forget(peer)
+    for (const copy of peer.pinned.keys()) void this.#unpin(peer, copy)
+  }
+
+  /** Answers the requests that have begun, and closes the database. The others send the rest to the next owner. */
+  leave(successor?: Declarer): Promise<void> {
+    this.#left ??= this.#leave(successor)
+    return this.#left
+  }
+
+  leaveInBackground(successor?: Declarer): void {
+    this.leave(successor).catch((error: Error) => this.parts.emit('background-error', { what: 'handing over', error }))
+  }
+
+  async #leave(successor: Declarer | undefined): Promise<void> {
+    const closing = [this.#listener?.close(), this.#requests.close()]
+    for (const peer of this.#peers) this.#forget(peer)
+    await Promise.allSettled(closing)
+    for (const peer of this.#peers) send(peer, { notice: 'farewell', defers: peer !== (successor ?? peer) })
+    try {
+      await closeParts(this.parts)
+    } finally {
+      this.#position?.close()
+      await Promise.all([...this.#peers].map(({ wire }) => wire.end()))
+    }
+  }
+}
+
+const newsBytesMax = 1 << 20
+
+function send({ wire }: Peer, message: FromOwner, bytes: Uint8Array = noBytes): void {
+  wire.send(JSON.stringify(message), bytes)
+}
+
+// A process repeats an idle wait if the owner is killed. So the wait may take something only when the operating system
+// has the notice. Otherwise it ends, and the process begins it again.
+function noteIdle(peer: Peer, wait: number, isIdle: boolean): void {
+  send(peer, { notice: 'idle', wait, isIdle })
+  if (!isIdle && (peer.wire.queuedBytes > 0 || !peer.wire.isWritable))
+    throw new VarveError('VARVE_ABORTED', 'The process is behind.')
+}
