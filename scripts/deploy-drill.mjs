@@ -5,7 +5,8 @@
 //   node scripts/deploy-drill.mjs [--artefact=FILE] [--keep]
 //
 // The volumes begin as random bytes. deploy.sh brings the cluster up, and then works with it while a node is stopped. A
-// replaced node must find its data on the old volume, and must leave a damaged volume untouched.
+// replaced node must find its data on the old volume, and must leave a damaged volume untouched. At the end the
+// cluster is restored to an earlier moment of its archive.
 //
 // --artefact is an archive that scripts/artefact.mjs has created for this processor; by default the drill creates one
 // with the addon in build/Release. The Debian root directory is kept in .cache/, or in the directory VARVE_CHECK_CACHE.
@@ -17,7 +18,7 @@ import { basename, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { renderUserData, sampleAddresses, sampleValues } from './deploy-check/user-data.mjs'
-import { Account } from './deploy-drill/account.mjs'
+import { Account, archiveUrl } from './deploy-drill/account.mjs'
 import { DrillError, ensureRoot, Machine, Network, sh, Volume } from './deploy-drill/machines.mjs'
 import { helpIfAsked } from './support/help.mjs'
 import { exitNotThere, inRoot, output, run } from './support/project.mjs'
@@ -68,7 +69,7 @@ function fillShared(volumes, account) {
   sh('tar', '-xzf', artefact, '-C', shared, '--strip-components=1', 'bin/node')
   const artefactSha256 = createHash('sha256').update(readFileSync(artefact)).digest('hex')
   for (const [i, name] of names.entries()) {
-    const values = sampleValues(i + 1, { artefact_sha256: artefactSha256 })
+    const values = sampleValues(i + 1, { artefact_sha256: artefactSha256, archive_url: archiveUrl })
     writeFileSync(join(shared, `user-data-${name}`), renderUserData(values))
     writeFileSync(join(shared, `volume-${name}`), `${values.volume_id} ${volumes[i].device}\n`)
   }
@@ -130,8 +131,8 @@ function prepare(open) {
     }
     machines[i] = open(new Machine({ ...own, root, shared, account: account.directory }))
   }
-  const expectDeploy = (line, code, pattern) => {
-    const { status, text } = account.deploy(machines, ...line.split(' '))
+  const expectDeploy = (line, code, pattern, input) => {
+    const { status, text } = account.deploy(machines, line.split(' '), input)
     console.log(`drill: deploy.sh ${line}\n${text.trimEnd().replace(/^/gm, '  ')}`)
     if (status !== code || !pattern.test(text))
       throw new DrillError(
@@ -193,9 +194,16 @@ async function damagedVolume({ volumes, account, machines, boot, expectDeploy })
   expectDeploy('status', 0, /^node3 .*follower/m)
 }
 
+function restoredMoment({ machines, expectDeploy }) {
+  const time = new Date().toISOString()
+  expectAnswer(machines[1], ['set', 'city', 'Graz'], 'OK')
+  expectDeploy(`restore --time ${time}`, 0, /The backup is restored/, 'varve\n')
+  expectAnswer(machines[2], ['get', 'city'], 'Vienna')
+}
+
 async function drill(open) {
   const cluster = prepare(open)
-  for (const step of [firstBoot, stoppedNode, replacedNode, damagedVolume]) await step(cluster)
+  for (const step of [firstBoot, stoppedNode, replacedNode, damagedVolume, restoredMoment]) await step(cluster)
 }
 
 const reason = obstacle()

@@ -20,9 +20,11 @@ const help = `Usage: scripts/deploy.sh <command> [--dry-run]
     --boot                  show the log of its setup instead, or its console if SSM does not reach it
   tunnel <node>             forward a port of this machine to the client port of a node
     --port <port>           this port (default: that of the nodes)
-  backups                   list the backups in S3
-  restore                   replace all data by a backup, after you typed the name of the cluster
-    --backup <name>         this backup (default: the newest)
+  backups                   show what can be restored from S3
+  restore                   replace all data by that of the archive, after you typed the name of the cluster
+    --time <time>           of this moment, such as "2026-01-31 14:05 UTC" or "10 minutes ago" (default: the newest)
+    --sequence <n>          up to this write
+    --backup <name>         or by this backup, such as one that a node of varve 0.2.0 has copied to S3
   destroy                   remove the cluster, but keep its data volumes and its backups
     --delete-data           and delete the volumes, after you typed the name of the cluster
 
@@ -40,7 +42,7 @@ const verbs = {
   apply: { run: apply, takesTerraform: true, options: { 'replace-nodes': { type: 'boolean', default: false } } },
   destroy: { run: destroy, takesTerraform: true, options: { 'delete-data': { type: 'boolean', default: false } } },
   backups: { run: backups },
-  restore: { run: restore, options: { backup: { type: 'string' } } },
+  restore: { run: restore, options: { backup: { type: 'string' }, time: { type: 'string' }, sequence: { type: 'string' } } },
   status: { run: status },
   test: { run: test },
   ssh: { run: ssh, takesNode: true },

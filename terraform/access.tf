@@ -1,5 +1,5 @@
-# The permissions of the nodes: they may download the artefact, read their secret, store backups, and accept sessions
-# through SSM.
+# The permissions of the nodes: they may download the artefact, read their secret, write the archive, and accept
+# sessions through SSM.
 
 data "aws_partition" "current" {}
 

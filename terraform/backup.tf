@@ -1,5 +1,9 @@
-# The bucket to which the nodes copy their backups, and in which they record the volumes that they have formatted.
+# The bucket to which the leader uploads the archive, and in which the nodes record the volumes that they have formatted.
 # "deploy.sh destroy" keeps the resources that are named "backup".
+
+locals {
+  archive_url = "s3://${aws_s3_bucket.backup.id}/archive"
+}
 
 resource "aws_s3_bucket" "backup" {
   bucket_prefix = "${var.name}-backup-"
@@ -27,6 +31,7 @@ resource "aws_s3_bucket_versioning" "backup" {
   }
 }
 
+# No rule may expire current objects: the newest base backup can need a table of any age. The leader removes what is old.
 resource "aws_s3_bucket_lifecycle_configuration" "backup" {
   bucket = aws_s3_bucket_versioning.backup.bucket
 

@@ -30,7 +30,8 @@ locals {
       log_level       = var.log_level
       backup_hours    = var.backup_hours
       backup_keep     = var.backup_keep
-      backup_url      = "s3://${aws_s3_bucket.backup.id}/${name}"
+      archive_hours   = var.backup_hours * var.backup_keep
+      archive_url     = local.archive_url
       volume_id       = aws_ebs_volume.data[name].id
       volume_record   = "s3://${aws_s3_bucket.backup.id}/volumes/${aws_ebs_volume.data[name].id}"
       secret_arn      = aws_secretsmanager_secret.node.arn

@@ -39,8 +39,13 @@ output "authority_secret_arn" {
 }
 
 output "backup_bucket" {
-  description = "Bucket to which the nodes copy their backups."
+  description = "Bucket that holds the archive."
   value       = aws_s3_bucket.backup.id
+}
+
+output "archive_url" {
+  description = "URL of the archive, for \"varve backups\" and \"varve restore\"."
+  value       = local.archive_url
 }
 
 output "outdated_nodes" {

@@ -232,7 +232,7 @@ variable "kms_key_arn" {
 }
 
 variable "backup_hours" {
-  description = "Hours between two backups of a node."
+  description = "Most hours between two base backups in the archive. The log is uploaded every second."
   type        = number
   default     = 6
 
@@ -243,7 +243,7 @@ variable "backup_hours" {
 }
 
 variable "backup_keep" {
-  description = "Number of backups that each node keeps, on its data volume and in S3."
+  description = "Every moment of the last backup_keep times backup_hours can be restored. A node also keeps this many backups that were made on request."
   type        = number
   default     = 4
 

@@ -1,6 +1,6 @@
 // Checks that the systemd units are valid, and how much damage a compromised service could do.
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { filesUnder, inRoot } from '../support/project.mjs'
@@ -9,7 +9,7 @@ import { filesUnder, inRoot } from '../support/project.mjs'
  * The highest exposure that `systemd-analyze security` may report, from 0 to 100. varve-secrets.service has more,
  * because it runs as root.
  */
-const exposureMax = { 'varve.service': 20, 'varve-secrets.service': 40, 'varve-upload.service': 40 }
+const exposureMax = { 'varve.service': 20, 'varve-secrets.service': 40 }
 
 function analyze(...args) {
   const { status, stdout, stderr } = spawnSync('systemd-analyze', args, { encoding: 'utf8' })
@@ -25,6 +25,7 @@ export function* checkUnits() {
       const text = readFileSync(inRoot(unit), 'utf8').replaceAll(/\/opt\/varve\/bin\/\w+/g, '/bin/true')
       writeFileSync(join(work, basename(unit)), text)
     }
+    cpSync(inRoot('deploy', 'ec2', 'varve-role.conf'), join(work, 'varve.service.d', 'role.conf'))
     // On the nodes mount-volume.sh writes this unit.
     writeFileSync(join(work, 'var-lib-varve.mount'), '[Mount]\nWhat=/dev/null\nWhere=/var/lib/varve\n')
     for (const unit of units) {

@@ -10,5 +10,7 @@ chmod 0755 /usr/bin/aws
 read -r volume device <"/drill/volume-$name"
 mkdir -p /dev/disk/by-id
 ln -s "$device" "/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${volume//-/}"
+mkdir -p /etc/systemd/system/varve.service.d
+printf '[Service]\nReadWritePaths=/drill-account\nEnvironment=AWS_EC2_METADATA_DISABLED=true\n' >/etc/systemd/system/varve.service.d/drill.conf
 /drill/node /drill/metadata.mjs &
 VARVE_METADATA_URL=http://127.0.0.1:1338 bash "/drill/user-data-$name"

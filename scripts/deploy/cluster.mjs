@@ -16,6 +16,7 @@ const placeholders = {
   secret_arn: { value: '<secret>' },
   authority_secret_arn: { value: '<secret of the authority>' },
   backup_bucket: { value: '<bucket>' },
+  archive_url: { value: '<archive>' },
   outdated_nodes: { value: [] }
 }
 

@@ -168,6 +168,7 @@ async function deleteVolumes(commands, volumes) {
     commands.askTerraform(['state', 'rm', `aws_ebs_volume.data["${node}"]`], '')
     if (!commands.isDry) console.log(`${id} is deleted`)
   }
+  console.log('The next apply restores the data from the bucket, unless you delete its folder archive/.')
 }
 
 /** Reads a line from standard input; empty at its end. */

@@ -1,18 +1,20 @@
 // `varve backup` lets a server make a backup, and `varve backup <dir> <dest>` makes one in this process. `varve backups
-// <dest>` lists backups.
+// <dest>` lists backups, and the moments of an archive.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Command, InvalidArgumentError } from 'commander'
 import type { Backup } from '../../lib/index.ts'
 import type { BackupStatus } from '../backup/backups.ts'
 import { addClientFlags, type ClientFlags, withClient } from './support/address.ts'
+import { addBucketFlags, type BucketFlags, bucketOptionsOf, refuseBucketFlags, spanText } from './support/bucket.ts'
 import { copying, copyingFromServed, type JsonFlag, plural } from './support/copying.ts'
 import { exit, exitCodes } from './support/exit.ts'
-import { examples, print, printJson } from './support/output.ts'
+import { examples, print, printJson, say } from './support/output.ts'
+import { isBucketUrl } from './support/paths.ts'
 import { Progress } from './support/progress.ts'
 import { textIn } from './support/replies.ts'
 import type { Wire } from './support/wire.ts'
 
-interface BackupFlags extends ClientFlags {
+interface BackupFlags extends ClientFlags, BucketFlags {
   readonly full?: boolean
   readonly keep?: number
 }
@@ -25,10 +27,10 @@ export function parseCount(text: string): number {
 }
 
 export const backupCommand = (): Command =>
-  addClientFlags(new Command('backup'))
+  addBucketFlags(addClientFlags(new Command('backup')))
     .description('back up a server or a data directory; only new tables are copied, and every copy is checked')
     .argument('[dir]', 'data directory, whose server may be running (default: the server writes to its backup.dir)')
-    .argument('[dest]', 'backup directory; it is created if it does not exist')
+    .argument('[dest|bucket]', 'backup directory, which is created if it does not exist, or s3://bucket/prefix')
     .option('--online', 'has no effect, because a running server is detected')
     .option('--full', 'copy every table, also those that the backup directory already has')
     .option('--keep <n>', 'with directories: afterwards remove all backups except the newest n', parseCount)
@@ -37,10 +39,12 @@ export const backupCommand = (): Command =>
       examples(
         'varve backup --host 10.0.1.10',
         'varve backup ./data /mnt/backups',
-        'varve backup ./data /mnt/backups --keep 7'
+        'varve backup ./data /mnt/backups --keep 7',
+'varve backup ./data s3://bucket/weekly --keep 4'
       )
     )
     .action((dir: string | undefined, dest: string | undefined, flags: BackupFlags) => {
+      if (dest === undefined) refuseBucketFlags(flags)
       if (dir === undefined && flags.keep === undefined) return withClient(flags, (wire) => backUpServer(wire, flags))
       const namesServer = (flags.host ?? flags.port ?? flags.socket) !== undefined
       if (dir !== undefined && dest !== undefined && !namesServer) return backUpDirectory(dir, dest, flags)
@@ -53,12 +57,14 @@ export const backupCommand = (): Command =>
 const summaryOf = ({ id, tables, tablesCopied, bytesCopied }: Backup, place: string): string =>
   `backup ${id} in ${place}: ${tablesCopied} of ${plural(tables, 'table')} copied, ${bytesCopied} bytes`
 
-async function backUpDirectory(dir: string, dest: string, { full, keep, json }: BackupFlags): Promise<void> {
+async function backUpDirectory(dir: string, dest: string, flags: BackupFlags): Promise<void> {
+  const { full, keep, json } = flags
+  const bucket = await bucketOptionsOf(dest, flags)
   const made = await copyingFromServed('backup', dir, (db, options) =>
-    db.backup(dest, { ...options, incremental: full !== true })
+    db.backup(dest, { ...options, ...bucket, incremental: full !== true })
   )
   if (made === undefined) return
-  const pruned = keep === undefined ? undefined : await copying('prune', (lib) => lib.pruneBackups(dest, { keep }))
+  const pruned = keep === undefined ? undefined : await copying('prune', (lib) => lib.pruneBackups(dest, { ...bucket, keep }))
   if (json) return printJson({ ...made, ...(pruned === undefined ? {} : { removed: pruned.removed }) })
   print(summaryOf(made, dest))
   if (pruned !== undefined && pruned.removed.length > 0) {
@@ -97,16 +103,25 @@ async function statusAfter(wire: Wire, run: number): Promise<BackupStatus> {
 }
 
 export const backupsCommand = (): Command =>
-  new Command('backups')
-    .description('list the backups in a backup directory; "varve verify" checks them')
-    .argument('<dest>', 'backup directory')
+  addBucketFlags(new Command('backups'))
+    .description('list backups, and the moments that an archive can restore; "varve verify" checks them')
+    .argument('<dest|bucket>', 'backup directory, s3://bucket/prefix or file:///directory')
     .option('--json', 'print the result as one line of JSON')
-    .addHelpText('after', examples('varve backups /mnt/backups', 'varve verify /mnt/backups'))
-    .action(async (dest: string, { json }: JsonFlag) => {
-      const listed = (await copying('backups', (lib) => lib.backups(dest))) ?? []
-      if (json) return printJson(listed)
-      for (const { id, createdMs, tables, bytes, sequence, error } of listed) {
-        const made = new Date(createdMs).toISOString()
-        print(error ?? `${id}  ${made}  ${plural(tables, 'table')}  ${bytes} bytes  sequence ${sequence}`)
-      }
-    })
+    .addHelpText('after', examples('varve backups /mnt/backups', 'varve backups s3://bucket/orders', 'varve verify /mnt/backups'))
+    .action(listBackups)
+
+async function listBackups(dest: string, flags: JsonFlag & BucketFlags): Promise<void> {
+  const bucket = await bucketOptionsOf(dest, flags)
+  const found = await copying('backups', async (lib, { signal }) => ({
+    backups: await lib.backups(dest, { ...bucket, signal }),
+    spans: isBucketUrl(dest) ? await lib.archiveSpans(dest, { ...bucket, signal }) : []
+  }))
+  if (found === undefined) return
+  if (flags.json) return printJson(isBucketUrl(dest) ? found : found.backups)
+  for (const { id, createdMs, tables, bytes, sequence, error } of found.backups) {
+    const made = new Date(createdMs).toISOString()
+    print(error ?? `${id}  ${made}  ${plural(tables, 'table')}  ${bytes} bytes  sequence ${sequence}`)
+  }
+  for (const span of found.spans) print(`restorable  ${spanText(span)}  series ${span.series}`)
+  if (isBucketUrl(dest) && found.backups.length + found.spans.length === 0) say(`${dest} has nothing that can be restored.`)
+}

@@ -1,36 +1,41 @@
-// `varve verify <dir>`: reads and checks every byte of a data directory or a backup directory. It writes nothing and
-// needs no server.
+// `varve verify <dir>`: reads and checks every byte of a data directory, of backups or of an archive. It writes
+// nothing and needs no server.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command } from 'commander'
+import type { BucketOptions } from '../../lib/index.ts'
+import { addBucketFlags, type BucketFlags, bucketOptionsOf } from './support/bucket.ts'
 import { plural } from './support/copying.ts'
 import { CollectionProgress, collectionJson, collectionText } from './support/damaged-collections.ts'
 import { databaseExit, exitCodes } from './support/exit.ts'
 import { examples, print, printJson, say } from './support/output.ts'
+import { isBucketUrl } from './support/paths.ts'
 import { Progress } from './support/progress.ts'
 
 type Verification = Awaited<ReturnType<typeof import('../../lib/index.ts').verify>>
 
 export const verifyCommand = (): Command =>
-  new Command('verify')
+  addBucketFlags(new Command('verify'))
     .description(
-      'check every file and collection of a data directory, or a backup directory; exit code 1 if one is damaged'
+      'check every file and collection of a data directory, of backups or of an archive; exit code 1 if one is damaged'
     )
-    .argument('<dir>', 'backup directory, or data directory that no process has open')
+    .argument('<dir|bucket>', 'backup directory, s3://bucket/prefix, or data directory that no process has open')
     .option('--json', 'print the result as one line of JSON')
-    .addHelpText('after', examples('varve verify ./data', 'varve verify ./data --json', 'varve verify /mnt/backups'))
-    .action(async (dir: string, flags: { json?: boolean }) => {
-      const result = await verifyWithProgress(dir)
+    .addHelpText('after', examples('varve verify ./data', 'varve verify ./data --json', 'varve verify /mnt/backups', 'varve verify s3://bucket/orders'))
+    .action(async (dir: string, flags: BucketFlags & { json?: boolean }) => {
+      const result = await verifyWithProgress(dir, await bucketOptionsOf(dir, flags))
       if (flags.json) printJson(jsonOf(result))
-      else for (const line of linesOf(result)) print(line)
+      else for (const line of linesOf(result, isBucketUrl(dir))) print(line)
       if (result.ok) return
       const isMember = existsSync(join(dir, 'cluster.json'))
-      say(!isMember ? advice : result.files.every(({ ok }) => ok) ? memberCollectionAdvice : memberAdvice)
+      if (isBucketUrl(dir)) say(bucketAdvice)
+      else say(!isMember ? advice : result.files.every(({ ok }) => ok) ? memberCollectionAdvice : memberAdvice)
       process.exitCode = exitCodes.failed
     })
 
 const advice =
   'Copy the directory first. Then restore a backup with "varve restore", or save what is readable with "varve repair".'
+const bucketAdvice = 'A restore that needs a damaged object fails. Bring back an earlier version of it, or make a new backup.'
 const memberAdvice =
   'This directory belongs to a member of a cluster. Start it with "varve serve": it replaces damaged tables by those of the leader.'
 
@@ -56,8 +61,9 @@ function collectionLinesOf({ count, damaged, orphans, error }: NonNullable<Verif
   return lines
 }
 
-function linesOf({ files, collections }: Verification): string[] {
-  const lines = files.map(({ name, bytes, ok, error }) =>
+/** An archive has an object for each second, so only the damaged objects of a bucket are listed. */
+function linesOf({ files, collections }: Verification, isBucket: boolean): string[] {
+  const lines = files.filter(({ ok }) => !ok || !isBucket).map(({ name, bytes, ok, error }) =>
     ok ? `ok       ${name} (${bytes} bytes)` : `DAMAGED  ${name} (${bytes} bytes): ${error ?? 'unknown'}`
   )
   const damaged = files.filter((file) => !file.ok).length
@@ -66,14 +72,14 @@ function linesOf({ files, collections }: Verification): string[] {
   return collections === undefined ? lines : [...lines, ...collectionLinesOf(collections)]
 }
 
-async function verifyWithProgress(dir: string): Promise<Verification> {
+async function verifyWithProgress(dir: string, bucket: BucketOptions): Promise<Verification> {
   const progress = new Progress('verify')
   const collections = new CollectionProgress(() => progress.end())
   const onProgress = (done: number, total: number): void => progress.update({ done, total, isBytes: true })
   try {
     const { verify, verifyBackup } = await import('../../lib/index.ts')
     const keepsBackups = existsSync(join(dir, 'backups')) && !existsSync(join(dir, 'CURRENT'))
-    if (keepsBackups) return await verifyBackup(dir, { onProgress })
+    if (keepsBackups || isBucketUrl(dir)) return await verifyBackup(dir, { ...bucket, onProgress })
     return await verify(dir, { onProgress, onCollectionProgress: collections.update })
   } catch (error) {
     throw databaseExit(error)

@@ -3,7 +3,7 @@
 
 import { isIPv6 } from 'node:net'
 import { isUrl } from '../../lib/base/urls.ts'
-import { isRegion, parseEndpoint as parseHttpUrl, parseKey, parseLocation } from '../../lib/buckets/options.ts'
+import { isRegion, parseEndpoint as parseHttpUrl, parseKey, parseLocation } from '../../lib/options/bucket.ts'
 
 export interface Reader<T> {
   /** The expected value, as the end of a sentence. */

@@ -19,13 +19,22 @@ interface Emitter {
 
 /** Returns a function that ends the logging. */
 export function logEngineEvents(database: Emitter, log: Log): () => void {
-  const listeners = sentences.map(
-    ([event, level, sentence]) => [event, (detail: unknown) => log[level](plain(detail), sentence)] as const
-  )
+  const listeners = [
+    ...sentences.map(([event, level, sentence]) => [event, (detail: unknown) => log[level](plain(detail), sentence)] as const),
+    ['archive-error', (detail: unknown) => logArchiveError(detail, log)],
+    ['archive-recovered', () => log.info({ event: 'archive-back' }, 'uploads to the archive succeed again')]
+  ] as const
   for (const [event, listener] of listeners) database.on(event, listener)
   return () => {
     for (const [event, listener] of listeners) database.off(event, listener)
   }
+}
+
+function logArchiveError(detail: unknown, log: Log): void {
+  const { code, message: why } = (detail as { readonly error: NodeJS.ErrnoException }).error
+  if (code === 'VARVE_ARCHIVE_CONFLICT') log.error({ event: 'archive-conflict', why }, 'the archive has another writer')
+  else if (code === 'VARVE_HISTORY_GONE') log.error({ event: 'archive-gap', why }, 'the archive has a gap')
+  else log.error({ event: 'archive-failed', why }, 'an upload to the archive failed')
 }
 
 /** Moves an error to the field `err`, which the log serializes. */

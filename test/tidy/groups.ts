@@ -125,7 +125,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/net': ['lib/base'],
   'server/topology': [],
   'server/backup': ['lib'],
-  'server/config': ['lib/base', 'lib/buckets', 'server/net'],
+  'server/config': ['lib/base', 'lib/options', 'server/net'],
   'server/store': [
     'lib/waits',
     'lib/collections',
@@ -277,6 +277,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server/embed',
     'lib',
     'lib/base',
+    'lib/buckets',
     'lib/bytes',
     'lib/collections',
     'lib/database',

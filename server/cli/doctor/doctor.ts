@@ -1,33 +1,36 @@
 // `varve doctor [dir]`: checks the machine and a data directory for problems. It writes nothing except one temporary
-// file, which measures the speed of the disk. `varve doctor <url>` checks a server of Redis before a move to varve.
+// file, which measures the speed of the disk. `varve doctor <url>` checks a server of Redis before a move to varve,
+// or a bucket.
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { endpointText } from '../../net/addresses.ts'
 import { refuseOptions, type SourceFlags, sourceOf, sourceOptions } from '../import/redis/live/source.ts'
+import { addBucketFlags, type BucketFlags, bucketOptionsOf, refuseBucketFlags } from '../support/bucket.ts'
 import { refuseOtherStore } from '../support/directory.ts'
-import { exitCodes, messageOf } from '../support/exit.ts'
+import { databaseExit, exitCodes, messageOf } from '../support/exit.ts'
 import { examples, print, printJson } from '../support/output.ts'
+import { isBucketUrl } from '../support/paths.ts'
 import { isServerUrl } from '../support/server-url.ts'
 import { databaseFindings } from './database.ts'
 import { bad, type Finding } from './finding.ts'
 import { machineFindings } from './machine.ts'
 
-interface DoctorFlags extends SourceFlags {
+interface DoctorFlags extends SourceFlags, BucketFlags {
   readonly sample?: number
   readonly json?: boolean
 }
 
-type Result = ({ readonly directory: string } | { readonly server: string }) & { readonly findings: readonly Finding[] }
+type Result = ({ readonly directory: string } | { readonly server: string } | { readonly bucket: string }) & { readonly findings: readonly Finding[] }
 
 const defaultSampleKeys = 10_000
 
 export function doctorCommand(): Command {
-  const command = new Command('doctor')
+  const command = addBucketFlags(new Command('doctor'))
     .description(
-      'check this machine and a data directory, or what a Redis server uses that varve lacks; exit code 1 for a serious problem'
+      'check this machine and a data directory, a bucket, or what a Redis server uses that varve lacks; exit code 1 for a serious problem'
     )
-    .argument('[dir|url]', 'data directory, or redis[s]://[user@]host[:port] with VARVE_SOURCE_PASSWORD', './data')
+    .argument('[dir|url|bucket]', 'data directory, s3://bucket/prefix, or redis[s]://[user@]host[:port] with VARVE_SOURCE_PASSWORD', './data')
     .option('--json', 'print the result as one line of JSON')
     .addHelpText(
       'after',
@@ -35,12 +38,14 @@ export function doctorCommand(): Command {
         'varve doctor',
         'varve doctor /var/lib/varve',
         'varve doctor ./data --json',
+        'varve doctor s3://bucket/orders',
         'varve doctor redis://cache.internal:6379 --sample all'
       )
     )
   for (const option of serverOptions()) command.addOption(option)
   return command.action(async (place: string, flags: DoctorFlags) => {
-    const result = await (isServerUrl(place) ? checkServer : checkDirectory)(place, flags)
+    if (!isBucketUrl(place)) refuseBucketFlags(flags)
+    const result = await (isBucketUrl(place) ? checkBucket : isServerUrl(place) ? checkServer : checkDirectory)(place, flags)
     const isBad = result.findings.some(({ state }) => state === 'bad')
     if (flags.json) printJson({ ok: !isBad, ...result })
     else for (const finding of result.findings) print(lineOf(finding))
@@ -71,6 +76,16 @@ async function checkDirectory(dir: string, flags: DoctorFlags): Promise<Result> 
   if (refusal) findings.push(bad('database', refusal))
   else if (existsSync(path)) findings.push(...(await databaseFindings(path)))
   return { directory: path, findings }
+}
+
+async function checkBucket(url: string, flags: DoctorFlags): Promise<Result> {
+  refuseOptions(serverOptions(), flags)
+  const { bucketFindings } = await import('./bucket.ts')
+  try {
+    return { bucket: url, findings: await bucketFindings(url, await bucketOptionsOf(url, flags)) }
+  } catch (error) {
+    throw databaseExit(error)
+  }
 }
 
 async function checkServer(url: string, flags: DoctorFlags): Promise<Result> {

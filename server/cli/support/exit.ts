@@ -3,7 +3,7 @@
 //   0  done
 //   1  not found, or a check or a request failed
 //   2  wrong arguments, options or configuration
-//   3  no connection to a server, or the server could not start (port in use, data directory locked)
+//   3  no connection to a server or a bucket, or the server could not start (port in use, data directory locked)
 //   4  damaged data
 //   130  stopped by Ctrl-C
 import { codeOf, messageOf } from '../../embed/errors.ts'
@@ -106,6 +106,8 @@ export function databaseExit(error: unknown): Exit {
   if (isExit(error)) return error
   const code = codeOf(error)
   if (code === 'VARVE_INVALID_ARGUMENT' || code === 'VARVE_OTHER_STORE') return exit(exitCodes.usage, messageOf(error))
+  if (code === 'VARVE_ENCRYPTION_KEY')
+    return exit(exitCodes.usage, `${messageOf(error)} The key is set by --encryption-key-file or archive.encryption_key.`)
   if (code === 'VARVE_NOT_FOUND') return exit(exitCodes.failed, messageOf(error))
   if (code === 'VARVE_CORRUPTION') return exit(exitCodes.damaged, messageOf(error))
   if (code.startsWith('VARVE_') || code.startsWith('E')) return exit(exitCodes.connection, messageOf(error))

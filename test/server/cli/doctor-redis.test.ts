@@ -136,5 +136,5 @@ test('the options for a server are refused with a directory', async () => {
     code: 2,
     stderr: '--sample needs the URL of a server, such as redis://host.\n'
   })
-  expect((await varve(['doctor', 's3://bucket'])).stderr).toContain('not a URL')
+  expect((await varve(['doctor', 'example://bucket'])).stderr).toContain('not a URL')
 })

@@ -4,6 +4,7 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { ClassicLevel } from 'classic-level'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -24,6 +25,7 @@ import { steadyPorts } from '../cluster/support/ports.ts'
 const password = 'correct horse'
 const directory = temporaryDirectory()
 const work = directory.path
+const bucket = pathToFileURL(join(work, 'bucket')).href
 const home = join(work, 'home')
 let server: LocalServer
 /** The cluster for the examples of `varve cluster`. */
@@ -103,6 +105,10 @@ async function prepare(): Promise<void> {
   await db.put('more', 'in the log')
   for (let i = 0; i < backups; i++) await db.backup(join(work, 'backups'))
   await db.close()
+  const clock = (): number => Date.now() - 3_600_000
+  await using archived = await open(join(work, 'archived'), { archive: { url: `${bucket}/orders` }, clock })
+  await archived.put('written', 'an hour ago')
+  await archived.flushArchive()
 }
 
 /** The example files have fixed ports for members, which another program may use. */
@@ -129,6 +135,7 @@ const localized = (line: string): string =>
     .replaceAll('10.0.1.10', '127.0.0.1')
     .replace(/\bport 9\d\d\d\b/g, `port ${server.port}`)
     .replace(/ -p 9\d\d\d\b/g, ` -p ${server.port}`)
+    .replace(/s3:\/\/[\w.-]+/g, bucket)
     .replaceAll('/mnt/backups', './backups')
     .replaceAll('/var/lib/varve', './data')
     .replace(/^(varve restore \S+) \.\/data/, '$1 ./restored')

@@ -61,6 +61,7 @@ function writeOutputs(outdated: readonly string[] = [], publicIp: string | null 
     nodes,
     settings,
     backup_bucket: 'bucket',
+    archive_url: 's3://bucket/archive',
     secret_arn: 'nodes',
     authority_secret_arn: 'authority',
     outdated_nodes: outdated
@@ -240,12 +241,12 @@ describe('restore', () => {
     ])
   })
 
-  test('gives the newest backup to one node while all are stopped', () => {
+  test('gives the newest state to one node while all are stopped', () => {
     const { status, calls } = deploy('restore', { input: 'varve\n' })
     const all = (step: string) => [1, 2, 3].map((id) => `^i-${id}: .*${step}`)
     const steps = [
       ...all('mountpoint'),
-      '^i-1: .* s3:..bucket.node2.ab 10 ',
+      '^i-1: .*varve restore .s3:..bucket.archive. ',
       ...all('mountpoint'),
       ...all('systemctl stop'),
       ...all('data-before'),
@@ -260,16 +261,16 @@ describe('restore', () => {
     ['the name of the cluster is not typed', 0, 'yes\n'],
     ['the download fails', 1, 'varve\n']
   ])('leaves the cluster running if %s', (_, code, input) => {
-    writeNodes(`*' fetch '*) exit ${code} ;;`)
+    writeNodes(`*'varve restore '*) exit ${code} ;;`)
     const { stderr, calls } = deploy('restore --backup node3/cd/4', { input })
     expect(stderr).toContain('The cluster is unchanged.')
-    expect(onNodes(calls).join()).toContain('node3/cd 4')
+    expect(onNodes(calls).join()).toMatch(/node3.cd.*--backup=4/)
     expect(calls.join()).not.toContain('systemctl')
   })
 
   test.each([
     ['before', () => write('i-3.agent', 'stopped')],
-    ['during', () => writeNodes(`*' fetch '*) echo stopped >"$STATE/i-3.agent" ;;`)]
+    ['during', () => writeNodes(`*'varve restore '*) echo stopped >"$STATE/i-3.agent" ;;`)]
   ])('leaves the cluster running if a node stops %s the download', (_, stop) => {
     stop()
     const { stderr, calls } = deploy('restore', { input: 'varve\n' })

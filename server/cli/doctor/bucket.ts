@@ -1,0 +1,21 @@
+// Checks whether a bucket can hold an archive, and what can be restored from it.
+import { openBucket } from '../../../lib/buckets/bucket.ts'
+import { archiveSpans, type BucketOptions } from '../../../lib/index.ts'
+import { spanText } from '../support/bucket.ts'
+import { codeOf, messageOf } from '../support/exit.ts'
+import { bad, type Finding, warning, well } from './finding.ts'
+
+/** Rejects if the URL or an option is invalid. */
+export async function bucketFindings(url: string, options: BucketOptions): Promise<Finding[]> {
+  const bucket = openBucket(url, { ...options, requireConditionalWrites: true })
+  const refused = options.requireConditionalWrites === false ? warning : bad
+  const writes = bucket.checkConditionalWrites().then(
+    () => well('writes', 'the bucket takes writes, and keeps two writers apart'),
+    (error: unknown) => (codeOf(error) === 'VARVE_UNSUPPORTED' ? refused : bad)('writes', messageOf(error))
+  )
+  const archive = archiveSpans(url, options).then(
+    (spans) => spans.length === 0 ? [warning('archive', 'no moment can be restored yet')] : spans.map((span) => well('archive', spanText(span))),
+    (error: unknown) => [bad('archive', messageOf(error))]
+  )
+  return [await writes.finally(() => bucket.close()), ...(await archive)]
+}
