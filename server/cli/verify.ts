@@ -19,7 +19,7 @@ export const verifyCommand = (): Command =>
     .description(
       'check every file and collection of a data directory, of backups or of an archive; exit code 1 if one is damaged'
     )
-    .argument('<dir|bucket>', 'backup directory, s3://bucket/prefix, or data directory that no process has open')
+    .argument('<dir|bucket>', 'backup directory, s3://bucket/prefix, or data directory that is closed or shared')
     .option('--json', 'print the result as one line of JSON')
     .addHelpText('after', examples('varve verify ./data', 'varve verify ./data --json', 'varve verify /mnt/backups', 'varve verify s3://bucket/orders'))
     .action(async (dir: string, flags: BucketFlags & { json?: boolean }) => {

@@ -2,10 +2,11 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
-import { root } from '../../support/varve.ts'
+import { root, temporaryDirectory } from '../../support/varve.ts'
 import { ClusterProcesses } from '../cluster/support/nodes.ts'
 
 const monitoring = join(root, 'deploy', 'monitoring')
@@ -44,7 +45,8 @@ function missingIn(metrics: string, expr: string): string[] {
 }
 
 async function metricsOfCluster(): Promise<string> {
-  await using cluster = await ClusterProcesses.start({ yaml: 'http: { port: 0 }\n' })
+  using archive = temporaryDirectory()
+  await using cluster = await ClusterProcesses.start({ yaml: `http: { port: 0 }\narchive: { url: "${pathToFileURL(archive.path)}" }\n` })
   await cluster.leader()
   const urls = cluster.nodes.map(({ said }) => /http:\S+\/metrics/.exec(said)?.[0] ?? '')
   // Only the leader knows how far the others are.
