@@ -93,6 +93,10 @@ export class SharedParts extends LinkedParts {
       })
   }
 
+  get isOwner(): boolean {
+    return this.#succession.owned !== undefined
+  }
+
   noteOwner(wire: Wire, isOwner: boolean): void {
     const ownership = { isOwner, ownerPid: wire.peerPid }
     const { functions } = this.declarations
@@ -127,7 +131,7 @@ export class SharedParts extends LinkedParts {
       await new Promise<void>((resolve) => timers.nextTurn(resolve))
       sinceMs = timers.nowMs()
     }
-    if (this.#hasMirror) this.#followSystem()
+    if (this.#hasMirror && !this.#mirror.hasGoneBack) this.#followSystem()
     return true
   }
 
@@ -163,6 +167,11 @@ export class SharedParts extends LinkedParts {
   // A write needs no mirror.
   override checkOwner(): void {
     super.checkOpen()
+  }
+
+  override async inTurn<Result>(attempt: () => Promise<Result>): Promise<Result> {
+    await this.ask({ type: 'takeTurn' })
+    return attempt().finally(() => void this.ask({ type: 'endTurn' }).catch(noop))
   }
 
   override async dropSpace(name: unknown, sync: boolean): Promise<void> {
@@ -232,7 +241,7 @@ export class SharedParts extends LinkedParts {
     const { reads, levels, values, spaces, transactions, snapshots, iterators } = statsOf(this)
     const { walBytesAppended, walSyncs } = owner.reads
     const own = { reads: { ...reads, walBytesAppended, walSyncs }, transactions, snapshots, iterators }
-    const shared = { ...this.#ownership, isOwner: owned !== undefined }
+    const shared = { ...this.#ownership, isOwner: this.isOwner }
     return { ...owner, ...own, levels, values, spaces, shared }
   }
 
