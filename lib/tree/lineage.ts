@@ -52,7 +52,8 @@ export function skipped(flushed: FlushedState, random: Random): FlushedState {
 export function withNewLine(version: Version, random: Random): Version {
   const before = lineageOf(version)
   const flushed = skipped(version.flushed, random)
-  const fork = { origin: pointAt(before, version.flushed.sequence), sequence: flushed.sequence }
+  const origin = pointAt(before, version.flushed.sequence)
+  const fork = { origin, sequence: flushed.sequence, ...(before.seal !== undefined && { seal: before.seal }) }
   return { ...version, flushed, lineage: { ...newLineage(random), ...(before.ended === 'copied' && { fork }) } }
 }
 
@@ -63,7 +64,7 @@ export function withSession(lineage: Lineage | undefined, sequence: number, rand
   return { ...rest, sessions: [...written, [idOf(random, 4), sequence]] }
 }
 
-function pointAt({ line, sessions }: Lineage, sequence: number): ResumePoint {
+export function pointAt({ line, sessions }: Lineage, sequence: number): ResumePoint {
   return { line, session: sessions.findLast(([, after]) => after < sequence)?.[0] ?? unnamed, sequence }
 }
 
@@ -74,11 +75,16 @@ function names(point: ResumePoint, { line, session, sequence }: ResumePoint): bo
   return point.line === unnamed || (point.line === line && (point.session === session || session === unnamed))
 }
 
+/** Whether the position is a state of this line, which ends at `lastSequence`. */
+export function isInHistory(point: ResumePoint, lineage: Lineage, lastSequence: number): boolean {
+  return point.sequence <= lastSequence && names(point, pointAt(lineage, point.sequence))
+}
+
 /** The sequence after which a feed continues. Throws VARVE_HISTORY_GONE for a position of another history. */
 export function sequenceOf(point: ResumePoint, lineage: Lineage, lastSequence: number): number {
   const { fork } = lineage
   if (fork !== undefined && names(point, fork.origin)) return fork.sequence
-  if (point.sequence <= lastSequence && names(point, pointAt(lineage, point.sequence))) return point.sequence
+  if (isInHistory(point, lineage, lastSequence)) return point.sequence
   const position = point.line === unnamed ? `Sequence ${point.sequence}` : `The token ${encodeToken(point)}`
   throw new VarveError(
     'VARVE_HISTORY_GONE',

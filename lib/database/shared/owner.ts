@@ -165,6 +165,7 @@ export class Owner {
     const { parts } = this
     switch (task.type) {
       case 'flush':
+      case 'flushArchive':
       case 'drain':
       case 'resume':
       case 'prepareCollections':
@@ -221,6 +222,7 @@ export class Owner {
   }
 
   async #leave(successor: Declarer | undefined): Promise<void> {
+    if (this.hasOthers && this.parts.archiver !== undefined) await this.parts.archiver.prepareHandover()
     const closing = [this.#listener?.close(), this.#requests.close()]
     for (const peer of this.#peers) this.#forget(peer)
     await Promise.allSettled(closing)
