@@ -42,7 +42,10 @@ const verbs = {
   apply: { run: apply, takesTerraform: true, options: { 'replace-nodes': { type: 'boolean', default: false } } },
   destroy: { run: destroy, takesTerraform: true, options: { 'delete-data': { type: 'boolean', default: false } } },
   backups: { run: backups },
-  restore: { run: restore, options: { backup: { type: 'string' }, time: { type: 'string' }, sequence: { type: 'string' } } },
+  restore: {
+    run: restore,
+    options: { backup: { type: 'string' }, time: { type: 'string' }, sequence: { type: 'string' } }
+  },
   status: { run: status },
   test: { run: test },
   ssh: { run: ssh, takesNode: true },

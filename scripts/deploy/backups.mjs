@@ -54,7 +54,10 @@ function sourceOf(commands, outputs, options) {
   const flags = ['time', 'sequence', 'backup'].filter((name) => options[name] !== undefined)
   if (flags.length > 1) throw new DeployError('Give only one of --time, --sequence and --backup.', 2)
   if (/local/i.test(options.time ?? ''))
-    throw new DeployError('A node reads the time, so "local" is not your zone. Give UTC or an offset such as +01:00.', 2)
+    throw new DeployError(
+      'A node reads the time, so "local" is not your zone. Give UTC or an offset such as +01:00.',
+      2
+    )
   if (!options.backup?.includes('/')) return [outputs.archive_url, ...flags.map((name) => `--${name}=${options[name]}`)]
   const backup = readNodeBackups(commands, outputs).find(({ name }) => commands.isDry || name === options.backup)
   if (backup === undefined)

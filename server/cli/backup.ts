@@ -40,7 +40,7 @@ export const backupCommand = (): Command =>
         'varve backup --host 10.0.1.10',
         'varve backup ./data /mnt/backups',
         'varve backup ./data /mnt/backups --keep 7',
-'varve backup ./data s3://bucket/weekly --keep 4'
+        'varve backup ./data s3://bucket/weekly --keep 4'
       )
     )
     .action((dir: string | undefined, dest: string | undefined, flags: BackupFlags) => {
@@ -64,7 +64,8 @@ async function backUpDirectory(dir: string, dest: string, flags: BackupFlags): P
     db.backup(dest, { ...options, ...bucket, incremental: full !== true })
   )
   if (made === undefined) return
-  const pruned = keep === undefined ? undefined : await copying('prune', (lib) => lib.pruneBackups(dest, { ...bucket, keep }))
+  const pruned =
+    keep === undefined ? undefined : await copying('prune', (lib) => lib.pruneBackups(dest, { ...bucket, keep }))
   if (json) return printJson({ ...made, ...(pruned === undefined ? {} : { removed: pruned.removed }) })
   print(summaryOf(made, dest))
   if (pruned !== undefined && pruned.removed.length > 0) {
@@ -107,7 +108,10 @@ export const backupsCommand = (): Command =>
     .description('list backups, and the moments that an archive can restore; "varve verify" checks them')
     .argument('<dest|bucket>', 'backup directory, s3://bucket/prefix or file:///directory')
     .option('--json', 'print the result as one line of JSON')
-    .addHelpText('after', examples('varve backups /mnt/backups', 'varve backups s3://bucket/orders', 'varve verify /mnt/backups'))
+    .addHelpText(
+      'after',
+      examples('varve backups /mnt/backups', 'varve backups s3://bucket/orders', 'varve verify /mnt/backups')
+    )
     .action(listBackups)
 
 async function listBackups(dest: string, flags: JsonFlag & BucketFlags): Promise<void> {
@@ -123,5 +127,6 @@ async function listBackups(dest: string, flags: JsonFlag & BucketFlags): Promise
     print(error ?? `${id}  ${made}  ${plural(tables, 'table')}  ${bytes} bytes  sequence ${sequence}`)
   }
   for (const span of found.spans) print(`restorable  ${spanText(span)}  series ${span.series}`)
-  if (isBucketUrl(dest) && found.backups.length + found.spans.length === 0) say(`${dest} has nothing that can be restored.`)
+  if (isBucketUrl(dest) && found.backups.length + found.spans.length === 0)
+    say(`${dest} has nothing that can be restored.`)
 }

@@ -20,11 +20,16 @@ export const restoreCommand = (): Command =>
     .argument('<dir>', 'new data directory; it must be empty or not exist')
     .option('--backup <id>', 'id of the backup (default: the newest state)', parseCount)
     .addOption(
-      new Option('--time <time>', 'moment of an archive: "10 minutes ago", or "2026-01-31 14:05" with UTC, +01:00 or local')
+      new Option(
+        '--time <time>',
+        'moment of an archive: "10 minutes ago", or "2026-01-31 14:05" with UTC, +01:00 or local'
+      )
         .argParser((text) => parseMoment(text, Date.now()))
         .conflicts(['backup', 'sequence'])
     )
-    .addOption(new Option('--sequence <n>', 'last write to take from an archive').argParser(parseSequence).conflicts('backup'))
+    .addOption(
+      new Option('--sequence <n>', 'last write to take from an archive').argParser(parseSequence).conflicts('backup')
+    )
     .option('--json', 'print the result as one line of JSON')
     .addHelpText(
       'after',
@@ -42,7 +47,9 @@ export const restoreCommand = (): Command =>
         ...(sequence !== undefined && { sequence })
       }
       const bucket = await bucketOptionsOf(dest, flags)
-      const restored = await copying('restore', (lib, options) => lib.restore(dest, dir, { ...options, ...bucket, ...target }))
+      const restored = await copying('restore', (lib, options) =>
+        lib.restore(dest, dir, { ...options, ...bucket, ...target })
+      )
       if (restored === undefined) return
       if (flags.json) printJson(restored)
       else print(`${dir}: ${summaryOf(restored)}`)
@@ -54,6 +61,7 @@ function parseSequence(text: string): number {
 }
 
 function summaryOf({ id, tables, bytes, sequence, series, timeMs }: Restored): string {
-  const source = series === undefined || timeMs === undefined ? `backup ${id}` : `the state of ${new Date(timeMs).toISOString()}`
+  const source =
+    series === undefined || timeMs === undefined ? `backup ${id}` : `the state of ${new Date(timeMs).toISOString()}`
   return `${source}, ${plural(tables, 'table')}, ${bytes} bytes, up to sequence ${sequence}`
 }

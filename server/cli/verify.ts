@@ -21,7 +21,15 @@ export const verifyCommand = (): Command =>
     )
     .argument('<dir|bucket>', 'backup directory, s3://bucket/prefix, or data directory that is closed or shared')
     .option('--json', 'print the result as one line of JSON')
-    .addHelpText('after', examples('varve verify ./data', 'varve verify ./data --json', 'varve verify /mnt/backups', 'varve verify s3://bucket/orders'))
+    .addHelpText(
+      'after',
+      examples(
+        'varve verify ./data',
+        'varve verify ./data --json',
+        'varve verify /mnt/backups',
+        'varve verify s3://bucket/orders'
+      )
+    )
     .action(async (dir: string, flags: BucketFlags & { json?: boolean }) => {
       const result = await verifyWithProgress(dir, await bucketOptionsOf(dir, flags))
       if (flags.json) printJson(jsonOf(result))
@@ -35,7 +43,8 @@ export const verifyCommand = (): Command =>
 
 const advice =
   'Copy the directory first. Then restore a backup with "varve restore", or save what is readable with "varve repair".'
-const bucketAdvice = 'A restore that needs a damaged object fails. Bring back an earlier version of it, or make a new backup.'
+const bucketAdvice =
+  'A restore that needs a damaged object fails. Bring back an earlier version of it, or make a new backup.'
 const memberAdvice =
   'This directory belongs to a member of a cluster. Start it with "varve serve": it replaces damaged tables by those of the leader.'
 
@@ -63,9 +72,11 @@ function collectionLinesOf({ count, damaged, orphans, error }: NonNullable<Verif
 
 /** An archive has an object for each second, so only the damaged objects of a bucket are listed. */
 function linesOf({ files, collections }: Verification, isBucket: boolean): string[] {
-  const lines = files.filter(({ ok }) => !ok || !isBucket).map(({ name, bytes, ok, error }) =>
-    ok ? `ok       ${name} (${bytes} bytes)` : `DAMAGED  ${name} (${bytes} bytes): ${error ?? 'unknown'}`
-  )
+  const lines = files
+    .filter(({ ok }) => !ok || !isBucket)
+    .map(({ name, bytes, ok, error }) =>
+      ok ? `ok       ${name} (${bytes} bytes)` : `DAMAGED  ${name} (${bytes} bytes): ${error ?? 'unknown'}`
+    )
   const damaged = files.filter((file) => !file.ok).length
   const verdict = `${damaged} ${damaged === 1 ? 'file is' : 'files are'} damaged`
   lines.push(damaged === 0 ? `all ${files.length} files are well` : verdict)

@@ -158,23 +158,25 @@ export function configOf(values: Values): ServerConfig {
       clientAuth: values['tls.client_auth'],
       mode: values['tls.mode']
     },
-    limits: {
-      connectionsMax: values['limits.connections'],
-      lineBytesMax: values['limits.line'],
-      bulkBytesMax: values['limits.bulk'],
-      argumentsMax: values['limits.arguments'],
-      requestBytesMax: values['limits.request'],
-      inputBytesTotalMax: values['limits.input'],
-      outputBytesTotalMax: values['limits.output'],
-      handshakeMs: values['limits.handshake_ms'],
-      requestMs: values['limits.request_ms'],
-      stalledMs: values['limits.stalled_ms'],
-      idleMs: values['limits.idle_ms'],
-      keepAliveSeconds: values['limits.tcp_keepalive'],
-      scriptMs: values['limits.script_ms']
-    }
+    limits: limitsOf(values)
   })
 }
+
+const limitsOf = (values: Values): ServerConfig['limits'] => ({
+  connectionsMax: values['limits.connections'],
+  lineBytesMax: values['limits.line'],
+  bulkBytesMax: values['limits.bulk'],
+  argumentsMax: values['limits.arguments'],
+  requestBytesMax: values['limits.request'],
+  inputBytesTotalMax: values['limits.input'],
+  outputBytesTotalMax: values['limits.output'],
+  handshakeMs: values['limits.handshake_ms'],
+  requestMs: values['limits.request_ms'],
+  stalledMs: values['limits.stalled_ms'],
+  idleMs: values['limits.idle_ms'],
+  keepAliveSeconds: values['limits.tcp_keepalive'],
+  scriptMs: values['limits.script_ms']
+})
 
 /** The peers without this node, so that all nodes can share the same list. */
 function peersWithoutSelf(values: Values): readonly Peer[] {
@@ -207,7 +209,8 @@ function archiveOf(values: Values): ServerConfig['archive'] {
       endpoint: values['archive.endpoint'],
       region: values['archive.region'],
       forcePathStyle: values['archive.force_path_style'],
-      credentials: accessKeyId === undefined || secretAccessKey === undefined ? undefined : { accessKeyId, secretAccessKey },
+      credentials:
+        accessKeyId === undefined || secretAccessKey === undefined ? undefined : { accessKeyId, secretAccessKey },
       encryptionKey: values['archive.encryption_key'],
       requireConditionalWrites: values['archive.require_conditional_writes']
     },

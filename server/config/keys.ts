@@ -40,7 +40,10 @@ const optional = <T>(reader: Reader<T>, summary: string): Key<T | undefined> => 
   fallback: undefined,
   summary
 })
-const secret = (summary: string, reader = secretText): Key<string | undefined> => ({ ...optional(reader, summary), isSecret: true })
+const secret = (summary: string, reader = secretText): Key<string | undefined> => ({
+  ...optional(reader, summary),
+  isSecret: true
+})
 
 const milliseconds = integer(0, 2 ** 31 - 1)
 
@@ -133,21 +136,38 @@ const keys = {
   ),
   'backup.every': optional(duration, 'time between backups, such as `30m`, `6h` or `1d`; not set: only on request'),
   'backup.keep': key(integer(1, 10_000), 7, 'number of backups that are kept'),
-  'archive.url': optional(bucketUrl, '`s3://bucket/prefix` or `file:///directory` for the [continuous backup](server/archive.md); not set: off'),
+  'archive.url': optional(
+    bucketUrl,
+    '`s3://bucket/prefix` or `file:///directory` for the [continuous backup](server/archive.md); not set: off'
+  ),
   'archive.endpoint': optional(httpUrl, 'URL of the S3 server; default: that of the AWS tools, else Amazon S3'),
   'archive.region': optional(region, 'region of the bucket; default: that of the AWS tools'),
-  'archive.force_path_style': optional(trueOrFalse, 'whether requests name the bucket in the path instead of the host; default: `true` with an endpoint'),
+  'archive.force_path_style': optional(
+    trueOrFalse,
+    'whether requests name the bucket in the path instead of the host; default: `true` with an endpoint'
+  ),
   'archive.access_key_id': secret('id of the access key; not set: the credentials that the AWS tools would use'),
   'archive.access_key_id_file': optional(path, 'file that contains the id of the access key'),
   'archive.secret_access_key': secret('secret of the access key'),
   'archive.secret_access_key_file': optional(path, 'file that contains the secret of the access key'),
-  'archive.encryption_key': secret('32 bytes in hex or base64 that encrypt all objects; a restore needs them, too', encryptionKey),
+  'archive.encryption_key': secret(
+    '32 bytes in hex or base64 that encrypt all objects; a restore needs them, too',
+    encryptionKey
+  ),
   'archive.encryption_key_file': optional(path, 'file that contains the encryption key'),
   'archive.every': key(duration, '1s', 'time between uploads of the log'),
   'archive.base_every': key(duration, '1d', 'longest time between base backups, if there are writes'),
   'archive.keep': key(longDuration, '7d', 'how far back every moment can be restored'),
-  'archive.restore_if_missing': key(trueOrFalse, false, 'a server without data, or a new cluster without data, starts from the archive'),
-  'archive.require_conditional_writes': key(trueOrFalse, true, '`false` accepts a store that cannot keep two writers apart'),
+  'archive.restore_if_missing': key(
+    trueOrFalse,
+    false,
+    'a server without data, or a new cluster without data, starts from the archive'
+  ),
+  'archive.require_conditional_writes': key(
+    trueOrFalse,
+    true,
+    '`false` accepts a store that cannot keep two writers apart'
+  ),
   'logging.level': key(
     oneOf('debug', 'info', 'warn', 'error'),
     'info',

@@ -33,7 +33,14 @@ export type ConfigResult =
   | ({ readonly ok: true } & Effective)
   | { readonly ok: false; readonly faults: readonly string[] }
 
-export function loadConfig({ file, program, env = {}, flags = {}, readSecret, secretsOf = '' }: ConfigSources): ConfigResult {
+export function loadConfig({
+  file,
+  program,
+  env = {},
+  flags = {},
+  readSecret,
+  secretsOf = ''
+}: ConfigSources): ConfigResult {
   const fromFile = file === undefined ? (program ?? nothing) : readFileLayer(file.text, file.name)
   const fromEnv = readEnvironmentLayer(env)
   const faults = [...fromFile.faults, ...fromEnv.faults]

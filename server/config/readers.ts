@@ -60,7 +60,9 @@ export const bucketUrl: Reader<string> = checked('s3://bucket/prefix or file:///
 
 export const httpUrl: Reader<string> = checked('a URL such as https://s3.example.com', (url) => parseHttpUrl('', url))
 
-export const encryptionKey: Reader<string> = checked('32 bytes in hex or base64 (openssl rand -hex 32)', (key) => parseKey(key))
+export const encryptionKey: Reader<string> = checked('32 bytes in hex or base64 (openssl rand -hex 32)', (key) =>
+  parseKey(key)
+)
 
 export const region: Reader<string> = {
   what: 'a region such as eu-central-1',
@@ -198,6 +200,7 @@ export const isList = (reader: Reader<unknown>): reader is ListReader<unknown> =
 /** A value as error messages show it. The login and the query of a URL may be secrets. */
 export function shown(value: unknown): string {
   if (Array.isArray(value)) return 'a list'
-  if (typeof value === 'string') return JSON.stringify(value.replace(/^(\w+:\/+)?.*@/s, '$1***@').replace(/\?.+/s, '?***'))
+  if (typeof value === 'string')
+    return JSON.stringify(value.replace(/^(\w+:\/+)?.*@/s, '$1***@').replace(/\?.+/s, '?***'))
   return typeof value === 'object' && value !== null ? 'a map' : JSON.stringify(value)
 }

@@ -1,6 +1,7 @@
 // The archive of a server: its options from the configuration, and the restore with which a new cluster begins.
-import { type ArchiveOptions, type Database, open } from '../../lib/index.ts'
+
 import { invalid } from '../../lib/base/errors.ts'
+import { type ArchiveOptions, type Database, open } from '../../lib/index.ts'
 import type { Effective } from '../config/load.ts'
 import type { Log } from '../logging/log.ts'
 import { codeOf } from './errors.ts'
@@ -22,7 +23,9 @@ export function archiveOptionsOf({ effective, log, signal, onRestoring }: Archiv
   const { url, bucket, ...others } = effective.config.archive
   if (url === undefined) {
     if (others.restoreIfMissing) throw invalid('archive.restore_if_missing needs archive.url.')
-    const unused = [...effective.settings].filter(([name, { origin }]) => name.startsWith('archive.') && origin !== 'default')
+    const unused = [...effective.settings].filter(
+      ([name, { origin }]) => name.startsWith('archive.') && origin !== 'default'
+    )
     if (unused.length > 0)
       log.warn(`This server has no archive, despite ${unused.map(([name]) => name).join(', ')}. Set archive.url.`)
     return undefined
@@ -50,6 +53,9 @@ export function uploadRest(database: Pick<Database, 'stats' | 'flushArchive'>): 
   if (database.stats().archive?.state !== 'ok') return Promise.resolve()
   return new Promise((resolve) => {
     const timer = setTimeout(resolve, lastUploadMs)
-    void database.flushArchive().then(resolve, resolve).finally(() => clearTimeout(timer))
+    void database
+      .flushArchive()
+      .then(resolve, resolve)
+      .finally(() => clearTimeout(timer))
   })
 }

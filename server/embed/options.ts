@@ -52,7 +52,9 @@ const keysOfOptions = { path: 'storage.data_dir', port: 'server.port', socket: '
 
 /** The keys that only a server with a database of its own can apply. */
 const isOfOpen = (name: KeyName): boolean =>
-  name === 'server.threads' || name.startsWith('archive.') || (name.startsWith('storage.') && !['storage.max_size', 'storage.data_dir'].includes(name))
+  name === 'server.threads' ||
+  name.startsWith('archive.') ||
+  (name.startsWith('storage.') && !['storage.max_size', 'storage.data_dir'].includes(name))
 
 /** Throws VARVE_INVALID_ARGUMENT with all faults. The data directory of `temporary` and `db` is not set. @internal */
 export function effectiveOf(options: ServeOptions): Effective {

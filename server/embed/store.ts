@@ -61,7 +61,13 @@ async function openAlone(dataDir: string, context: StoreContext): Promise<Served
   const { cacheBytes, durability, diskReserveBytes } = storage
   try {
     const { DatabaseStore } = await import('../store/stand-alone.ts')
-    const options = { cacheBytes, durability, diskReserveBytes, readThreads: server.threads, ...(archive && { archive }) }
+    const options = {
+      cacheBytes,
+      durability,
+      diskReserveBytes,
+      readThreads: server.threads,
+      ...(archive && { archive })
+    }
     const store = await DatabaseStore.open(dataDir, { ...options, ...storedOptionsOf(effective) })
     return {
       store,

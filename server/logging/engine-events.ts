@@ -20,7 +20,9 @@ interface Emitter {
 /** Returns a function that ends the logging. */
 export function logEngineEvents(database: Emitter, log: Log): () => void {
   const listeners = [
-    ...sentences.map(([event, level, sentence]) => [event, (detail: unknown) => log[level](plain(detail), sentence)] as const),
+    ...sentences.map(
+      ([event, level, sentence]) => [event, (detail: unknown) => log[level](plain(detail), sentence)] as const
+    ),
     ['archive-error', (detail: unknown) => logArchiveError(detail, log)],
     ['archive-recovered', () => log.info({ event: 'archive-back' }, 'uploads to the archive succeed again')]
   ] as const

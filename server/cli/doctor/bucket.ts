@@ -14,7 +14,10 @@ export async function bucketFindings(url: string, options: BucketOptions): Promi
     (error: unknown) => (codeOf(error) === 'VARVE_UNSUPPORTED' ? refused : bad)('writes', messageOf(error))
   )
   const archive = archiveSpans(url, options).then(
-    (spans) => spans.length === 0 ? [warning('archive', 'no moment can be restored yet')] : spans.map((span) => well('archive', spanText(span))),
+    (spans) =>
+      spans.length === 0
+        ? [warning('archive', 'no moment can be restored yet')]
+        : spans.map((span) => well('archive', spanText(span))),
     (error: unknown) => [bad('archive', messageOf(error))]
   )
   return [await writes.finally(() => bucket.close()), ...(await archive)]

@@ -21,7 +21,9 @@ interface DoctorFlags extends SourceFlags, BucketFlags {
   readonly json?: boolean
 }
 
-type Result = ({ readonly directory: string } | { readonly server: string } | { readonly bucket: string }) & { readonly findings: readonly Finding[] }
+type Result = ({ readonly directory: string } | { readonly server: string } | { readonly bucket: string }) & {
+  readonly findings: readonly Finding[]
+}
 
 const defaultSampleKeys = 10_000
 
@@ -30,7 +32,11 @@ export function doctorCommand(): Command {
     .description(
       'check this machine and a data directory, a bucket, or what a Redis server uses that varve lacks; exit code 1 for a serious problem'
     )
-    .argument('[dir|url|bucket]', 'data directory, s3://bucket/prefix, or redis[s]://[user@]host[:port] with VARVE_SOURCE_PASSWORD', './data')
+    .argument(
+      '[dir|url|bucket]',
+      'data directory, s3://bucket/prefix, or redis[s]://[user@]host[:port] with VARVE_SOURCE_PASSWORD',
+      './data'
+    )
     .option('--json', 'print the result as one line of JSON')
     .addHelpText(
       'after',
@@ -45,7 +51,10 @@ export function doctorCommand(): Command {
   for (const option of serverOptions()) command.addOption(option)
   return command.action(async (place: string, flags: DoctorFlags) => {
     if (!isBucketUrl(place)) refuseBucketFlags(flags)
-    const result = await (isBucketUrl(place) ? checkBucket : isServerUrl(place) ? checkServer : checkDirectory)(place, flags)
+    const result = await (isBucketUrl(place) ? checkBucket : isServerUrl(place) ? checkServer : checkDirectory)(
+      place,
+      flags
+    )
     const isBad = result.findings.some(({ state }) => state === 'bad')
     if (flags.json) printJson({ ok: !isBad, ...result })
     else for (const finding of result.findings) print(lineOf(finding))

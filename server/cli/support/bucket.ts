@@ -23,7 +23,10 @@ export const addBucketFlags = (command: Command): Command =>
 /** Ignoring them could leave a backup unencrypted that the user believes to be encrypted. */
 export function refuseBucketFlags({ file, endpoint, region, encryptionKeyFile }: BucketFlags): void {
   if ((file ?? endpoint ?? region ?? encryptionKeyFile) === undefined) return
-  throw exit(exitCodes.usage, '--file, --endpoint, --region and --encryption-key-file need s3://bucket/prefix or file:///directory.')
+  throw exit(
+    exitCodes.usage,
+    '--file, --endpoint, --region and --encryption-key-file need s3://bucket/prefix or file:///directory.'
+  )
 }
 
 /** The options of the library for a place, which may also be a directory. */

@@ -109,7 +109,10 @@ export function databaseExit(error: unknown): Exit {
   const code = codeOf(error)
   if (code === 'VARVE_INVALID_ARGUMENT' || code === 'VARVE_OTHER_STORE') return exit(exitCodes.usage, messageOf(error))
   if (code === 'VARVE_ENCRYPTION_KEY')
-    return exit(exitCodes.usage, `${messageOf(error)} The key is set by --encryption-key-file or archive.encryption_key.`)
+    return exit(
+      exitCodes.usage,
+      `${messageOf(error)} The key is set by --encryption-key-file or archive.encryption_key.`
+    )
   if (code === 'VARVE_NOT_FOUND') return exit(exitCodes.failed, messageOf(error))
   if (code === 'VARVE_LOCKED') return exit(exitCodes.connection, lockedText(error))
   if (code === 'VARVE_CORRUPTION') return exit(exitCodes.damaged, messageOf(error))

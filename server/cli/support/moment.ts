@@ -15,7 +15,9 @@ export function parseMoment(given: string, nowMs: number): number {
   if (timeMs < 0) throw new InvalidArgumentError('That is before 1970.')
   // A wrong zone must not restore the newest state, with the mistake that was to be undone. Clocks may differ a little.
   if (timeMs > nowMs + minuteMs) {
-    throw new InvalidArgumentError(`That is in the future: it is ${new Date(nowMs).toISOString()}. Check the zone, or leave out --time for the newest state.`)
+    throw new InvalidArgumentError(
+      `That is in the future: it is ${new Date(nowMs).toISOString()}. Check the zone, or leave out --time for the newest state.`
+    )
   }
   return timeMs
 }
@@ -44,7 +46,9 @@ function byCalendar(text: string): number {
   if (['z', 'utc', 'gmt'].includes(zone)) return wall.getTime()
   const [, sign, hours, minutes = 0] = /^(?:utc|gmt)?([+-])(0?\d|1[0-4])(?::?([0-5]\d))?$/.exec(zone) ?? []
   if (sign === undefined) {
-    throw new InvalidArgumentError('End the time with its zone: UTC, an offset such as +01:00, or "local" for that of this machine.')
+    throw new InvalidArgumentError(
+      'End the time with its zone: UTC, an offset such as +01:00, or "local" for that of this machine.'
+    )
   }
   return wall.getTime() - (sign === '-' ? -1 : 1) * (60 * Number(hours) + Number(minutes)) * minuteMs
 }
@@ -55,5 +59,7 @@ function fromLocal(wallMs: number): number {
   const candidates = new Set([wallMs - dayMs, wallMs + dayMs].map(withOffsetAt))
   const [only, other] = [...candidates].filter((timeMs) => withOffsetAt(timeMs) === timeMs)
   if (only !== undefined && other === undefined) return only
-  throw new InvalidArgumentError('The change of daylight saving time skips or repeats this time. Give an offset such as +01:00.')
+  throw new InvalidArgumentError(
+    'The change of daylight saving time skips or repeats this time. Give an offset such as +01:00.'
+  )
 }

@@ -9,7 +9,8 @@ const placeholders = new Set(['dir', 'dest', 'target', 'others', 'file', 'config
 
 export const isBucketUrl = (text: string): boolean => /^\s*(s3|file):\//i.test(text)
 
-const bucketForms = 'Name a directory, s3://bucket/prefix or file:///directory, not a URL of another kind. --endpoint names the server of S3.'
+const bucketForms =
+  'Name a directory, s3://bucket/prefix or file:///directory, not a URL of another kind. --endpoint names the server of S3.'
 
 export function refuseUrls(command: Command): void {
   const given = [
@@ -17,7 +18,8 @@ export function refuseUrls(command: Command): void {
       const [placeholder = '', ...alternatives] = argument.name().split('|')
       const value: unknown = command.processedArgs[at]
       const takesBucket = alternatives.includes('bucket')
-      const isTaken = (alternatives.includes('url') && isServerUrl(String(value))) || (takesBucket && isBucketUrl(String(value)))
+      const isTaken =
+        (alternatives.includes('url') && isServerUrl(String(value))) || (takesBucket && isBucketUrl(String(value)))
       return { name: `<${placeholder}>`, placeholder, takesBucket, value: isTaken ? undefined : value }
     }),
     ...command.options.map((option) => ({

@@ -78,7 +78,9 @@ const status: Command = {
   group: 'varve',
   summary: 'The progress of the current backup, the result of the last one and the state of the archive, as JSON.',
   serve: ({ server }) =>
- server.backups === undefined ? noBackups : textValue(JSON.stringify({ ...server.backups.status, archive: server.engineStats()?.archive }))
+    server.backups === undefined
+      ? noBackups
+      : textValue(JSON.stringify({ ...server.backups.status, archive: server.engineStats()?.archive }))
 }
 
 export const backupCommands: readonly Command[] = [

@@ -23,13 +23,21 @@ export function exposeArchive(to: Exposition, archive: ArchiveStats): void {
   const { lagMs, failures, gaps, chunks, bases, bytes, lastBaseMs = 0 } = archive
   const states = archiveStates.map((state) => ({ labels: { state }, value: state === archive.state ? 1 : 0 }))
   to.gauge('varve_archive_state', '1 for the state of the uploads to the archive.', states)
-  to.gauge('varve_archive_lag_seconds', 'The age of the oldest write that is not uploaded; 0 on followers.', lagMs / 1000)
+  to.gauge(
+    'varve_archive_lag_seconds',
+    'The age of the oldest write that is not uploaded; 0 on followers.',
+    lagMs / 1000
+  )
   to.counter('varve_archive_failures_total', 'Uploads that failed.', failures)
   to.counter('varve_archive_gaps_total', 'How often the log was removed before it was uploaded.', gaps)
   to.counter('varve_archive_chunks_total', 'Uploaded chunks of the log.', chunks)
   to.counter('varve_archive_bases_total', 'Uploaded base backups.', bases)
   to.counter('varve_archive_uploaded_bytes_total', 'The size of the uploaded chunks and base backups.', bytes)
-  to.gauge('varve_archive_base_timestamp_seconds', 'The time of the newest base backup; 0 if it is unknown.', lastBaseMs / 1000)
+  to.gauge(
+    'varve_archive_base_timestamp_seconds',
+    'The time of the newest base backup; 0 if it is unknown.',
+    lastBaseMs / 1000
+  )
 }
 
 export function exposeCertificates(to: Exposition, expiries: readonly CertificateExpiry[]): void {

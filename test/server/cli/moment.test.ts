@@ -37,9 +37,16 @@ test.each([
   ['2026-10-25 02:30 local', 'daylight saving'],
   ['2026-12-01 12:55 UTC', 'in the future'],
   ['99999999 days ago', 'before 1970'],
-  ...['', 'ago', '2 months ago', '5 ms ago', '01/02/2026 14:05 UTC', '2026-01-31', '20260131'].map((text) => [text, 'Write "'])
+  ...['', 'ago', '2 months ago', '5 ms ago', '01/02/2026 14:05 UTC', '2026-01-31', '20260131'].map((text) => [
+    text,
+    'Write "'
+  ])
 ])('%j is refused: %s', (text, cause) => expect(() => read(text)).toThrow(cause))
 
 test('the times of the manual are valid', () => {
-  expect(pageAt('docs/server/archive.md').match(/(?<=--time ")[^"]+/g)?.map(read)).toHaveLength(6)
+  expect(
+    pageAt('docs/server/archive.md')
+      .match(/(?<=--time ")[^"]+/g)
+      ?.map(read)
+  ).toHaveLength(6)
 })

@@ -8,7 +8,11 @@ const load = (text: string, more: ConfigSources = {}) =>
   loadConfig({ file: { name: 'f', text }, readSecret: (path) => files[path] ?? expect.unreachable(path), ...more })
 
 test('keys come from the file, from variables and from files of secrets, and are printed without secrets', () => {
-  const env = { VARVE_ARCHIVE_ACCESS_KEY_ID: 'hunter1', VARVE_ARCHIVE_SECRET_ACCESS_KEY: 'hunter2\n', VARVE_ARCHIVE_REGION: '' }
+  const env = {
+    VARVE_ARCHIVE_ACCESS_KEY_ID: 'hunter1',
+    VARVE_ARCHIVE_SECRET_ACCESS_KEY: 'hunter2\n',
+    VARVE_ARCHIVE_REGION: ''
+  }
   const result = load('archive: { url: s3://a/b, keep: 90d, encryption_key_file: key }', { env })
   const bucket = { encryptionKey: key, credentials: { accessKeyId: 'hunter1', secretAccessKey: 'hunter2' } }
   expect(result).toMatchObject({ config: { archive: { url: 's3://a/b', keepMs: 90 * 86_400_000, bucket } } })

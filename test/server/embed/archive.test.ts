@@ -55,7 +55,11 @@ test('a failure and its end are shown everywhere, and secrets nowhere', async ()
   await redis.set('a', '1')
   await expect.poll(() => redis.info()).toMatch(/archive_state:failing\s+archive_lag_ms:[1-9]/)
   const [metrics, status] = [await http('metrics'), await redis.call('VARVE.BACKUP', 'STATUS')]
-  const state = await http('console/state', { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' })
+  const state = await http('console/state', {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: '{}'
+  })
   expect(metrics).toMatch(/^varve_archive_lag_seconds [\d.]*[1-9].*^varve_archive_failures_total [1-9]/ms)
   expect(status).toContain('AccessDenied')
   expect(JSON.parse(state).archive).toMatchObject({ state: 'failing' })
@@ -72,7 +76,9 @@ test('a failure and its end are shown everywhere, and secrets nowhere', async ()
 test('keys that would have no effect are reported', async () => {
   await expect(start({ url: undefined })).rejects.toThrow('needs archive.url')
   expect((await start({ url: undefined, restore_if_missing: false })).log()).toContain('has no archive, despite')
-  await expect(served({ db: await opened(), config: { archive: archiveKeys(s3) } })).rejects.toThrow('give the option to open()')
+  await expect(served({ db: await opened(), config: { archive: archiveKeys(s3) } })).rejects.toThrow(
+    'give the option to open()'
+  )
 })
 
 test('the command line lists, restores and verifies an archive', async () => {
@@ -86,7 +92,10 @@ test('the command line lists, restores and verifies an archive', async () => {
   await db.close()
   const restored = async (...flags: string[]) => {
     const path = directory()
-    expect(await varve('restore', url, path, ...flags)).toMatchObject({ code: 0, stdout: expect.stringContaining('the state of 2024') })
+    expect(await varve('restore', url, path, ...flags)).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining('the state of 2024')
+    })
     await using copy = await open(path)
     return await copy.get('lake')
   }
@@ -95,7 +104,10 @@ test('the command line lists, restores and verifies an archive', async () => {
   expect((await varve('backups', `${url}/`)).stdout).toMatch(/^restorable {2}2024-01-31T14:00:00.000Z to .* to 3 /m)
   expect(JSON.parse((await varve('backups', url, '--json')).stdout).spans).toMatchObject([{ last: { sequence: 3 } }])
   expect((await varve('restore', url, directory(), '--time', '2023-01-01 0:00 UTC')).code).toBe(1)
-  expect(await run(['backups', url], { env: s3.env })).toMatchObject({ code: 2, stderr: expect.stringContaining('--encryption-key-file') })
+  expect(await run(['backups', url], { env: s3.env })).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('--encryption-key-file')
+  })
   expect((await varve('verify', url)).code).toBe(0)
   const [name = '', chunk] = [...s3.objects].filter(([key]) => key.includes('/log/'))[1] ?? []
   chunk?.bytes.subarray(-16).fill(0)
@@ -111,7 +123,10 @@ test('the command line keeps plain backups in a bucket', async () => {
   writeFileSync(keyFile, `${'d5'.repeat(32)}\r\n`)
   const withKey = (...args: string[]) => varve(...args, '--encryption-key-file', keyFile, '--json')
   await withKey('backup', db.path, url)
-  expect(JSON.parse((await withKey('backup', db.path, url, '--keep', '1')).stdout)).toMatchObject({ id: 2, removed: [1] })
+  expect(JSON.parse((await withKey('backup', db.path, url, '--keep', '1')).stdout)).toMatchObject({
+    id: 2,
+    removed: [1]
+  })
   expect(JSON.parse((await withKey('restore', url, directory())).stdout)).toMatchObject({ id: 2, sequence: 1 })
   expect((await varve('restore', url, directory())).code).toBe(2)
   expect((await withKey('backup', db.path, directory())).stderr).toContain('need s3://')

@@ -14,4 +14,6 @@ export const archiveKeys = (s3: S3Server, prefix = 'orders') => ({
 })
 
 export const archiveVariables = (s3: S3Server): Record<string, string> =>
-  Object.fromEntries(Object.entries(archiveKeys(s3)).map(([name, value]) => [`VARVE_ARCHIVE_${name.toUpperCase()}`, String(value)]))
+  Object.fromEntries(
+    Object.entries(archiveKeys(s3)).map(([name, value]) => [`VARVE_ARCHIVE_${name.toUpperCase()}`, String(value)])
+  )

@@ -20,15 +20,20 @@ import { ClusterProcesses, type Node } from './support/nodes.ts'
 const urlOf = (s3: S3Server): string => archiveKeys(s3).url
 const accessTo = (s3: S3Server) => ({ ...s3.options, encryptionKey })
 const yamlOf = (s3: S3Server, more = {}): string => `archive: ${JSON.stringify({ ...archiveKeys(s3), ...more })}\n`
-const digestOf = (entries: ReadonlyMap<string, string>): string => createHash('sha256').update([...entries].sort().join()).digest('hex')
+const digestOf = (entries: ReadonlyMap<string, string>): string =>
+  createHash('sha256')
+    .update([...entries].sort().join())
+    .digest('hex')
 
 async function ask(cluster: ClusterProcesses, ...words: [string, ...string[]]): Promise<string> {
   await using wire = await connect(await cluster.leader())
   return String(await wire.call(...words))
 }
 
-const answers = (cluster: ClusterProcesses, ...words: [string, ...string[]]) => expect.poll(() => ask(cluster, ...words), patiently)
-const uploaded = (cluster: ClusterProcesses) => answers(cluster, 'INFO').toMatch(/archive_state:ok\s+archive_lag_ms:0\s+archive_sequence:[1-9]/)
+const answers = (cluster: ClusterProcesses, ...words: [string, ...string[]]) =>
+  expect.poll(() => ask(cluster, ...words), patiently)
+const uploaded = (cluster: ClusterProcesses) =>
+  answers(cluster, 'INFO').toMatch(/archive_state:ok\s+archive_lag_ms:0\s+archive_sequence:[1-9]/)
 
 async function entriesAt(s3: S3Server, target: { time?: number } = {}): Promise<Map<string, string>> {
   using directory = temporaryDirectory()
@@ -53,7 +58,8 @@ function writeBatches({ nodes }: ClusterProcesses) {
   const send = async (words: string[]): Promise<number> => {
     await using wire = await connect(nodes[turn % nodes.length] as Node)
     // An attempt whose outcome is unknown may be executed after later batches, and must then change nothing.
-    const script = "if tonumber(redis.call('GET', 'last') or -1) < tonumber(ARGV[2]) then redis.call('MSET', unpack(ARGV)) end"
+    const script =
+      "if tonumber(redis.call('GET', 'last') or -1) < tonumber(ARGV[2]) then redis.call('MSET', unpack(ARGV)) end"
     await wire.call('EVAL', script, '0', ...words)
     return Date.now()
   }
@@ -64,7 +70,10 @@ function writeBatches({ nodes }: ClusterProcesses) {
       const batch = { digest: digestOf(model), sentMs: Date.now(), answeredMs: Number.POSITIVE_INFINITY }
       batches.push(batch)
       while (!isStopped && !Number.isFinite(batch.answeredMs)) {
-        await send(keys.flatMap((key) => [key, String(n)])).then((atMs) => Object.assign(batch, { answeredMs: atMs }), () => turn++)
+        await send(keys.flatMap((key) => [key, String(n)])).then(
+          (atMs) => Object.assign(batch, { answeredMs: atMs }),
+          () => turn++
+        )
         await sleep(5)
       }
     }
@@ -77,56 +86,61 @@ function writeBatches({ nodes }: ClusterProcesses) {
   return { batches, [Symbol.asyncDispose]: stop }
 }
 
-test.runIf(seaweed.isThere())('every moment can be restored through kills of the leader, and the last one after the loss of all members', async () => {
-  const name = 'archive of a cluster'
-  const { kills, moments } = campaign(name, { short: { kills: 2, moments: 10 }, long: { kills: 20, moments: 100 } })
-  const random = randomOf(seedOf(name))
-  await using s3 = await startSeaweed()
-  await using cluster = await ClusterProcesses.start({ yaml: yamlOf(s3, { base_every: '5s' }) })
-  await using writer = writeBatches(cluster)
-  const { batches } = writer
-  const write = () => expect.poll(() => batches.length, patiently).toBeGreaterThan(batches.length + 10 + random() * (isLong ? 200 : 30))
-  const uploadedSoFar = () => expect.poll(async () => Number((await entriesAt(s3)).get('last')), patiently).toBeGreaterThan(batches.length)
-  await uploadedSoFar()
-  const firstMs = Date.now()
-  for (let i = 0; i < kills; i++) {
+test.runIf(seaweed.isThere())(
+  'every moment can be restored through kills of the leader, and the last one after the loss of all members',
+  async () => {
+    const name = 'archive of a cluster'
+    const { kills, moments } = campaign(name, { short: { kills: 2, moments: 10 }, long: { kills: 20, moments: 100 } })
+    const random = randomOf(seedOf(name))
+    await using s3 = await startSeaweed()
+    await using cluster = await ClusterProcesses.start({ yaml: yamlOf(s3, { base_every: '5s' }) })
+    await using writer = writeBatches(cluster)
+    const { batches } = writer
+    const write = () =>
+      expect.poll(() => batches.length, patiently).toBeGreaterThan(batches.length + 10 + random() * (isLong ? 200 : 30))
+    const uploadedSoFar = () =>
+      expect.poll(async () => Number((await entriesAt(s3)).get('last')), patiently).toBeGreaterThan(batches.length)
+    await uploadedSoFar()
+    const firstMs = Date.now()
+    for (let i = 0; i < kills; i++) {
+      await write()
+      const leader = await cluster.leader()
+      await cluster.kill(leader)
+      await cluster.restart(leader)
+    }
+    const lastMs = Date.now()
+    await uploadedSoFar()
     await write()
-    const leader = await cluster.leader()
-    await cluster.kill(leader)
-    await cluster.restart(leader)
-  }
-  const lastMs = Date.now()
-  await uploadedSoFar()
-  await write()
-  const killedMs = Date.now()
-  await lose(cluster, cluster.nodes)
-  await writer[Symbol.asyncDispose]()
+    const killedMs = Date.now()
+    await lose(cluster, cluster.nodes)
+    await writer[Symbol.asyncDispose]()
 
-  const batchAt = async (target = {}): Promise<number> => {
-    const entries = await entriesAt(s3, target)
-    const n = Number(entries.get('last'))
-    expect(digestOf(entries)).toBe(batches[n]?.digest)
-    return n
-  }
-  for (let i = 0; i < moments; i++) {
-    const time = Math.floor(firstMs + random() * (lastMs - firstMs))
-    const n = await batchAt({ time })
-    expect(batches[n]?.sentMs).toBeLessThanOrEqual(time)
-    expect(batches[n + 1]?.answeredMs).toBeGreaterThanOrEqual(time)
-  }
-  expect(await archiveSpans(urlOf(s3), accessTo(s3))).toHaveLength(1)
-  expect((await verifyBackup(urlOf(s3), accessTo(s3))).ok).toBe(true)
-  const last = await batchAt()
-  const lostMs = Math.max(0, killedMs - (batches[last + 1]?.answeredMs ?? killedMs))
-  report(name, { kills, moments, batches: batches.length, lostMs })
-  if (isLong) expect(lostMs).toBeLessThanOrEqual(2_000)
+    const batchAt = async (target = {}): Promise<number> => {
+      const entries = await entriesAt(s3, target)
+      const n = Number(entries.get('last'))
+      expect(digestOf(entries)).toBe(batches[n]?.digest)
+      return n
+    }
+    for (let i = 0; i < moments; i++) {
+      const time = Math.floor(firstMs + random() * (lastMs - firstMs))
+      const n = await batchAt({ time })
+      expect(batches[n]?.sentMs).toBeLessThanOrEqual(time)
+      expect(batches[n + 1]?.answeredMs).toBeGreaterThanOrEqual(time)
+    }
+    expect(await archiveSpans(urlOf(s3), accessTo(s3))).toHaveLength(1)
+    expect((await verifyBackup(urlOf(s3), accessTo(s3))).ok).toBe(true)
+    const last = await batchAt()
+    const lostMs = Math.max(0, killedMs - (batches[last + 1]?.answeredMs ?? killedMs))
+    report(name, { kills, moments, batches: batches.length, lostMs })
+    if (isLong) expect(lostMs).toBeLessThanOrEqual(2_000)
 
-  await Promise.all(cluster.nodes.map((node) => cluster.restart(node)))
-  await answers(cluster, 'GET', 'last').toBe(String(last))
-  await answers(cluster, 'SET', 'last', 'rebuilt').toBe('OK')
-  await uploaded(cluster)
-  expect((await entriesAt(s3)).get('last')).toBe('rebuilt')
-})
+    await Promise.all(cluster.nodes.map((node) => cluster.restart(node)))
+    await answers(cluster, 'GET', 'last').toBe(String(last))
+    await answers(cluster, 'SET', 'last', 'rebuilt').toBe('OK')
+    await uploaded(cluster)
+    expect((await entriesAt(s3)).get('last')).toBe('rebuilt')
+  }
+)
 
 test('the archive follows a server that becomes a cluster, loses a member, is recovered and stops', async () => {
   await using s3 = await startMockS3()
@@ -166,7 +180,8 @@ if (isLong) {
     // A follower keeps 10 000 records for its peers anyway.
     for (let i = 0; i < 150; i++) await wire.call('SET', `large${i % 3}`, 'x'.repeat(2 ** 20))
     for (let i = 0; i < 12_000; i++) await wire.call('SET', 'last', String(i))
-    for (const { port } of cluster.nodes) expect((await run(['backup', '--host', '127.0.0.1', '--port', String(port)])).code).toBe(0)
+    for (const { port } of cluster.nodes)
+      expect((await run(['backup', '--host', '127.0.0.1', '--port', String(port)])).code).toBe(0)
     await lose(cluster, [leader])
     await answers(cluster, 'INFO').toMatch(/archive_state:failing\s+archive_lag_ms:\d{4}/)
     s3.fault = undefined

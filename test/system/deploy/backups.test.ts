@@ -36,13 +36,25 @@ async function startAccount() {
     outdated_nodes: []
   }
   mkdirSync(at('bucket'))
-  writeFileSync(at('outputs.json'), JSON.stringify(Object.fromEntries(Object.entries(outputs).map(([name, value]) => [name, { value }]))))
-  writeFileSync(at('objects.json'), JSON.stringify([{ Key: 'node2/5f3a9c01/backups/000001.catalogue', LastModified: '2024-01-01' }]))
+  writeFileSync(
+    at('outputs.json'),
+    JSON.stringify(Object.fromEntries(Object.entries(outputs).map(([name, value]) => [name, { value }])))
+  )
+  writeFileSync(
+    at('objects.json'),
+    JSON.stringify([{ Key: 'node2/5f3a9c01/backups/000001.catalogue', LastModified: '2024-01-01' }])
+  )
   writeFileSync(at('on-node'), onNode, { mode: 0o755 })
-  const writes = renderUserData(sampleValues(1, { archive_url: url })).match(/cat >+\/etc\/varve\/config.yaml.*?^END$/gms) ?? []
+  const writes =
+    renderUserData(sampleValues(1, { archive_url: url })).match(/cat >+\/etc\/varve\/config.yaml.*?^END$/gms) ?? []
   await sh(writes.join('\n').replaceAll('/etc/varve', '.'), { region: s3.region }, directory.path)
-  const env = { ...s3.env, STATE: directory.path, PATH: `${join(root, 'scripts/deploy-drill/bin')}:${process.env['PATH']}` }
-  const deploy = (line: string) => sh(`echo varve | node --import=./test/system/deploy/fast-clock.mjs scripts/deploy.mjs ${line}`, env)
+  const env = {
+    ...s3.env,
+    STATE: directory.path,
+    PATH: `${join(root, 'scripts/deploy-drill/bin')}:${process.env['PATH']}`
+  }
+  const deploy = (line: string) =>
+    sh(`echo varve | node --import=./test/system/deploy/fast-clock.mjs scripts/deploy.mjs ${line}`, env)
   return { s3, at, deploy }
 }
 
@@ -78,6 +90,9 @@ test('a backup that a node of an earlier version has copied is restored, unless 
 
   const [table] = s3.objects.values()
   table?.bytes.write('damage')
-  expect(await deploy('restore --backup node2/5f3a9c01/1')).toMatchObject({ code: 1, stderr: expect.stringMatching(/\.sst.*The cluster is unchanged/s) })
+  expect(await deploy('restore --backup node2/5f3a9c01/1')).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/\.sst.*The cluster is unchanged/s)
+  })
   expect(existsSync(at('restored', 'CURRENT'))).toBe(false)
 })

@@ -46,7 +46,9 @@ function missingIn(metrics: string, expr: string): string[] {
 
 async function metricsOfCluster(): Promise<string> {
   using archive = temporaryDirectory()
-  await using cluster = await ClusterProcesses.start({ yaml: `http: { port: 0 }\narchive: { url: "${pathToFileURL(archive.path)}" }\n` })
+  await using cluster = await ClusterProcesses.start({
+    yaml: `http: { port: 0 }\narchive: { url: "${pathToFileURL(archive.path)}" }\n`
+  })
   await cluster.leader()
   const urls = cluster.nodes.map(({ said }) => /http:\S+\/metrics/.exec(said)?.[0] ?? '')
   // Only the leader knows how far the others are.

@@ -29,7 +29,9 @@ test.runIf(skipUnless(...needsShell))('the steps of the page undo a FLUSHALL', a
   const [prepare = '', restore = ''] = blocksOf(page, 'sh')
   const work = scratch()
   const follow = async (block: string) =>
-    expect(await sh(`set -e; varve() { "${process.execPath}" "${program}" "$@"; }\n${block}`, s3.env, work)).toMatchObject({ code: 0 })
+    expect(
+      await sh(`set -e; varve() { "${process.execPath}" "${program}" "$@"; }\n${block}`, s3.env, work)
+    ).toMatchObject({ code: 0 })
   const start = () => ServerProcess.start(['-f', 'varve.yaml', '--port', '0', '--http-port', '0'], s3.env, work)
   writeFileSync(join(work, 'varve.yaml'), blocksOf(page, 'yaml').join(''))
   await follow(prepare)
@@ -64,7 +66,8 @@ if (isLong) {
       const outage = async (): Promise<void> => {
         for (const fault of ['down', 'hang', 503] as const) {
           s3.fault = fault
-          for (const endMs = Date.now() + 100_000; Date.now() < endMs; await sleep(10)) await wire.call('SET', `key${writes++}`, 'x'.repeat(1_000))
+          for (const endMs = Date.now() + 100_000; Date.now() < endMs; await sleep(10))
+            await wire.call('SET', `key${writes++}`, 'x'.repeat(1_000))
         }
       }
       const beganMs = Date.now()
@@ -75,7 +78,9 @@ if (isLong) {
       await uploaded(place)
       const catchUpMs = Date.now() - backMs
       const figure = async (query: string) => Number((await prometheus.query(query))[0]?.value[1])
-      const firedAt = await figure('min_over_time(timestamp(ALERTS{alertname="VarveArchiveBehind", alertstate="firing"})[10m:5s])')
+      const firedAt = await figure(
+        'min_over_time(timestamp(ALERTS{alertname="VarveArchiveBehind", alertstate="firing"})[10m:5s])'
+      )
       const residentBytesMax = await figure('max_over_time(process_resident_memory_bytes[10m])')
       report('archive alert', { writes, firedAfterMs: firedAt * 1_000 - beganMs, catchUpMs, residentBytesMax })
       expect(await ask(place, 'INFO')).toContain('archive_gaps:0')
@@ -106,7 +111,9 @@ if (isLong) {
       await prometheus.raises(['VarveArchiveFailing'], () => writeWith(503))
       await writeWith(undefined)
       await prometheus.resolves(['VarveArchiveFailing'])
-      await prometheus.raises(['VarveArchiveConflict'], () => startAlone(archiveVariables(s3)).then(() => writeWith(undefined)))
+      await prometheus.raises(['VarveArchiveConflict'], () =>
+        startAlone(archiveVariables(s3)).then(() => writeWith(undefined))
+      )
     })
 
     test('while a member without an archive leads', async () => {
@@ -115,7 +122,8 @@ if (isLong) {
       await cluster.kill(members[2])
       cluster.configure(members[2], (text) => text.replace(/^archive: .*/m, ''))
       await cluster.restart(members[2])
-      const transfer = async () => run(['cluster', 'transfer', '3', '--host', '127.0.0.1', '--port', String((await cluster.leader()).port)])
+      const transfer = async () =>
+        run(['cluster', 'transfer', '3', '--host', '127.0.0.1', '--port', String((await cluster.leader()).port)])
       await prometheus.raises(['VarveArchiveUnused'], () => expect.poll(transfer, patiently).toMatchObject({ code: 0 }))
     })
   })

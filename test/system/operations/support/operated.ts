@@ -46,7 +46,8 @@ export async function startCluster(): Promise<OperatedCluster> {
   const placeOf = (id: number) => ({ httpPort: httpPorts[id - 1], backups: join(path, `backups${id}`) })
   const cluster = await ClusterProcesses.start({
     directoryOf: (id) => join(path, `data${id}`),
-    yaml: (id) => `http: { port: ${placeOf(id).httpPort} }\nbackup: { dir: ${placeOf(id).backups} }\narchive: { url: "${pathToFileURL(join(path, 'archive'))}" }\n`
+    yaml: (id) =>
+      `http: { port: ${placeOf(id).httpPort} }\nbackup: { dir: ${placeOf(id).backups} }\narchive: { url: "${pathToFileURL(join(path, 'archive'))}" }\n`
   })
   onTestFinished(() => cluster[Symbol.asyncDispose]())
   const members = cluster.nodes.map((node) => Object.assign(node, placeOf(node.id))) as [Member, Member, Member]
