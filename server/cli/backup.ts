@@ -118,7 +118,7 @@ async function listBackups(dest: string, flags: JsonFlag & BucketFlags): Promise
   const bucket = await bucketOptionsOf(dest, flags)
   const found = await copying('backups', async (lib, { signal }) => ({
     backups: await lib.backups(dest, { ...bucket, signal }),
-    spans: isBucketUrl(dest) ? await lib.archiveSpans(dest, { ...bucket, signal }) : []
+    spans: await lib.archiveSpans(dest, { ...bucket, signal })
   }))
   if (found === undefined) return
   if (flags.json) return printJson(isBucketUrl(dest) ? found : found.backups)

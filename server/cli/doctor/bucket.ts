@@ -13,12 +13,13 @@ export async function bucketFindings(url: string, options: BucketOptions): Promi
     () => well('writes', 'the bucket takes writes, and keeps two writers apart'),
     (error: unknown) => (codeOf(error) === 'VARVE_UNSUPPORTED' ? refused : bad)('writes', messageOf(error))
   )
+  const empty = warning('archive', 'no moment can be restored yet')
   const archive = archiveSpans(url, options).then(
     (spans) =>
       spans.length === 0
-        ? [warning('archive', 'no moment can be restored yet')]
+        ? [empty]
         : spans.map((span) => well('archive', spanText(span))),
-    (error: unknown) => [bad('archive', messageOf(error))]
+    (error: unknown) => [codeOf(error) === 'VARVE_NOT_FOUND' ? empty : bad('archive', messageOf(error))]
   )
   return [await writes.finally(() => bucket.close()), ...(await archive)]
 }

@@ -1,6 +1,6 @@
 // The archive of a cluster of real processes: through kills of the leader, and through the changes of a cluster's identity.
 import { createHash } from 'node:crypto'
-import { rmSync } from 'node:fs'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -134,6 +134,10 @@ test.runIf(seaweed.isThere())(
     report(name, { kills, moments, batches: batches.length, lostMs })
     if (isLong) expect(lostMs).toBeLessThanOrEqual(2_000)
 
+    // The first node was killed in an earlier attempt to restore.
+    const { directory } = cluster.nodes[0] as Node
+    mkdirSync(directory)
+    for (const left of ['RESTORE.tmp', '000007.sst']) writeFileSync(join(directory, left), '')
     await Promise.all(cluster.nodes.map((node) => cluster.restart(node)))
     await answers(cluster, 'GET', 'last').toBe(String(last))
     await answers(cluster, 'SET', 'last', 'rebuilt').toBe('OK')
