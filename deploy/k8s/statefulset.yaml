@@ -44,6 +44,8 @@ spec:
         - name: varve
           image: varve
           command: ["varve", "serve", "-f", "/etc/varve/config.yaml"]
+          envFrom:
+            - secretRef: { name: varve-archive, optional: true }
           env:
             - name: VARVE_NODE_ID
               valueFrom:

@@ -4,6 +4,8 @@ import { type Browser, chromium, type Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import { consoleOf } from '../../server/http/support/directory.ts'
+import { archiveVariables } from '../../server/support/archive.ts'
+import { errorReply, startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { commandPath, hasCommand, skipUnless } from '../../support/skip.ts'
 import { ServerProcess, temporaryDirectory } from '../../support/varve.ts'
 
@@ -54,6 +56,20 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
       expect(await page.locator('.old').count()).toBe(0)
       await server.end('SIGKILL')
       await shows('#tile-health', 'Unavailable')
+    })
+
+    test('does not call a server healthy while its uploads fail', async () => {
+      using work = temporaryDirectory()
+      await using s3 = await startMockS3()
+      s3.fault = errorReply(403, 'AccessDenied')
+      const env = { ...archiveVariables(s3), VARVE_ARCHIVE_RESTORE_IF_MISSING: 'false' }
+      await using server = await ServerProcess.start(['--port', '0', '--http-port', '0', '--data-dir', work.path], env)
+      await visit(/(http:\S+\/)readyz/.exec(server.output)?.[1] ?? '')
+      await shows('#tile-health', 'Not archived')
+      await shows('#archive-state', /Uploads to the archive fail.*AccessDenied/)
+      s3.fault = undefined
+      await shows('#archive-state', 'The archive has all writes.')
+      await shows('#tile-health', 'Healthy')
     })
 
     test('leads from an index of a directory to an object, whose encodings it decodes', async () => {

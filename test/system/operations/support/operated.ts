@@ -1,5 +1,6 @@
 // Servers with an HTTP port that end with their test, and the commands of docs/cluster/operations.md aimed at them.
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { expect, onTestFinished } from 'vitest'
 import { open } from '../../../../lib/index.ts'
 import { Wire } from '../../../../server/cli/support/wire.ts'
@@ -45,7 +46,8 @@ export async function startCluster(): Promise<OperatedCluster> {
   const placeOf = (id: number) => ({ httpPort: httpPorts[id - 1], backups: join(path, `backups${id}`) })
   const cluster = await ClusterProcesses.start({
     directoryOf: (id) => join(path, `data${id}`),
-    yaml: (id) => `http: { port: ${placeOf(id).httpPort} }\nbackup: { dir: ${placeOf(id).backups} }\n`
+    yaml: (id) =>
+      `http: { port: ${placeOf(id).httpPort} }\nbackup: { dir: ${placeOf(id).backups} }\narchive: { url: "${pathToFileURL(join(path, 'archive'))}" }\n`
   })
   onTestFinished(() => cluster[Symbol.asyncDispose]())
   const members = cluster.nodes.map((node) => Object.assign(node, placeOf(node.id))) as [Member, Member, Member]
