@@ -11,7 +11,6 @@ const headBytes = 8
 /** The largest batch, and the longest string of Node.js. */
 const frameBytesMax = 2 ** 30 + 2 ** 29
 const greetingBytesMax = 1024
-const queuedBytesMax = 1 << 20
 const lingerMs = 1_000
 
 interface Receiver {
@@ -30,7 +29,6 @@ export class Channel {
   #unread: Buffer = Buffer.alloc(0)
   /** A frame that arrives in several chunks. */
   #partial: { readonly frame: Buffer; filled: number } | undefined
-  #drained: Promise<void> | undefined
   #isPaused = false
   #isDestroyed = false
   #isComplete = false
@@ -97,9 +95,9 @@ export class Channel {
     })
   }
 
-  /** Copies the bytes. Does nothing if the channel is closed. false: the caller should wait for `drained`. */
-  send(text: string, bytes: Uint8Array): boolean {
-    if (!this.isWritable) return true
+  /** Copies the bytes. Does nothing if the channel is closed. */
+  send(text: string, bytes: Uint8Array): void {
+    if (!this.isWritable) return
     const textBytes = Buffer.byteLength(text)
     const size = headBytes + textBytes + bytes.length
     if (size > frameBytesMax) {
@@ -114,10 +112,9 @@ export class Channel {
     frame.write(text, headBytes)
     frame.set(bytes, headBytes + textBytes)
     this.#socket.write(frame)
-    return this.queuedBytes <= queuedBytesMax
   }
 
-  /** The sent bytes that the operating system has not taken yet. */
+  /** The sent bytes that the operating system has not taken yet. Windows reports that only in a later turn. */
   get queuedBytes(): number {
     return this.#socket.writableLength
   }
@@ -125,20 +122,6 @@ export class Channel {
   /** false: a write has failed, or either side has ended the channel. */
   get isWritable(): boolean {
     return this.#socket.writable && !this.#hasFailedWrite
-  }
-
-  /** Resolves when the queue has room, or the channel is closed. */
-  drained(): Promise<void> {
-    if (!this.#socket.writableNeedDrain) return Promise.resolve()
-    this.#drained ??= new Promise((resolve) => {
-      const end = (): void => {
-        this.#socket.off('drain', end).off('close', end)
-        this.#drained = undefined
-        resolve()
-      }
-      this.#socket.on('drain', end).on('close', end)
-    })
-    return this.#drained
   }
 
   pause(): void {

@@ -13,13 +13,12 @@ const changeMs = 2_000
 
 export async function openBeside<Key, Value>(dir: string, options: OpenOptions): Promise<Database<Key, Value>> {
   const { open, openShared } = await import('../../../lib/database/open.ts')
-  const beside = () =>
-    options.readOnly
-      ? open(dir, { ...options, lock: false })
-      : openShared(dir, { ...options, lockTimeoutMs: changeMs }, true)
+  const beside = (lockTimeoutMs = 0) =>
+    options.readOnly ? open(dir, { ...options, lock: false }) : openShared(dir, { ...options, lockTimeoutMs }, true)
   const alone = () =>
     open(dir, options).catch((error: unknown) => {
-      if (codeOf(error) === 'VARVE_LOCKED' && existsSync(join(dir, 'POSITION')) && !takesRequests(dir)) return beside()
+      if (codeOf(error) === 'VARVE_LOCKED' && existsSync(join(dir, 'POSITION')) && !takesRequests(dir))
+        return beside(changeMs)
       throw error
     })
   return (await (isShared(dir) ? beside() : alone())) as Database<Key, Value>

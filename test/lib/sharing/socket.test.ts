@@ -72,9 +72,10 @@ async function mockOwner(...texts: string[]): Promise<string> {
 test('messages of all sizes arrive in order, and a receiver that does not read holds the sender back', async () => {
   const [owner, other] = await (await listening()).pair()
   const sent = [0, 1, 65_530, 8 << 20, 3].map((size) => ['ü'.repeat(size % 7), Buffer.alloc(size, `${size}`)] as const)
-  expect(sent.map(([text, bytes]) => other.send(text, bytes))).toEqual([true, true, true, false, false])
+  for (const [text, bytes] of sent) other.send(text, bytes)
+  expect(other.queuedBytes).toBeGreaterThan(8 << 20)
   const receiving = received(owner)
-  await other.drained()
+  await expect.poll(() => other.queuedBytes).toBe(0)
   await other.end()
   const { messages, isComplete } = await receiving
   expect(messages.map(([text, bytes], i) => [text, sent[i]?.[1].equals(bytes)])).toEqual(
