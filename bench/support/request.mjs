@@ -28,6 +28,7 @@ export const suites = {
   serve: { file: './serve.mjs', names: ['serve'] },
   starts: { file: './starts.mjs', names: ['starts'] },
   copies: { file: './copies.mjs', names: ['copies'], entries: 1_000_000 },
+  archive: { file: './archive.mjs', names: ['archive'], entries: 2_000_000 },
   gaps: { file: './gaps.mjs', names: ['gaps'], entries: 500_000 },
   calls: { file: './calls.mjs', names: ['calls'], entries: 2_000_000 },
   indexes: { file: './indexes.mjs', names: ['indexes'], entries: 1_000_000 },

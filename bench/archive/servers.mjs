@@ -1,0 +1,88 @@
+// The S3 servers of the benchmark `archive`, all on loopback.
+
+import { once } from 'node:events'
+import { createServer, request as httpRequest } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { createBucket, launch, program } from '../../scripts/support/seaweed.mjs'
+
+const credentials = { accessKeyId: 'BENCHMARK', secretAccessKey: 'benchmark-secret' }
+const optionsOf = (endpoint) => ({ endpoint, region: 'us-east-1', credentials })
+
+async function serve(url, answer) {
+  const server = createServer((request, response) => answer(request, response).catch(() => response.destroy()))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const options = optionsOf(`http://127.0.0.1:${server.address().port}`)
+  return { url, options, stop: () => server.close().closeAllConnections() }
+}
+
+export async function startSeaweed() {
+  if (program() === '') throw new Error('SeaweedFS needs micromamba, or the path of weed in SEAWEEDFS.')
+  const server = await launch(credentials)
+  return {
+    url: `s3://${await createBucket(server, credentials)}`,
+    options: optionsOf(server.endpoint),
+    stop: server.stop
+  }
+}
+
+const xml = (name, ...contents) => `<${name}>${contents.join('')}</${name}>`
+const keptBytes = 64 << 10
+
+function listOf(objects, query) {
+  const isListed = (key) => key.startsWith(query.get('prefix')) && key > (query.get('start-after') ?? '')
+  const contents = [...objects.keys()]
+    .filter(isListed)
+    .sort()
+    .map((key) =>
+      xml(
+        'Contents',
+        xml('Key', key),
+        xml('Size', objects.get(key).size),
+        xml('LastModified', new Date().toISOString())
+      )
+    )
+  return xml('ListBucketResult', xml('IsTruncated', false), ...contents)
+}
+
+/** Receives all bytes, but keeps only the start of each object. */
+export function startSink() {
+  const objects = new Map()
+  return serve('s3://sink', async (request, response) => {
+    const { pathname, searchParams: query } = new URL(request.url, 'http://sink')
+    const key = pathname.slice('/sink/'.length)
+    const [known, received] = [objects.get(key), { size: 0, pieces: [] }]
+    request.on('data', (piece) => {
+      if (received.size < keptBytes) received.pieces.push(piece)
+      received.size += piece.length
+    })
+    await once(request, 'end')
+    const reply = (status, body) => response.writeHead(status, { etag: '"0"' }).end(body)
+    if (key === '') return reply(200, listOf(objects, query))
+    if (query.has('uploads')) return reply(200, xml('InitiateMultipartUploadResult', xml('UploadId', 1)))
+    if (request.method === 'POST') return reply(200, xml('CompleteMultipartUploadResult', xml('ETag', 0)))
+    if (request.method === 'GET')
+      return known ? reply(200, Buffer.concat(known.pieces)) : reply(404, xml('Error', xml('Code', 'NoSuchKey')))
+    if (known && request.headers['if-none-match']) return reply(412)
+    if (request.method === 'DELETE') objects.delete(key)
+    else if (query.get('partNumber') > 1) known.size += received.size
+    else objects.set(key, received)
+    return reply(request.method === 'DELETE' ? 204 : 200)
+  })
+}
+
+/** Passes requests on to a store. `faultOf` returns 'down', 'slow', '503' or undefined. */
+export function startProxy(store, faultOf, slowMs) {
+  return serve(store.url, async (request, response) => {
+    const fault = faultOf()
+    if (fault === 'down') return response.destroy()
+    if (fault === '503') return response.writeHead(503).end(xml('Error', xml('Code', 'SlowDown')))
+    if (fault === 'slow') await sleep(slowMs)
+    const { method, headers, url } = request
+    const passed = httpRequest(store.options.endpoint + url, { method, headers })
+    const [reply] = await once(
+      request.pipe(passed).on('error', () => response.destroy()),
+      'response'
+    )
+    return reply.pipe(response.writeHead(reply.statusCode, reply.headers))
+  })
+}
