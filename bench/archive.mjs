@@ -133,7 +133,10 @@ export async function run({ only = ['rate', 'stores', 'loss'], flags, UsageError
   if (unknown !== undefined) throw new UsageError(`--only takes ${Object.keys(parts).join(', ')}, not ${unknown}.`)
   const sink = await startSink()
   let seaweed
-  const realStore = async () => (isTrial() ? sink : (seaweed ??= await startSeaweed()))
+  const realStore = async () => {
+    if (!isTrial()) seaweed ??= await startSeaweed()
+    return seaweed ?? sink
+  }
   const outcome = { results: [], limits: [] }
   try {
     for (const name of only) {

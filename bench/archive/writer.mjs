@@ -9,6 +9,7 @@ const { path, archive, entries, bytesPerStep } = JSON.parse(process.argv[2])
 const db = await open(path, { valueEncoding: 'buffer', archive, events: { 'archive-error': () => {} } })
 const random = makeRandom()
 process.on('disconnect', () => process.exit())
+await db.put('time', Buffer.from(String(Date.now())))
 if (archive) await db.flushArchive()
 
 if (entries === undefined) {

@@ -2,6 +2,7 @@
 // base backups that are due (bases.ts). It repeats failed work, and reports its state. No write waits for it, and its
 // pauses do not keep the process alive.
 
+import { noop } from '../base/empty.ts'
 import { toVarveError, VarveError } from '../base/errors.ts'
 import type { Emit } from '../base/events.ts'
 import { timers } from '../base/timers.ts'
@@ -149,9 +150,9 @@ export class Archiver {
     if (!this.#isLeading) return uploader.follow(chain).then(() => pauseMs.standby)
     if (!(await uploader.attach(chain))) return pauseMs.soon
     const isComplete = await uploader.upload(chain)
-    if (!uploader.isAttached) return 0
+    if (!uploader.isAttached) return pauseMs.soon
     await this.#bases.tend(chain, this.#waiters.size > 0)
-    if (!uploader.isAttached) return 0
+    if (!uploader.isAttached) return pauseMs.soon
     this.#roundError = undefined
     this.#failuresInRow = 0
     if (this.#reportedMs !== undefined && this.#error === undefined) {
@@ -202,10 +203,12 @@ export class Archiver {
     if (isConflict(this.#roundError)) return Promise.reject(this.#roundError)
     const { lastIndex } = this.#context.local
     return new Promise((resolve, reject) => {
+      const keepingAlive = timers.after(Number.MAX_SAFE_INTEGER, noop, true)
       const waiter: Waiter = {
         round: this.#round,
         isDone: () => this.#isRestorable(lastIndex) && !(alsoBase && this.#bases.isBusy),
         end: (error) => {
+          timers.cancel(keepingAlive)
           this.#waiters.delete(waiter)
           if (error === undefined) resolve()
           else reject(error)

@@ -4,6 +4,7 @@
 // the chain. If that belongs to its own history, it continues there. This covers a restart, a request that arrived
 // late, and the chunks of a former leader.
 
+import native from '#native'
 import { VarveError } from '../base/errors.ts'
 import { timers } from '../base/timers.ts'
 import type { Chain } from './chain.ts'
@@ -22,6 +23,8 @@ export interface UploaderContext {
 
 /** How often the end of the chain is read without a reason, so that an idle database notices another writer. */
 const checkMs = 30_000
+/** A longer chunk has memory of its own. */
+const freedBytesMin = 256 << 10
 
 export class Uploader {
   readonly #context: UploaderContext
@@ -195,6 +198,8 @@ export class Uploader {
     this.#checkedMs = checkedMs
     this.counts.chunks++
     this.counts.bytes += created.bytes.length
+    // Chunks that wait for the garbage collector would cause a full collection several times a second.
+    if (created.bytes.length > freedBytesMin) native.freeBuffer(created.bytes.buffer as ArrayBuffer)
     this.#reach(created.link)
     return true
   }

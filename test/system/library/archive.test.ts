@@ -4,8 +4,9 @@ import { once } from 'node:events'
 import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { pathToFileURL } from 'node:url'
 import { beforeAll, describe, expect, test } from 'vitest'
-import { archiveSpans, open, restore } from '../../../lib/index.ts'
+import { archiveSpans, open, restore, verify } from '../../../lib/index.ts'
 import { checkMoments } from '../../lib/support/archive-moments.ts'
 import { patient } from '../../lib/support/archives.ts'
 import { scratch } from '../../lib/support/databases.ts'
@@ -98,4 +99,18 @@ describe.runIf(seaweed.isThere())('SeaweedFS', () => {
     await (await open(path, { archive })).close()
     expect(await restore(archive.url, scratch(), s3.options)).toMatchObject({ sequence: 1 })
   })
+})
+
+test('a log of several memtables is restored, with a record that is longer than a chunk', async () => {
+  const [path, copy, archive] = [scratch(), scratch(), { url: pathToFileURL(scratch()).href, ...patient }]
+  const valueAt = (i: number): Buffer => Buffer.alloc((i === 40 ? 20 : 1) << 20, i)
+  await (await open(path, { archive, clock: () => 1 })).close()
+  await using db = await open(path, { archive, valueEncoding: 'buffer', clock: () => 1 })
+  for (let i = 0; i < 80; i++) await db.put(`k${i % 50}`, valueAt(i))
+  await db.flushArchive()
+  await restore(archive.url, copy)
+  expect((await verify(copy)).ok).toBe(true)
+  await using restored = await open(copy, { valueEncoding: 'buffer', readOnly: true })
+  expect(restored.stats().values.files).toBe(2)
+  for (let i = 30; i < 80; i++) expect((await restored.get(`k${i % 50}`))?.equals(valueAt(i))).toBe(true)
 })
