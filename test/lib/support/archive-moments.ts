@@ -35,7 +35,7 @@ function writeOne(db: Database, step: number, { below, oneOf }: ReturnType<typeo
   return oneOf<() => Promise<unknown>>([
     () => db.batch(Array.from({ length: 2 + below(100) }, () => ({ type: 'put', key: key(), value }))),
     () => db.put(key(), value.repeat(3000)),
-    () => db.put(key(), value, { ttlMs: 1 + below(100) }),
+    () => db.put(key(), value, { ttl: 1 + below(100) }),
     () => db.clear({ prefix: key() }),
     () => usersOf(db).put(key(), { born: below(50) }),
     () => (below(4) === 0 ? db.dropSpace('other') : db.space('other').put(key(), value)),
