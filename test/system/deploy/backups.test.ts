@@ -1,74 +1,98 @@
-// Tests deploy/ec2/backups.mjs with real backups, and a directory in place of S3.
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+// `deploy.sh backups` and `restore` with real data. The commands of varve that they send to a node run here, with the
+// configuration of the user data and a mock of S3.
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterEach, test as anyTest, beforeEach, expect } from 'vitest'
-import { open, pruneBackups, verifyBackup } from '../../../lib/index.ts'
+import { test as anyTest, expect } from 'vitest'
+import { open } from '../../../lib/index.ts'
+import { renderUserData, sampleValues } from '../../../scripts/deploy-check/user-data.mjs'
+import { parseConfig } from '../../../server/config/load.ts'
+import { startMockS3 } from '../../support/buckets/mock-s3.ts'
+import { atEnd } from '../../support/cleanup.ts'
+import { entriesOf } from '../../support/entries.mjs'
 import { needsShell, skipUnless } from '../../support/skip.ts'
-import { program, root, runNode, temporaryDirectory } from '../../support/varve.ts'
+import { program, root, temporaryDirectory } from '../../support/varve.ts'
+import { sh } from '../project/support/shell.ts'
 
 const test = anyTest.runIf(skipUnless(...needsShell))
-let directory: ReturnType<typeof temporaryDirectory>
-const at = (name: string): string => join(directory.path, name)
-const series = (): string[] => readdirSync(at('bucket/node1')).map((name) => `bucket/node1/${name}`)
+const url = 's3://bucket/archive'
 
-function run(verb: string, ...args: string[]) {
-  const env = {
-    STATE: directory.path,
-    AWS_DEFAULT_REGION: 'eu-central-1',
-    PATH: `${join(root, 'scripts/deploy-drill/bin')}:${at('bin')}:${process.env['PATH']}`
+const onNode = `#!/bin/bash
+varve() { node "${program}" "$@"; }
+chown() { :; }
+case "$1 $2" in
+  *'cluster status'*) echo '{"leader":"1"}' ;;
+  i-1*config.yaml*) eval "$(node -p 'JSON.parse(process.argv[1]).commands[0]' "$2" | sed -E "s#/(etc|var/lib)/varve#$STATE#g")" ;;
+esac`
+
+async function startAccount() {
+  const [s3, directory] = [await startMockS3(), temporaryDirectory()]
+  atEnd(() => s3.close().finally(() => directory[Symbol.dispose]()))
+  const at = (...names: string[]): string => join(directory.path, ...names)
+  const outputs = {
+    nodes: Object.fromEntries([1, 2, 3].map((id) => [`node${id}`, { instance_id: `i-${id}` }])),
+    settings: { name: 'varve', region: s3.region },
+    backup_bucket: 'bucket',
+    archive_url: url,
+    outdated_nodes: []
   }
-  return runNode([join(root, 'deploy/ec2/backups.mjs'), verb, at('volume'), ...args], { env })
+  mkdirSync(at('bucket'))
+  writeFileSync(
+    at('outputs.json'),
+    JSON.stringify(Object.fromEntries(Object.entries(outputs).map(([name, value]) => [name, { value }])))
+  )
+  writeFileSync(
+    at('objects.json'),
+    JSON.stringify([{ Key: 'node2/5f3a9c01/backups/000001.catalogue', LastModified: '2024-01-01' }])
+  )
+  writeFileSync(at('on-node'), onNode, { mode: 0o755 })
+  const writes =
+    renderUserData(sampleValues(1, { archive_url: url })).match(/cat >+\/etc\/varve\/config.yaml.*?^END$/gms) ?? []
+  await sh(writes.join('\n').replaceAll('/etc/varve', '.'), { region: s3.region }, directory.path)
+  const env = {
+    ...s3.env,
+    STATE: directory.path,
+    PATH: `${join(root, 'scripts/deploy-drill/bin')}:${process.env['PATH']}`
+  }
+  const deploy = (line: string) =>
+    sh(`echo varve | node --import=./test/system/deploy/fast-clock.mjs scripts/deploy.mjs ${line}`, env)
+  return { s3, at, deploy }
 }
 
-async function backUp(value: string): Promise<void> {
-  await using db = await open(at('volume/data'))
-  await db.put('lake', value)
-  await db.compact()
-  await db.backup(at('volume/backup'))
-  await pruneBackups(at('volume/backup'), { keep: 1 })
-}
-
-const upload = () => run('upload', 's3://bucket/node1')
-
-beforeEach(async () => {
-  directory = temporaryDirectory()
-  for (const name of ['bin', 'bucket']) mkdirSync(at(name))
-  writeFileSync(at('bin/varve'), `#!/bin/sh\nexec "${process.execPath}" "${program}" "$@"\n`, { mode: 0o755 })
-  writeFileSync(at('calls'), '')
-  await backUp('first')
-  expect(await upload()).toMatchObject({ code: 0, stderr: '' })
-})
-afterEach(() => directory[Symbol.dispose]())
-
-test('a backup comes back after the volume was lost, although the new volume has uploaded its own', async () => {
-  const [lost] = series()
-  rmSync(at('volume'), { recursive: true })
-  await backUp('second')
-  await upload()
-  expect(await run('fetch', `s3://${lost}`, '1')).toMatchObject({ code: 0, stderr: '' })
-  await using db = await open(at('volume/restored'))
-  expect(await db.get('lake')).toBe('first')
+test('a moment of the archive is listed and restored', async () => {
+  const { s3, at, deploy } = await startAccount()
+  const archive = { url, baseIntervalMs: 6 * 3_600_000, keepMs: 24 * 3_600_000, bucket: { region: s3.region } }
+  expect(parseConfig(readFileSync(at('config.yaml'), 'utf8'), '')).toMatchObject({ config: { archive } })
+  let nowMs = Date.parse('2024-01-31T14:00Z')
+  const db = await open(at('data'), { archive: { url, ...s3.options }, clock: () => nowMs })
+  await db.put('lake', 'first')
+  await db.flushArchive()
+  nowMs += 600_000
+  await db.put('lake', 'second')
+  await db.close()
+  expect((await deploy('backups')).stdout).toMatch(/node2\/5f3a9c01\/1\n.*restorable {2}2024-01-31T14:00/s)
+  expect(await deploy('restore --time "2024-01-31 14:05 UTC"')).toMatchObject({ code: 0, stderr: '' })
+  await using restored = await open(at('restored'))
+  expect(await restored.get('lake')).toBe('first')
 })
 
-test('S3 has the backups that the node keeps', async () => {
-  await backUp('second')
-  await upload()
-  expect(readdirSync(at(`${series()[0]}/tables`))).toEqual(readdirSync(at('volume/backup/tables')))
-  expect(await verifyBackup(at(`${series()[0]}`))).toEqual(await verifyBackup(at('volume/backup')))
-})
+test('a backup that a node of an earlier version has copied is restored, unless it is damaged', async () => {
+  const { s3, at, deploy } = await startAccount()
+  await sh(`tar -xzf test/fixtures/format-2.tar.gz -C "${at()}" --no-same-owner`)
+  for (const folder of ['tables', 'backups']) {
+    for (const name of readdirSync(at('backups', folder)))
+      s3.objects.set(`node2/5f3a9c01/${folder}/${name}`, { bytes: readFileSync(at('backups', folder, name)) })
+  }
+  expect(await deploy('restore --backup node2/5f3a9c01/1')).toMatchObject({ code: 0, stderr: '' })
+  const db = await open(at('restored'))
+  const lines = (await entriesOf(db)).map((entry) => JSON.stringify(entry))
+  await db.close()
+  expect(lines.sort()).toEqual(readFileSync(at('entries.jsonl'), 'utf8').trimEnd().split('\n').sort())
 
-test('S3 is not called without a new backup', async () => {
-  const calls = readFileSync(at('calls'), 'utf8')
-  await upload()
-  expect(readFileSync(at('calls'), 'utf8')).toBe(calls)
-})
-
-test('a damaged backup is refused', async () => {
-  const tables = at(`${series()[0]}/tables`)
-  for (const name of readdirSync(tables)) writeFileSync(join(tables, name), 'damaged')
-  expect(await run('fetch', `s3://${series()[0]}`, '1')).toMatchObject({
+  const [table] = s3.objects.values()
+  table?.bytes.write('damage')
+  expect(await deploy('restore --backup node2/5f3a9c01/1')).toMatchObject({
     code: 1,
-    stderr: expect.stringContaining('has 7 bytes')
+    stderr: expect.stringMatching(/\.sst.*The cluster is unchanged/s)
   })
-  expect(existsSync(at('volume/restored'))).toBe(false)
+  expect(existsSync(at('restored', 'CURRENT'))).toBe(false)
 })
