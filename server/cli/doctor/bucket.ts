@@ -15,10 +15,7 @@ export async function bucketFindings(url: string, options: BucketOptions): Promi
   )
   const empty = warning('archive', 'no moment can be restored yet')
   const archive = archiveSpans(url, options).then(
-    (spans) =>
-      spans.length === 0
-        ? [empty]
-        : spans.map((span) => well('archive', spanText(span))),
+    (spans) => (spans.length === 0 ? [empty] : spans.map((span) => well('archive', spanText(span)))),
     (error: unknown) => [codeOf(error) === 'VARVE_NOT_FOUND' ? empty : bad('archive', messageOf(error))]
   )
   return [await writes.finally(() => bucket.close()), ...(await archive)]
