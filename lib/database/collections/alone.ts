@@ -1,4 +1,4 @@
-// Changes entries and collections in a database that nothing else writes meanwhile, for a repair or an import. The writes
+// Changes entries and collections that nothing else writes meanwhile, for a repair or an import. The writes
 // go straight into a batch. A workspace holds those that may be read before the batch is stored.
 import native from '#native'
 import { Fetch, type Range, type Source, type Steps } from '../../base/source.ts'
@@ -144,8 +144,9 @@ export class LoneWriter {
 
   /** Writes without a pause fill all memtables, and scatter free memory over the heaps of several threads. */
   async #limitMemory(writtenBytes: number): Promise<void> {
-    const { tree, scheduler } = this.#parts
-    const [oldest, second] = tree.frozen
+    const { tree, scheduler, settings } = this.#parts
+    // Only the owner of a shared database flushes.
+    const [oldest, second] = settings.shared ? [] : tree.frozen
     // A flush that fails concerns the following writes, which report it.
     if (oldest !== undefined && second !== undefined) await scheduler.drainFlushes(oldest.upTo.index).catch(() => {})
     this.#unreturnedBytes += writtenBytes
