@@ -29,7 +29,8 @@ class RecordPacker {
   void Add(const RecordHeader& header, Slice payload) {
     PutFixed32(&contents_, static_cast<uint32_t>(payload.size()));
     PutFixed32(&contents_, header.count);
-    for (const uint64_t field : {header.term, header.index, header.first_sequence, header.time_ms}) {
+    for (const uint64_t field :
+         {header.term, header.index, header.first_sequence, header.time_ms}) {
       PutFixed64(&contents_, field);
     }
     contents_.append(payload);
