@@ -49,7 +49,8 @@ export class Archiver {
   /** Aborted when the role changes, and at the end. */
   #role = new AbortController()
   #isLeading: boolean
-  #closeTimeoutMs: number
+  /** Is set for a handover. Tells whether closing has to end early. */
+  #isHurried: (() => boolean) | undefined
   #isClosed = false
   #isWoken = false
   #round = 0
@@ -63,7 +64,6 @@ export class Archiver {
     const { local, source, emit } = context
     this.#context = context
     this.#isLeading = !local.isMember
-    this.#closeTimeoutMs = context.settings.closeTimeoutMs
     this.#uploader = new Uploader({
       local,
       clock: source.clock,
@@ -226,22 +226,29 @@ export class Archiver {
 
   // Resolves to the reason if it fails. It also waits for a base, because short processes would never complete one.
   async #finish(): Promise<Error | undefined> {
-    const text = `The upload to ${this.#context.bucket.url} took more than ${this.#closeTimeoutMs} ms.`
-    const timer = timers.after(this.#closeTimeoutMs, () => this.#reject(new VarveError('VARVE_BUCKET', text)), true)
+    const { bucket, settings } = this.#context
+    const limit = (ms: number, applies: () => boolean) => {
+      const text = `The upload to ${bucket.url} took more than ${ms} ms.`
+      return timers.after(ms, () => applies() && this.#reject(new VarveError('VARVE_BUCKET', text)), true)
+    }
+    const limits = [limit(settings.closeTimeoutMs, () => true), this.#isHurried && limit(handoverMs, this.#isHurried)]
     try {
       await this.flush(true)
       return undefined
     } catch (error) {
       return error as Error
     } finally {
-      timers.cancel(timer)
+      for (const timer of limits) timers.cancel(timer)
     }
   }
 
-  /** Other processes cannot write while their owner closes. So it waits for the bucket beforehand, and then only briefly. */
-  async prepareHandover(): Promise<void> {
-    await this.#finish()
-    this.#closeTimeoutMs = Math.min(this.#closeTimeoutMs, handoverMs)
+  /**
+   * Other processes cannot write while their owner closes. So it waits for the bucket beforehand, and then only briefly,
+   * unless no process is left to upload the rest.
+   */
+  async prepareHandover(hasSuccessor: () => boolean): Promise<void> {
+    const hasFailed = (await this.#finish()) !== undefined
+    this.#isHurried = () => hasFailed || hasSuccessor()
   }
 
   /** Uploads the rest within the time limit, and reports if that fails. REQUIRES: nothing is written any more. */

@@ -132,6 +132,20 @@ export function logEvent(
   if (event === 'stall') logger?.warn(`varve: ${stallOf(detail)}`)
 }
 
+interface Audience {
+  readonly settings: { readonly logger?: unknown }
+  readonly events: { listenerCount(event: string): number }
+}
+
+/**
+ * A backup must not fail without notice.
+ * @internal
+ */
+export function warnIfUnheard({ settings, events }: Audience, event: EventName, detail: unknown): void {
+  if (event === 'archive-error' && settings.logger === undefined && events.listenerCount(event) === 0)
+    process.emitWarning(`varve: ${messageOf(detail)}`)
+}
+
 function oldOf(detail: unknown): string {
   const { kind, ageMs, stack } = detail as { kind: string; ageMs: number; stack?: string }
   return `this ${kind} has been open for ${Math.round(ageMs / 1000)} s: close it.${stack === undefined ? '' : `\n${stack}`}`

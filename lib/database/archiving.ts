@@ -2,7 +2,7 @@
 
 import { Archiver } from '../archive/archiver.ts'
 import { LocalLog } from '../archive/local-log.ts'
-import type { Emit } from '../base/events.ts'
+import { type Emit, warnIfUnheard } from '../base/events.ts'
 import { openBucket } from '../buckets/bucket.ts'
 import type { ArchiveSettings } from '../options/archive.ts'
 import type { Environment } from '../options/options.ts'
@@ -11,9 +11,7 @@ import type { Parts } from './parts.ts'
 
 export function startArchiver(parts: Parts, settings: ArchiveSettings, environmentOf: () => Environment): void {
   const emit: Emit = (event, detail) => {
-    // A backup must not fail without notice.
-    const isHeard = parts.settings.logger !== undefined || parts.events.listenerCount(event) > 0
-    if (!isHeard && 'error' in detail) process.emitWarning(`varve: ${detail.error.message}`)
+    warnIfUnheard(parts, event, detail)
     // A listener that throws must not end the uploads.
     queueMicrotask(() => parts.emit(event, detail))
   }

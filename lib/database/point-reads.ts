@@ -73,7 +73,7 @@ export class PointReads {
       if (parked !== undefined) return parked.then(() => this.get(key, options))
       const { writer } = this.#parts
       if (writer.settle() !== undefined) {
-        return writer.inOrder(() => this.#getSettled(snapshot, keyed, valueEncoding, sequence, nowMs))
+        return writer.inOrder(() => this.#getSettled(snapshot, keyed, valueEncoding, sequence, nowMs), snapshot)
       }
       return this.#getSettled(snapshot, keyed, valueEncoding, sequence, nowMs)
     } catch (error) {
@@ -167,7 +167,7 @@ export class PointReads {
         const value = this.#getSlowly(size, snapshot, keyed, valueEncodingOf('buffer'))
         return value.then((bytes) => copyInto(keyed, bytes as Buffer | undefined, target))
       }
-      return writer.settle() === undefined ? read() : writer.inOrder(read)
+      return writer.settle() === undefined ? read() : writer.inOrder(read, snapshot)
     } catch (error) {
       return Promise.reject(error)
     }
@@ -270,6 +270,7 @@ export class PointReads {
     for (let i = 0; i < slices.length; i++) {
       // The owner may close the database at any time.
       if (this.#parts.settings.attach) this.checkReadable()
+      if (this.#parts.settings.shared) options?.snapshot?.check()
       const slice = slices[i] as unknown[]
       slices[i] = []
       const encoded = isLong ? encodeKeys(keyEncoding, slice) : (slice as (string | Uint8Array)[])
@@ -290,7 +291,7 @@ export class PointReads {
     const found = await writer.inOrder(() => {
       if (settings.attach) this.checkReadable()
       return read(this.#readerAt(snapshot), slice, at)
-    })
+    }, snapshot)
     return turn.answer(found, slice.length)
   }
 
@@ -317,7 +318,7 @@ export class PointReads {
       const answer = reader.has(keyed, sequence, nowMs, tiers.noWait)
       return answer === diskNeeded ? reader.hasOnDisk(keyed, sequence, nowMs) : turn.answer(answer)
     }
-    return writer.settle() === undefined ? read() : writer.inOrder(read)
+    return writer.settle() === undefined ? read() : writer.inOrder(read, options?.snapshot)
   }
 
   hasMany(keys: readonly unknown[], options: AnyReadOptions | undefined): Promise<boolean[]> {
@@ -351,7 +352,7 @@ export class PointReads {
       if (entry !== diskNeeded) return whole(entry) ?? turn.answer(entry, 1 + weightOf(entry?.value.length ?? 0))
       return entries.getFromDisk(id, key, sequence, nowMs, wantsValue).then((found) => whole(found) ?? found)
     }
-    return writer.settle() === undefined ? read() : writer.inOrder(read)
+    return writer.settle() === undefined ? read() : writer.inOrder(read, snapshot)
   }
 }
 

@@ -61,7 +61,8 @@ export class RangeReads {
         withHeads: options.collections === true
       })
     }
-    return unlessAborted('The count', options.signal, writer.settle() === undefined ? read() : writer.inOrder(read))
+    const counting = writer.settle() === undefined ? read() : writer.inOrder(read, options.snapshot)
+    return unlessAborted('The count', options.signal, counting)
   }
 
   estimateCount(range: RangeOptions<unknown> & CollectionsOption): number {

@@ -36,7 +36,10 @@ export interface TaskCall {
 /** How well a process suits as the owner. `unable`: its last attempt to open the directory has failed. */
 export const ranks = { unable: 0, guest: 1, plain: 2, archiving: 3 } as const
 
-/** `functions`: all indexes by function that the process has declared. */
+/**
+ * `functions`: all indexes by function that the process has declared. `closing`: asks the owner to sync the log, and
+ * then to end the connection.
+ */
 export type NoticeToOwner =
   | {
       readonly notice: 'hello'
@@ -46,7 +49,7 @@ export type NoticeToOwner =
       readonly isOpening: boolean
     }
   | { readonly notice: 'functions'; readonly functions: readonly SentIndex[] }
-  | { readonly notice: 'ping' }
+  | { readonly notice: 'ping' | 'closing' }
 
 /** `stats` answers a ping, and precedes events and the answers of tasks. */
 export type News =

@@ -8,6 +8,7 @@
 // The connection to a silent owner stays open. So if it continues, it runs the old requests before any later one.
 
 import { noBytes } from '../base/empty.ts'
+import { timers } from '../base/timers.ts'
 import type { Carrier } from '../threads/link.ts'
 import type { Answer, Question, Replies, Requests, SentError } from '../threads/messages.ts'
 import { Alarm } from '../tree/alarm.ts'
@@ -60,6 +61,8 @@ export class Outbox implements Carrier {
   #state: 'vacant' | 'open' | 'silent' | 'leaving' = 'vacant'
   #silentTicks = 0
   #defers = false
+  #hasWritten = false
+  #onClosed: (() => void) | undefined
 
   constructor(options: OutboxOptions) {
     this.#options = options
@@ -77,7 +80,7 @@ export class Outbox implements Carrier {
   connect(wire: Wire, hello: NoticeToOwner): void {
     this.#wire = wire
     this.#silentTicks = 0
-    this.#defers = false
+    this.#defers = this.#hasWritten = false
     wire.keepAlive(this.isNeeded)
     wire.start(
       (text, bytes) => this.#receive(JSON.parse(text), bytes),
@@ -116,6 +119,7 @@ export class Outbox implements Carrier {
     // The owner was gone already, so the message waits for the next one.
     if (this.#wire?.isWritable !== true) return
     unanswered.ticks = undefined
+    this.#hasWritten ||= 'id' in unanswered.message
     for (const question of waitsOf(unanswered.message)) this.#waits.set(question, false)
   }
 
@@ -162,6 +166,7 @@ export class Outbox implements Carrier {
       if (unanswered.ticks === undefined && 'id' in unanswered.message) this.#fail(unanswered, unknown)
       else unanswered.ticks ??= 0
     }
+    this.#onClosed?.()
     this.#options.onVacant(this.#defers)
   }
 
@@ -205,6 +210,15 @@ export class Outbox implements Carrier {
       : `Process ${this.#wire?.peerPid} is stopped, hangs or is still closing. Let it continue, or end it.`
     const message = `No owner of ${directory} has answered within ${timeoutMs} ms (ownerTimeoutMs), and this call has written nothing. ${reason}`
     return { code: 'VARVE_OWNER_TIMEOUT', message, file: directory }
+  }
+
+  /** Precedes `close`. Resolves when the owner has synced the writes of this process, has ended, or does not answer. */
+  async finish(): Promise<void> {
+    if (!this.#hasWritten || this.isVacant || this.#state === 'silent') return
+    this.notify({ notice: 'closing' })
+    const timer = timers.after(this.#options.timeoutMs, () => this.#onClosed?.(), true)
+    await new Promise<void>((resolve) => (this.#onClosed = resolve))
+    timers.cancel(timer)
   }
 
   close(): void {

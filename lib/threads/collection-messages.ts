@@ -4,7 +4,7 @@ import type { Batch } from '../bytes/batch.ts'
 import { operationsOf } from '../bytes/batch-reader.ts'
 import type { Turn } from '../read/turn.ts'
 import type { Item, Request } from '../typed/backend.ts'
-import { bytesOf, textOf } from '../write/pending.ts'
+import { textOf } from '../write/pending.ts'
 
 export type SentRequest = Pick<Request, 'name' | 'type' | 'flags'>
 
@@ -57,10 +57,14 @@ export function operandsAtOnce(payload: Uint8Array): Operands {
     if (step.done === true) return step.value
 }
 
+/** As latin1 text, a byte could take seven characters of the message. */
+const base64Of = ({ buffer, byteOffset, length }: Uint8Array): string =>
+  Buffer.from(buffer, byteOffset, length).toString('base64')
+
 const sent = (answer: unknown): unknown => {
   if (Array.isArray(answer)) return answer.map(sent)
   if (typeof answer === 'string') return `s${answer}`
-  if (answer instanceof Uint8Array) return `b${textOf(answer)}`
+  if (answer instanceof Uint8Array) return `b${base64Of(answer)}`
   return typeof answer === 'number' ? `n${textOfNumber(answer)}` : (answer ?? null)
 }
 
@@ -68,7 +72,7 @@ const received = (answer: unknown): unknown => {
   if (Array.isArray(answer)) return answer.map(received)
   if (typeof answer !== 'string') return answer ?? undefined
   if (answer[0] === 's') return answer.slice(1)
-  return answer[0] === 'b' ? bytesOf(answer.slice(1)) : Number(answer.slice(1))
+  return answer[0] === 'b' ? Buffer.from(answer.slice(1), 'base64') : Number(answer.slice(1))
 }
 
 export const sentAnswer = (answer: unknown): string => JSON.stringify(sent(answer))

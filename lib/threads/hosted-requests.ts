@@ -34,6 +34,11 @@ interface Senders<Sender> {
 /** A longer batch is copied in slices, between which the event loop continues. */
 const shortBatchBytesMax = 16 << 10
 
+const tooLong: SentError = {
+  code: 'VARVE_OUTCOME_UNKNOWN',
+  message: 'The owner has executed this call, but its answer is too long for a message. Take fewer elements at once.'
+}
+
 export class HostedRequests<Sender> {
   readonly #context: HostedRequestsContext
   readonly #senders: Senders<Sender>
@@ -125,10 +130,23 @@ export class HostedRequests<Sender> {
     }
     const replying = results.all().then((settled) => {
       const replies: Replies = { id, results: settled, timeMs: this.#context.time.now() }
-      this.#senders.post(from, replies, noBytes)
+      this.#reply(from, replies)
       this.#replying.delete(replying)
     })
     this.#replying.add(replying)
+  }
+
+  // Only the answers of collections are texts, which together may exceed the longest string.
+  #reply(to: Sender, message: Replies | Answer): void {
+    try {
+      this.#senders.post(to, message, noBytes)
+    } catch {
+      const short =
+        'question' in message
+          ? { question: message.question, error: tooLong }
+          : { ...message, results: message.results.map((one) => (typeof one === 'string' ? tooLong : one)) }
+      this.#senders.post(to, short, noBytes)
+    }
   }
 
   /** Resolves when the first run of the call is visible. */
@@ -147,7 +165,7 @@ export class HostedRequests<Sender> {
       )
       .then((outcome) => {
         waits.delete(question)
-        this.#senders.post(from, { question, ...outcome }, noBytes)
+        this.#reply(from, { question, ...outcome })
         this.#replying.delete(replying)
       })
     this.#waits.set(from, waits.set(question, ending))

@@ -42,9 +42,10 @@ export class RemoteWriter extends Writer {
     return settled
   }
 
-  // The owner applies writes while this thread runs, so the read may also see later ones.
-  override async inOrder<Result>(read: () => Result | Promise<Result>): Promise<Result> {
-    await this.settle()
+  // The owner applies writes while this thread runs, so the read may also see later ones. A snapshot needs no
+  // unanswered write, and its state would be lost if the caller closed it during the wait.
+  override async inOrder<Result>(read: () => Result | Promise<Result>, snapshot: object | undefined): Promise<Result> {
+    if (snapshot === undefined) await this.settle()
     return read()
   }
 

@@ -262,7 +262,7 @@ export class Writer {
    * For a read to which `settle` has just returned a promise: runs it after the earlier writes and before all later
    * ones. A reaction to that promise could come too late, because a synchronous read applies all writes at once.
    */
-  inOrder<Result>(read: () => Result | Promise<Result>): Promise<Result> {
+  inOrder<Result>(read: () => Result | Promise<Result>, _snapshot: object | undefined): Promise<Result> {
     return this.#lane.inOrder(read)
   }
 

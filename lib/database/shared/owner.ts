@@ -33,6 +33,7 @@ interface Peer extends Declarer {
   rank: number
   /** The size of the requests that it has sent since it was last paused. */
   receivedBytes: number
+  isClosing: boolean
   isGone: boolean
   /** The messages that wait for the declaration of an index. */
   held: [ToOwner, Buffer][] | undefined
@@ -72,7 +73,7 @@ export class Owner {
   }
 
   get hasOthers(): boolean {
-    return [...this.#peers].some(({ isLocal }) => !isLocal)
+    return [...this.#peers].some(({ isLocal, isClosing }) => !isLocal && !isClosing)
   }
 
   /** If it rejects, the caller has to `leave`. */
@@ -119,6 +120,7 @@ export class Owner {
       durability: 'os',
       rank: 0,
       receivedBytes: 0,
+      isClosing: false,
       isGone: false,
       held: undefined,
       takeOver: () => this.leaveInBackground(peer)
@@ -167,10 +169,19 @@ export class Owner {
 
   #note(peer: Peer, message: NoticeToOwner): void {
     this.#sendStats(peer)
-    if (message.notice === 'ping') return
+    if (message.notice === 'closing') this.#release(peer)
+    if (!('functions' in message)) return
     peer.functions = message.functions
     if (message.notice === 'hello') this.#greet(peer, message)
     if (peer.rank > this.#rank && this.#indexes.areMaintainedBy(peer)) peer.takeOver()
+  }
+
+  // An owner that is closing ends the connection after its own last sync. A failed sync poisons the database.
+  #release(peer: Peer): void {
+    const { history, log, isClosed } = this.parts
+    peer.isClosing = true
+    const end = async (): Promise<void> => (this.parts.isClosed ? undefined : peer.wire.end())
+    if (!isClosed) void history.sync(log.state().index).then(end, end)
   }
 
   #greet(peer: Peer, message: Extract<NoticeToOwner, { notice: 'hello' }>): void {
@@ -266,7 +277,12 @@ export class Owner {
   }
 
   #hasPosition(): boolean {
-    return this.parts.recovered.disk.listNow(this.parts.directory).includes(positionName)
+    try {
+      return this.parts.recovered.disk.listNow(this.parts.directory).includes(positionName)
+    } catch {
+      // A lack of descriptors, for example, says nothing about the file.
+      return true
+    }
   }
 
   // It runs after the last write, and before another process can take the lock.
@@ -278,7 +294,8 @@ export class Owner {
   }
 
   async #leave(successor: Declarer | undefined): Promise<void> {
-    if (this.hasOthers && this.parts.archiver !== undefined) await this.parts.archiver.prepareHandover()
+    if (this.hasOthers && this.parts.archiver !== undefined)
+      await this.parts.archiver.prepareHandover(() => this.hasOthers)
     this.#alarm.end()
     const closing = [this.#listener?.close(), this.#requests.close()]
     for (const peer of this.#peers) this.#forget(peer)

@@ -3,7 +3,7 @@
 
 import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
-import { type EventName, published } from '../../base/events.ts'
+import { type EventName, published, warnIfUnheard } from '../../base/events.ts'
 import { timers } from '../../base/timers.ts'
 import { join, restoringName } from '../../disk/files.ts'
 import { Disk } from '../../disk/fs.ts'
@@ -207,6 +207,7 @@ export class Succession {
   #pass(name: EventName, detail: { readonly error?: Error }): void {
     const { error, ...rest } = detail
     this.#owner?.announce({ notice: 'event', name, detail: rest, error: error && sentError(error) })
+    warnIfUnheard(this.#context, name, detail)
     this.#context.events.emit(name, detail)
   }
 
@@ -228,6 +229,7 @@ export class Succession {
     this.#alarm.end()
     this.#exitWatch.close()
     await this.#searching
+    if (this.#owner === undefined) await this.#context.outbox.finish()
     this.#context.outbox.close()
     await this.#owner?.leave()
   }

@@ -182,6 +182,23 @@ describe('restoreIfMissing', () => {
     }
   })
 
+  test('keeps the times of writes from before a restart, if the bucket failed after the restore', async () => {
+    const world = await archiveWorld({ restoreIfMissing })
+    await filled(world, 'a')
+    const onProgress = (): void => {
+      world.s3.fault = ({ method }) => (method === 'PUT' ? denied : undefined)
+    }
+    const db = await world.open(scratch(), { onProgress })
+    world.time.nowMs += 1000
+    await db.put('b', '')
+    await db.close()
+    const time = world.time.nowMs
+    world.time.nowMs += 1000
+    world.s3.fault = undefined
+    await world.write(await world.open(db.path), 'c')
+    expect([await world.keysAt({ time: time - 1 }), await world.keysAt({ time })]).toEqual([['a'], ['a', 'b']])
+  })
+
   test('runs once for a shared database, whose next owner continues the series', async () => {
     const world = await archiveWorld({ restoreIfMissing })
     await filled(world, 'a')
