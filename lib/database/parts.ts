@@ -144,7 +144,7 @@ export class Parts {
     this.spaces = new Spaces(this.spacesContext())
     const { engine, writer, spaces, entries, time } = this
     this.decisions = new Decisions(writer, spaces.parked, new Checker(engine, entries, time))
-    this.conditional = new Conditional({ spaces, decisions: this.decisions, entries, time })
+    this.conditional = new Conditional({ spaces, decisions: this.decisions, entries, time, turn: this.turn })
     this.transactions = new Transactions(this.transactionsContext())
     if (recovered.manifest !== undefined) {
       if (this.#isMember) void this.log.prepare().catch(() => undefined)

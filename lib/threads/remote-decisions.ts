@@ -114,7 +114,7 @@ export class RemoteConditional extends Conditional {
     decide: (entries: readonly (StoredEntry | undefined)[], nowMs: number) => Outcome<Result>,
     sync: boolean
   ): Promise<Result> {
-    const { spaces, writer, time } = this.#context
+    const { spaces, writer, time, turn } = this.#context
     const once = async (): Promise<{ readonly result: Result } | undefined> => {
       await writer.settle()
       this.#context.checkOpen()
@@ -122,7 +122,7 @@ export class RemoteConditional extends Conditional {
       const nowMs = time.now()
       const entries = await this.#read(keys, nowMs)
       const { result, writeTo } = decide(entries, nowMs)
-      if (writeTo === undefined) return { result }
+      if (writeTo === undefined) return turn.answer({ result })
       const checks = keys.map((one, i): SentCheck => [one.space.id, textOfKey(one.key), entries[i]?.sequence ?? null])
       const each = (batch: Batch, into: Into): void => {
         for (const one of keys) into(one.space)

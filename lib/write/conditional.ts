@@ -9,6 +9,7 @@ import { isChunked } from '../collections/head.ts'
 import type { Time } from '../log/time.ts'
 import type { EntryReader, StoredEntry } from '../read/entry.ts'
 import { diskNeeded, type Tier } from '../read/reader.ts'
+import type { Turn } from '../read/turn.ts'
 import type { Expected } from './checks.ts'
 import type { Decisions } from './decisions.ts'
 import { never } from './expiry.ts'
@@ -19,6 +20,7 @@ export interface ConditionalContext {
   readonly decisions: Decisions
   readonly entries: EntryReader
   readonly time: Time
+  readonly turn: Turn
 }
 
 /** A key with its space. */
@@ -71,7 +73,7 @@ export class Conditional {
   async #writeIf({ space, key }: SpaceKey, expected: Expected, write: () => Promise<void>): Promise<boolean> {
     const { decisions } = this.#context
     const check = { type: 'key', space: space.id, key, expected } as const
-    return settled(
+    return this.#settled(
       await decisions.run([space], (tier): Fetch | Decided<boolean> => {
         checkNotDropped(space)
         const failed = decisions.firstFailed([check], tier)
@@ -86,7 +88,7 @@ export class Conditional {
    */
   async increment(place: SpaceKey, by: number, sync: boolean): Promise<number> {
     checkAddend(by)
-    return settled(
+    return this.#settled(
       await this.#onEntry(place, (entry): Decided<number> => {
         // The head of a chunked string is no number either.
         if (entry?.isTyped && !isChunked(entry)) throw holdsCollection(place.key)
@@ -99,7 +101,7 @@ export class Conditional {
 
   /** Sets the expiry of an entry (`never`: none). Resolves to whether the entry exists. */
   async expireAt(place: SpaceKey, expiresAtMs: number, sync: boolean): Promise<boolean> {
-    return settled(
+    return this.#settled(
       await this.#onEntry(place, (entry): Decided<boolean> => {
         if (entry === undefined) return { result: false }
         if (entry.expiresAt === expiresAtMs) return { result: true }
@@ -121,7 +123,7 @@ export class Conditional {
     sync: boolean
   ): Promise<Result> {
     const { spaces, decisions, time } = this.#context
-    return settled(
+    return this.#settled(
       await decisions.run(undefined, (tier): Fetch | Decided<Result> => {
         checkNotDropped(space)
         const nowMs = time.now()
@@ -131,6 +133,12 @@ export class Conditional {
         return writeTo === undefined ? { result } : { result, done: spaces.write(writeTo, sync) }
       })
     )
+  }
+
+  // Writes take their own pauses. A loop of calls that write nothing needs them, too.
+  async #settled<Result>({ result, done }: Decided<Result>): Promise<Result> {
+    await (done ?? this.#context.turn.spend(1))
+    return result
   }
 
   #entriesOf(keys: readonly SpaceKey[], nowMs: number, tier: Tier): (StoredEntry | undefined)[] | Fetch {
@@ -173,11 +181,6 @@ export class Conditional {
 
 export function checkAddend(by: number): void {
   if (!Number.isSafeInteger(by)) throw invalid(`increment takes a whole number, not ${String(by)}.`)
-}
-
-async function settled<Result>({ result, done }: Decided<Result>): Promise<Result> {
-  await done
-  return result
 }
 
 function wholeNumber(key: string | Uint8Array, value: Buffer): number {
