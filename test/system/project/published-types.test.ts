@@ -164,7 +164,7 @@ const client = await Client.connect()`
   expect(members.get('db')).toEqual(database)
   const ofDatabases = [
     ...['backup', 'checkpoint', 'close', 'describe', 'drain', 'dropSpace', 'flush', 'health', 'off', 'on', 'path'],
-    ...['refresh', 'resume', 'snapshot', 'space', 'spaces', 'stats', 'transaction']
+    ...['flushArchive', 'refresh', 'resume', 'snapshot', 'space', 'spaces', 'stats', 'transaction']
   ]
   expect(members.get('space')).toEqual(database.filter((name) => !ofDatabases.includes(name)))
   expect(members.get('snapshot')).toEqual(['close', 'sequence', 'timeMs'])
