@@ -7,7 +7,7 @@ import { contract } from './support/frames.ts'
 import { failure } from './support/jobs.ts'
 
 test('exports exactly the functions of index.d.cts', () => {
-  const contract = ['index', 'ports', 'segments']
+  const contract = ['index', 'mirrors', 'ports', 'segments']
     .map((name) => readFileSync(new URL(`../../native/${name}.d.cts`, import.meta.url), 'utf8'))
     .join('')
   const declared = [...contract.matchAll(/^ {2}function (\w+)/gm)].map((match) => match[1])
