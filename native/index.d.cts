@@ -4,8 +4,8 @@
 // Rules of this interface
 //  - Handles are small integers. They are valid in one environment (the main thread or a worker) until `release`. An
 //    invalid handle throws and never crashes the process.
-//  - Arguments are copied before a call returns. The exceptions are the frame of `writeJob` and the body of
-//    `unpackRecords`, which are used until the job ends.
+//  - Arguments are copied before a call returns. The exceptions are the frame of `writeJob`, the body of
+//    `unpackRecords` and the pieces of `md5`, which are used until the job ends.
 //  - Functions that return a Job start work on an executor and return the job's number. When jobs have ended, the
 //    receivers (addReceiver) are called with their outcomes.
 //  - Several copies of varve's JavaScript may share one environment (bundles, hot reloads, jest.resetModules()). Each

@@ -57,4 +57,6 @@ declare module './index.cjs' {
   }
   /** Lane `write`. Until the job has ended, nothing else may change the body or the memtable. */
   function unpackRecords(executor: Executor, body: Uint8Array, request: UnpackRequest): Job<UnpackedRecords>
+  /** Lane `read`. The digest of all pieces together. Until the job has ended, nothing may change them. */
+  function md5(executor: Executor, pieces: readonly Uint8Array[]): Job<Buffer>
 }

@@ -39,7 +39,7 @@ export async function* grouped(content: Pieces, size: number, firstSize = size):
   yield { pieces, isLast: true }
 }
 
-/** Hashing or encrypting this many bytes takes about a millisecond. */
+/** Encrypting this many bytes takes about a millisecond. */
 const turnBytes = 512 << 10
 
 /** The same content, with a turn of the event loop after each short stretch. */

@@ -1,9 +1,12 @@
-// Jobs that pack records of the log for an archive, and that apply packed records.
+// Jobs that pack records of the log for an archive, apply packed records, and hash uploads.
+#include <vector>
+
 #include "binding/arguments.h"
 #include "binding/convert.h"
 #include "binding/exports.h"
 #include "binding/jobs.h"
 #include "binding/log_state.h"
+#include "core/archive/md5.h"
 #include "core/archive/packed_records.h"
 
 namespace varve::binding {
@@ -17,6 +20,13 @@ napi_value MakeLogPosition(napi_env env, const LogPosition& position) {
   object.Number("sequence", position.sequence);
   object.Number("timeMs", position.time_ms);
   return object.value();
+}
+
+// Keeps a value from the garbage collector while a job uses its memory; nullptr if that fails.
+std::shared_ptr<void> HoldForJob(napi_env env, napi_value value) {
+  napi_ref reference = nullptr;
+  if (napi_create_reference(env, value, 1, &reference) != napi_ok) return nullptr;
+  return {reference, [env](napi_ref held) { napi_delete_reference(env, held); }};
 }
 
 struct PackWork {
@@ -83,16 +93,51 @@ napi_value UnpackRecordsJob(napi_env env, napi_callback_info info) {
   work.request.memtable = work.memtable.get();
   // The body is borrowed last, because a getter of the request could detach it.
   work.request.body = arguments.Bytes(1, "body");
-  napi_ref body = nullptr;
-  if (arguments.failed() || napi_create_reference(env, arguments[1], 1, &body) != napi_ok) {
-    return nullptr;
-  }
-  work.body_reference.reset(body, [env](napi_ref held) { napi_delete_reference(env, held); });
+  if (arguments.failed()) return nullptr;
+  work.body_reference = HoldForJob(env, arguments[1]);
+  if (!work.body_reference) return nullptr;
   return StartJob(&arguments.environment(), executor->executor, Lane::kWrite, std::move(work));
 }
 
-constexpr Export kArchiveExports[] = {{"packRecords", PackRecordsJob},
-                                      {"unpackRecords", UnpackRecordsJob}};
+struct Md5Work {
+  std::vector<std::shared_ptr<void>> references;
+  std::vector<Slice> pieces;
+  std::string digest;
+
+  Status Run(JobProgress*) {
+    digest = Md5(pieces);
+    return Status::Ok();
+  }
+  napi_value Result(Environment* environment) { return MakeBuffer(environment->env(), digest); }
+};
+
+napi_value Md5Job(napi_env env, napi_callback_info info) {
+  constexpr uint32_t kPiecesMax = 1 << 20;
+  Arguments<2> arguments(env, info);
+  const auto executor = arguments.Share<ExecutorHandle>(0, "executor");
+  if (arguments.failed()) return nullptr;
+  uint32_t count = 0;
+  if (napi_get_array_length(env, arguments[1], &count) != napi_ok || count > kPiecesMax) {
+    return ThrowInvalid(env, "pieces", "must be an array of at most 1048576 elements");
+  }
+  // All elements are read before one is borrowed, because a getter could detach it.
+  std::vector<napi_value> values(count);
+  for (uint32_t i = 0; i < count; ++i) {
+    if (napi_get_element(env, arguments[1], i, &values[i]) != napi_ok) return nullptr;
+  }
+  Md5Work work;
+  for (const napi_value value : values) {
+    char* data = nullptr;
+    size_t size = 0;
+    if (!ToBytes(env, value, "pieces", &data, &size)) return nullptr;
+    if (!work.references.emplace_back(HoldForJob(env, value))) return nullptr;
+    work.pieces.emplace_back(data, size);
+  }
+  return StartJob(&arguments.environment(), executor->executor, Lane::kRead, std::move(work));
+}
+
+constexpr Export kArchiveExports[] = {
+    {"md5", Md5Job}, {"packRecords", PackRecordsJob}, {"unpackRecords", UnpackRecordsJob}};
 
 }  // namespace
 

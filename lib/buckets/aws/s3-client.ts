@@ -1,13 +1,13 @@
 // S3Client: addresses, signs and repeats the requests to one bucket. It learns the region and the time from the server's
 // refusals.
 
-import { createHash } from 'node:crypto'
+import native from '#native'
 import { unlessAborted } from '../../base/abort.ts'
 import type { Disk } from '../../disk/fs.ts'
+import { outcome as outcomeOfJob } from '../../disk/jobs.ts'
 import { type BucketCredentials, type BucketOptions, isRegion, parseEndpoint } from '../../options/bucket.ts'
 import { type Environment, systemClock } from '../../options/options.ts'
 import { pause } from '../pause.ts'
-import { paced } from '../pieces.ts'
 import { bucketError, type Call } from '../store.ts'
 import { Credentials } from './credentials.ts'
 import { type HttpReply, type HttpRequest, reasonOf, send, textOf } from './http.ts'
@@ -90,7 +90,7 @@ export class S3Client {
   }
 
   async request<Result>(given: S3Request<Result>, { signal, attempts }: Call): Promise<Result> {
-    const headers = { ...given.headers, ...(given.body && { 'content-md5': await md5Of(given.body) }) }
+    const headers = { ...given.headers, ...(given.body && { 'content-md5': await md5Of(this.#disk, given.body) }) }
     for (let failures = 0, corrections = 0; ; ) {
       const outcome = await this.#attempt({ ...given, headers }, signal, failures > 0)
       if (outcome.kind === 'done') return outcome.result
@@ -174,8 +174,6 @@ function adviceFor(status: number, code: string | undefined): string {
 }
 
 // Some servers do not check x-amz-content-sha256, but all that were tried check this.
-async function md5Of(body: readonly Uint8Array[]): Promise<string> {
-  const hash = createHash('md5')
-  for await (const piece of paced(body)) hash.update(piece)
-  return hash.digest('base64')
+async function md5Of({ executor }: Disk, body: readonly Uint8Array[]): Promise<string> {
+  return (await outcomeOfJob(native.md5(executor, body))).toString('base64')
 }

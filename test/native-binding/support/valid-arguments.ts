@@ -222,6 +222,7 @@ export const validArguments: Record<FunctionName, Make> = {
     const after = { index: 1, term: 1, sequence: 1, timeMs: 1 }
     return [executor, bytes(0), { ...after, bodyCrc: 0, sequenceMax: 10, timeMsMax: 10, memtable }]
   },
+  md5: ({ executor }) => [executor, [bytes(3)]],
   recordTerm: ({ engine }) => [engine, 1],
   truncateAfter: ({ engine }) => [engine, 1],
   dropSegments: ({ engine }) => [engine, 1],
