@@ -80,6 +80,13 @@ export class LocalLog {
     }
   }
 
+  /** The time of a record; undefined if the log does not have it. */
+  async timeOf(index: number): Promise<number | undefined> {
+    if (index > this.lastIndex) return undefined
+    await this.sync(index)
+    return (await this.pack(index, index))?.firstTimeMs
+  }
+
   /** Whether the chunk belongs to the history of this database. Its records are compared if the log still has them. */
   async has({ lineage, last, records }: Link): Promise<boolean> {
     const { end } = this

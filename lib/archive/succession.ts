@@ -43,7 +43,7 @@ export async function checkSuccessor(chain: Chain, tail: Link, local: LocalLog, 
 
 /**
  * The first chunk of a series. The series needs no base of its own if the local log begins with the state at which the
- * archive ends. Its moments then begin at `openedMs`, or at its own seal, because it may have been restarted since.
+ * archive ends. Its moments then begin at `openedMs`, or at its first write if it has been restarted since.
  */
 export async function startOf(
   tail: Link | undefined,
@@ -54,7 +54,7 @@ export async function startOf(
   const empty = local.isDropped(1) ? undefined : emptyVersion.flushed
   const joint = tail === undefined ? empty : await local.forkAt(tail)
   const last = joint ?? local.end
-  const sealedMs = tail !== undefined && tail.number === local.lineage.fork?.seal ? tail.createdMs : openedMs
+  const writtenMs = (tail && joint && (await local.timeOf(joint.index + 1))) ?? openedMs
   await local.sync(last.index)
   return {
     number,
@@ -63,7 +63,7 @@ export async function startOf(
     createdMs: nowMs,
     series: (tail?.series ?? 0) + 1,
     database,
-    stretch: { number, timeMs: joint === undefined ? nowMs : Math.min(openedMs, sealedMs), sequence: last.sequence },
+    stretch: { number, timeMs: joint === undefined ? nowMs : Math.min(openedMs, writtenMs), sequence: last.sequence },
     basesFrom: joint === undefined ? number : (tail?.basesFrom ?? 0),
     announced: tail?.announced ?? 0,
     announcedMs: tail?.announcedMs ?? 0,

@@ -256,3 +256,19 @@ describe('in a cluster', () => {
     expect(await world.keysAt()).toEqual(['a', 'b'])
   })
 })
+
+test('a restored copy keeps the times of the writes that it has made before its first upload', async () => {
+  const world = await archiveWorld()
+  await filled(world, 'a')
+  const path = await world.restored()
+  world.s3.fault = () => denied
+  const db = await world.open(path)
+  world.time.nowMs += 1000
+  await db.put('b', '')
+  await db.close()
+  const time = world.time.nowMs
+  world.time.nowMs += 1000
+  world.s3.fault = undefined
+  await world.write(await world.open(path), 'c')
+  expect([await world.keysAt({ time: time - 1 }), await world.keysAt({ time })]).toEqual([['a'], ['a', 'b']])
+})
