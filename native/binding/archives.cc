@@ -112,19 +112,10 @@ struct Md5Work {
 };
 
 napi_value Md5Job(napi_env env, napi_callback_info info) {
-  constexpr uint32_t kPiecesMax = 1 << 20;
   Arguments<2> arguments(env, info);
   const auto executor = arguments.Share<ExecutorHandle>(0, "executor");
-  if (arguments.failed()) return nullptr;
-  uint32_t count = 0;
-  if (napi_get_array_length(env, arguments[1], &count) != napi_ok || count > kPiecesMax) {
-    return ThrowInvalid(env, "pieces", "must be an array of at most 1048576 elements");
-  }
-  // All elements are read before one is borrowed, because a getter could detach it.
-  std::vector<napi_value> values(count);
-  for (uint32_t i = 0; i < count; ++i) {
-    if (napi_get_element(env, arguments[1], i, &values[i]) != napi_ok) return nullptr;
-  }
+  std::vector<napi_value> values;
+  if (arguments.failed() || !ToElements(env, arguments[1], "pieces", &values)) return nullptr;
   Md5Work work;
   for (const napi_value value : values) {
     char* data = nullptr;
