@@ -438,7 +438,7 @@ declare namespace native {
    * `valueBytesMax`, which is not copied. Without slabs, sizes[i] is 0 for an existing key. Returns the number of the
    * first key for whose value no slab had room, or `count` if there is none. The result n is encoded as -n - 1 if a
    * copied value is not ASCII. The call also ends when the values over `valueBytesMax` have 1 MiB together. With `own`,
-   * those of them that `getBytes` returns as Buffers become own[i].
+   * those of them that `getBytes` returns as Buffers become own[i]: strings with `asText`, or else Buffers.
    */
   function getMany(
     engine: Engine,
@@ -453,7 +453,7 @@ declare namespace native {
     slabs: readonly Uint8Array[],
     valueBytesMax: number,
     sizes: Int32Array,
-    own?: unknown[]
+    ...long: [] | [own: unknown[], asText: boolean]
   ): number
 
   type Read = [engine: Engine, space: number, sequence: number, nowMs: number, tier: number]

@@ -221,7 +221,6 @@ export class Reader {
     const { keys, encoding, sequence, packed, sizes, values, from } = many
     const to = Math.min(keys.length, from + this.#keysPerCall)
     const slabs = this.#slabsFor(to - from)
-    const own = encoding.isText ? undefined : values
     const answer = attempt(() =>
       native.getMany(
         engine,
@@ -236,7 +235,8 @@ export class Reader {
         slabs,
         slabValueBytesMax,
         sizes,
-        own
+        values,
+        encoding.isText
       )
     )
     const isAscii = answer >= 0
@@ -310,8 +310,9 @@ export class Reader {
   }
 
   #takeLong({ keys, encoding, sequence, nowMs, values }: ManyRead, i: number, tier: number): unknown {
-    const own = values[i] as Buffer | undefined
+    const own = values[i] as Buffer | string | undefined
     if (own === undefined) return this.get(keys[i] as Key, encoding, sequence, nowMs, tier)
+    if (typeof own === 'string') return fromTextAt(keys[i] as Key, encoding, own)
     return encoding.kind === 'buffer' ? own : decodeValueAt(keys[i] as Key, encoding, own)
   }
 }

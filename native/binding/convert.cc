@@ -3,6 +3,8 @@
 
 #include <cstring>
 
+#include "core/util/ascii.h"
+
 namespace varve::binding {
 
 namespace {
@@ -14,8 +16,10 @@ constexpr size_t kHandOverBytesMin = 64 << 10;
 
 napi_value MakeText(napi_env env, Slice text) {
   napi_value value = nullptr;
-  napi_create_string_utf8(env, text.data(), text.size(), &value);
-  return value;
+  const napi_status made = IsAscii(text)
+                               ? napi_create_string_latin1(env, text.data(), text.size(), &value)
+                               : napi_create_string_utf8(env, text.data(), text.size(), &value);
+  return made == napi_ok ? value : nullptr;
 }
 
 napi_value MakeBuffer(napi_env env, Slice bytes) {

@@ -1,5 +1,5 @@
 // Reads many keys in one call. Short values are copied into buffers of the caller (slabs), and long
-// ones into new Buffers.
+// ones into new Buffers or strings.
 #include <cstring>
 #include <utility>
 #include <vector>
@@ -30,8 +30,8 @@ struct ManyRequest {
   uint64_t value_bytes_max = 0;
   int32_t* sizes = nullptr;
   std::string prefix;
-  bool creates_buffers = false;
-  std::vector<std::pair<size_t, napi_value>> buffers;  // with the numbers of their keys
+  napi_value (*make_own)(napi_env, Slice) = nullptr;
+  std::vector<std::pair<size_t, napi_value>> own;  // with the numbers of their keys
   size_t long_bytes = 0;
   // The next key, its offset in `keys`, and where the next value goes.
   size_t next = 0, key_at = 0, slab = 0, slab_at = 0;
@@ -84,8 +84,8 @@ Status AnswerKey(ManyRequest* request, size_t i, const LookupScratch& scratch, b
   const bool is_long = answer.size > request->value_bytes_max;
   *full = is_long && request->long_bytes >= kManyLongBytesMax;
   if (*full) return Status::Ok();
-  const bool is_own = is_long && request->creates_buffers && answer.size >= kOwnBytesMin &&
-                      answer.size <= kOwnBytesMax;
+  const bool is_own =
+      is_long && request->make_own && answer.size >= kOwnBytesMin && answer.size <= kOwnBytesMax;
   BlockPin pin;
   if (!scratch.slabs.empty() && (!is_long || is_own)) {
     VARVE_TRY(LoadValue(*request->view, scratch.keys[i].key, scratch.results[i],
@@ -99,7 +99,7 @@ Status AnswerKey(ManyRequest* request, size_t i, const LookupScratch& scratch, b
   } else if (IsTyped(scratch.results[i].kind)) {
     *size = kTyped;
   } else if (is_long) {
-    if (is_own) request->buffers.emplace_back(request->next, MakeBuffer(request->env, value));
+    if (is_own) request->own.emplace_back(request->next, request->make_own(request->env, value));
     request->long_bytes += answer.size;
     *size = kTooLong - static_cast<int32_t>(answer.size);
   } else if (CopyToSlab(request, value, scratch)) {
@@ -140,7 +140,7 @@ bool ReadSlabs(napi_env env, LookupScratch* scratch) {
 }
 
 // Reads all arguments except for the engine and the slabs. False: an exception is pending.
-bool ReadRequest(napi_env env, Arguments<13>* arguments, ManyRequest* request) {
+bool ReadRequest(napi_env env, Arguments<14>* arguments, ManyRequest* request) {
   size_t key_sizes = 0, sizes = 0;
   request->prefix = SpacePrefix(arguments->Integer(1, "space", kSpaceMax));
   request->keys = arguments->Bytes(2, "keys", &request->keys_bytes);
@@ -149,7 +149,10 @@ bool ReadRequest(napi_env env, Arguments<13>* arguments, ManyRequest* request) {
   request->count = arguments->Integer(5, "count");
   request->value_bytes_max = arguments->Integer(10, "valueBytesMax", kValueBytesMax);
   request->sizes = arguments->Int32Array(11, "sizes", &sizes);
-  request->creates_buffers = !arguments->IsUndefined(12);
+  if (!arguments->IsUndefined(12)) {
+    request->make_own = MakeBuffer;
+    if (arguments->Boolean(13, "asText")) request->make_own = MakeText;
+  }
   if (arguments->failed()) return false;
   if (request->count > key_sizes || request->count > sizes || request->next > request->count) {
     ThrowInvalid(env, "count",
@@ -163,7 +166,7 @@ bool ReadRequest(napi_env env, Arguments<13>* arguments, ManyRequest* request) {
 }
 
 napi_value GetMany(napi_env env, napi_callback_info info) {
-  Arguments<13> arguments(env, info);
+  Arguments<14> arguments(env, info);
   LookupScratch* scratch = &arguments.environment().scratch();
   Engine* engine = arguments.Handle<Engine>(0, "engine");
   if (!engine) return nullptr;
@@ -183,8 +186,8 @@ napi_value GetMany(napi_env env, napi_callback_info info) {
   scratch->Recycle();
   if (!status.ok()) return Throw(env, status);
   // This comes last, because it may run JavaScript.
-  for (const auto& [key, buffer] : request.buffers) {
-    if (napi_set_element(env, arguments[12], static_cast<uint32_t>(key), buffer) != napi_ok) {
+  for (const auto& [key, value] : request.own) {
+    if (napi_set_element(env, arguments[12], static_cast<uint32_t>(key), value) != napi_ok) {
       return ThrowInvalid(env, "own", "must be an array");
     }
   }

@@ -4,7 +4,6 @@
 #include "binding/convert.h"
 #include "binding/exports.h"
 #include "binding/look_up.h"
-#include "core/util/ascii.h"
 #include "core/util/prefetch.h"
 
 namespace varve::binding {
@@ -48,12 +47,7 @@ napi_value GetText(napi_env env, napi_callback_info info) {
   if (!LookUp(env, &arguments, SIZE_MAX, &result, &answer)) return nullptr;
   if (answer.code != kFound) return MakeInteger(env, answer.code);
   if (IsTyped(result.kind)) return MakeInteger(env, kTyped);
-  const Slice value = answer.value;
-  napi_value text = nullptr;
-  const napi_status made = IsAscii(value)
-                               ? napi_create_string_latin1(env, value.data(), value.size(), &text)
-                               : napi_create_string_utf8(env, value.data(), value.size(), &text);
-  if (made == napi_ok) return text;
+  if (const napi_value text = MakeText(env, answer.value)) return text;
   return Throw(env, Status(Code::kTooLarge, "the value is too long for a string"));
 }
 

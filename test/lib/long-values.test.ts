@@ -82,3 +82,16 @@ test('a scan of long values lets the event loop go on', async () => {
   // Copying 64 MB takes at least ten milliseconds, and the event loop is blocked for about one millisecond at a time.
   expect(turns - before).toBeGreaterThan(3)
 })
+
+test.each(['utf8', 'json'] as const)('getMany looks a long value in %s up once', async (valueEncoding) => {
+  await using db = await open(scratch(), { valueEncoding, largeValueBytes: 0 })
+  const values = ['a', 'é', '🌊'].map((letter) => letter.repeat(10_000))
+  for (const [i, value] of values.entries()) await db.put(keyOf(i), value)
+  await db.flush()
+  const lookups = () => db.stats().reads.cacheHits + db.stats().reads.cacheMisses
+  const keys = values.map((_, i) => keyOf(i))
+  await db.getMany(keys)
+  const before = lookups()
+  expect(await db.getMany(keys)).toEqual(values)
+  expect(lookups() - before).toBe(values.length)
+})
