@@ -59,7 +59,7 @@ async function lmdb(path) {
 
 async function sqlite(path) {
   // `compare` has installed it there.
-  const Database = createRequire(new URL('../../.cache/sqlite/package.json', import.meta.url))('better-sqlite3')
+  const Database = createRequire(`${import.meta.dirname}/../../.cache/sqlite/`)('better-sqlite3')
   const db = new Database(`${path}.sqlite`)
   db.pragma('journal_mode = WAL')
   db.exec('CREATE TABLE IF NOT EXISTS entries (key TEXT PRIMARY KEY, json TEXT)')
