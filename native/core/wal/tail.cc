@@ -21,7 +21,7 @@ Status SegmentTail::Open(FileSystem* fs, const ReplaySegment& listed, uint64_t i
   return Status::Ok();
 }
 
-SegmentTail::SegmentTail(ListedSegment segment, uint64_t index)
+SegmentTail::SegmentTail(ListedSegment&& segment, uint64_t index)
     : file_(std::move(segment.file)),
       life_(segment.header.identity.life),
       offset_(segment.header_bytes()),

@@ -15,7 +15,7 @@ class SegmentTail {
   // *tail stays null if the segment has not begun, or begins later than the entry after `index`.
   static Status Open(FileSystem* fs, const ReplaySegment& listed, uint64_t index,
                      std::unique_ptr<SegmentTail>* tail);
-  SegmentTail(ListedSegment segment, uint64_t index);
+  SegmentTail(ListedSegment&& segment, uint64_t index);
 
   struct Progress {
     LogPosition last;  // of the last applied entry; index 0: there is none
