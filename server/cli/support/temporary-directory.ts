@@ -7,6 +7,16 @@ const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 const exitBy = (signal: (typeof signals)[number]): never => process.exit(128 + constants.signals[signal])
 
+// After a signal, the threads of a database may still add files. The retries of rmSync do not list the directory again.
+function removeAll(path: string, attempts = 10): void {
+  try {
+    rmSync(path, { recursive: true, force: true, maxRetries: 3 })
+  } catch (error) {
+    if (attempts === 1 || (error as NodeJS.ErrnoException).code !== 'ENOTEMPTY') throw error
+    removeAll(path, attempts - 1)
+  }
+}
+
 export class TemporaryDirectory {
   readonly path: string
 
@@ -18,8 +28,7 @@ export class TemporaryDirectory {
 
   readonly remove = (): void => {
     process.off('exit', this.remove)
-    // After a signal, the threads of a database may still add files.
-    rmSync(this.path, { recursive: true, force: true, maxRetries: 3 })
+    removeAll(this.path)
     for (const signal of signals) process.off(signal, exitBy)
   }
 }
