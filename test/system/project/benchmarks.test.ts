@@ -70,7 +70,13 @@ test('micro: every file of bench/micro', async () => {
 
 test('gaps, and a picture of its results and those of the manual', async () => {
   await trial('gaps')
-  const args = ['bench/run.mjs', 'picture', at('gaps.json'), 'bench/results/sizes-100.jsonl', `--out=${at('peers.svg')}`]
+  const args = [
+    'bench/run.mjs',
+    'picture',
+    at('gaps.json'),
+    'bench/results/sizes-100.jsonl',
+    `--out=${at('peers.svg')}`
+  ]
   expect(await runNode(args)).toMatchObject({ code: 0, stderr: '' })
   expect(readFileSync(at('peers.svg'), 'utf8')).toContain('<svg')
 })

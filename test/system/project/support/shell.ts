@@ -19,7 +19,8 @@ export const pathsUnder = (folder: string, pattern: RegExp): string[] =>
 export async function sh(line: string, env: Readonly<Record<string, string>> = {}, cwd = root): Promise<Ended> {
   // A nested test run must not report into the files of this one.
   const own = { VARVE_TEST_SUMMARY: '', VARVE_SKIP_REPORT: '' }
-  const child = tracked(spawn('bash', ['-c', line], { cwd, env: { ...process.env, ...own, ...env } }))
+  // With a socket as its input, bash may read ~/.bashrc, whose PATH would put real programs before the mocks.
+  const child = tracked(spawn('bash', ['--norc', '-c', line], { cwd, env: { ...process.env, ...own, ...env } }))
   child.stdin.end()
   const said = { stdout: '', stderr: '' }
   for (const stream of ['stdout', 'stderr'] as const) {
