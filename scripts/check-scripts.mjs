@@ -37,7 +37,11 @@ const commands = [
 function check([command, expected]) {
   const began = performance.now()
   const env = { ...process.env, VARVE_TEST_SUMMARY: '' }
-  const { status, stdout, stderr } = spawnSync('bash', ['-c', command], { cwd: inRoot(), encoding: 'utf8', env })
+  const { status, stdout, stderr } = spawnSync('bash', ['--norc', '-c', command], {
+    cwd: inRoot(),
+    encoding: 'utf8',
+    env
+  })
   const passed = expected.test(stdout)
   console.log(
     `scripts: ${passed ? 'ok    ' : 'FAILED'} ${command}, ${((performance.now() - began) / 1000).toFixed(1)} s`

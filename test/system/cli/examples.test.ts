@@ -184,7 +184,7 @@ async function runHere(line: string, input: string): Promise<Ended> {
 
 async function runInBash(line: string, input = ''): Promise<Ended> {
   const options = { cwd: work, env: { ...process.env, ...env } }
-  const child = tracked(spawn('bash', ['-c', `set -o pipefail\n${line}`], options))
+  const child = tracked(spawn('bash', ['--norc', '-c', `set -o pipefail\n${line}`], options))
   child.stdin.on('error', () => {})
   child.stdin.end(input)
   let [stdout, stderr] = ['', '']
@@ -314,7 +314,7 @@ const shapeOf = (text: string): string => text.replace(/\d+(\.\d+)?/g, '0').repl
 describe('completion', () => {
   const complete = (...words: string[]) => {
     const script = `${completionScript('bash', commands)}\nCOMP_WORDS=("$@"); COMP_CWORD=$(($#-1)); _varve; echo "\${COMPREPLY[@]}"`
-    const { stdout, stderr } = spawnSync('bash', ['-c', script, 'bash', ...words], { encoding: 'utf8' })
+    const { stdout, stderr } = spawnSync('bash', ['--norc', '-c', script, 'bash', ...words], { encoding: 'utf8' })
     expect(stderr).toBe('')
     return stdout.trim().split(' ')
   }

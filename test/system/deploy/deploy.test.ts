@@ -102,7 +102,7 @@ interface Options {
 }
 
 function deploy(line: string, { input = '', path = `${bin}:${system}` }: Options = {}) {
-  const { status, stdout, stderr } = spawnSync('bash', ['-c', `scripts/deploy.sh ${line}`], {
+  const { status, stdout, stderr } = spawnSync('bash', ['--norc', '-c', `scripts/deploy.sh ${line}`], {
     cwd: root,
     encoding: 'utf8',
     input,

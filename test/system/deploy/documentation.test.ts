@@ -12,7 +12,7 @@ const blocks = [...page.matchAll(/```sh\n([\s\S]*?)```/g)].map(([, text]) => tex
 const needs = (block: string): boolean => /^# needs an? (AWS account|Kubernetes cluster|Docker engine)\n/.test(block)
 
 function run(script: string, cwd: string) {
-  const { status, stderr } = spawnSync('bash', ['-e', '-c', script], { cwd, encoding: 'utf8' })
+  const { status, stderr } = spawnSync('bash', ['--norc', '-e', '-c', script], { cwd, encoding: 'utf8' })
   return { status, stderr }
 }
 

@@ -11,7 +11,7 @@ let port = 0
 
 /** Runs a command line in the clone, as a shell does. */
 function sh(line: string, env: Readonly<Record<string, string>> = {}) {
-  const { status, stdout, stderr } = spawnSync('bash', ['-c', line], {
+  const { status, stdout, stderr } = spawnSync('bash', ['--norc', '-c', line], {
     cwd: root,
     encoding: 'utf8',
     env: { ...process.env, XDG_CONFIG_HOME: directory.path, ...env }
@@ -23,7 +23,7 @@ const cli = (line: string) => sh(`./build/cli/kvstore-cli ${line}`)
 
 /** Starts a program and waits until it says something. */
 async function start(line: string, env: Readonly<Record<string, string>>, ready: string): Promise<ChildProcess> {
-  const child = tracked(spawn('bash', ['-c', `exec ${line}`], { cwd: root, env: { ...process.env, ...env } }))
+  const child = tracked(spawn('bash', ['--norc', '-c', `exec ${line}`], { cwd: root, env: { ...process.env, ...env } }))
   let said = ''
   await new Promise<void>((resolve, reject) => {
     child.stdout.on('data', (text) => {

@@ -1,0 +1,18 @@
+import { readdirSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { runNode, temporaryDirectory } from '../../support/varve.ts'
+
+test('a temporary directory is removed although a file is added after it was listed', async () => {
+  using parent = temporaryDirectory()
+  const program = `const fs = require('node:fs')
+    const { unlinkSync } = fs
+    fs.unlinkSync = (path) => {
+      if (String(path).endsWith('first')) fs.writeFileSync(path + '-late', '')
+      unlinkSync(path)
+    }
+    import('./dist/server/cli/support/temporary-directory.js').then(({ TemporaryDirectory }) => {
+      fs.writeFileSync(new TemporaryDirectory(process.argv[1]).path + '/first', '')
+    })`
+  expect(await runNode(['-e', program, parent.path])).toMatchObject({ code: 0, stderr: '' })
+  expect(readdirSync(parent.path)).toEqual([])
+})
