@@ -9,8 +9,7 @@
 // Needs Debian's etcd-server, nghttp2-client and redis-tools.
 
 import { spawnSync } from 'node:child_process'
-import { steadyPorts } from '../scripts/support/ports.mjs'
-import { isThere, makeRequest, revisionOf, runLoad, startEtcd } from './support/etcd.mjs'
+import { isThere, makeRequest, revisionOf, runLoad, startThree } from './support/etcd.mjs'
 import { withNodes } from './support/nodes.mjs'
 import { floor as atLeast, hundredths, median } from './support/report.mjs'
 import { sized } from './support/trial.mjs'
@@ -69,7 +68,7 @@ export async function run({ directory, entries }) {
     console.log('skipped: cluster (etcd-server, nghttp2-client or redis-tools is not installed)')
     return { figures: {} }
   }
-  const etcd = await startEtcd(directory, await steadyPorts(6))
+  const etcd = await startThree(directory)
   try {
     return await withNodes(directory, async (nodes) => {
       const leader = await nodes.leader()

@@ -8,11 +8,11 @@
 //   PutResponse       header 1                      RangeResponse   header 1 · kvs 2, each with a value 5
 //   ResponseHeader    member 2 · revision 3         StatusResponse  header 1 · leader 4
 
-import { spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
+import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { connect } from 'node:http2'
 import { join } from 'node:path'
+import { hasEtcd, startEtcd } from '../../scripts/support/etcd.mjs'
 
 const lengthDelimited = 2
 const varintWire = 0
@@ -108,31 +108,15 @@ async function untilAnswers(port) {
   }
 }
 
-export const isThere = () => ['etcd', 'h2load'].every((name) => spawnSync(name, ['--version']).status === 0)
+export const isThere = () => hasEtcd() && spawnSync('h2load', ['--version']).status === 0
 
-/** Stops processes, and waits until they have ended. */
-function stopAll(children) {
-  for (const { child } of children) child.kill('SIGTERM')
-  return Promise.all(children.map(({ ended }) => ended))
-}
-
-/** Starts three members. `ports` has three ports for clients, then three for the traffic between the members. */
-export async function startEtcd(directory, ports) {
-  const members = [0, 1, 2].map((i) => ({ name: `m${i}`, client: ports[i], peer: `http://127.0.0.1:${ports[i + 3]}` }))
-  const cluster = members.map(({ name, peer }) => `${name}=${peer}`).join(',')
-  const children = members.map(({ name, client, peer }) => {
-    const url = `http://127.0.0.1:${client}`
-    const places = ['--listen-client-urls', url, '--advertise-client-urls', url]
-    const peers = ['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer, '--initial-cluster', cluster]
-    const args = ['--name', name, '--data-dir', join(directory, `etcd-${name}`), ...places, ...peers]
-    const child = spawn('etcd', [...args, '--log-level', 'error'], { stdio: 'ignore' })
-    return { child, ended: once(child, 'exit') }
-  })
-  const stop = () => stopAll(children)
+/** Starts three members, and returns the client ports of the leader and of a follower. */
+export async function startThree(directory) {
+  const { members, stop } = await startEtcd(directory, { size: 3 })
   try {
-    const statuses = await Promise.all(members.map(({ client }) => untilAnswers(client)))
+    const statuses = await Promise.all(members.map(({ port }) => untilAnswers(port)))
     const leads = statuses.findIndex((status) => fieldsOf(status.get(1)).get(2) === status.get(4))
-    return { leader: members[leads].client, follower: members[(leads + 1) % 3].client, stop }
+    return { leader: members[leads].port, follower: members[(leads + 1) % 3].port, stop }
   } catch (error) {
     await stop()
     throw error

@@ -1,6 +1,6 @@
 // Counters: programs that increment a key and read it back without a pause, through client libraries in their default
 // settings. The programs themselves repeat nothing, and note every call that fails.
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -12,6 +12,7 @@ import { atEnd } from '../../../server/support/served.ts'
 import { skipUnless } from '../../../support/skip.ts'
 import { tracked } from '../../../support/varve.ts'
 import { startBalancer } from './balancer.ts'
+import { installRedisPy, pythonEnv } from './redis-py.ts'
 
 /** Returns the result of the increment, and the value that is read afterwards. */
 type Step = (key: string) => Promise<readonly [number, number]>
@@ -46,7 +47,10 @@ async function nodeRedis(client: NodeRedis): Promise<Step> {
 
 async function redisPy(kind: string, ports: readonly number[]): Promise<Step> {
   const script = fileURLToPath(new URL('redis-py.py', import.meta.url))
-  const child = spawn('python3', [script, kind, ...ports.map(String)], { stdio: ['pipe', 'pipe', 'inherit'] })
+  const child = spawn('python3', [script, kind, ...ports.map(String)], {
+    env: pythonEnv,
+    stdio: ['pipe', 'pipe', 'inherit']
+  })
   tracked(child)
   atEnd(() => void child.kill())
   // The end of the program is reported by the missing answer.
@@ -60,7 +64,6 @@ async function redisPy(kind: string, ports: readonly number[]): Promise<Step> {
   }
 }
 
-const hasRedisPy = spawnSync('python3', ['-c', 'import redis; assert redis.VERSION[0] >= 6']).status === 0
 const ofPython: readonly Library[] = [
   ['redis-py Cluster', (ports) => redisPy('cluster', ports)],
   ['redis-py Sentinel', (ports) => redisPy('sentinel', ports)]
@@ -73,7 +76,7 @@ export const libraries: readonly Library[] = [
   ),
   ['node-redis 6 Cluster', (ports) => nodeRedis(createCluster6(rootsOf(ports)))],
   ['node-redis 5 Cluster', (ports) => nodeRedis(createCluster5(rootsOf(ports)))],
-  ...(skipUnless('redis-py', hasRedisPy, 'needs redis-py 6 or later: pip install redis') ? ofPython : [])
+  ...(skipUnless('redis-py', installRedisPy(), 'needs python3 with pip, and PyPI') ? ofPython : [])
 ]
 
 /** node-redis with each of the settings that docs/cluster/cluster-clients.md gives for the loss of the leader. */

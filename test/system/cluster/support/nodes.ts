@@ -1,4 +1,4 @@
-// ClusterProcesses: three processes of `varve serve` that form a cluster with production timeouts. They can be killed,
+// ClusterProcesses: processes of `varve serve` that form a cluster with production timeouts. They can be killed,
 // paused, resumed and restarted.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -27,6 +27,10 @@ export interface Access {
 }
 
 export interface ClusterOptions extends Access {
+  /** The number of nodes; 3 if it is missing. */
+  readonly size?: number
+  /** The port at which the others reach a node that listens for them on this one. */
+  readonly relay?: ((peerPort: number, id: number) => Promise<number>) | undefined
   /** Additional lines for the configuration of each node. */
   readonly yaml?: string | ((id: number) => string)
   /** Additional keys of the sections `server` and `storage`. */
@@ -55,8 +59,10 @@ export class ClusterProcesses {
     this.#access = access
   }
 
-  /** Resolves when all three nodes are serving. */
+  /** Resolves when all nodes are serving. */
   static async start({
+    size = 3,
+    relay,
     yaml = '',
     directoryOf,
     login,
@@ -66,14 +72,18 @@ export class ClusterProcesses {
     storage = ''
   }: ClusterOptions = {}): Promise<ClusterProcesses> {
     const directory = mkdtempSync(join(tmpdir(), 'varve-cluster-'))
-    const [client, peer] = await steadyPorts(6).then((ports) => [ports.slice(0, 3), ports.slice(3)] as const)
+    const ports = await steadyPorts(2 * size)
+    const [client, peer] = [ports.slice(0, size), ports.slice(size)]
+    const dialled = await Promise.all(peer.map((port, i) => relay?.(port, i + 1) ?? port))
     const nodes = client.map((port, i): Node => {
       const id = i + 1
       const data = directoryOf?.(id) ?? join(directory, `data${id}`)
-      const others = peer.filter((each) => each !== peer[i]).map((each) => `{ host: 127.0.0.1, port: ${each} }`)
+      const others = dialled
+        .filter((_, other) => other !== i || size === 1)
+        .map((each) => `{ host: 127.0.0.1, port: ${each} }`)
       const text = `node: { id: ${id}, role: ${id === 1 ? 'leader' : 'follower'} }
 server: { port: ${port}, ${server?.(id) ?? ''} }
-replication: { port: ${peer[i]} }
+replication: { port: ${peer[i]}${relay ? `, advertise: "127.0.0.1:${dialled[i]}"` : ''} }
 peers: [${others.join(', ')}]
 storage: { data_dir: ${data}, ${storage} }
 ${typeof yaml === 'string' ? yaml : yaml(id)}`

@@ -1,0 +1,92 @@
+// ShardProcesses: etcd, and groups of `varve serve` processes that `varve shards` turns into a sharded cluster.
+import { hasEtcd, startEtcd } from '../../../../scripts/support/etcd.mjs'
+import type { ShardMap } from '../../../../server/topology/shards/map.ts'
+import { skipUnless } from '../../../support/skip.ts'
+import { temporaryDirectory, varve } from '../../../support/varve.ts'
+import { type ClusterOptions, ClusterProcesses, type Node } from '../../cluster/support/nodes.ts'
+import { RawConnection, requestOf } from '../../cluster/support/raw-connection.ts'
+
+export const canShard = (): boolean => skipUnless('etcd', hasEtcd(), 'needs the Debian package etcd-server')
+
+export interface ShardsOptions {
+  /** The number of members of each group, by its name. */
+  readonly groups: Readonly<Record<string, number>>
+  readonly optionsOf?: (name: string) => ClusterOptions & { readonly yaml?: string }
+}
+
+/** The reply of one node as RESP, without redirects and retries. */
+export async function askNode({ port }: Pick<Node, 'port'>, ...words: readonly string[]): Promise<string | undefined> {
+  const connection = await RawConnection.open(port, 0)
+  return connection?.ask(requestOf(...words)).finally(() => connection.close())
+}
+
+export class ShardProcesses {
+  readonly etcd: Awaited<ReturnType<typeof startEtcd>>
+  readonly groups = new Map<string, ClusterProcesses>()
+  readonly #directory: Disposable
+
+  private constructor(etcd: ShardProcesses['etcd'], directory: Disposable) {
+    this.etcd = etcd
+    this.#directory = directory
+  }
+
+  /** Resolves when all groups are serving, each as a cluster of its own. */
+  static async start({ groups, optionsOf }: ShardsOptions): Promise<ShardProcesses> {
+    const directory = temporaryDirectory()
+    const shards = new ShardProcesses(await startEtcd(directory.path), directory)
+    const starts = Object.entries(groups).map(async ([name, size]) => {
+      const options = optionsOf?.(name)
+      const yaml = `shards: { etcd_endpoints: ${JSON.stringify(shards.etcd.endpoints)} }\n${options?.yaml ?? ''}`
+      return [name, await ClusterProcesses.start({ ...options, size, yaml })] as const
+    })
+    const outcomes = await Promise.allSettled(starts)
+    for (const outcome of outcomes) if (outcome.status === 'fulfilled') shards.groups.set(...outcome.value)
+    const failure = outcomes.find((outcome) => outcome.status === 'rejected')
+    if (failure === undefined) return shards
+    await shards[Symbol.asyncDispose]()
+    throw failure.reason
+  }
+
+  get nodes(): readonly Node[] {
+    return [...this.groups.values()].flatMap(({ nodes }) => nodes)
+  }
+
+  group(name: string): ClusterProcesses {
+    const group = this.groups.get(name)
+    if (group === undefined) throw new Error(`There is no group "${name}".`)
+    return group
+  }
+
+  /** The first member of a group, by default of the first group. */
+  node(name?: string): Node {
+    return (name === undefined ? this : this.group(name)).nodes[0] as Node
+  }
+
+  /** Runs `varve shards`, and returns its output. Rejects if it fails. */
+  async run(args: readonly string[], { port }: Node = this.node()): Promise<string> {
+    const { code, stdout, stderr } = await varve(['shards', ...args, '--port', String(port)])
+    if (code !== 0) throw new Error(`varve shards ${args.join(' ')} ended with ${code}:\n${stdout}${stderr}`)
+    return stdout
+  }
+
+  add(name: string): Promise<string> {
+    return this.run(['add', `127.0.0.1:${this.node(name).port}`, '--name', name])
+  }
+
+  /** Makes all groups shards. The first one has all slots until `rebalance` runs. */
+  async join(): Promise<void> {
+    const [first = '', ...others] = this.groups.keys()
+    await this.run(['init', '--name', first])
+    for (const name of others) await this.add(name)
+  }
+
+  async map(node: Node = this.node()): Promise<ShardMap> {
+    const reply = (await askNode(node, 'VARVE.SHARDS', 'MAP')) ?? ''
+    return JSON.parse(reply.slice(reply.indexOf('\n'))).map
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([this.etcd.stop(), ...[...this.groups.values()].map((group) => group[Symbol.asyncDispose]())])
+    this.#directory[Symbol.dispose]()
+  }
+}
