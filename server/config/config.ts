@@ -15,6 +15,24 @@ interface ReadsConfig {
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
+export interface EtcdConfig {
+  /** Empty: etcd is not used. */
+  readonly endpoints: readonly string[]
+  /** It ends with a slash. */
+  readonly prefix: string
+  readonly user?: string | undefined
+  readonly password?: string | undefined
+  /** Paths of files. */
+  readonly ca?: string | undefined
+  readonly cert?: string | undefined
+  readonly key?: string | undefined
+}
+
+export interface ShardsConfig {
+  readonly etcd: EtcdConfig
+  readonly moveBytesPerSecond: number
+}
+
 export interface ServerConfig {
   readonly node: { readonly id: number; readonly role: 'leader' | 'follower' }
   readonly server: {
@@ -46,6 +64,7 @@ export interface ServerConfig {
     readonly reads: ReadsConfig
     readonly writes: 'auto' | 'reject' | 'forward'
   }
+  readonly shards: ShardsConfig
   /** Where a value is undefined, the engine uses its default. */
   readonly storage: {
     readonly dataDir: string
@@ -131,6 +150,7 @@ export function configOf(values: Values): ServerConfig {
       reads: readsOf(values),
       writes: values['cluster.writes']
     },
+    shards: shardsOf(values),
     storage: {
       dataDir: values['storage.data_dir'],
       cacheBytes: values['storage.cache_size'],
@@ -161,6 +181,19 @@ export function configOf(values: Values): ServerConfig {
     limits: limitsOf(values)
   })
 }
+
+const shardsOf = (values: Values): ShardsConfig => ({
+  etcd: {
+    endpoints: values['shards.etcd_endpoints'] ?? [],
+    prefix: values['shards.etcd_prefix'].replace(/\/*$/, '/'),
+    user: values['shards.etcd_user'],
+    password: values['shards.etcd_password'],
+    ca: values['shards.etcd_ca'],
+    cert: values['shards.etcd_cert'],
+    key: values['shards.etcd_key']
+  },
+  moveBytesPerSecond: values['shards.move_rate'] ?? 32 * 2 ** 20
+})
 
 const limitsOf = (values: Values): ServerConfig['limits'] => ({
   connectionsMax: values['limits.connections'],

@@ -13,6 +13,7 @@ import {
   integer,
   longDuration,
   oneOf,
+  originList,
   path,
   peers,
   port,
@@ -101,6 +102,18 @@ const keys = {
     'auto',
     'what a follower does with writes. `forward`: it hands them to the leader; `reject`: it names the leader; `auto`: it forwards those of the Redis protocol'
   ),
+  'shards.etcd_endpoints': optional(
+    originList,
+    'URLs of the members of etcd, which only [shards](cluster/shards.md) need'
+  ),
+  'shards.etcd_prefix': key(text, '/varve', 'prefix of the keys in etcd; each sharded cluster needs its own'),
+  'shards.etcd_user': optional(text, 'user of etcd that may read and write below the prefix'),
+  'shards.etcd_password': secret('password of `shards.etcd_user`'),
+  'shards.etcd_password_file': optional(path, 'file that contains the password for etcd'),
+  'shards.etcd_ca': optional(path, 'file of the CA that signs the certificates of etcd; default: the CAs of Node.js'),
+  'shards.etcd_cert': optional(path, 'file of the client certificate for etcd'),
+  'shards.etcd_key': optional(path, 'file of the private key of that certificate'),
+  'shards.move_rate': optional(rate, 'bytes per second for each move of slots; default: 32 MiB'),
   'storage.data_dir': key(path, './data', 'directory of the data'),
   'storage.cache_size': optional(cacheSize, 'block cache; default: 1/8 of the memory, from 64 MiB to 4 GiB'),
   'storage.durability': key(

@@ -58,7 +58,7 @@ export function loadConfig({
   if (expiries?.value === true && !settings.get('storage.history')?.value) {
     faults.push(`${expiries.origin}: storage.log_expiries needs storage.history, for example 256MiB.`)
   }
-  faults.push(...listeningFaults(settings, program === undefined))
+  faults.push(...listeningFaults(settings, program === undefined), ...etcdFaults(settings))
   if (faults.length > 0) return { ok: false, faults }
   const values = Object.fromEntries([...settings].map(([name, { value }]) => [name, value]))
   const notes = [...fromFile.notes, ...fromEnv.notes]
@@ -76,6 +76,21 @@ function listeningFaults(settings: ReadonlyMap<KeyName, Setting>, mustListen: bo
       : []
   const fault = socketPathFault(socket.value)
   return fault === undefined ? [] : [`${socket.origin}: ${fault}`]
+}
+
+function etcdFaults(settings: ReadonlyMap<KeyName, Setting>): string[] {
+  const given = (name: string): Setting | undefined =>
+    [name, `${name}_file`].map((key) => settings.get(`shards.etcd_${key}` as KeyName)).find((one) => one?.value)
+  const needs = (name: string, what: string): string[] => {
+    const origin = given(name)?.origin
+    return origin === undefined ? [] : [`${origin}: shards.etcd_${name} needs ${what}.`]
+  }
+  // The password may come from a variable that `varve config check` does not see.
+  const faults = Object.entries({ password: 'user', cert: 'key', key: 'cert' }).flatMap(([name, other]) =>
+    given(other) === undefined ? needs(name, `shards.etcd_${other}`) : []
+  )
+  if (!String(given('endpoints')?.value).includes('http://')) return faults
+  return [...faults, ...['ca', 'cert'].flatMap((name) => needs(name, 'endpoints that begin with https://'))]
 }
 
 /** No reader has seen the secrets that come from files. */

@@ -60,6 +60,22 @@ export const bucketUrl: Reader<string> = checked('s3://bucket/prefix or file:///
 
 export const httpUrl: Reader<string> = checked('a URL such as https://s3.example.com', (url) => parseHttpUrl('', url))
 
+function originOf(given: unknown): string | undefined {
+  if (typeof given !== 'string' || !URL.canParse(given)) return undefined
+  const { protocol, origin, href } = new URL(given)
+  return ['http:', 'https:'].includes(protocol) && href === `${origin}/` ? origin : undefined
+}
+
+/** A list of URLs, or a text that separates them by commas. */
+export const originList: Reader<readonly string[]> = {
+  what: 'URLs such as https://etcd1:2379, with a scheme and without a path or a login',
+  read: (value) => {
+    const given = typeof value === 'string' ? value.replace(/,\s*$/, '').split(',') : value
+    const origins = Array.isArray(given) ? given.map(originOf) : [undefined]
+    return origins.every((origin) => origin !== undefined) ? origins : undefined
+  }
+}
+
 export const encryptionKey: Reader<string> = checked('32 bytes in hex or base64 (openssl rand -hex 32)', (key) =>
   parseKey(key)
 )
