@@ -21,15 +21,14 @@ export interface Operation {
   readonly kind: 'rebalance' | 'remove' | 'migrate'
   /** The shard that is removed. */
   readonly shard?: { readonly id: string; readonly name: string } | undefined
-  /** `leaving`: that shard is empty, and its removal cannot be cancelled. */
-  readonly state: 'running' | 'leaving' | 'done' | 'cancelled'
+  readonly state: 'running' | 'cancelling' | 'done' | 'cancelled'
   readonly moves: readonly PlannedMove[]
   readonly bytesPerSecond: number
   readonly startedAt: number
 }
 
 export const isActive = (operation: Pick<Operation, 'state'> | undefined): boolean =>
-  operation?.state === 'running' || operation?.state === 'leaving'
+  operation?.state === 'running' || operation?.state === 'cancelling'
 
 /** The id of the planned move of which a move is an attempt. */
 export const plannedIdOf = ({ id }: { readonly id: string }): string => id.split('.', 1)[0] ?? id

@@ -90,7 +90,7 @@ export type ShardChange = { readonly isDryRun?: boolean; readonly bytesPerSecond
 )
 
 export interface Entrance {
-  /** By default, the first free one of shard1, shard2 and so on. */
+  /** By default, shard1, shard2 and so on. */
   readonly name: string | undefined
   /** The cluster to join. Without it, the group becomes the first shard of a new one. */
   readonly map: ShardMap | undefined
@@ -118,7 +118,7 @@ export const isRefusal = (error: unknown): error is Refusal => error instanceof 
 /** All requests can be repeated without harm. */
 export interface ShardControl {
   readonly figures: ControlFigures
-  /** Asks the leaders of all shards, for at most 3 s. It needs no etcd. Undefined if the cluster is not sharded. */
+  /** Asks the leaders of all shards, for at most 2 s. It needs no etcd. Undefined if the cluster is not sharded. */
   status(): Promise<ShardsStatus | undefined>
   /** Makes this group a shard. It needs the leader. */
   enter(entrance: Entrance): Promise<Entered>

@@ -1,0 +1,94 @@
+// Agent: the leader of a shard answers the controller. It begins only moves of the operation in its own record, and only
+// while it has their slots at the planned epoch. So a deposed controller can order only what its successor would.
+import { randomBytes } from 'node:crypto'
+import { dataBytesOf } from '../../store/store.ts'
+import type { Fields } from '../../topology/peer-calls.ts'
+import { mergeMaps } from '../../topology/shards/map.ts'
+import { type Operation, plannedIdOf } from '../../topology/shards/operation.ts'
+import type { ShardRecord } from '../../topology/shards/record.ts'
+import { type ControlContext, notSharded, serially } from './context.ts'
+import { isAtSource, removedBy } from './progress.ts'
+import type { Report } from './survey.ts'
+
+/** The id of an attempt consists of the id of its planned move, its number and a random part. */
+function abortsOf({ ended, shardId }: ShardRecord): Report['aborts'] {
+  const aborted = ended.filter(({ outcome, sourceId }) => outcome === 'aborted' && sourceId === shardId)
+  return Object.fromEntries(
+    aborted.map((move) => [plannedIdOf(move), { count: Number(move.id.split('.')[1]), reason: move.reason }])
+  )
+}
+
+export class Agent {
+  readonly #context: ControlContext
+  readonly #inTurn = serially()
+  #refusal: string | undefined
+
+  constructor(context: ControlContext) {
+    this.#context = context
+    const handle = (name: string, answer: (fields: Fields) => Promise<unknown>): void =>
+      context.shards.calls.handle(`control.${name}`, async ({ fields }) => ({ fields: { ...((await answer(fields)) as Fields) } }))
+    handle('report', ({ serial, hasSizes }) => this.#report(Number(serial), hasSizes === true))
+    handle('announce', ({ operation }) => this.#inTurn(() => this.#adopt(operation as Operation)))
+    handle('begin', ({ id }) => this.#inTurn(() => this.#begin(String(id))))
+  }
+
+  /** For a shard that has been removed. The last one keeps its slots, and no other one may have any. */
+  async leave(): Promise<void> {
+    const { owned, move, shardId } = await this.#record()
+    const { shards, log } = this.#context
+    if (move !== undefined || (owned.length > 0 && shards.map?.shards.some(({ id }) => id !== shardId))) return
+    await shards.leave()
+    log.info('this group has left its sharded cluster')
+  }
+
+  /** The barrier keeps a deposed leader from answering with an old record. */
+  async #record(): Promise<ShardRecord> {
+    const { store } = this.#context
+    await store.reads.barrier()
+    const record = store.shard?.record
+    if (record === undefined) throw new Error(notSharded)
+    return record
+  }
+
+  async #report(knownSerial: number, hasSizes: boolean): Promise<Report> {
+    const { store, shards } = this.#context
+    const record = await this.#record()
+    const { owned, move, operation } = record
+    const serial = operation?.serial ?? 0
+    const { progress } = shards.moves
+    const report = { owned, move, progress, serial, refusal: this.#refusal, aborts: abortsOf(record), ...(serial > knownSerial && { operation }) }
+    if (!hasSizes) return report
+    const keys = (await store.databases.summaries()).reduce((sum, summary) => sum + summary.keys, 0)
+    return { ...report, keys, bytes: dataBytesOf(store) }
+  }
+
+  async #adopt(operation: Operation): Promise<void> {
+    const { store, shards } = this.#context
+    const removedIds = removedBy(operation)
+    const before = await this.#record()
+    if (removedIds.includes(before.shardId)) return this.leave()
+    if (operation.serial > (before.operation?.serial ?? 0)) {
+      this.#refusal = undefined
+      await store.shard?.change((record) => {
+        if (record === undefined || operation.serial <= (record.operation?.serial ?? 0)) return record
+        return { ...record, operation, map: mergeMaps(record.map, { ...record.map, removedIds }) }
+      })
+    }
+    const { move, shardId, operation: current } = await this.#record()
+    if (move?.sourceId !== shardId || move.step === 'cleaning') return
+    const isWanted = current?.moves.some(({ id, isCancelled }) => id === plannedIdOf(move) && !isCancelled)
+    if (!isWanted) await shards.moves.cancel(move.id)
+  }
+
+  async #begin(plannedId: string): Promise<void> {
+    const record = await this.#record()
+    const { operation, move, owned } = record
+    const planned = operation?.moves.find(({ id }) => id === plannedId)
+    if (operation?.state !== 'running' || planned === undefined || planned.isCancelled) return
+    if (move !== undefined || !isAtSource(planned, owned)) return
+    const { sourceId, targetId, slots } = planned
+    const id = [plannedId, (abortsOf(record)[plannedId]?.count ?? 0) + 1, randomBytes(4).toString('hex')].join('.')
+    const order = { id, sourceId, targetId, slots, bytesPerSecond: operation.bytesPerSecond }
+    this.#refusal = await this.#context.shards.moves.begin(order).then(() => undefined, (error: Error) => error.message)
+  }
+}

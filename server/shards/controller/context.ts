@@ -1,0 +1,37 @@
+// What the parts of the control of a sharded cluster work with.
+import type { ShardsConfig } from '../../config/config.ts'
+import type { Log } from '../../logging/log.ts'
+import type { Clock } from '../../net/clock.ts'
+import type { Store } from '../../store/store.ts'
+import type { ShardMap } from '../../topology/shards/map.ts'
+import { refusal } from '../../topology/shards/status.ts'
+import type { ShardsView } from '../../topology/shards/view.ts'
+import { leaderOf } from '../../topology/view.ts'
+
+export interface ControlContext {
+  readonly store: Store
+  readonly shards: Omit<ShardsView, 'control'>
+  readonly config: ShardsConfig
+  readonly clock: Clock
+  readonly log: Log
+}
+
+export const notSharded = 'This cluster has no shards. Run "varve shards init" first.'
+
+export function mapOf({ shards: { map } }: ControlContext): ShardMap {
+  if (map === undefined) throw refusal(notSharded)
+  return map
+}
+
+export const isLeader = ({ store: { cluster } }: ControlContext): boolean =>
+  cluster !== undefined && leaderOf(cluster)?.id === cluster.ownId
+
+/** Returns a function that runs its tasks one after the other. */
+export function serially(): <Result>(task: () => Promise<Result>) => Promise<Result> {
+  let last: Promise<unknown> = Promise.resolve()
+  return (task) => {
+    const result = last.then(task)
+    last = result.catch(() => {})
+    return result
+  }
+}

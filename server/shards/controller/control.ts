@@ -1,0 +1,133 @@
+// Control: ShardControl on any member. It sends changes on to the controller. A group without shards contacts etcd only
+// when it is asked to become one.
+import type { Fields } from '../../topology/peer-calls.ts'
+import { type Shard, slotsOfShard } from '../../topology/shards/map.ts'
+import { isActive, type Operation } from '../../topology/shards/operation.ts'
+import { sizeOf } from '../../topology/shards/slot-set.ts'
+import { type ControlFigures, type Entered, type Entrance, isRefusal, type Refusal, refusal, type ShardChange, type ShardControl, type ShardStatus, type ShardsStatus } from '../../topology/shards/status.ts'
+import { endpointOf } from '../../topology/view.ts'
+import { blameOf } from '../etcd/errors.ts'
+import { Etcd } from '../etcd/etcd.ts'
+import { Agent } from './agent.ts'
+import { type ControlContext, mapOf } from './context.ts'
+import { enter } from './entering.ts'
+import { controllerKey, holderIn } from './layout.ts'
+import { byName } from './plan.ts'
+import { Presence } from './presence.ts'
+import { statusOfOperation } from './progress.ts'
+import { type Survey, surveyShards } from './survey.ts'
+
+/** How long the release of the office may go on in the background after `close`. */
+const resignMsMax = 200
+const noController = 'The shards are electing their controller.'
+const passingCodes = ['NOT_LEADER', 'NO_LEADER', 'OUTCOME_UNKNOWN', 'BUSY']
+
+function refusalOf(error: unknown): Refusal {
+  if (isRefusal(error)) return error
+  const { message, code = '' } = error as NodeJS.ErrnoException
+  const blame = blameOf(error)
+  if (blame === undefined) return refusal(message, passingCodes.includes(code))
+  return refusal(`The shards cannot be changed without etcd. ${message}`, blame === 'member')
+}
+
+function statusOfShard({ id, name, members, leaderId }: Shard, { map, reports, errors }: Survey): ShardStatus {
+  const slots = slotsOfShard(map, id)
+  const leader = members.find((member) => member.id === leaderId)
+  const { keys, bytes, move, progress } = reports.get(id) ?? {}
+  const known = { id, name, slots, slotCount: sizeOf(slots), leader: leader && endpointOf(leader) }
+  return { ...known, isReachable: reports.has(id), error: errors.get(id), keys, bytes, move, progress }
+}
+
+export class Control implements ShardControl {
+  readonly #context: ControlContext
+  readonly #etcd: Etcd
+  readonly #agent: Agent
+  readonly #stops: readonly ((() => void) | undefined)[]
+  #presence: Presence | undefined
+
+  constructor(context: ControlContext) {
+    const { shards, store, config, clock } = context
+    this.#context = context
+    this.#etcd = new Etcd(config.etcd, clock)
+    this.#agent = new Agent(context)
+    shards.calls.handle('control.change', async ({ fields }) => ({ fields: await this.#answer(fields as ShardChange) }))
+    this.#stops = [shards.onChange(() => this.#follow()), store.cluster?.onChange(() => this.#follow())]
+    this.#follow()
+  }
+
+  get figures(): ControlFigures {
+    const presence = this.#presence
+    const operation = this.#context.store.shard?.record?.operation
+    return {
+      isEtcdAvailable: presence !== undefined && presence.error === undefined,
+      hasController: presence?.holder !== undefined,
+      isController: presence?.controller !== undefined,
+      operation: isActive(operation) ? operation : undefined
+    }
+  }
+
+  async status(): Promise<ShardsStatus | undefined> {
+    const { shards, config } = this.#context
+    const [{ ownId }, presence] = [shards, this.#presence]
+    if (ownId === undefined || presence === undefined) return undefined
+    const survey = await surveyShards(this.#context, true)
+    const operation = survey.operation && statusOfOperation(survey.operation, survey)
+    const { holder, error } = presence
+    return {
+      ownId,
+      map: survey.map,
+      shards: survey.map.shards.toSorted(byName).map((shard) => statusOfShard(shard, survey)),
+      ...(isActive(operation) ? { operation } : { lastOperation: operation }),
+      controller: holder && { shardId: holder.shardId, shard: holder.shard, member: holder.member },
+      etcd: { endpoints: config.etcd.endpoints, prefix: config.etcd.prefix, isAvailable: error === undefined, error }
+    }
+  }
+
+  enter(entrance: Entrance): Promise<Entered> {
+    return enter(this.#context, this.#etcd, entrance).catch((error) => Promise.reject(refusalOf(error)))
+  }
+
+  async change(change: ShardChange): Promise<Operation | undefined> {
+    const key = controllerKey(mapOf(this.#context).id)
+    const holder = holderIn(await this.#etcd.get(key).catch((error) => Promise.reject(refusalOf(error))))
+    if (holder === undefined) throw refusal(this.#presence?.error ?? noController, true)
+    const { fields } = await this.#context.shards.calls
+      .call(holder.shardId, 'control.change', { fields: change })
+      .catch(({ message }: Error) => {
+        throw refusal(`The controller in the shard ${holder.shard} does not answer: ${message}`, true)
+      })
+    const { operation, refused, isTemporary } = fields
+    if (typeof refused === 'string') throw refusal(refused, isTemporary === true)
+    return operation as Operation | undefined
+  }
+
+  close(): void {
+    for (const stop of this.#stops) stop?.()
+    const cancel = this.#context.clock.after(resignMsMax, () => this.#etcd.close())
+    void Promise.resolve(this.#presence?.close()).then(() => {
+      cancel()
+      this.#etcd.close()
+    })
+    this.#presence = undefined
+  }
+
+  async #answer(change: ShardChange): Promise<Fields> {
+    try {
+      const controller = this.#presence?.controller
+      if (controller === undefined) throw refusal(noController, true)
+      return { operation: await controller.change(change) }
+    } catch (error) {
+      const { message, isTemporary } = refusalOf(error)
+      return { refused: message, isTemporary }
+    }
+  }
+
+  #follow(): void {
+    const id = this.#context.shards.map?.id
+    if (id !== this.#presence?.clusterId) {
+      void this.#presence?.close()
+      this.#presence = id === undefined ? undefined : new Presence(this.#context, this.#etcd, this.#agent, id)
+    }
+    this.#presence?.wake()
+  }
+}

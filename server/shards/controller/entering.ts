@@ -1,0 +1,72 @@
+// Makes a group the first shard of a new cluster, or a further shard of an existing one. A lock in etcd keeps two groups
+// from taking the same prefix or the same name.
+import { mergeMaps, type ShardMap, shardOf } from '../../topology/shards/map.ts'
+import { type Entered, type Entrance, refusal } from '../../topology/shards/status.ts'
+import type { Etcd } from '../etcd/etcd.ts'
+import { type ControlContext, mapOf } from './context.ts'
+import { clusterOfShardKey, enteringKey, folderOf, mapIn, shardKey } from './layout.ts'
+
+const lockSeconds = 10
+
+export async function enter(context: ControlContext, etcd: Etcd, entrance: Entrance): Promise<Entered> {
+  const { store, shards } = context
+  if (entrance.name !== undefined && !/^[a-z\d][\w.-]{0,62}$/i.test(entrance.name))
+    throw refusal('The name of a shard begins with a letter or a digit, and has up to 63 of these, dots and hyphens.')
+  await store.reads.barrier()
+  if (shards.map !== undefined) return enteredBefore(context, entrance)
+  if (entrance.isDryRun) return { name: (await admit(context, etcd, entrance)).name, isNew: true }
+  const lease = await etcd.acquire(enteringKey, store.cluster?.clusterId, lockSeconds)
+  if (lease === undefined) throw refusal('Another group is becoming a shard at this moment.', true)
+  try {
+    if (shards.map !== undefined) return enteredBefore(context, entrance)
+    const { name, map } = await admit(context, etcd, entrance)
+    await (map === undefined ? shards.found(name) : shards.join(name, map))
+    const shard = shardOf(mapOf(context), shards.ownId)
+    const key = shardKey(mapOf(context).id, shards.ownId ?? '')
+    await etcd.transact([{ key, revision: 0 }], [{ put: key, value: shard }])
+    return { name, isNew: true, shard }
+  } finally {
+    await etcd.revoke(lease)
+  }
+}
+
+function enteredBefore(context: ControlContext, { name, map }: Entrance): Entered {
+  const own = mapOf(context)
+  if (map !== undefined && map.id !== own.id)
+    throw refusal('This group is a shard of another cluster. Remove it there, or start it with empty data directories.')
+  const shard = shardOf(own, context.shards.ownId)
+  if (shard === undefined || map?.removedIds.includes(shard.id))
+    throw refusal('This group has been removed, and has not left the cluster yet.', true)
+  if (name !== undefined && name !== shard.name)
+    throw refusal(`This group is the shard ${shard.name}, and a shard cannot be renamed.`)
+  return { name: shard.name, isNew: false, shard }
+}
+
+async function admit(
+  { store, config }: ControlContext,
+  etcd: Etcd,
+  { name, map: given }: Entrance
+): Promise<{ readonly name: string; readonly map?: ShardMap }> {
+  const { prefix } = config.etcd
+  const { entries } = await etcd.list(given === undefined ? '' : folderOf(given.id))
+  const found = entries.map(({ key }) => clusterOfShardKey(key)).find((id) => id !== undefined)
+  if (given === undefined) {
+    if (found === undefined) return { name: name ?? 'shard1' }
+    throw refusal(
+      `The prefix ${prefix} in etcd belongs to another sharded cluster. Join that with "varve shards add", or set ` +
+        `another shards.etcd_prefix. If that cluster is gone, run "etcdctl del --prefix ${prefix}${folderOf(found)}".`
+    )
+  }
+  if (found === undefined) {
+    const advice = 'Give it the same shards.etcd_endpoints and shards.etcd_prefix as the other shards.'
+    throw refusal(`The new group does not find the cluster below ${prefix} in its etcd. ${advice}`, true)
+  }
+  if ((await store.databases.summaries()).length > 0)
+    throw refusal('The new group has keys, and only an empty one can be added. Start it with empty data directories.')
+  const map = mergeMaps(given, mapIn(given.id, entries))
+  const names = new Set(map.shards.map((shard) => shard.name))
+  if (name !== undefined && names.has(name)) throw refusal(`Another shard is called ${name}. Choose another name.`)
+  let number = names.size + 1
+  while (names.has(`shard${number}`)) number++
+  return { name: name ?? `shard${number}`, map }
+}

@@ -1,0 +1,75 @@
+// The keys in etcd, below `shards.etcd_prefix`. The shards write all of them again when they are lost.
+//
+//   entering                  a lock, held while a group becomes a shard
+//   <cluster>/controller      Holder, with the lease of the controller
+//   <cluster>/shards/<shard>  Shard, written by its leader
+//   <cluster>/wanted          Wanted, written by the controller
+//
+// A cluster that is restored from backups has a new id, so it does not disturb the original.
+import { fieldsOf } from '../../topology/peer-calls.ts'
+import { type Shard, type ShardMap } from '../../topology/shards/map.ts'
+import { checkedMap } from '../../topology/shards/map-check.ts'
+import type { Operation } from '../../topology/shards/operation.ts'
+import { type Slots, unionOf } from '../../topology/shards/slot-set.ts'
+import type { ControllerStatus } from '../../topology/shards/status.ts'
+import { slotCount } from '../../topology/slots.ts'
+import type { EtcdEntry } from '../etcd/etcd.ts'
+
+export interface Holder extends ControllerStatus {
+  /** The term in which the member leads its shard. */
+  readonly term: number
+}
+
+export interface Wanted {
+  /** The slots of each shard after the operation, by its id. */
+  readonly slots: Readonly<Record<string, Slots>>
+  readonly removedIds: readonly string[]
+  readonly operation?: Operation | undefined
+}
+
+export const enteringKey = 'entering'
+export const folderOf = (clusterId: string): string => `${clusterId}/`
+export const controllerKey = (clusterId: string): string => `${clusterId}/controller`
+export const wantedKey = (clusterId: string): string => `${clusterId}/wanted`
+export const shardKey = (clusterId: string, shardId: string): string => `${clusterId}/shards/${shardId}`
+/** The id of the cluster, if this is the key of a shard. */
+export const clusterOfShardKey = (key: string): string | undefined => /^([^/]+)\/shards\/[^/]+$/.exec(key)?.[1]
+
+const areTexts = (...values: unknown[]): boolean => values.every((value) => typeof value === 'string')
+
+export function holderIn(entry: EtcdEntry | undefined): Holder | undefined {
+  const { shardId, shard, member } = fieldsOf(entry?.value)
+  return areTexts(shardId, shard, member) ? (entry?.value as Holder) : undefined
+}
+
+const isRange = (range: unknown): boolean =>
+  Array.isArray(range) && range.every(Number.isInteger) && range[0] >= 0 && range[0] <= range[1] && range[1] < slotCount
+
+function isMove(move: unknown): boolean {
+  const { id, sourceId, targetId, slots } = fieldsOf(move)
+  if (!areTexts(id, sourceId, targetId) || !Array.isArray(slots) || slots.length === 0) return false
+  return slots.every(isRange) && String(unionOf(slots)) === String(slots)
+}
+
+export function operationIn(entry: EtcdEntry | undefined): Operation | undefined {
+  const { operation } = fieldsOf(entry?.value)
+  const { id, kind, state, serial, bytesPerSecond, moves } = fieldsOf(operation)
+  const isValid = areTexts(id, kind, state) && [serial, bytesPerSecond].every(Number.isSafeInteger)
+  return isValid && Array.isArray(moves) && moves.every(isMove) ? (operation as Operation) : undefined
+}
+
+/** The shards that etcd knows. The map has no slots, because only the shards themselves tell what they own. */
+export function mapIn(id: string, entries: Iterable<EtcdEntry>): ShardMap {
+  const empty = { id, shards: [], removedIds: [], ranges: [] }
+  const shards: Shard[] = []
+  let removedIds: readonly string[] = []
+  for (const { key, value } of entries) {
+    try {
+      if (clusterOfShardKey(key) === id) shards.push(...checkedMap({ ...empty, shards: [value] }).shards)
+      if (key === wantedKey(id)) removedIds = checkedMap({ ...empty, removedIds: fieldsOf(value)['removedIds'] }).removedIds
+    } catch {
+      // The writer of an invalid value replaces it.
+    }
+  }
+  return { ...empty, shards, removedIds }
+}

@@ -1,0 +1,143 @@
+// Presence: the part that a member of a shard has in etcd. Every member learns the addresses of the shards from there.
+// A leader also registers its shard, and campaigns for the office of the controller.
+import { byStamp, type Shard, type ShardMap, shardOf } from '../../topology/shards/map.ts'
+import type { Etcd } from '../etcd/etcd.ts'
+import { Mirror } from '../etcd/mirror.ts'
+import { Rounds } from '../etcd/rounds.ts'
+import type { Agent } from './agent.ts'
+import { type ControlContext, isLeader } from './context.ts'
+import { Controller } from './controller.ts'
+import { controllerKey, folderOf, type Holder, holderIn, mapIn, shardKey } from './layout.ts'
+
+/** It outlasts the failover from a member of etcd that hangs. */
+const leaseSeconds = 5
+const renewMs = 1_000
+
+export class Presence {
+  readonly clusterId: string
+  /** Only while this member has the office. */
+  controller: Controller | undefined
+  readonly #context: ControlContext
+  readonly #etcd: Etcd
+  readonly #agent: Agent
+  readonly #mirror: Mirror
+  readonly #rounds: Rounds
+  /** Why the last write has failed. */
+  #failure: string | undefined
+  #hasWarned = false
+  #isClosed = false
+
+  constructor(context: ControlContext, etcd: Etcd, agent: Agent, clusterId: string) {
+    this.#context = context
+    this.#etcd = etcd
+    this.#agent = agent
+    this.clusterId = clusterId
+    this.#mirror = new Mirror(etcd, folderOf(clusterId), context.clock, () => this.#onEtcdChange())
+    this.#rounds = new Rounds(context.clock, () => this.#round())
+  }
+
+  /** Why etcd cannot be used. */
+  get error(): string | undefined {
+    return this.#mirror.error ?? this.#failure
+  }
+
+  get holder(): Holder | undefined {
+    const { error, entries } = this.#mirror
+    return error === undefined ? holderIn(entries.get(controllerKey(this.clusterId))) : undefined
+  }
+
+  /** The map or the leader has changed. */
+  wake(): void {
+    this.#rounds.wake()
+    this.controller?.wake()
+  }
+
+  /** Resolves when the office is free for others. */
+  close(): Promise<void> {
+    this.#isClosed = true
+    this.#mirror.close()
+    this.#rounds.close()
+    return this.#resign()
+  }
+
+  #onEtcdChange(): void {
+    this.#logAvailability()
+    if (this.#mirror.error !== undefined) return
+    this.#context.shards.learn(mapIn(this.clusterId, this.#mirror.entries.values()))
+    this.wake()
+  }
+
+  #logAvailability(): void {
+    const why = this.error
+    if (this.#hasWarned === (why !== undefined) || this.#isClosed) return
+    this.#hasWarned = why !== undefined
+    if (why === undefined) this.#context.log.info('etcd is available again')
+    else this.#context.log.warn({ why }, 'etcd is unavailable: clients are served, but the shards cannot be changed')
+  }
+
+  async #round(): Promise<number> {
+    const { map, ownId = '' } = this.#context.shards
+    const own = map && shardOf(map, ownId)
+    if (map === undefined || own === undefined || !isLeader(this.#context) || this.#mirror.error !== undefined) {
+      this.#failure = undefined
+      if (isLeader(this.#context) && map?.removedIds.includes(ownId)) await this.#agent.leave().catch(() => {})
+      await this.#resign()
+      return renewMs
+    }
+    try {
+      await this.#register(own)
+      await (this.controller === undefined ? this.#campaign(own, map) : this.#renew(this.controller))
+      this.#failure = undefined
+    } catch (error) {
+      this.#failure = (error as Error).message
+    }
+    this.#logAvailability()
+    return renewMs
+  }
+
+  async #register(own: Shard): Promise<void> {
+    const key = shardKey(this.clusterId, own.id)
+    const entry = this.#mirror.entries.get(key)
+    const [stored] = mapIn(this.clusterId, entry === undefined ? [] : [entry]).shards
+    if (stored !== undefined && byStamp(own, stored) <= 0) return
+    await this.#etcd.transact([{ key, revision: entry?.revision ?? 0 }], [{ put: key, value: own }])
+  }
+
+  async #campaign(own: Shard, map: ShardMap): Promise<void> {
+    const { store, log } = this.#context
+    const [etcd, mirror, { clusterId }] = [this.#etcd, this.#mirror, this]
+    const key = controllerKey(clusterId)
+    const { term = 0, ownId, members = [] } = store.cluster ?? {}
+    const entry = mirror.entries.get(key)
+    if (entry !== undefined) {
+      const { shardId = '', term: heldTerm = 0 } = holderIn(entry) ?? {}
+      // These holders have lost the office for certain. A key that was copied by hand has no lease that could end.
+      const isGone = (shardId === own.id && heldTerm <= term) || map.removedIds.includes(shardId) || entry.lease === '0'
+      if (!isGone) return
+      await etcd.transact([{ key, revision: entry.revision }], [{ deletePrefix: key }])
+    }
+    const member = members.find(({ id }) => id === ownId)?.name ?? ''
+    const lease = await etcd.acquire(key, { shardId: own.id, shard: own.name, member, term } satisfies Holder, leaseSeconds)
+    if (lease === undefined) return
+    if (this.#isClosed) return etcd.revoke(lease)
+    this.controller = new Controller(this.#context, { etcd, mirror, clusterId, lease })
+    log.info('this member is the controller of the shards')
+  }
+
+  async #renew({ office: { lease } }: Controller): Promise<void> {
+    const key = controllerKey(this.clusterId)
+    // The lease outlives its key if that is deleted.
+    if ((await this.#etcd.renew(lease)) && (await this.#etcd.get(key))?.lease === lease) return
+    await this.#resign()
+    this.#rounds.wake()
+  }
+
+  async #resign(): Promise<void> {
+    const { controller } = this
+    if (controller === undefined) return
+    this.controller = undefined
+    controller.close()
+    this.#context.log.info('this member has stopped being the controller of the shards')
+    await this.#etcd.revoke(controller.office.lease)
+  }
+}
