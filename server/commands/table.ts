@@ -8,6 +8,7 @@ import { asking, cluster, readonly, readwrite } from './cluster/cluster.ts'
 import { failover } from './cluster/failover.ts'
 import { sentinel } from './cluster/sentinel.ts'
 import { varveCluster } from './cluster/varve-cluster.ts'
+import { varveShards } from './cluster/varve-shards.ts'
 import { wait } from './cluster/wait.ts'
 import { auth, quit, reset } from './connection/authentication.ts'
 import { client } from './connection/client.ts'
@@ -109,6 +110,7 @@ const own = [
   changes,
   status,
   varveCluster,
+  varveShards,
   varveSession,
   varveOnce
 ]

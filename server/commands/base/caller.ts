@@ -21,6 +21,7 @@ import { type Watched, WatchedKeys } from '../../services/watched-keys.ts'
 import type { Reads, Store, StoreStatus } from '../../store/store.ts'
 import type { ClusterPorts } from '../../topology/cluster-ports.ts'
 import type { LeaderWatch } from '../../topology/leader-watch.ts'
+import type { ShardsView } from '../../topology/shards/view.ts'
 import type { ClusterView } from '../../topology/view.ts'
 
 /** The connection over which a caller is reached. */
@@ -245,6 +246,8 @@ export interface Forwarding {
 }
 
 export interface ServedCluster {
+  /** Missing in simulated servers. */
+  readonly shards?: ShardsView | undefined
   readonly view: ClusterView
   readonly watch: Pick<LeaderWatch, 'isSettling' | 'isLeaderless' | 'isDown' | 'switches'>
   readonly ports: Pick<ClusterPorts, 'of' | 'own' | 'movedTo'>

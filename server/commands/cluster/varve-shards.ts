@@ -1,0 +1,26 @@
+// VARVE.SHARDS: the map of a sharded cluster, and the requests of `varve shards`.
+
+import { errorReply, missing, textValue } from '../../protocol/reply.ts'
+import type { Command } from '../base/command.ts'
+import { container } from '../base/container.ts'
+
+export const notShardable = errorReply(
+  'this server runs alone, and a shard has to be a cluster. Restart it with peers in its configuration; a list with only this node founds a cluster of one'
+)
+
+const map: Command = {
+  name: 'VARVE.SHARDS MAP',
+  arity: 2,
+  flags: [],
+  group: 'varve',
+  summary: 'The shards with their members and slots as JSON, or nil if the cluster is not sharded.',
+  serve: ({ server }) => {
+    const shards = server.cluster?.shards
+    return shards?.map === undefined ? missing : textValue(JSON.stringify({ ownId: shards.ownId, map: shards.map }))
+  }
+}
+
+export const varveShards = container(
+  { name: 'VARVE.SHARDS', group: 'varve', summary: 'Describes and changes the shards of the cluster.' },
+  [map]
+)

@@ -1,0 +1,34 @@
+// ShardsView: the sharded cluster as one member sees it. The members of unsharded clusters have it too, without a map.
+import type { ShardCalls } from './calls.ts'
+import type { ShardMap } from './map.ts'
+import type { MoveControl } from './moves.ts'
+import type { ShardControl } from './status.ts'
+
+/**
+ * `found`, `join` and `leave` need the leader, can be repeated, and resolve once the record is applied. They reject
+ * with a Refusal or a StoreError.
+ */
+export interface ShardLinks {
+  /** A removed shard keeps its id and the map, in whose `removedIds` it is. */
+  readonly ownId: string | undefined
+  /** The live map; undefined if the cluster is not sharded. Each change replaces the object. */
+  readonly map: ShardMap | undefined
+  readonly calls: ShardCalls
+  /** Calls the listener after each change of the map, until the returned function is called. */
+  onChange(listener: () => void): () => void
+  /** Merges a map of the same cluster, and ignores any other. A leader records it, and tells all shards of additions and removals. */
+  learn(map: ShardMap): void
+  /** False if the leader of this group has not reached the leader of that shard for several seconds. */
+  isReachable(shardId: string): boolean
+  /** Makes this group the first shard of a new cluster, with all slots. */
+  found(name: string, isDryRun?: boolean): Promise<void>
+  /** Makes this empty group a shard without slots. The others accept it once one of their leaders has learnt its map. */
+  join(name: string, map: ShardMap, isDryRun?: boolean): Promise<void>
+  /** A shard without slots records its removal. The only shard of a cluster becomes an unsharded cluster, with its keys. */
+  leave(): Promise<void>
+}
+
+export interface ShardsView extends ShardLinks {
+  readonly moves: MoveControl
+  readonly control: ShardControl
+}
