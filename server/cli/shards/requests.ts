@@ -1,0 +1,119 @@
+// The requests of `varve shards`. All can be repeated, so they outlast elections, restarts and the removal of the shard
+// that the flags name.
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { ShardMap } from '../../topology/shards/map.ts'
+import type { Operation } from '../../topology/shards/operation.ts'
+import { type Entered, type Entrance, isRefusal, notSharded, refusal, type ShardChange, type ShardsStatus } from '../../topology/shards/status.ts'
+import { Leader } from '../cluster/leader.ts'
+import { withTarget } from '../support/address.ts'
+import { capital, exit, exitCodes, isExit } from '../support/exit.ts'
+import { say } from '../support/output.ts'
+import { textIn } from '../support/replies.ts'
+import { isReplyError, type Target, type Wire } from '../support/wire.ts'
+
+export const pollMs = 200
+/** Shorter waits are normal, and are not reported. */
+const quietMs = 1_000
+const temporaryErrors = ['TRYAGAIN', 'BUSY', 'CLUSTERDOWN', 'NOT_LEADER', 'NO_LEADER', 'TIMEOUT']
+
+interface Membership {
+  readonly ownId: string
+  readonly map: ShardMap
+}
+
+async function request<Result>(wire: Wire, word: string, argument?: object): Promise<Result | undefined> {
+  try {
+    const text = textIn(await wire.call('VARVE.SHARDS', word, ...(argument ? [JSON.stringify(argument)] : [])))
+    return text === undefined ? undefined : JSON.parse(text)
+  } catch (error) {
+    if (!isReplyError(error)) throw error
+    const message = capital(error.message.replace(`${error.word} `, ''))
+    if (temporaryErrors.includes(error.word)) throw refusal(message, true)
+    if (message.startsWith('Unknown command')) throw exit(exitCodes.failed, 'The server is too old for shards. Upgrade it.')
+    throw error.word === 'ERR' ? exit(exitCodes.failed, message) : error
+  }
+}
+
+const isLost = (error: unknown): error is Error => isExit(error) && error.exitCode === exitCodes.connection
+
+/** Repeats an attempt that is refused or loses its connection, and says why. */
+export async function persist<Result>(waitMs: number, attempt: () => Promise<Result>): Promise<Result> {
+  const startMs = performance.now()
+  for (let said = ''; ; await sleep(pollMs)) {
+    try {
+      return await attempt()
+    } catch (error) {
+      if (!isRefusal(error) && !isLost(error)) throw error
+      const waitedMs = performance.now() - startMs
+      if (waitedMs >= waitMs) throw isExit(error) ? error : exit(exitCodes.failed, error.message)
+      if (waitedMs < quietMs || error.message === said) continue
+      said = error.message
+      say(`Waiting: ${said}`)
+    }
+  }
+}
+
+/** The leader of a group that can become a shard. */
+export async function groupAt(target: Target): Promise<Leader> {
+  // A stand-alone server answers this request with the way to make it a cluster.
+  await withTarget(target, (wire) => request(wire, 'STATUS'))
+  return Leader.at(target)
+}
+
+export const enter = (group: Leader, entrance: Entrance, waitMs: number): Promise<Entered> =>
+  persist(waitMs, () => group.use((wire) => request(wire, 'ENTER', entrance) as Promise<Entered>))
+
+export class ShardedCluster {
+  /** The member that has answered last. */
+  target: Target
+  map: ShardMap
+  readonly #waitMs: number
+
+  private constructor(target: Target, map: ShardMap, waitMs: number) {
+    this.target = target
+    this.map = map
+    this.#waitMs = waitMs
+  }
+
+  /** Undefined if the server belongs to none. */
+  static async find(target: Target, waitMs: number): Promise<ShardedCluster | undefined> {
+    const found = await withTarget(target, async (wire) => (await request<Membership>(wire, 'MAP')) ?? request<Membership>(wire, 'STATUS'))
+    return found && new ShardedCluster(target, found.map, waitMs)
+  }
+
+  static async at(target: Target, waitMs: number): Promise<ShardedCluster> {
+    const cluster = await ShardedCluster.find(target, waitMs)
+    if (cluster === undefined) throw exit(exitCodes.failed, notSharded)
+    return cluster
+  }
+
+  status(): Promise<ShardsStatus> {
+    return persist(this.#waitMs, () => this.#ask('STATUS') as Promise<ShardsStatus>)
+  }
+
+  change(change: ShardChange): Promise<Operation | undefined> {
+    return persist(this.#waitMs, () => this.#ask<Operation>('CHANGE', change))
+  }
+
+  async #ask<Result>(word: string, argument?: object): Promise<Result | undefined> {
+    const members = this.map.shards.flatMap((shard) => shard.members)
+    const others = members.map(({ host, port }) => ({ ...this.target, host, port, socket: undefined }))
+    let failure: unknown
+    for (const target of [this.target, ...others]) {
+      try {
+        return await withTarget(target, async (wire) => {
+          const found = await request<Membership>(wire, 'MAP')
+          if (found?.map.id !== this.map.id || found.map.removedIds.includes(found.ownId))
+            throw exit(exitCodes.connection, 'The server has left the sharded cluster. Name a member of another shard.')
+          this.target = target
+          this.map = found.map
+          return request<Result>(wire, word, argument)
+        })
+      } catch (error) {
+        if (!isLost(error)) throw error
+        failure ??= error
+      }
+    }
+    throw failure
+  }
+}

@@ -1,0 +1,171 @@
+// `varve shards` with its subcommands. Each can be repeated, and then follows what is in progress or does nothing.
+import { Command, InvalidArgumentError } from 'commander'
+import { parseEndpoint, rate } from '../../config/readers.ts'
+import { isActive, type PlannedMove, titleOf } from '../../topology/shards/operation.ts'
+import { type Entered, refusal, type ShardChange } from '../../topology/shards/status.ts'
+import { addClientFlags, type ClientFlags, parseEndpointFlag, targetOf } from '../support/address.ts'
+import { exit, exitCodes } from '../support/exit.ts'
+import { examples, print, printJson, say } from '../support/output.ts'
+import { follow } from './follow.ts'
+import { moveText, rateText, shardLines, statusLines } from './report.ts'
+import { enter, groupAt, persist, ShardedCluster } from './requests.ts'
+
+interface ChangeFlags extends ClientFlags {
+  readonly dryRun?: boolean
+  readonly wait: number
+  readonly name?: string
+  readonly rate?: number
+}
+
+export const shardsCommand = (): Command =>
+  new Command('shards')
+    .description('divide the keys among several clusters, and move them while they are served')
+    .addHelpText('after', examples('varve shards init', 'varve shards add 10.0.1.1:9000', 'varve shards rebalance', 'varve shards status'))
+    .addCommand(initSubcommand())
+    .addCommand(addSubcommand())
+    .addCommand(rebalanceSubcommand())
+    .addCommand(removeSubcommand())
+    .addCommand(statusSubcommand())
+    .addCommand(cancelSubcommand())
+
+function parseSeconds(text: string): number {
+  if (/^\d+$/.test(text)) return Number(text)
+  throw new InvalidArgumentError('It must be a whole number of seconds.')
+}
+
+function parseRate(text: string): number {
+  const bytes = rate.read(text.replace(/\/s$/, ''))
+  if (bytes === undefined) throw new InvalidArgumentError(`It must be ${rate.what}.`)
+  return bytes
+}
+
+const changing = (name: string): Command =>
+  addClientFlags(new Command(name))
+    .option('--dry-run', 'print what would be done, and change nothing')
+    .option('--wait <seconds>', 'give up if etcd, an election or another operation delays a request this long', parseSeconds, 20)
+
+const moving = (name: string): Command =>
+  changing(name).option('--rate <size>', 'bytes per second for each move (default: shards.move_rate)', parseRate)
+
+const clusterOf = async (flags: ChangeFlags): Promise<ShardedCluster> => ShardedCluster.at(await targetOf(flags), flags.wait * 1_000)
+
+function conclude({ json, dryRun = false }: ChangeFlags, fields: object, ...lines: readonly string[]): void {
+  if (json) printJson({ ok: true, dryRun, ...fields })
+  else print(lines.join('\n'))
+}
+
+function concludeEntrance(flags: ChangeFlags, subject: string, { name, isNew }: Entered, rest: string): void {
+  const verb = !isNew ? 'is already' : flags.dryRun ? 'would become' : 'is'
+  conclude(flags, { changed: isNew, name }, `${subject} ${verb} the shard ${name}${isNew ? rest : '.'}`)
+}
+
+const initSubcommand = (): Command =>
+  changing('init')
+    .description('make this cluster the first shard, with all its data; run "varve shards check" before')
+    .option('--name <name>', 'name of the shard (default: shard1)')
+    .addHelpText('after', examples('varve shards init --dry-run', 'varve shards init --name a'))
+    .action(async (flags: ChangeFlags) => {
+      const entrance = { name: flags.name, map: undefined, isDryRun: flags.dryRun === true }
+      const entered = await enter(await groupAt(await targetOf(flags)), entrance, flags.wait * 1_000)
+      concludeEntrance(flags, 'This cluster', entered, ', with all slots. "varve shards add" adds another.')
+    })
+
+const addSubcommand = (): Command =>
+  changing('add')
+    .description('add an empty, running cluster as a shard without slots, and give it the users and functions')
+    .argument('<host:port>', 'any of its members; it must accept the same login', parseEndpointFlag)
+    .option('--name <name>', 'name of the shard (default: shard2, shard3 and so on)')
+    .addHelpText('after', examples('varve shards add 10.0.1.1:9000', 'varve shards add 10.0.2.1:9000 --name c'))
+    .action(async (address: string, flags: ChangeFlags) => {
+      concludeEntrance(flags, address, await add(address, flags), '. "varve shards rebalance" gives it slots.')
+    })
+
+async function add(address: string, flags: ChangeFlags): Promise<Entered> {
+  const waitMs = flags.wait * 1_000
+  const cluster = await clusterOf(flags)
+  // This changes nothing. It needs the rights of an administrator, etcd and a controller.
+  await cluster.change({ kind: 'cancel', isDryRun: true })
+  const group = await groupAt({ ...cluster.target, socket: undefined, ...parseEndpoint(address) })
+  const entrance = { name: flags.name, map: cluster.map }
+  const planned = await enter(group, { ...entrance, isDryRun: true }, waitMs)
+  if (flags.dryRun) return planned
+  const { name } = await enter(group, { ...entrance, isDryRun: false }, waitMs)
+  await persist(waitMs, async () => {
+    const shard = (await cluster.status()).shards.find((each) => each.name === name)
+    if (shard?.isReachable) return
+    const advice = 'Check replication.advertise and tls.ca of its members, then run this command again.'
+    throw refusal(`The other shards do not reach ${name}: ${shard?.error ?? 'They have not heard of it.'} ${advice}`, true)
+  })
+  return { name, isNew: planned.isNew }
+}
+
+const rebalanceSubcommand = (): Command =>
+  moving('rebalance')
+    .description('move slots until all shards have the same number')
+    .addHelpText('after', examples('varve shards rebalance --dry-run', 'varve shards rebalance --rate 16MiB'))
+    .action(async (flags: ChangeFlags) => {
+      const cluster = await clusterOf(flags)
+      const moves = await operate(cluster, { kind: 'rebalance' }, flags)
+      const fields = { changed: moves !== undefined, moves: moves ?? [] }
+      if (moves === undefined) conclude(flags, fields, 'The shards are balanced.')
+      else if (flags.dryRun) conclude(flags, fields, 'These moves would balance the shards.')
+      else conclude(flags, fields, ...shardLines(await cluster.status()), 'The shards are balanced.')
+    })
+
+const removeSubcommand = (): Command =>
+  moving('remove')
+    .description('move all slots of a shard to the others, and remove it; the last one becomes a cluster without shards')
+    .argument('<name>', 'name of the shard')
+    .addHelpText('after', examples('varve shards remove shard3 --dry-run', 'varve shards remove shard3'))
+    .action(async (name: string, flags: ChangeFlags) => {
+      const cluster = await ShardedCluster.find(await targetOf(flags), flags.wait * 1_000)
+      const moves = cluster && (await operate(cluster, { kind: 'remove', name }, flags))
+      const others = (cluster?.map.shards ?? []).map((shard) => shard.name).filter((other) => other !== name).sort()
+      const fields = { changed: moves !== undefined, name, moves: moves ?? [] }
+      const verb = flags.dryRun ? 'would be' : 'is'
+      if (moves === undefined) conclude(flags, fields, `There is no shard ${name}. The cluster has ${others.join(', ') || 'none'}.`)
+      else if (others.length === 0) conclude(flags, fields, `${name} ${verb} a cluster without shards, with all its keys.`)
+      else conclude(flags, fields, `${name} ${verb} removed.${flags.dryRun ? '' : ' Its members can be stopped.'}`)
+    })
+
+/** Returns the moves, or undefined if there was nothing to do. */
+async function operate(cluster: ShardedCluster, change: ShardChange, flags: ChangeFlags): Promise<PlannedMove[] | undefined> {
+  for (let moves: PlannedMove[] | undefined; ; ) {
+    const operation = await cluster.change({ ...change, isDryRun: flags.dryRun === true, bytesPerSecond: flags.rate })
+    if (operation === undefined) return moves
+    moves = [...(moves ?? []), ...operation.moves]
+    if (!flags.json) for (const move of operation.moves) print(moveText(move, cluster.map))
+    if (flags.rate !== undefined && flags.rate !== operation.bytesPerSecond)
+      say(`The ${titleOf(operation)} continues at ${rateText(operation)}. To change the rate, cancel it first.`)
+    if (flags.dryRun || !isActive(operation)) return moves
+    const ended = await follow(cluster, operation)
+    if (ended?.state === 'cancelled') throw exit(exitCodes.failed, `The ${titleOf(operation)} was cancelled.`)
+    if (ended === undefined && (await cluster.change({ ...change, isDryRun: true })) !== undefined)
+      throw exit(exitCodes.failed, `Another operation has followed the ${titleOf(operation)}. See "varve shards status".`)
+    // A shard that was added during a rebalance needs another one.
+    const isMissed = ({ id }: { readonly id: string }): boolean => cluster.map.ranges.every(({ shardId }) => shardId !== id)
+    if (change.kind !== 'rebalance' || !cluster.map.shards.some(isMissed)) return moves
+  }
+}
+
+const statusSubcommand = (): Command =>
+  addClientFlags(new Command('status'))
+    .description('print the shards with their slots, sizes and moves; it also works without etcd')
+    .addHelpText('after', examples('varve shards status', 'varve shards status --json'))
+    .action(async (flags: ClientFlags) => {
+      const status = await (await clusterOf({ ...flags, wait: 0 })).status()
+      if (flags.json) printJson(status)
+      else print(statusLines(status).join('\n'))
+    })
+
+const cancelSubcommand = (): Command =>
+  changing('cancel')
+    .description('end the operation in progress; slots that have moved stay where they are')
+    .addHelpText('after', examples('varve shards cancel'))
+    .action(async (flags: ChangeFlags) => {
+      const cluster = await clusterOf(flags)
+      const operation = await cluster.change({ kind: 'cancel', isDryRun: flags.dryRun === true })
+      if (operation === undefined) return conclude(flags, { changed: false }, 'No operation is in progress.')
+      if (!flags.dryRun) await follow(cluster, operation)
+      conclude(flags, { changed: true }, `The ${titleOf(operation)} ${flags.dryRun ? 'would be' : 'is'} cancelled.`)
+    })

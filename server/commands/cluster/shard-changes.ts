@@ -1,0 +1,88 @@
+// The subcommands of VARVE.SHARDS that `varve shards` sends. Arguments and replies are JSON, with the types of
+// topology/shards/status.ts. A request that may succeed later is refused with TRYAGAIN.
+
+import { type Arguments, argument } from '../../protocol/description.ts'
+import { errorReply, missing, type Reply, textValue } from '../../protocol/reply.ts'
+import { type Fields, fieldsOf } from '../../topology/peer-calls.ts'
+import { parseMap } from '../../topology/shards/map-parser.ts'
+import { type Entrance, isRefusal, refusal, type ShardChange } from '../../topology/shards/status.ts'
+import type { ShardsView } from '../../topology/shards/view.ts'
+import type { Caller } from '../base/caller.ts'
+import type { Command } from '../base/command.ts'
+
+export const notShardable = errorReply(
+  'this server runs alone, and a shard has to be a cluster. Restart it with peers in its configuration; a list with only this node founds a cluster of one'
+)
+
+const requestBytesMax = 2 ** 20
+
+export function refusalReply(error: unknown): Reply {
+  if (!isRefusal(error)) throw error
+  return errorReply(error.message.replace(/\s+/g, ' '), error.isTemporary ? 'TRYAGAIN' : 'ERR')
+}
+
+async function answer({ server }: Caller, work: (shards: ShardsView) => Promise<unknown>): Promise<Reply> {
+  const shards = server.cluster?.shards
+  if (shards === undefined) return notShardable
+  try {
+    const result = await work(shards)
+    return result === undefined ? missing : textValue(JSON.stringify(result))
+  } catch (error) {
+    return refusalReply(error)
+  }
+}
+
+function requestIn<Request>(args: Arguments, read: (fields: Fields) => Request): Request {
+  try {
+    const json: unknown = JSON.parse(argument(args, 0).toString('utf8', 0, requestBytesMax))
+    if (fieldsOf(json) !== json) throw new Error('it must be an object.')
+    return read(fieldsOf(json))
+  } catch (error) {
+    throw refusal(`The request is invalid: ${(error as Error).message}`)
+  }
+}
+
+function entranceOf({ name, map, isDryRun }: Fields): Entrance {
+  if (name !== undefined && typeof name !== 'string') throw new Error('name must be a text.')
+  return { name, map: map === undefined ? undefined : parseMap(map), isDryRun: Boolean(isDryRun) }
+}
+
+function changeOf({ kind, name, bytesPerSecond, isDryRun }: Fields): ShardChange {
+  if (bytesPerSecond !== undefined && !(Number.isSafeInteger(bytesPerSecond) && Number(bytesPerSecond) > 0))
+    throw new Error('bytesPerSecond must be a whole number above 0.')
+  const common = { bytesPerSecond: bytesPerSecond as number | undefined, isDryRun: Boolean(isDryRun) }
+  if (kind === 'rebalance' || kind === 'cancel') return { kind, ...common }
+  if (kind === 'remove' && typeof name === 'string') return { kind, name, ...common }
+  throw new Error('kind must be rebalance, cancel, or remove with a name.')
+}
+
+const status: Command = {
+  name: 'VARVE.SHARDS STATUS',
+  arity: 2,
+  flags: ['read', 'alone'],
+  group: 'varve',
+  summary: 'The state of all shards, of their moves and of etcd as JSON, or nil if the cluster is not sharded.',
+  serve: (caller) => answer(caller, ({ control }) => control.status())
+}
+
+const enter: Command = {
+  name: 'VARVE.SHARDS ENTER',
+  arity: 3,
+  flags: ['admin', 'dangerous', 'alone'],
+  group: 'varve',
+  usage: 'json',
+  summary: 'Makes this group a shard, for varve shards init and add. Send it to the leader.',
+  serve: (caller, args) => answer(caller, ({ control }) => control.enter(requestIn(args, entranceOf)))
+}
+
+const change: Command = {
+  name: 'VARVE.SHARDS CHANGE',
+  arity: 3,
+  flags: ['admin', 'dangerous', 'alone'],
+  group: 'varve',
+  usage: 'json',
+  summary: 'Starts or cancels an operation, for varve shards rebalance, remove and cancel.',
+  serve: (caller, args) => answer(caller, ({ control }) => control.change(requestIn(args, changeOf)))
+}
+
+export const shardChanges: readonly Command[] = [status, enter, change]
