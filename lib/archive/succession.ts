@@ -4,7 +4,7 @@
 // A line of history writes at most one series, so two databases never take the archive from each other in turn.
 
 import { VarveError } from '../base/errors.ts'
-import { gapMin } from '../tree/lineage.ts'
+import { ancestryOf } from '../tree/lineage.ts'
 import { emptyVersion } from '../tree/version.ts'
 import type { Chain } from './chain.ts'
 import type { ChunkHeader, Link } from './chunk.ts'
@@ -26,12 +26,11 @@ export function conflict({ bucket }: Chain, cause: keyof typeof causes): VarveEr
 
 /** Rejects with VARVE_ARCHIVE_CONFLICT unless the database may begin a series after this chunk. */
 export async function checkSuccessor(chain: Chain, tail: Link, local: LocalLog, database: string): Promise<void> {
-  const { lineage, end } = local
+  const { lineage } = local
   // Of several containers that have restored the same state, a slower one would discard the writes of the first.
   if ((lineage.fork?.seal ?? tail.number) !== tail.number) throw conflict(chain, 'replaced')
-  const origins = [local.version.lineage?.line, local.version.lineage?.fork?.origin.line]
-  // Only the founder of a cluster knows where its data came from. The others see that it was restored or recovered.
-  let isSuccessor = local.isMember && end.sequence >= gapMin
+  const origins = ancestryOf(local.version.lineage)
+  let isSuccessor = false
   for await (const { link } of chain.stretches(tail.number)) {
     if (link.lineage.line === lineage.line) throw conflict(chain, 'replaced')
     isSuccessor ||= link.database === database || origins.includes(link.lineage.line)

@@ -97,7 +97,7 @@ export class Uploader {
     if (tail === undefined) return
     const { lineage, version } = this.#context.local
     if (tail.lineage.line === lineage.line) this.#reach(tail)
-    // The writer of the archive has become this member. The leader cannot know that.
+    // The writer of the archive has become this member. The leader may not know that.
     else if (tail.lineage.line === version.lineage?.line) await this.#begin(chain, tail)
   }
 

@@ -13,6 +13,7 @@ import type { Parts } from '../database/parts.ts'
 import { join, tableName } from '../disk/files.ts'
 import type { EntryLog } from '../log/entry-log.ts'
 import { KeptView } from '../read/kept-view.ts'
+import { ancestryOf, type Lineage, withOrigins } from '../tree/lineage.ts'
 import type { FlushedState, TableFile } from '../tree/version.ts'
 
 export interface IncomingTable {
@@ -30,6 +31,8 @@ export interface IncomingSnapshot {
   readonly tables: readonly IncomingTable[]
   /** The sender has format 3. */
   readonly allowsCollections?: true | undefined
+  /** That of the sender's directory, which tells where the data of the cluster has come from. */
+  readonly lineage?: Lineage | undefined
 }
 
 /** The size of the parts in which entries are read from the log. */
@@ -74,7 +77,7 @@ export async function replaceTables(parts: Parts, log: EntryLog, incoming: Incom
 async function switchTo(
   parts: Parts,
   log: EntryLog,
-  { flushed, tables, allowsCollections }: IncomingSnapshot,
+  { flushed, tables, allowsCollections, lineage: ofSender }: IncomingSnapshot,
   keepsLog = false
 ): Promise<void> {
   const { tree, installer, applier } = parts
@@ -84,7 +87,8 @@ async function switchTo(
   const restart = keepsLog ? undefined : await parts.log.prepareRestart(flushed)
   const remove = tree.version.levels.flatMap((files, level) => files.map(({ number }) => ({ level, number })))
   const added = moved.map(({ table }) => table)
-  await installer.install({ add: moved, remove, flushed }, added, [], {
+  const lineage = ofSender && withOrigins(tree.version.lineage, ancestryOf(ofSender))
+  await installer.install({ add: moved, remove, flushed, lineage }, added, [], {
     before: () => keepForReaders(parts),
     after: () => {
       restart?.()

@@ -6,7 +6,7 @@ import type { Parts } from '../database/parts.ts'
 import { parseName } from '../disk/files.ts'
 import type { LogEntry } from '../log/entry.ts'
 import { realEnvironment } from '../options/options.ts'
-import { skipped } from '../tree/lineage.ts'
+import { lineageOf, skipped, withOrigins } from '../tree/lineage.ts'
 import { Member, type MemberOptions } from './member.ts'
 
 const readBytes = 1 << 20
@@ -84,7 +84,9 @@ export class Survivor {
     const { applied, identity } = this.member
     const flushed = skipped({ ...applied, membership }, this.#parts.environment.random)
     const member = { clusterId, memberId: identity.memberId, sinceIndex: flushed.index }
-    await this.#parts.installer.install({ add: [], remove: [], flushed, member }, [], [])
+    const { version } = this.#parts.tree
+    const lineage = withOrigins(version.lineage, [lineageOf(version).line])
+    await this.#parts.installer.install({ add: [], remove: [], flushed, member, lineage }, [], [])
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -20,6 +20,7 @@ type Random = (bytes: number) => Uint8Array
 
 /** Bounds the manifest. The sessions of older positions are not checked. */
 const sessionsMax = 256
+const originsMax = 64
 /** Above this sequence no more are skipped, so that they stay safe integers. That takes over 4 000 copies of copies. */
 const skippingSequenceMax = 2 ** 52
 
@@ -37,9 +38,21 @@ export function lineageOf({ member, lineage = ofEarlierVersions }: Version): Lin
   return { line: `c${(native.crc32c(Buffer.from(member.clusterId)) >>> 0).toString(16)}`, sessions: [] }
 }
 
+/** The line itself, and the known lines that its data has come from. */
+export function ancestryOf({ line, fork, origins = [] }: Lineage = ofEarlierVersions): string[] {
+  return [line, fork?.origin.line ?? unnamed, ...origins].filter((one) => one !== unnamed)
+}
+
+export function withOrigins(lineage: Lineage | undefined, lines: readonly string[]): Lineage {
+  const origins = [...new Set([...lines, ...(lineage?.origins ?? [])])].slice(0, originsMax)
+  return { ...(lineage ?? ofEarlierVersions), origins }
+}
+
 /** A copy of a member does not share the cluster's line, because it may have entries that were never committed. */
-export function lineageOfCopy({ member, lineage = ofEarlierVersions }: Version): Lineage {
-  return { ...(member === undefined ? lineage : ofEarlierVersions), ended: lineage.ended ?? 'copied' }
+export function lineageOfCopy(version: Version): Lineage {
+  const { member, lineage = ofEarlierVersions } = version
+  const kept = member === undefined ? lineage : withOrigins(undefined, [lineageOf(version).line, ...ancestryOf(lineage)])
+  return { ...kept, ended: lineage.ended ?? 'copied' }
 }
 
 /** The position at which a new line begins. It has the next index, so recovery discards a log that ends before it. */
@@ -54,7 +67,8 @@ export function withNewLine(version: Version, random: Random): Version {
   const flushed = skipped(version.flushed, random)
   const origin = pointAt(before, version.flushed.sequence)
   const fork = { origin, sequence: flushed.sequence, ...(before.seal !== undefined && { seal: before.seal }) }
-  return { ...version, flushed, lineage: { ...newLineage(random), ...(before.ended === 'copied' && { fork }) } }
+  const inherited = { ...(before.ended === 'copied' && { fork }), ...(before.origins && { origins: before.origins }) }
+  return { ...version, flushed, lineage: { ...newLineage(random), ...inherited } }
 }
 
 /** Begins a session after this sequence. */

@@ -75,6 +75,8 @@ export interface Lineage {
   readonly fork?: { readonly origin: ResumePoint; readonly sequence: number; readonly seal?: number }
   /** In a copy that `restoreIfMissing` has made: the chunk that has sealed the archive. The new line keeps it in `fork`. */
   readonly seal?: number
+  /** If the data has been in a cluster: the lines that it has come from, the newest first. */
+  readonly origins?: readonly string[]
   /** Why the next open for writing begins a new line. */
   readonly ended?: 'copied' | 'repaired'
 }

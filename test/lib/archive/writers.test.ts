@@ -6,6 +6,7 @@ import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { archiveSpans, open, pruneBackups, repair } from '../../../lib/index.ts'
 import { becomeMember, type LogEntry, type Member, openMember } from '../../../lib/replica/member.ts'
+import { Survivor } from '../../../lib/replica/survivor.ts'
 import { errorReply } from '../../support/buckets/mock-s3.ts'
 import { campaign } from '../../support/campaign.ts'
 import { atEnd } from '../../support/cleanup.ts'
@@ -215,8 +216,12 @@ describe('restoreIfMissing', () => {
 })
 
 describe('in a cluster', () => {
-  async function memberOf(world: ArchiveWorld, path = scratch()): Promise<Member> {
-    await becomeMember(path, newMember)
+  async function memberOf(world: ArchiveWorld, path = scratch(), clusterId = 'lakes'): Promise<Member> {
+    await becomeMember(path, { ...newMember, clusterId })
+    return reopened(world, path)
+  }
+
+  async function reopened(world: ArchiveWorld, path: string): Promise<Member> {
     const member = await openMember(path, world.options())
     atEnd(() => member.close())
     return member
@@ -243,6 +248,37 @@ describe('in a cluster', () => {
     await lead(second, [b, empty, c])
     expect([await world.keysAt(), world.errors]).toEqual([[...'abc'], []])
     await expect(lead(clone, [a, b, empty, at(4, 2, put('c', '2'))])).rejects.toMatchObject(conflict)
+  })
+
+  test.each(['copied', 'recovered'])('a %s cluster takes over only the archive of its origin', async (how) => {
+    const [own, foreign] = [await archiveWorld(), await archiveWorld()]
+    await filled(foreign, 'x')
+    const [leader, follower, a] = [await memberOf(own), await memberOf(own), at(1, 1, put('a', '1'))]
+    await lead(leader, [a])
+    await leader.close()
+    follower.log.append([a])
+    await follower.apply([a])
+    const path = how === 'copied' ? scratch() : follower.database.path
+    if (how === 'copied') await follower.database.checkpoint(path)
+    await follower.close()
+    if (how === 'copied') await becomeMember(path, { ...newMember, clusterId: 'seas' })
+    else {
+      await using survivor = await Survivor.open(path)
+      await survivor.refound('seas', newMember.membership)
+    }
+    const founder = await reopened(foreign, path)
+    await expect(lead(founder, [at(founder.applied.index + 1, 2, noop)])).rejects.toMatchObject(conflict)
+    expect(await foreign.keysAt()).toEqual(['x'])
+
+    // A member that has only received a snapshot knows the origin, too.
+    const { version, unpin } = founder.pin()
+    const joined = await memberOf(own, scratch(), 'seas')
+    const tables = version.levels.flat().map((table) => ({ level: 0, table, path: join(scratch(), 'table') }))
+    for (const { table, path } of tables) cpSync(founder.pathOf(table), path)
+    unpin()
+    await joined.install({ flushed: version.flushed, lineage: version.lineage, tables })
+    await lead(joined, [at(joined.applied.index + 1, 2, put('b', '1'))])
+    expect(await own.keysAt()).toEqual(['a', 'b'])
   })
 
   test('only the former writer begins the series of its cluster, also if it does not lead', async () => {
