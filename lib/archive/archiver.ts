@@ -19,10 +19,18 @@ import { Uploader } from './uploader.ts'
 
 export interface ArchiverContext {
   readonly settings: ArchiveSettings
-  readonly bucket: Bucket
+  readonly bucketAt: (url: string) => Bucket
   readonly local: LocalLog
   readonly source: CopySource
   readonly emit: Emit
+}
+
+/** All that belongs to one URL. */
+interface Place {
+  readonly url: string
+  readonly bucket: Bucket
+  readonly uploader: Uploader
+  readonly bases: Bases
 }
 
 interface Waiter {
@@ -41,8 +49,8 @@ const isConflict = (error: unknown): boolean => error instanceof VarveError && e
 
 export class Archiver {
   readonly #context: ArchiverContext
-  readonly #uploader: Uploader
-  readonly #bases: Bases
+  #place: Place
+  #urlOf: (() => Promise<string>) | undefined
   readonly #pauses = new RetryPauses()
   readonly #waiters = new Set<Waiter>()
   readonly #running: Promise<void>
@@ -61,18 +69,40 @@ export class Archiver {
   #reportedMs: number | undefined
 
   constructor(context: ArchiverContext) {
-    const { local, source, emit } = context
     this.#context = context
-    this.#isLeading = !local.isMember
-    this.#uploader = new Uploader({
+    this.#isLeading = !context.local.isMember
+    this.#place = this.#placeAt(context.settings.url)
+    this.#running = this.#run()
+  }
+
+  #placeAt(url: string): Place {
+    const { local, source, emit, bucketAt } = this.#context
+    const uploader = new Uploader({
       local,
       clock: source.clock,
       identity: () => readIdentity(source.disk, source.directory),
       onLoss: (error) => emit('archive-error', { error })
     })
     const onEnd = (error: Error | undefined): void => this.#noteBaseEnd(error)
-    this.#bases = new Bases({ ...context, uploader: this.#uploader, wake: () => this.#wake(), onEnd })
-    this.#running = this.#run()
+    const bases = new Bases({ ...this.#context, uploader, wake: () => this.#wake(), onEnd })
+    return { url, bucket: bucketAt(url), uploader, bases }
+  }
+
+  /** Each later round uploads to the URL that the function gives. An archive that is left stays as it is. */
+  locate(urlOf: () => Promise<string>): void {
+    this.#urlOf = urlOf
+    this.#wake()
+  }
+
+  async #moveTo(url: string): Promise<void> {
+    const { bucket, bases } = this.#place
+    this.#role.abort()
+    this.#role = new AbortController()
+    await bases.ended()
+    this.#context.local.keepFrom(1)
+    this.#place = this.#placeAt(url)
+    this.#roundError = undefined
+    bucket.close()
   }
 
   /** Tells a member of a cluster whether it leads. Only the leader uploads. */
@@ -97,22 +127,22 @@ export class Archiver {
   }
 
   get #error(): Error | undefined {
-    return this.#isLeading ? (this.#roundError ?? this.#bases.error) : undefined
+    return this.#isLeading ? (this.#roundError ?? this.#place.bases.error) : undefined
   }
 
   get #state(): ArchiveState {
     if (!this.#isLeading) return 'standby'
     if (this.#error !== undefined) return isConflict(this.#error) ? 'conflict' : 'failing'
-    return this.#uploader.tail === undefined ? 'starting' : 'ok'
+    return this.#place.uploader.tail === undefined ? 'starting' : 'ok'
   }
 
   stats(): ArchiveStats {
-    const { counts, tail, restorable } = this.#uploader
-    const bases = this.#bases
+    const { counts, tail, restorable } = this.#place.uploader
+    const bases = this.#place.bases
     return {
-      url: this.#context.bucket.url,
+      url: this.#place.bucket.url,
       state: this.#state,
-      lagMs: this.#isLeading ? this.#uploader.measureLagMs() : 0,
+      lagMs: this.#isLeading ? this.#place.uploader.measureLagMs() : 0,
       sequence: restorable?.sequence ?? 0,
       series: tail?.series ?? 0,
       ...counts,
@@ -126,17 +156,17 @@ export class Archiver {
   }
 
   async #run(): Promise<void> {
-    const { bucket, local } = this.#context
+    const { local } = this.#context
     while (!this.#isClosed) {
       const { signal } = this.#role
       this.#round++
       this.#isWoken = false
-      const waitMs = await this.#work(new Chain(bucket, signal)).catch((error: unknown) =>
+      const waitMs = await this.#work(new Chain(this.#place.bucket, signal)).catch((error: unknown) =>
         signal.aborted ? 0 : this.#noteFailure(toVarveError(error))
       )
       // The next flush drops these segments, too, and reports a fault of the disk.
       await local.trim().catch(() => undefined)
-      this.#uploader.measureLagMs()
+      this.#place.uploader.measureLagMs()
       // A member may meet the series of its cluster later: the founder begins it.
       if (isConflict(this.#roundError) && !local.isMember) return
       if (waitMs > 0 && !this.#isWoken) await this.#pauses.wait(waitMs)
@@ -145,13 +175,15 @@ export class Archiver {
 
   // Returns the pause before the next round.
   async #work(chain: Chain): Promise<number> {
-    const uploader = this.#uploader
+    const { uploader, url } = this.#place
     const beganMs = timers.nowMs()
+    const wanted = this.#urlOf === undefined ? url : await this.#urlOf()
+    if (wanted !== url) return this.#moveTo(wanted).then(() => 0)
     if (!this.#isLeading) return uploader.follow(chain).then(() => pauseMs.standby)
     if (!(await uploader.attach(chain))) return pauseMs.soon
     const isComplete = await uploader.upload(chain)
     if (!uploader.isAttached) return pauseMs.soon
-    await this.#bases.tend(chain, this.#waiters.size > 0)
+    await this.#place.bases.tend(chain, this.#waiters.size > 0)
     if (!uploader.isAttached) return pauseMs.soon
     this.#roundError = undefined
     this.#failuresInRow = 0
@@ -181,7 +213,7 @@ export class Archiver {
 
   #noteBaseEnd(error: Error | undefined): void {
     if (error !== undefined) this.#report(error)
-    if (error !== undefined && !this.#uploader.isCovered) this.#reject(error)
+    if (error !== undefined && !this.#place.uploader.isCovered) this.#reject(error)
     this.#wake()
   }
 
@@ -206,7 +238,7 @@ export class Archiver {
       const keepingAlive = timers.after(Number.MAX_SAFE_INTEGER, noop, true)
       const waiter: Waiter = {
         round: this.#round,
-        isDone: () => this.#isRestorable(lastIndex) && !(alsoBase && this.#bases.isBusy),
+        isDone: () => this.#isRestorable(lastIndex) && !(alsoBase && this.#place.bases.isBusy),
         end: (error) => {
           timers.cancel(keepingAlive)
           this.#waiters.delete(waiter)
@@ -220,13 +252,13 @@ export class Archiver {
   }
 
   #isRestorable(index: number): boolean {
-    const { isCovered, restorable } = this.#uploader
+    const { isCovered, restorable } = this.#place.uploader
     return isCovered && restorable !== undefined && restorable.index >= index
   }
 
   // Resolves to the reason if it fails. It also waits for a base, because short processes would never complete one.
   async #finish(): Promise<Error | undefined> {
-    const { bucket, settings } = this.#context
+    const [{ bucket }, { settings }] = [this.#place, this.#context]
     const limit = (ms: number, applies: () => boolean) => {
       const text = `The upload to ${bucket.url} took more than ${ms} ms.`
       return timers.after(ms, () => applies() && this.#reject(new VarveError('VARVE_BUCKET', text)), true)
@@ -253,15 +285,17 @@ export class Archiver {
 
   /** Uploads the rest within the time limit, and reports if that fails. REQUIRES: nothing is written any more. */
   async close(): Promise<void> {
-    const { bucket, local, emit } = this.#context
+    const { local, emit } = this.#context
+    // The function may read the database, which is closed for that.
+    this.#urlOf = undefined
     const cause = await this.#finish()
     this.#isClosed = true
     this.#role.abort()
     this.#reject(closed())
     this.#wake()
     await this.#running
-    await this.#bases.ended()
-    bucket.close()
+    await this.#place.bases.ended()
+    this.#place.bucket.close()
     if (!cause || !this.#isLeading || isConflict(cause) || this.#isRestorable(local.lastIndex)) return
     const text = `The database was closed before its archive had all writes; the next open uploads them. ${cause.message}`
     emit('archive-error', { error: new VarveError('VARVE_BUCKET', text, { cause }) })

@@ -16,6 +16,7 @@ import {
   verifyBackupIn
 } from '../copies/backups.ts'
 import { Cancellation, checkOptions, checkPath } from '../copies/cancellation.ts'
+import { narrowed } from '../copies/catalogue.ts'
 import { withDisk } from '../copies/environment.ts'
 import { type Restored, type RestoreOptions, restoreIn } from '../copies/restore.ts'
 import { Target } from '../copies/target.ts'
@@ -55,7 +56,8 @@ async function dispatch<Result>(
   )
 }
 
-export function restoreAny(dest: string, directory: string, options: RestoreOptions): Promise<Restored> {
+/** With `onlyKey`, a stored key, the result is valid only for that key. */
+export function restoreAny(dest: string, directory: string, options: RestoreOptions, onlyKey?: Buffer): Promise<Restored> {
   checkPath('restore', dest)
   checkPath('restore', directory)
   checkOptions('restore', options, ['backup', 'time', 'sequence', ...bucketOptionNames])
@@ -66,13 +68,14 @@ export function restoreAny(dest: string, directory: string, options: RestoreOpti
     return dispatch(disk, dest, options, {
       what: 'The restore',
       plain: async (place) => {
-        if (time === undefined && sequence === undefined) return restoreIn(place, path, ofPlain, realEnvironment)
+        if (time === undefined && sequence === undefined) return restoreIn(place, path, ofPlain, realEnvironment, onlyKey)
         await backupsIn(place, realEnvironment, ofPlain)
         throw invalid(`${place} holds backups without a log, so it cannot restore a time or sequence. Choose a backup.`)
       },
       archive: async (archive, cancellation) => {
-        if (options.backup !== undefined) return restoreIn(archive.chain.bucket, path, ofPlain, realEnvironment)
-        const route = await routeTo(archive, moment)
+        if (options.backup !== undefined) return restoreIn(archive.chain.bucket, path, ofPlain, realEnvironment, onlyKey)
+        const whole = await routeTo(archive, moment)
+        const route = { ...whole, base: narrowed(whole.base, onlyKey) }
         const target = await Target.make(disk, path, 'restore')
         return restoreRoute(archive, { route, moment, target, random }, options, cancellation).catch(async (error) => {
           await target.discard()

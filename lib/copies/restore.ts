@@ -8,7 +8,7 @@ import type { Environment } from '../options/options.ts'
 import { bytesOf } from '../tree/version.ts'
 import { catalogueOf } from './backups.ts'
 import { Cancellation, type CopyOptions, checkOptions, checkPath, Progress } from './cancellation.ts'
-import { versionOf } from './catalogue.ts'
+import { narrowed, versionOf } from './catalogue.ts'
 import { withDisk } from './environment.ts'
 import { Target } from './target.ts'
 import { checkDestination, type Destination, withVault } from './vault.ts'
@@ -44,7 +44,8 @@ export async function restoreIn(
   dest: Destination,
   directory: string,
   options: RestoreOptions,
-  environmentOf: () => Environment
+  environmentOf: () => Environment,
+  onlyKey?: Buffer
 ): Promise<Restored> {
   checkDestination('restore', dest)
   checkPath('restore', directory)
@@ -54,7 +55,7 @@ export async function restoreIn(
   return withDisk(async (disk, environment) => {
     const path = disk.absolute(directory)
     return withVault(disk, dest, 'read', options, async (vault) => {
-      const catalogue = catalogueOf(vault.place, await vault.list(), options.backup)
+      const catalogue = narrowed(catalogueOf(vault.place, await vault.list(), options.backup), onlyKey)
       const bytes = bytesOf(catalogue.tables.map(({ table }) => table))
       const progress = new Progress(vault.isLocal ? bytes * 2 : bytes, options)
       if (vault.isLocal) await vault.restoreTables(catalogue, undefined, progress, cancellation)

@@ -15,8 +15,8 @@ export function startArchiver(parts: Parts, settings: ArchiveSettings, environme
     // A listener that throws must not end the uploads.
     queueMicrotask(() => parts.emit(event, detail))
   }
-  const bucket = openBucket(settings.url, settings, environmentOf)
+  const bucketAt = (url: string) => openBucket(url, settings, environmentOf)
   const source = { ...copySourceOf(parts), clock: parts.time.local }
-  parts.archiver = new Archiver({ settings, bucket, local: new LocalLog(parts), source, emit })
+  parts.archiver = new Archiver({ settings, bucketAt, local: new LocalLog(parts), source, emit })
   parts.log.onFlush = parts.archiver.noteFlush
 }

@@ -10,6 +10,8 @@ import type {
   VerifiedBackup,
   VerifyBackupOptions
 } from '../copies/backups.ts'
+import { storedKey } from '../bytes/codec.ts'
+import { systemSpace } from '../write/space-records.ts'
 import type { Restored, RestoreOptions } from '../copies/restore.ts'
 
 /**
@@ -26,6 +28,11 @@ import type { Restored, RestoreOptions } from '../copies/restore.ts'
  */
 export async function restore(dest: string, directory: string, options: RestoreOptions = {}): Promise<Restored> {
   return restoreAny(dest, directory, options)
+}
+
+/** Like `restore`, but copies only the tables that one record of the system space needs. @internal */
+export async function restoreSystemRecord(dest: string, directory: string, key: string, options: RestoreOptions): Promise<Restored> {
+  return restoreAny(dest, directory, options, storedKey(systemSpace, Buffer.from(key)))
 }
 
 /**

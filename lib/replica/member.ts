@@ -190,7 +190,7 @@ export class Member {
   }
 
   /** Only with the option `archive`. */
-  get archiver(): Pick<Archiver, 'lead'> | undefined {
+  get archiver(): Pick<Archiver, 'lead' | 'locate'> | undefined {
     return this.#parts.archiver
   }
 

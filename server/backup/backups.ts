@@ -2,7 +2,8 @@
 // Requests that arrive meanwhile share the next run, so a backup always contains what was acknowledged before its request.
 import { stat, statfs } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { type Backup, backups, type Database, pruneBackups } from '../../lib/index.ts'
+import { fileURLToPath } from 'node:url'
+import { type BucketOptions, type Backup, backups, type Database, pruneBackups } from '../../lib/index.ts'
 
 /** The database of a server. */
 export interface BackupSource {
@@ -13,12 +14,18 @@ export interface BackupSource {
 
 export interface BackupsOptions {
   readonly source: BackupSource
+  /** A path, or the URL of a bucket. */
   readonly dir: string
+  readonly bucket?: BucketOptions
+  /** Where in `dir` the next backup goes. Default: into `dir` itself. */
+  readonly placeIn?: ((dir: string) => Promise<string>) | undefined
+  /** Other groups may write into `dir` itself, so only the backups of this database are removed there. */
+  readonly isShared?: boolean
   /** The number of backups that stay after each run. */
   readonly keep: number
   /** Undefined: backups are only made on request. */
   readonly everyMs?: number | undefined
-  readonly onEnd?: (outcome: BackupOutcome) => void
+  readonly onEnd?: (outcome: BackupOutcome, place: string) => void
 }
 
 /** The result of a run. Runs are numbered from 1 in each process. */
@@ -52,6 +59,9 @@ export interface BackupRun {
 /** A scheduled backup that failed is repeated after this time at the latest. */
 const retryMs = 5 * 60_000
 
+/** A bucket that does not answer delays the start of the server at most this long. */
+const listingMs = 5_000
+
 export class Backups {
   readonly #options: BackupsOptions
   #status: BackupStatus
@@ -71,11 +81,12 @@ export class Backups {
   /** The schedule continues from the newest backup in the directory, so frequent restarts do not postpone it. */
   static async open(options: BackupsOptions): Promise<Backups> {
     // If the directory cannot be read, the first run reports the reason.
-    const listed = await backups(options.dir).catch(() => [])
+    const dir = (await options.placeIn?.(options.dir).catch(() => undefined)) ?? options.dir
+    const listed = await backups(dir, { ...options.bucket, signal: AbortSignal.timeout(listingMs) }).catch(() => [])
     const newest = listed.findLast(({ error }) => error === undefined)
     const newestMs = newest?.createdMs
     const opened = new Backups(options, newestMs)
-    opened.#update({ newestSequence: newest?.sequence })
+    opened.#update({ dir, newestSequence: newest?.sequence })
     opened.#schedule((newestMs ?? 0) + (options.everyMs ?? 0) - Date.now())
     return opened
   }
@@ -134,29 +145,41 @@ export class Backups {
     if (last.backup !== undefined) this.#update({ newestSequence: last.backup.sequence })
     this.#update({ last, beganMs: undefined, running: this.#waiting === undefined ? undefined : { done: 0, total: 0 } })
     this.#schedule(isMade ? Number.POSITIVE_INFINITY : retryMs)
-    this.#options.onEnd?.(last)
+    this.#options.onEnd?.(last, this.#status.dir)
     return last
   }
 
   async #copy(isFull: boolean, abort: AbortController): Promise<Backup> {
-    const { source, dir, keep } = this.#options
+    const { source, dir: root, bucket, placeIn } = this.#options
     await source.catchUp()
+    const dir = (await placeIn?.(root)) ?? root
+    this.#update({ dir })
     await checkSpace(source, dir)
     const onProgress = (done: number, total: number): void => {
       this.#update({ running: { done, total } })
       if (done < total) checkSpace(source, dir).catch((error: unknown) => abort.abort(error))
     }
-    const backup = await source.database.backup(dir, { incremental: !isFull, onProgress, signal: abort.signal })
-    await pruneBackups(dir, { keep }).catch((error: unknown) => {
+    const backup = await source.database.backup(dir, { ...bucket, incremental: !isFull, onProgress, signal: abort.signal })
+    await this.#prune(dir, backup).catch((error: unknown) => {
       throw new Error(`Backup ${backup.id} was made, but older ones cannot be removed: ${messageOf(error)}`)
     })
     return backup
+  }
+
+  async #prune(place: string, newest: Backup): Promise<unknown> {
+    const { dir, bucket, keep, isShared } = this.#options
+    if (place !== dir || isShared !== true) return pruneBackups(place, { ...bucket, keep })
+    const listed = await backups(place, bucket)
+    const own = listed.find(({ id }) => id === newest.id)?.database
+    const remove = listed.flatMap(({ id, database }) => (database === own ? id : [])).slice(0, -keep)
+    return pruneBackups(place, { ...bucket, remove })
   }
 }
 
 /** Rejects if backups share the disk of the data and are about to take the space that writes need. */
 async function checkSpace({ database }: BackupSource, dir: string): Promise<void> {
-  let existing = dir
+  if (/^s3:/i.test(dir)) return
+  let existing = /^file:/i.test(dir) ? fileURLToPath(dir) : dir
   while (!(await stat(existing).catch(() => false)) && existing !== dirname(existing)) existing = dirname(existing)
   const [data, copies, { bavail, bsize }] = await Promise.all([stat(database.path), stat(existing), statfs(existing)])
   const { disk, levels, memory } = database.stats()

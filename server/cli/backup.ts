@@ -2,8 +2,9 @@
 // <dest>` lists backups, and the moments of an archive.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Command, InvalidArgumentError } from 'commander'
-import type { Backup } from '../../lib/index.ts'
+import type { ArchiveSpan, Backup, BackupInfo } from '../../lib/index.ts'
 import type { BackupStatus } from '../backup/backups.ts'
+import { placeOfDirectory, placesIn, unlessMissing } from './copies/places.ts'
 import { addClientFlags, type ClientFlags, withClient } from './support/address.ts'
 import { addBucketFlags, type BucketFlags, bucketOptionsOf, refuseBucketFlags, spanText } from './support/bucket.ts'
 import { copying, copyingFromServed, type JsonFlag, plural } from './support/copying.ts'
@@ -57,7 +58,8 @@ export const backupCommand = (): Command =>
 const summaryOf = ({ id, tables, tablesCopied, bytesCopied }: Backup, place: string): string =>
   `backup ${id} in ${place}: ${tablesCopied} of ${plural(tables, 'table')} copied, ${bytesCopied} bytes`
 
-async function backUpDirectory(dir: string, dest: string, flags: BackupFlags): Promise<void> {
+async function backUpDirectory(dir: string, place: string, flags: BackupFlags): Promise<void> {
+  const dest = await placeOfDirectory(dir, place)
   const { full, keep, json } = flags
   const bucket = await bucketOptionsOf(dest, flags)
   const made = await copyingFromServed('backup', dir, (db, options) =>
@@ -116,12 +118,32 @@ export const backupsCommand = (): Command =>
 
 async function listBackups(dest: string, flags: JsonFlag & BucketFlags): Promise<void> {
   const bucket = await bucketOptionsOf(dest, flags)
-  const found = await copying('backups', async (lib, { signal }) => ({
-    backups: await lib.backups(dest, { ...bucket, signal }),
-    spans: await lib.archiveSpans(dest, { ...bucket, signal })
-  }))
+  const found = await copying('backups', async (lib, { signal }) => {
+    const access = { ...bucket, signal }
+    const listingOf = async (place: string): Promise<Listing> => ({
+      backups: await lib.backups(place, access),
+      spans: await lib.archiveSpans(place, access)
+    })
+    const places = []
+    for (const place of (await placesIn(dest, access)) ?? [])
+      places.push({ place, backups: [], spans: [], ...(await listingOf(place).catch(unlessMissing)) })
+    return places.length > 0 ? { places } : listingOf(dest)
+  })
   if (found === undefined) return
-  if (flags.json) return printJson(isBucketUrl(dest) ? found : found.backups)
+  if (flags.json) return printJson('places' in found || isBucketUrl(dest) ? found : found.backups)
+  if (!('places' in found)) return printListing(dest, found)
+  for (const listing of found.places) {
+    print(`${listing.place}:`)
+    printListing(listing.place, listing)
+  }
+}
+
+interface Listing {
+  readonly backups: readonly BackupInfo[]
+  readonly spans: readonly ArchiveSpan[]
+}
+
+function printListing(dest: string, found: Listing): void {
   for (const { id, createdMs, tables, bytes, sequence, error } of found.backups) {
     const made = new Date(createdMs).toISOString()
     print(error ?? `${id}  ${made}  ${plural(tables, 'table')}  ${bytes} bytes  sequence ${sequence}`)

@@ -1,15 +1,19 @@
 // `varve restore <dest> <dir>`: makes a data directory from a backup, or from a moment of an archive.
 import { Command, InvalidArgumentError, Option } from 'commander'
-import type { Restored } from '../../lib/index.ts'
+import type { Restored, RestoreOptions } from '../../lib/index.ts'
+import { copyAdvice, recordAt } from '../shards/copies/directory.ts'
+import { setAt } from './copies/places.ts'
+import { type RestoredShard, restoreSet, type SetFlags } from './copies/restore-set.ts'
+import { exit, exitCodes } from './support/exit.ts'
 import { parseCount } from './backup.ts'
 import { addBucketFlags, type BucketFlags, bucketOptionsOf } from './support/bucket.ts'
 import { copying, type JsonFlag, plural } from './support/copying.ts'
 import { parseMoment } from './support/moment.ts'
-import { examples, print, printJson } from './support/output.ts'
+import { examples, print, printJson, say } from './support/output.ts'
 
-interface RestoreFlags extends JsonFlag, BucketFlags {
+interface RestoreFlags extends JsonFlag, BucketFlags, SetFlags {
   readonly backup?: number
-  readonly time?: number
+  readonly unsharded?: boolean
   readonly sequence?: number
 }
 
@@ -17,7 +21,7 @@ export const restoreCommand = (): Command =>
   addBucketFlags(new Command('restore'))
     .description('make a data directory from a backup or from a moment of an archive; every byte is checked')
     .argument('<dest|bucket>', 'backup directory, s3://bucket/prefix or file:///directory')
-    .argument('<dir>', 'new data directory; it must be empty or not exist')
+    .argument('<dir>', 'new data directory; it must be empty or not exist. With shards, it gets one for each')
     .option('--backup <id>', 'id of the backup (default: the newest state)', parseCount)
     .addOption(
       new Option(
@@ -30,6 +34,9 @@ export const restoreCommand = (): Command =>
     .addOption(
       new Option('--sequence <n>', 'last write to take from an archive').argParser(parseSequence).conflicts('backup')
     )
+    .option('--shard <name>', 'with shards: check the whole set, and restore only this shard of the new cluster')
+    .option('--accept-loss', 'with shards: restore although slots have two owners or none')
+    .addOption(new Option('--unsharded', 'restore the copies from before or after the time with shards').conflicts(['shard', 'acceptLoss']))
     .option('--json', 'print the result as one line of JSON')
     .addHelpText(
       'after',
@@ -40,20 +47,45 @@ export const restoreCommand = (): Command =>
       )
     )
     .action(async (dest: string, dir: string, flags: RestoreFlags) => {
-      const { backup, time, sequence } = flags
-      const target = {
-        ...(backup !== undefined && { backup }),
-        ...(time !== undefined && { time }),
-        ...(sequence !== undefined && { sequence })
-      }
       const bucket = await bucketOptionsOf(dest, flags)
-      const restored = await copying('restore', (lib, options) =>
-        lib.restore(dest, dir, { ...options, ...bucket, ...target })
-      )
+      const restored = await copying('restore', async (lib, options) => {
+        const access = { ...bucket, signal: options.signal }
+        const set = flags.unsharded ? undefined : await setAt(dest, access)
+        checkFlags(dest, flags, set !== undefined)
+        if (set !== undefined) return { shards: await restoreSet(set, dir, flags, access) }
+        return lib.restore(dest, dir, { ...options, ...bucket, ...momentOf(flags) })
+      })
       if (restored === undefined) return
-      if (flags.json) printJson(restored)
-      else print(`${dir}: ${summaryOf(restored)}`)
+      if (flags.json) return printJson(restored)
+      if ('shards' in restored) return printShards(restored.shards)
+      print(`${dir}: ${summaryOf(restored)}`)
+      const record = await recordAt(dir)
+      if (record !== undefined) say(copyAdvice(dir, record))
     })
+
+const momentOf = ({ backup, time, sequence }: RestoreFlags): RestoreOptions => ({
+  ...(backup !== undefined && { backup }),
+  ...(time !== undefined && { time }),
+  ...(sequence !== undefined && { sequence })
+})
+
+function checkFlags(dest: string, { backup, sequence, shard, acceptLoss }: RestoreFlags, isSet: boolean): void {
+  if (isSet && (backup ?? sequence) !== undefined)
+    throw exit(exitCodes.usage, 'Each shard numbers its own backups and writes. Choose the moment of a set with --time.')
+  if (!isSet && (shard ?? acceptLoss) !== undefined)
+    throw exit(exitCodes.usage, `--shard and --accept-loss need the copies of all shards, which ${dest} does not have.`)
+}
+
+function printShards(shards: readonly RestoredShard[]): void {
+  for (const shard of shards) {
+    const made = shard.series === undefined ? `, made ${new Date(shard.timeMs).toISOString()}` : ''
+    print(`${shard.dir}: shard ${shard.name}, slots ${shard.slots || 'none'}, ${summaryOf(shard)}${made}`)
+  }
+  print(
+    `The new sharded cluster has the id ${shards[0]?.clusterId}. Start one member of each shard with its directory, ` +
+      'and the others with empty ones. The shards find each other through etcd.'
+  )
+}
 
 function parseSequence(text: string): number {
   if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text)

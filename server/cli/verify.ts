@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command } from 'commander'
 import type { BucketOptions } from '../../lib/index.ts'
+import { placesIn } from './copies/places.ts'
 import { addBucketFlags, type BucketFlags, bucketOptionsOf } from './support/bucket.ts'
 import { plural } from './support/copying.ts'
 import { CollectionProgress, collectionJson, collectionText } from './support/damaged-collections.ts'
@@ -31,7 +32,7 @@ export const verifyCommand = (): Command =>
       )
     )
     .action(async (dir: string, flags: BucketFlags & { json?: boolean }) => {
-      const result = await verifyWithProgress(dir, await bucketOptionsOf(dir, flags))
+      const result = await verifyAll(dir, await bucketOptionsOf(dir, flags))
       if (flags.json) printJson(jsonOf(result))
       else for (const line of linesOf(result, isBucketUrl(dir))) print(line)
       if (result.ok) return
@@ -81,6 +82,17 @@ function linesOf({ files, collections }: Verification, isBucket: boolean): strin
   const verdict = `${damaged} ${damaged === 1 ? 'file is' : 'files are'} damaged`
   lines.push(damaged === 0 ? `all ${files.length} files are well` : verdict)
   return collections === undefined ? lines : [...lines, ...collectionLinesOf(collections)]
+}
+
+/** The files of shards are named with their places. */
+async function verifyAll(dir: string, bucket: BucketOptions): Promise<Verification> {
+  const places = await placesIn(dir, bucket).catch((error: unknown) => Promise.reject(databaseExit(error)))
+  if (places === undefined) return verifyWithProgress(dir, bucket)
+  const files: Verification['files'][number][] = []
+  for (const place of places) {
+    for (const file of (await verifyWithProgress(place, bucket)).files) files.push({ ...file, name: `${place}/${file.name}` })
+  }
+  return { ok: files.every(({ ok }) => ok), files }
 }
 
 async function verifyWithProgress(dir: string, bucket: BucketOptions): Promise<Verification> {

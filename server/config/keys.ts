@@ -15,6 +15,7 @@ import {
   oneOf,
   originList,
   path,
+  pathOrBucket,
   peers,
   port,
   type Reader,
@@ -144,8 +145,8 @@ const keys = {
     'size of the data above which puts are refused: see [`maxmemory`](server/redis.md#parameters); not set: no limit'
   ),
   'backup.dir': optional(
-    path,
-    'directory for [backups](library/backup.md#backing-up-a-server); default: `backup` in the data directory'
+    pathOrBucket,
+    'directory or `s3://bucket/prefix` for [backups](library/backup.md#backing-up-a-server); default: `backup` in the data directory'
   ),
   'backup.every': optional(duration, 'time between backups, such as `30m`, `6h` or `1d`; not set: only on request'),
   'backup.keep': key(integer(1, 10_000), 7, 'number of backups that are kept'),

@@ -38,7 +38,7 @@ export const fileMode: Reader<string> = {
 }
 
 export const path: Reader<string> = {
-  what: 'a path in the file system (only archive.url takes the URL of a bucket)',
+  what: 'a path in the file system (only archive.url and backup.dir take the URL of a bucket)',
   read: (value) => (typeof value === 'string' && isUrl(value) ? undefined : text.read(value))
 }
 
@@ -57,6 +57,11 @@ const checked = (what: string, check: (given: string) => unknown): Reader<string
 })
 
 export const bucketUrl: Reader<string> = checked('s3://bucket/prefix or file:///directory', (url) => parseLocation(url))
+
+export const pathOrBucket: Reader<string> = {
+  what: `a path, ${bucketUrl.what}`,
+  read: (value) => path.read(value) ?? bucketUrl.read(value)
+}
 
 export const httpUrl: Reader<string> = checked('a URL such as https://s3.example.com', (url) => parseHttpUrl('', url))
 

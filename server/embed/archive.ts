@@ -4,6 +4,8 @@ import { invalid } from '../../lib/base/errors.ts'
 import { type ArchiveOptions, type Database, open } from '../../lib/index.ts'
 import type { Effective } from '../config/load.ts'
 import type { Log } from '../logging/log.ts'
+import { isUrl } from '../../lib/base/urls.ts'
+import { foldersIn, hasCopies, isSet } from '../shards/copies/folders.ts'
 import { codeOf } from './errors.ts'
 
 export interface ArchiveContext {
@@ -26,7 +28,7 @@ export function archiveOptionsOf({ effective, log, signal, onRestoring }: Archiv
     const unused = [...effective.settings].filter(
       ([name, { origin }]) => name.startsWith('archive.') && origin !== 'default'
     )
-    if (unused.length > 0)
+    if (unused.length > 0 && !isUrl(effective.config.backup.dir ?? ''))
       log.warn(`This server has no archive, despite ${unused.map(([name]) => name).join(', ')}. Set archive.url.`)
     return undefined
   }
@@ -39,8 +41,15 @@ export function archiveOptionsOf({ effective, log, signal, onRestoring }: Archiv
   return { url, ...bucket, ...others, onProgress, ...(signal && { signal }) }
 }
 
-/** Leaves the directory without a database if the archive is empty. */
-export async function restoreMissing(directory: string, archive: ArchiveOptions): Promise<void> {
+/** Leaves the directory without a database if the archive is empty. A new shard must not take the archive of another group. */
+export async function restoreMissing(directory: string, archive: ArchiveOptions, mayBeShard: boolean): Promise<void> {
+  const folders = await foldersIn(archive.url, archive)
+  if (folders.some(isSet) || (mayBeShard && hasCopies(folders))) {
+    throw invalid(
+      `This group has no data, and cannot tell whether it is a new shard or has a copy in ${archive.url}. ` +
+        'If it has lost its data, use "varve restore". If it is new, start it once without archive.restore_if_missing.'
+    )
+  }
   try {
     await (await open(directory, { archive, createIfMissing: false })).close()
   } catch (error) {

@@ -1,6 +1,7 @@
 // The life of a server: starts its parts one after the other, and stops them when its host says so. The HTTP port opens
 // first and closes last, so probes are answered during a long recovery, an election and the shutdown.
 import { resolve } from 'node:path'
+import { isUrl } from '../../lib/base/urls.ts'
 import type { Users } from '../auth/users.ts'
 import { type BackupOutcome, type BackupSource, Backups } from '../backup/backups.ts'
 import { answerRequests } from '../backup/checkpoint-requests.ts'
@@ -81,7 +82,7 @@ export async function runServer(host: Host): Promise<void> {
     parts.stopRequests = await answerRequests(source, (err) =>
       log.warn({ err }, 'requests of "varve backup" cannot be answered')
     )
-    parts.backups = await openBackups(source, config, log)
+    parts.backups = await openBackups(source, served, config, log)
     const given = {
       store,
       users,
@@ -136,13 +137,15 @@ async function prepareDirectory(path: string, log: Log): Promise<void> {
 
 function openBackups(
   source: BackupSource,
-  { backup: { dir, keep, everyMs } }: ServerConfig,
+  { placeIn }: ServedStore,
+  { backup: { dir, keep, everyMs }, archive, shards }: ServerConfig,
   log: Log
 ): Promise<Backups> {
-  const path = dir === undefined ? resolve(source.database.path, 'backup') : resolve(dir)
-  const onEnd = ({ backup, error, durationMs }: BackupOutcome): void => {
-    if (error === undefined) log.info({ dir: path, ...backup, durationMs }, 'a backup is complete')
-    else log.error({ dir: path, why: error }, 'a backup failed')
+  const path = dir === undefined ? resolve(source.database.path, 'backup') : isUrl(dir) ? dir : resolve(dir)
+  const onEnd = ({ backup, error, durationMs }: BackupOutcome, place: string): void => {
+    if (error === undefined) log.info({ dir: place, ...backup, durationMs }, 'a backup is complete')
+    else log.error({ dir: place, why: error }, 'a backup failed')
   }
-  return Backups.open({ source, dir: path, keep, everyMs, onEnd })
+  const bucket = isUrl(path) ? archive.bucket : {}
+  return Backups.open({ source, dir: path, bucket, placeIn, isShared: shards.etcd.endpoints.length > 0, keep, everyMs, onEnd })
 }

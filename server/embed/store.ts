@@ -6,6 +6,8 @@ import type { ServerConfig } from '../config/config.ts'
 import type { Effective } from '../config/load.ts'
 import { storedOptionsOf } from '../config/stored-options.ts'
 import type { Log } from '../logging/log.ts'
+import { refuseShard, refuseShardAt, refuseUnsettled } from '../shards/copies/directory.ts'
+import { groupPlace } from '../shards/copies/folders.ts'
 import type { Store, SystemRecords } from '../store/store.ts'
 import type { ClusterEvents } from '../topology/events.ts'
 import { type ArchiveContext, archiveOptionsOf, restoreMissing, uploadRest } from './archive.ts'
@@ -17,6 +19,8 @@ export interface ServedStore {
   readonly store: Store & { readonly records: SystemRecords }
   readonly database: Database<Buffer, Buffer>
   readonly events?: ClusterEvents
+  /** Where a member keeps its copies, in a place that shards may share. */
+  readonly placeIn?: (place: string) => Promise<string>
   /** Rejects after an error that ends the store, so that the server has to stop. */
   readonly failed: Promise<never>
   /** Transfers leadership to another member if this one leads and another can take over. */
@@ -34,7 +38,14 @@ export interface StoreContext extends ArchiveContext {
 export async function openServedStore(dataDir: string, context: StoreContext): Promise<ServedStore> {
   const { effective, log, db } = context
   if (modeOf(effective, log) === 'member') return openMember(dataDir, context)
-  return db === undefined ? openAlone(dataDir, context) : share(db)
+  const served = await (db === undefined ? openAlone(dataDir, context) : share(db))
+  try {
+    await refuseShard(served.database)
+    return served
+  } catch (error) {
+    await served.close()
+    throw error
+  }
 }
 
 async function share(db: unknown): Promise<ServedStore> {
@@ -60,6 +71,8 @@ async function openAlone(dataDir: string, context: StoreContext): Promise<Served
   const { storage, server } = effective.config
   const { cacheBytes, durability, diskReserveBytes } = storage
   try {
+    // Once it is open, a copy of the first shard would take over the archive from before the shards.
+    if (archive !== undefined) await refuseShardAt(dataDir)
     const { DatabaseStore } = await import('../store/stand-alone.ts')
     const options = {
       cacheBytes,
@@ -97,16 +110,24 @@ async function openMember(directory: string, context: StoreContext): Promise<Ser
   const { promise: failed, reject } = rejectable()
   const options = await nodeOptions(directory, effective, log, reject)
   const archive = archiveOptionsOf(context)
-  const seed = archive?.restoreIfMissing ? () => restoreMissing(directory, archive) : undefined
+  const mayBeShard = config.shards.etcd.endpoints.length > 0
+  const seed = archive?.restoreIfMissing ? () => restoreMissing(directory, archive, mayBeShard) : undefined
+  const checkData = () => refuseUnsettled(directory)
+  let placeIn = async (place: string): Promise<string> => place
+  const onOpen: NodeOptions['onOpen'] = ({ database, identity, archiver }) => {
+    placeIn = groupPlace(database, identity.clusterId, mayBeShard)
+    if (archive !== undefined) archiver?.locate(() => placeIn(archive.url))
+  }
   const engine = { ...options.engine, ...(archive && { archive }) }
   try {
-    const node = await startNode({ ...options, engine, seed, ...(signal && { signal }) })
+    const node = await startNode({ ...options, engine, seed, checkData, onOpen, ...(signal && { signal }) })
     const { store } = node
     log.info({ cluster: node.view.clusterId, member: node.view.ownId, ...node.address }, 'a member of the cluster')
     const { events, stop } = logClusterEvents(node.view, config.cluster.electionTimeoutMs, log)
     return {
       store,
       events,
+      placeIn,
       database: store.database,
       failed,
       handOver: () => uploadRest(store.database).then(() => node.handOver()),

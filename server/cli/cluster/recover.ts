@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
 import { Command } from 'commander'
 import type { Recovered } from '../../cluster/member/recovery/recover.ts'
+import { recordAt } from '../../shards/copies/directory.ts'
 import { refuseOtherStore } from '../support/directory.ts'
 import { codeOf, databaseExit, exit, exitCodes, messageOf } from '../support/exit.ts'
 import { examples, print, printJson, say } from '../support/output.ts'
@@ -25,6 +26,7 @@ export const recoverSubcommand = (): Command =>
     .addHelpText('after', examples('varve cluster recover ./data --dry-run', 'varve cluster recover ./data1 ./data2'))
     .action(async (directory: string, others: string[], { dryRun = false, lost, json }: RecoverFlags) => {
       for (const path of [directory, ...others]) await refuseOtherStore(path)
+      if (!dryRun) await refuseShard(directory)
       const { recoverCluster } = await import('../../cluster/member/recovery/recover.ts')
       const progress = new Progress('check')
       const recovered = await recoverCluster({
@@ -45,6 +47,17 @@ export const recoverSubcommand = (): Command =>
       else printRecovered(recovered, dryRun)
       say('Warning: later acknowledged writes may be missing, and writes that were never acknowledged may appear.')
     })
+
+/** Its log may lack the entries with which it gave slots away, and only the other shards can tell. */
+async function refuseShard(directory: string): Promise<void> {
+  // The recovery reports a directory that cannot be read.
+  if ((await recordAt(directory).catch(() => undefined)) === undefined) return
+  throw exit(
+    exitCodes.failed,
+    `${directory} belongs to a shard, whose slots may have moved since. Choose the survivor with --dry-run, then run ` +
+      `"varve checkpoint ${directory} <target>" and "varve shards rejoin <target>".`
+  )
+}
 
 function printRecovered({ member, lastIndex, lastTerm, knownMissing, clusterId }: Recovered, isDryRun: boolean): void {
   print(`The log of member ${member} ends with entry ${lastIndex} of term ${lastTerm}. A recovery keeps all of it.`)

@@ -7,6 +7,10 @@ import { redisNameOf } from '../../protocol/type-names.ts'
 import type { Framing } from '../../rdb/output.ts'
 import type { KeySpace } from '../../store/databases.ts'
 import { systemDatabase } from '../../store/store.ts'
+import { recordIn } from '../../shards/copies/directory.ts'
+import { slotsIn } from '../../topology/shards/map.ts'
+import { maskOf } from '../../topology/shards/slot-set.ts'
+import { slotOf } from '../../topology/slots.ts'
 import { say } from '../support/output.ts'
 import { isUnknownOption, type KeyRange, type PageEntry, pagesOf } from '../support/range.ts'
 import type { Wire } from '../support/wire.ts'
@@ -33,7 +37,7 @@ async function snapshotOf(wire: Wire, { from, to }: KeyRange): Promise<readonly 
 
 const pageLimits = { entriesMax: 256, bytesMax: 2 ** 20 } as const
 
-/** The database closes the snapshot. */
+/** Of a shard, the pages have only the keys of its slots. The database closes the snapshot. */
 export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace): Promise<Pages> {
   const [{ collectionOf }, { portionedCountOf, portionOf }, { Encoding }, { collectionsIn, inTurns }] =
     await Promise.all([
@@ -55,7 +59,10 @@ export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace
   async function* encoded(collection: Collection<unknown>, framing: Framing) {
     for (const encoding = new Encoding(collection, framing); !encoding.isDone; ) yield* await inTurns(encoding.next())
   }
+  const record = await recordIn(db)
+  const owned = record && maskOf(slotsIn(record.owned))
   const entryOf = async (key: Buffer): Promise<PageEntry[]> => {
+    if (owned?.[slotOf(key)] === 0) return []
     const entry = await inTurns(fetched(store, () => store.get(key)))
     if (entry === undefined) return []
     const { value, expiresAt } = entry
@@ -80,7 +87,7 @@ export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace
       const entries: PageEntry[] = []
       for (const [key] of page.entries) entries.push(...(await entryOf(key)))
       yield entries
-      left -= page.entries.length
+      left -= entries.length
       rest = page.rest
     }
   }

@@ -50,6 +50,10 @@ export interface NodeOptions extends PeerServiceOptions, EnteringOptions {
   readonly reads?: 'safe' | 'lease'
   readonly electionTimeoutMs?: number
   readonly insecure: boolean
+  /** Rejects if the database in the directory must not become that of a new cluster. */
+  readonly checkData?: () => Promise<void>
+  /** The storage is open, and nothing has used it yet. */
+  readonly onOpen?: (member: Member) => void
   readonly onNotice: (notice: Notice) => void
   /** A table of this member is damaged; undefined: all its tables were replaced by those of the leader. */
   readonly onDamage?: (damage: Error | undefined) => void
@@ -94,6 +98,7 @@ export interface ClusterNode {
 /** Resolves once this node is a member of a cluster. It may not know a leader yet. */
 export async function startNode(options: NodeOptions): Promise<ClusterNode> {
   const arrival = await arrivalAt(options.directory, () => 1 + randomInt(memberIdMax))
+  if (arrival.clusterId === '' && arrival.holdsData) await options.checkData?.()
   const parts = new NodeParts(options, arrival)
   try {
     const transport = await parts.listen(arrival.clusterId)
@@ -190,6 +195,7 @@ class NodeParts {
     // Keeps the whole log until the positions of the other members are known.
     member.keepFrom(1)
     this.#member = member
+    this.#options.onOpen?.(member)
     await removeWorkingCopies(directory)
     const contacts = await this.#contactsOf(member, transport, plan !== undefined)
     this.#contacts = contacts

@@ -117,7 +117,8 @@ describe('valid configurations', () => {
   test('every key can be set in a file and in the environment', () => {
     const samples: Readonly<Record<string, readonly [yaml: string, variable: string]>> = {
       'a text': ['"x"', 'x'],
-      'a path in the file system (only archive.url takes the URL of a bucket)': ['"x"', 'x'],
+      'a path in the file system (only archive.url and backup.dir take the URL of a bucket)': ['"x"', 'x'],
+      'a path, s3://bucket/prefix or file:///directory': ['"x"', 's3://a/b'],
       's3://bucket/prefix or file:///directory': ['s3://a/b', 's3://a/b'],
       'a URL such as https://s3.example.com': ['http://127.0.0.1:1', 'http://127.0.0.1:1'],
       'a region such as eu-central-1': ['auto', 'auto'],

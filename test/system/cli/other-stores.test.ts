@@ -70,7 +70,7 @@ test('every command refuses a URL', async () => {
   expect(readdirSync(cwd)).toEqual([])
 })
 
-test.each(['backup.dir', 'storage.data_dir'])('%s refuses a URL, in the file and as a variable', async (key) => {
+test.each([['backup.dir', 'a path, s3://'], ['storage.data_dir', 'only archive.url']])('%s refuses an unknown URL, in the file and as a variable', async (key, words) => {
   const cwd = scratch()
   writeFileSync(join(cwd, 'server.yaml'), `${key.replace('.', ':\n  ')}: example://bucket/x\n`)
   const env = { [`VARVE_${key.replace('.', '_').toUpperCase()}`]: 'example://bucket/x' }
@@ -78,5 +78,5 @@ test.each(['backup.dir', 'storage.data_dir'])('%s refuses a URL, in the file and
     await varve(['config', 'check', 'server.yaml'], { cwd }),
     await varve(['config', 'print'], { cwd, env })
   ]
-  for (const { code, stderr } of runs) expect([code, stderr]).toEqual([2, expect.stringContaining('only archive.url')])
+  for (const { code, stderr } of runs) expect([code, stderr]).toEqual([2, expect.stringContaining(words)])
 })

@@ -1,0 +1,96 @@
+// The data directory of a shard, or a copy of it, outside a running member.
+//
+// A copy has the slots and addresses of its moment, so no server starts with it until it is settled. The mark for that is
+// a file and not a record, because later copies must not inherit it.
+import { existsSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { invalid } from '../../../lib/base/errors.ts'
+import { type CopyOptions, type Database, open } from '../../../lib/index.ts'
+import { writeFile } from 'node:fs/promises'
+import { Databases } from '../../store/databases.ts'
+import { databaseIndexes } from '../../store/store.ts'
+import { type ShardRecord, shardRecordKey } from '../../topology/shards/record.ts'
+import { maskOf, type Slots, without } from '../../topology/shards/slot-set.ts'
+import { slotsIn } from '../../topology/shards/map.ts'
+import { slotOf } from '../../topology/slots.ts'
+import { nameOf } from './settle.ts'
+
+const markName = 'shard.settled'
+const batchKeys = 4_096
+
+export const recordIn = async (db: Pick<Database, 'system'>): Promise<ShardRecord | undefined> =>
+  (await db.system.get(shardRecordKey)) as ShardRecord | undefined
+
+/** A server may have the directory open. */
+export async function recordAt(directory: string): Promise<ShardRecord | undefined> {
+  await using db = await open(directory, { readOnly: true, lock: false })
+  return await recordIn(db)
+}
+
+export const copyAdvice = (directory: string, record: ShardRecord): string =>
+  `${directory} is a copy of the shard "${nameOf(record)}". To replace that shard in its cluster, run ` +
+  `"varve shards rejoin ${directory}". To use its keys without shards, run "varve shards detach ${directory}".`
+
+/** For a directory with which a new group is about to be founded. */
+export async function refuseUnsettled(directory: string): Promise<void> {
+  const record = existsSync(join(directory, markName)) ? undefined : await recordAt(directory)
+  if (record !== undefined) throw invalid(copyAdvice(directory, record))
+}
+
+/** A server without a cluster would show hidden keys, and take keys of all slots. */
+export async function refuseShard(db: Pick<Database, 'system' | 'path'>): Promise<void> {
+  const record = await recordIn(db)
+  if (record !== undefined) throw invalid(`A shard needs peers in its configuration. ${copyAdvice(db.path, record)}`)
+}
+
+/** Leaves all other errors to the code that opens the directory for writing. */
+export async function refuseShardAt(directory: string): Promise<void> {
+  await using db = await open(directory, { readOnly: true, lock: false }).catch(() => undefined)
+  if (db !== undefined) await refuseShard(db)
+}
+
+/**
+ * Deletes the keys of the slots that are not kept, and replaces the record, or removes it. Returns the number of deleted
+ * keys. After an interruption the directory is still a copy, and the call can be repeated.
+ */
+export async function settleDirectory(
+  directory: string,
+  { record, kept }: { readonly record: ShardRecord | undefined; readonly kept: Slots },
+  options: CopyOptions = {}
+): Promise<number> {
+  const bytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
+  await using db = await open(directory, { ...bytes, createIfMissing: false, durability: 'os' })
+  db.acceptAllWrites()
+  await rm(join(directory, markName), { force: true })
+  const before = await recordIn(db)
+  const hasOthers = before?.move !== undefined || without(slotsIn(before?.owned ?? []), kept).length > 0
+  const deleted = hasOthers ? await deleteOthers(db, maskOf(kept), options) : 0
+  await (record === undefined ? db.system.del(shardRecordKey) : db.system.put(shardRecordKey, record))
+  await db.flush()
+  if (record !== undefined) await writeFile(join(directory, markName), '', { flush: true })
+  return deleted
+}
+
+/** The sweep of the next writer removes the parts of collections. */
+async function deleteOthers(db: Database<Buffer, Buffer>, kept: Uint8Array, options: CopyOptions): Promise<number> {
+  const databases = new Databases(db, () => false)
+  const spaces = databaseIndexes.flatMap((one) => (databases.storedIdOf(one) === undefined ? [] : [databases.spaceOf(one)]))
+  const total = spaces.reduce((sum, space) => sum + space.estimateCount({ collections: true }), 0)
+  let [read, deleted] = [0, 0]
+  for (const space of spaces) {
+    const batch: { type: 'del'; key: Buffer }[] = []
+    const write = async (): Promise<void> => {
+      options.signal?.throwIfAborted()
+      deleted += batch.length
+      await space.batch(batch.splice(0))
+      options.onProgress?.(Math.min(read, total), total)
+    }
+    for await (const key of space.keys({ collections: true })) {
+      if (kept[slotOf(key)] === 0) batch.push({ type: 'del', key })
+      if (++read % batchKeys === 0) await write()
+    }
+    await write()
+  }
+  return deleted
+}

@@ -1,0 +1,64 @@
+// Where a group keeps its backups or its archive below the configured place, which all groups may share:
+//
+//   shards-<cluster id>/<name>-<shard id>   a shard; the folders of one sharded cluster are a *set*
+//   empty-<group id>                        a group with `shards.*` that has no keys, and is no shard
+//   the place itself                        any other group
+//
+// A restored set has a new cluster id, so it never writes to the folders of its original.
+import { join, resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { isUrl } from '../../../lib/base/urls.ts'
+import { openBucket } from '../../../lib/buckets/bucket.ts'
+import type { BucketOptions, Database } from '../../../lib/index.ts'
+import { Databases } from '../../store/databases.ts'
+import { databaseIndexes } from '../../store/store.ts'
+import type { ShardRecord } from '../../topology/shards/record.ts'
+import { recordIn } from './directory.ts'
+import { nameOf } from './settle.ts'
+
+const short = (id: string): string => id.replace(/\W/g, '').slice(0, 12)
+
+export const fileNameOf = (record: ShardRecord): string => nameOf(record).replace(/^\.|[^\w.-]/g, '_')
+
+export const folderOfShard = (record: ShardRecord): string =>
+  `shards-${short(record.map.id)}/${fileNameOf(record)}-${short(record.shardId)}`
+
+export function below(place: string, folder: string): string {
+  return isUrl(place) ? `${place.trim().replace(/\/+$/, '')}/${folder}` : join(place, folder)
+}
+
+/** Returns a function that tells where the group keeps its copies at present. */
+export function groupPlace(db: Database<Buffer, Buffer>, groupId: string, mayJoin: boolean): (place: string) => Promise<string> {
+  let hadKeys = false
+  return async (place) => {
+    const record = await recordIn(db)
+    hadKeys = record === undefined && (hadKeys || !mayJoin || (await hasKeys(db)))
+    if (record !== undefined) return below(place, folderOfShard(record))
+    return hadKeys ? place : below(place, `empty-${short(groupId)}`)
+  }
+}
+
+async function hasKeys(db: Database<Buffer, Buffer>): Promise<boolean> {
+  const databases = new Databases(db, () => false)
+  for (const database of databaseIndexes) {
+    if (databases.storedIdOf(database) === undefined) continue
+    if ((await databases.spaceOf(database).keys({ limit: 1, collections: true }).all()).length > 0) return true
+  }
+  return false
+}
+
+/** The folders directly in a directory or below a URL. */
+export async function foldersIn(place: string, options: BucketOptions & { signal?: AbortSignal | undefined }): Promise<string[]> {
+  const bucket = openBucket(isUrl(place) ? place : pathToFileURL(resolve(place)).href, options)
+  try {
+    return await bucket.folders('', { signal: options.signal })
+  } finally {
+    bucket.close()
+  }
+}
+
+export const isSet = (place: string): boolean => /(^|[\\/])shards-\w{12}[\\/]*$/.test(place.trim())
+
+export const hasCopies = (folders: readonly string[]): boolean => folders.includes('backups') || folders.includes('log')
+
+export const isShardFolder = (name: string): boolean => /-\w{12}$/.test(name)
