@@ -1,6 +1,7 @@
 // `varve import <file>`: streams the entries of a file or another store to a server or into a data directory, shows
 // its progress, and reports at the end what it assumed and skipped.
 import { Command, Option } from 'commander'
+import { refuseShard } from '../../shards/copies/directory.ts'
 import { addClientFlags, type ClientFlags, targetOf, withClient } from '../support/address.ts'
 import { TypeCounts, type TypeReport, typeSentences } from '../support/collections.ts'
 import { refuseOtherStore, spaceNeedsDirectory, withDirectory } from '../support/directory.ts'
@@ -193,7 +194,9 @@ async function withTarget(
   if (dir === undefined) return await withClient(flags, (wire) => use(new ServerTarget(wire, flags.db)))
   if (input.noun === 'commands') throw exit(exitCodes.usage, 'Redis commands are sent to a server: leave out --dir.')
   const { DirectoryTarget } = await import('./targets/directory.ts')
-  return await withDirectory(dir, false, (db) => use(new DirectoryTarget(db, { space, db: flags.db })))
+  return await withDirectory(dir, false, async (db) => {
+ await refuseShard(db)
+ return use(new DirectoryTarget(db, { space, db: flags.db }))})
 }
 
 async function load(input: Input, target: Target, reading: Reading): Promise<Summary> {

@@ -38,10 +38,10 @@ export async function refuseUnsettled(directory: string): Promise<void> {
   if (record !== undefined) throw invalid(copyAdvice(directory, record))
 }
 
-/** A server without a cluster would show hidden keys, and take keys of all slots. */
+/** A server without a cluster would show hidden keys. It would also write keys of all slots, as would an import. */
 export async function refuseShard(db: Pick<Database, 'system' | 'path'>): Promise<void> {
   const record = await recordIn(db)
-  if (record !== undefined) throw invalid(`A shard needs peers in its configuration. ${copyAdvice(db.path, record)}`)
+  if (record !== undefined) throw invalid(`Only the members of a shard can serve or change its keys. ${copyAdvice(db.path, record)}`)
 }
 
 /** Leaves all other errors to the code that opens the directory for writing. */

@@ -1,0 +1,201 @@
+// The copies of shards: which slots they own after a restore, where they are kept, and what opens them.
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { describe, expect, test } from 'vitest'
+import { backups, open, verify } from '../../../lib/index.ts'
+import { Backups } from '../../../server/backup/backups.ts'
+import { restoreMissing } from '../../../server/embed/archive.ts'
+import { serve } from '../../../server/embed/index.ts'
+import { recordAt, refuseUnsettled } from '../../../server/shards/copies/directory.ts'
+import { folderOfShard, groupPlace } from '../../../server/shards/copies/folders.ts'
+import { type Living, obstacleTo, settleInto, settleSet } from '../../../server/shards/copies/settle.ts'
+import { type ShardMap, slotsIn } from '../../../server/topology/shards/map.ts'
+import type { Move } from '../../../server/topology/shards/moves.ts'
+import type { ShardRecord } from '../../../server/topology/shards/record.ts'
+import { allSlots, slotsText, unionOf } from '../../../server/topology/shards/slot-set.ts'
+import { scratch } from '../../lib/support/databases.ts'
+import { run } from '../cli/support/in-process.ts'
+
+const [a, b] = ['a'.repeat(16), 'b'.repeat(16)]
+const member = { id: '1', name: '1', host: '127.0.0.1', port: 1, tls: false, peer: ['127.0.0.1:1'], isOnline: true }
+const before: ShardMap = {
+  id: 'c'.repeat(16),
+  shards: [a, b].map((id) => ({ id, name: id.charAt(0), members: [member], leaderId: '1', stamp: [0, 3, 1] })),
+  removedIds: [],
+  ranges: [{ first: 0, last: 16383, shardId: a, epoch: 1 }]
+}
+const after: ShardMap = {
+  ...before,
+  ranges: [
+    { first: 0, last: 8191, shardId: a, epoch: 1 },
+    { first: 8192, last: 16383, shardId: b, epoch: 2 }
+  ]
+}
+const order = { id: 'm', sourceId: a, targetId: b, slots: [[8192, 16383]], bytesPerSecond: 1, epoch: 2, startedAt: 0 } as const
+
+const recordOf = (shardId: string, map: ShardMap, step?: Move['step']): ShardRecord => ({
+  formatVersion: 1,
+  shardId,
+  map,
+  owned: map.ranges.filter((range) => range.shardId === shardId),
+  move: step && { ...order, step },
+  ended: map === after ? [{ ...order, outcome: 'done', endedAt: 1 }] : []
+})
+
+const source = {
+  idle: recordOf(a, before),
+  copying: recordOf(a, before, 'copying'),
+  fenced: recordOf(a, before, 'fenced'),
+  cleaning: recordOf(a, after, 'cleaning'),
+  done: recordOf(a, after)
+}
+const target = { idle: recordOf(b, before), receiving: recordOf(b, before, 'receiving'), done: recordOf(b, after) }
+
+test('every pair of moments of a move gives the slots to a shard with all their keys, or is a fault', () => {
+  const outcomes = Object.entries(source).map(([step, ofSource]) => {
+    const row = Object.values(target).map((ofTarget) => {
+      const { shards, faults } = settleSet([ofSource, ofTarget], 'new')
+      const records = shards.map(({ record }) => record)
+      expect(unionOf(...records.map(({ owned }) => slotsIn(owned)))).toEqual(allSlots)
+      expect(JSON.stringify(records)).not.toMatch(/"move"|127\.0|ccc/)
+      const keepers = shards.filter(({ kept }) => kept.at(-1)?.[1] === 16383).map(({ record }) => record.shardId[0])
+      return [...keepers, ...faults.map((fault) => /8192-16383 have (\w+)/.exec(fault)?.[1])].join('/')
+    })
+    return `${step}: ${row.join(' ')}`
+  })
+  expect(outcomes).toEqual(['idle: a a b/two', 'copying: a a b/two', 'fenced: a a b', 'cleaning: no no b', 'done: no no b'])
+})
+
+describe('a copy that rejoins', () => {
+  const livingOf = (running: ShardRecord, map = running.map): Living => ({
+    map,
+    shards: map.shards.map(({ id, name }) => {
+      const known = { id, name, slots: [], slotCount: 0, isReachable: id === running.shardId }
+      return known.isReachable ? { ...known, slots: slotsIn(running.owned), move: running.move } : known
+    })
+  })
+
+  test.each([
+    ['drops the slots that it has given away', source.idle, livingOf(target.done), '0-8191', undefined, 0],
+    ['keeps the slots of an open move', source.fenced, livingOf(target.receiving), '0-16383', 'aborted', 0],
+    ['drops what it was receiving', target.receiving, livingOf(source.fenced), '', 'aborted', 0],
+    ['keeps what it has taken from a fenced source', target.done, livingOf(source.fenced), '8192-16383', 'done', 0],
+    ['takes nothing that another shard serves', target.done, livingOf(source.idle), '', 'done', 0],
+    ['lacks the slots that it got later', target.receiving, livingOf(source.done), '', undefined, 1],
+    ['does not abort a move that the map shows as done', target.idle, livingOf(source.fenced, after), '', 'done', 1]
+  ])('%s', (_, copy, living, kept, outcome, faultCount) => {
+    expect(obstacleTo([copy], living)).toBeUndefined()
+    const { shards, faults } = settleInto([copy], living, 0)
+    expect(shards.map((one) => [slotsText(one.kept), one.record.ended[0]?.outcome, one.record.move])).toEqual([[kept, outcome, undefined]])
+    expect(faults).toHaveLength(faultCount)
+  })
+
+  test('needs its own cluster, in which all other shards answer and its own does not', () => {
+    const living = livingOf(target.done)
+    const silent = { ...living, shards: living.shards.map((shard) => ({ ...shard, isReachable: false })) }
+    expect(obstacleTo([target.done], living)).toContain('"b" is running')
+    expect(obstacleTo([source.idle], silent)).toContain('"b" does not answer')
+    expect(obstacleTo([source.idle, source.done], living)).toContain('Two directories')
+    expect(obstacleTo([source.idle], { ...living, shards: living.shards.slice(1) })).toContain('has been removed')
+    expect(obstacleTo([source.idle], livingOf(target.done, { ...after, id: 'x' }))).toContain('another sharded cluster')
+  })
+})
+
+/** The tag `b` is in slot 3300, and the tag `a` in slot 15495, which moves. */
+async function backUp(place: string, record: ShardRecord, timeMs: number): Promise<void> {
+  // The record goes to a value file, as that of many shards does.
+  await using db = await open(scratch(), { clock: () => timeMs, largeValueBytes: 64 })
+  await db.system.put('shard', record)
+  await db.flush()
+  if (record.shardId === a) await db.put('{b}', 'stays')
+  await db.put('{a}', 'moves')
+  await db.space('redis-db3').hash('{a}hash').set('field', 'moves')
+  await db.backup(join(place, folderOfShard(record)))
+}
+
+async function keysAt(directory: string): Promise<string[]> {
+  await using db = await open(directory, { readOnly: true })
+  return (await Promise.all([db, db.space('redis-db3')].map((one) => one.keys({ collections: true }).all()))).flat()
+}
+
+const failure = (text: string | RegExp) => ({ code: expect.toSatisfy((code) => code > 0), stderr: expect.stringMatching(text) })
+
+test('varve restore refuses a set with a slot that has no owner, and never restores hidden keys', async () => {
+  const [place, dir, timeMs] = [scratch(), scratch(), Date.now() - 60_000]
+  await backUp(place, source.copying, timeMs)
+  await backUp(place, target.receiving, timeMs)
+  await backUp(place, source.cleaning, timeMs + 1)
+  const restore = (name: string, ...flags: string[]) => run(['restore', place, join(dir, name), ...flags])
+  expect(await restore('new')).toMatchObject(failure(/8192-16383 have no owner: the copy of "b".*\n.*--time/))
+  expect(existsSync(join(dir, 'new'))).toBe(false)
+  expect(await restore('new', '--backup', '1')).toMatchObject(failure('with --time'))
+  expect(await restore('new', '--accept-loss')).toMatchObject({ code: 0 })
+  expect([await keysAt(join(dir, 'new/a')), await keysAt(join(dir, 'new/b'))]).toEqual([['{b}'], []])
+  expect(await restore('new')).toMatchObject(failure('is not empty'))
+  expect((await verify(join(dir, 'new/b'))).ok).toBe(true)
+
+  for (const name of 'ab') expect(await restore(name, '--shard', name, '--time', String(timeMs))).toMatchObject({ code: 0 })
+  expect([await keysAt(join(dir, 'a')), await keysAt(join(dir, 'b'))]).toEqual([['{a}', '{b}', '{a}hash'], []])
+  expect((await recordAt(join(dir, 'a')))?.map).toEqual((await recordAt(join(dir, 'b')))?.map)
+  await refuseUnsettled(join(dir, 'a'))
+
+  expect(JSON.parse((await run(['backups', place, '--json'])).stdout).places).toMatchObject([{ backups: [{}, {}] }, { backups: [{}] }])
+  expect(await run(['verify', place])).toMatchObject({ code: 0 })
+  const tables = join(place, folderOfShard(target.idle), 'tables')
+  rmSync(join(tables, String(readdirSync(tables)[0])))
+  expect(await run(['verify', place])).toMatchObject({ code: 1, stdout: expect.stringMatching(/DAMAGED .*b-bbb/) })
+
+  await using later = await open(scratch())
+  await later.backup(place)
+  expect(await restore('plain')).toMatchObject(failure(/several clusters.*\n.*shards-ccc.*\n.*--unsharded/))
+  expect(await restore('plain', '--unsharded')).toMatchObject({ code: 0 })
+})
+
+test('the copy of one shard can be checked and exported, and is served only once it is detached', async () => {
+  const [place, dir, file] = [scratch(), scratch(), join(scratch(), 'all.jsonl')]
+  await backUp(place, source.cleaning, Date.now())
+  expect((await run(['restore', join(place, folderOfShard(source.cleaning)), dir])).stderr).toContain('shards rejoin')
+  for (const words of [['verify'], ['inspect', 'levels'], ['export', file, '--limit', '1', '--dir']])
+    expect(await run([...words, dir])).toMatchObject({ code: 0 })
+  expect(readFileSync(file, 'utf8')).toBe('{"key":"{b}","value":"stays"}\n')
+  expect(await run(['import', file, '--dir', dir])).toMatchObject(failure('shards detach'))
+  await expect(refuseUnsettled(dir)).rejects.toThrow('shards rejoin')
+  const archive = scratch()
+  await expect(serve({ path: dir })).rejects.toThrow('shards detach')
+  await expect(serve({ path: dir, config: { archive: { url: pathToFileURL(archive).href } } })).rejects.toThrow('shards detach')
+  expect(readdirSync(archive)).toEqual([])
+  expect((await run(['shards', 'detach', dir])).stdout).toContain('0-8191; deleted 2 keys')
+  await (await serve({ path: dir })).close()
+  expect(await keysAt(dir)).toEqual(['{b}'])
+})
+
+test('groups that share backup.dir remove only their own backups, before and after they become shards', async () => {
+  const dir = scratch()
+  for (const record of [source.idle, target.idle]) {
+    await using database = await open(scratch(), { keyEncoding: 'buffer', valueEncoding: 'buffer' })
+    const placeIn = groupPlace(database, record.shardId, true)
+    const made = await Backups.open({ source: { database, catchUp: async () => {} }, dir, keep: 1, placeIn, isShared: true })
+    const next = async () => (await made.start().ended).error ?? made.status.dir
+    expect(await next()).toContain('empty-')
+    await database.put('key', '')
+    expect([await next(), await next()]).toEqual([dir, dir])
+    await database.system.put('shard', record)
+    expect(await next()).toBe(join(dir, folderOfShard(record)))
+    await made.close()
+  }
+  expect((await backups(dir)).map(({ id }) => id)).toEqual([2, 4])
+})
+
+test('a group without data does not restore an archive that may be that of another shard', async () => {
+  const place = scratch()
+  const archive = { url: pathToFileURL(place).href, restoreIfMissing: true }
+  await restoreMissing(scratch(), archive, true)
+  await using first = await open(scratch(), { archive })
+  await first.flushArchive()
+  await expect(restoreMissing(scratch(), archive, true)).rejects.toThrow('cannot tell whether it is a new shard')
+  await backUp(place, source.idle, Date.now())
+  await expect(restoreMissing(scratch(), archive, false)).rejects.toThrow('varve restore')
+  await first.put('still', 'uploaded')
+  await first.flushArchive()
+})
