@@ -57,7 +57,12 @@ async function dispatch<Result>(
 }
 
 /** With `onlyKey`, a stored key, the result is valid only for that key. */
-export function restoreAny(dest: string, directory: string, options: RestoreOptions, onlyKey?: Buffer): Promise<Restored> {
+export function restoreAny(
+  dest: string,
+  directory: string,
+  options: RestoreOptions,
+  onlyKey?: Buffer
+): Promise<Restored> {
   checkPath('restore', dest)
   checkPath('restore', directory)
   checkOptions('restore', options, ['backup', 'time', 'sequence', ...bucketOptionNames])
@@ -68,12 +73,14 @@ export function restoreAny(dest: string, directory: string, options: RestoreOpti
     return dispatch(disk, dest, options, {
       what: 'The restore',
       plain: async (place) => {
-        if (time === undefined && sequence === undefined) return restoreIn(place, path, ofPlain, realEnvironment, onlyKey)
+        if (time === undefined && sequence === undefined)
+          return restoreIn(place, path, ofPlain, realEnvironment, onlyKey)
         await backupsIn(place, realEnvironment, ofPlain)
         throw invalid(`${place} holds backups without a log, so it cannot restore a time or sequence. Choose a backup.`)
       },
       archive: async (archive, cancellation) => {
-        if (options.backup !== undefined) return restoreIn(archive.chain.bucket, path, ofPlain, realEnvironment, onlyKey)
+        if (options.backup !== undefined)
+          return restoreIn(archive.chain.bucket, path, ofPlain, realEnvironment, onlyKey)
         const whole = await routeTo(archive, moment)
         const route = { ...whole, base: narrowed(whole.base, onlyKey) }
         const target = await Target.make(disk, path, 'restore')

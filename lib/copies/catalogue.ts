@@ -9,7 +9,7 @@
 import { VarveError } from '../base/errors.ts'
 import { checkedLine, contentOfFile } from '../disk/checked-line.ts'
 import { formatOf, isKnownFormat, lineOfTable, type TableLine, tableOfLine } from '../tree/manifest.ts'
-import { applyEdit, overlaps, emptyVersion, type FlushedState, type TableFile, type Version } from '../tree/version.ts'
+import { applyEdit, emptyVersion, type FlushedState, overlaps, type TableFile, type Version } from '../tree/version.ts'
 
 export interface CataloguedTable {
   readonly level: number
@@ -68,7 +68,9 @@ export function decodeCatalogue(path: string, bytes: Buffer): Catalogue {
 
 /** With a stored key, leaves out the tables that cannot affect it. */
 export const narrowed = (catalogue: Catalogue, key: Buffer | undefined): Catalogue =>
-  key === undefined ? catalogue : { ...catalogue, tables: catalogue.tables.filter(({ table }) => overlaps(table, key, key)) }
+  key === undefined
+    ? catalogue
+    : { ...catalogue, tables: catalogue.tables.filter(({ table }) => overlaps(table, key, key)) }
 
 /** The version of the database that the backup contains. */
 export const versionOf = ({ tables, flushed, options, lineage, allowsCollections }: Catalogue): Version =>

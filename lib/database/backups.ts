@@ -2,6 +2,7 @@
 
 import { listAny, pruneAny, restoreAny, spansOfAny, verifyAny } from '../archive/calls.ts'
 import type { ArchiveSpan } from '../archive/types.ts'
+import { storedKey } from '../bytes/codec.ts'
 import type {
   BackupInfo,
   ListBackupsOptions,
@@ -10,9 +11,8 @@ import type {
   VerifiedBackup,
   VerifyBackupOptions
 } from '../copies/backups.ts'
-import { storedKey } from '../bytes/codec.ts'
-import { systemSpace } from '../write/space-records.ts'
 import type { Restored, RestoreOptions } from '../copies/restore.ts'
+import { systemSpace } from '../write/space-records.ts'
 
 /**
  * Creates a database from a backup. `dest` is the directory or URL of the backups, and `directory` the directory for the
@@ -31,7 +31,12 @@ export async function restore(dest: string, directory: string, options: RestoreO
 }
 
 /** Like `restore`, but copies only the tables that one record of the system space needs. @internal */
-export async function restoreSystemRecord(dest: string, directory: string, key: string, options: RestoreOptions): Promise<Restored> {
+export async function restoreSystemRecord(
+  dest: string,
+  directory: string,
+  key: string,
+  options: RestoreOptions
+): Promise<Restored> {
   return restoreAny(dest, directory, options, storedKey(systemSpace, Buffer.from(key)))
 }
 

@@ -51,7 +51,8 @@ export function withOrigins(lineage: Lineage | undefined, lines: readonly string
 /** A copy of a member does not share the cluster's line, because it may have entries that were never committed. */
 export function lineageOfCopy(version: Version): Lineage {
   const { member, lineage = ofEarlierVersions } = version
-  const kept = member === undefined ? lineage : withOrigins(undefined, [lineageOf(version).line, ...ancestryOf(lineage)])
+  const kept =
+    member === undefined ? lineage : withOrigins(undefined, [lineageOf(version).line, ...ancestryOf(lineage)])
   return { ...kept, ended: lineage.ended ?? 'copied' }
 }
 

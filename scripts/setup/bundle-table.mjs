@@ -64,6 +64,8 @@ const rules = [
   ['cli-support', /^server\/(cli\/(support\/|serve\/|import\/(encoding|entry|report)$))/],
   ['cli-asn1', /^server\/cli\/certificates\/(?!certs$)/],
   ['cli-commands', /^server\/cli\/shell\/(history|shell)$/],
+  ['shard-copies', /^server\/shards\/copies\//],
+  ['cli-copies', /^server\/cli\/copies\//],
   ['cli-aof', /^server\/cli\/import\/redis\/aof\//],
   ['cli-redis', /^server\/cli\/import\/redis\//],
   ['cli-$1', /^server\/cli\/(bench|doctor|export|import|shell)\/.*/],

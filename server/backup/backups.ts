@@ -3,7 +3,7 @@
 import { stat, statfs } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { type BucketOptions, type Backup, backups, type Database, pruneBackups } from '../../lib/index.ts'
+import { type Backup, type BucketOptions, backups, type Database, pruneBackups } from '../../lib/index.ts'
 
 /** The database of a server. */
 export interface BackupSource {
@@ -159,7 +159,12 @@ export class Backups {
       this.#update({ running: { done, total } })
       if (done < total) checkSpace(source, dir).catch((error: unknown) => abort.abort(error))
     }
-    const backup = await source.database.backup(dir, { ...bucket, incremental: !isFull, onProgress, signal: abort.signal })
+    const backup = await source.database.backup(dir, {
+      ...bucket,
+      incremental: !isFull,
+      onProgress,
+      signal: abort.signal
+    })
     await this.#prune(dir, backup).catch((error: unknown) => {
       throw new Error(`Backup ${backup.id} was made, but older ones cannot be removed: ${messageOf(error)}`)
     })

@@ -2,12 +2,12 @@
 import { Command, InvalidArgumentError, Option } from 'commander'
 import type { Restored, RestoreOptions } from '../../lib/index.ts'
 import { copyAdvice, recordAt } from '../shards/copies/directory.ts'
+import { parseCount } from './backup.ts'
 import { setAt } from './copies/places.ts'
 import { type RestoredShard, restoreSet, type SetFlags } from './copies/restore-set.ts'
-import { exit, exitCodes } from './support/exit.ts'
-import { parseCount } from './backup.ts'
 import { addBucketFlags, type BucketFlags, bucketOptionsOf } from './support/bucket.ts'
 import { copying, type JsonFlag, plural } from './support/copying.ts'
+import { exit, exitCodes } from './support/exit.ts'
 import { parseMoment } from './support/moment.ts'
 import { examples, print, printJson, say } from './support/output.ts'
 
@@ -36,7 +36,12 @@ export const restoreCommand = (): Command =>
     )
     .option('--shard <name>', 'with shards: check the whole set, and restore only this shard of the new cluster')
     .option('--accept-loss', 'with shards: restore although slots have two owners or none')
-    .addOption(new Option('--unsharded', 'restore the copies from before or after the time with shards').conflicts(['shard', 'acceptLoss']))
+    .addOption(
+      new Option('--unsharded', 'restore the copies from before or after the time with shards').conflicts([
+        'shard',
+        'acceptLoss'
+      ])
+    )
     .option('--json', 'print the result as one line of JSON')
     .addHelpText(
       'after',
@@ -71,7 +76,10 @@ const momentOf = ({ backup, time, sequence }: RestoreFlags): RestoreOptions => (
 
 function checkFlags(dest: string, { backup, sequence, shard, acceptLoss }: RestoreFlags, isSet: boolean): void {
   if (isSet && (backup ?? sequence) !== undefined)
-    throw exit(exitCodes.usage, 'Each shard numbers its own backups and writes. Choose the moment of a set with --time.')
+    throw exit(
+      exitCodes.usage,
+      'Each shard numbers its own backups and writes. Choose the moment of a set with --time.'
+    )
   if (!isSet && (shard ?? acceptLoss) !== undefined)
     throw exit(exitCodes.usage, `--shard and --accept-loss need the copies of all shards, which ${dest} does not have.`)
 }

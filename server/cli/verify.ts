@@ -90,7 +90,8 @@ async function verifyAll(dir: string, bucket: BucketOptions): Promise<Verificati
   if (places === undefined) return verifyWithProgress(dir, bucket)
   const files: Verification['files'][number][] = []
   for (const place of places) {
-    for (const file of (await verifyWithProgress(place, bucket)).files) files.push({ ...file, name: `${place}/${file.name}` })
+    for (const file of (await verifyWithProgress(place, bucket)).files)
+      files.push({ ...file, name: `${place}/${file.name}` })
   }
   return { ok: files.every(({ ok }) => ok), files }
 }

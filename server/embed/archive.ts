@@ -1,10 +1,10 @@
 // The archive of a server: its options from the configuration, and the restore with which a new cluster begins.
 
 import { invalid } from '../../lib/base/errors.ts'
+import { isUrl } from '../../lib/base/urls.ts'
 import { type ArchiveOptions, type Database, open } from '../../lib/index.ts'
 import type { Effective } from '../config/load.ts'
 import type { Log } from '../logging/log.ts'
-import { isUrl } from '../../lib/base/urls.ts'
 import { foldersIn, hasCopies, isSet } from '../shards/copies/folders.ts'
 import { codeOf } from './errors.ts'
 

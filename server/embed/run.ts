@@ -147,5 +147,14 @@ function openBackups(
     else log.error({ dir: place, why: error }, 'a backup failed')
   }
   const bucket = isUrl(path) ? archive.bucket : {}
-  return Backups.open({ source, dir: path, bucket, placeIn, isShared: shards.etcd.endpoints.length > 0, keep, everyMs, onEnd })
+  return Backups.open({
+    source,
+    dir: path,
+    bucket,
+    placeIn,
+    isShared: shards.etcd.endpoints.length > 0,
+    keep,
+    everyMs,
+    onEnd
+  })
 }

@@ -51,7 +51,12 @@ const advice =
   '"varve backup". With --accept-loss, a slot goes to its later owner, and one without an owner is empty.'
 
 /** `dir` is empty again after a failure. */
-export async function restoreSet(set: string, dir: string, flags: SetFlags, options: ListBackupsOptions): Promise<RestoredShard[]> {
+export async function restoreSet(
+  set: string,
+  dir: string,
+  flags: SetFlags,
+  options: ListBackupsOptions
+): Promise<RestoredShard[]> {
   const isNew = (await mkdir(dir, { recursive: true, mode: 0o700 })) !== undefined
   const names = async () => (await readdir(dir)).filter((name) => name !== 'lost+found')
   if ((await names()).length > 0) throw exit(exitCodes.usage, `${dir} is not empty. Restore into a new directory.`)
@@ -64,13 +69,20 @@ export async function restoreSet(set: string, dir: string, flags: SetFlags, opti
   }
 }
 
-async function copiesOf(set: string, scratch: string, { time }: SetFlags, options: ListBackupsOptions): Promise<Copy[]> {
+async function copiesOf(
+  set: string,
+  scratch: string,
+  { time }: SetFlags,
+  options: ListBackupsOptions
+): Promise<Copy[]> {
   const copies: Copy[] = []
   for (const place of await shardPlacesOf(set, options)) {
     const copy = await copyAt(place, scratch, time, options).catch(unlessMissing)
     await rm(scratch, { recursive: true, force: true })
     if (copy === undefined) continue
-    const twin = copies.find(({ record }) => record.shardId === copy.record.shardId || record.map.id !== copy.record.map.id)
+    const twin = copies.find(
+      ({ record }) => record.shardId === copy.record.shardId || record.map.id !== copy.record.map.id
+    )
     if (twin !== undefined)
       throw exit(exitCodes.failed, `${twin.place} and ${place} are not two shards of one cluster. Move one away.`)
     copies.push(copy)
@@ -85,14 +97,22 @@ async function copiesOf(set: string, scratch: string, { time }: SetFlags, option
   )
 }
 
-async function copyAt(place: string, scratch: string, time: number | undefined, options: ListBackupsOptions): Promise<Copy | undefined> {
+async function copyAt(
+  place: string,
+  scratch: string,
+  time: number | undefined,
+  options: ListBackupsOptions
+): Promise<Copy | undefined> {
   const isArchive = (await archiveSpans(place, options)).length > 0
   const backup = isArchive
     ? undefined
     : (await backups(place, options)).findLast(({ createdMs }) => time === undefined || createdMs <= time)
   if (!isArchive && backup === undefined) return undefined
   const asked = backup === undefined ? { time } : { backup: backup.id }
-  const { sequence, timeMs = backup?.createdMs ?? 0 } = await restoreSystemRecord(place, scratch, shardRecordKey, { ...options, ...asked })
+  const { sequence, timeMs = backup?.createdMs ?? 0 } = await restoreSystemRecord(place, scratch, shardRecordKey, {
+    ...options,
+    ...asked
+  })
   const record = await recordAt(scratch)
   return record && { place, moment: isArchive ? { sequence } : asked, timeMs, record }
 }
@@ -104,7 +124,12 @@ const idOf = (copies: readonly Copy[]): string =>
     .digest('hex')
     .slice(0, 32)
 
-async function restoreCopies(copies: readonly Copy[], dir: string, { shard, acceptLoss }: SetFlags, options: ListBackupsOptions): Promise<RestoredShard[]> {
+async function restoreCopies(
+  copies: readonly Copy[],
+  dir: string,
+  { shard, acceptLoss }: SetFlags,
+  options: ListBackupsOptions
+): Promise<RestoredShard[]> {
   const records = copies.map(({ record }) => record)
   const id = shard === undefined ? randomUUID() : idOf(copies)
   const { shards, faults } = settleSet(records, id)
@@ -121,7 +146,12 @@ async function restoreCopies(copies: readonly Copy[], dir: string, { shard, acce
   return restored
 }
 
-async function restoreShard({ place, moment, timeMs }: Copy, settled: Settled, dir: string, options: ListBackupsOptions): Promise<RestoredShard> {
+async function restoreShard(
+  { place, moment, timeMs }: Copy,
+  settled: Settled,
+  dir: string,
+  options: ListBackupsOptions
+): Promise<RestoredShard> {
   const { record } = settled
   const name = nameOf(record)
   const progress = new Progress(`restore ${name}`)

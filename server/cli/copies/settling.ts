@@ -16,7 +16,11 @@ export interface RejoinFlags extends ClientFlags {
   readonly acceptLoss?: boolean
 }
 
-export async function settleWithProgress(dir: string, settled: Parameters<typeof settleDirectory>[1], signal?: AbortSignal): Promise<number> {
+export async function settleWithProgress(
+  dir: string,
+  settled: Parameters<typeof settleDirectory>[1],
+  signal?: AbortSignal
+): Promise<number> {
   const progress = new Progress('check keys')
   const onProgress = (done: number, total: number): void => progress.update({ done, total })
   try {
@@ -46,7 +50,8 @@ export async function rejoin(dirs: readonly string[], flags: RejoinFlags): Promi
   const records: ShardRecord[] = []
   for (const dir of dirs) records.push(await recordOfCopy(dir))
   const text = textIn(await withClient(flags, (wire) => wire.call('VARVE.SHARDS', 'STATUS')))
-  if (text === undefined) throw exit(exitCodes.failed, 'That server is no shard. Name a member of a running shard with --host and --port.')
+  if (text === undefined)
+    throw exit(exitCodes.failed, 'That server is no shard. Name a member of a running shard with --host and --port.')
   const living = JSON.parse(text) as Living
   const obstacle = obstacleTo(records, living)
   if (obstacle !== undefined) throw exit(exitCodes.failed, obstacle)
@@ -61,7 +66,9 @@ export async function rejoin(dirs: readonly string[], flags: RejoinFlags): Promi
   }
   if (flags.json) return printJson({ shards: done })
   for (const { dir, slots, deletedKeys } of done) print(lineOf(dir, slots, deletedKeys))
-  print('Start one member of the shard with its directory, and the others with empty ones. Never start the old directories again.')
+  print(
+    'Start one member of the shard with its directory, and the others with empty ones. Never start the old directories again.'
+  )
 }
 
 export async function detach(dir: string, { json }: JsonFlag): Promise<void> {

@@ -195,8 +195,9 @@ async function withTarget(
   if (input.noun === 'commands') throw exit(exitCodes.usage, 'Redis commands are sent to a server: leave out --dir.')
   const { DirectoryTarget } = await import('./targets/directory.ts')
   return await withDirectory(dir, false, async (db) => {
- await refuseShard(db)
- return use(new DirectoryTarget(db, { space, db: flags.db }))})
+    await refuseShard(db)
+    return use(new DirectoryTarget(db, { space, db: flags.db }))
+  })
 }
 
 async function load(input: Input, target: Target, reading: Reading): Promise<Summary> {

@@ -3,16 +3,15 @@
 // A copy has the slots and addresses of its moment, so no server starts with it until it is settled. The mark for that is
 // a file and not a record, because later copies must not inherit it.
 import { existsSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
+import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { invalid } from '../../../lib/base/errors.ts'
 import { type CopyOptions, type Database, open } from '../../../lib/index.ts'
-import { writeFile } from 'node:fs/promises'
 import { Databases } from '../../store/databases.ts'
 import { databaseIndexes } from '../../store/store.ts'
+import { slotsIn } from '../../topology/shards/map.ts'
 import { type ShardRecord, shardRecordKey } from '../../topology/shards/record.ts'
 import { maskOf, type Slots, without } from '../../topology/shards/slot-set.ts'
-import { slotsIn } from '../../topology/shards/map.ts'
 import { slotOf } from '../../topology/slots.ts'
 import { nameOf } from './settle.ts'
 
@@ -41,7 +40,8 @@ export async function refuseUnsettled(directory: string): Promise<void> {
 /** A server without a cluster would show hidden keys. It would also write keys of all slots, as would an import. */
 export async function refuseShard(db: Pick<Database, 'system' | 'path'>): Promise<void> {
   const record = await recordIn(db)
-  if (record !== undefined) throw invalid(`Only the members of a shard can serve or change its keys. ${copyAdvice(db.path, record)}`)
+  if (record !== undefined)
+    throw invalid(`Only the members of a shard can serve or change its keys. ${copyAdvice(db.path, record)}`)
 }
 
 /** Leaves all other errors to the code that opens the directory for writing. */
@@ -75,7 +75,9 @@ export async function settleDirectory(
 /** The sweep of the next writer removes the parts of collections. */
 async function deleteOthers(db: Database<Buffer, Buffer>, kept: Uint8Array, options: CopyOptions): Promise<number> {
   const databases = new Databases(db, () => false)
-  const spaces = databaseIndexes.flatMap((one) => (databases.storedIdOf(one) === undefined ? [] : [databases.spaceOf(one)]))
+  const spaces = databaseIndexes.flatMap((one) =>
+    databases.storedIdOf(one) === undefined ? [] : [databases.spaceOf(one)]
+  )
   const total = spaces.reduce((sum, space) => sum + space.estimateCount({ collections: true }), 0)
   let [read, deleted] = [0, 0]
   for (const space of spaces) {

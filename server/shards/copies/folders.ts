@@ -28,7 +28,11 @@ export function below(place: string, folder: string): string {
 }
 
 /** Returns a function that tells where the group keeps its copies at present. */
-export function groupPlace(db: Database<Buffer, Buffer>, groupId: string, mayJoin: boolean): (place: string) => Promise<string> {
+export function groupPlace(
+  db: Database<Buffer, Buffer>,
+  groupId: string,
+  mayJoin: boolean
+): (place: string) => Promise<string> {
   let hadKeys = false
   return async (place) => {
     const record = await recordIn(db)
@@ -48,7 +52,10 @@ async function hasKeys(db: Database<Buffer, Buffer>): Promise<boolean> {
 }
 
 /** The folders directly in a directory or below a URL. */
-export async function foldersIn(place: string, options: BucketOptions & { signal?: AbortSignal | undefined }): Promise<string[]> {
+export async function foldersIn(
+  place: string,
+  options: BucketOptions & { signal?: AbortSignal | undefined }
+): Promise<string[]> {
   const bucket = openBucket(isUrl(place) ? place : pathToFileURL(resolve(place)).href, options)
   try {
     return await bucket.folders('', { signal: options.signal })

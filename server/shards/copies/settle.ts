@@ -68,7 +68,9 @@ export function settleSet(records: readonly ShardRecord[], id: string): Settleme
   const faults = claims.flatMap((one, at) =>
     claims.slice(at + 1).flatMap((other) => {
       const both = slotsText(intersectionOf(one.slots, other.slots))
-      return both === '' ? [] : `The slots ${both} have two owners, "${nameOf(one.record)}" and "${nameOf(other.record)}".`
+      return both === ''
+        ? []
+        : `The slots ${both} have two owners, "${nameOf(one.record)}" and "${nameOf(other.record)}".`
     })
   )
   const claimed = mergeRanges(...claims.map(({ record, slots }) => within(record.owned, slots)))
@@ -98,7 +100,8 @@ export function obstacleTo(records: readonly ShardRecord[], { map, shards }: Liv
     if (record.map.id !== map.id)
       return `The copy of "${name}" belongs to another sharded cluster. Restore the folder of this shard, not the whole set.`
     if (ids.indexOf(record.shardId) < at) return `Two directories are copies of "${name}". Name only one.`
-    if (shard === undefined) return `The shard "${name}" has been removed from the cluster, so it has nothing to restore.`
+    if (shard === undefined)
+      return `The shard "${name}" has been removed from the cluster, so it has nothing to restore.`
     if (shard.isReachable) return `The shard "${name}" is running at ${shard.leader}. Stop all of its members first.`
   }
   const silent = shards.find(({ id, isReachable }) => !isReachable && !ids.includes(id))
@@ -115,7 +118,9 @@ export function settleInto(records: readonly ShardRecord[], living: Living, nowM
   const served = unionOf(
     ...living.shards
       .filter(({ isReachable }) => isReachable)
-      .map(({ slots, move }) => without(slots, move?.step === 'fenced' && ids.includes(move.targetId) ? move.slots : []))
+      .map(({ slots, move }) =>
+        without(slots, move?.step === 'fenced' && ids.includes(move.targetId) ? move.slots : [])
+      )
   )
   const map = {
     ...living.map,
@@ -127,9 +132,12 @@ export function settleInto(records: readonly ShardRecord[], living: Living, nowM
     const { shardId } = record
     const [slots, had] = [slotsOfShard(map, shardId), slotsIn(record.owned)]
     const lost = slotsText(without(slots, had))
-    if (lost !== '') faults.push(`The slots ${lost} have no owner: the copy of "${nameOf(record)}" is from before it got them.`)
+    if (lost !== '')
+      faults.push(`The slots ${lost} have no owner: the copy of "${nameOf(record)}" is from before it got them.`)
     // The other half of an open move learns from these outcomes what the map says.
-    const open = living.shards.flatMap(({ move }) => (move && [move.sourceId, move.targetId].includes(shardId) ? move : []))
+    const open = living.shards.flatMap(({ move }) =>
+      move && [move.sourceId, move.targetId].includes(shardId) ? move : []
+    )
     const earlier = record.ended.filter(({ id }) => !open.some((move) => move.id === id))
     const ended = [...earlier, ...open.map((move) => endOf(move, map, nowMs))]
     return { record: recordOf(shardId, map, ended), kept: intersectionOf(slots, had) }

@@ -273,7 +273,9 @@ describe('in a cluster', () => {
     // A member that has only received a snapshot knows the origin, too.
     const { version, unpin } = founder.pin()
     const joined = await memberOf(own, scratch(), 'seas')
-    const tables = version.levels.flat().map((table) => ({ level: 0, table, path: join(joined.database.path, 'table') }))
+    const tables = version.levels
+      .flat()
+      .map((table) => ({ level: 0, table, path: join(joined.database.path, 'table') }))
     for (const { table, path } of tables) cpSync(founder.pathOf(table), path)
     unpin()
     await joined.install({ flushed: version.flushed, lineage: version.lineage, tables })

@@ -32,7 +32,15 @@ const after: ShardMap = {
     { first: 8192, last: 16383, shardId: b, epoch: 2 }
   ]
 }
-const order = { id: 'm', sourceId: a, targetId: b, slots: [[8192, 16383]], bytesPerSecond: 1, epoch: 2, startedAt: 0 } as const
+const order = {
+  id: 'm',
+  sourceId: a,
+  targetId: b,
+  slots: [[8192, 16383]],
+  bytesPerSecond: 1,
+  epoch: 2,
+  startedAt: 0
+} as const
 
 const recordOf = (shardId: string, map: ShardMap, step?: Move['step']): ShardRecord => ({
   formatVersion: 1,
@@ -64,7 +72,13 @@ test('every pair of moments of a move gives the slots to a shard with all their 
     })
     return `${step}: ${row.join(' ')}`
   })
-  expect(outcomes).toEqual(['idle: a a b/two', 'copying: a a b/two', 'fenced: a a b', 'cleaning: no no b', 'done: no no b'])
+  expect(outcomes).toEqual([
+    'idle: a a b/two',
+    'copying: a a b/two',
+    'fenced: a a b',
+    'cleaning: no no b',
+    'done: no no b'
+  ])
 })
 
 describe('a copy that rejoins', () => {
@@ -87,7 +101,9 @@ describe('a copy that rejoins', () => {
   ])('%s', (_, copy, living, kept, outcome, faultCount) => {
     expect(obstacleTo([copy], living)).toBeUndefined()
     const { shards, faults } = settleInto([copy], living, 0)
-    expect(shards.map((one) => [slotsText(one.kept), one.record.ended[0]?.outcome, one.record.move])).toEqual([[kept, outcome, undefined]])
+    expect(shards.map((one) => [slotsText(one.kept), one.record.ended[0]?.outcome, one.record.move])).toEqual([
+      [kept, outcome, undefined]
+    ])
     expect(faults).toHaveLength(faultCount)
   })
 
@@ -119,7 +135,10 @@ async function keysAt(directory: string): Promise<string[]> {
   return (await Promise.all([db, db.space('redis-db3')].map((one) => one.keys({ collections: true }).all()))).flat()
 }
 
-const failure = (text: string | RegExp) => ({ code: expect.toSatisfy((code) => code > 0), stderr: expect.stringMatching(text) })
+const failure = (text: string | RegExp) => ({
+  code: expect.toSatisfy((code) => code > 0),
+  stderr: expect.stringMatching(text)
+})
 
 test('varve restore refuses a set with a slot that has no owner, and never restores hidden keys', async () => {
   const [place, dir, timeMs] = [scratch(), scratch(), Date.now() - 60_000]
@@ -135,12 +154,16 @@ test('varve restore refuses a set with a slot that has no owner, and never resto
   expect(await restore('new')).toMatchObject(failure('is not empty'))
   expect((await verify(join(dir, 'new/b'))).ok).toBe(true)
 
-  for (const name of 'ab') expect(await restore(name, '--shard', name, '--time', String(timeMs))).toMatchObject({ code: 0 })
+  for (const name of 'ab')
+    expect(await restore(name, '--shard', name, '--time', String(timeMs))).toMatchObject({ code: 0 })
   expect([await keysAt(join(dir, 'a')), await keysAt(join(dir, 'b'))]).toEqual([['{a}', '{b}', '{a}hash'], []])
   expect((await recordAt(join(dir, 'a')))?.map).toEqual((await recordAt(join(dir, 'b')))?.map)
   await refuseUnsettled(join(dir, 'a'))
 
-  expect(JSON.parse((await run(['backups', place, '--json'])).stdout).places).toMatchObject([{ backups: [{}, {}] }, { backups: [{}] }])
+  expect(JSON.parse((await run(['backups', place, '--json'])).stdout).places).toMatchObject([
+    { backups: [{}, {}] },
+    { backups: [{}] }
+  ])
   expect(await run(['verify', place])).toMatchObject({ code: 0 })
   const tables = join(place, folderOfShard(target.idle), 'tables')
   rmSync(join(tables, String(readdirSync(tables)[0])))
@@ -163,7 +186,9 @@ test('the copy of one shard can be checked and exported, and is served only once
   await expect(refuseUnsettled(dir)).rejects.toThrow('shards rejoin')
   const archive = scratch()
   await expect(serve({ path: dir })).rejects.toThrow('shards detach')
-  await expect(serve({ path: dir, config: { archive: { url: pathToFileURL(archive).href } } })).rejects.toThrow('shards detach')
+  await expect(serve({ path: dir, config: { archive: { url: pathToFileURL(archive).href } } })).rejects.toThrow(
+    'shards detach'
+  )
   expect(readdirSync(archive)).toEqual([])
   expect((await run(['shards', 'detach', dir])).stdout).toContain('0-8191; deleted 2 keys')
   await (await serve({ path: dir })).close()
@@ -175,10 +200,16 @@ test('groups that share backup.dir remove only their own backups, before and aft
   for (const record of [source.idle, target.idle]) {
     await using database = await open(scratch(), { keyEncoding: 'buffer', valueEncoding: 'buffer' })
     const placeIn = groupPlace(database, record.shardId, true)
-    const made = await Backups.open({ source: { database, catchUp: async () => {} }, dir, keep: 1, placeIn, isShared: true })
+    const made = await Backups.open({
+      source: { database, catchUp: async () => {} },
+      dir,
+      keep: 1,
+      placeIn,
+      isShared: true
+    })
     const next = async () => (await made.start().ended).error ?? made.status.dir
     expect(await next()).toContain('empty-')
-    await database.put('key', '')
+    await database.put(Buffer.of(1), Buffer.of())
     expect([await next(), await next()]).toEqual([dir, dir])
     await database.system.put('shard', record)
     expect(await next()).toBe(join(dir, folderOfShard(record)))

@@ -70,7 +70,10 @@ test('every command refuses a URL', async () => {
   expect(readdirSync(cwd)).toEqual([])
 })
 
-test.each([['backup.dir', 'a path, s3://'], ['storage.data_dir', 'only archive.url']])('%s refuses an unknown URL, in the file and as a variable', async (key, words) => {
+test.each([
+  ['backup.dir', 'a path, s3://'],
+  ['storage.data_dir', 'only archive.url']
+])('%s refuses an unknown URL, in the file and as a variable', async (key, words) => {
   const cwd = scratch()
   writeFileSync(join(cwd, 'server.yaml'), `${key.replace('.', ':\n  ')}: example://bucket/x\n`)
   const env = { [`VARVE_${key.replace('.', '_').toUpperCase()}`]: 'example://bucket/x' }
