@@ -140,7 +140,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/net': ['lib/base'],
   'server/topology': [],
   'server/backup': ['lib'],
-  'server/shards/copies': ['lib', 'lib/base', 'lib/buckets', ...server('store topology')],
+  'server/shards/copies': ['lib', 'lib/base', 'lib/buckets', 'lib/database', ...server('store topology')],
   'server/config': ['lib/base', 'lib/options', 'server/net'],
   'server/store': [
     'lib/waits',

@@ -49,6 +49,12 @@ export class CollectionSweeper {
     this.#alarm.end()
   }
 
+  /** Makes a whole pass without pauses. REQUIRES: `end` was called before the first step. */
+  async sweepAll(): Promise<void> {
+    do await this.#step()
+    while (this.#next !== undefined)
+  }
+
   async #ring(): Promise<void> {
     const { writer, time, emit } = this.#parts
     if (writer.failure !== undefined) return

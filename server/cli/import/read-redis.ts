@@ -2,6 +2,7 @@
 // RESP arrays. Only SELECT and commands that write keys and their expiry are accepted; others are refused.
 
 import { splitWords } from '../../protocol/inline.ts'
+import { slotOf } from '../../topology/slots.ts'
 import { databaseOf } from '../support/databases.ts'
 import { bad, type Reading } from './entry.ts'
 import { ArrayParser } from './resp-arrays.ts'
@@ -79,6 +80,26 @@ export async function* readCommands(
 }
 
 export const isSelect = ({ words: [name] }: FileCommand): boolean => String(name).toUpperCase() === 'SELECT'
+
+/** The commands that treat each key on its own, with the number of arguments for a key. */
+const divisible: Readonly<Record<string, number>> = { MSET: 2, DEL: 1, UNLINK: 1 }
+
+/** Divides a command among the slots of its keys, if it can be. Otherwise it goes to the slot of its first key. */
+export function commandsBySlot({ words }: FileCommand): Map<number, readonly Buffer[]> {
+  const [name, args] = [String(words[0]).toUpperCase(), words.slice(1)]
+  const width = divisible[name]
+  if (width === undefined || args.length === 0 || args.length % width !== 0) {
+    const key = args.find((_, at) => isKeyAt[keyPlaces[name] ?? 'first'](at, args))
+    return new Map([[key === undefined ? 0 : slotOf(key), words]])
+  }
+  const commands = new Map<number, Buffer[]>()
+  for (let at = 0; at < args.length; at += width) {
+    const slot = slotOf(args[at] as Buffer)
+    if (!commands.has(slot)) commands.set(slot, words.slice(0, 1))
+    commands.get(slot)?.push(...args.slice(at, at + width))
+  }
+  return commands
+}
 
 function databaseIn({ line, words }: FileCommand, { file, db }: Reading): number {
   const database = databaseOf(String(words[1]))

@@ -6,7 +6,8 @@ import { existsSync } from 'node:fs'
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { invalid } from '../../../lib/base/errors.ts'
-import { type CopyOptions, type Database, open } from '../../../lib/index.ts'
+import { Database } from '../../../lib/database/database.ts'
+import { type CopyOptions, open } from '../../../lib/index.ts'
 import { Databases } from '../../store/databases.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import { slotsIn } from '../../topology/shards/map.ts'
@@ -72,8 +73,9 @@ export async function settleDirectory(
   return deleted
 }
 
-/** The sweep of the next writer removes the parts of collections. */
 async function deleteOthers(db: Database<Buffer, Buffer>, kept: Uint8Array, options: CopyOptions): Promise<number> {
+  const { collectionSweeper } = Database.partsOf(db as Database<unknown, unknown>)
+  collectionSweeper.end()
   const databases = new Databases(db, () => false)
   const spaces = databaseIndexes.flatMap((one) =>
     databases.storedIdOf(one) === undefined ? [] : [databases.spaceOf(one)]
@@ -94,5 +96,7 @@ async function deleteOthers(db: Database<Buffer, Buffer>, kept: Uint8Array, opti
     }
     await write()
   }
+  // A later move may bring these collections again, and must not meet their old parts.
+  await collectionSweeper.sweepAll()
   return deleted
 }

@@ -126,7 +126,7 @@ async function backUp(place: string, record: ShardRecord, timeMs: number): Promi
   await db.flush()
   if (record.shardId === a) await db.put('{b}', 'stays')
   await db.put('{a}', 'moves')
-  await db.space('redis-db3').hash('{a}hash').set('field', 'moves')
+  await db.space('redis-db3').hash('{a}hash').set('field', 'long'.repeat(10_000))
   await db.backup(join(place, folderOfShard(record)))
 }
 
@@ -152,7 +152,8 @@ test('varve restore refuses a set with a slot that has no owner, and never resto
   expect(await restore('new', '--accept-loss')).toMatchObject({ code: 0 })
   expect([await keysAt(join(dir, 'new/a')), await keysAt(join(dir, 'new/b'))]).toEqual([['{b}'], []])
   expect(await restore('new')).toMatchObject(failure('is not empty'))
-  expect((await verify(join(dir, 'new/b'))).ok).toBe(true)
+  const { ok, collections } = await verify(join(dir, 'new/b'))
+  expect([ok, collections?.orphans ?? 0]).toEqual([true, 0])
 
   for (const name of 'ab')
     expect(await restore(name, '--shard', name, '--time', String(timeMs))).toMatchObject({ code: 0 })

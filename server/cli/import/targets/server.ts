@@ -53,27 +53,40 @@ export class ServerTarget implements Target {
   }
 
   #request(item: Item): Promise<unknown> {
-    return isEntry(item) ? this.#store(item) : isCommand(item) ? this.#wire.request(item.words) : this.#load(item)
-  }
-
-  #load({ code, onRefused }: FileLibrary): Promise<unknown> {
-    return this.#wire.request(loadOf(code)).catch((error: unknown) => {
-      if (onRefused === undefined || !isReplyError(error)) throw error
-      onRefused(error)
-    })
+    return isEntry(item) ? this.#store(item) : isCommand(item) ? this.#wire.request(item.words) : loadLibrary([this.#wire], item)
   }
 
   #store(entry: FileEntry): Promise<unknown> {
-    const [{ key, part }, expiresAt] = [entry, expiryOfPart(entry)]
-    if (part === undefined) return this.#wire.request(setOf(entry))
-    const requests: (readonly RequestPart[])[] = [[adders[part.type], key, ...inOrder(part).flatMap(wordsOf)]]
-    if (expiresAt !== undefined) requests.push(['PEXPIREAT', key, expiresAt])
-    const all = part.offset === 0 ? [['MULTI'], ['DEL', key], ...requests, ['EXEC']] : requests
+    if (entry.part === undefined) return this.#wire.request(setOf(entry))
+    const all = entry.part.offset === 0 ? [['MULTI'], ...requestsOf(entry), ['EXEC']] : requestsOf(entry)
     return Promise.all(all.map((words) => this.#wire.request(words))).then((replies) => {
       const refusal = replies.flat().find((reply) => reply instanceof ReplyError)
       if (refusal !== undefined) throw replyError(refusal)
     })
   }
+}
+
+export async function loadLibrary(wires: readonly Wire[], { code, onRefused }: FileLibrary): Promise<void> {
+  for (const [at, wire] of wires.entries()) {
+    try {
+      await wire.request(loadOf(code))
+    } catch (error) {
+      // A library that some shards have must not be reported as skipped.
+      if (at > 0 || onRefused === undefined || !isReplyError(error)) throw error
+      return onRefused(error)
+    }
+  }
+}
+
+export type Request = readonly RequestPart[]
+
+export function requestsOf(entry: FileEntry): Request[] {
+  const [{ key, part }, expiresAt] = [entry, expiryOfPart(entry)]
+  if (part === undefined) return [setOf(entry)]
+  const requests: Request[] = part.offset === 0 ? [['DEL', key]] : []
+  requests.push([adders[part.type], key, ...inOrder(part).flatMap(wordsOf)])
+  if (expiresAt !== undefined) requests.push(['PEXPIREAT', key, expiresAt])
+  return requests
 }
 
 const adders = { hash: 'HSET', list: 'RPUSH', set: 'SADD', zset: 'ZADD', stream: 'XIMPORT' } as const
