@@ -4,8 +4,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Command, InvalidArgumentError } from 'commander'
 import type { ArchiveSpan, Backup, BackupInfo } from '../../lib/index.ts'
 import type { BackupStatus } from '../backup/backups.ts'
+import { endpointText } from '../net/addresses.ts'
+import { slotsText } from '../topology/shards/slot-set.ts'
+import { type ShardWire, withServerOrShards } from './copies/connections.ts'
+import { betweenHandovers } from './copies/ownership.ts'
 import { placeOfDirectory, placesIn, unlessMissing } from './copies/places.ts'
-import { addClientFlags, type ClientFlags, withClient } from './support/address.ts'
+import { addClientFlags, type ClientFlags } from './support/address.ts'
 import { addBucketFlags, type BucketFlags, bucketOptionsOf, refuseBucketFlags, spanText } from './support/bucket.ts'
 import { copying, copyingFromServed, type JsonFlag, plural } from './support/copying.ts'
 import { exit, exitCodes } from './support/exit.ts'
@@ -29,7 +33,9 @@ export function parseCount(text: string): number {
 
 export const backupCommand = (): Command =>
   addBucketFlags(addClientFlags(new Command('backup')))
-    .description('back up a server or a data directory; only new tables are copied, and every copy is checked')
+    .description(
+      'back up a server, all shards or a data directory; only new tables are copied, and every copy is checked'
+    )
     .argument('[dir]', 'data directory, whose server may be running (default: the server writes to its backup.dir)')
     .argument('[dest|bucket]', 'backup directory, which is created if it does not exist, or s3://bucket/prefix')
     .option('--online', 'has no effect, because a running server is detected')
@@ -46,7 +52,12 @@ export const backupCommand = (): Command =>
     )
     .action((dir: string | undefined, dest: string | undefined, flags: BackupFlags) => {
       if (dest === undefined) refuseBucketFlags(flags)
-      if (dir === undefined && flags.keep === undefined) return withClient(flags, (wire) => backUpServer(wire, flags))
+      if (dir === undefined && flags.keep === undefined)
+        return withServerOrShards(
+          flags,
+          (wire) => backUpServer(wire, flags),
+          (shards) => backUpShards(shards, flags)
+        )
       const namesServer = (flags.host ?? flags.port ?? flags.socket) !== undefined
       if (dir !== undefined && dest !== undefined && !namesServer) return backUpDirectory(dir, dest, flags)
       throw exit(
@@ -76,32 +87,72 @@ async function backUpDirectory(dir: string, place: string, flags: BackupFlags): 
 }
 
 async function backUpServer(wire: Wire, { full, json }: BackupFlags): Promise<void> {
-  const run = Number(await wire.call('VARVE.BACKUP', 'START', ...(full ? ['FULL'] : [])))
-  const { dir, last } = await statusAfter(wire, run)
-  if (last?.backup === undefined)
-    throw exit(exitCodes.failed, `The backup to ${dir} on the server failed: ${last?.error}`)
-  if (json) printJson({ ...last.backup, dir })
-  else print(summaryOf(last.backup, `${dir} on the server`))
+  for (const made of await backUpAll([{ wire, where: 'on the server' }], full === true)) {
+    if (json) printJson(made)
+    else print(summaryOf(made, `${made.dir} on the server`))
+  }
 }
+
+/** Each attempt counts towards backup.keep. */
+const attemptsMax = 3
+
+async function backUpShards(shards: readonly ShardWire[], { full, json }: BackupFlags): Promise<void> {
+  const servers = shards.map(({ shard, target, wire }) => ({
+    wire,
+    where: `on ${endpointText(target)} (shard ${shard.name})`
+  }))
+  let attempts = 0
+  const { taken, slots } = await betweenHandovers(shards, attemptsMax, () => {
+    if (++attempts > 1) say('Slots have moved meanwhile, so each shard makes another backup.')
+    return backUpAll(servers, full === true && attempts === 1)
+  })
+  const described = ({ shard, target }: ShardWire, at: number) => ({
+    name: shard.name,
+    server: endpointText(target),
+    slots: slotsText(slots[at] ?? []),
+    ...taken[at]
+  })
+  if (json) printJson({ shards: shards.map(described) })
+  else for (const [at, made] of taken.entries()) print(summaryOf(made, `${made.dir} ${servers[at]?.where}`))
+}
+
+interface Server {
+  readonly wire: Wire
+  readonly where: string
+}
+
+/** Shows the progress until the runs of all servers have ended. */
+async function backUpAll(servers: readonly Server[], isFull: boolean): Promise<(Backup & { readonly dir: string })[]> {
+  const progress = new Progress('backup')
+  const steps: Step[] = []
+  const sum = (field: keyof Step): number => steps.reduce((bytes, step) => bytes + step[field], 0)
+  const runs = servers.map(async ({ wire, where }, at) => {
+    const { dir, last } = await statusAfterRun(wire, isFull, (step) => {
+      steps[at] = step
+      progress.update({ done: sum('done'), total: sum('total'), isBytes: true })
+    })
+    if (last?.backup === undefined) throw exit(exitCodes.failed, `The backup to ${dir} ${where} failed: ${last?.error}`)
+    return { ...last.backup, dir }
+  })
+  await Promise.allSettled(runs)
+  progress.end()
+  return Promise.all(runs)
+}
+
+type Step = NonNullable<BackupStatus['running']>
 
 const pollMs = 100
 
-/** Shows the progress until the run has ended. */
-async function statusAfter(wire: Wire, run: number): Promise<BackupStatus> {
-  const progress = new Progress('backup')
-  try {
-    for (;;) {
-      const status = JSON.parse(textIn(await wire.call('VARVE.BACKUP', 'STATUS')) ?? '') as BackupStatus
-      const { last, running } = status
-      if (last !== undefined && last.run >= run) {
-        if (last.backup !== undefined) progress.update({ done: last.backup.bytes, total: last.backup.bytes })
-        return status
-      }
-      if (running !== undefined) progress.update({ ...running, isBytes: true })
-      await sleep(pollMs)
+async function statusAfterRun(wire: Wire, isFull: boolean, onStep: (step: Step) => void): Promise<BackupStatus> {
+  const run = Number(await wire.call('VARVE.BACKUP', 'START', ...(isFull ? ['FULL'] : [])))
+  for (; ; await sleep(pollMs)) {
+    const status = JSON.parse(textIn(await wire.call('VARVE.BACKUP', 'STATUS')) ?? '') as BackupStatus
+    const { last, running } = status
+    if (last !== undefined && last.run >= run) {
+      if (last.backup !== undefined) onStep({ done: last.backup.bytes, total: last.backup.bytes })
+      return status
     }
-  } finally {
-    progress.end()
+    if (running !== undefined) onStep(running)
   }
 }
 

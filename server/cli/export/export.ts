@@ -1,8 +1,9 @@
 // `varve export <file>`: writes the entries of a server to a file that `varve import` reads, as JSON lines, CSV or RDB.
 import { extname } from 'node:path'
 import { Command, Option } from 'commander'
+import { withServerOrShards } from '../copies/connections.ts'
 import type { ClientFlags } from '../support/address.ts'
-import { addClientFlags, withClient } from '../support/address.ts'
+import { addClientFlags } from '../support/address.ts'
 import { type TypeReport, typeSentences } from '../support/collections.ts'
 import { plural } from '../support/copying.ts'
 import { filledDatabases } from '../support/databases.ts'
@@ -11,11 +12,13 @@ import { exit, exitCodes } from '../support/exit.ts'
 import { examples, printJson, say } from '../support/output.ts'
 import { Progress, perSecond } from '../support/progress.ts'
 import { type KeyRange, printable, type RangeFlags, rangeOf, rangeOptions, stringsIn } from '../support/range.ts'
+import type { Wire } from '../support/wire.ts'
 import { Counts } from './counts.ts'
 import { type Dataset, datasetOfDirectory, datasetOfServer } from './dataset.ts'
 import { formatOf, linesOf, type TextFormat } from './format.ts'
 import { type Chunks, writeExport } from './output.ts'
 import type { RdbNotes } from './rdb.ts'
+import { withDatasetOfShards } from './shards.ts'
 import { type Pages, pagesOfServer, pagesOfSpace } from './sources.ts'
 
 type ExportFormat = TextFormat | 'rdb'
@@ -99,8 +102,13 @@ function report(done: Done): void {
 
 function withDataset(flags: ExportFlags, use: (dataset: Dataset) => Promise<Done>): Promise<Done> {
   const choice = { database: flags.db, space: flags.space, range: rangeOf(flags) }
+  const pin = (wire: Wire) => datasetOfServer(wire, choice)
   return flags.dir === undefined
-    ? withClient(flags, async (wire) => use(await datasetOfServer(wire, choice)))
+    ? withServerOrShards(
+        flags,
+        async (wire) => use(await pin(wire)),
+        (shards) => withDatasetOfShards(shards, choice.range, pin, use)
+      )
     : withDirectory(flags.dir, true, async (db) => use(await datasetOfDirectory(db, choice)))
 }
 
@@ -108,10 +116,22 @@ async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done
   const { dir, space } = flags
   const range = rangeOf(flags)
   if (dir === undefined) {
-    return await withClient(flags, async (wire) => {
-      if (flags.db === undefined) nameOthers(await filledDatabases(wire))
-      return await use(await pagesOfServer(wire, range))
-    })
+    return await withServerOrShards(
+      flags,
+      async (wire) => {
+        if (flags.db === undefined) nameOthers(await filledDatabases(wire))
+        return await use(await pagesOfServer(wire, range))
+      },
+      async (shards) => {
+        if (flags.db === undefined)
+          nameOthers((await Promise.all(shards.map(({ wire }) => filledDatabases(wire)))).flat())
+        const pin = async (wire: Wire): Promise<Dataset> => {
+          const pages = await pagesOfServer(wire, range)
+          return { databases: [], libraries: [], estimatedKeys: undefined, open: async () => pages }
+        }
+        return await withDatasetOfShards(shards, range, pin, async ({ open }) => use(await open(flags.db ?? 0)))
+      }
+    )
   }
   return await withDirectory(dir, true, async (db) => {
     if (flags.db === undefined && space === undefined) nameOthers(await filledDatabasesIn(db))
@@ -120,7 +140,10 @@ async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done
 }
 
 function nameOthers(filled: readonly number[]): void {
-  const others = filled.filter((database) => database !== 0).join(', ')
+  const others = [...new Set(filled)]
+    .filter((database) => database !== 0)
+    .sort((a, b) => a - b)
+    .join(', ')
   if (others !== '') say(`Only database 0 is exported. These have entries, too: ${others}. Export each with --db.`)
 }
 

@@ -2,7 +2,8 @@
 // its progress, and reports at the end what it assumed and skipped.
 import { Command, Option } from 'commander'
 import { refuseShard } from '../../shards/copies/directory.ts'
-import { addClientFlags, type ClientFlags, targetOf, withClient } from '../support/address.ts'
+import { withServerOrShards } from '../copies/connections.ts'
+import { addClientFlags, type ClientFlags, targetOf } from '../support/address.ts'
 import { TypeCounts, type TypeReport, typeSentences } from '../support/collections.ts'
 import { refuseOtherStore, spaceNeedsDirectory, withDirectory } from '../support/directory.ts'
 import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from '../support/exit.ts'
@@ -19,6 +20,7 @@ import { Report } from './report.ts'
 import { type FileOptions, mayBeStore, openFile } from './source.ts'
 import type { StoreOptions } from './stores/input.ts'
 import { ServerTarget } from './targets/server.ts'
+import { ShardsTarget } from './targets/shards.ts'
 import type { Failure, Target } from './targets/target.ts'
 
 interface ImportFlags extends ClientFlags, SourceFlags, Pick<Mapping, 'value' | 'ttlUnit' | 'timeUnit'> {
@@ -191,7 +193,12 @@ async function withTarget(
   use: (target: Target) => Promise<Summary>
 ): Promise<Summary> {
   const { dir, space } = flags
-  if (dir === undefined) return await withClient(flags, (wire) => use(new ServerTarget(wire, flags.db)))
+  if (dir === undefined)
+    return await withServerOrShards(
+      flags,
+      (wire) => use(new ServerTarget(wire, flags.db)),
+      (shards, map) => use(new ShardsTarget(map, shards))
+    )
   if (input.noun === 'commands') throw exit(exitCodes.usage, 'Redis commands are sent to a server: leave out --dir.')
   const { DirectoryTarget } = await import('./targets/directory.ts')
   return await withDirectory(dir, false, async (db) => {

@@ -53,7 +53,11 @@ export class ServerTarget implements Target {
   }
 
   #request(item: Item): Promise<unknown> {
-    return isEntry(item) ? this.#store(item) : isCommand(item) ? this.#wire.request(item.words) : loadLibrary([this.#wire], item)
+    return isEntry(item)
+      ? this.#store(item)
+      : isCommand(item)
+        ? this.#wire.request(item.words)
+        : loadLibrary([this.#wire], item)
   }
 
   #store(entry: FileEntry): Promise<unknown> {

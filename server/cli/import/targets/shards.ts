@@ -5,13 +5,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseEndpoint } from '../../../config/readers.ts'
 import { endpointText } from '../../../net/addresses.ts'
+import { ReplyError } from '../../../protocol/resp-replies.ts'
 import type { ShardMap } from '../../../topology/shards/map.ts'
 import { slotCount, slotOf } from '../../../topology/slots.ts'
 import type { ShardWire } from '../../copies/connections.ts'
 import { type Address, codeOf, connectionExit } from '../../support/exit.ts'
-import { isReplyError, replyError, type Target as Server, Wire } from '../../support/wire.ts'
-import { ReplyError } from '../../../protocol/resp-replies.ts'
 import { itemsIn } from '../../support/replies.ts'
+import { isReplyError, replyError, type Target as Server, Wire } from '../../support/wire.ts'
 import { isLastPart } from '../entry.ts'
 import { type Item, isCommand, isEntry } from '../read.ts'
 import { commandsBySlot, isSelect } from '../read-redis.ts'
@@ -71,7 +71,10 @@ export class ShardsTarget implements Target {
       const key = typeof item.key === 'string' ? Buffer.from(item.key) : item.key
       this.#add(slotOf(key), item, requestsOf(item), isLastPart(item))
     } else if (!isCommand(item)) {
-      this.#loading = loadLibrary(this.#shards.map(({ wire }) => wire), item)
+      this.#loading = loadLibrary(
+        this.#shards.map(({ wire }) => wire),
+        item
+      )
         .catch((error: unknown) => this.#fail(item, error))
         .finally(() => {
           this.#loading = undefined
@@ -125,7 +128,11 @@ export class ShardsTarget implements Target {
     this.#waiting.set(database * slotCount + slot, waiting)
     while (waiting.length > 0) {
       const writes = waiting.splice(0)
-      const errors = await this.#deliver(database, slot, writes.flatMap(({ requests }) => requests))
+      const errors = await this.#deliver(
+        database,
+        slot,
+        writes.flatMap(({ requests }) => requests)
+      )
       let next = 0
       for (const { item, requests, bytes, isLast } of writes) {
         const error = errors.slice(next, next + requests.length).find(Boolean)

@@ -1,0 +1,57 @@
+// Takes a snapshot or a backup of each shard, such that every slot is in exactly one of them.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
+import { type OwnedRange, slotsIn } from '../../topology/shards/map.ts'
+import { allSlots, intersectionOf, type Slots, slotsText, unionOf, without } from '../../topology/shards/slot-set.ts'
+import { exit, exitCodes } from '../support/exit.ts'
+import { mapAt, type ShardWire } from './connections.ts'
+
+const handoverMs = 10_000
+const pollMs = 50
+
+const ownedBy = (shards: readonly ShardWire[]): Promise<OwnedRange[][]> =>
+  Promise.all(
+    shards.map(async ({ shard, wire }) => {
+      const found = await mapAt(wire)
+      return found?.ownId === shard.id ? found.map.ranges.filter(({ shardId }) => shardId === shard.id) : []
+    })
+  )
+
+/** Waits for the end of a handover, in which both shards or neither may claim a slot. */
+async function partitionOf(shards: readonly ShardWire[]): Promise<OwnedRange[][]> {
+  for (const endMs = performance.now() + handoverMs; ; await sleep(pollMs)) {
+    const owned = await ownedBy(shards)
+    let [once, twice]: [Slots, Slots] = [[], []]
+    for (const slots of owned.map(slotsIn)) {
+      twice = unionOf(twice, intersectionOf(once, slots))
+      once = unionOf(once, slots)
+    }
+    const unclear = slotsText(unionOf(twice, without(allSlots, once)))
+    if (unclear === '') return owned
+    if (performance.now() > endMs)
+      throw exit(
+        exitCodes.failed,
+        `The slots ${unclear} have two owners or none. Check "varve shards status", and try again.`
+      )
+  }
+}
+
+/**
+ * Repeats `take` until no slot has changed its owner meanwhile, which the epochs show. Resolves to its result, and to
+ * the slots of each shard.
+ */
+export async function betweenHandovers<T>(
+  shards: readonly ShardWire[],
+  attempts: number,
+  take: () => Promise<T>
+): Promise<{ readonly taken: T; readonly slots: readonly Slots[] }> {
+  for (let attempt = 0; attempt < attempts; attempt++) {
+    const before = await partitionOf(shards)
+    const taken = await take()
+    if (isDeepStrictEqual(before, await ownedBy(shards))) return { taken, slots: before.map(slotsIn) }
+  }
+  throw exit(
+    exitCodes.failed,
+    `Slots changed their owner during each of ${attempts} attempts. Try again when "varve shards status" shows no move.`
+  )
+}
