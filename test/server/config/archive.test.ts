@@ -33,7 +33,7 @@ test.each([
   ['archive: { encryption_key_file: empty }', 'openssl rand'],
   ['archive: { secret_access_key: hunter2 }', 'needs archive.access_key_id'],
   ['archive: { keep: 7 }', 'such as 12h'],
-  ['backup: { dir: "s3://id:hunter2@bucket" }', 'archive.url']
+  ['backup: { dir: "s3://id:hunter2@bucket" }', 'backup.dir must be']
 ])('%s is refused without showing a secret', (text, cause) => {
   expect(load(text)).toEqual({ ok: false, faults: [expect.stringContaining(cause)] })
   expect(JSON.stringify(load(text))).not.toContain('hunter')
