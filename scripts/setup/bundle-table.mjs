@@ -64,6 +64,7 @@ const rules = [
   ['cli-support', /^server\/(cli\/(support\/|serve\/|import\/(encoding|entry|report)$))/],
   ['cli-asn1', /^server\/cli\/certificates\/(?!certs$)/],
   ['cli-commands', /^server\/cli\/shell\/(history|shell)$/],
+  ['shard-control', /^server\/shards\/(controller|etcd)\//],
   ['shard-copies', /^server\/shards\/copies\//],
   ['cli-copies', /^server\/cli\/copies\//],
   ['cli-aof', /^server\/cli\/import\/redis\/aof\//],

@@ -7,7 +7,7 @@ import { askState, type ClusterState } from './cluster/state.ts'
 import { verifySubcommand } from './cluster/verify.ts'
 import type { ClientFlags } from './support/address.ts'
 import { addClientFlags, withClient } from './support/address.ts'
-import { examples, print, printJson } from './support/output.ts'
+import { alignedRows, examples, print, printJson } from './support/output.ts'
 import { textIn } from './support/replies.ts'
 
 export const clusterCommand = (): Command => {
@@ -47,14 +47,7 @@ function printStatus(state: ClusterState): void {
     `${online ? 'online' : 'offline'}${name === state.drained ? ', drained' : ''}`,
     lag === null ? '' : `lag ${lag}`
   ])
-  const widths = [0, 1, 2, 3].map((column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)))
-  for (const row of rows)
-    print(
-      row
-        .map((word, column) => word.padEnd(widths[column] ?? 0))
-        .join('  ')
-        .trimEnd()
-    )
+  for (const line of alignedRows(rows)) print(line)
   for (const { member, as, expires } of tokens) print(`unused join token for ${member} (${as}), valid until ${expires}`)
   if (version !== undefined && members.some((member) => (member.version ?? 0) > version)) {
     const older = members.filter((member) => (member.version ?? 0) <= version).map(({ name }) => name)

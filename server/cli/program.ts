@@ -25,7 +25,8 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
     config: async () => (await import('./config.ts')).configCommand(),
     user: async () => (await import('./user.ts')).userCommand(),
     certs: async () => (await import('./certificates/certs.ts')).certsCommand(),
-    cluster: async () => (await import('./cluster.ts')).clusterCommand()
+    cluster: async () => (await import('./cluster.ts')).clusterCommand(),
+    shards: async () => (await import('./shards/shards.ts')).shardsCommand()
   },
   'Keys and values:': {
     set: async () => (await import('./set.ts')).setCommand(),

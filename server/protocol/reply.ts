@@ -76,6 +76,7 @@ export type ErrorCode =
   | 'READONLY'
   | 'MISCONF'
   | 'MOVED'
+  | 'TRYAGAIN'
   | 'REDIRECT'
   | 'CLUSTERDOWN'
   | 'NOQUORUM'

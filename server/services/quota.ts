@@ -3,7 +3,7 @@
 
 import type { Arguments, CommandDescription } from '../protocol/description.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
-import type { Store } from '../store/store.ts'
+import { dataBytesOf, type Store } from '../store/store.ts'
 
 const overQuota = errorReply("command not allowed when used memory > 'maxmemory'.", 'OOM')
 
@@ -35,8 +35,7 @@ export class Quota {
 
   /** The size of the tables and the memtable. */
   get usedBytes(): number {
-    const stats = this.#store.engineStats()
-    return stats?.levels.reduce((sum, { bytes }) => sum + bytes, stats.memory.memtableBytes) ?? 0
+    return dataBytesOf(this.#store)
   }
 
   refusalOf(command: CommandDescription, args: Arguments): Reply | undefined {

@@ -265,6 +265,12 @@ export interface Store extends BasicStore {
   engineStats(): Stats | undefined
 }
 
+/** The size of the tables and the memtable. @internal */
+export function dataBytesOf(store: Pick<Store, 'engineStats'>): number {
+  const stats = store.engineStats()
+  return stats?.levels.reduce((sum, { bytes }) => sum + bytes, stats.memory.memtableBytes) ?? 0
+}
+
 /**
  * Where `getFramed` writes its replies, one after the other.
  * @internal

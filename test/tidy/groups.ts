@@ -222,6 +222,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib/database',
     ...server('auth http net services store')
   ],
+  'server/shards/etcd': server('config net topology'),
+  'server/shards/controller': server('config logging net shards/etcd store topology'),
   'server/cluster/raft': [],
   'server/cluster/transport': ['server/net', 'server/cluster/raft'],
   'server/cluster/snapshots': [

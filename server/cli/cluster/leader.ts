@@ -22,7 +22,10 @@ export class Leader {
   }
 
   static async find(flags: ClientFlags): Promise<Leader> {
-    const target = await targetOf(flags)
+    return Leader.at(await targetOf(flags))
+  }
+
+  static async at(target: Target): Promise<Leader> {
     return new Leader(target, await withTarget(target, askState))
   }
 

@@ -38,7 +38,11 @@ export async function follow(cluster: ShardedCluster, operation: Operation): Pro
   }
 }
 
-async function poll(cluster: ShardedCluster, { id, serial }: Operation, progress: Progress): Promise<Operation | undefined> {
+async function poll(
+  cluster: ShardedCluster,
+  { id, serial }: Operation,
+  progress: Progress
+): Promise<Operation | undefined> {
   for (let said: string[] = []; ; await sleep(Math.min(pollMsMax, pollMs + progress.elapsedMs / 20))) {
     const status = await cluster.status()
     if (status.map.removedIds.includes(status.ownId)) continue

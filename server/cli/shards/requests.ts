@@ -3,7 +3,15 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ShardMap } from '../../topology/shards/map.ts'
 import type { Operation } from '../../topology/shards/operation.ts'
-import { type Entered, type Entrance, isRefusal, notSharded, refusal, type ShardChange, type ShardsStatus } from '../../topology/shards/status.ts'
+import {
+  type Entered,
+  type Entrance,
+  isRefusal,
+  notSharded,
+  refusal,
+  type ShardChange,
+  type ShardsStatus
+} from '../../topology/shards/status.ts'
 import { Leader } from '../cluster/leader.ts'
 import { withTarget } from '../support/address.ts'
 import { capital, exit, exitCodes, isExit } from '../support/exit.ts'
@@ -29,7 +37,8 @@ async function request<Result>(wire: Wire, word: string, argument?: object): Pro
     if (!isReplyError(error)) throw error
     const message = capital(error.message.replace(`${error.word} `, ''))
     if (temporaryErrors.includes(error.word)) throw refusal(message, true)
-    if (message.startsWith('Unknown command')) throw exit(exitCodes.failed, 'The server is too old for shards. Upgrade it.')
+    if (message.startsWith('Unknown command'))
+      throw exit(exitCodes.failed, 'The server is too old for shards. Upgrade it.')
     throw error.word === 'ERR' ? exit(exitCodes.failed, message) : error
   }
 }
@@ -77,7 +86,10 @@ export class ShardedCluster {
 
   /** Undefined if the server belongs to none. */
   static async find(target: Target, waitMs: number): Promise<ShardedCluster | undefined> {
-    const found = await withTarget(target, async (wire) => (await request<Membership>(wire, 'MAP')) ?? request<Membership>(wire, 'STATUS'))
+    const found = await withTarget(
+      target,
+      async (wire) => (await request<Membership>(wire, 'MAP')) ?? request<Membership>(wire, 'STATUS')
+    )
     return found && new ShardedCluster(target, found.map, waitMs)
   }
 

@@ -6,6 +6,7 @@ import { type Entered, refusal, type ShardChange } from '../../topology/shards/s
 import { addClientFlags, type ClientFlags, parseEndpointFlag, targetOf } from '../support/address.ts'
 import { exit, exitCodes } from '../support/exit.ts'
 import { examples, print, printJson, say } from '../support/output.ts'
+import { detachSubcommand, rejoinSubcommand } from './copies.ts'
 import { follow } from './follow.ts'
 import { moveText, rateText, shardLines, statusLines } from './report.ts'
 import { enter, groupAt, persist, ShardedCluster } from './requests.ts'
@@ -20,13 +21,18 @@ interface ChangeFlags extends ClientFlags {
 export const shardsCommand = (): Command =>
   new Command('shards')
     .description('divide the keys among several clusters, and move them while they are served')
-    .addHelpText('after', examples('varve shards init', 'varve shards add 10.0.1.1:9000', 'varve shards rebalance', 'varve shards status'))
+    .addHelpText(
+      'after',
+      examples('varve shards init', 'varve shards add 10.0.1.1:9000', 'varve shards rebalance', 'varve shards status')
+    )
     .addCommand(initSubcommand())
     .addCommand(addSubcommand())
     .addCommand(rebalanceSubcommand())
     .addCommand(removeSubcommand())
     .addCommand(statusSubcommand())
     .addCommand(cancelSubcommand())
+    .addCommand(rejoinSubcommand())
+    .addCommand(detachSubcommand())
 
 function parseSeconds(text: string): number {
   if (/^\d+$/.test(text)) return Number(text)
@@ -42,12 +48,18 @@ function parseRate(text: string): number {
 const changing = (name: string): Command =>
   addClientFlags(new Command(name))
     .option('--dry-run', 'print what would be done, and change nothing')
-    .option('--wait <seconds>', 'give up if etcd, an election or another operation delays a request this long', parseSeconds, 20)
+    .option(
+      '--wait <seconds>',
+      'give up if etcd, an election or another operation delays a request this long',
+      parseSeconds,
+      20
+    )
 
 const moving = (name: string): Command =>
   changing(name).option('--rate <size>', 'bytes per second for each move (default: shards.move_rate)', parseRate)
 
-const clusterOf = async (flags: ChangeFlags): Promise<ShardedCluster> => ShardedCluster.at(await targetOf(flags), flags.wait * 1_000)
+const clusterOf = async (flags: ChangeFlags): Promise<ShardedCluster> =>
+  ShardedCluster.at(await targetOf(flags), flags.wait * 1_000)
 
 function conclude({ json, dryRun = false }: ChangeFlags, fields: object, ...lines: readonly string[]): void {
   if (json) printJson({ ok: true, dryRun, ...fields })
@@ -94,7 +106,10 @@ async function add(address: string, flags: ChangeFlags): Promise<Entered> {
     const shard = (await cluster.status()).shards.find((each) => each.name === name)
     if (shard?.isReachable) return
     const advice = 'Check replication.advertise and tls.ca of its members, then run this command again.'
-    throw refusal(`The other shards do not reach ${name}: ${shard?.error ?? 'They have not heard of it.'} ${advice}`, true)
+    throw refusal(
+      `The other shards do not reach ${name}: ${shard?.error ?? 'They have not heard of it.'} ${advice}`,
+      true
+    )
   })
   return { name, isNew: planned.isNew }
 }
@@ -114,22 +129,33 @@ const rebalanceSubcommand = (): Command =>
 
 const removeSubcommand = (): Command =>
   moving('remove')
-    .description('move all slots of a shard to the others, and remove it; the last one becomes a cluster without shards')
+    .description(
+      'move all slots of a shard to the others, and remove it; the last one becomes a cluster without shards'
+    )
     .argument('<name>', 'name of the shard')
     .addHelpText('after', examples('varve shards remove shard3 --dry-run', 'varve shards remove shard3'))
     .action(async (name: string, flags: ChangeFlags) => {
       const cluster = await ShardedCluster.find(await targetOf(flags), flags.wait * 1_000)
       const moves = cluster && (await operate(cluster, { kind: 'remove', name }, flags))
-      const others = (cluster?.map.shards ?? []).map((shard) => shard.name).filter((other) => other !== name).sort()
+      const others = (cluster?.map.shards ?? [])
+        .map((shard) => shard.name)
+        .filter((other) => other !== name)
+        .sort()
       const fields = { changed: moves !== undefined, name, moves: moves ?? [] }
       const verb = flags.dryRun ? 'would be' : 'is'
-      if (moves === undefined) conclude(flags, fields, `There is no shard ${name}. The cluster has ${others.join(', ') || 'none'}.`)
-      else if (others.length === 0) conclude(flags, fields, `${name} ${verb} a cluster without shards, with all its keys.`)
+      if (moves === undefined)
+        conclude(flags, fields, `There is no shard ${name}. The cluster has ${others.join(', ') || 'none'}.`)
+      else if (others.length === 0)
+        conclude(flags, fields, `${name} ${verb} a cluster without shards, with all its keys.`)
       else conclude(flags, fields, `${name} ${verb} removed.${flags.dryRun ? '' : ' Its members can be stopped.'}`)
     })
 
 /** Returns the moves, or undefined if there was nothing to do. */
-async function operate(cluster: ShardedCluster, change: ShardChange, flags: ChangeFlags): Promise<PlannedMove[] | undefined> {
+async function operate(
+  cluster: ShardedCluster,
+  change: ShardChange,
+  flags: ChangeFlags
+): Promise<PlannedMove[] | undefined> {
   for (let moves: PlannedMove[] | undefined; ; ) {
     const operation = await cluster.change({ ...change, isDryRun: flags.dryRun === true, bytesPerSecond: flags.rate })
     if (operation === undefined) return moves
@@ -141,9 +167,13 @@ async function operate(cluster: ShardedCluster, change: ShardChange, flags: Chan
     const ended = await follow(cluster, operation)
     if (ended?.state === 'cancelled') throw exit(exitCodes.failed, `The ${titleOf(operation)} was cancelled.`)
     if (ended === undefined && (await cluster.change({ ...change, isDryRun: true })) !== undefined)
-      throw exit(exitCodes.failed, `Another operation has followed the ${titleOf(operation)}. See "varve shards status".`)
+      throw exit(
+        exitCodes.failed,
+        `Another operation has followed the ${titleOf(operation)}. See "varve shards status".`
+      )
     // A shard that was added during a rebalance needs another one.
-    const isMissed = ({ id }: { readonly id: string }): boolean => cluster.map.ranges.every(({ shardId }) => shardId !== id)
+    const isMissed = ({ id }: { readonly id: string }): boolean =>
+      cluster.map.ranges.every(({ shardId }) => shardId !== id)
     if (change.kind !== 'rebalance' || !cluster.map.shards.some(isMissed)) return moves
   }
 }

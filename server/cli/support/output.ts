@@ -18,6 +18,17 @@ export const say = (line: string): void => {
   process.stderr.write(`${line}\n`)
 }
 
+/** Pads the cells so that they form columns. */
+export function alignedRows(rows: readonly (readonly string[])[]): string[] {
+  const widths = rows[0]?.map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0))) ?? []
+  return rows.map((row) =>
+    row
+      .map((cell, column) => cell.padEnd(widths[column] ?? 0))
+      .join('  ')
+      .trimEnd()
+  )
+}
+
 /** Resolves when the stream can take more data, or is closed. */
 export async function wrote(stream: Writable): Promise<void> {
   if (!stream.writableNeedDrain || stream.destroyed) return

@@ -16,6 +16,7 @@ import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { isOnline, offsetOf, replicasOf } from './replicas.ts'
+import { slotMigrations } from './slot-migrations.ts'
 
 const noCluster = errorReply('This instance has cluster support disabled')
 
@@ -195,7 +196,18 @@ const countkeysinslot = subcommand('COUNTKEYSINSLOT', {
 
 export const cluster = container(
   { name: 'CLUSTER', group: 'cluster', summary: 'Describes the cluster to clients of Redis Cluster.' },
-  [slots, shards, nodes, replicaLines('REPLICAS'), replicaLines('SLAVES'), info, myid, keyslot, countkeysinslot]
+  [
+    slots,
+    shards,
+    nodes,
+    replicaLines('REPLICAS'),
+    replicaLines('SLAVES'),
+    info,
+    myid,
+    keyslot,
+    countkeysinslot,
+    ...slotMigrations
+  ]
 )
 
 const connectionCommand = (name: string, summary: string, change: (caller: Caller) => void = () => {}): Command => ({

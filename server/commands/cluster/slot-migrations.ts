@@ -48,7 +48,8 @@ function transfersIn(args: Arguments, map: ShardMap, sourceId: string): Transfer
     while (words.length > 0 && words[0] !== 'node') {
       const [first, last] = [slotIn(words.shift()), slotIn(words.shift())]
       if (first > last) throw refusal(`Start slot number ${first} is greater than end slot number ${last}.`)
-      if (taken.subarray(first, last + 1).includes(1)) throw refusal(`Slot range ${first}-${last} overlaps with a previous range.`)
+      if (taken.subarray(first, last + 1).includes(1))
+        throw refusal(`Slot range ${first}-${last} overlaps with a previous range.`)
       taken.fill(1, first, last + 1)
       ranges.push([first, last])
     }
@@ -101,7 +102,9 @@ const getslotmigrations: Command = {
   summary: 'The current and the latest moves of this shard.',
   serve: ({ server }) => {
     const shards = server.cluster?.shards
-    return shards === undefined ? noCluster : arrayReply(shards.control.migrations.map((each) => migrationReply(each, shards)))
+    return shards === undefined
+      ? noCluster
+      : arrayReply(shards.control.migrations.map((each) => migrationReply(each, shards)))
   }
 }
 
@@ -113,7 +116,9 @@ const cancelslotmigrations: Command = {
   summary: 'Cancels the moves out of this shard.',
   serve: (caller) =>
     onLeader(caller, async ({ ownId, control }) => {
-      const open = control.migrations.find(({ sourceId, state }) => sourceId === ownId && state !== 'success' && state !== 'cancelled')
+      const open = control.migrations.find(
+        ({ sourceId, state }) => sourceId === ownId && state !== 'success' && state !== 'cancelled'
+      )
       if (open === undefined) throw refusal('No migrations ongoing')
       await control.change({ kind: 'cancel', sourceId: open.sourceId })
     })

@@ -1,12 +1,9 @@
 // VARVE.SHARDS: the map of a sharded cluster, and the requests of `varve shards`.
 
-import { errorReply, missing, textValue } from '../../protocol/reply.ts'
+import { missing, textValue } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
-
-export const notShardable = errorReply(
-  'this server runs alone, and a shard has to be a cluster. Restart it with peers in its configuration; a list with only this node founds a cluster of one'
-)
+import { shardChanges } from './shard-changes.ts'
 
 const map: Command = {
   name: 'VARVE.SHARDS MAP',
@@ -22,5 +19,5 @@ const map: Command = {
 
 export const varveShards = container(
   { name: 'VARVE.SHARDS', group: 'varve', summary: 'Describes and changes the shards of the cluster.' },
-  [map]
+  [map, ...shardChanges]
 )

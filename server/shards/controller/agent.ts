@@ -6,7 +6,8 @@ import type { Fields } from '../../topology/peer-calls.ts'
 import { mergeMaps } from '../../topology/shards/map.ts'
 import { type Operation, plannedIdOf } from '../../topology/shards/operation.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
-import { type ControlContext, notSharded, serially } from './context.ts'
+import { notSharded } from '../../topology/shards/status.ts'
+import { type ControlContext, serially } from './context.ts'
 import { isAtSource, removedBy } from './progress.ts'
 import type { Report } from './survey.ts'
 
@@ -25,20 +26,16 @@ export class Agent {
 
   constructor(context: ControlContext) {
     this.#context = context
+  }
+
+  listen(): void {
     const handle = (name: string, answer: (fields: Fields) => Promise<unknown>): void =>
-      context.shards.calls.handle(`control.${name}`, async ({ fields }) => ({ fields: { ...((await answer(fields)) as Fields) } }))
+      this.#context.shards.calls.handle(`control.${name}`, async ({ fields }) => ({
+        fields: { ...((await answer(fields)) as Fields) }
+      }))
     handle('report', ({ serial, hasSizes }) => this.#report(Number(serial), hasSizes === true))
     handle('announce', ({ operation }) => this.#inTurn(() => this.#adopt(operation as Operation)))
     handle('begin', ({ id }) => this.#inTurn(() => this.#begin(String(id))))
-  }
-
-  /** For a shard that has been removed. The last one keeps its slots, and no other one may have any. */
-  async leave(): Promise<void> {
-    const { owned, move, shardId } = await this.#record()
-    const { shards, log } = this.#context
-    if (move !== undefined || (owned.length > 0 && shards.map?.shards.some(({ id }) => id !== shardId))) return
-    await shards.leave()
-    log.info('this group has left its sharded cluster')
   }
 
   /** The barrier keeps a deposed leader from answering with an old record. */
@@ -56,7 +53,15 @@ export class Agent {
     const { owned, move, operation } = record
     const serial = operation?.serial ?? 0
     const { progress } = shards.moves
-    const report = { owned, move, progress, serial, refusal: this.#refusal, aborts: abortsOf(record), ...(serial > knownSerial && { operation }) }
+    const report = {
+      owned,
+      move,
+      progress,
+      serial,
+      refusal: this.#refusal,
+      aborts: abortsOf(record),
+      ...(serial > knownSerial && { operation })
+    }
     if (!hasSizes) return report
     const keys = (await store.databases.summaries()).reduce((sum, summary) => sum + summary.keys, 0)
     return { ...report, keys, bytes: dataBytesOf(store) }
@@ -66,7 +71,7 @@ export class Agent {
     const { store, shards } = this.#context
     const removedIds = removedBy(operation)
     const before = await this.#record()
-    if (removedIds.includes(before.shardId)) return this.leave()
+    if (removedIds.includes(before.shardId)) return shards.leave()
     if (operation.serial > (before.operation?.serial ?? 0)) {
       this.#refusal = undefined
       await store.shard?.change((record) => {
@@ -89,6 +94,9 @@ export class Agent {
     const { sourceId, targetId, slots } = planned
     const id = [plannedId, (abortsOf(record)[plannedId]?.count ?? 0) + 1, randomBytes(4).toString('hex')].join('.')
     const order = { id, sourceId, targetId, slots, bytesPerSecond: operation.bytesPerSecond }
-    this.#refusal = await this.#context.shards.moves.begin(order).then(() => undefined, (error: Error) => error.message)
+    this.#refusal = await this.#context.shards.moves.begin(order).then(
+      () => undefined,
+      (error: Error) => error.message
+    )
   }
 }

@@ -29,10 +29,19 @@ export function decideChange(change: ShardChange, survey: Survey, defaultRate: n
   const { kind, bytesPerSecond = defaultRate } = change
   const leaving = change.kind === 'remove' ? map.shards.find(({ name }) => name === change.name) : undefined
   if (kind === 'remove' && leaving === undefined) return undefined
-  if (active?.state === 'cancelling') throw refusal(`The ${titleOf(active)} is being cancelled. Wait for its end.`, true)
+  if (active?.state === 'cancelling')
+    throw refusal(`The ${titleOf(active)} is being cancelled. Wait for its end.`, true)
   if (active !== undefined && (active.kind !== kind || active.shard?.id !== leaving?.id))
     throw refusal(`The ${titleOf(active)} is in progress. Wait for its end, or run "varve shards cancel".`, true)
-  const empty: Operation = { id: newId(), serial: 0, kind, state: 'running', moves: [], bytesPerSecond, startedAt: Date.now() }
+  const empty: Operation = {
+    id: newId(),
+    serial: 0,
+    kind,
+    state: 'running',
+    moves: [],
+    bytesPerSecond,
+    startedAt: Date.now()
+  }
   if (change.kind === 'migrate') return extended(active ?? empty, change.transfers, survey)
   if (active !== undefined) return active
   const moves = planned(planTransfers(map, leaving?.id), map)

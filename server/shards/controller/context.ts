@@ -4,7 +4,7 @@ import type { Log } from '../../logging/log.ts'
 import type { Clock } from '../../net/clock.ts'
 import type { Store } from '../../store/store.ts'
 import type { ShardMap } from '../../topology/shards/map.ts'
-import { refusal } from '../../topology/shards/status.ts'
+import { notSharded, refusal } from '../../topology/shards/status.ts'
 import type { ShardsView } from '../../topology/shards/view.ts'
 import { leaderOf } from '../../topology/view.ts'
 
@@ -16,12 +16,14 @@ export interface ControlContext {
   readonly log: Log
 }
 
-export const notSharded = 'This cluster has no shards. Run "varve shards init" first.'
-
 export function mapOf({ shards: { map } }: ControlContext): ShardMap {
   if (map === undefined) throw refusal(notSharded)
   return map
 }
+
+/** The map, unless this group is no shard or a removed one. */
+export const joinedMapOf = ({ shards: { map, ownId = '' } }: ControlContext): ShardMap | undefined =>
+  map?.removedIds.includes(ownId) ? undefined : map
 
 export const isLeader = ({ store: { cluster } }: ControlContext): boolean =>
   cluster !== undefined && leaderOf(cluster)?.id === cluster.ownId

@@ -4,14 +4,27 @@ import type { Fields } from '../../topology/peer-calls.ts'
 import { type Shard, slotsOfShard } from '../../topology/shards/map.ts'
 import { isActive, type Operation } from '../../topology/shards/operation.ts'
 import { sizeOf } from '../../topology/shards/slot-set.ts'
-import { type ControlFigures, type Entered, type Entrance, isRefusal, type Refusal, refusal, type ShardChange, type ShardControl, type ShardStatus, type ShardsStatus } from '../../topology/shards/status.ts'
+import {
+  type ControlFigures,
+  type Entered,
+  type Entrance,
+  isRefusal,
+  type Migration,
+  type Refusal,
+  refusal,
+  type ShardChange,
+  type ShardControl,
+  type ShardStatus,
+  type ShardsStatus
+} from '../../topology/shards/status.ts'
 import { endpointOf } from '../../topology/view.ts'
 import { blameOf } from '../etcd/errors.ts'
 import { Etcd } from '../etcd/etcd.ts'
 import { Agent } from './agent.ts'
-import { type ControlContext, mapOf } from './context.ts'
+import { type ControlContext, isLeader, joinedMapOf, mapOf } from './context.ts'
 import { enter } from './entering.ts'
 import { controllerKey, holderIn } from './layout.ts'
+import { migrationsIn } from './migrations.ts'
 import { byName } from './plan.ts'
 import { Presence } from './presence.ts'
 import { statusOfOperation } from './progress.ts'
@@ -41,7 +54,6 @@ function statusOfShard({ id, name, members, leaderId }: Shard, { map, reports, e
 export class Control implements ShardControl {
   readonly #context: ControlContext
   readonly #etcd: Etcd
-  readonly #agent: Agent
   readonly #stops: readonly ((() => void) | undefined)[]
   #presence: Presence | undefined
 
@@ -49,7 +61,7 @@ export class Control implements ShardControl {
     const { shards, store, config, clock } = context
     this.#context = context
     this.#etcd = new Etcd(config.etcd, clock)
-    this.#agent = new Agent(context)
+    new Agent(context).listen()
     shards.calls.handle('control.change', async ({ fields }) => ({ fields: await this.#answer(fields as ShardChange) }))
     this.#stops = [shards.onChange(() => this.#follow()), store.cluster?.onChange(() => this.#follow())]
     this.#follow()
@@ -66,13 +78,19 @@ export class Control implements ShardControl {
     }
   }
 
+  get migrations(): readonly Migration[] {
+    const { store, shards } = this.#context
+    const record = store.shard?.record
+    return record === undefined ? [] : migrationsIn(record, shards.moves.progress?.obstacle)
+  }
+
   async status(): Promise<ShardsStatus | undefined> {
     const { shards, config } = this.#context
-    const [{ ownId }, presence] = [shards, this.#presence]
-    if (ownId === undefined || presence === undefined) return undefined
+    const { ownId } = shards
+    if (ownId === undefined) return undefined
     const survey = await surveyShards(this.#context, true)
     const operation = survey.operation && statusOfOperation(survey.operation, survey)
-    const { holder, error } = presence
+    const { holder, error } = this.#presence ?? { error: 'This group has been removed from the cluster.' }
     return {
       ownId,
       map: survey.map,
@@ -84,6 +102,7 @@ export class Control implements ShardControl {
   }
 
   enter(entrance: Entrance): Promise<Entered> {
+    if (!isLeader(this.#context)) return Promise.reject(refusal('This member does not lead its group.', true))
     return enter(this.#context, this.#etcd, entrance).catch((error) => Promise.reject(refusalOf(error)))
   }
 
@@ -123,10 +142,10 @@ export class Control implements ShardControl {
   }
 
   #follow(): void {
-    const id = this.#context.shards.map?.id
+    const id = joinedMapOf(this.#context)?.id
     if (id !== this.#presence?.clusterId) {
       void this.#presence?.close()
-      this.#presence = id === undefined ? undefined : new Presence(this.#context, this.#etcd, this.#agent, id)
+      this.#presence = id === undefined ? undefined : new Presence(this.#context, this.#etcd, id)
     }
     this.#presence?.wake()
   }

@@ -69,7 +69,10 @@ export class Controller {
     const next = await this.#inTurn(async () => {
       const current = { ...survey, map: mapOf(this.#context), operation: this.#operation }
       const decided = decideChange(change, current, this.#context.config.moveBytesPerSecond)
-      return decided === undefined || decided === this.#operation || change.isDryRun ? decided : this.#record(decided)
+      if (decided === undefined || decided === this.#operation || change.isDryRun) return decided
+      return change.kind === 'remove' && current.map.shards.length === 1
+        ? this.#dissolve(decided)
+        : this.#record(decided)
     })
     await this.#announce(survey)
     this.#rounds.wake()
@@ -91,7 +94,8 @@ export class Controller {
       this.#failure = undefined
     } catch (error) {
       const why = (error as Error).message
-      if (why !== this.#failure && this.#context.shards.map) this.#context.log.warn({ why }, 'the controller has to wait')
+      if (why !== this.#failure && this.#context.shards.map)
+        this.#context.log.warn({ why }, 'the controller has to wait')
       this.#failure = why
     }
     return isActive(this.#operation) || this.#failure !== undefined ? activeMs : idleMs
@@ -134,7 +138,10 @@ export class Controller {
         this.#retries.clear()
         return []
       }
-      orders = startable(status.moves.filter((move) => this.#isDue(move, survey.map)), survey)
+      orders = startable(
+        status.moves.filter((move) => this.#isDue(move, survey.map)),
+        survey
+      )
     }
     await this.#store(operation, orders.length > 0)
     return orders
@@ -159,6 +166,14 @@ export class Controller {
     this.#operation = newestOf(operation, this.#operation)
     this.#context.log.info({ moves: next.moves.length }, `the ${titleOf(next)} is ${next.state}`)
     return operation
+  }
+
+  /** The last shard becomes a cluster without shards, and frees the prefix. Its office has ended by then. */
+  async #dissolve(removal: Operation): Promise<Operation> {
+    await this.#store(this.#operation, true)
+    await this.#context.shards.leave()
+    await this.office.etcd.transact([], [{ deletePrefix: folderOf(this.office.clusterId) }])
+    return { ...removal, state: 'done' }
   }
 
   /** Brings etcd up to date. With `mustWrite`, it always writes, and so proves that this member is the controller. */

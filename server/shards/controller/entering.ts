@@ -3,7 +3,7 @@
 import { mergeMaps, type ShardMap, shardOf } from '../../topology/shards/map.ts'
 import { type Entered, type Entrance, refusal } from '../../topology/shards/status.ts'
 import type { Etcd } from '../etcd/etcd.ts'
-import { type ControlContext, mapOf } from './context.ts'
+import { type ControlContext, joinedMapOf, mapOf } from './context.ts'
 import { clusterOfShardKey, enteringKey, folderOf, mapIn, shardKey } from './layout.ts'
 
 const lockSeconds = 10
@@ -13,18 +13,22 @@ export async function enter(context: ControlContext, etcd: Etcd, entrance: Entra
   if (entrance.name !== undefined && !/^[a-z\d][\w.-]{0,62}$/i.test(entrance.name))
     throw refusal('The name of a shard begins with a letter or a digit, and has up to 63 of these, dots and hyphens.')
   await store.reads.barrier()
-  if (shards.map !== undefined) return enteredBefore(context, entrance)
-  if (entrance.isDryRun) return { name: (await admit(context, etcd, entrance)).name, isNew: true }
+  if (joinedMapOf(context) !== undefined) return enteredBefore(context, entrance)
+  const become = async (): Promise<Entered> => {
+    const { name, map } = await admit(context, etcd, entrance)
+    await (map === undefined ? shards.found(name, entrance.isDryRun) : shards.join(name, map, entrance.isDryRun))
+    return { name, isNew: true }
+  }
+  if (entrance.isDryRun) return become()
   const lease = await etcd.acquire(enteringKey, store.cluster?.clusterId, lockSeconds)
   if (lease === undefined) throw refusal('Another group is becoming a shard at this moment.', true)
   try {
-    if (shards.map !== undefined) return enteredBefore(context, entrance)
-    const { name, map } = await admit(context, etcd, entrance)
-    await (map === undefined ? shards.found(name) : shards.join(name, map))
+    if (joinedMapOf(context) !== undefined) return enteredBefore(context, entrance)
+    const entered = await become()
     const shard = shardOf(mapOf(context), shards.ownId)
     const key = shardKey(mapOf(context).id, shards.ownId ?? '')
     await etcd.transact([{ key, revision: 0 }], [{ put: key, value: shard }])
-    return { name, isNew: true, shard }
+    return entered
   } finally {
     await etcd.revoke(lease)
   }
@@ -39,7 +43,7 @@ function enteredBefore(context: ControlContext, { name, map }: Entrance): Entere
     throw refusal('This group has been removed, and has not left the cluster yet.', true)
   if (name !== undefined && name !== shard.name)
     throw refusal(`This group is the shard ${shard.name}, and a shard cannot be renamed.`)
-  return { name: shard.name, isNew: false, shard }
+  return { name: shard.name, isNew: false }
 }
 
 async function admit(

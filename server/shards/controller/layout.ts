@@ -7,8 +7,8 @@
 //
 // A cluster that is restored from backups has a new id, so it does not disturb the original.
 import { fieldsOf } from '../../topology/peer-calls.ts'
-import { type Shard, type ShardMap } from '../../topology/shards/map.ts'
-import { checkedMap } from '../../topology/shards/map-check.ts'
+import type { Shard, ShardMap } from '../../topology/shards/map.ts'
+import { parseMap, parseShard } from '../../topology/shards/map-parser.ts'
 import type { Operation } from '../../topology/shards/operation.ts'
 import { type Slots, unionOf } from '../../topology/shards/slot-set.ts'
 import type { ControllerStatus } from '../../topology/shards/status.ts'
@@ -65,8 +65,9 @@ export function mapIn(id: string, entries: Iterable<EtcdEntry>): ShardMap {
   let removedIds: readonly string[] = []
   for (const { key, value } of entries) {
     try {
-      if (clusterOfShardKey(key) === id) shards.push(...checkedMap({ ...empty, shards: [value] }).shards)
-      if (key === wantedKey(id)) removedIds = checkedMap({ ...empty, removedIds: fieldsOf(value)['removedIds'] }).removedIds
+      if (clusterOfShardKey(key) === id) shards.push(parseShard(value))
+      if (key === wantedKey(id))
+        removedIds = parseMap({ ...empty, removedIds: fieldsOf(value)['removedIds'] }).removedIds
     } catch {
       // The writer of an invalid value replaces it.
     }

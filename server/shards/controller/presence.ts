@@ -4,7 +4,6 @@ import { byStamp, type Shard, type ShardMap, shardOf } from '../../topology/shar
 import type { Etcd } from '../etcd/etcd.ts'
 import { Mirror } from '../etcd/mirror.ts'
 import { Rounds } from '../etcd/rounds.ts'
-import type { Agent } from './agent.ts'
 import { type ControlContext, isLeader } from './context.ts'
 import { Controller } from './controller.ts'
 import { controllerKey, folderOf, type Holder, holderIn, mapIn, shardKey } from './layout.ts'
@@ -19,7 +18,6 @@ export class Presence {
   controller: Controller | undefined
   readonly #context: ControlContext
   readonly #etcd: Etcd
-  readonly #agent: Agent
   readonly #mirror: Mirror
   readonly #rounds: Rounds
   /** Why the last write has failed. */
@@ -27,10 +25,9 @@ export class Presence {
   #hasWarned = false
   #isClosed = false
 
-  constructor(context: ControlContext, etcd: Etcd, agent: Agent, clusterId: string) {
+  constructor(context: ControlContext, etcd: Etcd, clusterId: string) {
     this.#context = context
     this.#etcd = etcd
-    this.#agent = agent
     this.clusterId = clusterId
     this.#mirror = new Mirror(etcd, folderOf(clusterId), context.clock, () => this.#onEtcdChange())
     this.#rounds = new Rounds(context.clock, () => this.#round())
@@ -76,11 +73,10 @@ export class Presence {
   }
 
   async #round(): Promise<number> {
-    const { map, ownId = '' } = this.#context.shards
+    const { map, ownId } = this.#context.shards
     const own = map && shardOf(map, ownId)
     if (map === undefined || own === undefined || !isLeader(this.#context) || this.#mirror.error !== undefined) {
       this.#failure = undefined
-      if (isLeader(this.#context) && map?.removedIds.includes(ownId)) await this.#agent.leave().catch(() => {})
       await this.#resign()
       return renewMs
     }
@@ -117,7 +113,11 @@ export class Presence {
       await etcd.transact([{ key, revision: entry.revision }], [{ deletePrefix: key }])
     }
     const member = members.find(({ id }) => id === ownId)?.name ?? ''
-    const lease = await etcd.acquire(key, { shardId: own.id, shard: own.name, member, term } satisfies Holder, leaseSeconds)
+    const lease = await etcd.acquire(
+      key,
+      { shardId: own.id, shard: own.name, member, term } satisfies Holder,
+      leaseSeconds
+    )
     if (lease === undefined) return
     if (this.#isClosed) return etcd.revoke(lease)
     this.controller = new Controller(this.#context, { etcd, mirror, clusterId, lease })

@@ -32,9 +32,12 @@ function stageOf(move: PlannedMove, operation: Operation, survey: Survey): [Move
   if (!isActive(operation)) return [move.isCancelled ? 'cancelled' : 'done', 1]
   const source = survey.reports.get(move.sourceId)
   const isAtTarget = isWorkingOn(survey.reports.get(move.targetId), move)
+  if (survey.map.removedIds.includes(move.sourceId)) return ['done', 1]
   if (isWorkingOn(source, move)) {
     const share = source?.move?.step === 'fenced' ? 1 : (source?.progress?.share ?? 0)
-    return source?.move?.step === 'cleaning' ? ['cleaning', copyShare + (1 - copyShare) * share] : ['moving', copyShare * share]
+    return source?.move?.step === 'cleaning'
+      ? ['cleaning', copyShare + (1 - copyShare) * share]
+      : ['moving', copyShare * share]
   }
   if (!isAtSource(move, source?.owned ?? survey.map.ranges)) {
     // A cancellation ends the wait for a source that is lost during its cleanup.

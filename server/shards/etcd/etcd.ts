@@ -53,7 +53,13 @@ export class Etcd {
 
   /** Lists only the key that has changed last, without its value. */
   newest(prefix: string): Promise<Listing> {
-    return this.#read({ ...this.#rangeOf(prefix), sort_order: 'DESCEND', sort_target: 'MOD', limit: 1, keys_only: true })
+    return this.#read({
+      ...this.#rangeOf(prefix),
+      sort_order: 'DESCEND',
+      sort_target: 'MOD',
+      limit: 1,
+      keys_only: true
+    })
   }
 
   /** Makes the writes if all conditions hold, and returns whether they did. */
@@ -90,10 +96,17 @@ export class Etcd {
   }
 
   /** Passes on the changes after a revision, until it rejects. */
-  async watch(prefix: string, after: number, onEvents: (events: EtcdEvent[]) => void, signal: AbortSignal): Promise<void> {
+  async watch(
+    prefix: string,
+    after: number,
+    onEvents: (events: EtcdEvent[]) => void,
+    signal: AbortSignal
+  ): Promise<void> {
     const body = { create_request: { ...this.#rangeOf(prefix), start_revision: after + 1 } }
     const onAnswer = ({ events }: Fields): void =>
-      onEvents(itemsOf(events).map(({ type, kv }) => ({ ...this.#entryOf(fieldsOf(kv)), isDeleted: type === 'DELETE' })))
+      onEvents(
+        itemsOf(events).map(({ type, kv }) => ({ ...this.#entryOf(fieldsOf(kv)), isDeleted: type === 'DELETE' }))
+      )
     await this.#gateway.send({ path: 'watch', body, signal, onAnswer })
   }
 

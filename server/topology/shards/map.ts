@@ -81,7 +81,7 @@ export function mergeRanges(...lists: readonly (readonly OwnedRange[])[]): Owned
   return merged
 }
 
-const byStamp = ({ stamp: a }: Shard, { stamp: b }: Shard): number => a[0] - b[0] || a[1] - b[1] || a[2] - b[2]
+export const byStamp = ({ stamp: a }: Shard, { stamp: b }: Shard): number => a[0] - b[0] || a[1] - b[1] || a[2] - b[2]
 
 /** Merges two maps of the same cluster. */
 export function mergeMaps(a: ShardMap, b: ShardMap): ShardMap {

@@ -1,5 +1,5 @@
 // ShardControl: the state of a sharded cluster, and the requests that change it.
-import type { Shard, ShardMap } from './map.ts'
+import type { ShardMap } from './map.ts'
 import type { Move, MoveProgress } from './moves.ts'
 import type { Operation, PlannedMove } from './operation.ts'
 import type { Slots } from './slot-set.ts'
@@ -81,6 +81,15 @@ export interface ControlFigures {
 
 export type Transfer = Pick<PlannedMove, 'sourceId' | 'targetId' | 'slots'>
 
+/** A planned move of one shard, as CLUSTER GETSLOTMIGRATIONS shows it. */
+export interface Migration extends Transfer {
+  readonly id: string
+  readonly state: 'waiting' | 'copying' | 'fenced' | 'receiving' | 'success' | 'cancelled'
+  readonly message?: string | undefined
+  readonly startedAt: number
+  readonly updatedAt: number
+}
+
 export type ShardChange = { readonly isDryRun?: boolean; readonly bytesPerSecond?: number | undefined } & (
   | { readonly kind: 'rebalance' }
   | { readonly kind: 'remove'; readonly name: string }
@@ -101,8 +110,6 @@ export interface Entered {
   readonly name: string
   /** False if the group was a shard before. */
   readonly isNew: boolean
-  /** Missing in a dry run. */
-  readonly shard?: Shard | undefined
 }
 
 /** The message is for the user. A request that is refused for a temporary reason may succeed when it is repeated. */
@@ -115,9 +122,13 @@ export const refusal = (message: string, isTemporary = false): Refusal =>
 
 export const isRefusal = (error: unknown): error is Refusal => error instanceof Error && 'isTemporary' in error
 
+export const notSharded = 'This cluster has no shards. Run "varve shards init" first.'
+
 /** All requests can be repeated without harm. */
 export interface ShardControl {
   readonly figures: ControlFigures
+  /** Those of this shard, the newest one first. */
+  readonly migrations: readonly Migration[]
   /** Asks the leaders of all shards, for at most 2 s. It needs no etcd. Undefined if the cluster is not sharded. */
   status(): Promise<ShardsStatus | undefined>
   /** Makes this group a shard. It needs the leader. */

@@ -304,7 +304,7 @@ describe('invalid configurations', () => {
     [
       'constructor: 1\n',
       [
-        'server.yaml:1: there is no key constructor; there are node, server, replication, peers, cluster, storage, backup, archive, logging, http, auth, tls, limits.'
+        'server.yaml:1: there is no key constructor; there are node, server, replication, peers, cluster, shards, storage, backup, archive, logging, http, auth, tls, limits.'
       ]
     ]
   ])('%j', (text, faults) => {
