@@ -47,7 +47,7 @@ function enteredBefore(context: ControlContext, { name, map }: Entrance): Entere
 }
 
 async function admit(
-  { store, config }: ControlContext,
+  { config }: ControlContext,
   etcd: Etcd,
   { name, map: given }: Entrance
 ): Promise<{ readonly name: string; readonly map?: ShardMap }> {
@@ -65,8 +65,6 @@ async function admit(
     const advice = 'Give it the same shards.etcd_endpoints and shards.etcd_prefix as the other shards.'
     throw refusal(`The new group does not find the cluster below ${prefix} in its etcd. ${advice}`, true)
   }
-  if ((await store.databases.summaries()).length > 0)
-    throw refusal('The new group has keys, and only an empty one can be added. Start it with empty data directories.')
   const map = mergeMaps(given, mapIn(given.id, entries))
   const names = new Set(map.shards.map((shard) => shard.name))
   if (name !== undefined && names.has(name)) throw refusal(`Another shard is called ${name}. Choose another name.`)

@@ -16,7 +16,6 @@ const answers: readonly (readonly [RegExp, EtcdError['blame'], advice: string])[
   [/invalid auth token|revision of auth store is old/, 'token', 'Check --auth-token of etcd.'],
   [/user name is empty/, 'token', 'It needs a login: set shards.etcd_user and shards.etcd_password.'],
   [/authentication failed/, 'request', 'Check shards.etcd_user and shards.etcd_password.'],
-  [/authentication is not enabled/, 'request', 'Leave out shards.etcd_user.'],
   [/permission denied/, 'request', 'Grant shards.etcd_user readwrite on the prefix shards.etcd_prefix.'],
   [/CommonName/, 'request', 'With logins, etcd needs a shards.etcd_cert without a common name.'],
   [/database space exceeded/, 'request', 'Compact and defragment etcd, then run "etcdctl alarm disarm".'],
