@@ -32,3 +32,21 @@ export interface ShardsView extends ShardLinks {
   readonly moves: MoveControl
   readonly control: ShardControl
 }
+
+/** What the links need of the server that has the clients. */
+export interface ShardClients {
+  readonly ports: Pick<ClusterPorts, 'of'>
+  /** The published messages, counted once for each member. */
+  readonly counts: { relayed: number; dropped: number }
+  /** Hands a message from another shard to the subscribers of this member. */
+  deliver(channel: Buffer, message: Buffer): void
+  /** Such a message was lost. */
+  onLoss(): void
+}
+
+/** The shards as a server uses them. */
+export interface ServedShards extends ShardsView {
+  start(clients: ShardClients): void
+  /** Sends a message to all members of the other shards. */
+  publish(channel: Buffer, message: Buffer): void
+}

@@ -1,0 +1,96 @@
+// Channel: one connection to a member of a shard, with the calls that wait for their answers. Requests arrive in order.
+// It has no pings, because a member may have hundreds of channels: it ends when it is silent for the time of a call.
+import type { Address } from '../address.ts'
+import type { Connection } from '../connection.ts'
+import { dial } from '../dial.ts'
+import { TransportFault } from '../fault.ts'
+import type { Frame } from '../frames.ts'
+import type { DialTarget } from '../handshake.ts'
+import type { Wiring } from '../wiring.ts'
+import { type CallMessage, callFrame, readCall } from './call-frames.ts'
+
+interface Pending {
+  readonly frame: Frame
+  readonly end: (outcome: CallMessage | TransportFault) => void
+}
+
+export class Channel {
+  readonly #wiring: Wiring
+  readonly #pending = new Map<number, Pending>()
+  readonly #cancelDial: () => void
+  #connection: Connection | undefined
+  #pendingBytes = 0
+  #lastId = 0
+  #answers = 0
+  #usedMs = 0
+  #isEnded = false
+
+  constructor(wiring: Wiring, address: Address, target: DialTarget) {
+    this.#wiring = wiring
+    this.#cancelDial = dial(wiring, {
+      address,
+      target,
+      lane: 'shard',
+      onReady: (connection) => this.#begin(connection),
+      onEnd: (_, fault) => this.#ended(fault.message)
+    })
+  }
+
+  get isEnded(): boolean {
+    return this.#isEnded
+  }
+
+  get idleMs(): number {
+    return this.#pending.size > 0 ? 0 : this.#wiring.clock.nowMs() - this.#usedMs
+  }
+
+  /** Rejects with a TransportFault. Its code is UNREACHABLE if the request was not sent. REQUIRES: not `isEnded`. */
+  call(request: CallMessage, timeoutMs: number): Promise<CallMessage> {
+    const { clock, limits } = this.#wiring
+    const [id, answers] = [++this.#lastId, this.#answers]
+    this.#usedMs = clock.nowMs()
+    return new Promise((resolve, reject) => {
+      const queuedBytes = Math.max(this.#pendingBytes, this.#connection?.waitingBytes ?? 0)
+      if (this.#pending.size >= limits.callsMax || queuedBytes > limits.callQueueBytesMax)
+        throw new TransportFault('UNREACHABLE', 'Too many requests are waiting for their answers.')
+      const frame = callFrame(id, request)
+      const end: Pending['end'] = (outcome) => {
+        cancel()
+        this.#pending.delete(id)
+        this.#pendingBytes -= frame.bytes
+        if (outcome instanceof TransportFault) reject(outcome)
+        else resolve(outcome)
+      }
+      const cancel = clock.after(timeoutMs, () => {
+        const reason = `There was no answer within ${Math.round(timeoutMs / 1_000)} s.`
+        if (answers === this.#answers) this.close(reason)
+        else end(new TransportFault('SILENT', reason))
+      })
+      this.#pending.set(id, { frame, end })
+      this.#pendingBytes += frame.bytes
+      this.#connection?.write(frame.parts)
+    })
+  }
+
+  close(reason: string): void {
+    this.#cancelDial()
+    this.#connection?.end('own', new TransportFault('CLOSED', reason))
+    this.#ended(reason)
+  }
+
+  #begin(connection: Connection): void {
+    this.#connection = connection
+    connection.become(this.#wiring.limits.logBytesMax, (kind, payload) => {
+      const answer = readCall(kind, payload)
+      this.#answers++
+      this.#pending.get(answer.id)?.end(answer)
+    })
+    for (const { frame } of this.#pending.values()) connection.write(frame.parts)
+  }
+
+  #ended(reason: string): void {
+    this.#isEnded = true
+    const fault = new TransportFault(this.#connection === undefined ? 'UNREACHABLE' : 'LOST', reason)
+    for (const { end } of this.#pending.values()) end(fault)
+  }
+}

@@ -1,0 +1,134 @@
+// Broadcast: sends the messages of PUBLISH straight to every member of the other shards, so that their delivery and their
+// order do not depend on leaders. The messages of one turn form a batch.
+//
+// 1. A batch is never repeated, and one that arrives after a later one is dropped.
+// 2. Batches are numbered, so a receiver notices a gap. A member that may have missed one is told the number once a
+//    second until it answers, with the age of the loss: its subscribers have missed nothing from before its start.
+//
+//   request  { name: 'publish', member, run, after, lostAgoMs } with the bytes (channel bytes · message bytes)*
+import { randomBytes } from 'node:crypto'
+import { ByteReader, ByteWriter } from '../../cluster/transport/bytes.ts'
+import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
+import { countOf, fieldsOf } from '../../topology/peer-calls.ts'
+import type { ShardClients } from '../../topology/shards/view.ts'
+import type { Channels, Recipient } from './channels.ts'
+import type { LinksContext } from './context.ts'
+import type { LiveMap } from './live-map.ts'
+
+interface Loss {
+  /** When the last lost batch was published. */
+  readonly lostMs: number
+  /** Until then the member is not dialled. */
+  readonly retryMs: number
+}
+
+const batchBytesMax = 2 ** 16
+const backoffMs = 100
+const closingMsMax = 500
+
+export class Broadcast {
+  readonly #context: LinksContext
+  readonly #live: LiveMap
+  readonly #channels: Channels
+  readonly #clients: ShardClients
+  readonly #run = randomBytes(6).toString('base64')
+  readonly #startedMs: number
+  /** Both have the ids of members as keys. */
+  readonly #losses = new Map<unknown, Loss>()
+  readonly #received = new Map<unknown, { readonly run: unknown; readonly batches: number }>()
+  #batch: { readonly writer: ByteWriter; count: number; bytes: number } | undefined
+  #batches = 0
+  #lastSent: Promise<unknown> | undefined
+
+  constructor(context: LinksContext, live: LiveMap, channels: Channels, clients: ShardClients) {
+    this.#context = context
+    this.#live = live
+    this.#channels = channels
+    this.#clients = clients
+    this.#startedMs = context.clock.nowMs()
+  }
+
+  publish(channel: Buffer, message: Buffer): void {
+    if ((this.#live.map?.shards.length ?? 0) < 2) return
+    if (this.#batch === undefined) setImmediate(() => this.#flush())
+    this.#batch ??= { writer: new ByteWriter(), count: 0, bytes: 0 }
+    const batch = this.#batch
+    batch.count++
+    batch.bytes += channel.length + message.length + 2
+    const isFull = batch.bytes >= batchBytesMax
+    // The writer keeps long bytes, and those of a request are valid only during the request.
+    for (const bytes of [channel, message]) batch.writer.bytes(isFull ? bytes : Buffer.from(bytes))
+    if (isFull) this.#flush()
+  }
+
+  /** Throws if the request is invalid. */
+  receive({ head, bytes }: CallMessage): void {
+    const { member, run, after, lostAgoMs } = fieldsOf(head)
+    const known = this.#received.get(member)
+    const expected = known === undefined ? undefined : known.run === run ? known.batches : 0
+    const batches = countOf(after)
+    if (batches < (expected ?? 0)) return
+    this.#received.set(member, { run, batches: batches + Number(bytes !== undefined) })
+    const ageMs = this.#context.clock.nowMs() - this.#startedMs
+    if (expected === undefined ? Number(lostAgoMs) < ageMs : batches > expected) this.#clients.onLoss()
+    if (!Buffer.isBuffer(bytes)) return
+    for (const reader = new ByteReader(bytes); reader.left > 0; ) this.#clients.deliver(reader.bytes(), reader.bytes())
+  }
+
+  /** Has to be called about once a second. */
+  sweep(): void {
+    if (this.#losses.size + this.#received.size === 0) return
+    const recipients = this.#recipients()
+    const ids = new Set<unknown>(recipients.map(({ member }) => member.id))
+    for (const known of [this.#losses, this.#received]) for (const id of known.keys()) if (!ids.has(id)) known.delete(id)
+    for (const recipient of recipients) if (this.#losses.has(recipient.member.id)) void this.#send(recipient)
+  }
+
+  /** Gives the last messages a moment to arrive. */
+  async close(): Promise<void> {
+    this.#flush()
+    let cancel = (): void => {}
+    const late = new Promise<void>((resolve) => (cancel = this.#context.clock.after(closingMsMax, resolve)))
+    await Promise.race([this.#lastSent, late])
+    cancel()
+  }
+
+  #recipients(): Recipient[] {
+    const shards = this.#live.own === undefined ? [] : this.#live.others
+    return shards.flatMap(({ id, members }) => members.map((member): Recipient => ({ shardId: id, member, kind: 'published' })))
+  }
+
+  #flush(): void {
+    if (this.#batch === undefined) return
+    const { writer, count } = this.#batch
+    const bytes = Buffer.concat(writer.finish())
+    this.#batch = undefined
+    const sent = this.#recipients().map(async (recipient) => {
+      const outcome = (await this.#send(recipient, bytes)) ? 'relayed' : 'dropped'
+      this.#clients.counts[outcome] += count
+    })
+    this.#lastSent = Promise.all(sent)
+    this.#batches++
+  }
+
+  /** Resolves with whether the member has confirmed the request. */
+  async #send(recipient: Recipient, bytes?: Buffer): Promise<boolean> {
+    const { clock, view } = this.#context
+    const [{ id }, nowMs] = [recipient.member, clock.nowMs()]
+    const loss = this.#losses.get(id)
+    let retryMs = loss?.retryMs ?? nowMs
+    if (nowMs >= retryMs) {
+      const lostAgoMs = loss && Math.round(nowMs - loss.lostMs)
+      const head = { name: 'publish', member: view.ownId, run: this.#run, after: this.#batches, lostAgoMs }
+      try {
+        await this.#channels.call(recipient, { head, bytes })
+        if (this.#losses.get(id) === loss) this.#losses.delete(id)
+        return true
+      } catch {
+        retryMs = clock.nowMs() + backoffMs
+      }
+    }
+    if (bytes !== undefined) this.#losses.set(id, { lostMs: nowMs, retryMs })
+    return false
+  }
+}

@@ -1,0 +1,93 @@
+// Channels: the connections of this member to the members of all shards, and the rule for accepting theirs. A connection
+// is opened by its first call, and closed after a minute without one.
+import { hostsOf, parseAddress } from '../../cluster/transport/address.ts'
+import { TransportFault } from '../../cluster/transport/fault.ts'
+import type { ShardRoute } from '../../cluster/transport/handshake.ts'
+import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
+import type { Channel } from '../../cluster/transport/shards/channel.ts'
+import type { Admission, ShardLane } from '../../cluster/transport/shards/lane.ts'
+import type { Shard, ShardMember } from '../../topology/shards/map.ts'
+import type { LiveMap } from './live-map.ts'
+
+export interface Recipient {
+  readonly shardId: string
+  readonly member: ShardMember
+  /** Each kind has its own connection, so that none of them delays another. */
+  readonly kind: 'short' | 'long' | 'published'
+}
+
+const idleMsMax = 60_000
+const answerMsMax = 5_000
+/** A request gets the time that its bytes take at 1 MB/s. */
+const bytesPerMs = 1_000
+const stopping = 'This member is stopping.'
+
+export class Channels {
+  readonly #lane: ShardLane
+  readonly #live: LiveMap
+  readonly #open = new Map<string, Channel>()
+  readonly #admissions = new WeakMap<Shard, Admission>()
+  /** A removed shard is missing from its own map, and still has to announce that. */
+  #generation = 0
+  #dials = 0
+  #isClosed = false
+
+  constructor(lane: ShardLane, live: LiveMap) {
+    this.#lane = lane
+    this.#live = live
+  }
+
+  /** Rejects with a TransportFault. Its code is UNREACHABLE if the request was not sent. */
+  async call(recipient: Recipient, request: CallMessage): Promise<CallMessage> {
+    return this.#channelTo(recipient).call(request, answerMsMax + (request.bytes?.length ?? 0) / bytesPerMs)
+  }
+
+  /**
+   * The members of a shard trust each other, so the certificate of any known one stands for the shard. The name that a
+   * node states proves nothing. A member with a new name and host is accepted once a known one has told of it.
+   */
+  admit({ mapId, fromId, generation, toId }: ShardRoute): Admission {
+    const { map, ownId } = this.#live
+    if (map === undefined) return { code: 'stranger', sentence: 'The node belongs to no sharded cluster.' }
+    if (mapId !== map.id) return { code: 'cluster', sentence: 'The nodes belong to different sharded clusters.' }
+    if (toId !== ownId) return { code: 'recipient', sentence: 'The node at this address belongs to another shard.' }
+    const shard = this.#live.shard(fromId)
+    if (shard === undefined)
+      return { code: 'stranger', sentence: 'The connecting shard was removed, or has not been added yet.' }
+    if (generation < shard.stamp[0])
+      return { code: 'identity', sentence: `A restored group has replaced shard ${shard.name}. Stop the old members.` }
+    const admission = this.#admissions.get(shard) ?? {
+      names: [...new Set(shard.members.flatMap(({ name, peer }) => [name, ...hostsOf(peer)]))]
+    }
+    this.#admissions.set(shard, admission)
+    return admission
+  }
+
+  sweep(): void {
+    for (const [key, channel] of this.#open) {
+      if (channel.idleMs > idleMsMax) channel.close('The connection was idle.')
+      if (channel.isEnded) this.#open.delete(key)
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const channel of this.#open.values()) channel.close(stopping)
+  }
+
+  #channelTo({ shardId, member: { name, peer }, kind }: Recipient): Channel {
+    const { map, ownId } = this.#live
+    if (this.#isClosed) throw new TransportFault('CLOSED', stopping)
+    if (map === undefined || ownId === undefined) throw new TransportFault('CLOSED', 'This cluster is not sharded.')
+    const key = `${ownId} ${shardId} ${kind} ${peer} ${name}`
+    const open = this.#open.get(key)
+    if (open?.isEnded === false) return open
+    const address = parseAddress(peer[this.#dials++ % peer.length] ?? '')
+    if (address === undefined) throw new TransportFault('UNREACHABLE', `Member ${name} has no valid address.`)
+    this.#generation = this.#live.own?.stamp[0] ?? this.#generation
+    const route = { mapId: map.id, fromId: ownId, generation: this.#generation, toId: shardId }
+    const channel = this.#lane.open(address, { name, route })
+    this.#open.set(key, channel)
+    return channel
+  }
+}

@@ -1,0 +1,19 @@
+// What the parts of the links get from their member.
+import type { ShardLane } from '../../cluster/transport/shards/lane.ts'
+import type { Log } from '../../logging/log.ts'
+import type { Clock } from '../../net/clock.ts'
+import type { ShardState } from '../../store/shard-state.ts'
+import type { Store } from '../../store/store.ts'
+import type { ShardMember } from '../../topology/shards/map.ts'
+import type { ClusterView } from '../../topology/view.ts'
+
+export interface LinksContext {
+  readonly store: Store
+  readonly state: ShardState
+  readonly view: ClusterView
+  readonly lane: ShardLane
+  readonly clock: Clock
+  readonly log: Log
+  /** The members of this group, as this one sees them. */
+  readonly members: () => readonly ShardMember[]
+}

@@ -1,0 +1,139 @@
+// Links: connects a member with the other shards of its cluster. On an unsharded member it only waits for a record.
+import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
+import { fieldsOf } from '../../topology/peer-calls.ts'
+import type { ShardMap, ShardMember } from '../../topology/shards/map.ts'
+import type { ShardClients, ShardLinks } from '../../topology/shards/view.ts'
+import { leads } from '../../topology/view.ts'
+import { Announcer } from './announcer.ts'
+import { Broadcast } from './broadcast.ts'
+import { Channels } from './channels.ts'
+import type { LinksContext } from './context.ts'
+import { found, join, left } from './entrance.ts'
+import { LeaderCalls } from './leader-calls.ts'
+import { LiveMap } from './live-map.ts'
+
+const sweepMs = 1_000
+
+export class Links implements ShardLinks {
+  readonly calls: LeaderCalls
+  readonly #context: LinksContext
+  readonly #live: LiveMap
+  readonly #channels: Channels
+  readonly #announcer: Announcer
+  #clients: ShardClients | undefined
+  #broadcast: Broadcast | undefined
+  #stopWatching = (): void => {}
+  #cancelSweep = (): void => {}
+
+  constructor(options: Omit<LinksContext, 'members'>) {
+    const context = { ...options, members: () => this.#members() }
+    this.#context = context
+    this.#live = new LiveMap(context)
+    this.#channels = new Channels(context.lane, this.#live)
+    this.calls = new LeaderCalls(context, this.#live, this.#channels)
+    this.#announcer = new Announcer(context, this.#live, this.calls)
+  }
+
+  get ownId(): string | undefined {
+    return this.#live.ownId
+  }
+
+  get map(): ShardMap | undefined {
+    return this.#live.map
+  }
+
+  /** Begins to answer and to announce, once the server listens. */
+  start(clients: ShardClients): void {
+    const { lane, view } = this.#context
+    this.#clients = clients
+    this.#broadcast = new Broadcast(this.#context, this.#live, this.#channels, clients)
+    lane.host = {
+      admit: (route) => this.#channels.admit(route),
+      answer: (request, { fromId }) => this.#answer(request, fromId)
+    }
+    // Listeners run while the member applies entries, where it cannot take a write.
+    const update = (): void => queueMicrotask(() => this.#guarded(() => this.#announcer.update()))
+    this.#live.onChange(update)
+    this.#stopWatching = view.onChange(update)
+    this.#sweep()
+  }
+
+  onChange(listener: () => void): () => void {
+    return this.#live.onChange(listener)
+  }
+
+  learn(map: ShardMap): void {
+    const ids = (): string => String(this.map?.shards.map(({ id }) => id))
+    const before = ids()
+    this.#live.learn(map)
+    if (ids() !== before && leads(this.#context.view)) void this.#announcer.tell('whole')
+  }
+
+  isReachable(shardId: string): boolean {
+    return this.#announcer.isReachable(shardId)
+  }
+
+  publish(channel: Buffer, message: Buffer): void {
+    this.#broadcast?.publish(channel, message)
+  }
+
+  found(name: string, isDryRun = false): Promise<void> {
+    return found(this.#context, name, isDryRun)
+  }
+
+  join(name: string, map: ShardMap, isDryRun = false): Promise<void> {
+    return join(this.#context, name, map, isDryRun)
+  }
+
+  async leave(): Promise<void> {
+    const { map } = this
+    await this.#context.state.change((record) => left(record, map))
+    void this.#announcer.tell('whole')
+  }
+
+  async close(): Promise<void> {
+    this.#stopWatching()
+    this.#cancelSweep()
+    this.#announcer.close()
+    this.#context.lane.close()
+    await this.#broadcast?.close()
+    this.#channels.close()
+    this.#live.close()
+  }
+
+  async #answer(request: CallMessage, fromShardId: string): Promise<CallMessage> {
+    const { name } = fieldsOf(request.head)
+    if (name !== 'publish') return this.calls.answer(request, fromShardId)
+    this.#guarded(() => this.#broadcast?.receive(request))
+    return { head: {} }
+  }
+
+  #sweep(): void {
+    this.#cancelSweep = this.#context.clock.after(sweepMs, () => this.#sweep())
+    this.#guarded(() => {
+      this.#channels.sweep()
+      this.#broadcast?.sweep()
+      this.#announcer.sweep()
+      this.#live.save()
+    })
+  }
+
+  #guarded(work: () => void): void {
+    try {
+      work()
+    } catch (err) {
+      this.#context.log.error({ err }, 'a fault in the links between shards')
+    }
+  }
+
+  /** A member that is joining or leaving counts as offline, so that clients are not sent to it. */
+  #members(): ShardMember[] {
+    const { members, peers } = this.#context.view
+    return members.map((member) => {
+      const { id, name, host, port, tls, peer = [], standing = 'replica' } = member
+      const announced = this.#clients?.ports.of(member)
+      const isOnline = standing === 'replica' && peers.find((one) => one.id === id)?.isConnected !== false
+      return { id, name, host, port, clusterPort: announced === port ? undefined : announced, tls, peer, isOnline }
+    })
+  }
+}
