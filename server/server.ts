@@ -39,6 +39,7 @@ import { TrackingTable } from './services/tracking/table.ts'
 import { trackers } from './services/tracking/tracker.ts'
 import { Waits } from './services/waits.ts'
 import type { ReadConsistency, Store } from './store/store.ts'
+import type { ServedShards } from './topology/shards/view.ts'
 
 /** Where a server listens. */
 export interface Listening {
@@ -55,6 +56,8 @@ export interface Listening {
 
 export interface ServerOptions extends Listening {
   readonly store: Store
+  /** Without it, a member has no links to other shards. Its owner closes it after `stop()`. */
+  readonly shards?: ServedShards | undefined
   readonly nodeId?: number
   /** The name under which Sentinel clients ask for the cluster's leader. */
   readonly masterName?: string
@@ -319,11 +322,12 @@ export class Server {
       if (others.length > 0) return this.#listenForCluster(host, others)
       throw Object.assign(error as Error, { clusterPort: port })
     }
-    this.#clusterClients.ports.start(this.#clusterListener?.address?.port)
+    this.#clusterClients.start(this.#clusterListener?.address?.port)
   }
 
   #makeClusterClients({
     store,
+    shards,
     forwardsWrites = false,
     masterName = 'varve',
     onStale = () => {}
@@ -332,6 +336,7 @@ export class Server {
     return new ClusterClients({
       view: store.cluster,
       store,
+      shards,
       masterName,
       broker: this.#broker,
       connections: this.#connections,
@@ -435,7 +440,7 @@ export class Server {
       exec,
       publish: (channel, message, kind) => {
         this.#statistics.counts.messagesPublished++
-        this.#clusterClients?.relay.publish(channel, message, kind)
+        this.#clusterClients?.publish(channel, message, kind)
         return this.#broker.publish(channel, message, kind)
       },
       statistics: this.#statistics,

@@ -20,7 +20,7 @@ export const programs = ['server/cli.ts', 'server/lua/worker.ts', 'server/cli/im
  * These load all bundles that they import, directly or not. So a running server never pauses to load code, and does
  * not need a descriptor or its package for that.
  */
-export const completeBundles = ['embed', 'cluster', 'http', 'cli-server', 'simulation']
+export const completeBundles = ['embed', 'cluster', 'shard-links', 'http', 'cli-server', 'simulation']
 
 /** Other packages are loaded with the bundle that imports them. These are slow to load, and are loaded when used. */
 export const lazyPackages = ['aws4fetch', 'commander', 'yaml']
@@ -64,6 +64,7 @@ const rules = [
   ['cli-support', /^server\/(cli\/(support\/|serve\/|import\/(encoding|entry|report)$))/],
   ['cli-asn1', /^server\/cli\/certificates\/(?!certs$)/],
   ['cli-commands', /^server\/cli\/shell\/(history|shell)$/],
+  ['shard-links', /^server\/shards\/(links\/|sharding$)/],
   ['shard-control', /^server\/shards\/(controller|etcd)\//],
   ['shard-copies', /^server\/shards\/copies\//],
   ['cli-copies', /^server\/cli\/copies\//],

@@ -26,7 +26,7 @@ export interface SettingNames {
 export const keysAsNames: SettingNames = { host: 'server.host', port: 'the option port', httpPort: 'http.port' }
 
 export async function listen(
-  parts: Pick<ServerOptions, 'store' | 'users' | 'backups' | 'onShutdown' | 'configFile' | 'stalls'>,
+  parts: Pick<ServerOptions, 'store' | 'shards' | 'users' | 'backups' | 'onShutdown' | 'configFile' | 'stalls'>,
   config: ServerConfig,
   log: Log,
   names: SettingNames

@@ -12,6 +12,7 @@ import { logEngineEvents } from '../logging/engine-events.ts'
 import type { Log } from '../logging/log.ts'
 import type { Address } from '../net/connection.ts'
 import type { Server, ServerOptions } from '../server.ts'
+import type { Sharding } from '../shards/sharding.ts'
 import { codeOf, untilAborted } from './errors.ts'
 import { drainAtRemoval } from './leaving.ts'
 import { listen, listenHttp, openConsole, type SettingNames } from './listen.ts'
@@ -50,6 +51,7 @@ interface Parts {
   served?: ServedStore
   stalls?: WatchedStalls
   backups?: Backups
+  sharding?: Sharding | undefined
   server?: Server
   console?: ConsoleApi | undefined
   stopLogging?: () => void
@@ -83,8 +85,10 @@ export async function runServer(host: Host): Promise<void> {
       log.warn({ err }, 'requests of "varve backup" cannot be answered')
     )
     parts.backups = await openBackups(source, served, config, log)
+    parts.sharding = await shardingOf(parts, config, log)
     const given = {
       store,
+      shards: parts.sharding?.shards,
       users,
       backups: parts.backups,
       stalls: parts.stalls,
@@ -120,8 +124,17 @@ export async function runServer(host: Host): Promise<void> {
 async function stop(parts: Parts): Promise<void> {
   parts.stalls?.stop()
   await Promise.all([parts.server?.stop(), parts.backups?.close(), parts.stopRequests?.()])
+  await parts.sharding?.close()
   await parts.http?.stop()
   await parts.served?.close().finally(parts.stopLogging)
+}
+
+async function shardingOf(parts: Parts, config: ServerConfig, log: Log): Promise<Sharding | undefined> {
+  const node = parts.served?.node
+  if (node === undefined) return undefined
+  const { openSharding } = await import('../shards/sharding.ts')
+  const isOverQuota = (): boolean => parts.server?.view.activity.quota.isExceeded === true
+  return openSharding({ node, config: config.shards, log, isOverQuota })
 }
 
 /** The directory of another store must stay as it is. All other errors are left to the code that opens it. */

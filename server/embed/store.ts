@@ -1,7 +1,7 @@
 // Opens the store of a server: a database alone, that of the program, or a member of a cluster if the configuration has peers.
 import { invalid, VarveError } from '../../lib/base/errors.ts'
 import type { Database } from '../../lib/index.ts'
-import type { NodeOptions } from '../cluster/member/node.ts'
+import type { ClusterNode, NodeOptions } from '../cluster/member/node.ts'
 import type { ServerConfig } from '../config/config.ts'
 import type { Effective } from '../config/load.ts'
 import { storedOptionsOf } from '../config/stored-options.ts'
@@ -19,6 +19,7 @@ export interface ServedStore {
   readonly store: Store & { readonly records: SystemRecords }
   readonly database: Database<Buffer, Buffer>
   readonly events?: ClusterEvents
+  readonly node?: ClusterNode
   /** Where a member keeps its copies, in a place that shards may share. */
   readonly placeIn?: (place: string) => Promise<string>
   /** Rejects after an error that ends the store, so that the server has to stop. */
@@ -126,6 +127,7 @@ async function openMember(directory: string, context: StoreContext): Promise<Ser
     const { events, stop } = logClusterEvents(node.view, config.cluster.electionTimeoutMs, log)
     return {
       store,
+      node,
       events,
       placeIn,
       database: store.database,

@@ -67,7 +67,7 @@ export const refusedOfOthers: readonly Refused[] = [
     reason: 'it is newer than Redis 7.0. With `storage.durability: sync`, every write waits for the disk'
   },
   {
-    names: 'CLIENT|NO-TOUCH CLUSTER|MYSHARDID CLUSTER|SLOT-STATS SCRIPT|SHOW COMMANDLOG HOTKEYS CLUSTERSCAN XCFGSET',
+    names: 'CLIENT|NO-TOUCH CLUSTER|SLOT-STATS SCRIPT|SHOW COMMANDLOG HOTKEYS CLUSTERSCAN XCFGSET',
     reason: 'it is newer than Redis 7.0'
   },
   {

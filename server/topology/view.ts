@@ -22,6 +22,8 @@ export interface ClusterMember {
   readonly port: number
   /** Whether clients need TLS there. */
   readonly tls: boolean
+  /** The addresses for other members, as host:port. */
+  readonly peer?: readonly string[]
   /** The role as this member knows it. During an election no member is `leader`. */
   readonly role: MemberRole
   /** Why a learner does not vote. One that is `joining` votes once it has caught up. */

@@ -222,6 +222,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib/database',
     ...server('auth http net services store')
   ],
+  'server/shards/links': server('cluster/transport logging net store topology'),
+  'server/shards': server('cluster/member config logging net shards/controller shards/links shards/moves topology'),
   'server/shards/etcd': server('config net topology'),
   'server/shards/controller': server('config logging net shards/etcd store topology'),
   'server/cluster/raft': [],
@@ -280,6 +282,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server',
     'server/auth',
     'server/backup',
+    'server/shards',
     'server/shards/copies',
     'server/client',
     'server/cluster/member',

@@ -7,11 +7,12 @@ import type { Caller, ServedCluster } from '../../commands/base/caller.ts'
 import { listensToSentinels, publishSwitch } from '../../commands/cluster/sentinel-events.ts'
 import { isTransferring } from '../../commands/cluster/varve-cluster.ts'
 import type { ClientConnection } from '../../connection/client-connection.ts'
-import type { Broker } from '../../services/pubsub/broker.ts'
+import type { Broker, ChannelKind } from '../../services/pubsub/broker.ts'
 import { Relay } from '../../services/pubsub/relay.ts'
 import { ClusterPorts } from '../../topology/cluster-ports.ts'
 import { Deliveries } from '../../topology/deliveries.ts'
 import { LeaderWatch } from '../../topology/leader-watch.ts'
+import type { ServedShards } from '../../topology/shards/view.ts'
 import type { ForwarderContext } from './context.ts'
 import { Forwarder } from './forwarding.ts'
 import { Freshness } from './freshness.ts'
@@ -19,6 +20,7 @@ import { SentinelNotices } from './sentinel-notices.ts'
 import { Settling } from './settling.ts'
 
 interface ClusterClientsContext extends ForwarderContext {
+  readonly shards?: ServedShards | undefined
   readonly masterName: string
   readonly broker: Broker
   readonly connections: ReadonlyMap<number, ClientConnection>
@@ -80,6 +82,7 @@ export class ClusterClients {
     }
     this.served = {
       view,
+      shards: context.shards,
       settled,
       watch: this.watch,
       ports: this.ports,
@@ -87,6 +90,24 @@ export class ClusterClients {
       relayed: this.relay.counts,
       freshness: this.#freshness
     }
+  }
+
+  /** The server listens. */
+  start(clusterPort: number | undefined): void {
+    const { shards, broker } = this.#context
+    this.ports.start(clusterPort)
+    shards?.start({
+      ports: this.ports,
+      counts: this.relay.counts,
+      deliver: (channel, message) => broker.publish(channel, message),
+      onLoss: () => this.#disconnectSubscribers()
+    })
+  }
+
+  /** Sends the message of a client to the other members. */
+  publish(channel: Buffer, message: Buffer, kind: ChannelKind = 'channels'): void {
+    this.relay.publish(channel, message, kind)
+    if (kind === 'channels') this.#context.shards?.publish(channel, message)
   }
 
   /**

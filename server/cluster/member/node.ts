@@ -14,6 +14,7 @@ import { type InstallSnapshot, none, type RaftConfig } from '../raft/types.ts'
 import type { Address } from '../transport/address.ts'
 import type { Identity, MemberInfo } from '../transport/identity.ts'
 import type { TransportTls } from '../transport/security.ts'
+import type { ShardLane } from '../transport/shards/lane.ts'
 import { Transport } from '../transport/transport.ts'
 import type { Notice } from '../transport/wiring.ts'
 import type { Plan } from './bootstrap.ts'
@@ -84,6 +85,7 @@ const timing: Omit<RaftConfig, 'id' | 'electionTicks' | 'electionSeed' | 'readId
 export interface ClusterNode {
   readonly store: ClusterMember
   readonly view: MemberView
+  readonly shardLane: ShardLane
   /** The address on which other members reach the node. */
   readonly address: Address
   /**
@@ -246,7 +248,8 @@ class NodeParts {
     this.#timer = setInterval(() => setImmediate(() => store.tick()), tickMs)
     if (plan?.firstCampaigner === this.#id) store.campaignFirst()
     else if (plan !== undefined) store.waitForFirst(firstTicks)
-    return { store, view, address: transport.address, handOver: () => this.handOver(), close: () => this.close() }
+    const { address, shardLane } = transport
+    return { store, view, address, shardLane, handOver: () => this.handOver(), close: () => this.close() }
   }
 
   /** Transfers leadership before the node stops, so that the cluster need not wait for an election timeout. */

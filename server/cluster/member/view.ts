@@ -70,6 +70,7 @@ export class MemberView implements ClusterView {
         host,
         port: Number(address.slice(at + 1)),
         tls: this.#context.tls,
+        peer: addresses.peer,
         role,
         standing: role !== 'learner' && standing === 'joining' ? undefined : standing,
         version: id === this.#context.ownId ? ownVersion : this.#context.versionOf?.(id)

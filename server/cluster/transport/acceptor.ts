@@ -8,9 +8,19 @@ import { ByteReader } from './bytes.ts'
 import { Connection } from './connection.ts'
 import { badBytes, faultOf, TransportFault } from './fault.ts'
 import { frameKinds } from './frames.ts'
-import { checkHello, type Hello, type Refusal, readHello, refusalFrame, versionIn, welcomeFrame } from './handshake.ts'
+import {
+  checkHello,
+  type Hello,
+  type Refusal,
+  readHello,
+  refusalFrame,
+  type ShardRoute,
+  versionIn,
+  welcomeFrame
+} from './handshake.ts'
 import type { MemberInfo } from './identity.ts'
 import type { Lane } from './lanes.ts'
+import type { Admission } from './shards/lane.ts'
 import { tlsFault } from './tls-failures.ts'
 import { certificateNames, type Wiring } from './wiring.ts'
 
@@ -23,9 +33,11 @@ export interface Accepted {
   readonly clusterId: string
   /** The highest cluster version that both sides support. */
   readonly version: number
+  readonly route: ShardRoute | undefined
 }
 
 export interface AcceptorEvents {
+  admitShard(route: ShardRoute): Admission
   /** Returns undefined if the hello is accepted. */
   refusalOf(hello: Hello): Refusal | undefined
   /** The handler must call `become` on the connection before it returns. */
@@ -117,21 +129,27 @@ export class Acceptor {
     const hello = readHello(new ByteReader(payload))
     const { versions, security } = this.#wiring
     const { clusterId, id, name, addresses } = hello.identity
-    const fault = security.certificateFault(connection.socket, certificateNames(this.#wiring.directory(), name))
+    const { lane, route } = hello
+    const admission =
+      route === undefined ? { names: certificateNames(this.#wiring.directory(), name) } : this.#events.admitShard(route)
+    if ('sentence' in admission) return this.#refuse(connection, hello, from, admission)
+    const fault = security.certificateFault(connection.socket, admission.names)
     if (fault !== undefined) {
       this.#refuseCertificate(connection, tlsFault(`node "${name}" could not be authenticated: ${fault}`))
       return undefined
     }
     const identity = this.#wiring.identity()
     const verdict = this.#events.refusalOf(hello) ?? checkHello(hello, identity, versions, this.#wiring.directory())
-    if ('sentence' in verdict) {
-      connection.begin(refusalFrame(verdict))
-      this.#notifyRefusal(hello, from, verdict)
-      connection.closeAfterFlush()
-      return undefined
-    }
+    if ('sentence' in verdict) return this.#refuse(connection, hello, from, verdict)
     connection.begin(welcomeFrame({ ...verdict, identity }))
-    return { connection, lane: hello.lane, clusterId, version: versionIn(verdict), peer: { id, name, addresses } }
+    return { connection, lane, route, clusterId, version: versionIn(verdict), peer: { id, name, addresses } }
+  }
+
+  #refuse(connection: Connection, hello: Hello, from: string, refusal: Refusal): undefined {
+    connection.begin(refusalFrame(refusal))
+    // Each new shard is a stranger for a moment. It logs the refusal itself if that lasts.
+    if (hello.lane !== 'shard' || refusal.code !== 'stranger') this.#notifyRefusal(hello, from, refusal)
+    connection.closeAfterFlush()
   }
 
   #refuseCertificate(connection: Connection, fault: TransportFault): void {

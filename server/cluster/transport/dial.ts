@@ -8,7 +8,7 @@ import { Connection, type EndCause } from './connection.ts'
 import { badBytes, faultOf, TransportFault } from './fault.ts'
 import { frameKinds } from './frames.ts'
 import { checkWelcome, type DialTarget, helloFrame, readRefusal, readWelcome, type Welcome } from './handshake.ts'
-import type { Lane } from './lanes.ts'
+import { isForMembers, type Lane } from './lanes.ts'
 import { tlsFault } from './tls-failures.ts'
 import { certificateNames, type Wiring } from './wiring.ts'
 
@@ -50,11 +50,9 @@ export function dial(wiring: Wiring, options: DialOptions): () => void {
     const socket = security.connect({ ...address, ...(lookup === undefined ? {} : { lookup }) }, () => {
       isInTlsHandshake = false
       const fault = security.handshakeFault(socket, 'listening')
+      const { id: recipient = 0, route } = target
       if (fault !== undefined) connection?.bye('own', fault)
-      else
-        connection?.begin(
-          helloFrame({ ...wiring.versions, identity: wiring.identity(), lane, recipient: target.id ?? 0 })
-        )
+      else connection?.begin(helloFrame({ ...wiring.versions, identity: wiring.identity(), lane, recipient, route }))
     })
     socket.once('connect', () => {
       isInTlsHandshake = socket instanceof TLSSocket
@@ -103,10 +101,11 @@ function takeAnswer(
   const welcome = readWelcome(reader)
   checkWelcome(welcome, wiring.identity(), lane, target)
   // An older member that was offline during a forced upgrade must not receive records that it cannot read.
-  const outdated = lane === 'bootstrap' ? undefined : wiring.versionFault(welcome)
+  const outdated = isForMembers(lane) ? wiring.versionFault(welcome) : undefined
   if (outdated !== undefined) throw new TransportFault('REFUSED', outdated)
   const { name } = welcome.identity
-  const names = certificateNames(wiring.directory(), name, [addressText(address)])
+  const names =
+    lane === 'shard' ? [name, address.host] : certificateNames(wiring.directory(), name, [addressText(address)])
   const fault = wiring.security.certificateFault(socket, names)
   if (fault !== undefined) throw tlsFault(`node "${name}" could not be authenticated: ${fault}`)
   return welcome

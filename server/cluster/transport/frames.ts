@@ -23,7 +23,8 @@ export const frameKinds = {
   snapshotEnd: 41,
   snapshotResult: 42,
   statement: 48,
-  peerMessage: 56
+  peerMessage: 56,
+  call: 64
 } as const
 
 export interface Frame {

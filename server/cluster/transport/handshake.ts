@@ -2,7 +2,8 @@
 // (welcome) or refuses it. Versions and features are negotiated only here.
 //
 //   both sides begin with the eight bytes "varvpeer"
-//   hello    := protocolMin varint · protocolMax varint · features varint · clusterId text · member · lane uint8 · recipient varint
+//   hello    := protocolMin varint · protocolMax varint · features varint · clusterId text · member · lane uint8 · recipient varint · [route]
+//   route    := mapId text · fromId text · generation varint · toId text, only in the lane `shard`
 //   welcome  := protocol varint · features varint · clusterId text · member
 //   refusal  := code text · sentence text
 //
@@ -15,7 +16,7 @@ import { badBytes, TransportFault } from './fault.ts'
 import { encodeFrame, type Frame, frameKinds } from './frames.ts'
 import { clusterIdBytesMax, type Directory, type Identity, type MemberInfo } from './identity.ts'
 import { readMember, writeMember } from './identity-codec.ts'
-import { type Lane, lanes } from './lanes.ts'
+import { isForMembers, type Lane, lanes } from './lanes.ts'
 
 export const magic = Buffer.from('varvpeer')
 
@@ -26,20 +27,28 @@ export interface Versions {
   readonly features: number
 }
 
-/** The features of nodes that support cluster versions 2 and 3. */
-const secondVersion = 1
-const thirdVersion = 2
+/** The features of nodes that support cluster versions 2, 3 and 4. */
+const versionFeatures = [0b1, 0b11, 0b111]
 
-export const ownVersions: Versions = { protocolMin: 1, protocolMax: 1, features: secondVersion | thirdVersion }
+export const ownVersions: Versions = { protocolMin: 1, protocolMax: 1, features: Math.max(...versionFeatures) }
 
 /** The highest cluster version that both sides of a handshake support. */
 export const versionIn = ({ features }: Pick<Agreement, 'features'>): number =>
-  commonBits(features, secondVersion) === 0 ? 1 : commonBits(features, thirdVersion) === 0 ? 2 : 3
+  1 + versionFeatures.filter((needed) => commonBits(features, needed) === needed).length
+
+/** The sharded cluster, the shard of the dialling node with its generation, and the shard that is dialled. */
+export interface ShardRoute {
+  readonly mapId: string
+  readonly fromId: string
+  readonly generation: number
+  readonly toId: string
+}
 
 export interface Hello extends Versions {
   readonly identity: Identity
   readonly lane: Lane
   readonly recipient: NodeId
+  readonly route?: ShardRoute | undefined
 }
 
 export interface Agreement {
@@ -90,7 +99,7 @@ export function checkHello(hello: Hello, own: Identity, versions: Versions, dire
   if (recipient !== 0 && recipient !== own.id) {
     return { code: 'recipient', sentence: `This is ${quoted(own)}, member ${own.id}, and not member ${recipient}.` }
   }
-  const refusal = lane === 'bootstrap' ? undefined : refusalOfMember(identity, own, directory.members)
+  const refusal = isForMembers(lane) ? refusalOfMember(identity, own, directory.members) : undefined
   return refusal ?? { protocol, features: commonBits(hello.features, versions.features) }
 }
 
@@ -131,7 +140,7 @@ export function checkWelcome({ identity }: Welcome, own: Identity, lane: Lane, t
   if (id !== undefined && identity.id !== id) {
     throw new TransportFault('IDENTITY', `Member ${id} was dialled, and member ${identity.id} answered.`)
   }
-  if (lane !== 'bootstrap' && identity.clusterId !== own.clusterId) {
+  if (isForMembers(lane) && identity.clusterId !== own.clusterId) {
     throw new TransportFault('IDENTITY', `${quoted(identity)} belongs to cluster ${identity.clusterId}.`)
   }
 }
@@ -140,9 +149,10 @@ export function checkWelcome({ identity }: Welcome, own: Identity, lane: Lane, t
 export interface DialTarget {
   readonly id?: NodeId | undefined
   readonly name?: string | undefined
+  readonly route?: ShardRoute | undefined
 }
 
-export function helloFrame({ protocolMin, protocolMax, features, identity, lane, recipient }: Hello): Frame {
+export function helloFrame({ protocolMin, protocolMax, features, identity, lane, recipient, route }: Hello): Frame {
   return encodeFrame(frameKinds.hello, (writer) => {
     writer.varint(protocolMin)
     writer.varint(protocolMax)
@@ -151,6 +161,11 @@ export function helloFrame({ protocolMin, protocolMax, features, identity, lane,
     writeMember(identity, writer)
     writer.uint8(lanes.indexOf(lane))
     writer.varint(recipient)
+    if (route === undefined) return
+    writer.text(route.mapId)
+    writer.text(route.fromId)
+    writer.varint(route.generation)
+    writer.text(route.toId)
   })
 }
 
@@ -160,7 +175,10 @@ export function readHello(reader: ByteReader): Hello {
   const identity = readIdentity(reader)
   const lane = lanes[reader.uint8()]
   if (lane === undefined) throw badBytes('the hello names an unknown lane')
-  return { ...versions, identity, lane, recipient: reader.varint() }
+  const hello = { ...versions, identity, lane, recipient: reader.varint() }
+  if (lane !== 'shard') return hello
+  const id = (): string => reader.text(clusterIdBytesMax)
+  return { ...hello, route: { mapId: id(), fromId: id(), generation: reader.varint(), toId: id() } }
 }
 
 export function welcomeFrame({ protocol, features, identity }: Welcome): Frame {

@@ -23,6 +23,9 @@ export interface TransportLimits {
    */
   readonly controlQueueBytesMax: number
   readonly logQueueBytesMax: number
+  /** The maximum number and size of the unanswered calls on a connection between shards. One call may exceed the size. */
+  readonly callsMax: number
+  readonly callQueueBytesMax: number
   /** The maximum size of one chunk of a snapshot. */
   readonly chunkBytesMax: number
   /** The maximum size of the received snapshot chunks that are not processed yet. Beyond it, the sender has to wait. */
@@ -44,6 +47,8 @@ export const defaultTransportLimits: TransportLimits = {
   logBytesMax: 2 ** 30 + 2 ** 20,
   controlQueueBytesMax: 2 ** 20,
   logQueueBytesMax: 64 * 2 ** 20,
+  callsMax: 16_384,
+  callQueueBytesMax: 32 * 2 ** 20,
   chunkBytesMax: 256 * 2 ** 10,
   chunkQueueBytesMax: 2 ** 20,
   handshakesMax: 128

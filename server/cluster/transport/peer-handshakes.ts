@@ -2,6 +2,7 @@
 import type { NodeId } from '../raft/types.ts'
 import type { Accepted } from './acceptor.ts'
 import { type Hello, type Refusal, versionIn, type Welcome } from './handshake.ts'
+import { isForMembers } from './lanes.ts'
 
 export class PeerHandshakes {
   readonly #versions = new Map<NodeId, number>()
@@ -40,7 +41,7 @@ export class PeerHandshakes {
 
   /** `isReached`: this node has an open connection to the member with the id of the hello. */
   refusalOf(hello: Hello, isReached: boolean): Refusal | undefined {
-    if (hello.lane === 'bootstrap') return undefined
+    if (!isForMembers(hello.lane)) return undefined
     const { id, name, addresses } = hello.identity
     const outdated = this.versionFault(hello)
     if (outdated !== undefined) return { code: 'protocol', sentence: outdated }

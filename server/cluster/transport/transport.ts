@@ -34,6 +34,7 @@ import { MessageCodec, type PayloadCodec } from './message-codec.ts'
 import { MessageFrames } from './message-frames.ts'
 import { PeerHandshakes } from './peer-handshakes.ts'
 import { Security, type TransportTls } from './security.ts'
+import { ShardLane } from './shards/lane.ts'
 import { type OnSnapshot, SnapshotReceiver } from './snapshot-receiver.ts'
 import { type SendingSnapshot, type SnapshotSource, sendSnapshot } from './snapshot-sender.ts'
 import { TlsFailures } from './tls-failures.ts'
@@ -90,6 +91,7 @@ const longBytes = 2 ** 20
 type Links = Readonly<Record<SteadyLane, Link>>
 
 export class Transport {
+  readonly shardLane: ShardLane
   readonly #wiring: Wiring
   readonly #events: TransportEvents
   readonly #acceptor: Acceptor
@@ -132,7 +134,9 @@ export class Transport {
     this.#inbound = new Inbound(this.#wiring, options.onMessage, (peer, message) =>
       options.onPeerMessage?.(peer, message)
     )
+    this.shardLane = new ShardLane(this.#wiring)
     this.#acceptor = new Acceptor(this.#wiring, {
+      admitShard: (route) => this.shardLane.admit(route),
       refusalOf: (hello) => this.#refusalOf(hello),
       onAccepted: (accepted) => this.#accepted(accepted),
       onEnd: (accepted, cause, fault) => this.#inboundEnded(accepted, cause, fault)
@@ -269,6 +273,7 @@ export class Transport {
     for (const links of this.#links.values()) for (const lane of steadyLanes) links[lane].close()
     for (const receiver of this.#receiving.values()) receiver.close()
     this.#inbound.close()
+    this.shardLane.close()
     this.#wiring.security.close()
     await this.#acceptor.close()
   }
@@ -303,6 +308,8 @@ export class Transport {
     const { onSnapshot, onStatement } = this.#events
     if (lane === 'bootstrap') {
       if (onStatement !== undefined) answer(this.#wiring, accepted, onStatement)
+    } else if (lane === 'shard') {
+      if (accepted.route !== undefined) this.shardLane.take(accepted, accepted.route)
     } else if (lane === 'snapshot') {
       if (onSnapshot !== undefined) {
         this.#receiving.set(accepted, new SnapshotReceiver(this.#wiring, accepted, onSnapshot))
@@ -323,6 +330,8 @@ export class Transport {
     if (lane === 'snapshot') {
       this.#receiving.get(accepted)?.ended(fault)
       this.#receiving.delete(accepted)
+    } else if (lane === 'shard') {
+      this.shardLane.ended(accepted)
     } else if (lane !== 'bootstrap') {
       this.#inbound.ended(accepted, lane)
       if (cause === 'bytes') this.#wiring.onNotice({ peer: peer.name, lane, kind: 'ended', fault })

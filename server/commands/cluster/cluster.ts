@@ -1,6 +1,5 @@
-// CLUSTER, READONLY, READWRITE, ASKING: present the cluster to clients of Redis Cluster as a single shard that owns all
-// slots. The leader, or the last known one, is the master, and all other members are replicas. Each member answers from
-// its own view, and names the cluster ports of the members that have one.
+// CLUSTER, READONLY, READWRITE, ASKING: present the cluster to clients of Redis Cluster. In each shard the leader, or the
+// last known one, is the master, and all other members are replicas.
 //
 // READONLY allows reads of its connection to be as old as `cluster.max_staleness_ms`. Without that setting it only
 // lets a follower answer reads on its cluster port.
@@ -9,13 +8,13 @@ import { type Arguments, argument, shownText } from '../../protocol/description.
 import { refusalText } from '../../protocol/refusals.ts'
 import { arrayReply, emptyArray, errorReply, integerReply, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { nodeIdOf } from '../../topology/node-id.ts'
+import { sizeOf, slotsText } from '../../topology/shards/slot-set.ts'
 import { slotCount, slotOf } from '../../topology/slots.ts'
-import { type ClusterMember, lastLeaderOf, ownOf } from '../../topology/view.ts'
 import type { Caller, ServedCluster } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { wholeNumberOf } from '../base/number.ts'
-import { isOnline, offsetOf, replicasOf } from './replicas.ts'
+import { layoutOf, type ShownNode, type ShownShard } from './layout.ts'
 import { slotMigrations } from './slot-migrations.ts'
 
 const noCluster = errorReply('This instance has cluster support disabled')
@@ -46,41 +45,34 @@ const subcommand = (word: string, { arity = 2, flags = [], usage, summary, answe
   serve: (caller, args) => inCluster(caller, (cluster) => answer(cluster, args))
 })
 
-const id = ({ id: memberId }: ClusterMember): Reply => textValue(nodeIdOf(memberId))
-
-/**
- * The master followed by the online replicas, the order that clients expect. Empty if no leader has ever been known.
- */
-function shardOf(cluster: ServedCluster): readonly ClusterMember[] {
-  const master = lastLeaderOf(cluster.view)
-  return master === undefined ? [] : [master, ...replicasOf(cluster).filter((replica) => isOnline(cluster, replica))]
-}
+/** The master followed by its replicas, the order that clients expect. Empty if no leader has ever been known. */
+const servingNodes = ({ master, nodes }: ShownShard): readonly ShownNode[] =>
+  master === undefined ? [] : [master, ...nodes.filter(({ isReplica }) => isReplica)]
 
 const slots = subcommand('SLOTS', {
-  summary: 'The master of all slots, and its replicas.',
+  summary: 'The ranges of slots, each with its master and its replicas.',
   answer: (cluster) => {
-    const nodes = shardOf(cluster).map((member) =>
-      arrayReply([textValue(member.host), integerReply(cluster.ports.of(member)), id(member), emptyArray])
+    const ranges = layoutOf(cluster).flatMap((shard) => {
+      const nodes = servingNodes(shard)
+        .filter((node) => node.isOnline || node === shard.master)
+        .map(({ host, port, id }) => arrayReply([textValue(host), integerReply(port), textValue(id), emptyArray]))
+      return nodes.length === 0 ? [] : shard.slots.map(([first, last]) => ({ first, last, nodes }))
+    })
+    ranges.sort((a, b) => a.first - b.first)
+    return arrayReply(
+      ranges.map(({ first, last, nodes }) => arrayReply([integerReply(first), integerReply(last), ...nodes]))
     )
-    return nodes.length === 0
-      ? emptyArray
-      : arrayReply([arrayReply([integerReply(0), integerReply(slotCount - 1), ...nodes])])
   }
 })
 
 const shards = subcommand('SHARDS', {
-  summary: 'The shard, with details of each member.',
-  answer: (cluster) => {
-    const master = lastLeaderOf(cluster.view)
-    if (master === undefined) return emptyArray
-    const nodes = [master, ...replicasOf(cluster)].map((member) => shardNode(cluster, member, member.id === master.id))
-    return arrayReply([
-      mapOf([
-        ['slots', arrayReply([integerReply(0), integerReply(slotCount - 1)])],
-        ['nodes', arrayReply(nodes)]
-      ])
-    ])
-  }
+  summary: 'The shards, with details of each member.',
+  answer: (cluster) =>
+    arrayReply(
+      layoutOf(cluster)
+        .filter(({ master }) => master !== undefined)
+        .map(shardReply)
+    )
 })
 
 const mapOf = (pairs: readonly (readonly [string, Reply])[]): Reply => ({
@@ -88,43 +80,41 @@ const mapOf = (pairs: readonly (readonly [string, Reply])[]): Reply => ({
   pairs: pairs.map(([name, value]) => [textValue(name), value])
 })
 
-function shardNode(cluster: ServedCluster, member: ClusterMember, isMaster: boolean): Reply {
-  return mapOf([
-    ['id', id(member)],
-    [member.tls ? 'tls-port' : 'port', integerReply(cluster.ports.of(member))],
-    ['ip', textValue(member.host)],
-    ['endpoint', textValue(member.host)],
-    ['role', textValue(isMaster ? 'master' : 'replica')],
-    ['replication-offset', integerReply(offsetOf(cluster, member))],
-    ['health', textValue(isOnline(cluster, member) ? 'online' : 'failed')]
+const shardReply = (shard: ShownShard): Reply =>
+  mapOf([
+    ['slots', arrayReply(shard.slots.flat().map((slot) => integerReply(slot)))],
+    ['nodes', arrayReply(servingNodes(shard).map(nodeReply))]
   ])
-}
+
+const nodeReply = (node: ShownNode): Reply =>
+  mapOf([
+    ['id', textValue(node.id)],
+    [node.tls ? 'tls-port' : 'port', integerReply(node.port)],
+    ['ip', textValue(node.host)],
+    ['endpoint', textValue(node.host)],
+    ['role', textValue(node.isReplica ? 'replica' : 'master')],
+    ['replication-offset', integerReply(node.offset)],
+    ['health', textValue(node.isOnline ? 'online' : 'failed')]
+  ])
 
 const nodes = subcommand('NODES', {
   summary: 'The members as lines, as Redis writes them.',
   answer: (cluster) => {
-    const { view } = cluster
-    const master = lastLeaderOf(view)
-    return { kind: 'text', text: view.members.map((member) => `${nodeLine(cluster, member, master)}\n`).join('') }
+    const lines = layoutOf(cluster).flatMap((shard) => shard.nodes.map((node) => `${nodeLine(shard, node)}\n`))
+    return { kind: 'text', text: lines.join('') }
   }
 })
 
-function nodeLine(cluster: ServedCluster, member: ClusterMember, master: ClusterMember | undefined): string {
-  const { view } = cluster
-  const isMaster = member.id === master?.id
-  const flags = [
-    ...(member.id === view.ownId ? ['myself'] : []),
-    isMaster ? 'master' : 'slave',
-    ...(isOnline(cluster, member) ? [] : ['fail?'])
-  ]
+function nodeLine({ master, slots: owned, epoch }: ShownShard, node: ShownNode): string {
+  const { id, host, port, isOwn, isOnline } = node
+  const isMaster = node === master
+  const flags = [...(isOwn ? ['myself'] : []), isMaster ? 'master' : 'slave', ...(isOnline ? [] : ['fail?'])]
   // Members have no Redis cluster bus, so the client port stands in place of the bus port. The ping times are 0, as for
   // nodes without pending pings.
-  const port = cluster.ports.of(member)
-  const place = `${member.host}:${port}@${port}`
-  const link = isOnline(cluster, member) ? 'connected' : 'disconnected'
-  const masterId = isMaster || master === undefined ? '-' : nodeIdOf(master.id)
-  const words = [nodeIdOf(member.id), place, flags.join(','), masterId, 0, 0, view.epoch, link]
-  return [...words, ...(isMaster ? [`0-${slotCount - 1}`] : [])].join(' ')
+  const place = `${host}:${port}@${port}`
+  const masterId = isMaster || master === undefined ? '-' : master.id
+  const words = [id, place, flags.join(','), masterId, 0, 0, epoch, isOnline ? 'connected' : 'disconnected']
+  return [...words, ...(isMaster && owned.length > 0 ? [slotsText(owned)] : [])].join(' ')
 }
 
 const replicaLines = (word: string): Command =>
@@ -134,31 +124,34 @@ const replicaLines = (word: string): Command =>
     usage: '<node-id>',
     summary: 'The lines of CLUSTER NODES for the replicas of the master.',
     answer: (cluster, args) => {
-      const master = lastLeaderOf(cluster.view)
       const asked = shownText(argument(args, 0), 128)
-      const named = cluster.view.members.find((member) => nodeIdOf(member.id) === asked)
-      if (named === undefined) return errorReply(`Unknown node ${asked}`)
-      if (named.id !== master?.id) return errorReply('The specified node is not a master')
-      const others = cluster.view.members.filter((member) => member.id !== named.id)
-      return arrayReply(others.map((member) => textValue(nodeLine(cluster, member, master))))
+      const shard = layoutOf(cluster).find((each) => each.nodes.some(({ id }) => id === asked))
+      if (shard === undefined) return errorReply(`Unknown node ${asked}`)
+      if (asked !== shard.master?.id) return errorReply('The specified node is not a master')
+      return arrayReply(shard.nodes.filter(({ id }) => id !== asked).map((node) => textValue(nodeLine(shard, node))))
     }
   })
 
+const slotCountOf = (some: readonly ShownShard[]): number => sizeOf(some.flatMap((shard) => shard.slots))
+
 const info = subcommand('INFO', {
   summary: 'The state of the cluster.',
-  answer: ({ view, watch }) => {
-    const assigned = lastLeaderOf(view) === undefined ? 0 : slotCount
-    const isWell = assigned > 0 && !watch.isDown
+  answer: (cluster) => {
+    const layout = layoutOf(cluster)
+    const [own] = layout
+    const assigned = slotCountOf(layout.filter(({ master }) => master !== undefined))
+    const served = slotCountOf(layout.filter(({ master }) => master?.isOnline))
     const fields: readonly (readonly [string, string | number])[] = [
-      ['cluster_state', isWell ? 'ok' : 'fail'],
+      // Clients do not connect in the state `fail`, so the failure of another shard must not cause it.
+      ['cluster_state', own.master?.isOnline ? 'ok' : 'fail'],
       ['cluster_slots_assigned', assigned],
-      ['cluster_slots_ok', isWell ? assigned : 0],
-      ['cluster_slots_pfail', isWell ? 0 : assigned],
+      ['cluster_slots_ok', served],
+      ['cluster_slots_pfail', assigned - served],
       ['cluster_slots_fail', 0],
-      ['cluster_known_nodes', view.members.length],
-      ['cluster_size', 1],
-      ['cluster_current_epoch', view.epoch],
-      ['cluster_my_epoch', view.epoch]
+      ['cluster_known_nodes', layout.flatMap((shard) => shard.nodes).length],
+      ['cluster_size', layout.filter((shard) => shard.slots.length > 0).length],
+      ['cluster_current_epoch', Math.max(...layout.map(({ epoch }) => epoch))],
+      ['cluster_my_epoch', own.epoch]
     ]
     return { kind: 'text', text: fields.map(([name, value]) => `${name}:${value}\r\n`).join('') }
   }
@@ -166,7 +159,12 @@ const info = subcommand('INFO', {
 
 const myid = subcommand('MYID', {
   summary: 'The id of this member.',
-  answer: ({ view }) => id(ownOf(view))
+  answer: ({ view }) => textValue(nodeIdOf(view.ownId))
+})
+
+const myshardid = subcommand('MYSHARDID', {
+  summary: 'The id of the shard of this member.',
+  answer: (cluster) => textValue(nodeIdOf(cluster.shards?.ownId ?? cluster.view.clusterId))
 })
 
 const keyslot: Command = {
@@ -204,6 +202,7 @@ export const cluster = container(
     replicaLines('SLAVES'),
     info,
     myid,
+    myshardid,
     keyslot,
     countkeysinslot,
     ...slotMigrations
@@ -234,4 +233,7 @@ export const readonly = connectionCommand(
 export const readwrite = connectionCommand('READWRITE', 'Ends the effect of READONLY.', (caller) => {
   caller.readsLocally = false
 })
-export const asking = connectionCommand('ASKING', 'Declares that this client understands MOVED. Slots never move.')
+export const asking = connectionCommand(
+  'ASKING',
+  'Declares that this client understands MOVED. varve never answers ASK.'
+)

@@ -13,6 +13,7 @@ import { isOnline, offsetOf, replicasOf } from './replicas.ts'
 const notClustered = errorReply('This instance has sentinel support disabled: it is no member of a cluster')
 /** Tools such as RedisInsight take every server that answers SENTINEL for a Sentinel. */
 const wrongPort = errorReply("unknown command 'SENTINEL' on the cluster port: Sentinel clients connect to server.port")
+const sharded = errorReply("unknown command 'SENTINEL' in a sharded cluster: use the cluster mode of your client")
 const unknownMaster = errorReply('No such master with that name')
 
 type Answer = (cluster: ServedCluster, args: Arguments) => Reply
@@ -22,6 +23,7 @@ const asSentinel =
   (caller: Caller, args: Arguments): Reply => {
     const { cluster } = caller.server
     if (cluster === undefined) return notClustered
+    if (cluster.shards?.map !== undefined) return sharded
     if (caller.link.isOnClusterPort) return wrongPort
     caller.isSentinelClient = true
     return answer(cluster, args)

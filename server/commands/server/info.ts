@@ -19,11 +19,11 @@ export const redisVersion = '7.0.15'
 
 /**
  * A member plays all three roles of Redis, and reports the one in which this connection uses it. StackExchange.Redis, for
- * example, accepts a Sentinel only if INFO reports that mode after SENTINEL MASTERS.
+ * example, accepts a Sentinel only if INFO reports that mode after SENTINEL MASTERS. A shard has only one role.
  */
 export function modeOf({ server: { cluster }, link, isClusterClient, isSentinelClient }: Caller): string {
   if (cluster === undefined) return 'standalone'
-  if (link.isOnClusterPort || isClusterClient) return 'cluster'
+  if (link.isOnClusterPort || isClusterClient || cluster.shards?.map !== undefined) return 'cluster'
   if (isSentinelClient === true) return 'sentinel'
   return cluster.ports.own === undefined ? 'cluster' : 'standalone'
 }

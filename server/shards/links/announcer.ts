@@ -116,7 +116,8 @@ export class Announcer {
         if (map !== undefined && digest !== live.digest && owed !== 'whole') contact.owed = 'whole'
         if (Array.isArray(unreachable)) this.#unreachable = new Set(unreachable)
         contact.failingSinceMs = undefined
-        if (this.#unreachable.delete(shard.id)) this.#context.log.info({ shard: shard.name }, 'a shard is reachable again')
+        if (this.#unreachable.delete(shard.id))
+          this.#context.log.info({ shard: shard.name }, 'a shard is reachable again')
       } catch (error) {
         contact.failingSinceMs ??= startMs
         if (this.#context.clock.nowMs() - contact.failingSinceMs >= unreachableMs) this.#lost(shard, error as Error)

@@ -80,7 +80,8 @@ export class Broadcast {
     if (this.#losses.size + this.#received.size === 0) return
     const recipients = this.#recipients()
     const ids = new Set<unknown>(recipients.map(({ member }) => member.id))
-    for (const known of [this.#losses, this.#received]) for (const id of known.keys()) if (!ids.has(id)) known.delete(id)
+    for (const known of [this.#losses, this.#received])
+      for (const id of known.keys()) if (!ids.has(id)) known.delete(id)
     for (const recipient of recipients) if (this.#losses.has(recipient.member.id)) void this.#send(recipient)
   }
 
@@ -95,7 +96,9 @@ export class Broadcast {
 
   #recipients(): Recipient[] {
     const shards = this.#live.own === undefined ? [] : this.#live.others
-    return shards.flatMap(({ id, members }) => members.map((member): Recipient => ({ shardId: id, member, kind: 'published' })))
+    return shards.flatMap(({ id, members }) =>
+      members.map((member): Recipient => ({ shardId: id, member, kind: 'published' }))
+    )
   }
 
   #flush(): void {

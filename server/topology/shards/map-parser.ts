@@ -22,7 +22,7 @@ const flag = (value: unknown, field: string): boolean => (typeof value === 'bool
 const list = <T>(value: unknown, field: string, parse: (item: unknown, field: string) => T): T[] =>
   Array.isArray(value) && value.length <= slotCount ? value.map((item) => parse(item, field)) : invalid(field)
 
-function parseMember(value: unknown): ShardMember {
+export function parseMember(value: unknown): ShardMember {
   const { id, name, host, port, clusterPort, tls, peer, isOnline } = fieldsOf(value)
   return {
     id: word(id, 'id'),

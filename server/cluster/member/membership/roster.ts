@@ -10,10 +10,10 @@ import { changePayloadOf } from '../entries.ts'
 import type { StoredMembership } from '../log.ts'
 
 /**
- * The highest cluster version that this varve supports. Version 2 adds rosters and files of format 2, and
- * version 3 collections and the user records of version 2.
+ * The highest cluster version that this varve supports. Version 2 adds rosters and files of format 2,
+ * version 3 collections and the user records of version 2, and version 4 the record of a shard.
  */
-export const ownVersion = 3
+export const ownVersion = 4
 
 export interface RosterMember extends MemberInfo {
   /** Without it, the member votes, or will vote once it has caught up. */

@@ -1,0 +1,39 @@
+// Sharding: the links, the moves and the control of one member. Every member has it, because its cluster can become a
+// shard while it runs.
+import type { ClusterNode } from '../cluster/member/node.ts'
+import type { ShardsConfig } from '../config/config.ts'
+import type { Log } from '../logging/log.ts'
+import { systemClock as clock } from '../net/clock.ts'
+import type { ServedShards } from '../topology/shards/view.ts'
+import { Control } from './controller/control.ts'
+import { Links } from './links/links.ts'
+import { Moves } from './moves/moves.ts'
+
+export interface ShardingOptions {
+  readonly node: ClusterNode
+  readonly config: ShardsConfig
+  readonly log: Log
+  readonly isOverQuota: () => boolean
+}
+
+export interface Sharding {
+  readonly shards: ServedShards
+  /** Has to follow the stop of the server, and to precede that of the node. */
+  close(): Promise<void>
+}
+
+export function openSharding({ node, config, log, isOverQuota }: ShardingOptions): Sharding {
+  const { store, view, shardLane: lane } = node
+  const links = new Links({ store, state: store.shard, view, lane, clock, log })
+  const moves = new Moves({ store, calls: links.calls, clock, log, isOverQuota })
+  const shards = Object.assign(links, { moves })
+  const control = new Control({ store, shards, config, clock, log })
+  return {
+    shards: Object.assign(shards, { control }),
+    close: () => {
+      control.close()
+      moves.close()
+      return links.close()
+    }
+  }
+}
