@@ -25,11 +25,11 @@ export const refusedOfRedis7: readonly Refused[] = [
   },
   {
     names: within('CLUSTER', 'ADDSLOTS ADDSLOTSRANGE DELSLOTS DELSLOTSRANGE FLUSHSLOTS SETSLOT'),
-    reason: 'every member has all keys, so slots never move'
+    reason: 'slots move only together with their keys. Use `varve shards` or CLUSTER MIGRATESLOTS'
   },
   {
     names: within('CLUSTER', 'COUNTKEYSINSLOT GETKEYSINSLOT'),
-    reason: 'slots never move, so varve does not keep keys by slot. DBSIZE and SCAN cover all keys'
+    reason: 'varve does not keep keys by slot. DBSIZE and SCAN cover all keys of a shard'
   },
   {
     names: within('CLUSTER', 'MEET FORGET REPLICATE RESET'),

@@ -50,8 +50,8 @@ export async function join(context: LinksContext, name: string, given: ShardMap,
   // The search for keys can take long, so it precedes the decision, and the observer sees the writes in between.
   let hasKeys = false
   const observer: WriteObserver = {
-    written: (writes) => {
-      hasKeys ||= !Array.isArray(writes) || writes.some(({ space }) => databaseIndexes.includes(space))
+    written: () => {
+      hasKeys = true
     }
   }
   const { term } = context.view

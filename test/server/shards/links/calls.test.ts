@@ -1,0 +1,87 @@
+// The calls between shards, and the map that they keep up to date.
+import { randomBytes } from 'node:crypto'
+import { expect, test } from 'vitest'
+import { certify } from '../../../../server/cli/certificates/directory.ts'
+import { shardOf } from '../../../../server/topology/shards/map.ts'
+import { directory } from '../../embed/support.ts'
+import { type ServedMember, ServedShards, until } from '../support/served-shards.ts'
+
+const call = (from: ServedMember, to: ServedMember, name = 'map', bytes?: Buffer) =>
+  from.shards.calls.call(to.shardId, name, { fields: {}, bytes })
+
+test('calls and maps follow the leader, and a restart needs no other shard', async () => {
+  const site = await ServedShards.start({ a: 1, b: 2 })
+  const [a, first, second] = [site.member('a'), site.member('b', 1), site.member('b', 2)]
+  for (const { shards, id } of site.group('b'))
+    shards.calls.handle('who', async (_, from) => ({ fields: { id, from } }))
+  for (const from of site.members)
+    expect((await call(from, first, 'who')).fields).toEqual({ id: 1, from: from.shardId })
+  await expect(call(a, first, 'what')).rejects.toThrow('does not accept the request what')
+
+  await first.view.transferLeadership()
+  expect((await call(a, first, 'who')).fields).toMatchObject({ id: 2 })
+  const [shardId, leaderId] = [second.shardId, second.view.ownId]
+  await until(() => site.members.every(({ map }) => shardOf(map, shardId)?.leaderId === leaderId))
+  await until(() => a.store.shard?.record?.map.shards.some((shard) => shard.leaderId === leaderId))
+
+  await Promise.all(site.members.map((member) => member.stop()))
+  await a.start()
+  expect(shardOf(a.map, shardId)?.leaderId).toBe(leaderId)
+  await expect(a.shards.calls.call(shardId, 'who', { fields: {} })).rejects.toThrow(/shard b cannot be.*ECONNREFUSED/)
+})
+
+test('long calls have a bounded queue of their own', async () => {
+  const site = await ServedShards.start({ a: 1, b: 1 })
+  const [a, b] = [site.member('a'), site.member('b')]
+  let release = (): void => {}
+  const released = new Promise<void>((resolve) => (release = resolve))
+  b.shards.calls.handle('echo', (request) => released.then(() => request))
+  const bytes = Buffer.alloc(33 << 20, randomBytes(1_001))
+  const long = call(a, b, 'echo', bytes)
+  await expect(call(a, b, 'echo', Buffer.of(1))).rejects.toThrow('Too many requests')
+  expect((await call(a, b)).fields).toMatchObject({ map: { id: a.map.id } })
+  release()
+  expect(bytes.equals((await long).bytes as Buffer)).toBe(true)
+})
+
+test('other clusters, groups that were not added, and replaced groups are refused', async () => {
+  const site = await ServedShards.unsharded({ a: 1, b: 1 })
+  const [a, b] = [site.member('a'), site.member('b')]
+  await a.shards.found('a')
+  await b.shards.join('b', { ...a.map, id: 'other' })
+  await expect(call(b, a)).rejects.toThrow('different sharded clusters')
+  await b.shards.leave()
+  await b.shards.join('b', a.map)
+  await expect(call(b, a)).rejects.toThrow('has not been added yet')
+  a.shards.learn(b.map)
+  await call(b, a)
+
+  const shards = b.map.shards.filter(({ name }) => name === 'b').map((own) => ({ ...own, stamp: [1, 0, 0] as const }))
+  for (const member of [a, b]) member.shards.learn({ ...a.map, shards })
+  await expect(call(b, a)).rejects.toThrow('A restored group has replaced shard b')
+  expect(shardOf(b.map, b.shardId)?.stamp[0]).toBe(0)
+})
+
+test('with TLS, a leader that was added meanwhile gets through, and the certificate of a client does not', async () => {
+  const certificates = directory()
+  const tlsOf = (holder: { member: string; hosts: string[] } | { client: string; hosts: [] }) => {
+    const { file: cert, key, ca } = certify(certificates, { ...holder, days: 1 })
+    return { cert, key, ca }
+  }
+  // These are valid only by the names of the members, which repeat between the shards.
+  const ofMembers = ['1', '2'].map((member) => tlsOf({ member, hosts: [`member-${member}.invalid`] }))
+  const site = await ServedShards.start({ a: 1, b: 1 }, ({ id }) => ({ tls: { ...ofMembers[id - 1] } }))
+  const [a, first] = [site.member('a'), site.member('b')]
+  await a.stop()
+  const added = await site.addMember('b')
+  await until(() => first.view.transferLeadership().catch(() => false))
+  await a.start()
+  await until(() => shardOf(a.map, added.shardId)?.leaderId === added.view.ownId)
+  await until(() => call(added, a).catch(() => false))
+
+  await a.stop()
+  a.config = { ...a.config, tls: tlsOf({ client: 'ann', hosts: [] }) }
+  await a.start()
+  await expect(call(a, added)).rejects.toThrow(/could not be authenticated: the certificate is for .*ann/)
+  await expect(call(added, a)).rejects.toThrow('certificate')
+})
