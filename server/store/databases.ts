@@ -5,6 +5,7 @@
 //
 //   databases    {"formatVersion":1,"slots":[1,0,2,3,4,5,6,7,8,9,10,11,12,13,14,15]}
 //   swapped:<n>  true; the sequence of this entry tells change feeds when database n was last swapped
+
 import type { Spans } from '../../lib/base/spans.ts'
 import { Batch } from '../../lib/bytes/batch.ts'
 import type { SourceOptions, StoredSource } from '../../lib/database/stored-source.ts'
@@ -12,6 +13,7 @@ import { type Database, type Space, VarveError } from '../../lib/index.ts'
 import type { Workspace } from '../../lib/write/workspace.ts'
 import { addWrite, type Write } from '../../lib/write/write-set.ts'
 import { eachLogged } from './drafts.ts'
+import { isRecordWrite } from './shard-state.ts'
 import { countedKeysMax, type DatabaseSummary, databaseIndexes, type Key, systemDatabase } from './store.ts'
 
 export type KeySpace = Space<Buffer, Buffer>
@@ -50,6 +52,13 @@ export function writesAt({ source, spans, from, count }: Spans): Write[] {
   for (let i = from; i < count; i++)
     writes.push({ type: 'put', space: 0, key: field(4 * i), value: field(4 * i + 2), expiresAt: undefined })
   return writes
+}
+
+/** The last write of the record `shard`. */
+export function recordWriteIn(all: readonly Writes[]): Write | undefined {
+  let last: Write | undefined
+  for (const writes of all) if (!isPlaced(writes)) for (const write of writes) if (isRecordWrite(write)) last = write
+  return last
 }
 
 /** The id of a slot's space for a write; undefined if the space does not exist and the write is no put. */
@@ -167,6 +176,8 @@ export class Databases {
       const slots = order.map((database) => this.slotOf(database))
       batch.put(systemSpace, slotsKey, JSON.stringify({ formatVersion, slots }))
     }
+    const record = recordWriteIn(all)
+    if (record !== undefined) addWrite(batch, systemSpace, record)
     const ids: (number | undefined)[] = []
     const note = (database: number, isPut: boolean): void => {
       ids[database] ??= this.#idOf(database, isPut, idOf)
@@ -177,7 +188,7 @@ export class Databases {
     }
     for (const writes of all) {
       if (isPlaced(writes)) batch.putPlaced(ids[0] as number, writes)
-      else for (const write of writes) addWrite(batch, ids[write.space], write)
+      else for (const write of writes) if (!isRecordWrite(write)) addWrite(batch, ids[write.space], write)
     }
     for (const database of swappedBy(order ?? [])) batch.put(systemSpace, swapKeyOf(database), 'true')
   }
@@ -193,19 +204,22 @@ export class Databases {
   ): Promise<Batch> {
     const hasPuts: boolean[] = []
     let bytes = 4 << 10
+    let record: Write | undefined
     await eachLogged(draft, (writes) => {
       for (const write of writes) {
         hasPuts[write.space] ||= write.type === 'put'
         bytes += encodedBytesOf(write)
+        if (isRecordWrite(write)) record = write
       }
     })
     // A batch that grows would be copied at once.
     const batch = new Batch(bytes)
     batch.beginBatch()
+    if (record !== undefined) addWrite(batch, systemSpace, record)
     const idOf = idOfIn(batch)
     const ids = hasPuts.map((isPut, database) => this.#idOf(database, isPut, idOf))
     await eachLogged(draft, (writes) => {
-      for (const write of convert(writes)) addWrite(batch, ids[write.space], write)
+      for (const write of convert(writes)) if (!isRecordWrite(write)) addWrite(batch, ids[write.space], write)
     })
     return batch
   }

@@ -11,15 +11,18 @@
 // the next turn of the event loop. The commands of clients do not hold up the queue for the disk (execute/job.ts).
 //
 // An observer may put an urgent decision before the next one, unless the write lock is held by then.
+
 import { noop } from '../../lib/base/empty.ts'
 import { Fetch, type Source } from '../../lib/base/source.ts'
 import type { Spans } from '../../lib/base/spans.ts'
 import { fetchesMax } from '../../lib/write/decisions.ts'
 import { Workspace } from '../../lib/write/workspace.ts'
 import type { Write } from '../../lib/write/write-set.ts'
+import type { Ownership } from '../topology/shards/ownership.ts'
 import { writesAt } from './databases.ts'
 import { bytesOf, type Outcome, runDecision, View, writeDecision } from './decisions.ts'
 import { draftWritten, eachSlice, isLong } from './drafts.ts'
+import { checkServed, ownershipIn } from './shard-state.ts'
 import {
   type Decision,
   databaseIndexes,
@@ -48,6 +51,8 @@ export interface QueuedDatabase {
   refusalOf(bytes: number): Error | undefined
   /** Once a batch has this size, further decisions are postponed. */
   roomBytes(): number
+  /** The ownership after all earlier batches. It requires `isAlwaysSynced`. */
+  ownership?(): Ownership | undefined
 }
 
 export interface DecidedBatch {
@@ -140,7 +145,7 @@ export class DecisionQueue {
   /** If the queue is empty, the database executes the puts at once. */
   putPlaced(puts: Spans): Promise<void> {
     if (this.#lock?.isReleased === false) return this.#after(this.#lock, bytesOf(puts), () => this.putPlaced(puts))
-    if (this.#waiting.length > 0) return this.decide(writeDecision(writesAt(puts) as readonly Operation[]), false)
+    if (this.#waiting.length > 0) return this.decide(placedDecision(puts), false)
     if (!this.#isAlwaysSynced && !this.#isBlocked && this.#placed.length === 0) {
       for (const observer of this.#observers) observer.written(puts)
       return this.#database.putPlaced([puts]) as Promise<void>
@@ -229,6 +234,7 @@ export class DecisionQueue {
     let bytes = 0
     const placed = all.filter(({ puts, reject }) => {
       try {
+        checkServed(puts, this.#database.ownership?.())
         checkRoom(bytes + bytesOf(puts))
       } catch (error) {
         reject(error)
@@ -399,6 +405,17 @@ interface Ran {
   readonly isSpent: boolean
   /** Resolves when the next decision has what it needs from the disk, or with the reason why it does not. */
   readonly fetched: Promise<{ readonly error: unknown } | undefined> | undefined
+}
+
+function placedDecision(puts: Spans): Decision<void> {
+  const decision = writeDecision(writesAt(puts) as readonly Operation[])
+  return {
+    ...decision,
+    decide: (view) => {
+      checkServed(puts, ownershipIn(view.workspace))
+      decision.decide(view)
+    }
+  }
 }
 
 const bytesIn = (waiting: readonly Waiting[]): number =>

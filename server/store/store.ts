@@ -14,6 +14,8 @@ import type { Stats } from '../../lib/index.ts'
 import type { Waiters } from '../../lib/waits/waiters.ts'
 import type { Workspace } from '../../lib/write/workspace.ts'
 import type { Write } from '../../lib/write/write-set.ts'
+import type { Ownership } from '../topology/shards/ownership.ts'
+import type { ShardRecord } from '../topology/shards/record.ts'
 import type { ClusterView } from '../topology/view.ts'
 import type { ChangeLog } from './change-log.ts'
 import type { Changes } from './changes.ts'
@@ -174,7 +176,8 @@ export interface Reads {
   barrier(): Promise<unknown> | undefined
   /**
    * Encodes the values of keys in database 0 as RESP bulk strings into `framed`. Returns the index of the first item
-   * without a reply, because the target is full or the value is not in memory. Undefined if no item can be answered.
+   * without a reply, because the target is full, the value is not in memory or its slot is not served. Undefined if no
+   * item can be answered.
    */
   getFramed(keys: Spans, framed: Framed): number | undefined
   /** Valid until the event loop continues. With `isShortOnly`, a long value is a Fetch. */
@@ -239,6 +242,19 @@ export interface Library {
   isolate(snapshot: Source): Isolation
 }
 
+/** The record `shard` of a member (shard-state.ts). @internal */
+export interface ShardState {
+  /** As applied on this member. Undefined if the cluster is not sharded, or if `ownership` has a fault. */
+  readonly record: ShardRecord | undefined
+  readonly ownership: Ownership | undefined
+  /** The record in a source of the store, or in the workspace of a decision. Throws if it cannot be read. */
+  recordIn(source: Source): ShardRecord | undefined
+  /** The listener must not throw, and may miss versions of the record. Returns a function that removes it. */
+  onChange(listener: () => void): () => void
+  /** A decision that replaces the record, unless it returns the same object. Undefined deletes the record. */
+  change(change: (record: ShardRecord | undefined, view: DecisionView) => ShardRecord | undefined): Promise<void>
+}
+
 /** @internal */
 export interface Store extends BasicStore {
   readonly databases: StoredDatabases
@@ -250,6 +266,8 @@ export interface Store extends BasicStore {
   readonly writeObservers: Set<WriteObserver>
   /** The cluster of which the store is a member; undefined for a stand-alone store. */
   readonly cluster: ClusterView | undefined
+  /** Undefined for a stand-alone store. */
+  readonly shard?: ShardState | undefined
   /** Only if a program also writes to the database, through the library. */
   readonly library?: Library | undefined
   /** A long run holds the write lock, so a write would have to wait. */

@@ -1,6 +1,5 @@
 // The hash slots of Redis Cluster: CRC16 (XMODEM) of the key's hash tag modulo 16 384. The hash tag is the text between
-// the first { and the next }; if that is empty or missing, it is the whole key. varve reports all slots as one shard
-// and stores nothing by slot.
+// the first { and the next }; if that is empty or missing, it is the whole key. varve stores nothing by slot.
 
 export const slotCount = 16_384
 
@@ -13,15 +12,18 @@ const table = Uint16Array.from({ length: 256 }, (_, byte) => {
 const open = 0x7b
 const close = 0x7d
 
-export function slotOf(key: Uint8Array): number {
-  const tag = tagOf(key)
-  let crc = 0
-  for (const byte of tag) crc = ((crc << 8) & 0xffff) ^ (table[(crc >> 8) ^ byte] ?? 0)
-  return crc % slotCount
+/** The key may be a part of `bytes`. */
+export function slotOf(bytes: Uint8Array, start = 0, end: number = bytes.length): number {
+  let from = start
+  while (from < end && bytes[from] !== open) from++
+  let to = ++from
+  while (to < end && bytes[to] !== close) to++
+  return to < end && to > from ? hashOf(bytes, from, to) : hashOf(bytes, start, end)
 }
 
-function tagOf(key: Uint8Array): Uint8Array {
-  const start = key.indexOf(open)
-  const end = start === -1 ? -1 : key.indexOf(close, start + 1)
-  return end > start + 1 ? key.subarray(start + 1, end) : key
+function hashOf(bytes: Uint8Array, start: number, end: number): number {
+  let crc = 0
+  for (let at = start; at < end; at++)
+    crc = ((crc << 8) & 0xffff) ^ (table[(crc >> 8) ^ (bytes[at] as number)] as number)
+  return crc % slotCount
 }

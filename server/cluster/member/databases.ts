@@ -1,10 +1,13 @@
 // MemberDatabases: the numbered databases (store/databases.ts) of a member. It encodes the leader's writes to them, and
 // reports the changes of applied entries.
+import type { StoredSource } from '../../../lib/database/stored-source.ts'
 import { type Batch, type EntryBody, type Member, operationsOf } from '../../../lib/replica/member.ts'
 import { SpaceIds } from '../../../lib/replica/space-ids.ts'
 import { type Change, Changes } from '../../store/changes.ts'
 import { Databases, type IdOf, slotsKey, spaceNameOf, systemSpace, type Writes } from '../../store/databases.ts'
 import { databaseIndexes } from '../../store/store.ts'
+import { Ownership } from '../../topology/shards/ownership.ts'
+import { shardRecordKey } from '../../topology/shards/record.ts'
 import type { LogIndex, Entry as RaftEntry } from '../raft/types.ts'
 import { isOfSystem } from './entries.ts'
 import { shiftExpiries } from './time/conversion.ts'
@@ -19,15 +22,54 @@ export class MemberDatabases extends Databases {
   readonly #leadMs: () => number
   /** The last entry that changes the system space and is being applied; 0 if there is none. */
   #changingAt: LogIndex = 0
+  readonly #member: Member
+  readonly #isInstalling: () => boolean
+  /** The record `shard` as it was last read. */
+  #shard: { readonly bytes: Buffer; readonly ownership: Ownership } | undefined
+  #isShardStale = true
   /** No later entry is visible. */
   lastApplying: LogIndex = 0
 
   /** `leadMs`: how far the stored expiry times are ahead of those that clients see. */
-  constructor({ database }: Member, isInstalling: () => boolean, leadMs: () => number) {
-    super(database, () => this.#changingAt > 0 || isInstalling())
+  constructor(member: Member, isInstalling: () => boolean, leadMs: () => number) {
+    super(member.database, () => this.#changingAt > 0 || isInstalling())
+    const { database } = member
+    this.#member = member
+    this.#isInstalling = isInstalling
     this.#ids = new SpaceIds(database)
     this.#leadMs = leadMs
     this.#wakeFeeds = database.history.wake
+  }
+
+  /** The ownership in the visible state. A thread may apply the next one at any moment. */
+  get ownership(): Ownership | undefined {
+    const { damage, database } = this.#member
+    const isChanging = this.#changingAt > 0 || this.#isInstalling() || damage !== undefined
+    if (!isChanging && !this.#isShardStale) return this.#shard?.ownership
+    this.#isShardStale = true
+    // Damaged tables may lack the record. The member serves no client until they are replaced.
+    if (damage !== undefined) return this.#shard?.ownership
+    const bytes = database.systemBytes.getSync(Buffer.from(shardRecordKey))
+    if (bytes === undefined) this.#shard = undefined
+    else if (this.#shard?.bytes.equals(bytes) !== true)
+      this.#shard = { bytes: Buffer.from(bytes), ownership: new Ownership(bytes.toString()) }
+    this.#isShardStale = isChanging
+    return this.#shard?.ownership
+  }
+
+  override invalidate(): void {
+    super.invalidate()
+    this.#isShardStale = true
+  }
+
+  /** @see OwnedSource */
+  override source(...options: Parameters<Databases['source']>): StoredSource {
+    for (;;) {
+      const { ownership } = this
+      const source = super.source(...options)
+      if (this.ownership === ownership) return ownership === undefined ? source : Object.assign(source, { ownership })
+      source.close()
+    }
   }
 
   /** Adds writes, and the swap that `order` describes, to the batch of a new entry. */

@@ -11,6 +11,7 @@ import { ChangeLog } from '../../store/change-log.ts'
 import type { Changes } from '../../store/changes.ts'
 import { writeDecision } from '../../store/decisions.ts'
 import { PinnedDatabase, readEntries, readValues } from '../../store/reading.ts'
+import { MemberShard } from '../../store/shard-state.ts'
 import type {
   Decision,
   Entry,
@@ -71,6 +72,7 @@ export class ClusterMember implements Store {
   readonly #expiries: LeaderExpiries | undefined
   readonly #sweeps: LeaderSweeps = new LeaderSweeps(this)
   readonly databases: MemberDatabases
+  readonly shard: MemberShard
   readonly watches: Watches
   readonly time: LogTime
   readonly handover: Handover
@@ -108,6 +110,7 @@ export class ClusterMember implements Store {
       () => this.time.leadMs
     )
     this.databases = databases
+    this.shard = new MemberShard(this, () => databases.ownership)
     this.#watchedLog = new MemberWatchedLog(log, databases, () => this.#applied)
     this.watches = new Watches(this.#watchedLog)
     this.writeObservers.add(this.watches)
@@ -478,9 +481,11 @@ export class ClusterMember implements Store {
 
   #onDamage(damage: Error | undefined): void {
     this.#driver.mayLead(damage === undefined)
+    this.databases.invalidate()
     if (damage === undefined) {
       this.databases.replaced()
       this.watches.reset()
+      this.shard.update()
       this.#records.changed()
     }
     this.#options.onDamage?.(damage)
@@ -530,6 +535,7 @@ export class ClusterMember implements Store {
   #appliedUpTo(index: LogIndex, changesSystem: boolean): void {
     this.#applied = index
     this.#writes.appliedUpTo(index)
+    if (changesSystem) this.shard.update()
     if (changesSystem) this.#records.changed()
     this.#readIndex.applied(index)
     this.time.settle()

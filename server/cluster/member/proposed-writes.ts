@@ -2,8 +2,8 @@
 // however many entries there are. Most entries are applied before a decision reads, and are never indexed.
 import type { Source } from '../../../lib/base/source.ts'
 import { Workspace } from '../../../lib/write/workspace.ts'
-import { WriteSet } from '../../../lib/write/write-set.ts'
-import { isPlaced, type Writes, writesAt } from '../../store/databases.ts'
+import { type Write, WriteSet } from '../../../lib/write/write-set.ts'
+import { isPlaced, recordWriteIn, type Writes, writesAt } from '../../store/databases.ts'
 import type { LogIndex } from '../raft/types.ts'
 
 interface Proposed {
@@ -18,6 +18,9 @@ export class ProposedWrites {
   readonly #entries: Proposed[] = []
   #set: WriteSet | undefined
   #inSet = 0
+  #recordAt: LogIndex = 0
+  /** The last of their writes of the record `shard`. */
+  record: Write | undefined
 
   get isEmpty(): boolean {
     return this.#entries.length === 0
@@ -25,10 +28,13 @@ export class ProposedWrites {
 
   add(index: LogIndex, group: readonly Writes[]): void {
     this.#entries.push({ index, group, end: 0 })
+    const record = recordWriteIn(group)
+    if (record !== undefined) [this.record, this.#recordAt] = [record, index]
   }
 
   /** Forgets the entries up to this one. */
   release(index: LogIndex): void {
+    if (this.#recordAt <= index) this.record = undefined
     while (this.#entries.length > 0 && (this.#entries[0] as Proposed).index <= index) {
       const { end } = this.#entries.shift() as Proposed
       if (this.#set === undefined) continue

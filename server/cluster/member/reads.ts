@@ -5,9 +5,9 @@
 import type { Source } from '../../../lib/base/source.ts'
 import type { Spans } from '../../../lib/base/spans.ts'
 import type { Member } from '../../../lib/replica/member.ts'
-import type { Databases } from '../../store/databases.ts'
 import type { Framed, Reads, Snapshot } from '../../store/store.ts'
 import { type LogIndex, none } from '../raft/types.ts'
+import type { MemberDatabases } from './databases.ts'
 import type { Leadership } from './leadership.ts'
 import { isDamage } from './table-repair.ts'
 import { type LogTime, waitMsMax } from './time/log-time.ts'
@@ -15,7 +15,7 @@ import { TimedSource } from './time/timed-source.ts'
 
 export interface MemberReadsContext {
   readonly member: Member
-  readonly databases: Databases
+  readonly databases: MemberDatabases
   readonly time: LogTime
   readonly leadership: Leadership
   readonly applied: () => LogIndex
@@ -53,11 +53,19 @@ export class MemberReads implements Reads {
     return ageMs > boundMs ? refresh() : undefined
   }
 
+  getFramed(keys: Spans, framed: Framed): number | undefined {
+    const { databases } = this.#context
+    const { ownership } = databases
+    const served = ownership === undefined ? keys : { ...keys, count: ownership.servedEnd(keys, 2) }
+    const next = served.count === keys.from ? undefined : this.#getFramed(served, framed)
+    return databases.ownership === ownership ? next : undefined
+  }
+
   /**
    * Undefined also if an entry is due. A value that exists at a later time exists in the applied state too, so only
    * missing keys cost a second lookup.
    */
-  getFramed(keys: Spans, framed: Framed): number | undefined {
+  #getFramed(keys: Spans, framed: Framed): number | undefined {
     const { member, databases, time } = this.#context
     if (member.damage !== undefined) return undefined
     const read = () => databases.spaceOf(0).getFramed(keys, framed)
@@ -116,7 +124,7 @@ export class MemberReads implements Reads {
   }
 
   /** Damaged tables may lack entries, however recent they are. */
-  #whole(databases: Databases): Databases {
+  #whole(databases: MemberDatabases): MemberDatabases {
     const { damage } = this.#context.member
     if (damage !== undefined) throw damage
     return databases

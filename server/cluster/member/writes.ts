@@ -9,6 +9,7 @@
 //    means that nothing was proposed.
 // 3. A decision that writes nothing is answered once the writes that it saw are committed and a quorum has confirmed
 //    that this member still led when it decided. If it saw an entry as expired, an empty record commits that first.
+
 import { Fetch, type Source } from '../../../lib/base/source.ts'
 import type { Spans } from '../../../lib/base/spans.ts'
 import { type Batch, batchesOf, bodyOfBatch, emptyBody, type Member } from '../../../lib/replica/member.ts'
@@ -17,7 +18,9 @@ import { addWrite, type Write } from '../../../lib/write/write-set.ts'
 import { type IdOf, systemSpace, type Writes } from '../../store/databases.ts'
 import { bytesOf } from '../../store/decisions.ts'
 import { type DecidedBatch, DecisionQueue, type QueuedDatabase } from '../../store/queue.ts'
+import { ownershipAfter } from '../../store/shard-state.ts'
 import { type Decision, StoreError, type WriteObserver } from '../../store/store.ts'
+import type { Ownership } from '../../topology/shards/ownership.ts'
 import type { LogIndex, Entry as RaftEntry, Role } from '../raft/types.ts'
 import { Backlog, groupBytesMax, groupsOf } from './backlog.ts'
 import type { MemberDatabases } from './databases.ts'
@@ -79,10 +82,16 @@ export class LeaderWrites {
       decide: (run, { mayBlock }) => this.#decide(run, mayBlock),
       storeDraft: (draft, check) => this.#storeDraft(draft, check),
       refusalOf: (bytes) => disks.refusal ?? disks.refusalOf(bytes),
+      ownership: this.#ownership,
       roomBytes: () => this.#backlog.roomBytes
     }
     this.#queue = new DecisionQueue(deciding, { atEnd, isAlwaysSynced: true, observers })
     this.#backlog = new Backlog(nowMs, this.#queue)
+  }
+
+  readonly #ownership = (): Ownership | undefined => {
+    const { record } = this.#unapplied
+    return record === undefined ? this.#databases.ownership : ownershipAfter(record)
   }
 
   get isLocked(): boolean {
@@ -225,14 +234,15 @@ export class LeaderWrites {
     const [dueMs, { leadMs }] = [time.dueMs(), time]
     let hasExpired = false
     const open = () => this.#unapplied.over(this.#databases.source(false, mayBlock ? 'blocking' : undefined, dueMs))
-    const source = new TimedSource(open, time, {
+    const due = {
       dueMs,
       mayBeDue: () => !this.#unapplied.isEmpty || this.#member.mayExpireBy(dueMs),
       onDue: () => {
         if (!time.isSet) throw new Fetch(() => time.reach(0))
         hasExpired = true
       }
-    })
+    }
+    const source = new TimedSource(open, time, due, this.#ownership)
     const { writes, bytes, byDecision, order, hasResults } = run(source)
     if (!hasResults) return
     if (writes.length > 0 || order !== undefined || hasExpired) {

@@ -1,5 +1,7 @@
 // The system record `shard`. A group serves a slot only if this record says so; without it, the group serves all slots.
+import { fieldsOf } from '../peer-calls.ts'
 import type { OwnedRange, ShardMap } from './map.ts'
+import { parseMap, parseRanges } from './map-parser.ts'
 import type { EndedMove, Move } from './moves.ts'
 import type { Operation } from './operation.ts'
 
@@ -17,4 +19,22 @@ export interface ShardRecord {
   readonly operation?: Operation | undefined
   /** The last known map. */
   readonly map: ShardMap
+}
+
+const steps: readonly unknown[] = ['copying', 'fenced', 'receiving', 'cleaning'] satisfies Move['step'][]
+
+/** Checks all fields on which ownership depends, and throws an error that names the first fault. */
+export function parseRecord(value: unknown): ShardRecord {
+  const { formatVersion, shardId, owned, move, ended, map } = fieldsOf(value)
+  if (formatVersion !== 1) throw new Error('The record has an unknown format.')
+  if (typeof shardId !== 'string' || !Array.isArray(ended)) throw new Error('The record is incomplete.')
+  parseRanges(owned)
+  parseMap(map)
+  if (move !== undefined) {
+    const { step, slots, epoch } = fieldsOf(move)
+    if (!steps.includes(step) || !Array.isArray(slots) || !slots.every(Array.isArray))
+      throw new Error('The record has an invalid move.')
+    parseRanges(slots.map(([first, last]) => ({ first, last, shardId, epoch })))
+  }
+  return value as ShardRecord
 }

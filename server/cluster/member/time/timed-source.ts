@@ -1,8 +1,11 @@
 // TimedSource: the entries of a member as clients see them, with expiry times by the clock of the majority. An entry has
 // expired only once a committed record has reached its time. Until then it is *due*, and a read that depends on it must
 // have such a record committed. So no member reports an entry as expired that another member could still return.
+
 import type { Entry, Page, PageLimits, PageRange, Range, Source, Values } from '../../../../lib/base/source.ts'
+import { ownershipIn } from '../../../store/shard-state.ts'
 import { type Snapshot, systemDatabase } from '../../../store/store.ts'
+import type { Ownership } from '../../../topology/shards/ownership.ts'
 import type { LogTime } from './log-time.ts'
 
 export interface DueEntries {
@@ -20,10 +23,17 @@ export class TimedSource implements Snapshot {
   readonly #leadMs: number
   readonly #nowMs: number
   readonly #isSet: boolean
+  readonly #ordered: (() => Ownership | undefined) | undefined
   #opened: (Source & Partial<Snapshot>) | undefined
 
-  /** `open` returns the entries with their expiry times in log time. The first read calls it. */
-  constructor(open: () => Source & Partial<Snapshot>, time: LogTime, due: DueEntries) {
+  /** `open` returns the entries with their expiry times in log time. The first read calls it. `ordered` is for decisions. */
+  constructor(
+    open: () => Source & Partial<Snapshot>,
+    time: LogTime,
+    due: DueEntries,
+    ordered?: () => Ownership | undefined
+  ) {
+    this.#ordered = ordered
     this.#open = open
     this.#due = due
     this.#leadMs = time.leadMs
@@ -34,6 +44,10 @@ export class TimedSource implements Snapshot {
   get nowMs(): number {
     if (!this.#isSet) this.#due.onDue()
     return this.#nowMs
+  }
+
+  get ownership(): Ownership | undefined {
+    return this.#ordered === undefined ? ownershipIn(this.#source) : this.#ordered()
   }
 
   get(space: number, key: Uint8Array, wantsValue: boolean): Entry | undefined {

@@ -1,0 +1,66 @@
+// Ownership: what one version of the record `shard` allows. An unsharded store has none, and computes no slots.
+import { createHash } from 'node:crypto'
+import type { Spans } from '../../../lib/base/spans.ts'
+import { slotCount, slotOf } from '../slots.ts'
+import { rangeOf } from './map.ts'
+import { parseRecord, type ShardRecord } from './record.ts'
+
+const [foreign, served, fenced] = [0, 1, 2]
+
+export class Ownership {
+  /** Why the record cannot be used. No slot is owned then. */
+  readonly fault: string | undefined
+  /** Changes with the owned slots and their epochs, and is the same on all members. */
+  readonly stamp: string = ''
+  readonly isFenced: boolean = false
+  /** Whether the store may hold keys of slots that it does not own. */
+  readonly hasHiddenKeys: boolean = true
+  readonly #record: ShardRecord | undefined
+  readonly #states = new Uint8Array(slotCount)
+
+  constructor(json: string) {
+    try {
+      this.#record = parseRecord(JSON.parse(json))
+    } catch (error) {
+      const cause = error instanceof SyntaxError ? 'It is not JSON.' : (error as Error).message
+      this.fault = `This member cannot read the record of its shard. ${cause} Upgrade varve, or restore the shard.`
+      return
+    }
+    const { shardId, owned, move } = this.#record
+    for (const { first, last } of owned) this.#states.fill(served, first, last + 1)
+    if (move?.step === 'fenced') for (const [first, last] of move.slots) this.#states.fill(fenced, first, last + 1)
+    this.isFenced = move?.step === 'fenced'
+    this.hasHiddenKeys = move?.step === 'receiving' || move?.step === 'cleaning'
+    const ranges = owned.map(({ first, last, epoch }) => [first, last, epoch])
+    this.stamp = createHash('sha256').update(`${shardId} ${ranges}`).digest('hex').slice(0, 16)
+  }
+
+  /** Throws if there is a `fault`. */
+  get record(): ShardRecord {
+    if (this.#record === undefined) throw new Error(this.fault)
+    return this.#record
+  }
+
+  serves(slot: number): boolean {
+    return this.#states[slot] === served
+  }
+
+  /** A fenced slot is owned, but not served. */
+  owns(slot: number): boolean {
+    return this.#states[slot] !== foreign
+  }
+
+  /** Undefined if the slot of the key is not owned. */
+  epochOf(key: Uint8Array): number | undefined {
+    return rangeOf(this.#record?.owned ?? [], slotOf(key))?.epoch
+  }
+
+  /** The index of the first item whose key is not served, or `count`. Each item has `width` numbers in `spans`. */
+  servedEnd({ source, spans, from, count }: Spans, width: 2 | 4): number {
+    for (let i = from; i < count; i++) {
+      const start = spans[width * i] as number
+      if (!this.serves(slotOf(source, start, start + (spans[width * i + 1] as number)))) return i
+    }
+    return count
+  }
+}
