@@ -45,3 +45,18 @@ export interface MoveControl {
   /** After the fence, the move may be completed all the same. */
   cancel(id: string): Promise<void>
 }
+
+/** The key of the system space under which the log has the markers, as JSON. */
+export const moveMarkerKey = 'move:marker'
+
+/** Tells the readers of change feeds where the changes of slots end in one shard, and go on in another. */
+export type MoveMarker = {
+  readonly moveId: string
+  readonly slots: Slots
+  /** The other shard. */
+  readonly shardId: string
+} & (
+  | { readonly type: 'slotsOut' }
+  /** The feed of the source has all earlier changes of the slots up to `sourceSequence`. */
+  | { readonly type: 'slotsIn'; readonly sourceSequence: number }
+)

@@ -1,0 +1,88 @@
+// Cleanup: deletes the keys of the slots that a shard does not own after a move, and then their parts. A new leader begins
+// again. It goes by spaces, because SWAPDB may give them to other databases meanwhile.
+import { noBytes } from '../../../lib/base/empty.ts'
+import type { Page } from '../../../lib/base/source.ts'
+import { type Swept, type SweptStore, sweepStep } from '../../../lib/collections/sweep.ts'
+import { partsIn } from '../../cluster/member/leader-sweeps.ts'
+import { fetched } from '../../store/reading.ts'
+import { databaseIndexes } from '../../store/store.ts'
+import { maskOf } from '../../topology/shards/slot-set.ts'
+import { slotOf } from '../../topology/slots.ts'
+import type { Duty } from './duty.ts'
+import { writeMoved } from './piece.ts'
+
+/** A delete counts against the rate with this size in addition to its key. */
+const deleteBytes = 64
+const ownersPerStep = 32
+
+export class Cleanup {
+  readonly #duty: Duty
+  readonly #mask: Uint8Array
+  /** @see Databases.slotOf */
+  #space = 0
+  #from: Uint8Array | undefined
+  #scanned = 0
+  #keys: number | undefined
+
+  constructor(duty: Duty) {
+    this.#duty = duty
+    this.#mask = maskOf(duty.move.slots)
+  }
+
+  run(): Promise<void> {
+    const duty = this.#duty
+    return duty.repeat(async () => {
+      this.#keys ??= await duty.estimateKeys()
+      await (this.#space < databaseIndexes.length ? this.#deleteKeys(this.#keys) : this.#deleteParts())
+      await (duty.restMs > 0 ? duty.sleep(duty.restMs) : new Promise(setImmediate))
+    })
+  }
+
+  get #database(): number {
+    return databaseIndexes.findIndex((database) => this.#duty.context.store.databases.slotOf(database) === this.#space)
+  }
+
+  async #readPage(): Promise<Page> {
+    const { context, pageLimits } = this.#duty
+    const [database, snapshot] = [this.#database, context.store.databases.source(true)]
+    const range = { gte: this.#from ?? noBytes, values: false, collections: true }
+    return fetched(snapshot, () => snapshot.page(database, range, pageLimits)).finally(() => snapshot.close())
+  }
+
+  async #deleteKeys(allKeys: number): Promise<void> {
+    const duty = this.#duty
+    const { entries, rest } = await this.#readPage()
+    const keys = entries.map(([key]) => key).filter((key) => this.#mask[slotOf(key)] === 1)
+    if (keys.length > 0) {
+      await duty.change((record, _, { workspace }) => {
+        const database = this.#database
+        writeMoved(workspace, () => {
+          for (const key of keys) workspace.del(database, key)
+        })
+        return record
+      })
+    }
+    this.#from = rest?.gte
+    if (rest === undefined) this.#space++
+    this.#scanned += entries.length
+    const bytes = entries.reduce((sum, [key]) => sum + key.length, deleteBytes * keys.length)
+    duty.spend(bytes)
+    const share = Math.min(0.99, this.#scanned / Math.max(1, allKeys))
+    duty.progress = { keys: duty.progress.keys + keys.length, bytes: duty.progress.bytes + bytes, share }
+  }
+
+  /** No part may be left, because its id returns if the slots do. */
+  async #deleteParts(): Promise<void> {
+    const duty = this.#duty
+    const names = databaseIndexes.map((database) => duty.context.store.databases.nameOf(database))
+    const entryIn: SweptStore['entryIn'] = (name, key) =>
+      names.includes(name) && this.#mask[slotOf(key)] === 1 ? undefined : 'unknown'
+    let swept: Swept | undefined
+    await duty.change((record, _, { workspace }) => {
+      swept = sweepStep({ ...partsIn(workspace), entryIn }, this.#from, ownersPerStep)
+      return swept.next === undefined ? { ...record, move: undefined } : record
+    })
+    this.#from = swept?.next
+    duty.spend(deleteBytes * ((swept?.owners ?? 0) + (swept?.orphans ?? 0)))
+  }
+}

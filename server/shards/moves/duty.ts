@@ -1,0 +1,114 @@
+// Duty: the part that one leader has in a move, or in its cleanup, during one term. It keeps nothing that the next leader
+// needs.
+import type { PageLimits } from '../../../lib/base/source.ts'
+import { type DecisionView, databaseIndexes } from '../../store/store.ts'
+import type { Move, MoveProgress } from '../../topology/shards/moves.ts'
+import type { ShardRecord } from '../../topology/shards/record.ts'
+import { decideOnRecord, type MovesContext } from './context.ts'
+import { isSame } from './messages.ts'
+
+/** Both leaders handle such a piece in a few milliseconds. */
+const defaultPieceLimits: PageLimits = { entriesMax: 512, bytesMax: 256 * 2 ** 10 }
+const retryMs = { min: 10, max: 250 } as const
+/** An obstacle is logged once it has lasted for this many attempts, which is longer than an election. */
+const quietFailures = 16
+/** The rate holds for each interval of this length. */
+const burstMs = 50
+
+export class Duty {
+  readonly context: MovesContext
+  /** As it was when the duty began. */
+  readonly move: Move
+  readonly pieceLimits: PageLimits
+  /** The limits of one step at the rate of the move. */
+  readonly pageLimits: PageLimits
+  progress: MoveProgress = { keys: 0, bytes: 0, share: 0 }
+  obstacle: string | undefined
+  readonly term: number
+  #dueMs: number
+  #isEnded = false
+  #wake: (() => void) | undefined
+
+  constructor(context: MovesContext, move: Move) {
+    this.context = context
+    this.move = move
+    this.pieceLimits = context.pieceLimits ?? defaultPieceLimits
+    const bytesMax = Math.min(this.pieceLimits.bytesMax, Math.ceil((move.bytesPerSecond * burstMs) / 1000))
+    this.pageLimits = { ...this.pieceLimits, bytesMax }
+    this.term = context.store.status().term
+    this.#dueMs = context.clock.nowMs()
+  }
+
+  get isOver(): boolean {
+    const { store } = this.context
+    if (this.#isEnded || !store.leadership.isReady || store.status().term !== this.term) return true
+    return !this.#concerns(store.shard.record?.move)
+  }
+
+  #concerns(move: Move | undefined): move is Move {
+    return isSame(move, this.move) && (move?.step === 'cleaning') === (this.move.step === 'cleaning')
+  }
+
+  end(): void {
+    this.#isEnded = true
+    this.#wake?.()
+  }
+
+  /** Repeats the step until the duty is over, and with pauses while it fails. */
+  async repeat(step: () => Promise<unknown>): Promise<void> {
+    for (let failures = 0; !this.isOver; ) {
+      try {
+        await step()
+        this.obstacle = undefined
+        failures = 0
+      } catch (error) {
+        this.obstacle = error instanceof Error ? error.message : String(error)
+        if (++failures === quietFailures)
+          this.context.log.warn({ move: this.move.id, obstacle: this.obstacle }, 'a move of slots does not advance')
+        await this.sleep(Math.min(retryMs.max, retryMs.min * 2 ** (failures - 1)))
+      }
+    }
+  }
+
+  /** Makes the change only if the move is still in the record when its turn comes. */
+  change(change: (record: ShardRecord, move: Move, view: DecisionView) => ShardRecord): Promise<void> {
+    return decideOnRecord(this.context.store, (record, view) => ({
+      result: undefined,
+      next: this.#concerns(record.move) ? change(record, record.move, view) : record
+    }))
+  }
+
+  /** Ends early with the duty. */
+  async sleep(ms: number): Promise<void> {
+    if (ms <= 0 || this.#isEnded) return
+    await new Promise<void>((resolve) => {
+      const cancel = this.context.clock.after(Math.ceil(ms), resolve)
+      this.#wake = () => {
+        cancel()
+        resolve()
+      }
+    })
+  }
+
+  /** The time until the rate allows more work. */
+  get restMs(): number {
+    return Math.max(0, this.#dueMs - this.context.clock.nowMs())
+  }
+
+  spend(bytes: number): void {
+    const fromMs = Math.max(this.#dueMs, this.context.clock.nowMs() - burstMs)
+    this.#dueMs = fromMs + (1000 * bytes) / this.move.bytesPerSecond
+  }
+
+  /** The keys of all slots and databases. */
+  async estimateKeys(): Promise<number> {
+    const { databases } = this.context.store
+    let keys = 0
+    for (const database of databaseIndexes) {
+      if (databases.storedIdOf(database) === undefined) continue
+      keys += databases.spaceOf(database).estimateCount({ collections: true })
+      await new Promise(setImmediate)
+    }
+    return keys
+  }
+}

@@ -1,0 +1,148 @@
+// Moves: the moves of slots out of and into this shard. Every member has one, and that of the leader does what the record
+// of the shard asks for. Each step is committed before the other shard hears of it.
+//
+//   source   copying ──────────────▶ fenced ─────────────▶ released, cleaning ─▶ cleaned
+//               │ begin, pieces        │ pieces, fence       ▲ done
+//   target      └─▶ receiving ─────────┴─────────────────▶ owned
+//                       └─▶ aborted, cleaning ─▶ cleaned
+import type { Fields } from '../../topology/peer-calls.ts'
+import type { ShardMessage } from '../../topology/shards/calls.ts'
+import { slotsIn } from '../../topology/shards/map.ts'
+import type { Move, MoveControl, MoveOrder, MoveProgress } from '../../topology/shards/moves.ts'
+import type { ShardRecord } from '../../topology/shards/record.ts'
+import { maskOf, slotsText, without } from '../../topology/shards/slot-set.ts'
+import { refusal } from '../../topology/shards/status.ts'
+import { Cleanup } from './cleanup.ts'
+import { decideOnRecord, type MovesContext } from './context.ts'
+import { Duty } from './duty.ts'
+import { callNames, isSame, type MoveName, nameOf, parseName, parseOrder, type SourceState } from './messages.ts'
+import { abortFromSource, MoveSource } from './source.ts'
+import { MoveTarget } from './target.ts'
+
+/** During a move, a member checks at this interval whether it leads. */
+const checkEveryMs = 25
+const cancelled = 'The move was cancelled.'
+
+export class Moves implements MoveControl {
+  readonly #context: MovesContext
+  readonly #target: MoveTarget
+  #record: ShardRecord | undefined
+  #duty: Duty | undefined
+  #cancelTimer: (() => void) | undefined
+  #isClosed = false
+
+  constructor(context: MovesContext) {
+    const target = new MoveTarget(context)
+    this.#context = context
+    this.#target = target
+    this.#record = context.store.shard.record
+    this.#handle(callNames.begin, (name, { fields }) => target.begin(name, fields))
+    this.#handle(callNames.piece, (name, message) => target.receive(name, message))
+    this.#handle(callNames.abort, (name, { fields: { reason } }) => target.abort(name, String(reason)))
+    this.#handle(callNames.fragment, async (name, { fields: { fragment }, bytes }) => {
+      target.collect(name, fragment, bytes)
+      return {}
+    })
+    this.#handle(callNames.ask, (name) => this.#stateOf(name))
+    context.store.shard.onChange(() => this.#changed())
+    this.#check()
+  }
+
+  get progress(): MoveProgress | undefined {
+    const duty = this.#duty
+    return duty?.isOver === false ? { ...duty.progress, obstacle: duty.obstacle } : undefined
+  }
+
+  async begin(given: MoveOrder): Promise<void> {
+    const order = parseOrder(given)
+    await decideOnRecord(this.#context.store, (record, view) => {
+      const isKnown = record.move?.id === order.id || record.ended.some(({ id }) => id === order.id)
+      return { result: undefined, next: isKnown ? record : { ...record, move: moveOf(order, record, view.nowMs) } }
+    })
+  }
+
+  async cancel(id: string): Promise<void> {
+    const move = await decideOnRecord(this.#context.store, (record) => ({ result: record.move }))
+    if (move?.id !== id || move.step === 'cleaning') return
+    if (move.step === 'receiving') await this.#target.abort(nameOf(move), cancelled)
+    else await abortFromSource(this.#context, move, cancelled)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#cancelTimer?.()
+    this.#duty?.end()
+  }
+
+  #handle(callName: string, handler: (name: MoveName, message: ShardMessage) => Promise<Fields>): void {
+    this.#context.calls.handle(callName, async (message, fromShardId) => {
+      if (this.#isClosed) throw new Error('This member is stopping.')
+      const { name } = message.fields
+      return { fields: await handler(parseName(name, fromShardId), message) }
+    })
+  }
+
+  #stateOf(asked: MoveName): Promise<SourceState> {
+    return decideOnRecord<SourceState>(this.#context.store, ({ shardId, move, ended }) => {
+      const name = { ...asked, sourceId: shardId }
+      if (isSame(move, name)) return { result: { step: move?.step, progress: this.#duty?.progress } }
+      return { result: { reason: ended.find((one) => isSame(one, name))?.reason } }
+    })
+  }
+
+  #changed(): void {
+    const { store, log } = this.#context
+    const [before, after] = [this.#record, store.shard.record]
+    this.#record = after
+    if (this.#isClosed) return
+    if (store.leadership.isReady && before !== undefined && after !== undefined)
+      for (const fields of stepsBetween(before, after)) log.info(fields, 'a move of slots has reached a step')
+    // The member is still applying the entry.
+    queueMicrotask(() => this.#check())
+  }
+
+  #check(): void {
+    const { store, clock, log } = this.#context
+    if (this.#isClosed) return
+    this.#cancelTimer?.()
+    if (this.#duty?.isOver === true) {
+      this.#duty.end()
+      this.#duty = undefined
+    }
+    const move = store.shard.record?.move
+    if (move === undefined) return
+    this.#cancelTimer = clock.after(checkEveryMs, () => this.#check())
+    if (this.#duty !== undefined || !store.leadership.isReady) return
+    const duty = new Duty(this.#context, move)
+    this.#duty = duty
+    void this.#fulfil(duty)
+      .catch((err: unknown) => this.#isClosed || log.warn({ move: move.id, err }, 'a move of slots was interrupted'))
+      .finally(() => duty.end())
+  }
+
+  #fulfil(duty: Duty): Promise<void> {
+    if (duty.move.step === 'receiving') return this.#target.watch(duty)
+    return duty.move.step === 'cleaning' ? new Cleanup(duty).run() : new MoveSource(duty).run()
+  }
+}
+
+function moveOf(order: MoveOrder, { shardId, owned, move }: ShardRecord, nowMs: number): Move {
+  if (order.sourceId !== shardId) throw refusal('Only the source of a move can begin it.')
+  if (move !== undefined) throw refusal('The source has to finish another move first.', true)
+  const foreign = without(order.slots, slotsIn(owned))
+  if (foreign.length > 0) throw refusal(`The source does not own the slots ${slotsText(foreign)}.`)
+  const mask = maskOf(order.slots)
+  const epochs = owned.filter(({ first, last }) => mask.subarray(first, last + 1).includes(1)).map(({ epoch }) => epoch)
+  return { ...order, epoch: Math.max(...epochs) + 1, step: 'copying', startedAt: nowMs }
+}
+
+function* stepsBetween(before: ShardRecord, { shardId, move, ended }: ShardRecord): Generator<object> {
+  if (before.move?.step === 'cleaning' && !isSame(move, before.move)) yield { move: before.move.id, step: 'cleaned' }
+  for (const one of ended) {
+    if (before.ended.some((earlier) => isSame(earlier, one))) continue
+    if (one.outcome === 'aborted') yield { move: one.id, step: 'aborted', reason: one.reason }
+    else yield { move: one.id, step: one.targetId === shardId ? 'owned' : 'released' }
+  }
+  if (move === undefined || move.step === 'cleaning') return
+  if (!isSame(before.move, move) || before.move?.step !== move.step) yield { move: move.id, step: move.step }
+}

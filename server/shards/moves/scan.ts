@@ -1,0 +1,137 @@
+// Scan: reads the stored entries of some slots, a page at a time: the keys of each database, and then the parts of large
+// collections in the order of their ids. It finds parts by their owners, so neither a rename nor a missing head hides any.
+import { noBytes } from '../../../lib/base/empty.ts'
+import { keyAfter, type PageLimits, type Source } from '../../../lib/base/source.ts'
+import { allOwners, allPartsOf, idOfPart, type Owner, ownerKey, ownerOf } from '../../../lib/collections/parts.ts'
+import { fetched } from '../../store/reading.ts'
+import { databaseIndexes, type Key, type StoredDatabases, systemDatabase } from '../../store/store.ts'
+import { slotOf } from '../../topology/slots.ts'
+import type { Position } from './messages.ts'
+import type { PieceContent } from './piece.ts'
+
+export const isScanned = ({ database }: Pick<Position, 'database'>): boolean => database > systemDatabase
+
+export interface ScanContext {
+  readonly snapshot: Source
+  readonly databases: StoredDatabases
+  /** @see maskOf */
+  readonly mask: Uint8Array
+  readonly content: PieceContent
+}
+
+/** The work for a key of another slot, and for the beginning of a collection, as a number of copied entries. */
+const weights = { passed: 1 / 8, collection: 8 } as const
+
+export class Scan {
+  /** The bytes that count against the rate. */
+  readBytes = 0
+  readonly #context: ScanContext
+  readonly #names: readonly string[]
+  #work = 0
+  #database: number
+  #from: Uint8Array
+  #scanned: number
+  #keys: number
+
+  constructor(context: ScanContext, { database, from, scanned, keys }: Position) {
+    this.#context = context
+    this.#names = databaseIndexes.map((index) => context.databases.nameOf(index))
+    this.#database = database
+    this.#from = Buffer.from(from, 'base64')
+    this.#scanned = scanned
+    this.#keys = keys
+  }
+
+  get position(): Omit<Position, 'sequence' | 'bytes'> {
+    const from = Buffer.from(this.#from).toString('base64')
+    return { database: this.#database, from, scanned: this.#scanned, keys: this.#keys }
+  }
+
+  /** Whether the scan has passed the key, or has begun with the collection of a part or owner. */
+  hasReached(database: number, key: Key): boolean {
+    if (database !== this.#database) return database < this.#database
+    if (database !== systemDatabase) return Buffer.compare(key, this.#from) < 0
+    return Buffer.compare(idOfPart(key), idOfPart(this.#from)) <= 0
+  }
+
+  /** The database of a collection; -1 if it does not move. */
+  databaseOf({ key, spaceName }: Owner): number {
+    return this.#context.mask[slotOf(key)] === 1 ? this.#names.indexOf(spaceName) : -1
+  }
+
+  async readPage(limits: PageLimits): Promise<void> {
+    while (this.#database <= systemDatabase && !this.#isFull(limits)) {
+      const isAtEnd = await (this.#database === systemDatabase ? this.#readOwners(limits) : this.#readKeys(limits))
+      if (!isAtEnd) continue
+      this.#database++
+      this.#from = noBytes
+    }
+  }
+
+  #isFull({ entriesMax, bytesMax }: PageLimits): boolean {
+    return this.#work >= entriesMax || this.readBytes >= bytesMax
+  }
+
+  /** Pages have no expiry times, so each entry is read by its key. That also spares the values of other slots. */
+  async #readKeys(limits: PageLimits): Promise<boolean> {
+    const { snapshot, mask, content } = this.#context
+    const range = { gte: this.#from, values: false, collections: true }
+    const some = { ...limits, entriesMax: Math.ceil(limits.entriesMax / 2) }
+    const { entries, rest } = await fetched(snapshot, () => snapshot.page(this.#database, range, some))
+    for (const [key] of entries) {
+      const entry = mask[slotOf(key)] ? await fetched(snapshot, () => snapshot.get(this.#database, key, true)) : undefined
+      this.#scanned++
+      this.#work += entry === undefined ? weights.passed : 1
+      this.readBytes += key.length + (entry?.value.length ?? 0)
+      if (entry === undefined) continue
+      content.put(this.#database, key, entry)
+      this.#keys++
+      if (!this.#isFull(limits)) continue
+      this.#from = keyAfter(key)
+      return false
+    }
+    this.#from = rest?.gte ?? noBytes
+    if (rest !== undefined) await new Promise(setImmediate)
+    return rest === undefined
+  }
+
+  async #readOwners(limits: PageLimits): Promise<boolean> {
+    const { snapshot } = this.#context
+    const id = idOfPart(this.#from)
+    const isPassed = id.length > 0 && Buffer.compare(this.#from, allPartsOf(id).lt) >= 0
+    const range = { gte: isPassed ? keyAfter(ownerKey(id)) : ownerKey(id), lt: allOwners.lt }
+    const { entries, rest } = await fetched(snapshot, () => snapshot.page(systemDatabase, range, limits))
+    for (const [key, value] of entries) {
+      const owner = ownerOf(key, value)
+      if (this.databaseOf(owner) >= 0) await this.#readParts(owner, limits)
+      else this.#from = allPartsOf(owner.id).lt
+      this.#work += weights.passed
+      this.readBytes += key.length + value.length
+      if (this.#isFull(limits)) return false
+    }
+    return rest === undefined
+  }
+
+  async #readParts(owner: Owner, limits: PageLimits): Promise<void> {
+    const { snapshot, content } = this.#context
+    const { gte, lt } = allPartsOf(owner.id)
+    if (!this.hasReached(systemDatabase, gte)) {
+      // A target that was restored from a backup of the source may have an orphan with this id.
+      content.deleteCollection(owner.id)
+      this.#from = gte
+    }
+    content.putOwner(owner.id, this.databaseOf(owner), owner.key)
+    while (this.#from !== lt && !this.#isFull(limits)) {
+      const left = { entriesMax: Math.ceil(limits.entriesMax - this.#work), bytesMax: limits.bytesMax - this.readBytes }
+      const page = await fetched(snapshot, () => snapshot.page(systemDatabase, { gte: this.#from, lt }, left))
+      for (const [key, value] of page.entries) {
+        content.put(systemDatabase, key, { value })
+        this.readBytes += key.length + value.length
+      }
+      this.#work += page.entries.length
+      this.#scanned += page.entries.length
+      this.#from = page.rest?.gte ?? lt
+    }
+    this.#work += weights.collection
+  }
+}

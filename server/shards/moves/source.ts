@@ -1,0 +1,147 @@
+// MoveSource: the leader of the source sends one piece at a time, commits the fence, and records what the target decides.
+// It always continues at the position of the target's last answer.
+import { noop } from '../../../lib/base/empty.ts'
+import { allParts } from '../../../lib/collections/parts.ts'
+import type { Fields } from '../../topology/peer-calls.ts'
+import { slotsIn } from '../../topology/shards/map.ts'
+import { abortedIn, completedIn } from '../../topology/shards/move-steps.ts'
+import type { Move } from '../../topology/shards/moves.ts'
+import { sizeOf } from '../../topology/shards/slot-set.ts'
+import { Brake } from './brake.ts'
+import { decideOnRecord, type MovesContext, putMarker, skewMsMax, skewReason } from './context.ts'
+import type { Duty } from './duty.ts'
+import { type Answer, callNames, type Fence, isSame, nameOf, type Piece, type Receiving } from './messages.ts'
+import { isScanned } from './scan.ts'
+import { BrokenStream, MoveStream, type ReadPiece } from './stream.ts'
+
+const fragmentBytes = 2 ** 20
+/** While the rate allows no page, changes are sent at this interval. */
+const changesEveryMs = 50
+/** The fence waits for a moment at which one piece can take the rest of the log, but only for this many pieces. */
+const delaysMax = 8
+
+/** Before the fence the source decides alone. After it, this only asks the target. */
+export async function abortFromSource({ store, calls }: MovesContext, move: Move, reason: string): Promise<void> {
+  const isFenced = await decideOnRecord(store, (record, view) => {
+    if (!isSame(record.move, move)) return { result: false }
+    if (record.move?.step === 'fenced') return { result: true }
+    return { result: false, next: abortedIn(record, reason, view.nowMs) }
+  })
+  const told = calls.call(move.targetId, callNames.abort, { fields: { name: nameOf(move), reason } })
+  // A target that misses the call asks later.
+  if (isFenced) await told
+  else told.catch(noop)
+}
+
+export class MoveSource {
+  readonly #duty: Duty
+  readonly #stream: MoveStream
+  readonly #brake: Brake
+  /** Undefined if the target has to be asked. */
+  #target: Receiving | undefined
+  #fence: Fence | undefined
+  #entries: number | undefined
+  #sent = 0
+  #delays = 0
+
+  constructor(duty: Duty) {
+    this.#duty = duty
+    this.#stream = new MoveStream(duty)
+    this.#brake = new Brake(duty.context)
+  }
+
+  async run(): Promise<void> {
+    const { context, move } = this.#duty
+    await this.#duty.repeat(() =>
+      this.#step().catch((error: unknown) => {
+        this.#target = undefined
+        this.#brake.reset()
+        if (error instanceof BrokenStream) return abortFromSource(context, move, error.message)
+        throw error
+      })
+    )
+    this.#brake.reset()
+    this.#stream.close()
+  }
+
+  async #step(): Promise<void> {
+    const { context, move } = this.#duty
+    const { shard, database, time } = context.store
+    if (!time.isSet) return time.reach(0)
+    if (shard.record?.move?.step === 'fenced') {
+      const { sequence, timeMs } = database.history.end
+      this.#fence ??= { sequence, timeMs }
+    }
+    if (this.#target !== undefined && this.#target.waitMs === undefined) return this.#copy(this.#target)
+    await this.#duty.sleep(this.#target?.waitMs ?? 0)
+    await (this.#fence === undefined ? this.#call(callNames.begin, { move }) : this.#call(callNames.piece, {}))
+  }
+
+  async #copy({ pieces, position: from }: Receiving): Promise<void> {
+    const duty = this.#duty
+    this.#entries ??= await this.#estimateEntries()
+    const read = await this.#stream.read(from)
+    await this.#send(read, pieces)
+    const position = this.#target?.position
+    if (position === undefined) return
+    const share = isScanned(position) ? 1 : Math.min(0.99, position.scanned / Math.max(1, this.#entries))
+    duty.progress = { keys: position.keys, bytes: position.bytes, share }
+    if (this.#fence !== undefined) return
+    const lag = duty.context.store.database.history.end.sequence - position.sequence
+    if (!read.isCurrent) return this.#brake.behind(position.sequence - (from ?? position).sequence, lag)
+    this.#brake.reset()
+    if (!isScanned(position)) await duty.sleep(Math.min(duty.restMs, changesEveryMs))
+    else if (lag <= duty.pieceLimits.entriesMax || ++this.#delays > delaysMax) await this.#commitFence()
+  }
+
+  #commitFence(): Promise<void> {
+    return this.#duty.change((record, move, view) => {
+      if (move.step !== 'copying') return record
+      putMarker(view, { type: 'slotsOut', moveId: move.id, slots: move.slots, shardId: move.targetId })
+      return { ...record, move: { ...move, step: 'fenced' } }
+    })
+  }
+
+  async #send({ content, position }: ReadPiece, number: number): Promise<void> {
+    const { context, move, term } = this.#duty
+    const bytes = content.batch.openPayload()
+    let fragment = { pieceId: `${term}.${this.#sent++}`, offset: 0, length: bytes.length }
+    for (let end = fragmentBytes; end < bytes.length; end += fragmentBytes) {
+      const message = { fields: { name: nameOf(move), fragment }, bytes: bytes.subarray(fragment.offset, end) }
+      await context.calls.call(move.targetId, callNames.fragment, message)
+      fragment = { ...fragment, offset: end }
+    }
+    const piece: Piece = { number, position, leadMs: content.leadMs, hasCollections: content.hasCollections, fragment }
+    await this.#call(callNames.piece, { piece }, bytes.subarray(fragment.offset))
+  }
+
+  async #call(callName: string, request: Fields, bytes?: Uint8Array): Promise<void> {
+    const { context, move } = this.#duty
+    const { time } = context.store
+    const sentMs = time.clientMs()
+    const fields = { ...request, name: nameOf(move), ...(this.#fence && { fence: this.#fence }) }
+    const answer = (await context.calls.call(move.targetId, callName, { fields, bytes })).fields as Answer
+    this.#target = answer.state === 'receiving' ? answer : undefined
+    if (answer.state !== 'receiving') return this.#conclude(answer)
+    const skewMs = Math.max(sentMs - answer.timeMs, answer.timeMs - time.clientMs())
+    if (skewMs > skewMsMax && time.isSet) throw new BrokenStream(skewReason(skewMs))
+  }
+
+  /** Nothing else lifts the fence. */
+  #conclude(answer: Exclude<Answer, Receiving>): Promise<void> {
+    this.#brake.reset()
+    return this.#duty.change((record, move, { nowMs }) => {
+      if (answer.state === 'aborted') return abortedIn(record, answer.reason, nowMs)
+      if (answer.state !== 'done') throw new Error('The answer of the target has an unknown form. Upgrade varve.')
+      if (move.step === 'fenced') return completedIn(record, move, nowMs)
+      return abortedIn(record, 'The target knows of a later owner of these slots.', nowMs)
+    })
+  }
+
+  async #estimateEntries(): Promise<number> {
+    const { context, move } = this.#duty
+    const { shard, database } = context.store
+    const share = sizeOf(move.slots) / Math.max(1, sizeOf(slotsIn(shard.record?.owned ?? [])))
+    return share * database.systemBytes.estimateCount(allParts) + (await this.#duty.estimateKeys())
+  }
+}

@@ -1,0 +1,155 @@
+// MoveStream: reads the piece that follows a position: the next changes of the moving slots from the log, and then the
+// next page of the scan. Its snapshot lasts only for that piece.
+//
+// 1. A page is never older than the changes before it. It may be newer, because later pieces repeat the changes between the
+//    two, and each operation of the log replaces a whole entry. So the copy is exact once the log is read up to the fence.
+// 2. Changes of entries that the scan has not reached are left out.
+// 3. The slot of a collection's id never changes, so the present owner tells the slot of a logged part. Without an owner the
+//    collection is deleted later in the log.
+import type { Source } from '../../../lib/base/source.ts'
+import type { LoggedOperation } from '../../../lib/bytes/batch-reader.ts'
+import { Cursor, type Logged } from '../../../lib/changes/cursor.ts'
+import { idOfPart, isOwnerKey, isPartKey, ownerKey, ownerOf } from '../../../lib/collections/parts.ts'
+import { VarveError } from '../../../lib/index.ts'
+import { slotsKey, systemSpace } from '../../store/databases.ts'
+import { fetched } from '../../store/reading.ts'
+import { type Key, systemDatabase } from '../../store/store.ts'
+import { maskOf } from '../../topology/shards/slot-set.ts'
+import { slotOf } from '../../topology/slots.ts'
+import type { Duty } from './duty.ts'
+import type { Position } from './messages.ts'
+import { PieceContent } from './piece.ts'
+import { Scan } from './scan.ts'
+
+/** No leader can continue the stream, so the move has to be aborted. */
+export class BrokenStream extends Error {}
+
+export interface ReadPiece {
+  readonly content: PieceContent
+  readonly position: Position
+  /** It has all changes that were applied when it was begun. */
+  readonly isCurrent: boolean
+}
+
+interface Reading {
+  readonly snapshot: Source
+  readonly content: PieceContent
+  readonly scan: Scan
+  /** Whether a collection moves, by its id. */
+  readonly moving: Map<string, boolean>
+  /** By the ids of their spaces. */
+  readonly databases: Map<number, number>
+}
+
+/** A piece examines up to this many times as much of the log as it may contain. */
+const examinedFactor = 16
+const slicesPerTurn = 8
+const gap = 'The log of the source lacks changes that the target has not received. Repeat the move.'
+
+export class MoveStream {
+  readonly #duty: Duty
+  readonly #mask: Uint8Array
+  /** It also keeps the log from being dropped. */
+  #cursor: Cursor | undefined
+
+  constructor(duty: Duty) {
+    this.#duty = duty
+    this.#mask = maskOf(duty.move.slots)
+  }
+
+  /** Without a position, it reads the first piece. There is a page only if the rate allows it. */
+  async read(from: Position | undefined): Promise<ReadPiece> {
+    const duty = this.#duty
+    const { database, databases, time } = duty.context.store
+    const end = database.history.end.sequence
+    const start = from ?? { sequence: end, database: 0, from: '', scanned: 0, keys: 0, bytes: 0 }
+    if (start.sequence > end) throw new Error('Another leader of this shard has continued the move.')
+    const snapshot = databases.source(true, 'short')
+    try {
+      const content = new PieceContent(time.leadMs)
+      const scan = new Scan({ snapshot, databases, mask: this.#mask, content }, start)
+      const cursor = this.#cursorAt(start.sequence)
+      await this.#readLog(cursor, end, { snapshot, content, scan, moving: new Map(), databases: new Map() })
+      // Two values of the maximal size would not fit into one batch.
+      if (duty.restMs === 0 && content.batch.payloadBytes < 2 ** 26) await scan.readPage(duty.pageLimits)
+      duty.spend(scan.readBytes)
+      const position = { ...scan.position, sequence: cursor.sequence, bytes: start.bytes + content.batch.payloadBytes }
+      return { content, position, isCurrent: cursor.sequence >= end }
+    } catch (error) {
+      throw error instanceof VarveError && error.code === 'VARVE_HISTORY_GONE' ? new BrokenStream(gap) : error
+    } finally {
+      snapshot.close()
+    }
+  }
+
+  close(): void {
+    const { history } = this.#duty.context.store.database
+    this.#cursor?.close()
+    this.#cursor = undefined
+    history.keep(this, undefined)
+  }
+
+  #cursorAt(sequence: number): Cursor {
+    const { history } = this.#duty.context.store.database
+    if (this.#cursor?.sequence !== sequence) {
+      const cursor = new Cursor(history, sequence)
+      this.#cursor?.close()
+      this.#cursor = cursor
+    }
+    // The piece may be lost, and is then read again.
+    history.keep(this, this.#cursor.neededIndex)
+    return this.#cursor
+  }
+
+  async #readLog(cursor: Cursor, end: number, reading: Reading): Promise<void> {
+    const { entriesMax, bytesMax } = this.#duty.pieceLimits
+    const [{ batch }, { work }] = [reading.content, cursor]
+    const last = { operations: work.operations + examinedFactor * entriesMax, bytes: work.bytes + examinedFactor * bytesMax }
+    for (let slices = 1; cursor.sequence < end; slices++) {
+      if (batch.operations >= entriesMax || batch.payloadBytes >= bytesMax) return
+      if (work.operations >= last.operations || work.bytes >= last.bytes) return
+      if (cursor.isAtEnd) throw new BrokenStream(gap)
+      await this.#addChanges(cursor.take(Math.min(end - cursor.sequence, entriesMax)), reading)
+      if (slices % slicesPerTurn === 0) await new Promise(setImmediate)
+      this.#duty.context.store.database.history.context.checkOpen()
+    }
+  }
+
+  async #addChanges(slice: readonly Logged[], reading: Reading): Promise<void> {
+    const { scan, content, databases } = reading
+    for (const { operation } of slice) {
+      const { space } = operation
+      if (space === systemSpace) {
+        const key = operation.type === 'deleteRange' ? operation.range.gte : operation.key
+        if (isPartKey(key) && scan.hasReached(systemDatabase, key)) await addPart(operation, key, reading)
+        else if (key.length === slotsKey.length && Buffer.from(key).toString() === slotsKey)
+          throw new BrokenStream('SWAPDB was run in the source. Repeat the move.')
+      } else if (operation.type === 'deleteRange')
+        throw new BrokenStream('A range of keys was deleted in the source. Repeat the move.')
+      else if (this.#mask[slotOf(operation.key)] === 1) {
+        const database = databases.get(space) ?? this.#duty.context.store.databases.databaseOf(space)
+        databases.set(space, database)
+        if (database >= 0 && scan.hasReached(database, operation.key)) content.add(database, operation)
+      }
+    }
+  }
+}
+
+async function addPart(operation: LoggedOperation, key: Key, reading: Reading): Promise<void> {
+  const { snapshot, content, scan, moving } = reading
+  const id = Buffer.from(idOfPart(key))
+  const name = id.toString('latin1')
+  if (isOwnerKey(key) && operation.type === 'del') {
+    content.deleteCollection(id)
+    moving.delete(name)
+    return
+  }
+  if (!moving.has(name)) {
+    const stored = await fetched(snapshot, () => snapshot.get(systemDatabase, ownerKey(id), true))
+    const owner = stored && ownerOf(ownerKey(id), stored.value)
+    const database = owner === undefined ? -1 : scan.databaseOf(owner)
+    if (owner !== undefined && database >= 0) content.putOwner(id, database, owner.key)
+    moving.set(name, database >= 0)
+  }
+  if (moving.get(name) === true && !isOwnerKey(key)) content.add(systemDatabase, operation)
+}
