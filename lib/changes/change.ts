@@ -48,11 +48,12 @@ export const asDelete = <Key>({ key, sequence, timeMs }: CollectionChange<Key>):
  * @internal
  */
 export function changeOf(
-  { operation, sequence, record: { timeMs } }: Logged,
+  { operation, sequence, record: { timeMs }, isMoved }: Logged,
   { start, end }: Bounds,
   encodings: Encodings,
   isShared = false
 ): Change<unknown, unknown> | CollectionChange<unknown> | undefined {
+  if (isMoved === true) return undefined
   if (operation.type === 'deleteRange') {
     const { range } = operation
     const gte = Buffer.from(start !== null && isBelow(range.gte, start) ? start : range.gte)

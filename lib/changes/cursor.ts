@@ -2,11 +2,14 @@
 
 import { type LoggedOperation, operationsOf } from '../bytes/batch-reader.ts'
 import type { History, LogEnd, LogRecord } from './history.ts'
+import { isMovedAfter, mayHaveMoved } from './moved.ts'
 
 export interface Logged {
   readonly operation: LoggedOperation
   readonly sequence: number
   readonly record: Pick<LogRecord, 'index' | 'timeMs'>
+  /** It is no change for clients (moved.ts). */
+  readonly isMoved?: boolean
 }
 
 interface Pending {
@@ -44,6 +47,11 @@ export class Cursor {
   /** The last record that was read. */
   get index(): number {
     return this.#nextIndex - 1
+  }
+
+  /** The first record that may have an operation after `sequence`. */
+  get neededIndex(): number {
+    return this.#nextIndex - (this.#pending?.records.length ?? 0)
   }
 
   get heldBytes(): number {
@@ -95,7 +103,7 @@ export class Cursor {
 
   /** Frees the records that were read. `take` reads them again. */
   dropRecords(): void {
-    this.#nextIndex -= this.#pending?.records.length ?? 0
+    this.#nextIndex = this.neededIndex
     this.#pending = undefined
   }
 
@@ -116,9 +124,12 @@ export function sizeOf(operation: LoggedOperation): number {
 function* operationsIn(records: readonly LogRecord[], since: number): Generator<Logged, void> {
   for (const record of records) {
     if (record.kind !== 'batches') continue
-    let sequence = Math.max(record.sequence, since + 1)
+    let sequence = since < record.sequence || mayHaveMoved(record.payload) ? record.sequence : since + 1
+    let isMoved = false
     for (const operation of operationsOf(record.payload, true, sequence - record.sequence)) {
-      yield { operation, sequence: sequence++, record }
+      if (sequence > since) yield { operation, sequence, record, isMoved }
+      sequence++
+      isMoved = isMovedAfter(operation, isMoved)
     }
   }
 }

@@ -159,6 +159,7 @@ export class Dispatcher {
       if (this.#older.index === 0) this.#durable = this.#older = this.#newer = { ...this.#durable, index: record.index }
       this.#read = { sequence, lineage, index: record.index }
       this.#bytesSinceNewer += operationBytes + sizeOf(operation)
+      if (logged.isMoved === true) continue
       const subscriptions = this.#subscriptions.concerning(operation)
       for (const subscription of subscriptions) {
         if (sequence <= subscription.after) continue

@@ -70,6 +70,11 @@ export function notePut(stored: Buffer, expiresAt: number, sequence: number, sys
   system.put(latestKeyOf(stored), dueKey)
 }
 
+/** Schedules the put again, for a later time. */
+export function postpone({ dueKey, space, key }: Due, untilMs: number, system: ScheduleWriter): void {
+  notePut(storedKey(space, key), untilMs, Number.parseInt(dueKey.toString().slice(-digits), 16), system)
+}
+
 export function notePosition(sequence: number, system: ScheduleWriter): void {
   system.put(Buffer.from(positionKey), Buffer.from(String(sequence)))
 }

@@ -4,8 +4,9 @@
 import { timers } from '../base/timers.ts'
 import { keyEncodingOf, valueEncodingOf } from '../bytes/encodings.ts'
 import type { Bounds } from '../read/bounds.ts'
+import { systemSpace } from '../write/space-records.ts'
 import { type Change, type CollectionChange, changeOf } from './change.ts'
-import { Cursor } from './cursor.ts'
+import { Cursor, type Logged } from './cursor.ts'
 import type { History } from './history.ts'
 
 export interface PageRequest {
@@ -15,9 +16,18 @@ export interface PageRequest {
   readonly space: () => number | undefined
   readonly bounds: Bounds
   readonly countMax: number
+  /** A key of the system space, whose puts the page has as markers. */
+  readonly markerKey?: Buffer | undefined
 }
 
-export type PageChange = Change<Buffer, Buffer> | CollectionChange<Buffer>
+interface Marker {
+  readonly type: 'marker'
+  readonly value: Buffer
+  readonly sequence: number
+  readonly timeMs: number
+}
+
+export type PageChange = Change<Buffer, Buffer> | CollectionChange<Buffer> | Marker
 
 export interface ChangePage {
   readonly changes: readonly PageChange[]
@@ -97,13 +107,18 @@ export class ChangePages {
   }
 }
 
-function changesOf(cursor: Cursor, { space, bounds, countMax }: PageRequest): PageChange[] {
+function markerOf({ operation, sequence, record }: Logged, key: Buffer | undefined): Marker | undefined {
+  if (operation.space !== systemSpace || operation.type !== 'put' || !key?.equals(operation.key)) return undefined
+  return { type: 'marker', value: operation.value as Buffer, sequence, timeMs: record.timeMs }
+}
+
+function changesOf(cursor: Cursor, { space, bounds, countMax, markerKey }: PageRequest): PageChange[] {
   const id = space()
   const changes: PageChange[] = []
   const [bytesEnd, operationsEnd] = [cursor.work.bytes + pageBytes, cursor.work.operations + pageOperations]
   while (!cursor.isAtEnd && changes.length < countMax) {
     for (const logged of cursor.take(countMax - changes.length)) {
-      const change = logged.operation.space === id ? changeOf(logged, bounds, encodings) : undefined
+      const change = logged.operation.space === id ? changeOf(logged, bounds, encodings) : markerOf(logged, markerKey)
       if (change !== undefined) changes.push(change as PageChange)
     }
     if (cursor.work.bytes >= bytesEnd || cursor.work.operations >= operationsEnd) break

@@ -19,6 +19,11 @@ export const partPrefixBytes = 2 + idBytes
 /** Whether a key of the system space belongs to a collection. */
 export const isPartKey = (key: Uint8Array): boolean => key[0] === partPrefix || key[0] === ownerPrefix
 
+export const isOwnerKey = (key: Uint8Array): boolean => key[0] === ownerPrefix
+
+/** The id in the key of a part or an owner. */
+export const idOfPart = (key: Uint8Array): Uint8Array => key.subarray(1, 1 + idBytes)
+
 export const isMemberKey = (key: Uint8Array): boolean =>
   key[0] === partPrefix && key[partPrefixBytes - 1] === partKinds.member
 
@@ -48,8 +53,12 @@ export const allParts: Required<Range> = { gte: Buffer.of(partPrefix), lt: Buffe
 export const ownerKey = (id: Uint8Array): Buffer => Buffer.concat([allOwners.gte, id])
 
 export function putOwner(store: CollectionStore, id: Uint8Array, key: Uint8Array, flags: number): void {
-  const name = Buffer.from(store.spaceName)
-  store.putPart(ownerKey(id), Buffer.concat([Buffer.of(name.length), name, key]), flags)
+  store.putPart(ownerKey(id), ownerValue(store.spaceName, key), flags)
+}
+
+export function ownerValue(spaceName: string, key: Uint8Array): Buffer {
+  const name = Buffer.from(spaceName)
+  return Buffer.concat([Buffer.of(name.length), name, key])
 }
 
 export function ownerOf(key: Buffer, value: Buffer): Owner {

@@ -6,7 +6,9 @@ import { idOf } from './head.ts'
 import { allOwners, allPartsOf, deleteAllParts, fewPartsMax, ownerKey, ownerOf } from './parts.ts'
 import type { CollectionStore } from './store.ts'
 
-export interface SweptStore extends Pick<CollectionStore, 'pageParts' | 'deleteParts' | 'delPart'> {
+export type PartsStore = Pick<CollectionStore, 'pageParts' | 'deleteParts' | 'delPart'>
+
+export interface SweptStore extends PartsStore {
   /** The entry of a key in the named space; 'unknown' if the caller cannot read that space. */
   entryIn(spaceName: string, key: Buffer, wantsValue: boolean): Entry | undefined | 'unknown'
 }
@@ -38,17 +40,21 @@ export function sweepStep(store: SweptStore, from: Uint8Array | undefined, owner
       expiresAt = Math.min(expiresAt, entry.expiresAt ?? expiresAt)
     else orphans.push(owner.id)
   }
+  deleteOrphans(store, orphans)
+  return { next: rest?.gte, owners: entries.length, orphans: orphans.length, expiresAt }
+}
+
+export function deleteOrphans(store: PartsStore, orphans: readonly Buffer[]): void {
   const listed = orphans.map((id) => fewParts(store, id))
   for (const [i, id] of orphans.entries()) {
     const keys = listed[i]
     if (keys === undefined) deleteAllParts(store, id)
     else for (const key of [...keys, ownerKey(id)]) store.delPart(key)
   }
-  return { next: rest?.gte, owners: entries.length, orphans: orphans.length, expiresAt }
 }
 
 /** The keys of all parts; undefined if there are many, or if they are not in memory or damaged. */
-function fewParts(store: SweptStore, id: Buffer): Buffer[] | undefined {
+function fewParts(store: PartsStore, id: Buffer): Buffer[] | undefined {
   try {
     const { entries, rest } = store.pageParts(
       { ...allPartsOf(id), values: false },

@@ -2,11 +2,14 @@
 // log, so a change has the same sequence on all of them.
 import type { ResumePoint } from '../../lib/base/resume-token.ts'
 import { timers } from '../../lib/base/timers.ts'
+import { keyAfter } from '../../lib/base/source.ts'
 import type { Dispatcher } from '../../lib/changes/dispatcher.ts'
 import type { History } from '../../lib/changes/history.ts'
 import { type ChangePage, ChangePages, type PageRequest } from '../../lib/changes/pages.ts'
 import type { WatchedSpace } from '../../lib/changes/subscriptions.ts'
 import { VarveError } from '../../lib/index.ts'
+import { moveMarkerKey } from '../topology/shards/moves.ts'
+import { systemSpace } from './databases.ts'
 
 export type { ChangePage }
 
@@ -25,7 +28,12 @@ export interface ChangesRequest {
   readonly database: number
   readonly range: { readonly gte?: Uint8Array; readonly lt?: Uint8Array }
   readonly countMax: number
+  /** The pages also have a marker (`MoveMarker`) where slots leave or enter this shard. */
+  readonly withMoves?: boolean
 }
+
+const markerKey = Buffer.from(moveMarkerKey)
+const markerSpace: WatchedSpace = { id: systemSpace }
 
 export class ChangeLog {
   readonly #context: ChangeLogContext
@@ -61,9 +69,10 @@ export class ChangeLog {
   }
 
   /** Rejects with VARVE_HISTORY_GONE. REQUIRES: `since` is not after `now()`. */
-  async page(since: number, { database, range, countMax }: ChangesRequest): Promise<ChangePage> {
+  async page(since: number, { database, range, countMax, withMoves }: ChangesRequest): Promise<ChangePage> {
     const space = (): number | undefined => this.#context.databases.storedIdOf(database)
-    const page = await this.#pages.read({ since, space, bounds: boundsOf(range), countMax }).catch((error: unknown) => {
+    const request = { since, space, bounds: boundsOf(range), countMax, markerKey: withMoves ? markerKey : undefined }
+    const page = await this.#pages.read(request).catch((error: unknown) => {
       if (!(error instanceof VarveError && error.code === 'VARVE_HISTORY_GONE')) throw error
       const causes = 'storage.history is too small, or the data was restored, repaired or recovered since.'
       throw gone(`The changes after sequence ${since} have left the log: ${causes}`)
@@ -93,18 +102,16 @@ export class ChangeLog {
     const woken = new Promise<void>((resolve) => {
       wake = resolve
     })
-    let endedAt: number | undefined
+    let endedAt = Number.POSITIVE_INFINITY
     const onEnded = ({ sequence }: { readonly sequence: number }): void => {
-      endedAt = sequence
+      endedAt = Math.min(endedAt, sequence)
       wake()
     }
-    const subscriber = {
-      space: this.#spaceOf(request.database),
-      bounds: boundsOf(request.range),
-      onReady: wake,
-      onEnded
-    }
-    const subscription = dispatcher.subscribe(subscriber, { sequence: since, lineage: history.lineage })
+    const subscribe = (space: WatchedSpace, range: ChangesRequest['range']) =>
+      dispatcher.subscribe({ space, bounds: boundsOf(range), onReady: wake, onEnded }, { sequence: since, lineage: history.lineage })
+    const subscription = subscribe(this.#spaceOf(request.database), request.range)
+    const all = [subscription]
+    if (request.withMoves === true) all.push(subscribe(markerSpace, { gte: markerKey, lt: keyAfter(markerKey) }))
     const timer = timers.after(ms, wake, true)
     try {
       let position = since
@@ -116,14 +123,14 @@ export class ChangeLog {
       }
       await woken
       await dispatcher.sync()
-      const reached = endedAt ?? dispatcher.positionOf(subscription).sequence
+      const reached = Math.min(endedAt, ...all.map((one) => dispatcher.positionOf(one).sequence))
       await this.#checkNotSwapped(request.database, since)
       if (reached <= position) return position
       this.#pages.leave(position)
       return reached
     } finally {
       timers.cancel(timer)
-      dispatcher.unsubscribe(subscription)
+      for (const one of all) dispatcher.unsubscribe(one)
     }
   }
 

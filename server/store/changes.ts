@@ -6,6 +6,8 @@ interface KeyChange {
   readonly key: Uint8Array
   /** The time of the store at which the write was decided. */
   readonly timeMs?: number
+  /** The entry enters or leaves this shard, and does not change for clients. */
+  readonly isMoved?: true
 }
 
 export type Change =
@@ -29,7 +31,8 @@ export type Change =
 export type ChangeListener = (changes: readonly Change[]) => void
 
 export class Changes {
-  readonly #listeners = new Set<ChangeListener>()
+  /** With whether they want moved entries. */
+  readonly #listeners = new Map<ChangeListener, boolean>()
 
   get hasListeners(): boolean {
     return this.#listeners.size > 0
@@ -39,12 +42,18 @@ export class Changes {
    * Calls the listener in the order of the writes, when reads see them and before they resolve. Returns a function that
    * removes the listener.
    */
-  listen(listener: ChangeListener): () => void {
-    this.#listeners.add(listener)
+  listen(listener: ChangeListener, { withMoved = false } = {}): () => void {
+    this.#listeners.set(listener, withMoved)
     return () => void this.#listeners.delete(listener)
   }
 
   emit(changes: readonly Change[]): void {
-    if (changes.length > 0) for (const listener of this.#listeners) listener(changes)
+    const unmoved = changes.some(isMoved) ? changes.filter((change) => !isMoved(change)) : changes
+    for (const [listener, withMoved] of this.#listeners) {
+      const wanted = withMoved ? changes : unmoved
+      if (wanted.length > 0) listener(wanted)
+    }
   }
 }
+
+const isMoved = (change: Change): boolean => 'isMoved' in change

@@ -31,7 +31,8 @@ export async function onSnapshot<Result>(reads: Reads, read: (source: Source) =>
   }
 }
 
-async function fetched<Result>(source: Pick<Source, 'forget'>, read: () => Result): Promise<Result> {
+/** Repeats a read after each Fetch. */
+export async function fetched<Result>(source: Pick<Source, 'forget'>, read: () => Result): Promise<Result> {
   for (;;) {
     try {
       const result = read()

@@ -1,5 +1,6 @@
 // MemberDatabases: the numbered databases (store/databases.ts) of a member. It encodes the leader's writes to them, and
 // reports the changes of applied entries.
+import { isMovedAfter } from '../../../lib/changes/moved.ts'
 import { type Batch, type EntryBody, type Member, operationsOf } from '../../../lib/replica/member.ts'
 import { SpaceIds } from '../../../lib/replica/space-ids.ts'
 import { type Change, Changes } from '../../store/changes.ts'
@@ -19,6 +20,8 @@ export class MemberDatabases extends Databases {
   readonly #leadMs: () => number
   /** The last entry that changes the system space and is being applied; 0 if there is none. */
   #changingAt: LogIndex = 0
+  /** The entry whose next operation is moved; 0 if there is none. A long entry is reported in parts. */
+  #movingAt: LogIndex = 0
   /** No later entry is visible. */
   lastApplying: LogIndex = 0
 
@@ -90,7 +93,9 @@ export class MemberDatabases extends Databases {
       const decided = { timeMs: body.timeMs - this.#leadMs() }
       for (const operation of operationsOf(body.payload)) {
         const { space } = operation
+        const isMoved = this.#movingAt === entry.index
         if (space === systemSpace) {
+          this.#movingAt = isMovedAfter(operation, isMoved) ? entry.index : 0
           if (operation.type === 'put' && slotsKeyBytes.equals(operation.key)) return reset
           continue
         }
@@ -98,7 +103,7 @@ export class MemberDatabases extends Databases {
         if (operation.type === 'del' && operation.hasExpired) continue
         const database = databases.get(space) ?? this.databaseOf(space)
         databases.set(space, database)
-        if (database >= 0) changes.push({ ...operation, ...decided, database })
+        if (database >= 0) changes.push({ ...operation, ...decided, ...(isMoved && { isMoved }), database })
       }
     }
     return shiftExpiries(changes, -this.#leadMs())

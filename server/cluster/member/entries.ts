@@ -82,8 +82,8 @@ export function namesRecord(entry: Entry, key: string): boolean {
 }
 
 const batchHeaderBytes = 8
-/** Client sessions and the schedule of expiries change often, and no member keeps them in memory. */
-const bookkeeping = ['client:', 'expiry-'].map((prefix) => Buffer.from(prefix))
+/** Client sessions, the schedule of expiries and the stream of a move change often, and no member keeps them in memory. */
+const bookkeeping = ['client:', 'expiry-', 'move:'].map((prefix) => Buffer.from(prefix))
 
 /**
  * Tells whether an entry writes records of the system space other than bookkeeping and the parts of collections. Those

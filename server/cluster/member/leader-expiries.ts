@@ -2,9 +2,11 @@
 // expiry has the same sequence in the change feeds of all members. The schedule (lib/changes/expiry-schedule.ts) is
 // replicated, and the next leader continues it.
 import { Cursor } from '../../../lib/changes/cursor.ts'
-import { changesSchedule, type Due, dueOf, dueSpan, note, positionKey } from '../../../lib/changes/expiry-schedule.ts'
+import { changesSchedule, type Due, dueOf, dueSpan, note, positionKey, postpone } from '../../../lib/changes/expiry-schedule.ts'
 import type { Member } from '../../../lib/replica/member.ts'
 import { type Decision, StoreError, systemDatabase } from '../../store/store.ts'
+import type { ShardState } from '../../store/shard-state.ts'
+import { isInTransit, ownsKey } from '../../topology/shards/move-steps.ts'
 import type { MemberDatabases } from './databases.ts'
 import type { Leadership } from './leadership.ts'
 import type { LogTime } from './time/log-time.ts'
@@ -13,6 +15,7 @@ export interface LeaderExpiriesContext {
   readonly database: Member['database']
   readonly databases: MemberDatabases
   readonly leadership: Leadership
+  readonly shard: ShardState
   readonly time: LogTime
   readonly raftStatus: { readonly term: number }
   decide(decision: Decision): Promise<unknown>
@@ -21,6 +24,8 @@ export interface LeaderExpiriesContext {
 const stepEntries = 128
 const pollTicks = 2
 const retryTicks = 40
+/** The expiry of a key in transit is logged by the shard that ends up with it. */
+const transitMs = 500
 
 export class LeaderExpiries {
   readonly #context: LeaderExpiriesContext
@@ -81,8 +86,10 @@ export class LeaderExpiries {
     }
   }
 
-  async #expire({ dueKey, latestKey, space, key, atMs }: Due): Promise<void> {
-    const database = this.#context.databases.databaseOf(space)
+  async #expire(due: Due): Promise<void> {
+    const { dueKey, latestKey, space, key, atMs } = due
+    const { databases, shard, time } = this.#context
+    const database = databases.databaseOf(space)
     await this.#decide({
       database: Math.max(database, 0),
       keys: [key],
@@ -91,7 +98,10 @@ export class LeaderExpiries {
         system.del(dueKey)
         if (system.get(latestKey)?.value.equals(dueKey) !== true) return
         system.del(latestKey)
-        if (database >= 0 && view.get(key) === undefined) view.workspace.expire(database, key, atMs)
+        if (database < 0 || view.get(key) !== undefined) return
+        const record = shard.recordIn(view.workspace)
+        if (isInTransit(record, key)) postpone(due, time.nowMs() + transitMs, system)
+        else if (ownsKey(record, key)) view.workspace.expire(database, key, atMs)
       }
     })
   }

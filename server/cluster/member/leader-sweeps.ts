@@ -1,7 +1,11 @@
 // LeaderSweeps: the leader deletes the parts of collections that have no head any more (lib/collections/sweep.ts). A
-// decision waits for the write lock, so it never sees a collection that is being built.
-import { type Swept, sweepStep } from '../../../lib/collections/sweep.ts'
+// decision waits for the write lock, so it never sees a collection that is being built. It leaves out keys that are in
+// transit between shards: their heads may be yet to come, or may not have expired in the other shard.
+import { type PartsStore, type Swept, sweepStep } from '../../../lib/collections/sweep.ts'
 import { type Decision, type DecisionView, databaseIndexes, systemDatabase } from '../../store/store.ts'
+import type { ShardState } from '../../store/shard-state.ts'
+import type { Workspace } from '../../../lib/write/workspace.ts'
+import { isInTransit } from '../../topology/shards/move-steps.ts'
 import type { MemberDatabases } from './databases.ts'
 import type { Leadership } from './leadership.ts'
 import type { LogTime } from './time/log-time.ts'
@@ -10,6 +14,7 @@ import { tickMs } from './timing.ts'
 export interface LeaderSweepsContext {
   readonly databases: MemberDatabases
   readonly leadership: Leadership
+  readonly shard: ShardState
   readonly time: LogTime
   decide<Result>(decision: Decision<Result>): Promise<Result>
 }
@@ -17,6 +22,12 @@ export interface LeaderSweepsContext {
 const passTicks = 10_000 / tickMs
 /** One step in each tick takes a few percent of a core. */
 const ownersPerStep = 128
+
+export const partsIn = (workspace: Workspace): PartsStore => ({
+        pageParts: (range, limits) => workspace.page(systemDatabase, range, limits),
+        deleteParts: (range) => workspace.deleteRange(systemDatabase, range),
+        delPart: (key) => workspace.del(systemDatabase, key),
+})
 
 export class LeaderSweeps {
   readonly #context: LeaderSweepsContext
@@ -62,14 +73,13 @@ export class LeaderSweeps {
 
   #decide({ workspace }: DecisionView): Swept {
     const names = databaseIndexes.map((index) => this.#context.databases.nameOf(workspace.order?.[index] ?? index))
+    const record = this.#context.shard.recordIn(workspace)
     return sweepStep(
       {
-        pageParts: (range, limits) => workspace.page(systemDatabase, range, limits),
-        deleteParts: (range) => workspace.deleteRange(systemDatabase, range),
-        delPart: (key) => workspace.del(systemDatabase, key),
+        ...partsIn(workspace),
         // Other spaces date from the time before the cluster, and never change.
         entryIn: (name, key, wantsValue) =>
-          names.includes(name) ? workspace.get(names.indexOf(name), key, wantsValue) : 'unknown'
+          names.includes(name) && !isInTransit(record, key) ? workspace.get(names.indexOf(name), key, wantsValue) : 'unknown'
       },
       this.#next,
       ownersPerStep

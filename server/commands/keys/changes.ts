@@ -1,6 +1,6 @@
 // CHANGES SINCE sequence | token | START | NOW [PREFIX prefix | RANGE from to] [COUNT n] [BLOCK ms] [WITHTOKENS]
-// [WITHCOLLECTIONS]: one page of the changes of the selected database (docs/server/changes-server.md). The client asks
-// for each page, so a slow one occupies no memory here.
+// [WITHCOLLECTIONS] [WITHMOVES]: one page of the changes of the selected database (docs/server/changes-server.md). The
+// client asks for each page, so a slow one occupies no memory here.
 
 import { barePoint, type ResumePoint, resumePointOf } from '../../../lib/base/resume-token.ts'
 import { canAccessRange, NotGranted } from '../../auth/access.ts'
@@ -9,6 +9,8 @@ import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { arrayReply, errorReply, integerReply, type Reply, valueReply } from '../../protocol/reply.ts'
 import type { ChangeLog, ChangePage } from '../../store/change-log.ts'
 import type { Range } from '../../store/store.ts'
+import type { MoveMarker } from '../../topology/shards/moves.ts'
+import { slotsText } from '../../topology/shards/slot-set.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { wholeNumberOf } from '../base/number.ts'
@@ -22,10 +24,13 @@ interface Options {
   blockMs: number
   withTokens: boolean
   withCollections: boolean
+  withMoves: boolean
 }
 
+const flags = ['withTokens', 'withCollections', 'withMoves'] as const
+
 const usage =
-  'SINCE position [PREFIX prefix | RANGE from to] [COUNT changes] [BLOCK milliseconds] [WITHTOKENS] [WITHCOLLECTIONS]'
+  'SINCE position [PREFIX prefix | RANGE from to] [COUNT changes] [BLOCK milliseconds] [WITHTOKENS] [WITHCOLLECTIONS] [WITHMOVES]'
 const misuse = errorReply(`syntax error, write: CHANGES ${usage}`)
 const countMax = 1_000
 /** A request that waits checks this often whether its client is still there, and whether this member is up to date. */
@@ -66,8 +71,8 @@ async function run(caller: Caller, options: Options): Promise<Reply> {
 /** Without BLOCK, a page without changes reaches at least to `now`. */
 async function nextPage(log: ChangeLog, now: number, caller: Caller, options: Options): Promise<ChangePage> {
   const { server, database } = caller
-  const { since, range, blockMs } = options
-  const request = { database, range, countMax: since === 'NOW' && blockMs === 0 ? 0 : options.countMax }
+  const { since, range, blockMs, withMoves } = options
+  const request = { database, range, withMoves, countMax: since === 'NOW' && blockMs === 0 ? 0 : options.countMax }
   let position = since === 'NOW' ? now : since === 'START' ? await log.start(database) : log.sequenceOf(since, now)
   let checkedMs = server.nowMs()
   for (const endMs = checkedMs + blockMs; ; ) {
@@ -85,6 +90,7 @@ async function nextPage(log: ChangeLog, now: number, caller: Caller, options: Op
 }
 
 function fieldsOf(change: ChangePage['changes'][number], { withCollections }: Options): Reply[] {
+  if (change.type === 'marker') return markerFieldsOf(JSON.parse(change.value.toString()), change.sequence, change.timeMs)
   // For a reader that knows only strings, the key has none.
   const type = change.type === 'collection' && !withCollections ? 'del' : change.type
   const items: Reply[] = [{ kind: 'simple', text: type }, integerReply(change.sequence), integerReply(change.timeMs)]
@@ -92,6 +98,13 @@ function fieldsOf(change: ChangePage['changes'][number], { withCollections }: Op
   else items.push(valueReply(change.key))
   if (change.type === 'put') items.push(valueReply(change.value))
   if (type !== 'del' && 'expiresAt' in change) items.push(integerReply(change.expiresAt ?? -1))
+  return items
+}
+
+function markerFieldsOf(marker: MoveMarker, sequence: number, timeMs: number): Reply[] {
+  const items: Reply[] = [{ kind: 'simple', text: marker.type }, integerReply(sequence), integerReply(timeMs)]
+  for (const text of [marker.moveId, slotsText(marker.slots), marker.shardId]) items.push(valueReply(Buffer.from(text)))
+  if (marker.type === 'slotsIn') items.push(integerReply(marker.sourceSequence))
   return items
 }
 
@@ -110,11 +123,11 @@ function optionsOf(args: Arguments): Options | Reply {
   const from = wordOf(argument(args, 1))
   const since = from === 'START' || from === 'NOW' ? from : pointOf(argument(args, 1))
   if (since === undefined) return errorReply('SINCE takes a sequence, a token, START or NOW')
-  const options: Options = { since, range: {}, countMax, blockMs: 0, withTokens: false, withCollections: false }
+  const options: Options = { since, range: {}, countMax, blockMs: 0, withTokens: false, withCollections: false, withMoves: false }
   const seen = new Set<string>()
   for (let i = 2; i < args.length; i += 2) {
     const word = wordOf(argument(args, i))
-    const flag = word === 'WITHTOKENS' ? 'withTokens' : word === 'WITHCOLLECTIONS' ? 'withCollections' : undefined
+    const flag = flags.find((name) => name.toUpperCase() === word)
     if (flag !== undefined && !options[flag]) {
       options[flag] = true
       i--

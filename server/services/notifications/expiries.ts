@@ -4,10 +4,12 @@
 // 1. The times come from the changes of the store, and from one scan for the keys that existed before.
 // 2. A key that is due is read again. It is reported only if the store, by its own clock, has no such entry.
 // 3. A key that is written before that read is reported if the time of the write is not before its expiry time.
+// 4. Only the shard that owns a key reports it.
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import type { Change } from '../../store/changes.ts'
 import { databaseIndexes, type Store } from '../../store/store.ts'
+import { ownsKey } from '../../topology/shards/move-steps.ts'
 import type { Timers } from '../timers.ts'
 import { ExpiryScan } from './expiry-scan.ts'
 import { slotMs } from './expiry-schedule.ts'
@@ -41,7 +43,7 @@ export class Expiries {
       this.#restart()
       this.#stopChanges = this.#store.changes?.listen((changes) => {
         for (const change of changes) this.#watch?.changed(change)
-      })
+      }, { withMoved: true })
     }
     return () => {
       this.#listeners.delete(listener)
@@ -77,6 +79,7 @@ export class Expiries {
       vacated: this.#vacated,
       restart: () => this.#restart(),
       onExpired: (database, key) => {
+        if (!ownsKey(this.#store.shard?.record, bytesOf(key))) return
         for (const listener of this.#listeners.keys()) listener(database, bytesOf(key))
       },
       onGap: () => {
@@ -126,7 +129,9 @@ class ExpiryWatch {
       this.#times.deleteRange(change.database, change.range)
       this.scan.rangeDeleted(change.database, change.range)
     } else {
-      const { database, timeMs = this.#context.timers.nowMs() } = change
+      const { database, isMoved } = change
+      // The other shard reports the entry that a moved one replaces.
+      const timeMs = isMoved ? 0 : (change.timeMs ?? this.#context.timers.nowMs())
       const key = textOf(change.key)
       if (this.#reading.database === database) this.#reading.keys.delete(key)
       const formerMs = this.#times.take(database, key)
