@@ -1,4 +1,4 @@
-// Nodes: processes of `varve serve` on this machine. Nodes 1 to 3 found a cluster, and node 4 may join it.
+// Nodes: processes of `varve serve` on this machine. Nodes 1 to 3, or fewer, found a cluster, and node 4 may join it.
 
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -11,7 +11,9 @@ import { steadyPorts } from '../../scripts/support/ports.mjs'
 import { sized } from './trial.mjs'
 
 const cli = new URL('../../dist/server/cli.js', import.meta.url).pathname
-const founders = [1, 2, 3]
+
+/** Runs `varve`, and rejects if it fails. */
+export const varve = (...args) => promisify(execFile)(process.execPath, [cli, ...args])
 
 /** Calls `find` until it returns a truthy value, and returns that. */
 export async function waitFor(what, find) {
@@ -26,13 +28,14 @@ const objectOf = (list) => Object.fromEntries(list.flatMap((name, i) => (i % 2 =
 
 /**
  * Runs the work with a new cluster of three nodes, and ends all nodes afterwards. `directoryOf` returns the data directory of a
- * node. `mayElect`: the work does not depend on which node leads.
+ * node. `mayElect`: the work does not depend on which node leads. `size`: fewer nodes. `config`: further sections of
+ * their configuration.
  */
 export async function withNodes(directory, work, options = {}) {
   const nodes = new Nodes(directory, await steadyPorts(8), options)
   try {
     nodes.startAll()
-    for (const id of founders) await waitFor(`node ${id}`, async () => (await nodes.status(id))?.leader)
+    for (const id of nodes.founders) await waitFor(`node ${id}`, async () => (await nodes.status(id))?.leader)
     return await work(nodes)
   } catch (error) {
     for (const id of nodes.ids) console.error(`The log of node ${id} ends with:\n${nodes.log(id).slice(-2_000)}`)
@@ -52,11 +55,12 @@ class Nodes {
     this.#root = root
     this.#ports = ports
     this.#options = options
+    this.founders = [1, 2, 3].slice(0, options.size)
   }
 
   /** The settings of ioredis for the founders as Sentinels. */
   get connection() {
-    return { name: 'varve', sentinels: founders.map((id) => ({ host: '127.0.0.1', port: this.port(id) })) }
+    return { name: 'varve', sentinels: this.founders.map((id) => ({ host: '127.0.0.1', port: this.port(id) })) }
   }
 
   /** The nodes that were started and not killed. */
@@ -81,13 +85,24 @@ class Nodes {
     return /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${this.#running.get(id).child.pid}/status`, 'utf8'))[1] / 1024
   }
 
+  /** The CPU time of the running nodes with all their threads, in steps of 10 ms. Only on Linux. */
+  cpuSeconds() {
+    let ticks = 0
+    for (const { child } of this.#running.values()) {
+      const fields = readFileSync(`/proc/${child.pid}/stat`, 'utf8').split(') ')[1].split(' ')
+      ticks += Number(fields[11]) + Number(fields[12])
+    }
+    return ticks / 100
+  }
+
   start(id, joinToken) {
     const peerOf = (other) => ({ host: '127.0.0.1', port: this.#ports[other + 3] })
     const config = {
+      ...this.#options.config,
       node: { id, role: id === 1 ? 'leader' : 'follower' },
       server: { port: this.port(id) },
       replication: { port: peerOf(id).port },
-      peers: founders.filter((other) => other !== id).map(peerOf),
+      peers: this.founders.filter((other) => other !== id || this.founders.length === 1).map(peerOf),
       storage: { data_dir: this.directory(id) },
       // A trial shares its machine with other tests, which must not cause an election.
       cluster: {
@@ -107,7 +122,7 @@ class Nodes {
   }
 
   startAll() {
-    for (const id of founders) this.start(id)
+    for (const id of this.founders) this.start(id)
   }
 
   killAll(signal) {
@@ -163,7 +178,7 @@ class Nodes {
 
   /** Rejects unless all members have the same data. */
   async verify() {
-    await promisify(execFile)(process.execPath, [cli, 'cluster', 'verify', '--port', this.port(await this.leader())])
+    await varve('cluster', 'verify', '--port', this.port(await this.leader()))
   }
 
   #fileOf(id, ending) {

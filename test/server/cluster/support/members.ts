@@ -42,6 +42,8 @@ interface Node {
 }
 
 export interface MembersOptions {
+  /** Divides the members into several clusters of this size. */
+  readonly groupSize?: number
   readonly reads?: 'safe' | 'lease'
   /** Replaces the monotonic clock of the members, which by default follows the ticks. */
   readonly nowMs?: () => number
@@ -92,9 +94,11 @@ export class Members {
   /** Starts all members. The first one campaigns without an election timeout. */
   static async start(count: number, seed: number, options: MembersOptions = {}): Promise<Members> {
     const members = new Members(count, seed, options)
-    const voters = members.nodes.map(({ id }) => id)
-    const membership: StoredMembership = { membership: { ...emptyMembership, voters } }
+    const { groupSize = count } = options
+    const groupOf = (id: NodeId): number => Math.ceil(id / groupSize)
     for (const node of members.nodes) {
+      const voters = members.nodes.map(({ id }) => id).filter((id) => groupOf(id) === groupOf(node.id))
+      const membership: StoredMembership = { membership: { ...emptyMembership, voters } }
       await becomeMember(
         directoryOf(node),
         { clusterId: 'lakes', memberId: node.id, membership },
@@ -103,7 +107,7 @@ export class Members {
       )
       await members.up(node)
     }
-    members.nodes[0]?.store?.campaignFirst()
+    for (let id = 1; id <= count; id += groupSize) members.store(id).campaignFirst()
     members.#isStill = false
     return members
   }

@@ -13,7 +13,7 @@ import { Members, type MembersOptions } from './members.ts'
 const tickMs = 25
 const ids = [1, 2, 3]
 
-class TickClock implements Clock {
+export class TickClock implements Clock {
   #nowMs = 1_700_000_000_000
   readonly #timers = new Set<{ readonly atMs: number; readonly call: () => void }>()
 
