@@ -1,8 +1,8 @@
 // ChangeLog: the changes of the numbered databases, read from the log of the engine. Members of a cluster apply the same
 // log, so a change has the same sequence on all of them.
 import type { ResumePoint } from '../../lib/base/resume-token.ts'
-import { timers } from '../../lib/base/timers.ts'
 import { keyAfter } from '../../lib/base/source.ts'
+import { timers } from '../../lib/base/timers.ts'
 import type { Dispatcher } from '../../lib/changes/dispatcher.ts'
 import type { History } from '../../lib/changes/history.ts'
 import { type ChangePage, ChangePages, type PageRequest } from '../../lib/changes/pages.ts'
@@ -108,7 +108,10 @@ export class ChangeLog {
       wake()
     }
     const subscribe = (space: WatchedSpace, range: ChangesRequest['range']) =>
-      dispatcher.subscribe({ space, bounds: boundsOf(range), onReady: wake, onEnded }, { sequence: since, lineage: history.lineage })
+      dispatcher.subscribe(
+        { space, bounds: boundsOf(range), onReady: wake, onEnded },
+        { sequence: since, lineage: history.lineage }
+      )
     const subscription = subscribe(this.#spaceOf(request.database), request.range)
     const all = [subscription]
     if (request.withMoves === true) all.push(subscribe(markerSpace, { gte: markerKey, lt: keyAfter(markerKey) }))

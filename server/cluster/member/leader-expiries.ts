@@ -2,10 +2,18 @@
 // expiry has the same sequence in the change feeds of all members. The schedule (lib/changes/expiry-schedule.ts) is
 // replicated, and the next leader continues it.
 import { Cursor } from '../../../lib/changes/cursor.ts'
-import { changesSchedule, type Due, dueOf, dueSpan, note, positionKey, postpone } from '../../../lib/changes/expiry-schedule.ts'
+import {
+  changesSchedule,
+  type Due,
+  dueOf,
+  dueSpan,
+  note,
+  positionKey,
+  postpone
+} from '../../../lib/changes/expiry-schedule.ts'
 import type { Member } from '../../../lib/replica/member.ts'
-import { type Decision, StoreError, systemDatabase } from '../../store/store.ts'
 import type { ShardState } from '../../store/shard-state.ts'
+import { type Decision, StoreError, systemDatabase } from '../../store/store.ts'
 import { isInTransit, ownsKey } from '../../topology/shards/move-steps.ts'
 import type { MemberDatabases } from './databases.ts'
 import type { Leadership } from './leadership.ts'

@@ -2,9 +2,9 @@
 // decision waits for the write lock, so it never sees a collection that is being built. It leaves out keys that are in
 // transit between shards: their heads may be yet to come, or may not have expired in the other shard.
 import { type PartsStore, type Swept, sweepStep } from '../../../lib/collections/sweep.ts'
-import { type Decision, type DecisionView, databaseIndexes, systemDatabase } from '../../store/store.ts'
-import type { ShardState } from '../../store/shard-state.ts'
 import type { Workspace } from '../../../lib/write/workspace.ts'
+import type { ShardState } from '../../store/shard-state.ts'
+import { type Decision, type DecisionView, databaseIndexes, systemDatabase } from '../../store/store.ts'
 import { isInTransit } from '../../topology/shards/move-steps.ts'
 import type { MemberDatabases } from './databases.ts'
 import type { Leadership } from './leadership.ts'
@@ -24,9 +24,9 @@ const passTicks = 10_000 / tickMs
 const ownersPerStep = 128
 
 export const partsIn = (workspace: Workspace): PartsStore => ({
-        pageParts: (range, limits) => workspace.page(systemDatabase, range, limits),
-        deleteParts: (range) => workspace.deleteRange(systemDatabase, range),
-        delPart: (key) => workspace.del(systemDatabase, key),
+  pageParts: (range, limits) => workspace.page(systemDatabase, range, limits),
+  deleteParts: (range) => workspace.deleteRange(systemDatabase, range),
+  delPart: (key) => workspace.del(systemDatabase, key)
 })
 
 export class LeaderSweeps {
@@ -79,7 +79,9 @@ export class LeaderSweeps {
         ...partsIn(workspace),
         // Other spaces date from the time before the cluster, and never change.
         entryIn: (name, key, wantsValue) =>
-          names.includes(name) && !isInTransit(record, key) ? workspace.get(names.indexOf(name), key, wantsValue) : 'unknown'
+          names.includes(name) && !isInTransit(record, key)
+            ? workspace.get(names.indexOf(name), key, wantsValue)
+            : 'unknown'
       },
       this.#next,
       ownersPerStep

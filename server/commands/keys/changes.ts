@@ -90,7 +90,8 @@ async function nextPage(log: ChangeLog, now: number, caller: Caller, options: Op
 }
 
 function fieldsOf(change: ChangePage['changes'][number], { withCollections }: Options): Reply[] {
-  if (change.type === 'marker') return markerFieldsOf(JSON.parse(change.value.toString()), change.sequence, change.timeMs)
+  if (change.type === 'marker')
+    return markerFieldsOf(JSON.parse(change.value.toString()), change.sequence, change.timeMs)
   // For a reader that knows only strings, the key has none.
   const type = change.type === 'collection' && !withCollections ? 'del' : change.type
   const items: Reply[] = [{ kind: 'simple', text: type }, integerReply(change.sequence), integerReply(change.timeMs)]
@@ -123,7 +124,15 @@ function optionsOf(args: Arguments): Options | Reply {
   const from = wordOf(argument(args, 1))
   const since = from === 'START' || from === 'NOW' ? from : pointOf(argument(args, 1))
   if (since === undefined) return errorReply('SINCE takes a sequence, a token, START or NOW')
-  const options: Options = { since, range: {}, countMax, blockMs: 0, withTokens: false, withCollections: false, withMoves: false }
+  const options: Options = {
+    since,
+    range: {},
+    countMax,
+    blockMs: 0,
+    withTokens: false,
+    withCollections: false,
+    withMoves: false
+  }
   const seen = new Set<string>()
   for (let i = 2; i < args.length; i += 2) {
     const word = wordOf(argument(args, i))

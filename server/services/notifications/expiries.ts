@@ -41,9 +41,12 @@ export class Expiries {
     this.#listeners.set(listener, onGap)
     if (this.#watch === undefined) {
       this.#restart()
-      this.#stopChanges = this.#store.changes?.listen((changes) => {
-        for (const change of changes) this.#watch?.changed(change)
-      }, { withMoved: true })
+      this.#stopChanges = this.#store.changes?.listen(
+        (changes) => {
+          for (const change of changes) this.#watch?.changed(change)
+        },
+        { withMoved: true }
+      )
     }
     return () => {
       this.#listeners.delete(listener)

@@ -79,7 +79,9 @@ export class Scan {
     const some = { ...limits, entriesMax: Math.ceil(limits.entriesMax / 2) }
     const { entries, rest } = await fetched(snapshot, () => snapshot.page(this.#database, range, some))
     for (const [key] of entries) {
-      const entry = mask[slotOf(key)] ? await fetched(snapshot, () => snapshot.get(this.#database, key, true)) : undefined
+      const entry = mask[slotOf(key)]
+        ? await fetched(snapshot, () => snapshot.get(this.#database, key, true))
+        : undefined
       this.#scanned++
       this.#work += entry === undefined ? weights.passed : 1
       this.readBytes += key.length + (entry?.value.length ?? 0)

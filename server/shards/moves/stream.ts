@@ -104,7 +104,10 @@ export class MoveStream {
   async #readLog(cursor: Cursor, end: number, reading: Reading): Promise<void> {
     const { entriesMax, bytesMax } = this.#duty.pieceLimits
     const [{ batch }, { work }] = [reading.content, cursor]
-    const last = { operations: work.operations + examinedFactor * entriesMax, bytes: work.bytes + examinedFactor * bytesMax }
+    const last = {
+      operations: work.operations + examinedFactor * entriesMax,
+      bytes: work.bytes + examinedFactor * bytesMax
+    }
     for (let slices = 1; cursor.sequence < end; slices++) {
       if (batch.operations >= entriesMax || batch.payloadBytes >= bytesMax) return
       if (work.operations >= last.operations || work.bytes >= last.bytes) return

@@ -11,7 +11,18 @@ import type { ShardRecord } from '../../topology/shards/record.ts'
 import { intersectionOf } from '../../topology/shards/slot-set.ts'
 import { type Decided, decideOnRecord, type MovesContext, putMarker, skewMsMax, skewReason } from './context.ts'
 import type { Duty } from './duty.ts'
-import { type Answer, callNames, type Fence, isSame, type MoveName, nameOf, type Piece, parseOrder, type Receiving, type SourceState } from './messages.ts'
+import {
+  type Answer,
+  callNames,
+  type Fence,
+  isSame,
+  type MoveName,
+  nameOf,
+  type Piece,
+  parseOrder,
+  type Receiving,
+  type SourceState
+} from './messages.ts'
 import { writePiece } from './piece.ts'
 import { isScanned } from './scan.ts'
 
@@ -99,7 +110,12 @@ export class MoveTarget {
     }
   }
 
-  #takeOver(record: ShardRecord & { move: Move }, view: DecisionView, received: Received, fence: Fence): Decided<Answer> {
+  #takeOver(
+    record: ShardRecord & { move: Move },
+    view: DecisionView,
+    received: Received,
+    fence: Fence
+  ): Decided<Answer> {
     const { position, shiftMs = 0 } = received
     const hasAll = position !== undefined && isScanned(position) && position.sequence >= fence.sequence
     if (!hasAll) return { result: answerOf(received, view) }
@@ -166,7 +182,9 @@ function aborting(record: ShardRecord, view: DecisionView, reason: string): Deci
 function outcomeIn({ ended, map }: ShardRecord, name: MoveName): Answer {
   const known = ended.find((move) => isSame(move, name))
   const isDone = known ? known.outcome === 'done' : (rangeOf(map.ranges, name.slot)?.epoch ?? 0) >= name.epoch
-  return isDone ? { state: 'done' } : { state: 'aborted', reason: known?.reason ?? 'The target does not know this move.' }
+  return isDone
+    ? { state: 'done' }
+    : { state: 'aborted', reason: known?.reason ?? 'The target does not know this move.' }
 }
 
 function refusalOf(record: ShardRecord, move: Move): string | undefined {

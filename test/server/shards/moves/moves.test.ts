@@ -102,8 +102,13 @@ describe('the steps', () => {
   test('let two sources take turns at one target, and do not deadlock in a cycle', async () => {
     const { shards } = await filled({ count: 3 })
     await shards.move()
-    const [up, down] = await Promise.all([shards.begin({ slots: [[9_000, 9_000]] }), shards.begin({ ...back, slots: [[0, 0]] })])
-    expect([await shards.end(up), await shards.end(down)]).toContainEqual(expect.objectContaining(abortedFor(/another/)))
+    const [up, down] = await Promise.all([
+      shards.begin({ slots: [[9_000, 9_000]] }),
+      shards.begin({ ...back, slots: [[0, 0]] })
+    ])
+    expect([await shards.end(up), await shards.end(down)]).toContainEqual(
+      expect.objectContaining(abortedFor(/another/))
+    )
     await Promise.all([
       shards.move({ targetId: 'c', slots: [[10_000, 16_383]] }),
       shards.move({ sourceId: 'b', targetId: 'c', slots: [[1, 8_191]] })
@@ -154,7 +159,10 @@ describe('the steps', () => {
     const moved = shards.move({ bytesPerSecond: 10_000 })
     while (!shards.steps.includes('a fenced') && count < 1_000) {
       const put = { type: 'put', key: Buffer.from('{b}0'), value: Buffer.from(`${count + 1}`) } as const
-      await store.write(Array(20).fill(put)).then(() => count++, () => undefined)
+      await store.write(Array(20).fill(put)).then(
+        () => count++,
+        () => undefined
+      )
     }
     await moved
     expect(count).toBeLessThan(1_000)
@@ -182,7 +190,14 @@ function commandsOf(below: (count: number) => number, serial: number): string[] 
     [`SETBIT ${key} ${below(400_000)} 1`],
     [`XADD ${key} ${serial}-1 ${some()}`, `XGROUP CREATE ${key} g 0`, `XREADGROUP GROUP g c STREAMS ${key} >`]
   ]
-  const general = [`RENAME ${key} ${other}`, `COPY ${key} ${other} REPLACE`, `MOVE ${key} 15`, `DEL ${key}`, `SET ${key} s`, `PEXPIREAT ${key} ${2e12 + serial}`]
+  const general = [
+    `RENAME ${key} ${other}`,
+    `COPY ${key} ${other} REPLACE`,
+    `MOVE ${key} 15`,
+    `DEL ${key}`,
+    `SET ${key} s`,
+    `PEXPIREAT ${key} ${2e12 + serial}`
+  ]
   return [`SELECT ${15 * below(2)}`, ...(ofType[type] ?? []), general[below(12)] ?? 'PING']
 }
 
@@ -227,7 +242,10 @@ describe('the copy', () => {
         if (answer === false || below(10) === 0) throw new Error('lost')
         return answer
       }
-      for (const [order, next] of [[{}, b], [back, a]] as const) {
+      for (const [order, next] of [
+        [{}, b],
+        [back, a]
+      ] as const) {
         await shards.move(order)
         owner = next
         expect(await contentOf(owner, '{b}')).toEqual(await contentOf(model, '{b}'))
@@ -251,7 +269,10 @@ describe('the copy', () => {
     release()
     await moved
     expect(Math.max(...shards.calls.map(({ bytes }) => bytes?.length ?? 0))).toBe(2 ** 20)
-    expect([await b('GETRANGE {b}scanned 2500000 -1'), await b('GETRANGE {b}logged 2500000 -1')]).toEqual(['$3 one', '$3 two'])
+    expect([await b('GETRANGE {b}scanned 2500000 -1'), await b('GETRANGE {b}logged 2500000 -1')]).toEqual([
+      '$3 one',
+      '$3 two'
+    ])
     for (let database = 0; database < 16; database++) {
       await b(`SELECT ${database}`)
       expect(await b('INCRBY {b} 0')).toBe(`:${database}`)

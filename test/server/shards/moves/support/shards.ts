@@ -101,7 +101,9 @@ export class Shards {
 
   /** 0 if there is none. */
   leaderOf(shard: string): number {
-    const leading = this.members.nodes.filter(({ id, store }) => this.#shardOf(id) === shard && store?.leadership.isReady)
+    const leading = this.members.nodes.filter(
+      ({ id, store }) => this.#shardOf(id) === shard && store?.leadership.isReady
+    )
     return leading.sort((x, y) => (y.store?.raftStatus.term ?? 0) - (x.store?.raftStatus.term ?? 0))[0]?.id ?? 0
   }
 
