@@ -70,11 +70,11 @@ export class Duty {
     }
   }
 
-  /** Makes the change only if the move is still in the record when its turn comes. */
+  /** Makes the change only if the duty is not over when its turn comes. An answer may be older than a later duty's fence. */
   change(change: (record: ShardRecord, move: Move, view: DecisionView) => ShardRecord): Promise<void> {
     return decideOnRecord(this.context.store, (record, view) => ({
       result: undefined,
-      next: this.#concerns(record.move) ? change(record, record.move, view) : record
+      next: !this.isOver && this.#concerns(record.move) ? change(record, record.move, view) : record
     }))
   }
 

@@ -26,6 +26,7 @@ const cancelled = 'The move was cancelled.'
 export class Moves implements MoveControl {
   readonly #context: MovesContext
   readonly #target: MoveTarget
+  readonly #stopListening: () => void
   #record: ShardRecord | undefined
   #duty: Duty | undefined
   #cancelTimer: (() => void) | undefined
@@ -44,7 +45,7 @@ export class Moves implements MoveControl {
       return {}
     })
     this.#handle(callNames.ask, (name) => this.#stateOf(name))
-    context.store.shard.onChange(() => this.#changed())
+    this.#stopListening = context.store.shard.onChange(() => this.#changed())
     this.#check()
   }
 
@@ -70,6 +71,7 @@ export class Moves implements MoveControl {
 
   close(): void {
     this.#isClosed = true
+    this.#stopListening()
     this.#cancelTimer?.()
     this.#duty?.end()
   }
@@ -94,7 +96,6 @@ export class Moves implements MoveControl {
     const { store, log } = this.#context
     const [before, after] = [this.#record, store.shard.record]
     this.#record = after
-    if (this.#isClosed) return
     if (store.leadership.isReady && before !== undefined && after !== undefined)
       for (const fields of stepsBetween(before, after)) log.info(fields, 'a move of slots has reached a step')
     // The member is still applying the entry.

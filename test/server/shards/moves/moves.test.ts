@@ -99,6 +99,26 @@ describe('the steps', () => {
     expect((await shards.end(order))?.outcome).toBe('done')
   })
 
+  test('do not lift the fence for a refusal that was given before it', async () => {
+    const { shards } = await filled()
+    let refuse: (() => void) | undefined
+    const { carry } = shards
+    shards.carry = () =>
+      new Promise((resolve) => {
+        refuse = () => resolve({ fields: { state: 'aborted', reason: 'busy' } })
+      })
+    const moved = shards.move()
+    await shards.members.until(() => refuse !== undefined)
+    shards.carry = carry
+    const held = shards.hold(isFenced)
+    shards.restartMoves(1)
+    const release = await held
+    refuse?.()
+    await shards.members.pass(4)
+    release()
+    await moved
+  })
+
   test('let two sources take turns at one target, and do not deadlock in a cycle', async () => {
     const { shards } = await filled({ count: 3 })
     await shards.move()
