@@ -141,7 +141,15 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/topology': [],
   'server/backup': ['lib'],
   'server/shards/copies': ['lib', 'lib/base', 'lib/buckets', 'lib/database', ...server('store topology')],
-  'server/shards/moves': ['lib', 'lib/base', 'lib/bytes', 'lib/changes', 'lib/collections', 'lib/write', ...server('cluster/member logging net store topology')],
+  'server/shards/moves': [
+    'lib',
+    'lib/base',
+    'lib/bytes',
+    'lib/changes',
+    'lib/collections',
+    'lib/write',
+    ...server('cluster/member logging net store topology')
+  ],
   'server/config': ['lib/base', 'lib/options', 'server/net'],
   'server/store': [
     'lib/waits',
