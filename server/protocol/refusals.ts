@@ -25,11 +25,11 @@ export const refusedOfRedis7: readonly Refused[] = [
   },
   {
     names: within('CLUSTER', 'ADDSLOTS ADDSLOTSRANGE DELSLOTS DELSLOTSRANGE FLUSHSLOTS SETSLOT'),
-    reason: 'every member has all keys, so slots never move'
+    reason: 'slots move only together with their keys. Use `varve shards` or CLUSTER MIGRATESLOTS'
   },
   {
     names: within('CLUSTER', 'COUNTKEYSINSLOT GETKEYSINSLOT'),
-    reason: 'slots never move, so varve does not keep keys by slot. DBSIZE and SCAN cover all keys'
+    reason: 'varve does not keep keys by slot. DBSIZE and SCAN cover all keys of a shard'
   },
   {
     names: within('CLUSTER', 'MEET FORGET REPLICATE RESET'),
@@ -67,7 +67,7 @@ export const refusedOfOthers: readonly Refused[] = [
     reason: 'it is newer than Redis 7.0. With `storage.durability: sync`, every write waits for the disk'
   },
   {
-    names: 'CLIENT|NO-TOUCH CLUSTER|MYSHARDID CLUSTER|SLOT-STATS SCRIPT|SHOW COMMANDLOG HOTKEYS CLUSTERSCAN XCFGSET',
+    names: 'CLIENT|NO-TOUCH CLUSTER|SLOT-STATS SCRIPT|SHOW COMMANDLOG HOTKEYS CLUSTERSCAN XCFGSET',
     reason: 'it is newer than Redis 7.0'
   },
   {

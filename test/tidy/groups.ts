@@ -141,6 +141,15 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/topology': [],
   'server/backup': ['lib'],
   'server/shards/copies': ['lib', 'lib/base', 'lib/buckets', 'lib/database', ...server('store topology')],
+  'server/shards/moves': [
+    'lib',
+    'lib/base',
+    'lib/bytes',
+    'lib/changes',
+    'lib/collections',
+    'lib/write',
+    ...server('cluster/member logging net store topology')
+  ],
   'server/config': ['lib/base', 'lib/options', 'server/net'],
   'server/store': [
     'lib/waits',
@@ -222,6 +231,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib/database',
     ...server('auth http net services store')
   ],
+  'server/shards/links': server('cluster/transport logging net store topology'),
+  'server/shards': server('cluster/member config logging net shards/controller shards/links shards/moves topology'),
   'server/shards/etcd': server('config net topology'),
   'server/shards/controller': server('config logging net shards/etcd store topology'),
   'server/cluster/raft': [],
@@ -280,6 +291,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server',
     'server/auth',
     'server/backup',
+    'server/shards',
     'server/shards/copies',
     'server/client',
     'server/cluster/member',

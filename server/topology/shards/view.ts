@@ -1,4 +1,5 @@
 // ShardsView: the sharded cluster as one member sees it. The members of unsharded clusters have it too, without a map.
+import type { ClusterPorts } from '../cluster-ports.ts'
 import type { ShardCalls } from './calls.ts'
 import type { ShardMap } from './map.ts'
 import type { MoveControl } from './moves.ts'
@@ -31,4 +32,22 @@ export interface ShardLinks {
 export interface ShardsView extends ShardLinks {
   readonly moves: MoveControl
   readonly control: ShardControl
+}
+
+/** What the links need of the server that has the clients. */
+export interface ShardClients {
+  readonly ports: Pick<ClusterPorts, 'of'>
+  /** The published messages, counted once for each member. */
+  readonly counts: { relayed: number; dropped: number }
+  /** Hands a message from another shard to the subscribers of this member. */
+  deliver(channel: Buffer, message: Buffer): void
+  /** Such a message was lost. */
+  onLoss(): void
+}
+
+/** The shards as a server uses them. */
+export interface ServedShards extends ShardsView {
+  start(clients: ShardClients): void
+  /** Sends a message to all members of the other shards. */
+  publish(channel: Buffer, message: Buffer): void
 }
