@@ -1,6 +1,10 @@
-// Connections to all shards of a cluster.
-import type { Shard, ShardMap } from '../../topology/shards/map.ts'
+// Connections to all shards of a cluster, with the login and the TLS options of the first one.
+import { endpointText } from '../../net/addresses.ts'
+import { fieldsOf } from '../../topology/peer-calls.ts'
+import type { Shard, ShardMap, ShardMember } from '../../topology/shards/map.ts'
+import { parseMap } from '../../topology/shards/map-parser.ts'
 import { type ClientFlags, targetOf, withTarget } from '../support/address.ts'
+import { connectionExit, type Exit, exit, exitCodes } from '../support/exit.ts'
 import { textIn } from '../support/replies.ts'
 import { isReplyError, type Target, Wire } from '../support/wire.ts'
 
@@ -10,26 +14,53 @@ export interface ShardWire {
   readonly wire: Wire
 }
 
+/** Undefined if the server is no shard. */
 export async function mapAt(wire: Wire): Promise<{ ownId: string; map: ShardMap } | undefined> {
-  const text = textIn(
-    await wire.call('VARVE.SHARDS', 'MAP').catch((error) => (isReplyError(error) ? null : Promise.reject(error)))
-  )
-  return text === undefined ? undefined : JSON.parse(text)
+  const reply = await wire.call('VARVE.SHARDS', 'MAP').catch((error: unknown) => {
+    // After NOAUTH the next request fails too. Other errors must not make one shard pass for the whole.
+    if (isReplyError(error) && /^NOAUTH|unknown command/.test(error.message)) return null
+    throw error
+  })
+  const text = textIn(reply)
+  if (text === undefined) return undefined
+  const { ownId, map } = fieldsOf(JSON.parse(text))
+  return { ownId: String(ownId), map: parseMap(map) }
 }
 
+/** Connects to the last known leader, or else to any member. */
+async function connectTo(shard: Shard, server: Target): Promise<ShardWire> {
+  const rankOf = ({ id, isOnline }: ShardMember): number => (id === shard.leaderId ? 0 : isOnline ? 1 : 2)
+  let fault: Exit | undefined
+  for (const { host, port } of shard.members.toSorted((a, b) => rankOf(a) - rankOf(b))) {
+    const target = { ...server, host, port, socket: undefined }
+    let wire: Wire | undefined
+    try {
+      wire = await Wire.connect(target)
+      if ((await mapAt(wire))?.ownId === shard.id) return { shard, target, wire }
+      throw exit(exitCodes.connection, `The server at ${endpointText(target)} is not one of its members.`)
+    } catch (error) {
+      await wire?.close()
+      fault ??= connectionExit(error, target)
+    }
+  }
+  const cause = fault?.message ?? 'It has not told its addresses yet: start it, and check that it reaches etcd.'
+  throw exit(fault?.exitCode ?? exitCodes.connection, `The shard "${shard.name}" cannot be used. ${cause}`)
+}
+
+/** The shards are in the order of their names. */
 export async function withShards<T>(
   server: Target,
   map: ShardMap,
   use: (shards: readonly ShardWire[]) => Promise<T>
 ): Promise<T> {
-  const shards: ShardWire[] = []
+  const attempts = map.shards.toSorted((a, b) => (a.name < b.name ? -1 : 1)).map((shard) => connectTo(shard, server))
+  const shards = (await Promise.allSettled(attempts)).flatMap((one) => (one.status === 'fulfilled' ? one.value : []))
   try {
-    for (const shard of map.shards) {
-      const { host, port } = shard.members.find(({ id }) => id === shard.leaderId) ?? server
-      const target = { ...server, host, port, socket: undefined }
-      shards.push({ shard, target, wire: await Wire.connect(target) })
-    }
-    return await use(shards)
+    return await use(await Promise.all(attempts))
+  } catch (error) {
+    const lost = shards.find(({ wire }) => !wire.isOpen)
+    if (lost !== undefined) throw connectionExit(error, lost.target)
+    throw isReplyError(error) ? exit(exitCodes.failed, `A shard answered: ${error.message}`) : error
   } finally {
     await Promise.all(shards.map(({ wire }) => wire.close()))
   }

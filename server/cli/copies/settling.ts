@@ -55,7 +55,7 @@ export async function rejoin(dirs: readonly string[], flags: RejoinFlags): Promi
   const living = JSON.parse(text) as Living
   const obstacle = obstacleTo(records, living)
   if (obstacle !== undefined) throw exit(exitCodes.failed, obstacle)
-  const { shards, faults } = settleInto(records, living, Date.now())
+  const { shards, faults } = settleInto(records, living)
   if (faults.length > 0 && !flags.acceptLoss) throw exit(exitCodes.failed, [...faults, lossAdvice].join('\n'))
   for (const fault of faults) say(`Warning: ${fault}`)
   const done = []

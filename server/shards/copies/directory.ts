@@ -5,13 +5,13 @@
 import { existsSync } from 'node:fs'
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { invalid } from '../../../lib/base/errors.ts'
+import { invalid, VarveError } from '../../../lib/base/errors.ts'
 import { Database } from '../../../lib/database/database.ts'
 import { type CopyOptions, open } from '../../../lib/index.ts'
 import { Databases } from '../../store/databases.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import { slotsIn } from '../../topology/shards/map.ts'
-import { type ShardRecord, shardRecordKey } from '../../topology/shards/record.ts'
+import { parseRecord, type ShardRecord, shardRecordKey } from '../../topology/shards/record.ts'
 import { maskOf, type Slots, without } from '../../topology/shards/slot-set.ts'
 import { slotOf } from '../../topology/slots.ts'
 import { nameOf } from './settle.ts'
@@ -19,8 +19,15 @@ import { nameOf } from './settle.ts'
 const markName = 'shard.settled'
 const batchKeys = 4_096
 
-export const recordIn = async (db: Pick<Database, 'system'>): Promise<ShardRecord | undefined> =>
-  (await db.system.get(shardRecordKey)) as ShardRecord | undefined
+export async function recordIn(db: Pick<Database, 'system' | 'path'>): Promise<ShardRecord | undefined> {
+  const stored = await db.system.get(shardRecordKey)
+  try {
+    return stored === undefined ? undefined : parseRecord(stored)
+  } catch (error) {
+    const text = `The slots of ${db.path} cannot be read. ${(error as Error).message} Upgrade varve.`
+    throw new VarveError('VARVE_UNSUPPORTED', text)
+  }
+}
 
 /** A server may have the directory open. */
 export async function recordAt(directory: string): Promise<ShardRecord | undefined> {

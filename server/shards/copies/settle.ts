@@ -9,7 +9,6 @@ import {
   slotsIn,
   slotsOfShard
 } from '../../topology/shards/map.ts'
-import type { EndedMove, Move } from '../../topology/shards/moves.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
 import { allSlots, intersectionOf, type Slots, slotsText, unionOf, without } from '../../topology/shards/slot-set.ts'
 import type { ShardsStatus } from '../../topology/shards/status.ts'
@@ -37,7 +36,7 @@ const within = (ranges: readonly OwnedRange[], slots: Slots): OwnedRange[] =>
   )
 
 const knownTo = (records: readonly ShardRecord[]): ShardMap =>
-  records.map(({ map, owned }) => ({ ...map, ranges: mergeRanges(map.ranges, owned) })).reduce(mergeMaps)
+  records.map(({ map, owned }): ShardMap => ({ ...map, ranges: mergeRanges(map.ranges, owned) })).reduce(mergeMaps)
 
 /** The new group describes itself when it starts. Until then, no request goes to the former addresses. */
 const renewed = ({ id, name, stamp }: Shard): Shard => ({
@@ -48,8 +47,9 @@ const renewed = ({ id, name, stamp }: Shard): Shard => ({
   stamp: [stamp[0] + 1, 0, 0]
 })
 
-function recordOf(shardId: string, map: ShardMap, ended: readonly EndedMove[]): ShardRecord {
-  return { formatVersion: 1, shardId, owned: map.ranges.filter((range) => range.shardId === shardId), ended, map }
+/** The other half of an open move learns its outcome from the epochs of the map. */
+function recordOf(shardId: string, map: ShardMap): ShardRecord {
+  return { formatVersion: 1, shardId, owned: map.ranges.filter((range) => range.shardId === shardId), ended: [], map }
 }
 
 /** A fenced source has the same data as the target that has taken over, so that is no second owner. */
@@ -84,7 +84,7 @@ export function settleSet(records: readonly ShardRecord[], id: string): Settleme
   const shards = known.shards.filter((shard) => ids.includes(shard.id)).map(renewed)
   const map = { id, shards, removedIds: [], ranges: mergeRanges(claimed, empty) }
   const settled = ids.map((shardId) => ({
-    record: recordOf(shardId, map, []),
+    record: recordOf(shardId, map),
     kept: slotsOfShard({ ...map, ranges: claimed }, shardId)
   }))
   return { shards: settled, faults }
@@ -112,7 +112,7 @@ export function obstacleTo(records: readonly ShardRecord[], { map, shards }: Liv
 }
 
 /** Replaces lost shards of a living cluster. REQUIRES: there is no `obstacleTo` that. */
-export function settleInto(records: readonly ShardRecord[], living: Living, nowMs: number): Settlement {
+export function settleInto(records: readonly ShardRecord[], living: Living): Settlement {
   const ids = records.map(({ shardId }) => shardId)
   // A running shard keeps what it serves, whatever a copy says: a survivor's log may end with uncommitted entries.
   const served = unionOf(
@@ -134,19 +134,7 @@ export function settleInto(records: readonly ShardRecord[], living: Living, nowM
     const lost = slotsText(without(slots, had))
     if (lost !== '')
       faults.push(`The slots ${lost} have no owner: the copy of "${nameOf(record)}" is from before it got them.`)
-    // The other half of an open move learns from these outcomes what the map says.
-    const open = living.shards.flatMap(({ move }) =>
-      move && [move.sourceId, move.targetId].includes(shardId) ? move : []
-    )
-    const earlier = record.ended.filter(({ id }) => !open.some((move) => move.id === id))
-    const ended = [...earlier, ...open.map((move) => endOf(move, map, nowMs))]
-    return { record: recordOf(shardId, map, ended), kept: intersectionOf(slots, had) }
+    return { record: recordOf(shardId, map), kept: intersectionOf(slots, had) }
   })
   return { shards, faults }
-}
-
-function endOf({ step: _, ...move }: Move, map: ShardMap, endedAt: number): EndedMove {
-  return within(map.ranges, move.slots).some(({ epoch }) => epoch >= move.epoch)
-    ? { ...move, outcome: 'done', endedAt }
-    : { ...move, outcome: 'aborted', reason: 'A shard was restored from a copy.', endedAt }
 }

@@ -91,18 +91,18 @@ describe('a copy that rejoins', () => {
   })
 
   test.each([
-    ['drops the slots that it has given away', source.idle, livingOf(target.done), '0-8191', undefined, 0],
-    ['keeps the slots of an open move', source.fenced, livingOf(target.receiving), '0-16383', 'aborted', 0],
-    ['drops what it was receiving', target.receiving, livingOf(source.fenced), '', 'aborted', 0],
-    ['keeps what it has taken from a fenced source', target.done, livingOf(source.fenced), '8192-16383', 'done', 0],
-    ['takes nothing that another shard serves', target.done, livingOf(source.idle), '', 'done', 0],
-    ['lacks the slots that it got later', target.receiving, livingOf(source.done), '', undefined, 1],
-    ['does not abort a move that the map shows as done', target.idle, livingOf(source.fenced, after), '', 'done', 1]
-  ])('%s', (_, copy, living, kept, outcome, faultCount) => {
+    ['drops the slots that it has given away', source.idle, livingOf(target.done), '0-8191', b, 0],
+    ['keeps the slots of an open move', source.fenced, livingOf(target.receiving), '0-16383', a, 0],
+    ['drops what it was receiving', target.receiving, livingOf(source.fenced), '', a, 0],
+    ['keeps what it has taken from a fenced source', target.done, livingOf(source.fenced), '8192-16383', b, 0],
+    ['takes nothing that another shard serves', target.done, livingOf(source.idle), '', a, 0],
+    ['lacks the slots that it got later', target.receiving, livingOf(source.done), '', b, 1],
+    ['does not abort a move that the map shows as done', target.idle, livingOf(source.fenced, after), '', b, 1]
+  ])('%s', (_, copy, living, kept, owner, faultCount) => {
     expect(obstacleTo([copy], living)).toBeUndefined()
-    const { shards, faults } = settleInto([copy], living, 0)
-    expect(shards.map((one) => [slotsText(one.kept), one.record.ended[0]?.outcome, one.record.move])).toEqual([
-      [kept, outcome, undefined]
+    const { shards, faults } = settleInto([copy], living)
+    expect(shards.map((one) => [slotsText(one.kept), one.record.map.ranges.at(-1)?.shardId, one.record.move])).toEqual([
+      [kept, owner, undefined]
     ])
     expect(faults).toHaveLength(faultCount)
   })
