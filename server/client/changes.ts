@@ -200,7 +200,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
     for (let leftMs = timeoutMs; ; ) {
       const options = { timeoutMs: leftMs, signal: this.#ending.signal }
       const reply = router.toLeader(['CHANGES', 'SINCE', 'NOW', ...this.#range], false, options)
-      const { writeCount } = router
+      const { lastWrite } = router
       try {
         return numberOf(listOf(await reply)[0])
       } catch (caught) {
@@ -208,7 +208,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
         if (error.code !== 'OUTCOME_UNKNOWN' && !isTransient(error)) throw error
         leftMs = Math.ceil(endMs - environment.nowMs())
         // Another attempt would come after the writes that were made since, and the feed would miss them.
-        if (leftMs > 0 && router.writeCount === writeCount && error.reply !== 'BUSY') continue
+        if (leftMs > 0 && router.lastWrite === lastWrite && error.reply !== 'BUSY') continue
         throw new ClientError('UNREACHABLE', 'No server has told where the feed begins. Create it again.', {
           cause: error
         })

@@ -114,8 +114,8 @@ export class Client<Key = string, Value = string> {
   readonly #router: Router
   readonly #deciding: Deciding
   readonly #collections = new ClientBackend(
-    (parts, isRead, options) => this.send(parts, isRead, options),
-    (...request) => this.#router.waits.run(...request),
+    (...request) => this.send(...request),
+    (...request) => this.#router.wait(...request),
     () => this.#settings.environment.nowMs()
   )
   /** Is called by `close`. @internal */
@@ -412,7 +412,7 @@ export class Client<Key = string, Value = string> {
     options: ChangesOptions<[K] extends [never] ? Key : Input<KeyOf<K>>, K, V>
   ): ChangeFeed<[K] extends [never] ? Key : KeyOf<K>, [V] extends [never] ? Value : ValueOf<V>>
   changes(options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> = {}): ChangeFeed<unknown, unknown, unknown> {
-    return new ChangeFeed(this.#router, this.#settings, options)
+    return new ChangeFeed(this.#router, this.#router.settings, options)
   }
 
   /** Resolves when the server answers. */
@@ -457,11 +457,18 @@ export class Client<Key = string, Value = string> {
    * Sends a request whose parts are already encoded. All other calls use it.
    * @internal
    */
-  readonly send = async (
+  readonly send = (
     parts: readonly RequestPart[],
     isRead: boolean,
-    options: CallOptions = {}
-  ): Promise<ReplyValue> => this.#router.send(parts, isRead, options)
+    options: CallOptions = {},
+    key?: Uint8Array
+  ): Promise<ReplyValue> => {
+    try {
+      return this.#router.send(parts, isRead, options, key)
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
 
   async #apply(
     checks: readonly RequestPart[],

@@ -25,7 +25,12 @@ import { ClientError, invalid } from './errors.ts'
 import { afterRefusal, rangeAfter } from './stream-commands.ts'
 import type { Waits } from './waits.ts'
 
-type Send = (parts: readonly RequestPart[], isRead: boolean, options?: CollectionCallOptions) => Promise<ReplyValue>
+type Send = (
+  parts: readonly RequestPart[],
+  isRead: boolean,
+  options?: CollectionCallOptions,
+  key?: Buffer
+) => Promise<ReplyValue>
 
 const pageElements = 256
 /** So many elements are decoded in about a millisecond. */
@@ -65,7 +70,7 @@ export class ClientBackend implements Backend {
   ): Promise<Writes[Name]> {
     const answer = this.#run(request, false, options)
     if (options?.sync !== true) return answer
-    return (await Promise.all([answer, this.#send(['APPLY', 'SYNC'], false, options)]))[0]
+    return (await Promise.all([answer, this.#send(['APPLY', 'SYNC'], false, options, request.keys[0])]))[0]
   }
 
   /** The first attempt does not wait, and keeps its place among the calls of the client. */
@@ -86,7 +91,7 @@ export class ClientBackend implements Backend {
       (error) => answerAfter(error, request) as null
     )
     if (reply === null) return undefined
-    if (sync) await this.#send(['APPLY', 'SYNC'], false, limits)
+    if (sync) await this.#send(['APPLY', 'SYNC'], false, limits, request.keys[0])
     return answerOf(reply) as Answers[Name]
   }
 

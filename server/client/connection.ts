@@ -6,9 +6,9 @@ import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
 import { encodeRequest, type RequestPart } from '../protocol/resp-requests.ts'
 import { Call } from './call.ts'
 import { Channel, ChannelError, type EndReason } from './channel.ts'
-import type { Target } from './endpoints.ts'
+import { type Target, unshardedId } from './endpoints.ts'
 import { ClientError, errorOfReply } from './errors.ts'
-import type { Settings } from './options.ts'
+import { followsLeader, type Settings } from './options.ts'
 
 export interface ConnectionEvents {
   /** Replies arrived, so there may be room for more requests. */
@@ -22,6 +22,15 @@ export interface ConnectionEvents {
 /** Time limit for the server to close its side after this side was closed. */
 const lingerMs = 1_000
 
+const shardErrors: ReadonlySet<string> = new Set(['MOVED', 'TRYAGAIN', 'CROSSSLOT'])
+
+/** Whether the reply means something else if the server belongs to a shard, which executes DELRANGE only for its own slots. */
+function dependsOnShards({ session, request }: Call, reply: ReplyValue): boolean {
+  const inner: unknown = session !== undefined && Array.isArray(reply) ? reply[0] : reply
+  if (inner instanceof ReplyError) return shardErrors.has(inner.code)
+  return request[5] === 0x38 && request.toString('latin1', 0, 16) === '*3\r\n$8\r\nDELRANGE'
+}
+
 export class Connection {
   readonly #socket: Socket
   readonly #channel: Channel<Call>
@@ -29,6 +38,9 @@ export class Connection {
   readonly #target: Target
   #events: ConnectionEvents | undefined
   #end: ClientError | undefined
+  #shardId = unshardedId
+  /** A repeated HELLO, which tells whether the server has become a shard, and the replies that wait for it. */
+  #probe: { readonly hello: Call; readonly held: (readonly [Call, ReplyValue])[] } | undefined
   /** Number of the requests without a reply that are not reads. */
   unansweredWrites = 0
   /** A server without RESP3 has no client sessions either. */
@@ -45,7 +57,7 @@ export class Connection {
       clock: environment,
       silenceMs,
       valueBytesMax,
-      onReply: (call, reply) => this.#answer(call, reply),
+      onReply: (call, reply) => this.#receive(call, reply),
       onReplies: () => this.#events?.onReply(),
       onEnd: (unanswered, reason) => this.#finish(unanswered, reason)
     })
@@ -62,6 +74,8 @@ export class Connection {
       await connection.#connected()
       await connection.#shakeHands()
       if (connection.#end !== undefined) throw connection.#end
+      if (settings.shard !== undefined && settings.shard.id !== connection.#shardId)
+        throw unreachable(target, 'it does not belong to the shard that the map names')
     } catch (error) {
       const cause = connection.#end ?? error
       connection.destroy(cause instanceof ClientError ? cause : unreachable(target, String(cause), cause))
@@ -75,6 +89,10 @@ export class Connection {
 
   get isOpen(): boolean {
     return this.#channel.isOpen
+  }
+
+  get isSharded(): boolean {
+    return this.#shardId !== unshardedId
   }
 
   get target(): Target {
@@ -126,16 +144,13 @@ export class Connection {
     const greeted = this.#ask(['HELLO', 3, ...auth, ...setName])
     // With this capability a follower names the leader in its refusals. Servers that do not know it answer with an
     // error, which is ignored.
-    const capable = this.#settings.targets.length > 1 ? this.#ask(['CLIENT', 'CAPA', 'redirect']) : undefined
+    const capable = followsLeader(this.#settings) ? this.#ask(['CLIENT', 'CAPA', 'redirect']) : undefined
     // A server that refuses HELLO may close the connection. Its reply says more than the lost connection does.
     capable?.catch(() => undefined)
     const hello = await greeted
     if (!(hello instanceof ReplyError)) {
       await capable
-      for (const [field, value] of hello instanceof Map ? hello : []) {
-        if (String(field) === 'proto') this.isResp3 = value === 3
-        if (String(field) === 'role') this.wasLeader = String(value) === 'master'
-      }
+      this.#greetedBy(hello)
       return
     }
     const isOld = hello.code === 'NOPROTO' || (hello.code === 'ERR' && /unknown command/i.test(hello.message))
@@ -155,13 +170,42 @@ export class Connection {
     return call.promise
   }
 
+  #greetedBy(hello: ReplyValue): void {
+    for (const [field, value] of hello instanceof Map ? hello : []) {
+      if (String(field) === 'proto') this.isResp3 = value === 3
+      if (String(field) === 'role') this.wasLeader = String(value) === 'master'
+      if (String(field) === 'shard') this.#shardId = String(value)
+    }
+    if (this.isSharded) this.#settings.onShard?.(this.#shardId, this.#target)
+  }
+
+  #receive(call: Call, reply: ReplyValue): void {
+    if (call === this.#probe?.hello) {
+      this.#greetedBy(reply)
+      this.#endProbe()
+    } else if (this.#probe !== undefined) this.#probe.held.push([call, reply])
+    else if (!this.isSharded && dependsOnShards(call, reply) && this.isResp3 && this.isOpen) {
+      this.#probe = { hello: new Call(encodeRequest(['HELLO', 3]), true), held: [[call, reply]] }
+      this.send(this.#probe.hello)
+    } else this.#answer(call, reply)
+  }
+
+  #endProbe(): void {
+    const held = this.#probe?.held ?? []
+    this.#probe = undefined
+    for (const [call, reply] of held) this.#answer(call, reply)
+  }
+
   #answer(call: Call, reply: ReplyValue): void {
     if (!call.isRead) this.unansweredWrites--
     if (this.#events !== undefined) this.#events.onAnswer(call, reply)
     else call.resolve(reply)
   }
 
-  #finish(unanswered: readonly Call[], reason: EndReason): void {
+  #finish(sent: readonly Call[], reason: EndReason): void {
+    // The replies that are held cannot be interpreted, so they count as lost.
+    const { hello, held = [] } = this.#probe ?? {}
+    const unanswered = [...held.map(([call]) => call), ...sent.filter((call) => call !== hello)]
     const error = clientErrorOf(reason, this.#target)
     this.#end = error
     if (this.#events === undefined) for (const call of unanswered) call.reject(error)

@@ -15,12 +15,25 @@ export interface Target {
   readonly tls: ConnectionOptions | undefined
 }
 
+/** What a pool knows about the shard that it belongs to. @internal */
+export interface ShardPlace {
+  readonly id: string
+  /** Its members according to the latest map. */
+  targets(): readonly Target[]
+  has(target: Target): boolean
+  /** A connection has failed, so the map may be out of date. */
+  onFailure(): void
+}
+
+/** The shard id of the servers that belong to no shard. */
+export const unshardedId = ''
+
 /** The number of former leaders that are remembered in addition to the given addresses. */
 const learnedMax = 8
 
 export class Endpoints {
-  readonly #targets: Target[]
-  readonly #givenCount: number
+  #targets: Target[]
+  #givenCount: number
   #at: number
   #leader: Target | undefined
 
@@ -48,6 +61,16 @@ export class Endpoints {
       return
     // The members at the given addresses may all be replaced over time.
     if (this.#targets.push({ ...leader }) > this.#givenCount + learnedMax) this.#targets.splice(this.#givenCount, 1)
+  }
+
+  /** Takes the present members of a shard, if one of them is new. */
+  update(targets: readonly Target[]): void {
+    const isKnown = (target: Target): boolean =>
+      this.#targets.some(({ host, port }) => host === target.host && port === target.port)
+    if (targets.every(isKnown)) return
+    this.#targets = [...targets]
+    this.#givenCount = targets.length
+    this.#at = 0
   }
 
   /** A connection to `target` failed or was lost. Moves on to the next address, unless another failure already did. */

@@ -57,6 +57,20 @@ export function outcomeUnknown(why: string, cause?: unknown): ClientError {
   return new ClientError('OUTCOME_UNKNOWN', `It was sent and may have been executed, or not: ${said}.`, { cause })
 }
 
+/** @internal */
+export const closedBefore = (): ClientError => new ClientError('CLOSED', 'The client was closed before this was sent.')
+
+/** @internal */
+export const aborted = (signal: AbortSignal | undefined): ClientError =>
+  new ClientError('ABORTED', 'The call was aborted by its signal.', { cause: signal?.reason })
+
+/** @internal */
+export const busy = (queueBytesMax: number): ClientError =>
+  new ClientError('BUSY', `Over ${queueBytesMax} bytes wait to be sent: await some calls before you make more.`)
+
+/** Whether a shard has refused a request because it does not serve the slot at present. @internal */
+export const isRedirect = ({ reply }: ClientError): boolean => reply === 'MOVED' || reply === 'TRYAGAIN'
+
 /** Converts the refusal of a call for strings, one of whose keys holds a collection. Other errors stay. @internal */
 export function forStrings(error: unknown, keys: readonly (string | Uint8Array)[]): unknown {
   if (!(error instanceof ClientError) || error.code !== 'REFUSED' || error.reply !== 'WRONGTYPE') return error

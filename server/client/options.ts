@@ -2,7 +2,7 @@
 import type { ConnectionOptions } from 'node:tls'
 import { bareHost, socketPathFault } from '../net/addresses.ts'
 import type { KeyEncoding, ValueEncoding } from './encoding.ts'
-import { type Target, targetsOf } from './endpoints.ts'
+import { type ShardPlace, type Target, targetsOf } from './endpoints.ts'
 import { type Environment, realEnvironment } from './environment.ts'
 import { invalid } from './errors.ts'
 
@@ -80,7 +80,14 @@ export interface Settings {
   readonly queueBytesMax: number
   readonly valueBytesMax: number
   readonly environment: Environment
+  /** Set for the connections to one shard. */
+  readonly shard?: ShardPlace
+  /** Is called when a server says that it belongs to a shard. */
+  readonly onShard?: ((id: string, target: Target) => void) | undefined
 }
+
+/** @internal */
+export const followsLeader = ({ targets, shard }: Settings): boolean => targets.length > 1 || shard !== undefined
 
 const known = new Set([
   'host',

@@ -14,7 +14,7 @@ import { Call, type CallOptions } from './call.ts'
 import { Connection } from './connection.ts'
 import { Endpoints } from './endpoints.ts'
 import { backoffMs } from './environment.ts'
-import { ClientError, outcomeUnknown } from './errors.ts'
+import { aborted, busy, ClientError, closedBefore, outcomeUnknown } from './errors.ts'
 import { Fifo } from './fifo.ts'
 import { type Settings, time } from './options.ts'
 import { type Move, Retries } from './retries.ts'
@@ -40,13 +40,14 @@ export class Pool {
   #leaderRule: 'accept' | 'skip' | 'skipped' = 'accept'
   #unsettledWrites = 0
   #lastOrder = 0
+  #failures = 0
   #waitingBytes = 0
   #unsettled = 0
   #writeConnection: Connection | undefined
   /** The last connection error, for calls that time out without a connection. */
   #lastError: ClientError | undefined
   #closing: Promise<void> | undefined
-  #onIdle: (() => void) | undefined
+  readonly #onIdle: (() => void)[] = []
 
   private constructor(settings: Settings, firstTarget = 0) {
     this.#settings = settings
@@ -73,11 +74,16 @@ export class Pool {
     return pool
   }
 
+  static inBackground(settings: Settings, firstTarget = 0): Pool {
+    const pool = new Pool(settings, firstTarget)
+    for (const slot of pool.#slots) void pool.#keepConnecting(slot)
+    return pool
+  }
+
   /** A pool that connects in the background. It begins at a random member, which spreads the clients. */
   static forReads(settings: Settings): Pool {
-    const pool = new Pool(settings, Math.floor(settings.environment.random() * settings.targets.length))
+    const pool = Pool.inBackground(settings, Math.floor(settings.environment.random() * settings.targets.length))
     if (settings.readFrom === 'follower') pool.#leaderRule = 'skip'
-    for (const slot of pool.#slots) void pool.#keepConnecting(slot)
     return pool
   }
 
@@ -99,6 +105,27 @@ export class Pool {
 
   get hasWrites(): boolean {
     return this.#unsettledWrites > 0
+  }
+
+  get isIdle(): boolean {
+    return this.#unsettled === 0
+  }
+
+  /** Whether the latest attempts to connect have failed, as many as there are addresses. */
+  get isDown(): boolean {
+    return this.openConnections === 0 && this.#failures >= this.#endpoints.count * this.#slots.length
+  }
+
+  idle(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onIdle.push(resolve)
+      this.#checkIdle()
+    })
+  }
+
+  /** Rejects the waiting calls with CLOSED, so that they can go to another shard. Writes with a number in a session stay. */
+  withdraw(): void {
+    this.#rejectSome(({ session }) => session === undefined, closedBefore())
   }
 
   /** Continues at the next address, even if that is the leader's. */
@@ -146,11 +173,7 @@ export class Pool {
     if (this.#closing !== undefined) return new ClientError('CLOSED', 'The client is closed.')
     if (signal?.aborted === true) return aborted(signal)
     if (this.#waitingBytes > 0 && this.#waitingBytes + bytes.length > this.#settings.queueBytesMax) {
-      const { queueBytesMax } = this.#settings
-      return new ClientError(
-        'BUSY',
-        `Over ${queueBytesMax} bytes wait to be sent: await some calls before you make more.`
-      )
+      return busy(this.#settings.queueBytesMax)
     }
     if (timeoutMs !== undefined) time('timeoutMs', timeoutMs)
     return undefined
@@ -264,12 +287,7 @@ export class Pool {
   }
 
   #onSessionOpened(error: ClientError | undefined): void {
-    if (error !== undefined) {
-      const calls: Call[] = []
-      for (let call = this.#waiting.shift(); call !== undefined; call = this.#waiting.shift()) calls.push(call)
-      for (const call of calls) if (call.window > 0) call.reject(error)
-      this.#waiting.putBack(calls)
-    }
+    if (error !== undefined) this.#rejectSome(({ window }) => window > 0, error)
     this.#sendWaiting()
   }
 
@@ -304,13 +322,15 @@ export class Pool {
   }
 
   async #connect(slot: Slot): Promise<void> {
+    const { shard } = this.#settings
+    if (shard !== undefined) this.#endpoints.update(shard.targets())
     const target = this.#endpoints.current
     const move: Move = (leader, pauses) => {
       if (slot.connection === connection) this.#move(leader, pauses)
     }
     const opening = Connection.open(this.#settings, target, {
       onReply: () => this.#onReply(slot, connection),
-      onAnswer: (call, reply) => this.#retries.answered(call, reply, move),
+      onAnswer: (call, reply) => this.#retries.answered(call, reply, move, connection.isSharded),
       onEnd: (unanswered, error) => this.#onEnd(slot, connection, unanswered, error)
     })
     opening.catch(() => this.#endpoints.failed(target))
@@ -330,6 +350,7 @@ export class Pool {
       return
     }
     slot.connection = connection
+    this.#failures = 0
     this.#sendWaiting()
   }
 
@@ -349,6 +370,8 @@ export class Pool {
 
   #noteFailure(error: ClientError): void {
     this.#lastError = error
+    this.#failures++
+    this.#settings.shard?.onFailure()
     // Retrying does not correct a wrong password.
     if (error.code === 'DENIED' && this.openConnections === 0) this.#rejectWaiting(error)
   }
@@ -368,6 +391,13 @@ export class Pool {
     })
   }
 
+  #rejectSome(isMeant: (call: Call) => boolean, error: ClientError): void {
+    const calls: Call[] = []
+    for (let call = this.#waiting.shift(); call !== undefined; call = this.#waiting.shift()) calls.push(call)
+    for (const call of calls) if (isMeant(call)) call.reject(error)
+    this.#waiting.putBack(calls)
+  }
+
   #rejectWaiting(error: ClientError): void {
     for (let call = this.#waiting.shift(); call !== undefined; call = this.#waiting.shift()) call.reject(error)
   }
@@ -375,10 +405,7 @@ export class Pool {
   async #close(): Promise<void> {
     for (const { stopWaiting } of this.#slots) stopWaiting?.()
     if (this.openConnections === 0) this.#rejectWaiting(closedBefore())
-    await new Promise<void>((resolve) => {
-      this.#onIdle = resolve
-      this.#checkIdle()
-    })
+    await this.idle()
     this.#sessions.close(this.#writeConnection)
     await Promise.all([
       ...this.#slots.map(({ connection }) => connection?.close()),
@@ -387,11 +414,6 @@ export class Pool {
   }
 
   #checkIdle(): void {
-    if (this.#unsettled === 0) this.#onIdle?.()
+    while (this.isIdle && this.#onIdle.length > 0) this.#onIdle.pop()?.()
   }
 }
-
-const closedBefore = (): ClientError => new ClientError('CLOSED', 'The client was closed before this was sent.')
-
-const aborted = (signal: AbortSignal | undefined): ClientError =>
-  new ClientError('ABORTED', 'The call was aborted by its signal.', { cause: signal?.reason })

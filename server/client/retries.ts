@@ -3,10 +3,12 @@
 // 1. A call that was refused because of the leader was not executed, and is sent to another member.
 // 2. A read whose connection broke is sent again, at most `triesMax` times.
 // 3. A write whose connection broke is *in doubt*. If it has a session, it is sent again until the session answers it.
+// 4. A call that belongs to another shard rejects, and shards/lanes.ts takes it there.
 import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
 import type { Call } from './call.ts'
+import { targetOf } from './endpoints.ts'
 import { ClientError, errorOfReply, isTransient, outcomeUnknown } from './errors.ts'
-import type { Settings } from './options.ts'
+import { followsLeader, type Settings } from './options.ts'
 import { lacksSession, type Sessions } from './sessions.ts'
 
 const triesMax = 4
@@ -54,10 +56,11 @@ export class Retries {
   }
 
   /** Settles the call, or keeps it to be sent again. */
-  answered(call: Call, reply: ReplyValue, move: Move): void {
+  answered(call: Call, reply: ReplyValue, move: Move, isSharded: boolean): void {
     if (reply instanceof ReplyError) {
       const error = errorOfReply(reply)
-      if (!this.#isRepeatedAfter(reply, error, call, move)) call.reject(error)
+      if (isSharded && this.#isForOtherShard(reply, call)) call.reject(error)
+      else if (!this.#isRepeatedAfter(reply, error, call, move)) call.reject(error)
       else if (call.state === 'sent') {
         call.refusal = error
         this.#add(call)
@@ -66,9 +69,17 @@ export class Retries {
     else if (this.isEmpty || !this.#repeatOutOfOrder(call)) call.resolve(reply)
   }
 
+  /** A session names another shard only as the stored reply of a write, which no earlier attempt can then execute. */
+  #isForOtherShard(reply: ReplyError, call: Call): boolean {
+    // The request that opens a session has no order, and no slot.
+    if (reply.code !== 'MOVED' || call.session !== undefined || call.order === 0) return false
+    const named = targetOf(leaderIn(reply) ?? '', undefined)
+    return named === undefined || this.#settings.shard?.has(named) !== true
+  }
+
   #isRepeatedAfter(reply: ReplyError, error: ClientError, call: Call, move: Move): boolean {
     const { targets, environment } = this.#settings
-    if (call.session !== undefined && reply.code === 'OUTOFORDER') return true
+    if (call.session !== undefined && (reply.code === 'OUTOFORDER' || reply.code === 'TRYAGAIN')) return true
     if (call.session !== undefined && lacksSession(reply)) {
       // A follower of an earlier release does not know the command, but its leader may.
       const asksOthers = call.isInDoubt && reply.code === 'ERR' && ++call.strangers < targets.length
@@ -76,7 +87,7 @@ export class Retries {
       else this.#sessions.ended(call.session)
       return asksOthers || !call.isInDoubt
     }
-    const isElsewhere = targets.length > 1 && (error.code === 'NOT_LEADER' || error.code === 'NO_LEADER')
+    const isElsewhere = followsLeader(this.#settings) && (error.code === 'NOT_LEADER' || error.code === 'NO_LEADER')
     if (!isElsewhere && !(call.isInDoubt && isTransient(error))) return false
     const leader = leaderIn(reply)
     if (call.moves++ === 0) call.movedMs = environment.nowMs()

@@ -1,68 +1,102 @@
-// Router: the connections of a client. It sends each request to the leader's pool or to that of a follower, and gives
-// each change feed and each wait a pool of its own.
+// Router: sends the requests of a client to the group at its addresses. Once a server has said that it belongs to a shard,
+// `Shards` takes over, also for the calls that are under way.
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import { encodeRequest, type RequestPart } from '../protocol/resp-requests.ts'
 import type { CallOptions } from './call.ts'
-import { collectionReads } from './collection-commands.ts'
+import type { Target } from './endpoints.ts'
+import { type ClientError, isRedirect } from './errors.ts'
+import { Group, type Request } from './group.ts'
 import type { Settings } from './options.ts'
 import { Pool } from './pool.ts'
-import { windowOf } from './session.ts'
-import { Waits } from './waits.ts'
-
-const followerCommands: ReadonlySet<RequestPart | undefined> = new Set([
-  'GET',
-  'MGET',
-  'EXISTS',
-  'PTTL',
-  'ENTRIES',
-  'PAGE',
-  ...collectionReads
-])
+import { Shards } from './shards/shards.ts'
+import type { WaitingParts, WaitOptions } from './waits.ts'
 
 export class Router {
   /** The open change feeds, which end with the client. */
   readonly feeds = new Set<() => void>()
-  /** The number of requests so far that may write. */
-  writeCount = 0
+  /** The `order` of the latest request that may write. */
+  lastWrite = 0
   isClosed = false
-  readonly waits: Waits
-  readonly #settings: Settings
-  readonly #leader: Pool
-  readonly #follower: Pool | undefined
+  shards: Shards | undefined
+  readonly #first: Group
+  #lastOrder = 0
 
-  private constructor(settings: Settings, leader: Pool, follower: Pool | undefined) {
-    this.waits = new Waits(settings)
-    this.#settings = settings
-    this.#leader = leader
-    this.#follower = follower
+  private constructor(first: Group) {
+    this.#first = first
   }
 
-  static async open(settings: Settings): Promise<Router> {
-    const leader = await Pool.open(settings)
-    return new Router(settings, leader, settings.readFrom === 'follower' ? Pool.forReads(settings) : undefined)
+  static async open(given: Settings): Promise<Router> {
+    let router: Router | undefined
+    let seen: [string, Target] | undefined
+    const onShard = (id: string, target: Target): void => {
+      if (router === undefined) seen = [id, target]
+      else router.#onShard(id, target)
+    }
+    const settings = { ...given, onShard }
+    router = new Router(new Group(settings, await Pool.open(settings)))
+    if (seen !== undefined) onShard(...seen)
+    await router.shards?.open()
+    return router
+  }
+
+  get settings(): Settings {
+    return this.#first.settings
   }
 
   get openConnections(): number {
-    return this.#leader.openConnections + (this.#follower?.openConnections ?? 0)
+    return this.#first.openConnections + (this.shards?.openConnections ?? 0)
   }
 
-  send(parts: readonly RequestPart[], isRead: boolean, options: CallOptions): Promise<ReplyValue> {
-    const follower = this.#follower
-    // Only the connection of an unanswered write shows that write to a read.
-    const mayFollow = follower !== undefined && isRead && !this.#leader.hasWrites && followerCommands.has(parts[0])
-    if (mayFollow && follower.openConnections > 0) return follower.submit(encodeRequest(parts), true, options)
-    return this.toLeader(parts, isRead, options)
+  send(parts: readonly RequestPart[], isRead: boolean, options: CallOptions, key?: Uint8Array): Promise<ReplyValue> {
+    return this.#send(this.#requestOf(parts, isRead, options, false, key))
   }
 
-  readonly toLeader = (parts: readonly RequestPart[], isRead: boolean, options: CallOptions): Promise<ReplyValue> => {
-    if (!isRead && parts[0] !== 'CHANGES') this.writeCount++
-    const window = isRead || !this.#settings.exactlyOnce ? 0 : windowOf(parts[0])
-    return this.#leader.submit(encodeRequest(parts), isRead, options, window)
+  readonly toLeader = (parts: readonly RequestPart[], isRead: boolean, options: CallOptions): Promise<ReplyValue> =>
+    this.#send(this.#requestOf(parts, isRead, options, true))
+
+  async wait(partsOf: WaitingParts, isRead: boolean, options: WaitOptions): Promise<ReplyValue> {
+    const endMs = this.settings.environment.nowMs() + options.waitMs
+    return (
+      this.shards?.wait(partsOf, isRead, options, endMs) ??
+      this.#first.waits.run(partsOf, isRead, options).catch((error: ClientError) => {
+        if (this.shards === undefined || !isRedirect(error)) throw error
+        return this.shards.wait(partsOf, isRead, options, endMs)
+      })
+    )
   }
 
   async close(): Promise<void> {
     this.isClosed = true
     for (const end of this.feeds) end()
-    await Promise.all([this.waits.close(), this.#leader.close(), this.#follower?.close()])
+    await Promise.all([this.#first.close(), this.shards?.close()])
+    // The last replies may have been the first redirects.
+    await this.shards?.close()
+  }
+
+  #requestOf(
+    parts: readonly RequestPart[],
+    isRead: boolean,
+    options: CallOptions,
+    needsLeader: boolean,
+    key?: Uint8Array
+  ): Request {
+    const order = ++this.#lastOrder
+    if (!isRead && parts[0] !== 'CHANGES') this.lastWrite = order
+    const startMs = this.settings.environment.nowMs()
+    return { parts, bytes: encodeRequest(parts), isRead, needsLeader, key, options, order, startMs }
+  }
+
+  #send(request: Request): Promise<ReplyValue> {
+    if (this.isClosed) return this.#first.send(request, request.options)
+    if (this.shards !== undefined) return this.shards.send(request)
+    return this.#first.send(request, request.options).then(
+      (reply) => (this.shards === undefined ? reply : this.shards.adopt(request, { reply })),
+      (error: ClientError) => this.shards?.adopt(request, { error }) ?? Promise.reject(error)
+    )
+  }
+
+  #onShard(id: string, target: Target): void {
+    if (this.isClosed && this.#first.leader.isIdle) return
+    this.shards ??= new Shards(this.#first, id, target, this.lastWrite)
   }
 }

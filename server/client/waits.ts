@@ -29,6 +29,7 @@ export class Waits {
   readonly #idle: Pool[] = []
   readonly #running = new Set<Promise<unknown>>()
   readonly #closing = new AbortController()
+  #isRetired = false
 
   constructor(settings: Settings) {
     const silenceMs = Math.min(settings.silenceMs + stepMs, timerMsMax)
@@ -47,6 +48,12 @@ export class Waits {
   async close(): Promise<void> {
     this.#closing.abort()
     await Promise.allSettled(this.#running)
+    await this.retire()
+  }
+
+  /** Keeps no connections for further waits. */
+  async retire(): Promise<void> {
+    this.#isRetired = true
     await Promise.all(this.#idle.splice(0).map((pool) => pool.close()))
   }
 
@@ -68,7 +75,7 @@ export class Waits {
       if (error instanceof ClientError && error.code === 'ABORTED') this.#checkWanted(options)
       throw error
     } finally {
-      if (isUsable && this.#idle.length < idlePoolsMax) this.#idle.push(pool)
+      if (isUsable && !this.#isRetired && this.#idle.length < idlePoolsMax) this.#idle.push(pool)
       else await pool.close()
     }
   }

@@ -154,7 +154,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...server('net protocol topology')
   ],
   'server/auth': ['lib/base', ...server('net protocol store')],
-  'server/client': ['lib/base', 'lib/typed', 'lib/write', ...server('net protocol store')],
+  'server/client': ['lib/base', 'lib/typed', 'lib/write', ...server('net protocol store topology')],
   'server/lua': server('protocol store'),
   'server/services': [
     'lib',

@@ -68,6 +68,7 @@ function answer(caller: Caller, { version, name }: Hello): Reply {
   if (name !== undefined) caller.name = name
   if (version !== undefined) caller.link.version = version
   const { role } = caller.server.status()
+  const shardId = caller.server.cluster?.shards?.ownId
   // Clients choose features by this name and version, so the reply names Redis. INFO has varve's own version.
   return {
     kind: 'map',
@@ -78,7 +79,8 @@ function answer(caller: Caller, { version, name }: Hello): Reply {
       [textValue('id'), integerReply(caller.id)],
       [textValue('mode'), textValue(modeOf(caller))],
       [textValue('role'), textValue(role === 'LEADER' ? 'master' : 'replica')],
-      [textValue('modules'), arrayReply([])]
+      [textValue('modules'), arrayReply([])],
+      ...(shardId === undefined ? [] : [[textValue('shard'), textValue(shardId)] as const])
     ]
   }
 }

@@ -44,3 +44,7 @@ export function maskOf(slots: Slots): Uint8Array {
 /** As in CLUSTER NODES, for example `0-5460 7000`. */
 export const slotsText = (slots: Slots): string =>
   slots.map(([first, last]) => (first === last ? `${first}` : `${first}-${last}`)).join(' ')
+
+/** Reads what `slotsText` has written. */
+export const parseSlots = (text: string): Slots =>
+  [...text.matchAll(/(\d+)(?:-(\d+))?/g)].map(([, first, last = first]) => [Number(first), Number(last)])

@@ -1,0 +1,233 @@
+// Directory: the client's map of the shards, and a Group for each shard that it has used. It asks for the map after a
+// redirect, after a failed connection, and at intervals, so that an idle client outlasts the shards that it knew.
+import type { ReplyValue } from '../../protocol/resp-replies.ts'
+import { encodeRequest } from '../../protocol/resp-requests.ts'
+import { mergeMaps, rangeOf, type Shard, type ShardMap, shardOf } from '../../topology/shards/map.ts'
+import { parseMap } from '../../topology/shards/map-parser.ts'
+import { slotCount } from '../../topology/slots.ts'
+import type { CallOptions } from '../call.ts'
+import { type Target, targetOf, unshardedId } from '../endpoints.ts'
+import { ClientError } from '../errors.ts'
+import { Group } from '../group.ts'
+import type { Settings } from '../options.ts'
+import { Pool } from '../pool.ts'
+import { noSlot } from './keys.ts'
+
+const pollMs = 10_000
+const askAgainMs = 50
+const pauseMsMax = 500
+const mapRequest = encodeRequest(['VARVE.SHARDS', 'MAP'])
+
+/** Stands for a cluster whose last shard has become an ordinary cluster again. */
+const unshardedMap: ShardMap = {
+  id: unshardedId,
+  shards: [{ id: unshardedId, name: 'cluster', members: [], leaderId: undefined, stamp: [0, 0, 0] }],
+  removedIds: [],
+  ranges: [{ first: 0, last: slotCount - 1, shardId: unshardedId, epoch: 0 }]
+}
+
+const addressOf = ({ host, port, socket }: Target): string => socket ?? `${host}:${port}`
+
+const mapIn = (reply: ReplyValue): ShardMap => (reply === null ? unshardedMap : parseMap(JSON.parse(String(reply)).map))
+
+export class Directory {
+  map: ShardMap | undefined
+  /** Why the latest request for the map has failed. */
+  lastError: Error | undefined
+  readonly #settings: Settings
+  readonly #groups = new Map<string, Group>()
+  readonly #listeners = new Set<() => void>()
+  /** The addresses that are being asked, or have just been. */
+  readonly #asked = new Set<string>()
+  /** The addresses that have failed to give this cluster's map since any other gave it. */
+  readonly #failed = new Set<string>()
+  readonly #closed = new AbortController()
+  #seeds: readonly Target[]
+  #homeId: string
+  #turn = 0
+  #nextTurnMs = 0
+  #isClosing = false
+  #stopPolling: (() => void) | undefined
+
+  constructor(settings: Settings, homeId: string, first: Target) {
+    this.#settings = { ...settings, onShard: undefined }
+    this.#homeId = homeId
+    this.#seeds = [first, ...settings.targets]
+    this.#poll()
+  }
+
+  get openConnections(): number {
+    return [...this.#groups.values()].reduce((sum, group) => sum + group.openConnections, 0)
+  }
+
+  get shardIds(): string[] {
+    return this.map?.shards.map(({ id }) => id) ?? []
+  }
+
+  nameOf(id: string): string {
+    return (this.map && shardOf(this.map, id)?.name) ?? id
+  }
+
+  /** Requests without a slot go to the shard that the client has connected to, for as long as that can be reached. */
+  ownerOf(slot: number): Group | undefined {
+    if (slot !== noSlot) return this.groupOf(rangeOf(this.map?.ranges ?? [], slot)?.shardId)
+    const ids = this.shardIds
+    const isUsable = (id: string): boolean => ids.includes(id) && this.#groups.get(id)?.leader.isDown !== true
+    this.#homeId = [this.#homeId, ...ids].find(isUsable) ?? ids[0] ?? this.#homeId
+    return this.groupOf(this.#homeId)
+  }
+
+  groupOf(id: string | undefined): Group | undefined {
+    if (id === undefined) return undefined
+    let group = this.#groups.get(id)
+    if (group !== undefined || this.#closed.signal.aborted) return group
+    const settings = this.settingsOf(id)
+    if (settings === undefined) return undefined
+    group = new Group(settings, Pool.inBackground(settings))
+    this.#groups.set(id, group)
+    return group
+  }
+
+  /** The settings for connections to a shard; undefined if none of its addresses is known. */
+  settingsOf(id: string): Settings | undefined {
+    const shard = (): Shard | undefined => this.map && shardOf(this.map, id)
+    const targets = (): readonly Target[] => (id === unshardedId ? this.#seeds : this.#targetsOf(shard()))
+    if (shard() === undefined || targets().length === 0) return undefined
+    const has = (target: Target): boolean =>
+      shard()?.members.some(
+        ({ host, port, clusterPort }) => host === target.host && (port === target.port || clusterPort === target.port)
+      ) === true
+    return { ...this.#settings, targets: targets(), shard: { id, targets, has, onFailure: () => this.#onFailure(id) } }
+  }
+
+  /** Asks for the map, and resolves when it has changed, or after a pause that grows with `tries`. */
+  changed(tries: number, refusal?: ClientError): Promise<void> {
+    const address = refusal?.reply === 'MOVED' ? refusal.message.split(' ').at(-1) : undefined
+    const named = address === undefined ? undefined : targetOf(address, this.#seeds[0]?.tls)
+    if (named !== undefined) void this.#ask(named)
+    this.#askNext()
+    return new Promise((resolve) => {
+      const end = (): void => {
+        stop()
+        this.#listeners.delete(end)
+        resolve()
+      }
+      const stop = this.#settings.environment.after(Math.min(pauseMsMax, 10 * 2 ** tries), end)
+      this.#listeners.add(end)
+    })
+  }
+
+  /** Resolves when any shard has told its present map. */
+  async refresh(options: CallOptions): Promise<void> {
+    const asked = this.shardIds.flatMap((id) => this.groupOf(id)?.leader.submit(mapRequest, true, options) ?? [])
+    await Promise.any(asked.map(async (reply) => this.#learn(mapIn(await reply), (id) => id === unshardedId))).catch(
+      ({ errors }) => {
+        throw errors[0] ?? new ClientError('UNREACHABLE', 'The address of no shard is known.')
+      }
+    )
+  }
+
+  /** Ends the waits, and from then on the calls of each shard that cannot be reached. */
+  beginClosing(): void {
+    this.#isClosing = true
+    this.#stopPolling?.()
+    for (const group of this.#groups.values()) void (group.leader.isDown ? group : group.waits).close()
+  }
+
+  async close(): Promise<void> {
+    this.#closed.abort()
+    for (const wake of this.#listeners) wake()
+    await Promise.all([...this.#groups.values()].map((group) => group.close()))
+  }
+
+  #poll(): void {
+    this.#askNext()
+    this.#stopPolling = this.#settings.environment.after(pollMs, () => this.#poll())
+  }
+
+  #onFailure(id: string): void {
+    const group = this.#groups.get(id)
+    if (!this.#isClosing) this.#askNext()
+    else if (group?.leader.isDown) void group.close()
+  }
+
+  /** The leader comes first. */
+  #targetsOf(shard: Shard | undefined): Target[] {
+    const [given] = this.#settings.targets
+    return (shard?.members ?? [])
+      .toSorted((a, b) => Number(b.id === shard?.leaderId) - Number(a.id === shard?.leaderId))
+      .map(({ host, port, tls }) => ({ host, port, tls: given?.tls ?? (tls ? {} : undefined) }))
+  }
+
+  #candidates(): Target[] {
+    return [...this.#seeds, ...(this.map?.shards.flatMap((shard) => this.#targetsOf(shard)) ?? [])]
+  }
+
+  #askNext(): void {
+    const nowMs = this.#settings.environment.nowMs()
+    if (nowMs < this.#nextTurnMs) return
+    this.#nextTurnMs = nowMs + askAgainMs
+    void this.#askInTurn()
+  }
+
+  async #askInTurn(): Promise<void> {
+    const candidates = this.#candidates()
+    for (const _ of candidates) if (await this.#ask(candidates[this.#turn++ % candidates.length] as Target)) return
+  }
+
+  /** It uses a connection of its own, because those of a shard may wait for a move. Returns false if the server fails. */
+  async #ask(target: Target): Promise<boolean> {
+    const address = addressOf(target)
+    const { signal } = this.#closed
+    if (this.#asked.has(address) || signal.aborted) return true
+    const { connectTimeoutMs, environment } = this.#settings
+    this.#asked.add(address)
+    let pool: Pool | undefined
+    try {
+      pool = await Pool.open({ ...this.#settings, targets: [target], poolSize: 1 })
+      const map = mapIn(await pool.submit(mapRequest, true, { timeoutMs: connectTimeoutMs }))
+      this.#failed.add(address)
+      return this.#learn(map, () => this.#isSuccessor(target))
+    } catch (error) {
+      this.#failed.add(address)
+      this.lastError = error as Error
+      return false
+    } finally {
+      void pool?.close()
+      environment.after(askAgainMs, () => this.#asked.delete(address))
+    }
+  }
+
+  /**
+   * Whether a server of another cluster takes the place of the known one, as after a restore or the removal of the last shard.
+   * The address of a removed shard may be used for anything, so no member of the known cluster may be left.
+   */
+  #isSuccessor(target: Target): boolean {
+    const isGiven = this.#seeds.some((seed) => addressOf(seed) === addressOf(target))
+    if (this.map?.id === unshardedId) return isGiven
+    const members = this.#candidates().slice(this.#seeds.length)
+    if (!members.every((member) => this.#failed.has(addressOf(member)))) return false
+    if (this.map?.shards.length !== 1 || !members.some((member) => addressOf(member) === addressOf(target)))
+      return isGiven
+    this.#seeds = members
+    return true
+  }
+
+  #learn(told: ShardMap, mayReplace: (knownId: string) => boolean): boolean {
+    const known = this.map
+    if (known !== undefined && known.id !== told.id && !mayReplace(known.id)) return false
+    const map = known?.id === told.id ? mergeMaps(known, told) : told
+    this.#failed.clear()
+    this.lastError = undefined
+    if (JSON.stringify(map) === JSON.stringify(known)) return true
+    this.map = map
+    for (const [id, group] of this.#groups) {
+      if (shardOf(map, id) === undefined) {
+        this.#groups.delete(id)
+        void group.close()
+      } else if (group.leader.isDown) group.leader.withdraw()
+    }
+    for (const wake of this.#listeners) wake()
+    return true
+  }
+}

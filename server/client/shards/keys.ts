@@ -1,0 +1,64 @@
+// Where the requests have their first key. A test compares it with the server's table of commands.
+import type { RequestPart } from '../../protocol/resp-requests.ts'
+import { slotOf } from '../../topology/slots.ts'
+
+type Parts = readonly RequestPart[]
+
+export const bytesOf = (part: RequestPart = ''): Uint8Array =>
+  typeof part === 'object' ? part : Buffer.from(String(part))
+
+export const wordOf = (part: RequestPart = ''): string =>
+  String(typeof part === 'object' ? Buffer.from(part.subarray(0, 32)) : part).toUpperCase()
+
+const afterCount = (at: number) => (parts: Parts) => (wordOf(parts[at]) === '0' ? undefined : parts[at + 1])
+
+const afterWord = (word: string, from: number) => (parts: Parts) =>
+  parts.find((_, at) => at > from && wordOf(parts[at - 1]) === word)
+
+const keylessLengths: Readonly<Record<string, number>> = { SYNC: 1, EPOCH: 2, DELRANGE: 3 }
+
+/** The ranges that an APPLY deletes before it names a key, and that key. */
+export function startOfApply(parts: Parts): { ranges: Parts[]; key: RequestPart | undefined } {
+  const ranges: Parts[] = []
+  for (let at = 1; ; ) {
+    const word = wordOf(parts[at])
+    const length = keylessLengths[word]
+    if (length === undefined) return { ranges, key: parts[at + 1] }
+    if (word === 'DELRANGE') ranges.push(parts.slice(at + 1, at + length))
+    at += length
+  }
+}
+
+const exceptions: Readonly<Record<string, (parts: Parts) => RequestPart | undefined>> = {
+  'ACL BGSAVE CLIENT CLUSTER COMMAND CONFIG DEBUG ECHO FAILOVER FUNCTION INFO LATENCY MODULE PING PUBLISH PUBSUB': () =>
+    undefined,
+  'SCRIPT SENTINEL SHUTDOWN SLOWLOG VARVE.CLUSTER VARVE.SESSION VARVE.SHARDS WAIT WAITAOF': () => undefined,
+  'BITOP MEMORY OBJECT PFDEBUG XGROUP XINFO': (parts) => parts[2],
+  'LMPOP SINTERCARD ZDIFF ZINTER ZINTERCARD ZMPOP ZUNION': afterCount(1),
+  'BLMPOP BZMPOP EVAL EVAL_RO EVALSHA EVALSHA_RO FCALL FCALL_RO': afterCount(2),
+  XREAD: afterWord('STREAMS', 1),
+  XREADGROUP: afterWord('STREAMS', 4),
+  MIGRATE: (parts) => afterWord('KEYS', 6)(parts) ?? parts[3],
+  APPLY: (parts) => startOfApply(parts).key
+}
+
+const finders = new Map(
+  Object.entries(exceptions).flatMap(([names, find]) => names.split(' ').map((name) => [name, find] as const))
+)
+
+export function firstKeyOf(parts: Parts): RequestPart | undefined {
+  const find = finders.get(wordOf(parts[0]))
+  return find === undefined ? parts[1] : find(parts)
+}
+
+export const noSlot = -1
+
+export const slotOfKey = (key: RequestPart | undefined): number => (key === undefined ? noSlot : slotOf(bytesOf(key)))
+
+/** Whether any argument lies in one of the ranges. A value that is taken for a key only makes its request wait. */
+export function mayTouch(parts: Parts, ranges: readonly Parts[]): boolean {
+  const bounds = ranges.map(([from, to]) => [bytesOf(from), bytesOf(to)] as const)
+  const isInside = (key: Uint8Array): boolean =>
+    bounds.some(([from, to]) => Buffer.compare(from, key) <= 0 && (to.length === 0 || Buffer.compare(key, to) < 0))
+  return parts.some((part, at) => at > 0 && isInside(bytesOf(part)))
+}

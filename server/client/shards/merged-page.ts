@@ -1,0 +1,47 @@
+// Answers one PAGE from the pages of all shards. Each of those names the slots that its snapshot has. They count only if every
+// slot is in exactly one of them, so a move neither hides nor doubles a key. Nothing is kept from one page to the next.
+import type { ReplyValue } from '../../protocol/resp-replies.ts'
+import type { RequestPart } from '../../protocol/resp-requests.ts'
+import { parseSlots, sizeOf, unionOf } from '../../topology/shards/slot-set.ts'
+import { slotCount } from '../../topology/slots.ts'
+import { listOf } from '../answers.ts'
+
+type Parts = readonly RequestPart[]
+
+const firstOption = 3
+
+function limitIn(parts: Parts, word: string, max: number): number {
+  const at = parts.indexOf(word, firstOption)
+  return at < 0 ? max : Math.min(max, Number(parts[at + 1]))
+}
+
+const countIn = (parts: Parts): number => limitIn(parts, 'COUNT', 1_000)
+
+/** The request for each of so many shards. */
+export function shareOf(parts: Parts, shardCount: number): Parts {
+  const share = (all: number, min: number): number => Math.max(Math.ceil(all / shardCount), Math.min(all, min))
+  const bytes = share(limitIn(parts, 'BYTES', 2 ** 20), 2 ** 14)
+  return [...parts, 'COUNT', share(countIn(parts), 32), 'BYTES', bytes, 'WITHSLOTS']
+}
+
+/** Returns undefined if the shards have to be asked again. */
+export function mergedPage(parts: Parts, replies: readonly ReplyValue[]): ReplyValue[] | undefined {
+  const pages = replies.map(listOf)
+  const slots = pages.flatMap((page) => parseSlots(String(page.at(-1))))
+  if (sizeOf(slots) !== slotCount || sizeOf(unionOf(slots)) !== slotCount) return undefined
+  const has = (word: string): boolean => parts.includes(word, firstOption)
+  const [width, sign] = [has('KEYS') ? 1 : has('TIMES') ? 3 : 2, has('REV') ? -1 : 1]
+  const entries: { key: Buffer; items: ReplyValue[]; endsPage: boolean }[] = []
+  for (const page of pages) {
+    for (let at = 1, end = page.length - 1; at < end; at += width) {
+      const items = page.slice(at, at + width)
+      const key = (Array.isArray(items[0]) ? items[0][0] : items[0]) as Buffer
+      entries.push({ key, items, endsPage: page[0] === 1 && at + width >= end })
+    }
+  }
+  entries.sort((a, b) => sign * a.key.compare(b.key))
+  // A shard that has more may have the very next key.
+  const last = entries.findIndex(({ endsPage }) => endsPage)
+  const count = Math.min(last < 0 ? entries.length : last + 1, countIn(parts))
+  return [Number(last >= 0 || count < entries.length), ...entries.slice(0, count).flatMap(({ items }) => items)]
+}

@@ -1,0 +1,273 @@
+// Shards: answers the requests of a client from a sharded cluster, with the replies that a single server would give.
+import type { ReplyValue } from '../../protocol/resp-replies.ts'
+import { encodeRequest, type RequestPart } from '../../protocol/resp-requests.ts'
+import { allSlots, intersectionOf, parseSlots, type Slots, slotsText, without } from '../../topology/shards/slot-set.ts'
+import { listOf } from '../answers.ts'
+import type { Target } from '../endpoints.ts'
+import { ClientError, closedBefore, invalid, isRedirect, outcomeUnknown } from '../errors.ts'
+import type { Group, Request } from '../group.ts'
+import type { Settings } from '../options.ts'
+import type { WaitingParts, WaitOptions } from '../waits.ts'
+import { Directory } from './directory.ts'
+import { firstKeyOf, mayTouch, slotOfKey, startOfApply, wordOf } from './keys.ts'
+import { Lanes, type Outcome, overtaken } from './lanes.ts'
+import { Limits } from './limits.ts'
+import { mergedPage, shareOf } from './merged-page.ts'
+
+type Parts = readonly RequestPart[]
+
+const forOneShard = /^(CHANGES|DBSIZE|FLUSHALL|FLUSHDB|KEYS|PAGE|RANDOMKEY|RANGE|SCAN|SWAPDB)$/
+const forEachShard: Readonly<Record<string, RegExp>> = {
+  ACL: /^(SETUSER|DELUSER)$/,
+  FUNCTION: /^(LOAD|DELETE|FLUSH|RESTORE)$/,
+  SCRIPT: /^(LOAD|FLUSH)$/
+}
+
+const withParts = (request: Request, parts: Parts): Request => ({ ...request, parts, bytes: encodeRequest(parts) })
+
+export class Shards {
+  readonly directory: Directory
+  /** The shard of the server that has told the client of the shards. */
+  readonly firstId: string
+  readonly #settings: Settings
+  readonly #lanes: Lanes
+  /** Resolves when all calls from before the client knew of the shards are adopted. */
+  readonly #adopted: Promise<unknown>
+  readonly #lastEarlyWrite: number
+  readonly #running = new Set<Promise<unknown>>()
+  #lastOrder: number
+
+  constructor(first: Group, firstId: string, target: Target, lastWrite: number) {
+    this.#settings = first.settings
+    this.firstId = firstId
+    this.#lastOrder = this.#lastEarlyWrite = lastWrite
+    this.directory = new Directory(first.settings, firstId, target)
+    this.#lanes = new Lanes(first.settings, this.directory)
+    this.#adopted = first.retire()
+    this.#lanes.holdDuring(this.#adopted, 0, () => true)
+  }
+
+  get openConnections(): number {
+    return this.directory.openConnections
+  }
+
+  /** Resolves when the map is known. Otherwise it closes all connections. */
+  async open(): Promise<void> {
+    await this.#ready(new Limits(this.#settings, { timeoutMs: this.#settings.connectTimeoutMs })).catch(async () => {
+      await this.close()
+      const cause = this.directory.lastError
+      throw new ClientError('UNREACHABLE', `No server has told the map of the shards. ${cause?.message ?? ''}`, {
+        cause
+      })
+    })
+  }
+
+  async #ready(limits: Limits): Promise<void> {
+    for (let tries = 0; this.directory.map === undefined; tries++) await this.#pause(limits, tries)
+  }
+
+  send(request: Request): Promise<ReplyValue> {
+    this.#lastOrder = request.order
+    const name = wordOf(request.parts[0])
+    if (!request.isRead && forOneShard.test(name))
+      throw invalid(`${name} would cover only one shard. Use keys(), count(), clear() or changes(), which cover all.`)
+    return this.#spread(request) ?? this.#lanes.submit(request)
+  }
+
+  /** Continues a call that was sent before the client knew of the shards. */
+  adopt(request: Request, outcome: Outcome): Promise<ReplyValue> {
+    const { error } = outcome
+    const isPartial = error === undefined && wordOf(request.parts[0]) === 'DELRANGE'
+    const isRefused = error !== undefined && (error.reply === 'CROSSSLOT' || isRedirect(error))
+    if (!isPartial && !isRefused) return this.#lanes.submit(request, outcome)
+    // Another attempt would delete what the client has written since.
+    if (deletedRangesOf(request.parts).length > 0 && request.order < this.#lastEarlyWrite)
+      throw isPartial ? outcomeUnknown('the cluster has become sharded, and only one shard was cleared') : overtaken()
+    return this.#spread(request) ?? this.#lanes.submit(request, outcome)
+  }
+
+  async wait(partsOf: WaitingParts, isRead: boolean, options: WaitOptions, endMs: number): Promise<ReplyValue> {
+    const { nowMs } = this.#settings.environment
+    const slot = slotOfKey(firstKeyOf(partsOf(1)))
+    for (let tries = 0; !this.#lanes.isClosing; tries++) {
+      let refusal: ClientError | undefined
+      try {
+        const waits = this.directory.ownerOf(slot)?.waits
+        if (waits !== undefined) return await waits.run(partsOf, isRead, { ...options, waitMs: endMs - nowMs() })
+      } catch (error) {
+        refusal = error as ClientError
+        if (!this.#isPassing(refusal)) throw error
+      }
+      if (nowMs() >= endMs) return null
+      await this.directory.changed(tries, refusal)
+    }
+    throw closedBefore()
+  }
+
+  /** Does the work after the client's earlier calls on the ranges, and before its later ones. */
+  inTurn<Result>(
+    ranges: readonly Parts[],
+    limits: Limits,
+    work: () => Promise<Result>,
+    order = this.#lastOrder + 0.5
+  ): Promise<Result> {
+    const covers = (parts: Parts): boolean => mayTouch(parts, ranges)
+    const done = this.#after(order, ({ parts }) => covers(parts), limits, work)
+    this.#lanes.holdDuring(done, order, covers)
+    return done
+  }
+
+  async close(): Promise<void> {
+    this.#lanes.isClosing = true
+    this.directory.beginClosing()
+    await this.#adopted
+    await Promise.allSettled([this.#lanes.earlier(Number.POSITIVE_INFINITY, () => true), ...this.#running])
+    await this.directory.close()
+  }
+
+  /** Returns undefined for a request that belongs to one slot, or to any shard. */
+  #spread(request: Request): Promise<ReplyValue> | undefined {
+    const { parts, isRead, needsLeader, order } = request
+    if (needsLeader) return undefined
+    const name = wordOf(parts[0])
+    if (name === 'MGET' || name === 'ENTRIES') return parts.length > 2 ? this.#split(request, name) : undefined
+    const ranges = deletedRangesOf(parts)
+    const isPage = isRead && name === 'PAGE'
+    if (ranges.length === 0 && !isPage && !forEachShard[name]?.test(wordOf(parts[1]))) return undefined
+    const limits = new Limits(this.#settings, request.options, request.startMs)
+    if (isPage)
+      return this.#after(
+        order,
+        (earlier) => !earlier.isRead,
+        limits,
+        () => this.#page(request, limits)
+      )
+    if (ranges.length > 0) return this.inTurn(ranges, limits, () => this.#delete(request, limits), order)
+    const sent = this.inTurn([['', '']], limits, () => this.#sendToEach(request, limits), order)
+    return sent.then(async (replies) => (await Promise.all(replies)).find((reply) => reply !== null) ?? null)
+  }
+
+  #after<Result>(
+    order: number,
+    matters: (request: Request) => boolean,
+    limits: Limits,
+    work: () => Promise<Result>
+  ): Promise<Result> {
+    const earlier = this.#adopted.then(() => this.#lanes.earlier(order, matters))
+    const done = Promise.all([limits.within(earlier), this.#ready(limits)]).then(work)
+    const end = (): boolean => this.#running.delete(done)
+    this.#running.add(done)
+    done.then(end, end)
+    return done
+  }
+
+  async #split(request: Request, name: 'MGET' | 'ENTRIES'): Promise<ReplyValue> {
+    const keys = request.parts.slice(1)
+    const bySlot = new Map<number, number[]>()
+    for (const [at, key] of keys.entries()) {
+      const slot = slotOfKey(key)
+      if (bySlot.get(slot)?.push(at) === undefined) bySlot.set(slot, [at])
+    }
+    // The reply of ENTRIES begins with the time.
+    const start = name === 'ENTRIES' ? 1 : 0
+    const all = new Array<ReplyValue>(start + keys.length)
+    const read = async (positions: readonly number[]): Promise<void> => {
+      const parts = [name, ...positions.map((at) => keys[at] as RequestPart)]
+      const items = listOf(await this.#lanes.submit(withParts(request, parts)))
+      if (start > 0) all[0] = items[0] ?? null
+      for (const [i, at] of positions.entries()) all[start + at] = items[start + i] ?? null
+    }
+    await Promise.all([...bySlot.values()].map(read))
+    return all
+  }
+
+  async #page(request: Request, limits: Limits): Promise<ReplyValue> {
+    for (let tries = 0; ; tries++) {
+      const owners = this.#ownersOf(allSlots)
+      const share = withParts(request, shareOf(request.parts, Math.max(1, owners.length)))
+      const replies = await Promise.all(owners.map((id) => this.#sendTo(id, share, limits)))
+      const page = mergedPage(
+        request.parts,
+        replies.filter((reply) => reply !== undefined)
+      )
+      if (page !== undefined) return page
+      await this.#pause(limits, tries)
+    }
+  }
+
+  /** Each shard names the slots that it owned at the deletion. Those that were missed are deleted at their new owner. */
+  async #delete(request: Request, limits: Limits): Promise<ReplyValue> {
+    const { parts } = request
+    const deletion = withParts(request, ['APPLY', 'WITHSLOTS', ...parts.slice(wordOf(parts[0]) === 'APPLY' ? 1 : 0)])
+    let left = allSlots
+    try {
+      for (let tries = 0; left.length > 0; tries++) {
+        if (tries > 0) await this.#pause(limits, tries).then(() => this.directory.refresh(limits.left))
+        const errors: ClientError[] = []
+        for (const outcome of await Promise.allSettled(
+          this.#ownersOf(left).map((id) => this.#sendTo(id, deletion, limits))
+        )) {
+          if (outcome.status === 'rejected') errors.push(outcome.reason)
+          else if (outcome.value !== undefined) left = without(left, parseSlots(String(outcome.value)))
+        }
+        if (errors.length > 0 && left.length > 0)
+          throw errors.find(({ code }) => code === 'OUTCOME_UNKNOWN') ?? errors[0]
+      }
+    } catch (cause) {
+      if (left === allSlots) throw cause
+      const text = `The range was deleted, but perhaps not in the slots ${slotsText(left)}. Repeat the call.`
+      throw new ClientError('OUTCOME_UNKNOWN', `${text} ${(cause as Error).message}`, { cause })
+    }
+    return 'OK'
+  }
+
+  async #sendToEach(request: Request, limits: Limits): Promise<Promise<ReplyValue>[]> {
+    await this.directory.refresh(limits.left)
+    return this.directory.shardIds.map(async (id) => {
+      for (let tries = 0; this.directory.shardIds.includes(id); tries++) {
+        const reply = await this.#sendTo(id, request, limits)
+        if (reply !== undefined) return reply
+        await this.#pause(limits, tries)
+      }
+      return null
+    })
+  }
+
+  #ownersOf(slots: Slots): string[] {
+    const ranges = this.directory.map?.ranges.filter(
+      ({ first, last }) => intersectionOf([[first, last]], slots).length > 0
+    )
+    return [...new Set(ranges?.map(({ shardId }) => shardId))]
+  }
+
+  /** Resolves to undefined if the shard has not executed the request because the shards are changing. */
+  async #sendTo(id: string, request: Request, limits: Limits): Promise<ReplyValue | undefined> {
+    try {
+      return await this.directory.groupOf(id)?.send(request, limits.left)
+    } catch (caught) {
+      const cause = caught as ClientError
+      limits.obstacle = cause
+      if (this.#isPassing(cause)) return undefined
+      const { code, message, reply } = cause
+      throw new ClientError(code, `Shard ${this.directory.nameOf(id)}: ${message}`, { cause, ...(reply && { reply }) })
+    }
+  }
+
+  /** The directory closes the connections of a removed shard. */
+  #isPassing(error: ClientError): boolean {
+    return isRedirect(error) || (error.code === 'CLOSED' && !this.#lanes.isClosing)
+  }
+
+  #pause(limits: Limits, tries: number): Promise<void> {
+    limits.obstacle ??= this.directory.lastError
+    return limits.within(this.directory.changed(tries))
+  }
+}
+
+/** The ranges of a request that does nothing but delete them. */
+function deletedRangesOf(parts: Parts): readonly Parts[] {
+  const name = wordOf(parts[0])
+  if (name !== 'APPLY') return name === 'DELRANGE' ? [parts.slice(1)] : []
+  const { ranges, key } = startOfApply(parts)
+  return key === undefined ? ranges : []
+}
