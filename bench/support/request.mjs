@@ -47,6 +47,7 @@ export const suites = {
   server: { file: './server.mjs', names: ['server'], entries: 400_000 },
   cluster: { file: './cluster.mjs', names: ['cluster'], entries: 300_000 },
   join: { file: './joining.mjs', names: ['join', 'join_failover'], entries: 100_000 },
+  shard_cost: { file: './shard-cost.mjs', names: ['shard_cost'], entries: 100_000 },
   shard_move: { file: './shard-move.mjs', names: ['shard_move'], entries: 2_000_000 },
   outage: { file: './outage.mjs', names: ['outage'], entries: 50_000 },
   failover: { file: './failover.mjs', names: ['failover'], entries: 100_000 },

@@ -7,11 +7,12 @@ import { run } from '../../server/cli/support/in-process.ts'
 import { archiveKeys } from '../../server/support/archive.ts'
 import { startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { isLong } from '../../support/campaign.ts'
+import { skipUnless } from '../../support/skip.ts'
 import { temporaryDirectory } from '../../support/varve.ts'
 import { ClusterProcesses, type Node } from '../cluster/support/nodes.ts'
 import { connect } from '../operations/support/operated.ts'
 import { patiently } from '../operations/support/prometheus.ts'
-import { askNode, canShard, ShardProcesses } from './support/shards.ts'
+import { askNode, needsEtcd, ShardProcesses } from './support/shards.ts'
 
 const forms = [
   { value: 'text', expiresAt: 4_000_000_000_000 },
@@ -22,7 +23,7 @@ const forms = [
   { type: 'stream', elements: [{ id: '5-0', fields: [['x', 'y']] }] }
 ]
 
-describe.runIf(canShard())('the copies of a sharded cluster', () => {
+describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () => {
   const directory = temporaryDirectory()
   const at = (...names: string[]): string => join(directory.path, ...names)
   const access = ['-f', at('bucket.yaml')]

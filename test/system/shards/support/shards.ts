@@ -1,17 +1,18 @@
 // ShardProcesses: etcd, and groups of `varve serve` processes that `varve shards` turns into a sharded cluster.
 import { hasEtcd, startEtcd } from '../../../../scripts/support/etcd.mjs'
 import type { ShardMap } from '../../../../server/topology/shards/map.ts'
-import { skipUnless } from '../../../support/skip.ts'
+import type { ShardsStatus } from '../../../../server/topology/shards/status.ts'
 import { temporaryDirectory, varve } from '../../../support/varve.ts'
 import { type ClusterOptions, ClusterProcesses, type Node } from '../../cluster/support/nodes.ts'
 import { RawConnection, requestOf } from '../../cluster/support/raw-connection.ts'
 
-export const canShard = (): boolean => skipUnless('etcd', hasEtcd(), 'needs the Debian package etcd-server')
+/** The arguments of `skipUnless`. */
+export const needsEtcd = ['etcd', hasEtcd(), 'needs the Debian package etcd-server'] as const
 
 export interface ShardsOptions {
   /** The number of members of each group, by its name. */
   readonly groups: Readonly<Record<string, number>>
-  readonly optionsOf?: (name: string) => ClusterOptions & { readonly yaml?: string }
+  readonly optionsOf?: (name: string) => ClusterOptions
 }
 
 /** The reply of one node as RESP, without redirects and retries. */
@@ -36,7 +37,9 @@ export class ShardProcesses {
     const shards = new ShardProcesses(await startEtcd(directory.path), directory)
     const starts = Object.entries(groups).map(async ([name, size]) => {
       const options = optionsOf?.(name)
-      const yaml = `shards: { etcd_endpoints: ${JSON.stringify(shards.etcd.endpoints)} }\n${options?.yaml ?? ''}`
+      const { yaml: more = '' } = options ?? {}
+      const etcd = `shards: { etcd_endpoints: ${JSON.stringify(shards.etcd.endpoints)} }`
+      const yaml = (id: number) => `${etcd}\n${typeof more === 'string' ? more : more(id)}`
       return [name, await ClusterProcesses.start({ ...options, size, yaml })] as const
     })
     const outcomes = await Promise.allSettled(starts)
@@ -83,6 +86,12 @@ export class ShardProcesses {
   async map(node: Node = this.node()): Promise<ShardMap> {
     const reply = (await askNode(node, 'VARVE.SHARDS', 'MAP')) ?? ''
     return JSON.parse(reply.slice(reply.indexOf('\n'))).map
+  }
+
+  /** Undefined if the node does not answer. */
+  async status(node: Node = this.node()): Promise<ShardsStatus | undefined> {
+    const reply = await askNode(node, 'VARVE.SHARDS', 'STATUS')
+    return reply?.startsWith('$') ? JSON.parse(reply.slice(reply.indexOf('\n'))) : undefined
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,0 +1,85 @@
+// Half of the slots move back and forth under load. When a move logs a step, a process is killed or the network is
+// partitioned. The move may have gone on by then; the simulator has faults at exact moments.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { campaign, report } from '../../support/campaign.ts'
+import { skipUnless } from '../../support/skip.ts'
+import type { Node } from '../cluster/support/nodes.ts'
+import { ShardLoad } from './support/load.ts'
+import { Relays } from './support/relays.ts'
+import { askNode, needsEtcd, ShardProcesses } from './support/shards.ts'
+
+const name = 'faults in moves'
+const steps = ['copying', 'receiving', 'fenced', 'owned', 'released', 'cleaned']
+const faults = ['kill source', 'kill target', 'kill controller', 'isolate source', 'isolate target', 'separate source']
+/** Longer than a request waits at the fence. */
+const partitionMs = 2_500
+
+/** Calls `act` as soon as a member logs the step. */
+function atStep({ nodes }: ShardProcesses, step: string, act: () => Promise<void>): Promise<void> {
+  const outputs = nodes.flatMap(({ child }) => [child.stdout, child.stderr])
+  return new Promise((resolve) => {
+    const hear = (text: Buffer): void => {
+      if (!text.includes(`"step":"${step}"`)) return
+      for (const output of outputs) output?.off('data', hear)
+      resolve(act())
+    }
+    for (const output of outputs) output?.on('data', hear)
+  })
+}
+
+async function migrate(shards: ShardProcesses, source: string, target: string): Promise<string | undefined> {
+  const id = (await askNode(await shards.group(target).leader(), 'CLUSTER', 'MYID'))?.split('\r\n')[1] ?? ''
+  return askNode(await shards.group(source).leader(), 'CLUSTER', 'MIGRATESLOTS', 'SLOTSRANGE', '0', '8191', 'NODE', id)
+}
+
+async function inflict(shards: ShardProcesses, relays: Relays, kind: string, shard: string, leader: Node) {
+  const group = shards.group(shard)
+  if (kind === 'kill') await group.kill(leader)
+  else relays.cut((kind === 'isolate' ? [leader] : group.nodes).map(({ id }) => `${shard}${id}`))
+  if (kind === 'separate') await sleep(partitionMs)
+  else await group.leader(group.nodes.filter((node) => node !== leader))
+  if (kind === 'kill') await group.restart(leader)
+  return relays.heal()
+}
+
+test.runIf(skipUnless(...needsEtcd))('moves lose and double nothing through kills and partitions', async () => {
+  const { groups, cases } = campaign<{ groups: Record<string, number>; cases: string[] }>(name, {
+    short: { groups: { a: 3, b: 3 }, cases: ['fenced kill source', 'receiving kill target', 'fenced separate source'] },
+    // The controller begins in the first shard, which takes no part in the moves after the first one.
+    long: { groups: { c: 3, a: 3, b: 3 }, cases: steps.flatMap((step) => faults.map((fault) => `${step} ${fault}`)) }
+  })
+  using relays = new Relays()
+  await using shards = await ShardProcesses.start({
+    groups,
+    optionsOf: (shard) => ({ relay: (port, id) => relays.add(`${shard}${id}`, port) })
+  })
+  await shards.join()
+  await using load = await ShardLoad.start(shards)
+  let [source = ''] = Object.keys(groups)
+  let delayed = 0
+  for (const text of cases) {
+    console.log(text)
+    const [step = '', kind = '', victim = ''] = text.split(' ')
+    const target = source === 'a' ? 'b' : 'a'
+    let controller: string | undefined
+    while (controller === undefined) controller = (await shards.status())?.controller?.shard
+    const shard = { source, target, controller }[victim] ?? ''
+    const leader = await shards.group(shard).leader()
+    const fault = atStep(shards, step, async () => {
+      delayed += await inflict(shards, relays, kind, shard, leader)
+    })
+    // The fault may come before the reply.
+    await expect.poll(async () => (await migrate(shards, source, target)) ?? '+OK').toMatch(/^\+OK/)
+    await fault
+    await expect.poll(() => shards.status()).toMatchObject({ lastOperation: { state: 'done' } })
+    await expect
+      .poll(async () => (await shards.status())?.shards.find(({ slots }) => slots[0]?.[0] === 0)?.name)
+      .toBe(target)
+    await load.progress()
+    source = target
+  }
+  await load.judge(shards)
+  expect(delayed).toBeGreaterThan(0)
+  report(name, { cases: cases.length, increments: load.increments, delayedConnections: delayed })
+})
