@@ -23,6 +23,8 @@ export interface CommandDescription {
   readonly arity: number
   /** Properties of the command, for COMMAND and for access checks. */
   readonly flags: readonly Flag[]
+  /** Its time is spent waiting for other servers, so it never counts as slow. */
+  readonly waitsForServers?: boolean
   /** The positions of the keys; undefined if there are none. */
   readonly keys?: KeyPositions
   /** The positions of the channels or channel patterns. */

@@ -51,6 +51,7 @@ export class SlowLog implements Observer {
   }
 
   answered({ command, args, reply }: ObservedRequest, client: ObservedClient, _: Reply, micros: number): void {
+    if (this.#isSlow(micros) && command.waitsForServers) return
     this.spikes.note(micros)
     if (this.#isSlow(micros) && reply?.kind !== 'error' && command.name !== '') this.#add(command, args, client, micros)
   }

@@ -43,14 +43,16 @@ async function poll(
   { id, serial }: Operation,
   progress: Progress
 ): Promise<Operation | undefined> {
+  let doneBefore: number | undefined
   for (let said: string[] = []; ; await sleep(Math.min(pollMsMax, pollMs + progress.elapsedMs / 20))) {
-    const status = await cluster.status()
+    const status = await cluster.status('PROGRESS')
     if (status.map.removedIds.includes(status.ownId)) continue
     const current = status.operation ?? status.lastOperation
     if (current !== undefined && current.serial >= serial) {
       if (current.id !== id) return undefined
       if (current.state === 'cancelled') return current
-      progress.update({ done: current.share, total: 1 })
+      doneBefore ??= current.share
+      if (doneBefore < 1) progress.update({ done: current.share, doneBefore, total: 1 })
       if (!isActive(current) && status.shards.every((shard) => shard.id !== current.shard?.id)) return current
     }
     const obstacles = obstaclesOf(status)

@@ -35,7 +35,7 @@ async function request<Result>(wire: Wire, word: string, argument?: object): Pro
     return text === undefined ? undefined : JSON.parse(text)
   } catch (error) {
     if (!isReplyError(error)) throw error
-    const message = capital(error.message.replace(`${error.word} `, ''))
+    const message = capital(error.message)
     if (temporaryErrors.includes(error.word)) throw refusal(message, true)
     if (message.startsWith('Unknown command'))
       throw exit(exitCodes.failed, 'The server is too old for shards. Upgrade it.')
@@ -65,7 +65,7 @@ export async function persist<Result>(waitMs: number, attempt: () => Promise<Res
 /** The leader of a group that can become a shard. */
 export async function groupAt(target: Target): Promise<Leader> {
   // A stand-alone server answers this request with the way to make it a cluster.
-  await withTarget(target, (wire) => request(wire, 'STATUS'))
+  await withTarget(target, (wire) => request(wire, 'PROGRESS'))
   return Leader.at(target)
 }
 
@@ -86,9 +86,10 @@ export class ShardedCluster {
 
   /** Undefined if the server belongs to none. */
   static async find(target: Target, waitMs: number): Promise<ShardedCluster | undefined> {
+    // A stand-alone server has no map either, but refuses the second request with advice.
     const found = await withTarget(
       target,
-      async (wire) => (await request<Membership>(wire, 'MAP')) ?? request<Membership>(wire, 'STATUS')
+      async (wire) => (await request<Membership>(wire, 'MAP')) ?? request<Membership>(wire, 'PROGRESS')
     )
     return found && new ShardedCluster(target, found.map, waitMs)
   }
@@ -99,8 +100,8 @@ export class ShardedCluster {
     return cluster
   }
 
-  status(): Promise<ShardsStatus> {
-    return persist(this.#waitMs, () => this.#ask('STATUS') as Promise<ShardsStatus>)
+  status(word: 'STATUS' | 'PROGRESS' = 'STATUS'): Promise<ShardsStatus> {
+    return persist(this.#waitMs, () => this.#ask(word) as Promise<ShardsStatus>)
   }
 
   change(change: ShardChange): Promise<Operation | undefined> {

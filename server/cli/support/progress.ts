@@ -3,6 +3,8 @@
 
 export interface Step {
   readonly done: number
+  /** The part of `done` from before this command began. The estimate of the remaining time leaves it out. */
+  readonly doneBefore?: number
   /** Undefined if the total is unknown, for example when the input is a pipe. */
   readonly total: number | undefined
   /** Number of entries, shown in addition. */
@@ -86,8 +88,9 @@ export function progressLine(title: string, step: Step, elapsedMs: number, hasBa
   if (step.isWaiting) parts.push(`${Math.floor(elapsedMs / 1000)} s`)
   if (bytes !== undefined) parts.push(`${(bytes / 1e6).toFixed(1)} MB`)
   if (isBytes && done > 0) parts.push(`${(perSecond(done, elapsedMs) / 1e6).toFixed(1)} MB/s`)
-  if (share !== undefined && share > 0 && share < 1) {
-    parts.push(`ETA ${Math.ceil((elapsedMs * (1 - share)) / share / 1000)} s`)
+  const shareBefore = (step.doneBefore ?? 0) / (total || 1)
+  if (share !== undefined && share > shareBefore && share < 1) {
+    parts.push(`ETA ${Math.ceil((elapsedMs * (1 - share)) / (share - shareBefore) / 1000)} s`)
   }
   return parts.join('  ')
 }

@@ -60,15 +60,24 @@ const status: Command = {
   name: 'VARVE.SHARDS STATUS',
   arity: 2,
   flags: ['read', 'alone'],
+  waitsForServers: true,
   group: 'varve',
   summary: 'The state of all shards, of their moves and of etcd as JSON, or nil if the cluster is not sharded.',
   serve: (caller) => answer(caller, ({ control }) => control.status())
+}
+
+const progress: Command = {
+  ...status,
+  name: 'VARVE.SHARDS PROGRESS',
+  summary: 'Like STATUS, but the shards do not count their keys and bytes.',
+  serve: (caller) => answer(caller, ({ control }) => control.status(false))
 }
 
 const enter: Command = {
   name: 'VARVE.SHARDS ENTER',
   arity: 3,
   flags: ['admin', 'dangerous', 'alone'],
+  waitsForServers: true,
   group: 'varve',
   usage: 'json',
   summary: 'Makes this group a shard, for varve shards init and add. Send it to the leader.',
@@ -79,10 +88,11 @@ const change: Command = {
   name: 'VARVE.SHARDS CHANGE',
   arity: 3,
   flags: ['admin', 'dangerous', 'alone'],
+  waitsForServers: true,
   group: 'varve',
   usage: 'json',
   summary: 'Starts or cancels an operation, for varve shards rebalance, remove and cancel.',
   serve: (caller, args) => answer(caller, ({ control }) => control.change(requestIn(args, changeOf)))
 }
 
-export const shardChanges: readonly Command[] = [status, enter, change]
+export const shardChanges: readonly Command[] = [status, progress, enter, change]

@@ -84,6 +84,7 @@ const migrateslots: Command = {
   name: 'CLUSTER MIGRATESLOTS',
   arity: -4,
   flags: ['admin', 'dangerous', 'alone'],
+  waitsForServers: true,
   group: 'cluster',
   usage: 'SLOTSRANGE <start> <end> [<start> <end> ...] NODE <node-id> [SLOTSRANGE ...]',
   summary: 'Starts to move slots of this shard to other shards.',
@@ -112,6 +113,7 @@ const cancelslotmigrations: Command = {
   name: 'CLUSTER CANCELSLOTMIGRATIONS',
   arity: 2,
   flags: ['admin', 'dangerous', 'alone'],
+  waitsForServers: true,
   group: 'cluster',
   summary: 'Cancels the moves out of this shard.',
   serve: (caller) =>

@@ -84,11 +84,11 @@ export class Control implements ShardControl {
     return record === undefined ? [] : migrationsIn(record, shards.moves.progress?.obstacle)
   }
 
-  async status(): Promise<ShardsStatus | undefined> {
+  async status(hasSizes = true): Promise<ShardsStatus | undefined> {
     const { shards, config } = this.#context
     const { ownId } = shards
     if (ownId === undefined) return undefined
-    const survey = await surveyShards(this.#context, true)
+    const survey = await surveyShards(this.#context, hasSizes)
     const operation = survey.operation && statusOfOperation(survey.operation, survey)
     const { holder, error } = this.#presence ?? { error: 'This group has been removed from the cluster.' }
     return {

@@ -132,7 +132,7 @@ export class Controller {
     let orders: MoveStatus[] = []
     if (operation !== undefined && operation === survey.operation && isActive(operation)) {
       const status = statusOfOperation(operation, survey)
-      const end = endOf(operation, status)
+      const end = endOf(operation, status, survey)
       if (end !== undefined) {
         await this.#record(end)
         this.#retries.clear()

@@ -68,10 +68,12 @@ export function statusOfOperation(operation: Operation, survey: Survey): Operati
 }
 
 /** The operation as it is recorded at its end; undefined if it goes on. */
-export function endOf(operation: Operation, { moves }: OperationStatus): Operation | undefined {
+export function endOf(operation: Operation, { moves }: OperationStatus, { reports }: Survey): Operation | undefined {
   if (!moves.every(hasEnded)) return undefined
   const ended = operation.moves.map((move, i) => ({ ...move, isCancelled: moves[i]?.state === 'cancelled' }))
-  const isCancelled = operation.state === 'cancelling' || ended.some((move) => move.isCancelled)
+  // A shard that was replaced by a copy meanwhile may have slots that the plan does not cover.
+  const hasSlots = (reports.get(operation.shard?.id ?? '')?.owned.length ?? 0) > 0
+  const isCancelled = operation.state === 'cancelling' || hasSlots || ended.some((move) => move.isCancelled)
   return { ...operation, moves: ended, state: isCancelled ? 'cancelled' : 'done' }
 }
 

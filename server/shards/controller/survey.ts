@@ -54,7 +54,7 @@ export async function surveyShards(context: ControlContext, hasSizes = false): P
   const answers = asked.shards.map(({ id }) =>
     ask(context, id, 'report', { serial: known?.serial ?? 0, hasSizes }).then(
       (report) => reports.set(id, report as unknown as Report),
-      (error: Error) => errors.set(id, error.message)
+      (error: Error) => errors.set(id, error.message.replace(/\.?$/, '.'))
     )
   )
   await Promise.all(answers)

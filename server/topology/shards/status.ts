@@ -130,7 +130,7 @@ export interface ShardControl {
   /** Those of this shard, the newest one first. */
   readonly migrations: readonly Migration[]
   /** Asks the leaders of all shards, for at most 2 s. It needs no etcd. Undefined if the cluster is not sharded. */
-  status(): Promise<ShardsStatus | undefined>
+  status(hasSizes?: boolean): Promise<ShardsStatus | undefined>
   /** Makes this group a shard. It needs the leader. */
   enter(entrance: Entrance): Promise<Entered>
   /** Resolves once the controller has recorded the operation; with undefined if there is nothing to do. */

@@ -4,20 +4,21 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { cpSync, rmSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { type EtcdMember, hasEtcd } from '../../../scripts/support/etcd.mjs'
+import type { EtcdMember } from '../../../scripts/support/etcd.mjs'
 import { withTarget } from '../../../server/cli/support/address.ts'
 import { itemsIn, pairsIn, textIn } from '../../../server/cli/support/replies.ts'
 import { systemClock } from '../../../server/net/clock.ts'
 import { Etcd } from '../../../server/shards/etcd/etcd.ts'
 import type { ShardsStatus } from '../../../server/topology/shards/status.ts'
+import { campaign } from '../../support/campaign.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { program, tracked, varve } from '../../support/varve.ts'
-import { ShardProcesses } from './support/shards.ts'
+import { needsEtcd, ShardProcesses } from './support/shards.ts'
 
 const password = 'of-the-administrator'
 const env = { VARVE_PASSWORD: password }
 
-describe.runIf(skipUnless('etcd', hasEtcd(), 'needs the Debian package etcd-server'))('varve shards', () => {
+describe.runIf(skipUnless(...needsEtcd))('varve shards', () => {
   let shards: ShardProcesses
   let member: EtcdMember
   let etcd: Etcd
@@ -145,7 +146,7 @@ describe.runIf(skipUnless('etcd', hasEtcd(), 'needs the Debian package etcd-serv
     await withEtcdStopped(async () => {
       rmSync(member.directory, { recursive: true })
       cpSync(`${member.directory}-old`, member.directory, { recursive: true })
-      const restarts = ['a', 'b'].map(async (name) => {
+      const restarts = campaign('shards that restart', { short: [], long: ['a', 'b'] }).map(async (name) => {
         expect(await shards.group(name).end(shards.node(name), 'SIGTERM')).toBe(0)
         await shards.group(name).restart(shards.node(name))
       })

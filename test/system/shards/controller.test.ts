@@ -1,6 +1,6 @@
 // Controllers on real etcd and on shards in memory. The test appoints and deposes them, and repeats their calls.
 import { describe, expect, test } from 'vitest'
-import { hasEtcd, startEtcd } from '../../../scripts/support/etcd.mjs'
+import { startEtcd } from '../../../scripts/support/etcd.mjs'
 import { logToLogger } from '../../../server/logging/log.ts'
 import { type Clock, systemClock } from '../../../server/net/clock.ts'
 import { Agent } from '../../../server/shards/controller/agent.ts'
@@ -15,6 +15,7 @@ import { Shards } from '../../server/shards/moves/support/shards.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { temporaryDirectory } from '../../support/varve.ts'
+import { needsEtcd } from './support/shards.ts'
 
 async function started() {
   const directory = temporaryDirectory()
@@ -72,7 +73,7 @@ async function started() {
 const migration = (sourceId: string, targetId: string) =>
   ({ kind: 'migrate', transfers: [{ sourceId, targetId, slots: [[0, 99]] }] }) as const
 
-describe.runIf(skipUnless('etcd', hasEtcd(), 'needs the Debian package etcd-server'))('the controller', () => {
+describe.runIf(skipUnless(...needsEtcd))('the controller', () => {
   test('doubles the pause after each abort, and its successor completes the move', async () => {
     const { groups, time, appoint, until, rounds, orders } = await started()
     groups.overQuota.add('b')

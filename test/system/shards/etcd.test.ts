@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { describe, expect, test } from 'vitest'
-import { type EtcdMember, hasEtcd, startEtcd } from '../../../scripts/support/etcd.mjs'
+import { type EtcdMember, startEtcd } from '../../../scripts/support/etcd.mjs'
 import type { EtcdConfig } from '../../../server/config/config.ts'
 import { type Clock, systemClock } from '../../../server/net/clock.ts'
 import { Etcd } from '../../../server/shards/etcd/etcd.ts'
@@ -17,6 +17,7 @@ import { makeCertificates } from '../../server/support/certificates.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { temporaryDirectory } from '../../support/varve.ts'
+import { needsEtcd } from './support/shards.ts'
 
 class HeldClock implements Clock {
   readonly #held = new Map<() => void, number>()
@@ -90,7 +91,7 @@ async function requireLogins({ send }: ReturnType<typeof clientOf>): Promise<voi
 const login = { user: 'varve', password: 'sécret' }
 const cheapHashes = ['--bcrypt-cost', '4']
 
-describe.runIf(skipUnless('etcd', hasEtcd(), 'needs the Debian package etcd-server'))('the client of etcd', () => {
+describe.runIf(skipUnless(...needsEtcd))('the client of etcd', () => {
   test('a lease holds a key, and guards writes until it ends', async () => {
     const { etcd } = clientOf((await started()).endpoints)
     const lease = (await etcd.acquire('lock', 'first', 600)) ?? ''

@@ -61,7 +61,7 @@ function outlookOf(survey: Survey): string | string[] {
   const operation = survey.operation as Operation
   const status = statusOfOperation(operation, survey)
   return (
-    endOf(operation, status)?.state ??
+    endOf(operation, status, survey)?.state ??
     startable(status.moves, survey).map((move) => `${move.sourceId}>${move.targetId}`)
   )
 }
@@ -125,4 +125,10 @@ test('a lost shard can be removed only if it cannot have slots', () => {
   expect(() => remove('s2', { s0: attemptOf(decided(rebalance, surveyOf(map)).moves[1], 'fenced') })).toThrow(
     'earlier move'
   )
+})
+
+test('a removal never ends with a removed shard that has slots', () => {
+  const operation = decided({ kind: 'remove', name: 's1' }, surveyOf(mapWith(16_384, 0)))
+  expect(outlookOf(surveyOf(mapWith(16_384, 0), operation))).toBe('done')
+  expect(outlookOf(surveyOf(mapWith(16_000, 384), operation))).toBe('cancelled')
 })
