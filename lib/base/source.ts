@@ -57,6 +57,8 @@ export type Values = readonly (Buffer | undefined | null)[]
 export interface Source {
   /** The time by which entries have expired, in milliseconds since 1970. */
   readonly nowMs: number
+  /** Set if this source only gives other numbers to the spaces of that one. @internal */
+  readonly original?: Source
   /** Without `wantsValue`, the value of the entry may be empty. */
   get(space: number, key: Uint8Array, wantsValue: boolean): Entry | undefined
   /**

@@ -272,6 +272,7 @@ const otherSpace = new Error('The batch cannot write into the space of the waite
 
 const renumbered = (source: Source, numberOf: (space: number) => number): Source => ({
   nowMs: source.nowMs,
+  original: source,
   get: (space, key, wantsValue) => source.get(numberOf(space), key, wantsValue),
   page: (space, range, limits) => source.page(numberOf(space), range, limits),
   prefetch: (space, keys) => source.prefetch(numberOf(space), keys),

@@ -35,7 +35,7 @@ function observed(request: Request, caller: Caller): Request {
   caller.lastCommand = request.command
   for (const observer of caller.server.observers.admitted) observer.admitted(request, caller)
   if (transaction === undefined || request.command.flags.includes('no_multi')) return request
-  return { ...request, kind: 'answered', reply: enqueue(request, transaction) }
+  return { ...request, kind: 'answered', reply: enqueue(request, transaction, caller) }
 }
 
 function malformed(decoded: Exclude<Single, { kind: 'request' }>): Request {

@@ -21,7 +21,9 @@ import { refusalNamed, refusalText } from '../protocol/refusals.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
 import { subscriptionsOf } from '../services/pubsub/broker.ts'
 import { keyBytesMax } from '../store/store.ts'
+import { slotOf } from '../topology/slots.ts'
 import { movedReply } from './errors.ts'
+import { earlyRefusal } from './slots.ts'
 
 /** The state of the script that makes a call. */
 export interface ScriptOrigin {
@@ -128,7 +130,7 @@ function redirection(command: Command, args: Arguments, caller: Caller): Reply |
   const leader = caller.link.isOnClusterPort ? caller.server.cluster?.ports.movedTo : undefined
   if (leader === undefined || (caller.readsLocally && !command.flags.includes('write'))) return undefined
   const [key] = keysOf(command, args)
-  return key === undefined ? undefined : movedReply(leader, key)
+  return key === undefined ? undefined : (earlyRefusal(command, args, caller) ?? movedReply(leader, slotOf(key)))
 }
 
 /** RESP clients get the same words as from Redis, because they compare them. */

@@ -13,7 +13,7 @@ export function* countKeys(db: Keyspace, execution: { readonly mode: string; uni
   if (few < fewKeys) return few
   const { source, space } = db.workspace.beneath(db.database)
   const { access } = db.caller
-  if (source.count === undefined) return yield* walk(db)
+  if (source.count === undefined || db.ownership?.hasHiddenKeys === true) return yield* walk(db)
   const written = new Map<string, Buffer>()
   for (const write of db.workspace.writes) {
     execution.units++

@@ -4,7 +4,7 @@
 // refuses the write, and it goes to the new leader like the writes after it.
 import type { Caller } from '../commands/base/caller.ts'
 import type { Request } from '../commands/base/command.ts'
-import type { CommandRequest } from '../protocol/description.ts'
+import { type CommandRequest, keysOf } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { withUpgradeAdvice } from './collections.ts'
 import { errorReplyTo, repeatable, replaced } from './errors.ts'
@@ -45,6 +45,9 @@ const needsLeader = ({ kind, command: { flags } }: Request): boolean =>
   kind === 'write' || (kind === 'serve' && flags.includes('write') && !flags.includes('local'))
 
 export function serve(request: Request, caller: Caller, isInTransaction = false): Reply[] | Promise<Reply[]> {
+  const usedSlots = caller.server.activity.crossSlots.begin()
+  usedSlots?.add(request.name === 'SSUBSCRIBE' ? request.args : keysOf(request.command, request.args))
+  usedSlots?.end(request.command)
   const reply = request.command.serve?.(caller, request.args, isInTransaction) as Reply | Promise<Reply>
   if (!(reply instanceof Promise)) return [reply]
   return reply.then(

@@ -4,9 +4,11 @@
 // port, and those that use cluster commands, get MOVED. Clients that declared support for Valkey's REDIRECT error get
 // REDIRECT. All others get READONLY. Clients that use Sentinel cannot act on READONLY, but they retry on a new connection
 // when theirs closes. Shortly after a change of leader, these connections are therefore closed without a reply.
+
 import { NotGranted } from '../auth/access.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { Request } from '../commands/base/command.ts'
+import { SlotError } from '../commands/base/slots.ts'
 import { keysOf } from '../protocol/description.ts'
 import { errorReply, type Reply, unanswered, unknownOutcome } from '../protocol/reply.ts'
 import { type Key, StoreError } from '../store/store.ts'
@@ -25,6 +27,7 @@ export function errorReplyTo({ command, args, ticket }: Request, error: unknown,
 
 /** `key` is the first key of the request; it determines the slot in MOVED. */
 function storeErrorReply(error: unknown, asker: Caller, key?: Key): Reply {
+  if (error instanceof SlotError) return error.reply
   if (error instanceof NotGranted) return errorReply(error.message, 'NOPERM')
   const message = error instanceof Error ? error.message : String(error)
   switch (codeOf(error)) {
@@ -57,13 +60,16 @@ function notLeader(leader: string | undefined, asker: Caller, key?: Key): Reply 
 }
 
 function rejection(leader: string, { isClusterClient, link, knowsRedirect, server }: Caller, key?: Key): Reply {
-  if (isClusterClient || link.isOnClusterPort) return movedReply(server.cluster?.ports.movedTo ?? leader, key)
+  if (isClusterClient || link.isOnClusterPort) {
+    // Clients note the address for the slot, so a request without a key names one of this shard.
+    const slot = key === undefined ? (server.store.shard?.record?.owned[0]?.first ?? 0) : slotOf(key)
+    return movedReply(server.cluster?.ports.movedTo ?? leader, slot)
+  }
   if (knowsRedirect) return errorReply(leader, 'REDIRECT')
   return server.cluster?.watch.isSettling === true ? unanswered : errorReply(leader, 'NOT_LEADER')
 }
 
-export const movedReply = (leader: string, key?: Key): Reply =>
-  errorReply(`${key === undefined ? 0 : slotOf(key)} ${leader}`, 'MOVED')
+export const movedReply = (leader: string, slot: number): Reply => errorReply(`${slot} ${leader}`, 'MOVED')
 
 /** Whether the request was not executed for want of the leader. */
 export const isRefused = (reply: Reply): boolean =>

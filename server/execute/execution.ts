@@ -4,6 +4,7 @@
 // An attempt is *short* if it runs within one call: on the latest state, or on the workspace of a batch. It is given up
 // after a few slices of work, and the request is then run as a *long* one (long-run.ts). Work is counted in units of
 // about a microsecond, so the choice does not depend on the speed of the machine.
+
 import { slotCount } from '../../lib/base/hash.ts'
 import { Fetch, type Page, type PageLimits, type PageRange } from '../../lib/base/source.ts'
 import { isChunked } from '../../lib/collections/head.ts'
@@ -23,15 +24,22 @@ import {
   type Wait,
   wrongType
 } from '../commands/base/keyspace.ts'
+import { checkAllSlots, checkKeys } from '../commands/base/slots.ts'
 import type { Invocation } from '../lua/host.ts'
-import type { Arguments } from '../protocol/description.ts'
+import { type Arguments, keysOf } from '../protocol/description.ts'
 import { headOf, type Shape } from '../protocol/pieces.ts'
 import { arrayReply, errorReply, type Reply, sizeOf, valueReply } from '../protocol/reply.ts'
+import type { UsedSlots } from '../services/cross-slots.ts'
 import type { Executed, ObservedKeyspace } from '../services/observers.ts'
+import { examinedBy, ownedPart } from '../store/owned-keys.ts'
+import { ownershipIn } from '../store/shard-state.ts'
 import { type Entry, type Key, type Range, StoreError } from '../store/store.ts'
 import { isLongChunked, WholeStrings } from '../store/whole-strings.ts'
+import type { Ownership } from '../topology/shards/ownership.ts'
+import { slotOf } from '../topology/slots.ts'
 import { CommandCollections } from './collections.ts'
 import { countKeys } from './counting.ts'
+import { abortMove } from './slots.ts'
 
 /** `snapshot` and `streaming` attempts only read. A `locked` one holds the write lock. */
 export type Mode = 'short' | 'snapshot' | 'streaming' | 'locked'
@@ -79,6 +87,7 @@ export interface Runner {
 
 export function execute(db: DatabaseView, request: Request): Outcome {
   for (const observer of db.caller.server.observers.executing) observer.executing(request, db)
+  db.execution.usedSlots?.add(keysOf(request.command, request.args))
   const { run, inScript = run } = request.command
   try {
     const outcome = ((db.isInScript ? inScript : run) as NonNullable<typeof run>)(db, request.args)
@@ -126,6 +135,8 @@ export function* retrying<Result = Reply>(
 export class Execution implements Executed {
   readonly runner: Runner
   readonly mode: Mode
+  /** No request changes which slots are served. */
+  readonly ownership: Ownership | undefined
   workspace: Workspace
   /** Stores the workspace and replaces it. Only a `locked` attempt has it. */
   flush: (() => Promise<void>) | undefined
@@ -137,6 +148,8 @@ export class Execution implements Executed {
   hits = 0
   misses = 0
   firstWrite = 0
+  /** Set while `varve shards check` counts. */
+  usedSlots: UsedSlots | undefined
   /** The size of its writes and deferred calls. */
   bytes = 0
   #slices = 0
@@ -151,6 +164,7 @@ export class Execution implements Executed {
     this.runner = runner
     this.workspace = workspace
     this.mode = mode
+    this.ownership = runner.caller.server.store.shard && ownershipIn(workspace)
     this.#slicesMax = mode === 'short' ? shortSlicesMax : Number.POSITIVE_INFINITY
   }
 
@@ -194,6 +208,7 @@ export class Execution implements Executed {
   beginRequest(): void {
     this.hits = this.misses = this.bytes = 0
     this.firstWrite = this.workspace.writes.length
+    this.usedSlots = this.runner.caller.server.activity.crossSlots.begin()
   }
 
   /**
@@ -283,6 +298,10 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     return this.execution.workspace
   }
 
+  get ownership(): Ownership | undefined {
+    return this.execution.ownership
+  }
+
   get nowMs(): number {
     return this.caller.server.loadingMs ?? this.workspace.nowMs
   }
@@ -329,6 +348,16 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     this.execution.forget()
   }
 
+  mayLeaveSlot(pattern: Key): boolean {
+    this.execution.usedSlots?.addForeign(pattern)
+    return this.ownership === undefined
+  }
+
+  #checkServed(key: Key): void {
+    const { ownership } = this.execution
+    if (ownership !== undefined && !ownership.serves(slotOf(key))) checkKeys([key], ownership, this.caller)
+  }
+
   readAny(key: Key, wantsValue = true): Entry | undefined {
     const entry = this.getAny(key, wantsValue)
     if (entry !== undefined) this.execution.hits++
@@ -341,6 +370,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
 
   getAny(key: Key, wantsValue = true): Entry | undefined {
     if (!canAccessKey(this.caller.access, key, needs.any)) throw new NotGranted()
+    this.#checkServed(key)
     const entry = this.workspace.get(this.database, key, wantsValue)
     this.execution.units += 1 + (entry === undefined || !wantsValue ? 0 : entry.value.length >>> 10)
     return entry
@@ -349,13 +379,16 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   page(range: PageRange, limits: PageLimits): Page {
     const granted = grantedPart(this.caller.access, range)
     if (granted === undefined) return { entries: [], rest: undefined }
-    const { entries, rest } = this.workspace.page(this.database, granted.part, limits)
+    const { workspace, ownership } = this.execution
+    checkAllSlots(ownership)
+    const { entries, rest } = ownedPart(workspace).page(this.database, granted.part, limits)
     // A page that a script's deletes have emptied took as long as a full one.
-    this.execution.units += rest === undefined ? 10 + entries.length : 10 + limits.entriesMax
+    this.execution.units += rest === undefined ? 10 + entries.length : 10 + examinedBy(limits, ownership)
     return { entries, rest: granted.restAfter(rest) }
   }
 
   count(): Steps<number> {
+    checkAllSlots(this.ownership)
     return countKeys(this, this.execution)
   }
 
@@ -366,6 +399,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
 
   putSilently(key: Key, value: Uint8Array, expiresAt: number | undefined, flags: number): void {
     this.countWrite(canAccessKey(this.caller.access, key, needs.write), key.length + value.length)
+    this.#checkServed(key)
     for (const observer of this.caller.server.observers.putting) observer.putting(key, this)
     this.workspace.put(this.database, key, value, expiresAt, flags)
   }
@@ -398,6 +432,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
 
   delSilently(key: Key): void {
     this.countWrite(canAccessKey(this.caller.access, key, needs.write), key.length)
+    this.#checkServed(key)
     this.workspace.del(this.database, key)
   }
 
@@ -406,11 +441,13 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       canAccessRange(this.caller.access, range, needs.write),
       (range.gte?.length ?? 0) + (range.lt?.length ?? 0)
     )
+    abortMove(this.workspace, 'A client deleted a range of keys or a database.')
     this.workspace.deleteRange(this.database, range)
   }
 
   swap(database: number): void {
     this.countWrite(canAccessRange(this.caller.access, {}, needs.write), 0)
+    abortMove(this.workspace, 'A client swapped two databases.')
     this.workspace.swap(this.database, database)
   }
 

@@ -1,12 +1,14 @@
 // The fast path: answers a run of plain GET or SET requests (protocol/resp-runs.ts) with one call of the store and one
 // buffer of replies. Whether it applies follows from `admit` and the observers, so it knows no single feature.
+
 import type { Caller } from '../commands/base/caller.ts'
 import { missing, ok, type Reply } from '../protocol/reply.ts'
 import { encodeResp } from '../protocol/resp-encoder.ts'
 import { type Run, requestsOf, runItemsMax } from '../protocol/resp-runs.ts'
+import { notServed } from '../store/shard-state.ts'
 import type { Reads } from '../store/store.ts'
 import { admit } from './admit.ts'
-import { forwardRefused } from './dispatch.ts'
+import { dispatchAll, forwardRefused } from './dispatch.ts'
 import { errorReplyTo } from './errors.ts'
 
 const noBytes = Buffer.alloc(0)
@@ -60,6 +62,11 @@ export function answerGets(
 
 /** Returns a reply for each SET of a run that the store has refused. */
 export function refusedSets(run: Run, error: unknown, caller: Caller): Reply[] | Promise<Reply[]> {
+  if (error === notServed)
+    return dispatchAll(
+      requestsOf(run).map((request) => admit(request, caller, 'resp')),
+      caller
+    )
   const requests = requestsOf(run).map((request) => ({ ...admit(request, caller, 'resp'), reply: undefined }))
   return forwardRefused(refuseRun(run, error, caller), () => requests, caller)
 }

@@ -6,7 +6,9 @@
 // fails, they run again, each with its own save.
 //
 // A job that writes waits for the disk outside of the store's queue, and is then decided again, so the writes of other
-// clients overtake it. Those of its own client cannot: a client has one job at a time.
+// clients overtake it. Those of its own client cannot: a client has one job at a time. It waits for the fence of a
+// move in the same way.
+
 import { setImmediate } from 'node:timers/promises'
 import { Fetch, type Source } from '../../lib/base/source.ts'
 import { fetchesMax } from '../../lib/write/decisions.ts'
@@ -16,6 +18,7 @@ import type { Caller } from '../commands/base/caller.ts'
 import { savePostponed } from '../commands/base/collections.ts'
 import { isHeavy, type Request } from '../commands/base/command.ts'
 import { isSteps, type Steps, type Wait } from '../commands/base/keyspace.ts'
+import { fenced, pastFence, refusalOfKeys, SlotError } from '../commands/base/slots.ts'
 import { type Arguments, argument, keysOf, oneKey } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { stepOf } from '../services/sessions/ticket.ts'
@@ -156,8 +159,9 @@ export class Job implements Decision<Reply[]>, LongJob {
       try {
         let reply = request.ticket && session?.check(request.ticket)
         if (reply === undefined) {
-          const outcome = request.reply ?? execute(db, request)
+          const outcome = request.reply ?? slotRefusalOf(db, request) ?? execute(db, request)
           reply = isSteps(outcome) ? yield* outcome : outcome
+          if (db.readyKey === undefined) execution.usedSlots?.end(request.command, db)
           if (db.isWaiting) return [reply]
           if (!db.isContinued || execution.isSpent) savePostponed(db)
           for (const observer of caller.server.observers.executed) observer.executed(execution, caller)
@@ -256,6 +260,7 @@ export class Job implements Decision<Reply[]>, LongJob {
       // The other clients get a turn after a slice of work.
       return this.#isSpent ? setImmediate(replies) : replies
     } catch (obstacle) {
+      if (obstacle === fenced) return Promise.reject(fenced)
       if (obstacle === wantsWrite) return this.#readAsWrite()
       const mayRetry = first.command.flags.includes('script') && fetches < scriptFetchesMax
       if (mayRetry && obstacle instanceof Fetch && !obstacle.isLong) {
@@ -316,6 +321,21 @@ export class Job implements Decision<Reply[]>, LongJob {
     return this.#write()
   }
 
+  async #afterFence(): Promise<Reply[]> {
+    const { caller, first } = this
+    try {
+      return await pastFence(caller, () => {
+        this.#begun = 0
+        checkConnected(caller)
+        return this.#begin()
+      })
+    } catch (error) {
+      if (!(error instanceof SlotError) || first.ticket === undefined) throw error
+      // The later writes of a session can run only once this one has a reply.
+      return new Job([{ ...first, reply: error.reply }], caller).run()
+    }
+  }
+
   /** Turns a failure into replies. The next request of the client must not see what waiters are about to take. */
   async #complete(pending: Promise<Reply[]>): Promise<Reply[]> {
     const { caller } = this
@@ -324,12 +344,16 @@ export class Job implements Decision<Reply[]>, LongJob {
       if (this.#leavesWaiters) await caller.server.waits.served()
       return replies
     } catch (error) {
+      if (error === fenced) return this.#complete(this.#afterFence())
       // If the store refused the job as a whole, it would refuse each request after the same wait.
       const failed = this.#begun === 0 ? this.#requests : this.#requests.slice(0, this.#begun)
       return failed.map((request) => errorReplyTo(request, error, caller))
     }
   }
 }
+
+const slotRefusalOf = ({ ownership, caller }: DatabaseView, { command, args }: Request): Reply | undefined =>
+  ownership && refusalOfKeys(keysOf(command, args), ownership, caller)
 
 const continues = ({ command, args }: Request, next: Request | undefined): boolean =>
   next?.command === command && command.keys === oneKey && compareKeys(argument(args, 0), argument(next.args, 0)) === 0

@@ -4,11 +4,13 @@
 // snapshot then stays the state of the store until its workspace is stored. Reads of other clients go on meanwhile. A
 // request whose reply turns out long begins again too, and sends it in pieces. A program that shares the database ignores
 // the lock: if it changes what the request has read, the request begins again.
+
 import { setImmediate } from 'node:timers/promises'
 import { Fetch, type Source } from '../../lib/base/source.ts'
 import { Workspace } from '../../lib/write/workspace.ts'
 import { isHeavy } from '../commands/base/command.ts'
 import type { Steps } from '../commands/base/keyspace.ts'
+import { fenced } from '../commands/base/slots.ts'
 import type { Supervision } from '../lua/scripts.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { checkDraft } from '../store/drafts.ts'
@@ -99,8 +101,8 @@ class LongRun {
     try {
       return await this.#read(source, 'streaming')
     } catch (error) {
-      // The client has a part of the reply, so an error cannot take its place.
-      caller.link.destroy()
+      // The client has a part of the reply, so an error cannot take its place. A fence is met before the first part.
+      if (error !== fenced) caller.link.destroy()
       throw error
     } finally {
       source.close()

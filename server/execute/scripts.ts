@@ -1,19 +1,21 @@
 // Runs a Lua script. Its calls pass through `admit` and `execute` like the requests of its user, so a new command works in
 // scripts without code here. A short attempt runs the interpreter on this thread, a long one on the worker thread.
 // A long transaction chooses for each of its scripts, because a call from the worker thread costs two switches of threads.
+
 import { Fetch } from '../../lib/base/source.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
 import type { Request } from '../commands/base/command.ts'
 import { isSteps, type Outcome, type Steps } from '../commands/base/keyspace.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import { Exhausted, type HostRequest, type Invocation } from '../lua/host.ts'
-import { acceptsCount, spellingOf } from '../protocol/description.ts'
+import { acceptsCount, keysOf, spellingOf } from '../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, sizeOf } from '../protocol/reply.ts'
 import { ScriptCounts } from '../services/statistics/script-counts.ts'
 import { StoreError } from '../store/store.ts'
 import { admit, commandOf, type ScriptOrigin } from './admit.ts'
 import { type DatabaseView, execute, heldBytesMax, receivedBytesMax, retrying, tooLarge, tooLong } from './execution.ts'
 import { type Popped, withNextKeys } from './read-ahead.ts'
+import { noCluster, ScriptSlots } from './slots.ts'
 
 const logLevels = ['debug', 'debug', 'info', 'warn'] as const
 const logBytesMax = 4_096
@@ -29,6 +31,7 @@ const needsWorker = new Fetch(async () => {}, true)
 export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnly: boolean): Outcome {
   const bytes = bytesOf(invocation.keys) + bytesOf(invocation.args)
   if (bytes > receivedBytesMax) return tooLarge
+  if (outer.ownership !== undefined && invocation.script.flags?.includes('no-cluster') === true) return noCluster
   if (outer.execution.mode === 'short') {
     if (bytes > shortBytesMax) throw tooLong
     return runShort(new Calls(outer, invocation, isReadOnly), invocation)
@@ -128,12 +131,14 @@ class Calls implements ScriptOrigin {
   /** The command that is running, or has just run. */
   last: Request | undefined
   readonly #allowsOom: boolean
+  readonly #slots: ScriptSlots | undefined
   readonly #counts = new ScriptCounts()
 
-  constructor(outer: DatabaseView, { script }: Invocation, isReadOnly: boolean) {
+  constructor(outer: DatabaseView, invocation: Invocation, isReadOnly: boolean) {
+    this.#slots = outer.ownership && new ScriptSlots(outer.ownership, invocation)
     this.db = outer.forScript()
     this.isReadOnly = this.db.isReadOnly = isReadOnly
-    this.#allowsOom = script.flags?.includes('allow-oom') === true
+    this.#allowsOom = invocation.script.flags?.includes('allow-oom') === true
     // The script may start again, and its calls must count once.
     const [{ statistics }, counts] = [outer.caller.server, this.#counts]
     this.db.afterWrite(() => statistics.calledByScript(counts))
@@ -162,7 +167,7 @@ class Calls implements ScriptOrigin {
     const args = request.words.slice(1)
     if (request.type === 'call') {
       const admitted = admit({ name, spelt, args }, caller, this)
-      const { reply } = admitted
+      const reply = admitted.reply ?? this.#slots?.refusalOf(keysOf(admitted.command, args))
       if (reply === undefined) this.last = admitted
       else this.#counts.refused(admitted.command.name, reply)
       // The script may start again, and its refusal must count once.

@@ -2,10 +2,12 @@
 // them one after the other on the same workspace. So a transaction writes one batch, or none if it only reads.
 //
 // Commands that concern the connection or the server are served afterwards, by the member that has the client.
+
 import { isRefusal } from '../auth/permission.ts'
 import type { Caller, Transaction } from '../commands/base/caller.ts'
 import type { Command, Request } from '../commands/base/command.ts'
 import type { Steps } from '../commands/base/keyspace.ts'
+import { fenced } from '../commands/base/slots.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import { busyText } from '../lua/scripts.ts'
 import { keysOf } from '../protocol/description.ts'
@@ -22,9 +24,11 @@ import {
 import { ownCopies } from '../protocol/request.ts'
 import { endAll, isChanged, type Watched, watchesOf } from '../services/watched-keys.ts'
 import { StoreError } from '../store/store.ts'
+import { slotOf } from '../topology/slots.ts'
 import { admit } from './admit.ts'
 import { dispatch, serve } from './dispatch.ts'
 import { DatabaseView, execute, retrying, transactionBytesMax } from './execution.ts'
+import { earlyRefusal } from './slots.ts'
 
 /** The largest size of a transaction's requests, and the approximate size of a request without its arguments. */
 const bytesMax = 64 * 2 ** 20
@@ -33,11 +37,17 @@ const requestBytes = 200
 export const aborted = errorReply('Transaction discarded because of previous errors.', 'EXECABORT')
 const abortedBy = (reason: string): Reply => errorReply(`Transaction discarded because of: ${reason}`, 'EXECABORT')
 
-export function enqueue(request: Request, transaction: Transaction): Reply {
+export function enqueue(request: Request, transaction: Transaction, caller: Caller): Reply {
   const { command, args } = request
   if (command.flags.includes('alone')) {
     transaction.isBroken = true
     return errorReply(`Command not allowed inside a transaction: send ${command.name} by itself`)
+  }
+  // The client of another member gets only the reply of EXEC, which therefore has to be the redirect.
+  const refusal = caller.link.address === '' ? undefined : earlyRefusal(command, args, caller)
+  if (refusal !== undefined) {
+    transaction.isBroken = true
+    return refusal
   }
   transaction.bytes += args.reduce((sum, { length }) => sum + length, requestBytes)
   if (transaction.bytes > bytesMax) {
@@ -109,7 +119,15 @@ export async function transact(
 }
 
 function* runAll(db: DatabaseView, requests: readonly Request[], watched: readonly Watched[]): Steps<Reply> {
-  for (const one of watched) if (isChanged(one, db.workspace.get(one.database, one.key, false))) return missingArray
+  const { ownership } = db
+  for (const one of watched) {
+    if (ownership?.epochOf(one.key) !== one.epoch) return missingArray
+    if (ownership?.serves(slotOf(one.key)) === false) {
+      if (one.epoch === undefined) return missingArray
+      throw fenced
+    }
+    if (isChanged(one, db.workspace.get(one.database, one.key, false))) return missingArray
+  }
   const replies: Reply[] = []
   const heldBytesMax = transactionBytesMax(db.caller)
   const start = db.workspace.writes.length

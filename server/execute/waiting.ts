@@ -3,6 +3,7 @@
 //
 // A wait that the server cannot continue gets no reply, and its connection closes. Clients then send the request again,
 // whereas they would take an empty reply for a timeout, and log an error reply.
+
 import type { Numbers, Outcome, Waiter, Wait as WaitInLine, Work } from '../../lib/waits/waiters.ts'
 import type { Workspace } from '../../lib/write/workspace.ts'
 import { noAccess } from '../auth/access.ts'
@@ -11,6 +12,7 @@ import { refuse } from '../commands/base/arguments.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { Blocking, Request } from '../commands/base/command.ts'
 import type { Wait } from '../commands/base/keyspace.ts'
+import { fenced } from '../commands/base/slots.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import { errorReply, isNil, type Reply, unanswered } from '../protocol/reply.ts'
 import { ownCopies } from '../protocol/request.ts'
@@ -117,6 +119,10 @@ class WaitingRequest implements WaitInLine<Reply>, ClientWait {
     const { job, replyOf } = this.#jobFor(readyKey)
     try {
       return replyOf(job.attempt(workspace))
+    } catch (error) {
+      // The end of the fence wakes all waiters.
+      if (error === fenced) return undefined
+      throw error
     } finally {
       work.units += job.units
     }

@@ -77,6 +77,7 @@ export type ErrorCode =
   | 'MISCONF'
   | 'MOVED'
   | 'TRYAGAIN'
+  | 'CROSSSLOT'
   | 'REDIRECT'
   | 'CLUSTERDOWN'
   | 'NOQUORUM'

@@ -1,7 +1,9 @@
 // Activity: the parts of a server that observe or delay the requests of all its clients.
+
 import { defaultThresholds, type Thresholds } from '../../lib/collections/store.ts'
 import type { DatabaseSummary, Store } from '../store/store.ts'
 import type { Deliveries } from '../topology/deliveries.ts'
+import { CrossSlots } from './cross-slots.ts'
 import { KeyUsage } from './key-usage.ts'
 import { LongStrings } from './long-strings.ts'
 import { Monitors } from './monitors.ts'
@@ -17,6 +19,7 @@ export class Activity {
   readonly pause: Pause
   readonly quota: Quota
   readonly usage: KeyUsage
+  readonly crossSlots: CrossSlots
   readonly longStrings: LongStrings = new LongStrings()
   readonly expiries: Expiries
   readonly notifications: Notifications
@@ -36,6 +39,7 @@ export class Activity {
     this.monitors = new Monitors(timers.nowMs)
     this.pause = new Pause(timers)
     this.quota = new Quota(store)
+    this.crossSlots = new CrossSlots(timers.nowMs)
     this.usage = new KeyUsage(timers.nowMs)
     this.expiries = new Expiries(store, { ...timers, nowMs: () => store.cluster?.time?.clientMs() ?? timers.nowMs() })
     this.notifications = new Notifications(broker, this.expiries, store.cluster, deliveries, store.library?.changes)

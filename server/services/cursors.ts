@@ -6,6 +6,7 @@
 // 2. A new cursor removes the one two steps before it, so that a scan holds at most two.
 // 3. Cursors start at a random number, so a cursor from an earlier process is unknown instead of matching another scan.
 // 4. Cursors stay below 2^53, because some clients store them as doubles.
+// 5. A cursor is unknown once the slots of the shard have changed, because its scan would miss keys.
 
 /** A connection and its user. */
 export interface CursorOwner {
@@ -19,6 +20,8 @@ interface Position extends CursorOwner {
   readonly next: Buffer
   /** The cursor of the previous step. */
   readonly before: string | undefined
+  /** @see Ownership.stamp */
+  readonly stamp: string | undefined
 }
 
 /** The positions of a user or a connection, the least recently used first. */
@@ -45,21 +48,21 @@ export class CursorTable {
   }
 
   /** The key at which the scan continues; undefined if the user has no such cursor. */
-  find({ user }: CursorOwner, cursor: string): Buffer | undefined {
+  find({ user }: CursorOwner, cursor: string, stamp?: string): Buffer | undefined {
     const position = this.#positions.get(cursor)
-    if (position?.user !== user) return undefined
+    if (position?.user !== user || position.stamp !== stamp) return undefined
     this.#remove(position)
     this.#insert(position)
     return position.next
   }
 
   /** Creates a cursor for a scan that continues at `next`. `before` is the cursor of the current request. */
-  add({ id, user }: CursorOwner, next: Buffer, before: string | undefined): string {
+  add({ id, user }: CursorOwner, next: Buffer, before: string | undefined, stamp?: string): string {
     const grandparent = this.#at(this.#at(before)?.before)
     if (grandparent !== undefined) this.#remove(grandparent)
     const cursor = String(++this.#last)
     // The key may be a view into a large buffer, which the copy does not keep in memory.
-    this.#insert({ id, user, cursor, next: Buffer.from(next), before })
+    this.#insert({ id, user, cursor, next: Buffer.from(next), before, stamp })
     while (this.#weight > weightMax) this.#remove(this.#shareToShrink(id).positions.values().next().value as Position)
     return cursor
   }

@@ -1,14 +1,18 @@
 // WatchedKeys: the keys that one connection watches. A key has changed if its entry has another sequence than at WATCH,
-// or if the store has touched its watch (store/watches.ts).
+// if its slot has another epoch, or if the store has touched its watch (store/watches.ts).
+
 import { readEntries } from '../store/reading.ts'
 import { type Entry, type Key, type Reads, StoreError } from '../store/store.ts'
 import type { KeyWatch, Watches } from '../store/watches.ts'
+import type { Ownership } from '../topology/shards/ownership.ts'
 
 export interface Watched {
   readonly database: number
   readonly key: Key
   /** Undefined if the key was missing. */
   readonly sequence: number | undefined
+  /** The epoch of its slot before the key was read; undefined if the store was no shard. */
+  readonly epoch?: number | undefined
   readonly watch: KeyWatch
 }
 
@@ -38,7 +42,13 @@ export class WatchedKeys {
     return this.#keys.size
   }
 
-  async add(keys: readonly Buffer[], database: number, reads: Reads, watches: Watches): Promise<void> {
+  async add(
+    keys: readonly Buffer[],
+    database: number,
+    reads: Reads,
+    watches: Watches,
+    ownership?: Ownership
+  ): Promise<void> {
     const added = new Map<string, Buffer>()
     let bytes = this.#bytes
     for (const key of keys) {
@@ -56,7 +66,8 @@ export class WatchedKeys {
       endAll(watched, watches)
       watched = await read()
     }
-    for (const [i, text] of [...added.keys()].entries()) this.#keys.set(text, watched[i] as Watched)
+    for (const [i, [text, key]] of [...added].entries())
+      this.#keys.set(text, { ...(watched[i] as Watched), epoch: ownership?.epochOf(key) })
     this.#watches = watches
     this.#bytes = bytes
   }

@@ -1,4 +1,5 @@
 // Asynchronous reads of a store, on top of its synchronous sources.
+
 import { setImmediate } from 'node:timers/promises'
 import {
   Fetch,
@@ -9,6 +10,9 @@ import {
   type Source,
   type Steps
 } from '../../lib/base/source.ts'
+import type { Ownership } from '../topology/shards/ownership.ts'
+import { ownedPart } from './owned-keys.ts'
+import { ownershipIn } from './shard-state.ts'
 import { collectionsIn, inTurns, type SnapshotStore } from './snapshot-collections.ts'
 import type { Entry, Key, Pinned, Reads, Snapshot } from './store.ts'
 
@@ -79,11 +83,13 @@ export const readValues = async (reads: Reads, keys: readonly Key[]): Promise<(B
 export class PinnedDatabase implements Pinned {
   readonly #reads: Reads
   readonly #database: number
+  readonly #keys: 'all' | 'owned'
   #source: Promise<Snapshot>
   /** Whether the snapshot must stay, because reads were answered from it. */
   #isUsed = false
 
-  constructor(reads: Reads, database = 0) {
+  constructor(reads: Reads, database = 0, keys: 'all' | 'owned' = 'all') {
+    this.#keys = keys
     this.#reads = reads
     this.#database = database
     this.#source = reads.pin()
@@ -104,6 +110,7 @@ export class PinnedDatabase implements Pinned {
           bytes += entry[0].length + entry[1].length
         }
         rest = page.rest
+        if (rest !== undefined && ownershipIn(source)?.hasHiddenKeys === true) await setImmediate()
       }
       return entries
     })
@@ -111,6 +118,11 @@ export class PinnedDatabase implements Pinned {
 
   getEntries(keys: readonly Key[]): Promise<readonly (Entry | undefined)[]> {
     return this.#read((source) => entriesIn(source, keys, this.#database))
+  }
+
+  /** At the moment of the snapshot. */
+  async ownership(): Promise<Ownership | undefined> {
+    return ownershipIn(await this.#source)
   }
 
   /** The steps may begin a second time. */
@@ -125,7 +137,8 @@ export class PinnedDatabase implements Pinned {
     )
   }
 
-  async #read<Result>(read: (source: Source) => Promise<Result>): Promise<Result> {
+  async #read<Result>(use: (source: Source) => Promise<Result>): Promise<Result> {
+    const read = (source: Source) => use(this.#keys === 'owned' ? ownedPart(source) : source)
     try {
       const result = await read(await this.#source)
       this.#isUsed = true

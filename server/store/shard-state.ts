@@ -39,6 +39,7 @@ export function ownershipAfter(write: Write): Ownership | undefined {
 
 /** Undefined if the store is not a shard in that state. */
 export function ownershipIn(source: OwnedSource): Ownership | undefined {
+  if (source.original !== undefined) return ownershipIn(source.original)
   if (!(source instanceof Workspace)) return source.ownership
   const write = changed.has(source) ? source.writes.findLast(isRecordWrite) : undefined
   return write === undefined ? ownershipIn(source.beneath(systemDatabase).source) : ownershipAfter(write)

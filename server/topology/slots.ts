@@ -21,6 +21,13 @@ export function slotOf(bytes: Uint8Array, start = 0, end: number = bytes.length)
   return to < end && to > from ? hashOf(bytes, from, to) : hashOf(bytes, start, end)
 }
 
+/** Undefined if the keys have several slots, or if there are none. */
+export function commonSlotOf(keys: readonly Uint8Array[]): number | undefined {
+  const slot = keys[0] && slotOf(keys[0])
+  for (let i = 1; i < keys.length; i++) if (slotOf(keys[i] as Uint8Array) !== slot) return undefined
+  return slot
+}
+
 function hashOf(bytes: Uint8Array, start: number, end: number): number {
   let crc = 0
   for (let at = start; at < end; at++)

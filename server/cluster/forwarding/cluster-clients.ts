@@ -53,6 +53,7 @@ export class ClusterClients {
   readonly #freshness: Freshness
   readonly #settling: Settling
   readonly #notices: SentinelNotices
+  readonly #stopFollowingSlots: (() => void) | undefined
   #isDrained = false
   #staleSweeps = 0
 
@@ -77,6 +78,7 @@ export class ClusterClients {
     this.#freshness = new Freshness(context.store.reads, context.onStale)
     this.forwarder = new Forwarder(context)
     this.#settling = new Settling(context)
+    this.#stopFollowingSlots = this.#followSlots()
     const settled = async (): Promise<void> => {
       await Promise.all(this.#notices.formerLeaders.map((id) => this.#settling.wait(id)))
     }
@@ -142,6 +144,19 @@ export class ClusterClients {
   close(): void {
     for (const part of [this.watch, this.relay, this.forwarder, this.ports, this.#settling, this.#notices]) part.close()
     this.deliveries.close()
+    this.#stopFollowingSlots?.()
+  }
+
+  /** This member does not see the writes to slots that have left. A waiter that runs again is redirected. */
+  #followSlots(): (() => void) | undefined {
+    const { store, server } = this.#context
+    let last = store.shard?.ownership
+    return store.shard?.onChange(() => {
+      const before = last
+      last = store.shard?.ownership
+      if (last?.stamp !== before?.stamp) server().trackingTable.invalidateAll()
+      server().waits.wakeAll()
+    })
   }
 
   /**

@@ -106,7 +106,12 @@ export class Forwarder implements Forwarding {
     if (watched.some(({ sequence }) => sequence === undefined)) await store.reads.barrier()
     if (watched.some(isTouched)) return missingArray
     const upTo = watched.length > 0 ? { watchedUpTo: store.watches.applied } : {}
-    const seen = watched.map(({ database, key, sequence = null }) => ({ database, key: Buffer.from(key), sequence }))
+    const seen = watched.map(({ database, key, sequence = null, epoch }) => ({
+      database,
+      key: Buffer.from(key),
+      sequence,
+      epoch
+    }))
     // This member makes the login itself, so the password need not travel.
     const sent = requests.map((request) =>
       request.name === 'AUTH' ? { name: 'AUTH', args: [Buffer.alloc(0)] } : request
@@ -278,8 +283,9 @@ async function executeTransaction(
   const { transaction, server } = caller
   if (transaction?.isBroken !== false) return aborted
   const { watches } = server.store
-  const seen = watched.map(({ database = 0, key, sequence }) => ({
+  const seen = watched.map(({ database = 0, key, sequence, epoch }) => ({
     database,
+    epoch,
     key,
     sequence: sequence ?? undefined,
     watch: watches.begin(database, key)

@@ -30,7 +30,12 @@ export interface ForwardRequest {
   readonly database?: number
   readonly requests: readonly CommandRequest[]
   /** Set for a transaction: its watched keys with the sequences of their entries. `null`: there was no entry. */
-  readonly watched?: readonly { readonly database?: number; readonly key: Buffer; readonly sequence: number | null }[]
+  readonly watched?: readonly {
+    readonly database?: number
+    readonly key: Buffer
+    readonly sequence: number | null
+    readonly epoch?: number | undefined
+  }[]
   /**
    * The sender has seen no change of the watched keys up to this index of the log. Members of varve 0.2.0 neither send
    * nor read it.
@@ -137,6 +142,7 @@ type Fields = {
     | 'args'
     | 'key'
     | 'sequence'
+    | 'epoch'
     | 'kind']?: unknown
 }
 
@@ -160,5 +166,6 @@ const isWatched = (value: unknown): boolean =>
   isObject(value) &&
   isDatabase(value.database) &&
   isBytes(value.key) &&
+  typeof (value.epoch ?? 0) === 'number' &&
   (value.sequence === null || typeof value.sequence === 'number')
 export const isReply = (value: unknown): boolean => isObject(value) && typeof value.kind === 'string'

@@ -1,7 +1,8 @@
 // Keyspace: one database of a workspace, as a command sees it. Its reads are synchronous and see all earlier writes, also
-// those that are not stored yet. It checks the grants of the user and informs the observers.
+// those that are not stored yet. It checks the grants of the user and the slots of the shard, and informs the observers.
 //
 // A command that may take long is a generator. It yields whenever `isSliceOver`, and the helpers below do that for it.
+
 import { Fetch, type Page, type PageLimits, type PageRange, type Pair, type Steps } from '../../../lib/base/source.ts'
 import type { Collection } from '../../../lib/collections/collection.ts'
 import type { CollectionStore } from '../../../lib/collections/store.ts'
@@ -11,6 +12,7 @@ import type { Arguments } from '../../protocol/description.ts'
 import type { Shape } from '../../protocol/pieces.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import type { Entry, Key, Range } from '../../store/store.ts'
+import type { Ownership } from '../../topology/shards/ownership.ts'
 import type { Caller } from './caller.ts'
 
 export type { Steps }
@@ -35,6 +37,8 @@ export interface Keyspace {
   /** Access through it bypasses grants and observers. */
   readonly workspace: Workspace
   readonly database: number
+  /** In the state that the command reads; undefined unless the store is a shard. */
+  readonly ownership: Ownership | undefined
   /** In milliseconds since 1970. Whether an entry has expired depends on `workspace.nowMs`. @see ServerView.loadingMs */
   readonly nowMs: number
   /** About a millisecond of work is done since the last yield. */
@@ -63,6 +67,8 @@ export interface Keyspace {
   getAny(key: Key, wantsValue?: boolean): Entry | undefined
   /** A chunked string as a plain one, and any other entry as it is. `read` and `get` return strings in this way. */
   whole(key: Key, entry: Entry): Entry
+  /** Whether the command may use keys that are made from a pattern, although they need not have the slot of its key. */
+  mayLeaveSlot(pattern: Key): boolean
   /** @see Source.forget */
   forget(): void
   /** The entries that the user may read. */

@@ -10,12 +10,14 @@ import { fetched } from '../../../lib/collections/store.ts'
 import { type Arguments, argument, shownText, wordOf } from '../../protocol/description.ts'
 import { errorReply, ok, type Reply } from '../../protocol/reply.ts'
 import { PinnedDatabase } from '../../store/reading.ts'
+import { ownershipIn } from '../../store/shard-state.ts'
 import { type DecisionView, type Entry, StoreError, systemDatabase } from '../../store/store.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { notANumber, syntaxError } from '../base/expiry.ts'
 import { Refusal } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
+import { checkKeys, pastFence, SlotError } from '../base/slots.ts'
 import { encodeDump } from './dump-format.ts'
 import { MigrateTarget, TargetError } from './migrate-target.ts'
 
@@ -87,7 +89,7 @@ async function run({ host, port, timeoutMs, database, keys, login, words }: Migr
       // A decision fails on a follower, before anything is sent.
       const nowMs = await store.decide({ keys: [], decide: (view) => view.nowMs })
       // A decision could see an entry that is not written yet, and has no sequence of its own.
-      const dumped = await dumpOf(key, caller)
+      const dumped = await pastFence(caller, () => dumpOf(key, key === keys[0] ? keys : [key], caller))
       if (dumped === undefined) continue
       const { entry, payload } = dumped
       if (target === undefined) {
@@ -101,14 +103,15 @@ async function run({ host, port, timeoutMs, database, keys, login, words }: Migr
         .call('RESTORE', key, String(ttlMs), payload, ...replace)
         .then(() => undefined, refusalOf)
       firstRefusal ??= refusal
-      const removed = words.has('COPY') || refusal !== undefined ? ok : await remove(key, entry, caller)
+      const removed =
+        words.has('COPY') || refusal !== undefined ? ok : await pastFence(caller, () => remove(key, entry, caller))
       if (removed !== ok) return removed
     }
     return target === undefined ? { kind: 'simple', text: 'NOKEY' } : (firstRefusal ?? ok)
   } catch (error) {
     if (error instanceof Refusal) return error.reply
     if (error instanceof TargetError) return errorReply(error.message, error.code)
-    if (target === undefined || !(error instanceof StoreError)) throw error
+    if (target === undefined || !(error instanceof StoreError || error instanceof SlotError)) throw error
     // The usual reply would claim that nothing has happened.
     return errorReply(`MIGRATE stopped after it had sent keys: ${error.message}`)
   } finally {
@@ -122,9 +125,15 @@ function refusalOf(error: unknown): Reply {
   throw error
 }
 
-async function dumpOf(key: Buffer, caller: Caller): Promise<{ entry: Entry; payload: Buffer } | undefined> {
+/** A shard has to serve all `checked` keys. */
+async function dumpOf(
+  key: Buffer,
+  checked: Arguments,
+  caller: Caller
+): Promise<{ entry: Entry; payload: Buffer } | undefined> {
   const pinned = new PinnedDatabase(caller.server.store.reads, caller.database)
   try {
+    checkKeys(checked, await pinned.ownership(), caller)
     return await pinned.run(function* (store) {
       const entry = yield* fetched(store, () => store.get(key))
       return entry && { entry, payload: yield* encodeDump(collectionOf(store, key, entry) ?? entry.value) }
@@ -134,9 +143,11 @@ async function dumpOf(key: Buffer, caller: Caller): Promise<{ entry: Entry; payl
   }
 }
 
-async function remove(key: Buffer, { sequence, value, isTyped }: Entry, { server, database }: Caller): Promise<Reply> {
+async function remove(key: Buffer, { sequence, value, isTyped }: Entry, caller: Caller): Promise<Reply> {
+  const { server, database } = caller
   const id = isTyped === true ? idOf(value) : undefined
   const decide = (view: DecisionView): boolean => {
+    checkKeys([key], ownershipIn(view.workspace), caller)
     if (view.get(key)?.sequence !== sequence) return false
     view.del(key)
     if (id !== undefined) {

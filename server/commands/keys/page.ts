@@ -15,7 +15,7 @@
 //
 // Pages are small whatever the size of the range. A client continues from the last key of the previous page. With PIN,
 // the connection keeps the snapshot of this page, and pages with PINNED read the same one. Other pages show the moment
-// at which they are read.
+// at which they are read. A shard shows the slots that it owned at that moment.
 
 import type { Pair, Steps } from '../../../lib/base/source.ts'
 import { collectionOf } from '../../../lib/collections/any.ts'
@@ -40,12 +40,14 @@ import { KeptSnapshot } from '../../services/kept-snapshot.ts'
 import { PinnedDatabase } from '../../store/reading.ts'
 import type { SnapshotStore } from '../../store/snapshot-collections.ts'
 import type { PageLimits } from '../../store/store.ts'
+import { slotOf } from '../../topology/slots.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { syntaxError } from '../base/expiry.ts'
 import { wrongType } from '../base/keyspace.ts'
 import { smallNumberOf, wholeNumberOf } from '../base/number.ts'
 import { invalidCursor } from '../base/scan-options.ts'
+import { checkAllSlots, pastFence, redirectTo } from '../base/slots.ts'
 import { rangeOf } from './range.ts'
 
 const entriesMax = 1_000
@@ -75,10 +77,14 @@ export const page: Command = {
     const { reverse, values, collections, snapshot } = options
     const range = { ...rangeOf(argument(args, 0), argument(args, 1)), reverse, values, collections }
     const database = options.isEncoded ? caller.database : undefined
-    return withSnapshot(caller, snapshot, async (pinned) => {
+    const read = async (pinned: PinnedDatabase): Promise<Reply> => {
       const entries = await pinned.page(range, options, database)
+      const ownership = await pinned.ownership()
+      // An export has to be possible while the target of a fenced move is down.
+      if (snapshot === 'own' || ownership?.isFenced !== true) checkAllSlots(ownership)
       return pinned.run((store) => pageReply(store, entries, options), database)
-    })
+    }
+    return pastFence(caller, () => withSnapshot(caller, snapshot, read))
   }
 }
 
@@ -97,7 +103,7 @@ export const elements: Command = {
     if (args.length > 3 || (form !== undefined && form !== 'RDB' && form !== 'NEWRDB')) return syntaxError
     if (form !== undefined) {
       const place = { database: caller.database, key: Buffer.from(key), cursor: from }
-      return withSnapshot(caller, 'kept', (pinned) => encodedPortion(pinned, place, form === 'NEWRDB'))
+      return withKey(caller, key, (pinned) => encodedPortion(pinned, place, form === 'NEWRDB'))
     }
     function* read(store: SnapshotStore): Steps<Reply> {
       const entry = yield* fetched(store, () => store.getAny(key))
@@ -106,7 +112,7 @@ export const elements: Command = {
       const { elements, cursor } = yield* portionOf(collection, from)
       return arrayReply([integerReply(cursor), elementsReply(elements)])
     }
-    return withSnapshot(caller, 'kept', (pinned) => pinned.run(read))
+    return withKey(caller, key, (pinned) => pinned.run(read))
   }
 }
 
@@ -148,12 +154,19 @@ const piecesReply = (pieces: readonly Uint8Array[]): Reply => arrayReply(pieces.
 const elementsReply = (all: readonly AnyElement[]): Reply =>
   arrayReply(all.flatMap(itemsOf).map((item) => (typeof item === 'number' ? doubleReply(item) : valueReply(item))))
 
+function withKey(caller: Caller, key: Buffer, read: (pinned: PinnedDatabase) => Promise<Reply>): Promise<Reply> {
+  return withSnapshot(caller, 'kept', async (pinned) => {
+    const ownership = await pinned.ownership()
+    return ownership?.owns(slotOf(key)) === false ? redirectTo(slotOf(key), caller, ownership) : read(pinned)
+  })
+}
+
 async function withSnapshot(
   caller: Caller,
   snapshot: Options['snapshot'],
   read: (pinned: PinnedDatabase) => Promise<Reply>
 ): Promise<Reply> {
-  const pin = () => new PinnedDatabase(caller.reads, caller.database)
+  const pin = () => new PinnedDatabase(caller.reads, caller.database, 'owned')
   if (snapshot === 'own') {
     const pinned = pin()
     try {

@@ -30,16 +30,19 @@ export const scan: Command = {
 }
 
 function* scanFrom(db: Keyspace, cursor: string, { count, glob, type }: ScanOptions): Steps<Reply> {
-  const { caller } = db
+  const { caller, ownership } = db
   const { cursors } = caller.server
-  const next = cursor === '0' ? undefined : cursors.find(caller, cursor)
+  const next = cursor === '0' ? undefined : cursors.find(caller, cursor, ownership?.stamp)
   if (next === undefined && cursor !== '0') return errorReply('unknown cursor, start again from 0')
   const { gte, lt } = rangeOfPrefix(glob?.prefix ?? none)
   const from = next !== undefined && (gte === undefined || Buffer.compare(next, gte) > 0) ? next : gte
   const range = { ...(from === undefined ? {} : { gte: from }), ...(lt === undefined ? {} : { lt }) }
   // One more key than requested is read, to learn whether the scan is complete.
   const keys = yield* someKeys(db, { ...range, limit: count + 1 })
-  const on = keys.length <= count ? '0' : cursors.add(caller, keyAfter(keys[count - 1] as Buffer), next && cursor)
+  const on =
+    keys.length <= count
+      ? '0'
+      : cursors.add(caller, keyAfter(keys[count - 1] as Buffer), next && cursor, ownership?.stamp)
   const matching = keys.slice(0, count).filter((key) => glob === undefined || glob.matches(key))
   const found: Buffer[] = type === undefined ? matching : []
   if (type !== undefined)

@@ -1,5 +1,6 @@
 // SORT and SORT_RO: the elements of a list, set or sorted set, ordered by themselves or by the values of other keys, as in
 // Redis. Sorting needs all elements in memory, so their size is limited.
+
 import { collectionOf } from '../../../lib/collections/any.ts'
 import { Hash } from '../../../lib/collections/hash.ts'
 import type { List } from '../../../lib/collections/list.ts'
@@ -12,6 +13,7 @@ import { canAccessRange } from '../../auth/access.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, type Reply, valueOrMissing } from '../../protocol/reply.ts'
 import { keyBytesMax } from '../../store/store.ts'
+import { slotOf } from '../../topology/slots.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
 import { openerOf, store } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
@@ -51,12 +53,25 @@ function optionsOf(db: Keyspace, args: Arguments, mayStore: boolean): Options {
       if (word === 'BY' && !next.includes(star)) options.keepsOrder = true
       else if (!canAccessRange(db.caller.access, {}))
         refuse(`${word} option of SORT denied due to insufficient ACL permissions.`)
+      else if (leavesSlot(next, argument(args, 0)) && !db.mayLeaveSlot(next))
+        refuse(
+          `${word} option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.`
+        )
       if (word === 'BY') options.by = next
       else options.gets.push(next)
       i++
     } else refuse(syntaxError)
   }
   return options
+}
+
+/** The keys of a pattern have a known slot only if its hash tag ends before the star. */
+function leavesSlot(pattern: Buffer, key: Buffer): boolean {
+  const at = pattern.indexOf(star)
+  if (at < 0) return false
+  return (
+    !/^[^{]*\{[^}]+\}/.test(pattern.toString('latin1', 0, Math.min(at, keyBytesMax))) || slotOf(pattern) !== slotOf(key)
+  )
 }
 
 /** The string at the key that has the element in place of the first star, or with `->field` a value of that hash. */

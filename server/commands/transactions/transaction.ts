@@ -1,8 +1,10 @@
 // MULTI, EXEC, DISCARD, WATCH key … and UNWATCH: transactions, as in Redis. execute/transaction.ts queues and executes
 // their requests.
+
 import { allKeys } from '../../protocol/description.ts'
 import { errorReply, ok } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
+import { checkKeys, pastFence } from '../base/slots.ts'
 
 const group = 'transactions'
 
@@ -56,9 +58,17 @@ export const watch: Command = {
   group,
   summary: 'Lets EXEC do nothing if one of these keys is written before it.',
   usage: 'key [key ...]',
-  serve: async ({ transaction, watched, reads, database, server }, keys) => {
+  serve: async (caller, keys) => {
+    const { transaction, watched, reads, database, server } = caller
+    const { shard, watches } = server.store
     if (transaction !== undefined) return errorReply('WATCH inside MULTI is not allowed')
-    await watched.add(keys, database, reads, server.store.watches)
+    const served = async () => {
+      await reads.barrier()
+      checkKeys(keys, shard?.ownership, caller)
+      return shard?.ownership
+    }
+    // If the slot moves before its keys are read, EXEC finds another epoch.
+    await watched.add(keys, database, reads, watches, shard?.ownership && (await pastFence(caller, served)))
     return ok
   }
 }

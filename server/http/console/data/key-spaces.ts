@@ -1,7 +1,9 @@
 // KeySpaces: the data that the view of keys reads, and what its visitor may read of it. A server has its numbered
 // databases, and a directory its named spaces and its indexes.
+
 import type { Source } from '../../../../lib/base/source.ts'
 import type { Access } from '../../../auth/access.ts'
+import { ownedPart } from '../../../store/owned-keys.ts'
 import { onSnapshot } from '../../../store/reading.ts'
 import { databaseIndexes, type Reads } from '../../../store/store.ts'
 import { Refusal } from '../../answer.ts'
@@ -37,6 +39,6 @@ export const databasesOf = (reads: Reads): KeySpaces => ({
   async read(id, work) {
     const database = databaseOf(id)
     await reads.barrier()
-    return onSnapshot(reads, (source) => work(source, database))
+    return onSnapshot(reads, (source) => work(ownedPart(source), database))
   }
 })

@@ -4,12 +4,14 @@
 // 1. A call does a bounded amount of work. It returns `next` unless it has reached the end, also with few items or none.
 // 2. A folder costs at most `countedMax` keys from its first match on. Then the listing seeks past it, and its count is
 //    a lower bound.
+
 import { isEmpty, keyAfter, type Pair, type Range, type Steps } from '../../../../lib/base/source.ts'
 import { fetched } from '../../../../lib/collections/store.ts'
 import { grantedPart } from '../../../auth/access.ts'
 import { rangeOfPrefix } from '../../../commands/keys/scan.ts'
 import type { Glob } from '../../../protocol/glob.ts'
 import { isRedisType } from '../../../protocol/type-names.ts'
+import { ownershipIn } from '../../../store/shard-state.ts'
 import { Refusal } from '../../answer.ts'
 import { bytesIn, type Fields } from '../request.ts'
 import { checkMayRun } from './key-spaces.ts'
@@ -86,7 +88,13 @@ class Listing {
     const part = granted && { ...granted.part, values: false, collections: true }
     const page = part && (yield* fetched(store, () => source.page(space, part, pageLimits)))
     this.#rest = granted?.restAfter(page?.rest)
-    this.#spend(50)
+    // A shard leaves the keys of other slots out of a page, after it has read them.
+    this.#spend(
+      50 +
+        (page?.rest === undefined || ownershipIn(source) === undefined
+          ? 0
+          : pageLimits.entriesMax - page.entries.length)
+    )
     for (const pair of page?.entries ?? []) {
       const [key] = pair
       if (this.#open !== undefined && !startsWith(key, this.#open.prefix)) this.#open = undefined
