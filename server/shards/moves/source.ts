@@ -10,7 +10,7 @@ import { sizeOf } from '../../topology/shards/slot-set.ts'
 import { Brake } from './brake.ts'
 import { decideOnRecord, type MovesContext, putMarker, skewMsMax, skewReason } from './context.ts'
 import type { Duty } from './duty.ts'
-import { type Answer, callNames, type Fence, isSame, nameOf, type Piece, type Receiving } from './messages.ts'
+import { type Answer, callNames, type Fence, isSame, nameOf, type Piece, type Position, type Receiving } from './messages.ts'
 import { isScanned } from './scan.ts'
 import { BrokenStream, MoveStream, type ReadPiece } from './stream.ts'
 
@@ -87,16 +87,21 @@ export class MoveSource {
     const share = isScanned(position) ? 1 : Math.min(0.99, position.scanned / Math.max(1, this.#entries))
     duty.progress = { keys: position.keys, bytes: position.bytes, share }
     if (this.#fence !== undefined) return
-    const lag = duty.context.store.database.history.end.sequence - position.sequence
-    if (!read.isCurrent) return this.#brake.behind(position.sequence - (from ?? position).sequence, lag)
+    if (!read.isCurrent) return this.#brake.behind(position.sequence - (from ?? position).sequence, this.#lagOf(position))
     this.#brake.reset()
     if (!isScanned(position)) await duty.sleep(Math.min(duty.restMs, changesEveryMs))
-    else if (lag <= duty.pieceLimits.entriesMax || ++this.#delays > delaysMax) await this.#commitFence()
+    else await this.#commitFence(position)
   }
 
-  #commitFence(): Promise<void> {
+  #lagOf({ sequence }: Position): number {
+    return this.#duty.context.store.database.history.end.sequence - sequence
+  }
+
+  /** The decision checks the lag itself, because it may have waited for a long write. */
+  #commitFence(position: Position): Promise<void> {
     return this.#duty.change((record, move, view) => {
       if (move.step !== 'copying') return record
+      if (this.#lagOf(position) > this.#duty.pieceLimits.entriesMax && ++this.#delays <= delaysMax) return record
       putMarker(view, { type: 'slotsOut', moveId: move.id, slots: move.slots, shardId: move.targetId })
       return { ...record, move: { ...move, step: 'fenced' } }
     })

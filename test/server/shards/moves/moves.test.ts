@@ -44,12 +44,12 @@ describe('the steps', () => {
       if (moments[0]?.(call) !== true) return call.deliver()
       moments.shift()
       const answer = await call.deliver()
-      elections = Promise.all([shards.replaceLeader('a'), shards.replaceLeader('b')])
+      elections = shards.replaceLeader('a').then(() => shards.replaceLeader('b'))
       await elections
       return answer
     }
     const order = await shards.begin({ bytesPerSecond: 1_000 })
-    while (!shards.steps.includes('a released')) await shards.members.pass(1)
+    await shards.members.until(() => shards.steps.includes('a released'))
     await shards.replaceLeader('a')
     expect([moments, (await shards.end(order))?.outcome]).toEqual([[], 'done'])
     expect([(await shards.stored('a')).keys, (await shards.stored('b')).keys]).toEqual([1, 20])
@@ -145,17 +145,18 @@ describe('the steps', () => {
       'a gap in the log',
       /lacks changes/,
       async ({ shards, a }) => {
-        await a('SET {b}0 new')
-        // The log gives up what its readers need when it becomes too large.
         const store = shards.store('a')
+        const index = store.status().commitIndex + 1
+        for (let i = 0; i < 10; i++) await a('SET {b}0', 'v'.repeat(20_000))
+        // The log gives up what its readers need when it becomes too large.
         store.database.history.context.log.keepFrom(Number.POSITIVE_INFINITY, 'feeds')
-        await shards.members.cutLog(shards.members.node(1), store.status().commitIndex)
+        await shards.members.cutLog(shards.members.node(1), index)
       }
     ]
   ]
 
   test.each(disturbances)('are aborted by %s', async (_, cause, disturb) => {
-    const { shards, a, b } = await filled()
+    const { shards, a, b } = await filled({ engine: { memtableBytes: 2 ** 16 } })
     const held = shards.hold(isSecondPiece)
     const order = await shards.begin()
     const release = await held
@@ -221,14 +222,19 @@ function commandsOf(below: (count: number) => number, serial: number): string[] 
   return [`SELECT ${15 * below(2)}`, ...(ofType[type] ?? []), general[below(12)] ?? 'PING']
 }
 
-/** The times of deliveries differ between two servers, so streams are not dumped. */
+/** The order of fields and the times of deliveries differ between two servers, so hashes and streams are not dumped. */
 async function contentOf(ask: Ask, tag: string): Promise<string[]> {
   const content: string[] = []
   for (const database of [0, 15]) {
     await ask(`SELECT ${database}`)
     for (const key of words(12, (i) => `${tag}${i >> 1}${i & 1}`).split(' ')) {
-      const reads = key.includes('5') ? [`XRANGE ${key} - +`, `XPENDING ${key} g`] : [`DUMP ${key}`]
-      for (const read of [...reads, `PEXPIRETIME ${key}`]) content.push(`${read}: ${await ask(read)}`)
+      const fields = words(99, (i) => `${'m'.repeat(70)}${i}`)
+      const special = new Map([
+        ['1', [`HMGET ${key} ${fields}`, `HLEN ${key}`]],
+        ['5', [`XRANGE ${key} - +`, `XPENDING ${key} g`]]
+      ])
+      const reads = special.get(key.charAt(3)) ?? [`DUMP ${key}`]
+      for (const read of [...reads, `PEXPIRETIME ${key}`]) content.push(`${key}: ${await ask(read)}`)
     }
   }
   return content
