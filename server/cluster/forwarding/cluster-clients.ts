@@ -7,11 +7,12 @@ import type { Caller, ServedCluster } from '../../commands/base/caller.ts'
 import { listensToSentinels, publishSwitch } from '../../commands/cluster/sentinel-events.ts'
 import { isTransferring } from '../../commands/cluster/varve-cluster.ts'
 import type { ClientConnection } from '../../connection/client-connection.ts'
-import type { Broker } from '../../services/pubsub/broker.ts'
+import type { Broker, ChannelKind } from '../../services/pubsub/broker.ts'
 import { Relay } from '../../services/pubsub/relay.ts'
 import { ClusterPorts } from '../../topology/cluster-ports.ts'
 import { Deliveries } from '../../topology/deliveries.ts'
 import { LeaderWatch } from '../../topology/leader-watch.ts'
+import type { ServedShards } from '../../topology/shards/view.ts'
 import type { ForwarderContext } from './context.ts'
 import { Forwarder } from './forwarding.ts'
 import { Freshness } from './freshness.ts'
@@ -19,6 +20,7 @@ import { SentinelNotices } from './sentinel-notices.ts'
 import { Settling } from './settling.ts'
 
 interface ClusterClientsContext extends ForwarderContext {
+  readonly shards?: ServedShards | undefined
   readonly masterName: string
   readonly broker: Broker
   readonly connections: ReadonlyMap<number, ClientConnection>
@@ -51,6 +53,7 @@ export class ClusterClients {
   readonly #freshness: Freshness
   readonly #settling: Settling
   readonly #notices: SentinelNotices
+  readonly #stopFollowingSlots: (() => void) | undefined
   #isDrained = false
   #staleSweeps = 0
 
@@ -75,11 +78,13 @@ export class ClusterClients {
     this.#freshness = new Freshness(context.store.reads, context.onStale)
     this.forwarder = new Forwarder(context)
     this.#settling = new Settling(context)
+    this.#stopFollowingSlots = this.#followSlots()
     const settled = async (): Promise<void> => {
       await Promise.all(this.#notices.formerLeaders.map((id) => this.#settling.wait(id)))
     }
     this.served = {
       view,
+      shards: context.shards,
       settled,
       watch: this.watch,
       ports: this.ports,
@@ -87,6 +92,24 @@ export class ClusterClients {
       relayed: this.relay.counts,
       freshness: this.#freshness
     }
+  }
+
+  /** The server listens. */
+  start(clusterPort: number | undefined): void {
+    const { shards, broker } = this.#context
+    this.ports.start(clusterPort)
+    shards?.start({
+      ports: this.ports,
+      counts: this.relay.counts,
+      deliver: (channel, message) => broker.publish(channel, message),
+      onLoss: () => this.#disconnectSubscribers()
+    })
+  }
+
+  /** Sends the message of a client to the other members. */
+  publish(channel: Buffer, message: Buffer, kind: ChannelKind = 'channels'): void {
+    this.relay.publish(channel, message, kind)
+    if (kind === 'channels') this.#context.shards?.publish(channel, message)
   }
 
   /**
@@ -121,6 +144,19 @@ export class ClusterClients {
   close(): void {
     for (const part of [this.watch, this.relay, this.forwarder, this.ports, this.#settling, this.#notices]) part.close()
     this.deliveries.close()
+    this.#stopFollowingSlots?.()
+  }
+
+  /** This member does not see the writes to slots that have left. A waiter that runs again is redirected. */
+  #followSlots(): (() => void) | undefined {
+    const { store, server } = this.#context
+    let last = store.shard?.ownership
+    return store.shard?.onChange(() => {
+      const before = last
+      last = store.shard?.ownership
+      if (last?.stamp !== before?.stamp) server().trackingTable.invalidateAll()
+      server().waits.wakeAll()
+    })
   }
 
   /**
