@@ -8,8 +8,8 @@ import type { History } from '../../lib/changes/history.ts'
 import { type ChangePage, ChangePages, type PageRequest } from '../../lib/changes/pages.ts'
 import type { WatchedSpace } from '../../lib/changes/subscriptions.ts'
 import { VarveError } from '../../lib/index.ts'
+import { systemSpace } from '../../lib/write/space-records.ts'
 import { moveMarkerKey } from '../topology/shards/moves.ts'
-import { systemSpace } from './databases.ts'
 
 export type { ChangePage }
 

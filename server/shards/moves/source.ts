@@ -10,7 +10,16 @@ import { sizeOf } from '../../topology/shards/slot-set.ts'
 import { Brake } from './brake.ts'
 import { decideOnRecord, type MovesContext, putMarker, skewMsMax, skewReason } from './context.ts'
 import type { Duty } from './duty.ts'
-import { type Answer, callNames, type Fence, isSame, nameOf, type Piece, type Position, type Receiving } from './messages.ts'
+import {
+  type Answer,
+  callNames,
+  type Fence,
+  isSame,
+  nameOf,
+  type Piece,
+  type Position,
+  type Receiving
+} from './messages.ts'
 import { isScanned } from './scan.ts'
 import { BrokenStream, MoveStream, type ReadPiece } from './stream.ts'
 
@@ -87,7 +96,8 @@ export class MoveSource {
     const share = isScanned(position) ? 1 : Math.min(0.99, position.scanned / Math.max(1, this.#entries))
     duty.progress = { keys: position.keys, bytes: position.bytes, share }
     if (this.#fence !== undefined) return
-    if (!read.isCurrent) return this.#brake.behind(position.sequence - (from ?? position).sequence, this.#lagOf(position))
+    if (!read.isCurrent)
+      return this.#brake.behind(position.sequence - (from ?? position).sequence, this.#lagOf(position))
     this.#brake.reset()
     if (!isScanned(position)) await duty.sleep(Math.min(duty.restMs, changesEveryMs))
     else await this.#commitFence(position)
