@@ -24,8 +24,7 @@ async function fill(nodes, entries, valueBytes) {
     async (redis) => {
       const keys = Array.from({ length: Math.min(batch, entries - at) }, (_, i) => `fill:${1e9 + at + i}`)
       const values = randomBytes(keys.length * valueBytes)
-      const sets = keys.map((key, i) => ['set', key, values.subarray(i * valueBytes, (i + 1) * valueBytes)])
-      for (const [error] of await redis.pipeline(sets).exec()) if (error) throw error
+      await redis.mset(keys.flatMap((key, i) => [key, values.subarray(i * valueBytes, (i + 1) * valueBytes)]))
       at += keys.length
       moving += keys.filter(isMoving).length
     }
@@ -100,13 +99,17 @@ async function move([source, target]) {
 }
 
 export function run({ directory, entries, valueBytes = 1_000, count: size = sized(3, 1) }) {
-  return withShards(directory, { count: 2, size }, async (groups) => {
-    const [source, target] = groups
+  let movedKeys
+  const prepare = async (nodes) => {
     console.log(`writing ${(entries * valueBytes) / 1e6} MB`)
-    const movedKeys = await fill(source, entries, valueBytes)
+    movedKeys = await fill(nodes, entries, valueBytes)
+  }
+  return withShards(directory, { count: 2, size, prepare }, async (groups) => {
+    const [source, target] = groups
     // Lets flushes and compactions end.
     await sleep((entries * valueBytes) / 200_000)
     const quiet = await whileWriting(groups, () => sleep(sized(5_000, 100)))
+    console.log('moving the slots')
     const moving = await whileWriting(groups, () => move(groups))
     const steps = stepsOf(source)
     const cpuSeconds = moving.cpuSeconds - (quiet.cpuSeconds * moving.writes) / quiet.writes

@@ -9,8 +9,9 @@ import { UsageError } from './request.mjs'
 /**
  * Runs the work with `count` shards of `size` members, and ends all processes afterwards. The work gets the nodes of each
  * shard, and a function that runs `varve shards`. The first shard has all slots until the work runs `rebalance`.
+ * `prepare` gets its nodes before they become a shard.
  */
-export async function withShards(directory, { count, size }, work) {
+export async function withShards(directory, { count, size, prepare }, work) {
   if (!hasEtcd()) throw new UsageError('This benchmark needs etcd. Install the Debian package etcd-server.')
   const etcd = await startEtcd(join(directory, 'etcd'))
   const config = { shards: { etcd_endpoints: etcd.endpoints } }
@@ -22,6 +23,7 @@ export async function withShards(directory, { count, size }, work) {
     return withNodes(root, add, { size, config })
   }
   const add = async (nodes) => {
+    if (groups.length === 0) await prepare?.(nodes)
     await (groups.push(nodes) === 1 ? shards('init') : shards('add', `127.0.0.1:${nodes.port(1)}`))
     return groups.length < count ? startNext() : work(groups, shards)
   }
