@@ -5,10 +5,11 @@ import { Command, InvalidArgumentError } from 'commander'
 import type { ArchiveSpan, Backup, BackupInfo } from '../../lib/index.ts'
 import type { BackupStatus } from '../backup/backups.ts'
 import { endpointText } from '../net/addresses.ts'
+import { below, folderOfShard } from '../shards/copies/folders.ts'
 import { slotsText } from '../topology/shards/slot-set.ts'
 import { type ShardWire, withServerOrShards } from './copies/connections.ts'
 import { betweenHandovers } from './copies/ownership.ts'
-import { placeOfDirectory, placesIn, unlessMissing } from './copies/places.ts'
+import { placesIn, unlessMissing } from './copies/places.ts'
 import { addClientFlags, type ClientFlags } from './support/address.ts'
 import { addBucketFlags, type BucketFlags, bucketOptionsOf, refuseBucketFlags, spanText } from './support/bucket.ts'
 import { copying, copyingFromServed, type JsonFlag, plural } from './support/copying.ts'
@@ -70,12 +71,13 @@ const summaryOf = ({ id, tables, tablesCopied, bytesCopied }: Backup, place: str
   `backup ${id} in ${place}: ${tablesCopied} of ${plural(tables, 'table')} copied, ${bytesCopied} bytes`
 
 async function backUpDirectory(dir: string, place: string, flags: BackupFlags): Promise<void> {
-  const dest = await placeOfDirectory(dir, place)
+  let dest = place
   const { full, keep, json } = flags
   const bucket = await bucketOptionsOf(dest, flags)
-  const made = await copyingFromServed('backup', dir, (db, options) =>
-    db.backup(dest, { ...options, ...bucket, incremental: full !== true })
-  )
+  const made = await copyingFromServed('backup', dir, (db, options, shard) => {
+    if (shard !== undefined) dest = below(place, folderOfShard(shard))
+    return db.backup(dest, { ...options, ...bucket, incremental: full !== true })
+  })
   if (made === undefined) return
   const pruned =
     keep === undefined ? undefined : await copying('prune', (lib) => lib.pruneBackups(dest, { ...bucket, keep }))

@@ -2,9 +2,8 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { archiveSpans, backups, type ListBackupsOptions } from '../../../lib/index.ts'
-import { recordAt } from '../../shards/copies/directory.ts'
-import { below, folderOfShard, foldersIn, hasCopies, isSet, isShardFolder } from '../../shards/copies/folders.ts'
-import { codeOf, databaseExit, exit, exitCodes } from '../support/exit.ts'
+import { below, foldersIn, hasCopies, isSet, isShardFolder } from '../../shards/copies/folders.ts'
+import { codeOf, exit, exitCodes } from '../support/exit.ts'
 import { isBucketUrl } from '../support/paths.ts'
 
 export const unlessMissing = (error: unknown): undefined => {
@@ -25,13 +24,6 @@ async function contentsOf(place: string, options: ListBackupsOptions): Promise<C
   const hasOwn = hasCopies(folders)
   if (!hasOwn && isSet(place)) return { sets: [place], hasOwn }
   return { sets: folders.filter(isSet).map((name) => below(place, name)), hasOwn }
-}
-
-/** Where the backups of a data directory go. */
-export async function placeOfDirectory(dir: string, place: string): Promise<string> {
-  if (!existsSync(join(dir, 'cluster.json'))) return place
-  const record = await recordAt(dir).catch((error: unknown) => Promise.reject(databaseExit(error)))
-  return record === undefined ? place : below(place, folderOfShard(record))
 }
 
 export const shardPlacesOf = async (set: string, options: ListBackupsOptions): Promise<string[]> =>

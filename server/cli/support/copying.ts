@@ -3,6 +3,8 @@
 import type { Copies } from '../../../lib/database/checkpoint-copies.ts'
 import type { CopyOptions, Database, OpenOptions } from '../../../lib/index.ts'
 import { RequestError, takesRequests, withRequestedCheckpoint } from '../../backup/checkpoint-requests.ts'
+import { recordAt, recordIn } from '../../shards/copies/directory.ts'
+import type { ShardRecord } from '../../topology/shards/record.ts'
 import { codeOf, databaseExit, exit, exitCodes, interruptedExitCode } from './exit.ts'
 import { say } from './output.ts'
 import { Progress } from './progress.ts'
@@ -54,7 +56,7 @@ export function copyingFrom<Result>(
 export function copyingFromServed<Result>(
   title: string,
   dir: string,
-  work: (copies: Copies, options: Required<CopyOptions>) => Promise<Result>
+  work: (copies: Copies, options: Required<CopyOptions>, shard?: ShardRecord) => Promise<Result>
 ): Promise<Result | undefined> {
   return copying(title, async (_, options) => {
     let isMember = false
@@ -64,15 +66,18 @@ export function copyingFromServed<Result>(
       throw error
     })
     if (db !== undefined) return await work(db, options)
-    if (isMember) return await withStoppedMember(dir, (copy) => work(copy, options))
-    return await withRunningServer(dir, options.signal, (copies) => work(copies, options))
+    if (isMember) return await withStoppedMember(dir, async (copy) => work(copy, options, await recordIn(copy)))
+    return await withRunningServer(dir, options.signal, (copies, record) => work(copies, options, record))
   })
 }
 
 // These two are functions of their own, because tsc does not rewrite the `.ts` of an import() in a block that
 // has a `using` declaration.
 
-async function withStoppedMember<Result>(dir: string, work: (copies: Copies) => Promise<Result>): Promise<Result> {
+async function withStoppedMember<Result>(
+  dir: string,
+  work: (copy: Database<Buffer, Buffer>) => Promise<Result>
+): Promise<Result> {
   const { withWorkingCopy } = await import('../../cluster/member/recovery/working-copy.ts')
   return await withWorkingCopy(dir, work)
 }
@@ -80,11 +85,14 @@ async function withStoppedMember<Result>(dir: string, work: (copies: Copies) => 
 async function withRunningServer<Result>(
   dir: string,
   signal: AbortSignal,
-  work: (copies: Copies) => Promise<Result>
+  work: (copies: Copies, record: ShardRecord | undefined) => Promise<Result>
 ): Promise<Result> {
   const { withCopiesOf } = await import('../../../lib/database/checkpoint-copies.ts')
   try {
-    return await withRequestedCheckpoint(dir, signal, (path) => withCopiesOf(path, work))
+    return await withRequestedCheckpoint(dir, signal, async (path) => {
+      const record = await recordAt(path)
+      return withCopiesOf(path, (copies) => work(copies, record))
+    })
   } catch (error) {
     throw error instanceof RequestError ? exit(exitCodes.failed, error.message) : error
   }

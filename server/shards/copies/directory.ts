@@ -29,9 +29,8 @@ export async function recordIn(db: Pick<Database, 'system' | 'path'>): Promise<S
   }
 }
 
-/** A server may have the directory open. */
 export async function recordAt(directory: string): Promise<ShardRecord | undefined> {
-  await using db = await open(directory, { readOnly: true, lock: false })
+  await using db = await open(directory, { readOnly: true })
   return await recordIn(db)
 }
 
@@ -54,7 +53,7 @@ export async function refuseShard(db: Pick<Database, 'system' | 'path'>): Promis
 
 /** Leaves all other errors to the code that opens the directory for writing. */
 export async function refuseShardAt(directory: string): Promise<void> {
-  await using db = await open(directory, { readOnly: true, lock: false }).catch(() => undefined)
+  await using db = await open(directory, { readOnly: true }).catch(() => undefined)
   if (db !== undefined) await refuseShard(db)
 }
 

@@ -1,0 +1,56 @@
+// Import and export at the moments of a move that a test of processes meets only by chance.
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { withShards } from '../../../server/cli/copies/connections.ts'
+import { datasetOfServer } from '../../../server/cli/export/dataset.ts'
+import { withDatasetOfShards } from '../../../server/cli/export/shards.ts'
+import { ShardsTarget } from '../../../server/cli/import/targets/shards.ts'
+import { rangeOf } from '../../../server/cli/support/range.ts'
+import type { Wire } from '../../../server/cli/support/wire.ts'
+import { scratch } from '../../lib/support/databases.ts'
+import { run } from '../cli/support/in-process.ts'
+import { ServedShards } from './support/served-shards.ts'
+
+const upper = [[8192, 16383]] as const
+
+test('slots move after an import has read the map, between the snapshots of an export, and after them', async () => {
+  const site = await ServedShards.start({ a: 2, b: 2 })
+  const { map, port } = site.leader('a')
+  const keys = Array.from({ length: 2_500 }, (_, i) => `key${1_000 + i}`)
+  await withShards({ host: '127.0.0.1', port }, map, async (shards) => {
+    const target = new ShardsTarget(map, shards)
+    await site.move('a', 'b', upper)
+    for (const key of keys.slice(50)) target.send({ line: 0, key, value: '123' })
+    for (const [line, text] of [...'123'].entries())
+      for (const key of keys.slice(0, 50))
+        target.send({ line, words: ['APPEND', key, text].map((word) => Buffer.from(word)) })
+    await target.settled()
+    expect([target.failure, target.stored]).toEqual([undefined, 2_600])
+
+    const range = rangeOf({})
+    const pins: ReturnType<typeof datasetOfServer>[] = []
+    const take = (wire: Wire) => datasetOfServer(wire, { database: 0, space: undefined, range })
+    // In the first attempt, neither snapshot has the slots that move.
+    const pin = (wire: Wire) => {
+      const moved = pins.length === 1 ? pins[0]?.then(() => site.move('b', 'a', upper)) : undefined
+      const pinned = Promise.resolve(moved).then(() => take(wire))
+      pins.push(pinned)
+      return pinned
+    }
+    const entries: string[] = []
+    await withDatasetOfShards(shards, range, pin, async ({ open }) => {
+      await site.move('a', 'b', upper)
+      for await (const page of (await open(0))(range)) entries.push(...page.map(({ key, value }) => `${key}=${value}`))
+    })
+    expect([pins.length, entries]).toEqual([4, keys.map((key) => `${key}=123`)])
+  })
+
+  const [file, follower] = [
+    join(scratch(), 'all.csv'),
+    ['--host', '127.0.0.1', '--port', String(site.member('b', 2).port)]
+  ]
+  writeFileSync(file, 'key,value\na,1\nb,2\n')
+  for (const command of ['import', 'export']) expect(await run([command, file, ...follower])).toMatchObject({ code: 0 })
+  expect(readFileSync(file, 'utf8').match(/^\w+/gm)).toEqual(['key', 'a', 'b', ...keys])
+})
