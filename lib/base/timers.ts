@@ -47,3 +47,7 @@ const ofJavaScript: Timers = {
 
 /** The timers of this copy of the module. The simulator replaces them with Object.assign. */
 export const timers: Timers = { ...(about.hasTimers ? ofTheLoop : ofJavaScript) }
+
+/** @see Timers.after */
+export const sleep = (ms: number, keepsAlive = false): Promise<void> =>
+  new Promise((resolve) => void timers.after(ms, resolve, keepsAlive))

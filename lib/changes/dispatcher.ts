@@ -7,7 +7,7 @@
 // 3. For that, the log keeps the records from `#older` on. Every queued operation lies after this mark.
 // 4. An error ends all subscriptions. Each reader then reads the log itself, and meets the error if it concerns it.
 
-import { type Timer, timers } from '../base/timers.ts'
+import { sleep, type Timer, timers } from '../base/timers.ts'
 import type { Turn } from '../read/turn.ts'
 import { type Logged, sizeOf } from './cursor.ts'
 import { type ChangeSource, type LogReader, type Position, type Slice, waitMs } from './source.ts'
@@ -32,8 +32,6 @@ const operationBytes = 256
 const gatherMs = 2
 /** For how long the sync of such slices is put off. */
 const syncDelayMs = 100
-
-const pause = (ms: number): Promise<void> => new Promise((resolve) => void timers.after(ms, resolve))
 
 export class Dispatcher {
   readonly source: ChangeSource
@@ -143,7 +141,7 @@ export class Dispatcher {
       await this.turn.answer(undefined, 4)
     }
     if (!slice.isLast) return this.turn.answer(undefined, 16)
-    if (concerned.size === 0 && slice.operations.length > 0) await pause(gatherMs)
+    if (concerned.size === 0 && slice.operations.length > 0) await sleep(gatherMs)
     if (this.#reader !== reader) return
     this.#waiting ??= this.source.wait(slice.sequence).finally(() => {
       this.#waiting = undefined

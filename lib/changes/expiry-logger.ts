@@ -3,7 +3,7 @@
 // path of writes, and keeps a schedule (expiry-schedule.ts).
 
 import { toVarveError } from '../base/errors.ts'
-import { timers } from '../base/timers.ts'
+import { sleep, timers } from '../base/timers.ts'
 import type { Batch } from '../bytes/batch.ts'
 import { storedKey } from '../bytes/codec.ts'
 import { everything } from '../indexes/spans.ts'
@@ -54,7 +54,7 @@ export class ExpiryLogger {
       } catch (error) {
         if (closing.signal.aborted) return
         emit('background-error', { what: 'logging expiries', error: toVarveError(error) })
-        await pause(retryMs)
+        await sleep(retryMs)
       }
     }
   }
@@ -72,7 +72,7 @@ export class ExpiryLogger {
         const due = await store.page({ space: systemSpace, span: dueSpan(nowMs) }, stepEntries)
         store.context.checkOpen()
         await Promise.all(this.#step(cursor, due))
-        await (due.length > 0 || !cursor.isAtEnd ? turn.spend(stepEntries) : pause(pollMs))
+        await (due.length > 0 || !cursor.isAtEnd ? turn.spend(stepEntries) : sleep(pollMs))
       }
     } finally {
       cursor.close()
@@ -163,5 +163,3 @@ const writerOf = (batch: Batch): ScheduleWriter => ({
   del: (key) => batch.del(systemSpace, key),
   deleteRange: ({ gte, lt }) => batch.deleteRange(systemSpace, gte, lt)
 })
-
-const pause = (ms: number): Promise<void> => new Promise((resolve) => void timers.after(ms, resolve))

@@ -3,7 +3,7 @@
 import { hostname } from 'node:os'
 import native from '#native'
 import { lockAdvice, VarveError } from '../base/errors.ts'
-import { timers } from '../base/timers.ts'
+import { sleep, timers } from '../base/timers.ts'
 import { join, lockName, parentOf } from './files.ts'
 import type { Disk } from './fs.ts'
 
@@ -45,7 +45,7 @@ export async function lockDirectory(
       if (!(error instanceof VarveError) || error.code !== 'VARVE_LOCKED') throw error
       if (isLast) throw locked(directory, error)
     }
-    await new Promise<void>((resolve) => timers.after(Math.min(lockPauseMs, timeoutMs), resolve, true))
+    await sleep(Math.min(lockPauseMs, timeoutMs), true)
   }
 }
 

@@ -2,7 +2,7 @@
 // It never blocks the event loop.
 
 import type { Emit } from '../base/events.ts'
-import { timers } from '../base/timers.ts'
+import { sleep, timers } from '../base/timers.ts'
 import type { Scheduler } from '../compaction/scheduler.ts'
 import { limits } from '../options/options.ts'
 import type { Turn } from '../read/turn.ts'
@@ -90,7 +90,7 @@ export class Backpressure {
 
   #slow(): Promise<void> | undefined {
     const ms = Math.floor(this.#paidUntilMs - timers.nowMs())
-    return ms < 1 ? undefined : new Promise((resolve) => timers.after(ms, resolve, true))
+    return ms < 1 ? undefined : sleep(ms, true)
   }
 
   async #stall(): Promise<void> {

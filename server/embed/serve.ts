@@ -4,7 +4,7 @@ import type { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { invalid, VarveError } from '../../lib/base/errors.ts'
-import { timers } from '../../lib/base/timers.ts'
+import { sleep } from '../../lib/base/timers.ts'
 import { Client } from '../client/client.ts'
 import type { KeyEncoding, KeyOf, ValueEncoding, ValueOf } from '../client/encoding.ts'
 import { realEnvironment } from '../client/environment.ts'
@@ -186,7 +186,7 @@ export class EmbeddedServer {
     this.#closed ??= this.#closeClients().then(() => {
       this.#stopping.abort()
       // BullMQ cannot close a connection while ioredis waits to connect again, which takes one timer (ioredis.ts).
-      return this.#ended.finally(() => new Promise<void>((resolve) => timers.after(2, resolve, true)))
+      return this.#ended.finally(() => sleep(2, true))
     })
     return this.#closed
   }

@@ -3,7 +3,7 @@
 // directory again in the same way, and repeat their unanswered calls in order. The owner has written none of these,
 // unless its thread was terminated.
 
-import { timers } from '../../base/timers.ts'
+import { sleep, timers } from '../../base/timers.ts'
 import { type Database, type ErrorCode, type OpenOptions, open, VarveError } from '../../index.ts'
 import { settingsOf } from '../../options/options.ts'
 import type { Inner } from './iterators.ts'
@@ -179,6 +179,6 @@ async function ownOrAttach(path: string, options: OpenOptions): Promise<Opened> 
     }
     const holder = Number(/, by process (\d+) /.exec(locked.message)?.[1] ?? process.pid)
     if (timers.nowMs() - startMs >= Math.max(lockTimeoutMs, holder === process.pid ? waitMsMax : 0)) throw locked
-    await new Promise<void>((resolve) => timers.after(pauseMs, resolve, true))
+    await sleep(pauseMs, true)
   }
 }

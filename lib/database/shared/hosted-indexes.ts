@@ -4,7 +4,7 @@
 // it has, or until the other process has declared all functions of the owner. That process then becomes the owner.
 
 import { VarveError } from '../../base/errors.ts'
-import { timers } from '../../base/timers.ts'
+import { sleep } from '../../base/timers.ts'
 import { Definition, fieldEncodings } from '../../indexes/definition.ts'
 import { IndexedSpace } from '../../indexes/indexed-space.ts'
 import type { LiveIndex } from '../../indexes/live-index.ts'
@@ -58,7 +58,7 @@ export class HostedIndexes {
       const isAble = lacking === undefined && from.rank !== ranks.unable
       if (isAble && waitedMs > 0) from.takeOver()
       if (!isAble && waitedMs >= this.#parts.settings.ownerTimeoutMs) throw noOwnerFor(index, lacking)
-      await new Promise<void>((resolve) => timers.after(pauseMs, resolve))
+      await sleep(pauseMs)
     }
     return undefined
   }

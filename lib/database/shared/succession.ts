@@ -4,7 +4,7 @@
 import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { type EventName, published, warnIfUnheard } from '../../base/events.ts'
-import { timers } from '../../base/timers.ts'
+import { sleep, timers } from '../../base/timers.ts'
 import { join, restoringName } from '../../disk/files.ts'
 import { Disk } from '../../disk/fs.ts'
 import type { OpenOptions } from '../../options/options.ts'
@@ -38,7 +38,6 @@ const guestDeferMs = 1_000
 /** Closing waits for a connection that has begun. */
 const connectMsMax = 2_000
 
-const pause = (ms: number): Promise<void> => new Promise((resolve) => void timers.after(ms, resolve, true))
 const isTaken = ({ code }: VarveError): boolean => code === 'VARVE_LOCKED' || code === 'VARVE_OWNER_TIMEOUT'
 
 export class Succession {
@@ -80,7 +79,7 @@ export class Succession {
     const { directory, settings, recovered } = this.#context
     const limitMs = settings.lockTimeoutMs || settings.ownerTimeoutMs
     const ownFromMs = this.#ownFromMs(false)
-    for (let endMs = timers.nowMs() + limitMs; ; await pause(pausesMs.locked)) {
+    for (let endMs = timers.nowMs() + limitMs; ; await sleep(pausesMs.locked, true)) {
       try {
         const isConnected = await this.#connect()
         if (isConnected && settings.errorIfExists)
@@ -125,7 +124,7 @@ export class Succession {
       try {
         await this.#checkPlace()
         if (await this.#connect()) return
-        if (timers.nowMs() < ownFromMs || this.#isClosed) await pause(pausesMs.locked)
+        if (timers.nowMs() < ownFromMs || this.#isClosed) await sleep(pausesMs.locked, true)
         else await this.#own({ createIfMissing: false, errorIfExists: false })
       } catch (cause) {
         const error = cause as VarveError
@@ -136,7 +135,7 @@ export class Succession {
         const isLate = timers.nowMs() - startMs >= limitMs
         if (isLate && error.code === 'VARVE_LOCKED') this.refusal = error
         if (isLate && !outbox.isNeeded) return
-        await pause(isTaken(error) && !isLate ? pausesMs.locked : pausesMs.failed)
+        await sleep(isTaken(error) && !isLate ? pausesMs.locked : pausesMs.failed, true)
       }
     }
   }
