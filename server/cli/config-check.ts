@@ -24,7 +24,7 @@ export const checkSubcommand = (): Command =>
       const { parseConfig } = await import('../config/load.ts')
       const result = parseConfig(textOf(file), file)
       const faults = result.ok ? [] : result.faults
-      const notes = result.ok ? [...result.notes, ...peersNotes(result)] : []
+      const notes = result.ok ? [...result.notes, ...peersNotes(result), ...etcdNotes(result, file)] : []
       if (json) printJson({ ok: result.ok, file, faults, notes })
       else {
         for (const line of [...faults, ...notes]) say(line)
@@ -37,6 +37,25 @@ export const checkSubcommand = (): Command =>
 function peersNotes(effective: Effective): string[] {
   const fault = peersFault(effective)
   return fault === undefined ? [] : [`Without VARVE_PEERS, varve serve refuses this file: ${fault}`]
+}
+
+/** The environment of the server can add what is missing here, too. */
+function etcdNotes({ config }: Effective, file: string): string[] {
+  const { endpoints, user, ca, cert } = config.shards.etcd
+  if (endpoints.length === 0)
+    return (user ?? ca ?? cert) === undefined
+      ? []
+      : ['Without shards.etcd_endpoints, the other settings for etcd have no effect.']
+  const peerUrl = endpoints.find((url) => url.endsWith(':2380'))
+  return [
+    config.peers.length === 0 &&
+      'Without peers, this server cannot become a shard. A shard of one member lists only itself there.',
+    peerUrl !== undefined && `${peerUrl} has the usual port between the members of etcd. That for clients is 2379.`,
+    user !== undefined &&
+      endpoints.some((url) => url.startsWith('http:')) &&
+      'With http://, the password for etcd is sent in plain text.',
+    `etcd was not contacted. "varve doctor -f ${file}" tries it.`
+  ].filter((note) => note !== false)
 }
 
 interface PrintFlags {

@@ -305,6 +305,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server/topology'
   ],
   'server/cli': [
+    'server/shards/etcd',
     'server/embed',
     'lib',
     'lib/base',

@@ -20,6 +20,15 @@ export const certsCommand = (): Command =>
     .argument('[hosts...]', 'host names and IP addresses at which the servers are reached')
     .option('--member <id>', 'make member-<id>.pem for the member with this node.id, instead of cert.pem for all')
     .addOption(new Option('--client <name>', 'make client-<name>.pem for a client').conflicts('member'))
+    .addOption(
+      new Option(
+        '--shard <name>',
+        'make shard-<name>.pem for a shard, or shard-<name>-member-<id>.pem with --member'
+      ).conflicts('client')
+    )
+    .addOption(
+      new Option('--etcd-client', 'make etcd-client.pem for shards.etcd_cert').conflicts(['member', 'client', 'shard'])
+    )
     .option('--renew', 'replace the certificate and keep its key; without hosts, keep those too')
     .option('--days <n>', 'days until the certificate expires, at the latest with its CA', parseDays, defaultDays)
     .option('--json', 'print the result as one line of JSON')
@@ -28,6 +37,7 @@ export const certsCommand = (): Command =>
       examples(
         'varve certs ./certs localhost 127.0.0.1',
         'varve certs ./certs db4.example.com 10.0.1.14 --member 4',
+        'varve certs ./certs b1.example.com --shard b --member 1',
         'varve certs ./certs --client ann',
         'varve certs ./certs --renew',
         'varve certs ./certs'
@@ -36,7 +46,11 @@ export const certsCommand = (): Command =>
     .action(async (dir: string, hosts: string[], { json, ...flags }: CertsFlags) => {
       const { certify, listCertificates } = await import('./directory.ts')
       try {
-        if (hosts.length > 0 || flags.renew || (flags.member ?? flags.client) !== undefined) {
+        if (
+          hosts.length > 0 ||
+          flags.renew ||
+          (flags.member ?? flags.client ?? flags.shard ?? flags.etcdClient) !== undefined
+        ) {
           printIssued(certify(dir, { ...flags, hosts }), json)
         } else printList(dir, listCertificates(dir), json)
       } catch (error) {

@@ -13,9 +13,11 @@ import { type Authority, hostsOf, issue, newAuthority, newKey } from './issue.ts
 
 export interface Request {
   readonly hosts: readonly string[]
-  /** Without `member` and `client`, the certificate is cert.pem, which all members can share. */
+  /** Without any of the next four, the certificate is cert.pem, which all members can share. */
   readonly member?: string | undefined
   readonly client?: string | undefined
+  readonly shard?: string | undefined
+  readonly etcdClient?: boolean | undefined
   readonly days: number
   readonly renew?: boolean | undefined
 }
@@ -47,7 +49,9 @@ export function certify(directory: string, request: Request): Issued {
   const [ca, caKey] = [join(directory, 'ca.pem'), join(directory, 'ca-key.pem')]
   if (request.renew && !existsSync(file)) throw refusal(`There is no ${file} to renew. Leave out --renew to make it.`)
   if (!request.renew && existsSync(file)) {
-    throw refusal(`${file} exists. Renew it with --renew, or make another certificate with --member or --client.`)
+    throw refusal(
+      `${file} exists. Renew it with --renew, or make another certificate with --shard, --member or --client.`
+    )
   }
   if (!request.renew && existsSync(keyFile)) {
     throw refusal(`${keyFile} exists without ${file}. varve never replaces a key: move it away first.`)
@@ -80,23 +84,31 @@ export function listCertificates(directory: string): Described[] {
 }
 
 /** Members accept a certificate whose common name is a member's name, so that of a client is never a bare name. */
-function holderOf({ member, client }: Request): { stem: string | undefined; commonName: string } {
-  const name = member ?? client
-  if (name === undefined) return { stem: undefined, commonName: 'varve' }
-  if (!/^\w[\w.@-]{0,49}$/.test(name) || name.endsWith('-key')) {
-    throw refusal(
-      `"${name}" cannot name a certificate. Use up to 50 letters, digits and "_.@-", without "-key" at the end.`
-    )
-  }
-  return member === undefined
-    ? { stem: `client-${name}`, commonName: `client ${name}` }
-    : { stem: `member-${name}`, commonName: name }
+function holderOf({ member, client, shard, etcdClient }: Request): {
+  stem: string | undefined
+  commonName: string | undefined
+} {
+  for (const name of [member, client, shard]) if (name !== undefined) checkName(name)
+  // With logins, the JSON gateway of etcd refuses a certificate that has a common name.
+  if (etcdClient) return { stem: 'etcd-client', commonName: undefined }
+  if (client !== undefined) return { stem: `client-${client}`, commonName: `client ${client}` }
+  // The ids of members repeat in each shard, so only the hosts identify this one.
+  if (shard !== undefined)
+    return { stem: `shard-${shard}${member === undefined ? '' : `-member-${member}`}`, commonName: `shard ${shard}` }
+  return { stem: member && `member-${member}`, commonName: member ?? 'varve' }
 }
 
-function checkHosts(hosts: readonly string[], { client }: Request): void {
-  if (client !== undefined && hosts.length > 0)
-    throw refusal('The certificate of a client has no hosts. Leave them out.')
-  if (client === undefined && hosts.length === 0) {
+function checkName(name: string): void {
+  if (/^\w[\w.@-]{0,49}$/.test(name) && !name.endsWith('-key')) return
+  throw refusal(
+    `"${name}" cannot name a certificate. Use up to 50 letters, digits and "_.@-", without "-key" at the end.`
+  )
+}
+
+function checkHosts(hosts: readonly string[], { client, etcdClient = false }: Request): void {
+  const isClient = client !== undefined || etcdClient
+  if (isClient && hosts.length > 0) throw refusal('The certificate of a client has no hosts. Leave them out.')
+  if (!isClient && hosts.length === 0) {
     throw refusal('List the host names and IP addresses at which the server is reached, such as localhost 127.0.0.1.')
   }
   const wrong = hosts.find((host) =>
@@ -161,7 +173,7 @@ function writeCertificate(file: string, certificate: X509Certificate): void {
 
 const describe = (file: string, certificate: X509Certificate): Described => ({
   file,
-  name: /^CN=(.*)$/m.exec(certificate.subject)?.[1] ?? '',
+  name: /^CN=(.*)$/m.exec(certificate.subject)?.[1] ?? /^O=(.*)$/m.exec(certificate.subject)?.[1] ?? '',
   hosts: hostsOf(certificate),
   expires: new Date(certificate.validTo).toISOString()
 })

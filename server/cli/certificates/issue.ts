@@ -19,7 +19,7 @@ export interface Authority {
 }
 
 export interface Subject {
-  readonly commonName: string
+  readonly commonName: string | undefined
   /** The DNS names and IP addresses of a server. Empty for a client, whose certificate no server can use. */
   readonly hosts: readonly string[]
   readonly key: KeyObject
@@ -29,6 +29,7 @@ const dayMs = 86_400_000
 /** A certificate is valid from a day ago, for machines whose clock is behind. */
 const backdatingMs = dayMs
 const commonNameId = '2.5.4.3'
+const organizationId = '2.5.4.10'
 
 export const newKey = (): KeyObject => generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey
 
@@ -133,11 +134,11 @@ const addressOf = (ip: string): string => (isIP(ip) === 6 ? new URL(`http://[${i
 /** RFC 5280 forbids fractions of a second. */
 const wholeSecond = (ms: number): Date => new Date(ms - (ms % 1000))
 
-function nameOf(commonName: string): x509.Name {
-  const value = new x509.AttributeValue({ utf8String: commonName })
-  return new x509.Name([
-    new x509.RelativeDistinguishedName([new x509.AttributeTypeAndValue({ type: commonNameId, value })])
-  ])
+/** A subject must not be empty, so one without a common name has an organization. */
+function nameOf(commonName: string | undefined): x509.Name {
+  const type = commonName === undefined ? organizationId : commonNameId
+  const value = new x509.AttributeValue({ utf8String: commonName ?? 'varve' })
+  return new x509.Name([new x509.RelativeDistinguishedName([new x509.AttributeTypeAndValue({ type, value })])])
 }
 
 const extension = (extnID: string, value: object, critical = false): x509.Extension =>

@@ -1,6 +1,6 @@
 // `varve doctor [dir]`: checks the machine and a data directory for problems. It writes nothing except one temporary
 // file, which measures the speed of the disk. `varve doctor <url>` checks a server of Redis before a move to varve,
-// or a bucket.
+// or a bucket. With the configuration of a server, it checks its data directory and its etcd.
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { Command, InvalidArgumentError, Option } from 'commander'
@@ -8,15 +8,17 @@ import { endpointText } from '../../net/addresses.ts'
 import { refuseOptions, type SourceFlags, sourceOf, sourceOptions } from '../import/redis/live/source.ts'
 import { addBucketFlags, type BucketFlags, bucketOptionsOf, refuseBucketFlags } from '../support/bucket.ts'
 import { refuseOtherStore } from '../support/directory.ts'
-import { databaseExit, exitCodes, messageOf } from '../support/exit.ts'
+import { databaseExit, exit, exitCodes, messageOf } from '../support/exit.ts'
 import { examples, print, printJson } from '../support/output.ts'
 import { isBucketUrl } from '../support/paths.ts'
+import { effectiveConfig } from '../support/server-config.ts'
 import { isServerUrl } from '../support/server-url.ts'
 import { databaseFindings } from './database.ts'
 import { bad, type Finding } from './finding.ts'
 import { machineFindings } from './machine.ts'
 
 interface DoctorFlags extends SourceFlags, BucketFlags {
+  readonly file?: string
   readonly sample?: number
   readonly json?: boolean
 }
@@ -37,6 +39,7 @@ export function doctorCommand(): Command {
       'data directory, s3://bucket/prefix, or redis[s]://[user@]host[:port] with VARVE_SOURCE_PASSWORD',
       './data'
     )
+    .option('-f, --file <config.yaml>', 'check the data directory and the etcd of this configuration')
     .option('--json', 'print the result as one line of JSON')
     .addHelpText(
       'after',
@@ -44,6 +47,7 @@ export function doctorCommand(): Command {
         'varve doctor',
         'varve doctor /var/lib/varve',
         'varve doctor ./data --json',
+        'varve doctor -f server/server1.yaml',
         'varve doctor s3://bucket/orders',
         'varve doctor redis://cache.internal:6379 --sample all'
       )
@@ -51,10 +55,10 @@ export function doctorCommand(): Command {
   for (const option of serverOptions()) command.addOption(option)
   return command.action(async (place: string, flags: DoctorFlags) => {
     if (!isBucketUrl(place)) refuseBucketFlags(flags)
-    const result = await (isBucketUrl(place) ? checkBucket : isServerUrl(place) ? checkServer : checkDirectory)(
-      place,
-      flags
-    )
+    if (flags.file !== undefined && command.args.length > 0)
+      throw exit(exitCodes.usage, 'The configuration names the directory. Leave out either --file or the argument.')
+    const check = isBucketUrl(place) ? checkBucket : isServerUrl(place) ? checkServer : checkDirectory
+    const result = await (flags.file === undefined ? check(place, flags) : checkConfigured(flags.file, flags))
     const isBad = result.findings.some(({ state }) => state === 'bad')
     if (flags.json) printJson({ ok: !isBad, ...result })
     else for (const finding of result.findings) print(lineOf(finding))
@@ -85,6 +89,13 @@ async function checkDirectory(dir: string, flags: DoctorFlags): Promise<Result> 
   if (refusal) findings.push(bad('database', refusal))
   else if (existsSync(path)) findings.push(...(await databaseFindings(path)))
   return { directory: path, findings }
+}
+
+async function checkConfigured(file: string, flags: DoctorFlags): Promise<Result> {
+  const { config } = await effectiveConfig(file, { opensSecrets: true, secretsOf: 'shards' })
+  const { etcdFindings } = await import('./etcd.ts')
+  const result = await checkDirectory(config.storage.dataDir, flags)
+  return { ...result, findings: [...result.findings, ...(await etcdFindings(config.shards.etcd))] }
 }
 
 async function checkBucket(url: string, flags: DoctorFlags): Promise<Result> {

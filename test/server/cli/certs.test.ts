@@ -153,3 +153,26 @@ test.each([['status'], ['shell'], ['bench'], ['cluster', 'status']])(
     }
   }
 )
+
+test('members with the same id in two shards get their own files, and a client of etcd has no common name', async () => {
+  await certs('a1', '--shard', 'a', '--member', '1')
+  await certs('b1', '--shard', 'b', '--member', '1')
+  await certs('c1', 'c2', '--shard', 'c')
+  await certs('--etcd-client')
+  expect(await certs('--shard', 'b', '--member', '1', '--renew')).toMatchObject({ code: 0 })
+  const made = ['shard-a-member-1', 'shard-b-member-1', 'shard-c', 'etcd-client'].map((stem) =>
+    certificate(`${stem}.pem`)
+  )
+  expect(made.map(({ subject, subjectAltName }) => [subject, subjectAltName])).toEqual([
+    ['CN=shard a', 'DNS:a1'],
+    ['CN=shard b', 'DNS:b1'],
+    ['CN=shard c', 'DNS:c1, DNS:c2'],
+    ['O=varve', undefined]
+  ])
+  for (const args of [
+    ['x', '--shard', 'a/b'],
+    ['--shard', 'd'],
+    ['--etcd-client', '--client', 'ann']
+  ])
+    expect(await certs(...args)).toMatchObject({ code: 2 })
+})
