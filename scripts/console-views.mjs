@@ -1,4 +1,4 @@
-// usage: node scripts/console-views.mjs [--data DIR] [--out DIR] [--count N] [--only REGEXP] [--directory]
+// usage: node scripts/console-views.mjs [--data DIR] [--out DIR] [--count N] [--only REGEXP] [--directory | --shards]
 //
 // Opens each view of the console's keys in Chromium, at the widths of a desktop and a phone, and prints how long it takes
 // from a new page to the painted view. The processor times of the page's thread and of the server depend less on the
@@ -7,6 +7,7 @@
 //   --data DIR   keeps the data there, and uses it again in the next run. Default: a temporary directory
 //   --out DIR    gets a screenshot of each view
 //   --directory  shows the data with `varve console` instead of a server, without the views that write
+//   --shards     shows three shards while one is removed, with strings of its own. Needs etcd. Try --count 30000
 //   --count N    the number of keys, and of the elements in one collection of each type. Default: 1000000
 //   --only R     only the views whose names match, such as hash-phone
 import { execFileSync, spawn } from 'node:child_process'
@@ -26,7 +27,14 @@ const cli = fileURLToPath(new URL('../dist/server/cli.js', import.meta.url))
 const limitMs = 1_000
 const text = { type: 'string' }
 const { values: flags } = parseArgs({
-  options: { directory: { type: 'boolean' }, data: text, out: text, only: text, count: { ...text, default: '1000000' } }
+  options: {
+    shards: { type: 'boolean' },
+    directory: { type: 'boolean' },
+    data: text,
+    out: text,
+    only: text,
+    count: { ...text, default: '1000000' }
+  }
 })
 const count = Number(flags.count)
 
@@ -64,6 +72,11 @@ const views = {
   overview: ['overview', '#charts canvas']
 }
 
+const shardViews = {
+  shards: ['shards', '#shard-rows tr'],
+  'foreign-key': ['keys?search=user:1&key=user:1', '#detail[aria-busy=false]']
+}
+
 async function findField(page) {
   await page.fill('#detail [type=search]', `cart:${count - 1}`)
   await page.keyboard.press('Enter')
@@ -92,6 +105,30 @@ async function startConsole(directory) {
   const [url] = await Promise.race([once(child.stdout, 'data'), once(child, 'exit')])
   if (child.exitCode !== null) throw new Error('The console has ended.')
   return { url: String(url).trim(), pid: child.pid, stop: () => child.kill() && once(child, 'exit') }
+}
+
+async function startShards(directory) {
+  const ports = [...(await steadyPorts(10)), ...(await steadyPorts(10))]
+  const script = fileURLToPath(new URL('cluster.mjs', import.meta.url))
+  const args = [script, '--shards=3', `--dir=${directory}`, `--ports=${ports}`]
+  const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] })
+  process.on('exit', () => child.kill())
+  let said = ''
+  child.stdout.on('data', (chunk) => (said += chunk))
+  for (; !said.includes('Ctrl-C'); await sleep(100)) if (child.exitCode !== null) throw new Error(said)
+  const { Cluster } = await import('ioredis')
+  const redis = new Cluster([{ host: '127.0.0.1', port: ports[0] }])
+  for (let i = 0; i < count; i += 1000)
+    await Promise.all(Array.from({ length: 1000 }, (_, j) => redis.set(`user:${i + j}`, 'x'.repeat(1000))))
+  const first = redis.nodes().find(({ options }) => options.port % 10_000 === ports[0] % 10_000)
+  const pid = /process_id:(\d+)/.exec(await first.info('server'))[1]
+  redis.disconnect()
+  const words = ['shards', 'remove', 'shard3', '--rate', '256KiB', '--host', '127.0.0.1', '--port', ports[0]]
+  const removal = spawn(process.execPath, [cli, ...words], { stdio: 'ignore' })
+  // The picture should show some progress.
+  await sleep(10_000)
+  removal.kill()
+  return { url: /console (\S+)#/.exec(said)[1], pid, stop: () => child.kill() && once(child, 'exit') }
 }
 
 /** Runs in the page. */
@@ -135,7 +172,7 @@ async function measure(context, { url, pid }, name, [fragment, selector, step]) 
 }
 
 const directory = flags.data ?? mkdtempSync(join(tmpdir(), 'varve-console-'))
-if (flags.data === undefined || !existsSync(directory)) {
+if (!flags.shards && (flags.data === undefined || !existsSync(directory))) {
   const { fillShop } = await import('./support/shop-data.mjs')
   await fillShop(directory, count)
 }
@@ -147,7 +184,7 @@ const browser = await chromium.launch({
 })
 let server
 try {
-  server = await (flags.directory ? startConsole : startServer)(directory)
+  server = await (flags.shards ? startShards : flags.directory ? startConsole : startServer)(directory)
   const screens = {
     desktop: { viewport: { width: 1360, height: 820 } },
     phone: { viewport: { width: 375, height: 740 }, deviceScaleFactor: 2, hasTouch: true, colorScheme: 'dark' }
@@ -155,7 +192,7 @@ try {
   const times = {}
   for (const [screen, options] of Object.entries(screens)) {
     const context = await browser.newContext(options)
-    for (const [name, view] of Object.entries(views)) {
+    for (const [name, view] of Object.entries(flags.shards ? shardViews : views)) {
       const whole = `${name}-${screen}`
       if (!new RegExp(flags.only ?? '').test(whole)) continue
       times[whole] = await measure(context, server, whole, view)

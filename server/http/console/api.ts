@@ -2,6 +2,7 @@
 //
 //   state           is open to all; it has more fields for users
 //   history         is open to all, but the number of keys needs the right to count them
+//   shards          the status of all shards, for users that may read
 //   login, logout   need TLS or a browser on this machine, as does every use of a token
 //   list, value     read data, as far as the user's commands and grants allow; so do keys and entry
 //   edit, command   use an ordinary connection of the user; visitor.ts decides from which browsers
@@ -32,6 +33,7 @@ import { Figures } from './figures.ts'
 import { entryOf, keysOf } from './keys.ts'
 import { overviewOf } from './overview.ts'
 import { bodyBytes, bytesIn, type Fields } from './request.ts'
+import { ConsoleShards } from './shards.ts'
 import { Tokens } from './tokens.ts'
 import { TreeActivity, type TreeDatabase } from './tree.ts'
 import { type Policy, type Visitor, visitorOf } from './visitor.ts'
@@ -54,6 +56,7 @@ export class ConsoleApi {
   readonly #tree: TreeActivity
   readonly #figures: Figures
   readonly #spaces: KeySpaces
+  readonly #shards: ConsoleShards
   readonly #sessions = new Sessions()
 
   constructor(sources: ConsoleSources) {
@@ -61,6 +64,7 @@ export class ConsoleApi {
     this.#tokens = new Tokens(sources.server.users)
     this.#tree = new TreeActivity(sources.database)
     this.#figures = new Figures(sources.server, sources.checks)
+    this.#shards = new ConsoleShards(sources.server)
     this.#spaces = databasesOf(sources.store.reads)
   }
 
@@ -79,10 +83,13 @@ export class ConsoleApi {
         return {
           ...overviewOf(server, access),
           ...this.#figures.stateFor(access),
+          shard: this.#shards.state,
           tree: this.#tree.state,
           visitor: this.#describe(visitor),
           spaces: this.#spaces.all
         }
+      case 'shards':
+        return this.#shards.statusFor(access)
       case 'history':
         return this.#figures.historyFor(access, Number(fields['after']))
       case 'login':
@@ -108,11 +115,8 @@ export class ConsoleApi {
       case 'keys':
       case 'entry':
         return this.#read(name === 'keys' ? keysOf : entryOf, { ...fields, space: fields['database'] }, visitor)
-      case 'edit': {
-        const connect = this.#connector(visitor, request)
-        await runEdit(planOf(fields), databaseOf(fields['space'] ?? '0'), connect)
-        return {}
-      }
+      case 'edit':
+        return this.#edit(fields, this.#connector(visitor, request))
       case 'command':
         return this.#sessions.run(fields, token, this.#connector(visitor, request))
       case 'usage':
@@ -144,7 +148,16 @@ export class ConsoleApi {
 
   #read<Result>(read: Read<Result>, fields: Fields, visitor: Visitor): Promise<Result> {
     if (visitor.identity === undefined) throw new Refusal(403, visitor.writeObstacle ?? '')
+    const field = ['key', 'id'].find((name) => name in fields)
+    if (field !== undefined) this.#shards.checkOwns(bytesIn(fields, field))
     return readData(read, fields, this.#spaces, visitor)
+  }
+
+  async #edit(fields: Fields, connect: Connect): Promise<object> {
+    const plan = planOf(fields)
+    this.#shards.checkOwns(bytesIn(fields, 'key'))
+    await runEdit(plan, databaseOf(fields['space'] ?? '0'), connect)
+    return {}
   }
 
   #connector({ identity, writeObstacle }: Visitor, request: IncomingMessage): Connect {

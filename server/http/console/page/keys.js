@@ -6,7 +6,7 @@ import { closeDialog } from './dialog.js'
 import { askNewKey } from './edits.js'
 import { showDetail } from './key-detail.js'
 import { chooseKey, focusTree, reloadKeys, showKeys } from './key-tree.js'
-import { go } from './route.js'
+import { currentRoute, go, linkTo } from './route.js'
 import { byId, element, fieldsOf, setChildren, setText } from './shared.js'
 
 const search = byId('search').elements.search
@@ -20,7 +20,8 @@ let shown = {}
 let isStale = false
 
 /** Data must not stay in the page when its user logs out, also in a view that is hidden. */
-export function update({ visitor, spaces }) {
+export function update({ visitor, spaces, shard }) {
+  showShard(shard)
   if (shown.visitor !== JSON.stringify(visitor)) {
     shown = { visitor: JSON.stringify(visitor) }
     showKeys(undefined)
@@ -70,6 +71,15 @@ export function show(route, { visitor, spaces }) {
       chooseKey(made)
       reloadKeys()
     })
+}
+
+/** A search finds no key of another shard, but opening that key names its shard. */
+function showShard(shard) {
+  const route = currentRoute()
+  const parts = shard === undefined ? [] : [element('span', {}, `Only the keys of the shard ${shard.name} are shown. `)]
+  if (shard !== undefined && /^[^*?[]+$/.test(route.search ?? ''))
+    parts.push(element('a', { href: linkTo({ ...route, key: route.search }) }, 'Locate this key'))
+  setChildren(byId('keys-shard'), parts)
 }
 
 function isNew(part, value) {

@@ -9,9 +9,10 @@ import * as indexes from './indexes.js'
 import * as keys from './keys.js'
 import * as overview from './overview.js'
 import { currentRoute, linkTo } from './route.js'
+import * as shards from './shards.js'
 import { byId, call, fieldsOf, handler, period, setText } from './shared.js'
 
-const views = { overview, keys, indexes, command }
+const views = { overview, shards, keys, indexes, command }
 const pollMs = 1_000
 /** After this time the page says that the server does not answer, but it still waits. */
 const lateMs = 2_000
@@ -24,7 +25,9 @@ function navigate() {
   if (state === undefined) return
   const route = currentRoute()
   const { hasCommandLine: command = false, hasIndexes: indexes = false } = state.visitor
-  const names = Object.keys(views).filter((name) => ({ command, indexes })[name] ?? true)
+  const names = Object.keys(views).filter(
+    (name) => ({ command, indexes, shards: state.shard !== undefined })[name] ?? true
+  )
   const shown = names.includes(route.view) ? route.view : 'overview'
   for (const name of Object.keys(views)) {
     byId(`view-${name}`).hidden = name !== shown
@@ -39,17 +42,19 @@ function navigate() {
 
 function update(next) {
   const isNewVisitor = JSON.stringify(state?.visitor) !== JSON.stringify(next.visitor)
+  const isNewShard = state?.shard?.name !== next.shard?.name
   state = next
   const { title, nodeId, version, nowMs, startedMs, visitor } = state
   const { user, hasUsers, obstacle } = visitor
-  document.title = `varve · ${title ?? `node ${nodeId}`}`
-  setText('node', title ?? `Node ${nodeId} · version ${version} · up ${period(nowMs - startedMs)}`)
+  const node = state.shard === undefined ? nodeId : `${nodeId} of ${state.shard.name}`
+  document.title = `varve · ${title ?? `node ${node}`}`
+  setText('node', title ?? `Node ${node} · version ${version} · up ${period(nowMs - startedMs)}`)
   setText('logout', `Log out ${user ?? ''}`)
   byId('login').hidden = !hasUsers || user !== undefined || obstacle !== undefined
   byId('logout').hidden = user === undefined
   byId('main').hidden = false
   for (const view of Object.values(views)) view.update?.(state)
-  if (isNewVisitor) navigate()
+  if (isNewVisitor || isNewShard) navigate()
 }
 
 function showProblem(error) {

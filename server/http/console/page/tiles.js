@@ -1,5 +1,6 @@
 // The tiles at the top of the overview. Each has a figure, and a line that qualifies it.
 import { archiveFault } from './archive.js'
+import { shardFaults } from './shards.js'
 import { byId, count, element, percent, setChildren, size, timeOf } from './shared.js'
 
 const healthTexts = { ok: 'Healthy', slowed: 'Writes slowed', stopped: 'Disk full', poisoned: 'Log failed' }
@@ -10,9 +11,12 @@ const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1)
 /** A count of keys from the server. */
 export const keysText = ({ keys, isExact }) => (keys === undefined ? '…' : `${isExact ? '' : '≈ '}${count(keys)}`)
 
-function healthOf({ tree: { health }, faults: [fault], archive }) {
+function healthOf({ tree: { health }, faults: [fault], archive, shard }) {
   if (health === 'ok' && fault === undefined && archiveFault(archive) !== undefined)
     return { name: 'Health', text: 'Not archived', line: archiveFault(archive), tone: 'bad' }
+  const [shardFault] = shardFaults(shard)
+  if (health === 'ok' && fault === undefined && shardFault !== undefined)
+    return { name: 'Health', text: 'Check the shards', line: shardFault, tone: 'bad' }
   const text = health === 'ok' && fault !== undefined ? 'Not ready' : healthTexts[health]
   const line = health === 'slowed' ? 'Compactions do not keep up' : 'All checks pass'
   return { name: 'Health', text, line: capital(fault ?? line), tone: text === healthTexts.ok ? 'good' : 'bad' }
@@ -27,9 +31,13 @@ function leaderOf({ cluster }) {
   return { name: 'Leader', text: leader.isOwn ? 'This node' : `Member ${leader.name}`, line }
 }
 
-function keysOf({ keyCount }, noun) {
+function keysOf({ keyCount, shard }, noun) {
   if (keyCount === undefined) return { name: 'Keys', text: '–', line: 'Needs access to all keys' }
-  return { name: 'Keys', text: keysText(keyCount), line: `In ${counted(keyCount.spaces, noun)}` }
+  return {
+    name: 'Keys',
+    text: keysText(keyCount),
+    line: `In ${counted(keyCount.spaces, noun)}${shard === undefined ? '' : ' of this shard'}`
+  }
 }
 
 function diskOf({ tree: { levels, logBytes, disk } }) {
