@@ -1,5 +1,6 @@
 # Alerting rules for Prometheus. The scrape job for the nodes must be named "varve".
 # docs/cluster/operations.md says what to do at each alert.
+# The members of shards label all their metrics with "shard", so a rule about one group aggregates by it.
 groups:
   - name: varve
     rules:
@@ -11,11 +12,11 @@ groups:
           summary: "{{ $labels.instance }} does not answer."
           description: "Two of three nodes have to run for the cluster to take writes. The log of the node says why it ended."
       - alert: VarveNoLeader
-        expr: max by (job) (varve_cluster_leader) == 0
+        expr: max by (job, shard) (varve_cluster_leader) == 0
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "No node leads the cluster, so it takes no writes."
+          summary: "No node leads the {{ with $labels.shard }}shard {{ . }}{{ else }}cluster{{ end }}, so it takes no writes."
           description: "Most of its nodes have to run and reach each other."
       - alert: VarveQuorumLost
         expr: varve_cluster_quorum == 0
@@ -48,11 +49,11 @@ groups:
           summary: "{{ $labels.instance }} has found a damaged table."
           description: "It takes the tables of the leader. Run varve cluster verify, and check its disk."
       - alert: VarveClockWrong
-        expr: max by (job, member) (abs(varve_cluster_clock_offset_seconds)) > 0.5
+        expr: max by (job, shard, member) (abs(varve_cluster_clock_offset_seconds)) > 0.5
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The clock of member {{ $labels.member }} is wrong by {{ $value | humanizeDuration }}."
+          summary: "The clock of member {{ $labels.member }}{{ with $labels.shard }} of the shard {{ . }}{{ end }} is wrong by {{ $value | humanizeDuration }}."
           description: "Synchronize it, for example by NTP."
       - alert: VarveLogFailed
         expr: varve_health{state="poisoned"} == 1
@@ -116,11 +117,11 @@ groups:
           summary: "{{ $labels.instance }} has removed a part of its log before it was uploaded."
           description: "It makes a new base backup. varve backups shows which moments can be restored."
       - alert: VarveArchiveUnused
-        expr: min by (job) (varve_archive_state{state="standby"}) == 1
+        expr: min by (job, shard) (varve_archive_state{state="standby"}) == 1
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "No member uploads to the archive."
+          summary: "No member{{ with $labels.shard }} of the shard {{ . }}{{ end }} uploads to the archive."
           description: "Set archive.url on all members."
       - alert: VarveCertificateExpires
         expr: varve_certificate_expiry_timestamp_seconds - time() < 21 * 86400
@@ -134,7 +135,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Node {{ $labels.peer }} lacks {{ $value | humanize }} records of the log."
+          summary: "Node {{ $labels.peer }}{{ with $labels.shard }} of the shard {{ . }}{{ end }} lacks {{ $value | humanize }} records of the log."
           description: "Its disk or its network is slower than those of the others, or it has just come back."
       - alert: VarvePeerUnreachable
         expr: varve_cluster_peer_connected == 0
@@ -144,10 +145,10 @@ groups:
           summary: "{{ $labels.instance }} has no connection to node {{ $labels.peer }}."
           description: "The node is down, or something between them keeps them apart."
       - alert: VarveLeaderChangesOften
-        expr: max by (job) (increase(varve_cluster_leader_switches_total[15m])) > 4
+        expr: max by (job, shard) (increase(varve_cluster_leader_switches_total[15m])) > 4
         labels: { severity: warning }
         annotations:
-          summary: "Another node came to lead {{ $value | humanize }} times within 15 minutes."
+          summary: "Another node{{ with $labels.shard }} of the shard {{ . }}{{ end }} came to lead {{ $value | humanize }} times within 15 minutes."
           description: "Look for a slow disk, a busy processor, or a network that loses packets."
       - alert: VarveWritersWait
         expr: avg_over_time(varve_health{state="slowed"}[5m]) > 0.5
@@ -163,3 +164,50 @@ groups:
         annotations:
           summary: "The event loop of {{ $labels.instance }} is {{ $value | humanizeDuration }} late."
           description: "The processor is busy, or commands read very much at once: SLOWLOG GET names them."
+  - name: varve-shards
+    rules:
+      - alert: VarveSlotsUnowned
+        expr: max by (job) (min by (job, shard) (varve_shard_unowned_slots)) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} slots have no owner, so their keys are not served."
+          description: "Look for a shard that was started from old disks."
+      - alert: VarveFenceLong
+        expr: max by (job, shard) (varve_shard_fence_age_seconds and varve_cluster_quorum == 1) > 5
+        for: 15s
+        labels: { severity: critical }
+        annotations:
+          summary: "The slots that leave the shard {{ $labels.shard }} are not served."
+          description: "The target of the move needs a majority, and a connection to this shard."
+      - alert: VarveMoveStuck
+        expr: >-
+          count by (job, source, target) (varve_shard_move_blocked == 1
+          or (changes(varve_shard_move_bytes[5m]) + changes(varve_shard_move_progress_ratio[5m]) == 0
+          and varve_shard_move_bytes and varve_shard_move_bytes offset 5m))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The move from {{ $labels.source }} to {{ $labels.target }} does not advance."
+          description: "varve shards status shows the cause."
+      - alert: VarveShardUnreachable
+        expr: count by (job, peer) (varve_shard_unreachable)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Another shard does not reach the shard {{ $labels.peer }}."
+          description: "Start its members, or repair the network between the shards."
+      - alert: VarveEtcdUnavailable
+        expr: count by (job) (varve_shard_etcd_available == 0)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Members that cannot use etcd: {{ $value }}."
+          description: "Clients are served, but changes of the shards may wait. varve shards status shows the cause."
+      - alert: VarveNoController
+        expr: max by (job) (varve_shard_controller_known) == 0 and max by (job) (varve_shard_etcd_available) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "etcd answers, but the shards have no controller."
+          description: "The leader of a shard has to be able to write to etcd."

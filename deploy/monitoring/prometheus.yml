@@ -7,3 +7,6 @@ scrape_configs:
   - job_name: varve
     static_configs:
       - targets: [varve1:9080, varve2:9080, varve3:9080]
+    # compose.shards.yml adds such a file.
+    file_sd_configs:
+      - files: [targets-*.yml]

@@ -12,6 +12,7 @@ import { slowCommandLogger } from '../logging/slow-commands.ts'
 import type { Address } from '../net/connection.ts'
 import type { TlsOptions } from '../net/tls.ts'
 import type { Server, ServerOptions } from '../server.ts'
+import { shardNameOf } from '../topology/shards/figures.ts'
 import { clusterPortsOf } from './cluster-port.ts'
 import { codeOf, failure, messageOf } from './errors.ts'
 import type { ServedStore } from './store.ts'
@@ -109,6 +110,7 @@ export async function listenHttp(
     server: started.server,
     database: started.served?.database,
     view: started.served?.store.cluster,
+    shard: shardNameOf(started.served?.store.shard?.record),
     events: started.served?.events,
     stalls: started.stalls,
     backups: started.server?.view.backups?.status,

@@ -4,6 +4,7 @@ import type { ClusterNode } from '../cluster/member/node.ts'
 import type { ShardsConfig } from '../config/config.ts'
 import type { Log } from '../logging/log.ts'
 import { systemClock as clock } from '../net/clock.ts'
+import { FenceAge, figuresOf } from '../topology/shards/figures.ts'
 import type { ServedShards } from '../topology/shards/view.ts'
 import { Control } from './controller/control.ts'
 import { Links } from './links/links.ts'
@@ -28,9 +29,14 @@ export function openSharding({ node, config, log, isOverQuota }: ShardingOptions
   const moves = new Moves({ store, calls: links.calls, clock, log, isOverQuota })
   const shards = Object.assign(links, { moves })
   const control = new Control({ store, shards, config, clock, log })
+  const controlled = Object.assign(shards, { control })
+  const fence = new FenceAge()
+  const fenceMs = (): number => fence.measure(store.shard.record, clock.nowMs())
+  const stopMeasuring = store.shard.onChange(fenceMs)
   return {
-    shards: Object.assign(shards, { control }),
+    shards: Object.assign(controlled, { figures: () => figuresOf(controlled, store.shard.record, fenceMs()) }),
     close: () => {
+      stopMeasuring()
       control.close()
       moves.close()
       return links.close()

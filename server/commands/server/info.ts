@@ -12,6 +12,7 @@ import { backupFields } from './backup.ts'
 import { clusterFields, replication } from './info-cluster.ts'
 import { commandStatistics, errorStatistics, latencyStatistics, statistics } from './info-counts.ts'
 import { engine } from './info-engine.ts'
+import { shardFields } from './info-shards.ts'
 import { type Fields, type Section, textOfSections } from './info-text.ts'
 
 /** The Redis version whose commands varve implements. Clients choose features by it. */
@@ -177,6 +178,7 @@ const sections: readonly Section[] = [
   { title: 'Errorstats', fields: errorStatistics },
   { title: 'Latencystats', fields: latencyStatistics, isExtra: true },
   { title: 'Cluster', fields: clusterFields },
+  { title: 'Shards', fields: shardFields },
   { title: 'Keyspace', fields: keyspace },
   { title: 'Varve', fields: engine }
 ]
@@ -200,10 +202,14 @@ export const info: Command = {
 }
 
 /** The counts of keys are shown only to users that may read all keys. */
-export const seesAllKeys = ({ access }: Caller): boolean => canAccessRange(access, {}) && hasRole(access, 'read')
+export const seesAllKeys = ({ access }: Pick<Caller, 'access'>): boolean =>
+  canAccessRange(access, {}) && hasRole(access, 'read')
 
 function sectionsFor(args: Arguments, caller: Caller): Section[] {
-  const wanted = sections.filter(wantedBy(new Set(args.map((word) => word.toString('latin1', 0, 32).toLowerCase()))))
+  const isShard = caller.server.cluster?.shards?.map !== undefined
+  const wanted = sections
+    .filter(({ fields }) => isShard || fields !== shardFields)
+    .filter(wantedBy(new Set(args.map((word) => word.toString('latin1', 0, 32).toLowerCase()))))
   if (seesAllKeys(caller)) return wanted
   return wanted.map((section) => (section.fields === keyspace ? { ...section, fields: () => [] } : section))
 }

@@ -11,6 +11,7 @@ import { Exposition } from './exposition.ts'
 import { exposeArchive, exposeBackups, exposeCertificates } from './operations.ts'
 import type { ProcessMetrics } from './process.ts'
 import { exposeServer, type ServerFigures } from './server.ts'
+import { exposeShards } from './shards.ts'
 
 export interface MetricSources {
   /** Undefined while the server is starting. */
@@ -18,6 +19,8 @@ export interface MetricSources {
   readonly database: (Pick<Database, 'stats' | 'health'> & { readonly path?: string }) | undefined
   /** The cluster of a member that does not serve yet. */
   readonly view?: ClusterView | undefined
+  /** The name of the member's shard. It labels all samples, so that queries can tell the groups apart. */
+  readonly shard?: string | undefined
   readonly events?: ClusterEvents | undefined
   /** `reason`: what the database waits for while its disk has stalled. */
   readonly stalls?: { readonly reason: string | undefined } | undefined
@@ -31,8 +34,8 @@ export interface MetricSources {
 
 /** The metric families in a fixed order. */
 export async function exposeAll(sources: MetricSources): Promise<string> {
-  const { server, database, view, events, stalls, backups, process, nodeId, version } = sources
-  const to = new Exposition()
+  const { server, database, view, shard, events, stalls, backups, process, nodeId, version } = sources
+  const to = new Exposition(shard === undefined ? {} : { shard })
   to.gauge('varve_build_info', 'Always 1; its labels say what runs.', [
     { labels: { version, node: nodeId, nodejs: globalThis.process.version }, value: 1 }
   ])
@@ -50,6 +53,8 @@ export async function exposeAll(sources: MetricSources): Promise<string> {
   const cluster = server?.cluster ?? (view && { view, watch: { switches: 0 } })
   if (cluster !== undefined) exposeCluster(to, cluster)
   if (events !== undefined) exposeEvents(to, events)
+  const shards = server?.cluster?.shards?.figures()
+  if (shards !== undefined) exposeShards(to, shards, server?.statistics?.errors.get('MOVED') ?? 0)
   if (backups !== undefined) exposeBackups(to, backups)
   if (stats?.archive !== undefined) exposeArchive(to, stats.archive)
   exposeCertificates(to, CertificateFiles.expiries())

@@ -2,12 +2,14 @@
 
 import type { RelayCounts } from '../../services/pubsub/broker.ts'
 import type { ClusterEvents } from '../../topology/events.ts'
+import type { ShardsView } from '../../topology/shards/view.ts'
 import { type ClusterView, lagOf, leaderOf, type MemberRole, memberOf, ownOf } from '../../topology/view.ts'
 import type { Exposition } from './exposition.ts'
 
 /** The sources of the cluster metrics. */
 export interface ClusterFigures {
   readonly view: ClusterView
+  readonly shards?: Pick<ShardsView, 'figures'> | undefined
   readonly watch: { readonly switches: number }
   readonly freshness?: { readonly isStale: boolean }
   readonly relayed?: Readonly<RelayCounts> | undefined

@@ -32,6 +32,12 @@ type Value = number | readonly Sample[]
 
 export class Exposition {
   readonly #lines: string[] = []
+  readonly #common: Labels
+
+  /** Every sample gets the `common` labels. */
+  constructor(common: Labels = {}) {
+    this.#common = common
+  }
 
   /** A value that only increases. Its name ends in _total. */
   counter(name: string, help: string, value: Value): void {
@@ -80,7 +86,7 @@ export class Exposition {
   }
 
   #sample(name: string, labels: Labels, value: number): void {
-    this.#lines.push(`${name}${labelText(labels)} ${numberText(value)}`)
+    this.#lines.push(`${name}${labelText({ ...labels, ...this.#common })} ${numberText(value)}`)
   }
 }
 

@@ -1,6 +1,7 @@
 // ShardsView: the sharded cluster as one member sees it. The members of unsharded clusters have it too, without a map.
 import type { ClusterPorts } from '../cluster-ports.ts'
 import type { ShardCalls } from './calls.ts'
+import type { ShardFigures } from './figures.ts'
 import type { ShardMap } from './map.ts'
 import type { MoveControl } from './moves.ts'
 import type { ShardControl } from './status.ts'
@@ -32,6 +33,8 @@ export interface ShardLinks {
 export interface ShardsView extends ShardLinks {
   readonly moves: MoveControl
   readonly control: ShardControl
+  /** Undefined if the group is no shard. */
+  figures(): ShardFigures | undefined
 }
 
 /** What the links need of the server that has the clients. */

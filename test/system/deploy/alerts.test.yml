@@ -153,3 +153,91 @@ tests:
             exp_annotations:
               summary: "No member uploads to the archive."
               description: "Set archive.url on all members."
+
+  - name: a healthy shard does not hide the faults of another
+    interval: 1m
+    input_series:
+      - { series: 'varve_cluster_leader{job="varve", shard="a"}', values: "1x9" }
+      - { series: 'varve_cluster_leader{job="varve", shard="b"}', values: "0x9" }
+      - { series: 'varve_archive_state{job="varve", shard="a", state="standby"}', values: "0x9" }
+      - { series: 'varve_archive_state{job="varve", shard="b", state="standby"}', values: "1x9" }
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: VarveNoLeader
+        exp_alerts:
+          - exp_labels: { severity: critical, job: varve, shard: b }
+            exp_annotations:
+              summary: "No node leads the shard b, so it takes no writes."
+              description: "Most of its nodes have to run and reach each other."
+      - eval_time: 6m
+        alertname: VarveArchiveUnused
+        exp_alerts:
+          - exp_labels: { severity: critical, job: varve, shard: b }
+            exp_annotations:
+              summary: "No member of the shard b uploads to the archive."
+              description: "Set archive.url on all members."
+
+  - name: one member that is cut off with an old record raises no alert for its shard
+    interval: 1m
+    input_series:
+      - { series: 'varve_shard_unowned_slots{job="varve", shard="a", instance="1"}', values: "7x9" }
+      - { series: 'varve_shard_unowned_slots{job="varve", shard="a", instance="2"}', values: "0x4 7x4" }
+      - { series: 'varve_shard_fence_age_seconds{job="varve", shard="a", instance="1"}', values: "60+60x9" }
+      - { series: 'varve_shard_fence_age_seconds{job="varve", shard="a", instance="2"}', values: "0x4 60+60x4" }
+      - { series: 'varve_cluster_quorum{job="varve", shard="a", instance="1"}', values: "0x9" }
+      - { series: 'varve_cluster_quorum{job="varve", shard="a", instance="2"}', values: "1x9" }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: VarveSlotsUnowned }
+      - { eval_time: 4m, alertname: VarveFenceLong }
+      - eval_time: 7m
+        alertname: VarveSlotsUnowned
+        exp_alerts:
+          - exp_labels: { severity: critical, job: varve }
+            exp_annotations:
+              summary: "7 slots have no owner, so their keys are not served."
+              description: "Look for a shard that was started from old disks."
+      - eval_time: 7m
+        alertname: VarveFenceLong
+        exp_alerts:
+          - exp_labels: { severity: critical, job: varve, shard: a }
+            exp_annotations:
+              summary: "The slots that leave the shard a are not served."
+              description: "The target of the move needs a majority, and a connection to this shard."
+
+  - name: a long move advances, and then stops without an error
+    interval: 1m
+    input_series:
+      - { series: 'varve_shard_move_bytes{job="varve", source="a", target="b"}', values: "0+9x20 180x20" }
+      - { series: 'varve_shard_move_progress_ratio{job="varve", source="a", target="b"}', values: "0.99x40" }
+    alert_rule_test:
+      - { eval_time: 25m, alertname: VarveMoveStuck }
+      - eval_time: 32m
+        alertname: VarveMoveStuck
+        exp_alerts:
+          - exp_labels: { severity: warning, job: varve, source: a, target: b }
+            exp_annotations:
+              summary: "The move from a to b does not advance."
+              description: "varve shards status shows the cause."
+
+  - name: an outage of etcd raises one alert
+    interval: 1m
+    input_series:
+      - { series: 'varve_shard_etcd_available{job="varve", shard="a"}', values: "0x9 1x9" }
+      - { series: 'varve_shard_etcd_available{job="varve", shard="b"}', values: "0x9 1x9" }
+      - { series: 'varve_shard_controller_known{job="varve", shard="a"}', values: "0x19" }
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: VarveEtcdUnavailable
+        exp_alerts:
+          - exp_labels: { severity: warning, job: varve }
+            exp_annotations:
+              summary: "Members that cannot use etcd: 2."
+              description: "Clients are served, but changes of the shards may wait. varve shards status shows the cause."
+      - { eval_time: 8m, alertname: VarveNoController }
+      - eval_time: 16m
+        alertname: VarveNoController
+        exp_alerts:
+          - exp_labels: { severity: warning, job: varve }
+            exp_annotations:
+              summary: "etcd answers, but the shards have no controller."
+              description: "The leader of a shard has to be able to write to etcd."

@@ -23,11 +23,12 @@ interface Dashboard {
   }[]
 }
 
-const alerts = (parse(read('alerts.yml')) as Alerts).groups.flatMap(({ rules }) => rules)
+// test/system/operations/shards.test.ts covers the second group of alerts, and the panels in the row of the shards.
+const alerts = (parse(read('alerts.yml')) as Alerts).groups.slice(0, 1).flatMap(({ rules }) => rules)
 const panels = (JSON.parse(read('dashboard.json')) as Dashboard).panels.flatMap(({ targets }) => targets)
 
-/** The labels that Prometheus adds. */
-const added = new Set(['job', 'instance', 'le'])
+/** The labels that Prometheus adds, and that of shards. */
+const added = new Set(['job', 'instance', 'le', 'shard'])
 
 /** What an expression asks for, and the text of /metrics does not have. */
 function missingIn(metrics: string, expr: string): string[] {

@@ -11,7 +11,7 @@ import { monitoringFile, needsPrometheus, Prometheus, patiently } from './suppor
 const { panels } = JSON.parse(monitoringFile('dashboard.json')) as { panels: { targets: { expr: string }[] }[] }
 const queries = panels
   .flatMap(({ targets }) => targets)
-  .map(({ expr }) => expr.replaceAll('$instance', '.*').replaceAll('$__rate_interval', '1m'))
+  .map(({ expr }) => expr.replaceAll(/\$(instance|shard)/g, '.*').replaceAll('$__rate_interval', '1m'))
 
 /** Sends up to 1 000 writes and 1 000 reads a second, and one wrong request. Returns the number of the right ones. */
 async function load(cluster: ClusterProcesses, ms: number): Promise<number> {

@@ -1,0 +1,28 @@
+// The section Shards of INFO, which only the members of shards have.
+import type { MoveFigures } from '../../topology/shards/figures.ts'
+import type { ServerView } from '../base/caller.ts'
+import type { Fields } from './info-text.ts'
+
+export function shardFields({ cluster, statistics }: ServerView): Fields {
+  const figures = cluster?.shards?.figures()
+  if (figures === undefined) return []
+  return [
+    ['shard_name', figures.name],
+    ['shard_slots', figures.slots],
+    ['shard_redirects', statistics.errors.get('MOVED') ?? 0],
+    ['shard_fence_age_ms', Math.round(figures.fenceMs)],
+    ['shard_move', figures.move === undefined ? '' : moveText(figures.move)],
+    ['shards_known', figures.shards],
+    ['shards_unreachable', figures.unreachable.length],
+    ['shards_unowned_slots', figures.unownedSlots],
+    ['shards_operation', figures.operation?.kind ?? ''],
+    ['shards_etcd_available', Number(figures.isEtcdAvailable)],
+    ['shards_controller', figures.isController ? 'self' : figures.hasController ? 'other' : 'unknown']
+  ]
+}
+
+function moveText({ source, target, step, slots, progress }: MoveFigures): string {
+  const text = `source=${source},target=${target},step=${step},slots=${slots}`
+  if (progress === undefined) return text
+  return `${text},progress=${progress.share.toFixed(2)},blocked=${Number(progress.obstacle !== undefined)}`
+}

@@ -1,0 +1,84 @@
+// ShardFigures: what one member knows of the shards without asking, for the metrics, INFO and the console.
+import { slotCount } from '../slots.ts'
+import { type ShardMap, shardOf, slotsIn } from './map.ts'
+import type { Move, MoveControl, MoveProgress } from './moves.ts'
+import type { ShardRecord } from './record.ts'
+import { sizeOf } from './slot-set.ts'
+import type { ControlFigures, ShardControl } from './status.ts'
+
+export interface MoveFigures {
+  /** The names of the two shards. */
+  readonly source: string
+  readonly target: string
+  readonly step: Move['step']
+  readonly slots: number
+  /** Only the leader knows it. */
+  readonly progress: MoveProgress | undefined
+}
+
+export interface ShardFigures extends ControlFigures {
+  readonly name: string
+  readonly shards: number
+  readonly slots: number
+  readonly unownedSlots: number
+  /** The names of the shards that the leader of this one does not reach. */
+  readonly unreachable: readonly string[]
+  readonly move: MoveFigures | undefined
+  /** For how long this process has seen the present fence; 0 without one. */
+  readonly fenceMs: number
+}
+
+interface FigureSources {
+  readonly map: ShardMap | undefined
+  readonly moves: Pick<MoveControl, 'progress'>
+  readonly control: Pick<ShardControl, 'figures'>
+  isReachable(shardId: string): boolean
+}
+
+/** Undefined if the group is no shard, or has been removed. */
+export const shardNameOf = (record: ShardRecord | undefined): string | undefined =>
+  record && shardOf(record.map, record.shardId)?.name
+
+export function figuresOf(
+  shards: FigureSources,
+  record: ShardRecord | undefined,
+  fenceMs: number
+): ShardFigures | undefined {
+  const { map } = shards
+  const name = shardNameOf(record)
+  if (map === undefined || record === undefined || name === undefined) return undefined
+  const { shardId: ownId, owned, move } = record
+  const names = new Map(map.shards.map((shard) => [shard.id, shard.name]))
+  // The map can give this shard slots that it does not serve, if its members were started from old disks.
+  const foreign = map.ranges.filter(({ shardId }) => shardId !== ownId && names.has(shardId))
+  return {
+    ...shards.control.figures,
+    name,
+    shards: names.size,
+    slots: sizeOf(slotsIn(owned)),
+    unownedSlots: slotCount - sizeOf(slotsIn([...owned, ...foreign])),
+    unreachable: map.shards.flatMap((shard) => (shards.isReachable(shard.id) ? [] : shard.name)).sort(),
+    move: move && {
+      source: names.get(move.sourceId) ?? move.sourceId,
+      target: names.get(move.targetId) ?? move.targetId,
+      step: move.step,
+      slots: sizeOf(move.slots),
+      progress: shards.moves.progress
+    },
+    fenceMs
+  }
+}
+
+/** Measures the age of a fence by the clock of this process. */
+export class FenceAge {
+  #moveId: string | undefined
+  #sinceMs = 0
+
+  /** Has to be called for each change of the record, too. */
+  measure(record: ShardRecord | undefined, nowMs: number): number {
+    const moveId = record?.move?.step === 'fenced' ? record.move.id : undefined
+    if (moveId === undefined || moveId !== this.#moveId) this.#sinceMs = nowMs
+    this.#moveId = moveId
+    return nowMs - this.#sinceMs
+  }
+}
