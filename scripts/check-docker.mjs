@@ -1,8 +1,9 @@
 // Checks the Docker image and the three nodes of docker-compose.yml, also while nodes are killed. It uses its own
-// Compose project and volumes, and the ports 9000, 9001 and 9002 of this machine.
+// Compose project and volumes, and the ports 9000 to 9008 of this machine.
 //
 //   node scripts/check-docker.mjs            builds the image first
 //   node scripts/check-docker.mjs --built    uses the existing image "varve"
+//   node scripts/check-docker.mjs --shards   checks only compose.shards.yml; VARVE_ETCD_IMAGE can name another etcd
 //
 // Exits with 77 if no Docker engine answers.
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -11,6 +12,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { checkAlone } from './docker-check/alone.mjs'
 import { HostLoad, NetworkLoad } from './docker-check/load.mjs'
+import { checkShards, shardFiles } from './docker-check/shards.mjs'
 import { CheckError, counts, docker, expect, project, until } from './docker-check/tools.mjs'
 import { makeCertificates } from './support/certificates.mjs'
 import { helpIfAsked } from './support/help.mjs'
@@ -164,6 +166,8 @@ async function check(work) {
       throw new CheckError(`port ${port} of this machine is taken: stop what listens there`)
   if (!process.argv.includes('--built'))
     console.log(`docker: the image was built in ${script({}, 'build').toFixed(1)} s`)
+  await checkShards(work, script, containerOf)
+  if (process.argv.includes('--shards')) return
   checkImage()
   const seconds = script({}, 'up')
   expect(`all nodes are healthy within ${healthySecondsMax} s`, seconds <= healthySecondsMax, `${seconds.toFixed(1)} s`)
@@ -186,7 +190,7 @@ function cleanUp() {
   const left = output('docker', ['ps', '--all', '--quiet', '--filter', `name=^${project}-alone$`])?.trim()
   if (left) output('docker', ['rm', '--force', '--volumes', left])
   run(process.execPath, [inRoot('scripts', 'docker.mjs'), 'down', '--volumes'], {
-    env: { COMPOSE_PROJECT_NAME: project }
+    env: { COMPOSE_PROJECT_NAME: project, COMPOSE_FILE: shardFiles }
   })
   rmSync(work, { recursive: true, force: true })
 }
@@ -202,7 +206,7 @@ try {
   if (!(error instanceof CheckError)) throw error
   expect(error.message, false)
   run(process.execPath, [inRoot('scripts', 'docker.mjs'), 'logs', '--tail=30'], {
-    env: { COMPOSE_PROJECT_NAME: project }
+    env: { COMPOSE_PROJECT_NAME: project, COMPOSE_FILE: shardFiles }
   })
 } finally {
   cleanUp()

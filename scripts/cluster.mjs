@@ -5,28 +5,74 @@
 //   npm run cluster -- --dir=/tmp/x --ports=7000,7001,7002,7100,7101,7102
 //                                       uses other ports: three for clients, then three for the traffic between the
 //                                       nodes; the changed configurations are written to --dir
+//   npm run cluster -- --shards 3       runs its own etcd and so many shards of three nodes, with their data in
+//                                       ./data/shards. --ports then takes one for the clients of each node, one for the
+//                                       traffic of each node, and two for etcd
 //
 // If a node ends, a message is printed, and the node is not restarted. So you can try how the others react.
 import { spawn } from 'node:child_process'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { hasEtcd, startEtcd } from './support/etcd.mjs'
 import { helpIfAsked } from './support/help.mjs'
+import { joinShards, shardNodes } from './support/local-shards.mjs'
 import { inRoot } from './support/project.mjs'
 
 helpIfAsked(import.meta.url)
 
-const { values: options } = parseArgs({ options: { dir: { type: 'string' }, ports: { type: 'string' } } })
+const string = { type: 'string' }
+const { values: options } = parseArgs({ options: { dir: string, ports: string, shards: string } })
 const cli = inRoot('dist', 'server', 'cli.js')
-/** The ports in the configurations: three for clients, then three for the traffic between the nodes. */
-const usualPorts = [9000, 9001, 9002, 9100, 9101, 9102]
+const isSharded = options.shards !== undefined
+const groups = Number(options.shards ?? 1)
+if (!Number.isInteger(groups) || groups < 1 || groups > 16) refuse('--shards takes a number from 1 to 16.')
+const portsFrom = (first) => Array.from({ length: 3 * groups }, (_, i) => first + i)
+/** For clients, for the traffic between the nodes, and for etcd. The machine's own etcd may have the usual 2379. */
+const usualPorts = [...portsFrom(9000), ...portsFrom(9100), ...(isSharded ? [9379, 9380] : [])]
 const ports = options.ports?.split(',').map(Number) ?? usualPorts
 if (ports.length !== usualPorts.length || !ports.every(isPort) || (options.ports && options.dir === undefined)) {
-  console.error('--ports takes six ports, for example 7000,7001,7002,7100,7101,7102, and needs a --dir.')
-  process.exit(2)
+  const example = usualPorts.map((port) => port - 2000)
+  refuse(`--ports takes ${isSharded ? example.length : 'six'} ports, for example ${example}, and needs a --dir.`)
 }
+const shardsDirectory = resolve(options.dir ?? inRoot('data', 'shards'))
 const began = performance.now()
-const nodes = [1, 2, 3].map((id) => ({ id, port: ports[id - 1], isReady: false, child: start(id) }))
+const stopping = new AbortController()
+const nodes = []
+// With Ctrl-C the terminal signals the nodes, too. SIGTERM only reaches this process. etcd ends with it.
+process.on('SIGINT', () => stopping.abort())
+process.on('SIGTERM', stop)
+const planned = isSharded ? await prepareShards() : [1, 2, 3].map(plainNode)
+if (stopping.signal.aborted) process.exit(0)
+nodes.push(...planned.map(start))
+
+function refuse(sentence, code = 2) {
+  console.error(sentence)
+  process.exit(code)
+}
+
+async function prepareShards() {
+  if (!hasEtcd())
+    refuse(
+      'Shards need the program etcd. On Debian and Ubuntu: sudo apt install etcd-server. On macOS: brew install etcd.',
+      1
+    )
+  const surplus = join(shardsDirectory, `shard${groups + 1}`)
+  if (existsSync(surplus))
+    refuse(
+      `${surplus} belongs to this cluster. Raise --shards, choose another --dir, or delete it after "varve shards remove".`
+    )
+  const { endpoints } = await startEtcd(shardsDirectory, { ports: ports.slice(-2) }).catch(({ message }) => {
+    const isTaken = message.includes('address already in use')
+    refuse(
+      isTaken
+        ? `etcd needs the ports ${ports.slice(-2).join(' and ')}. Free them, or choose others with --ports.`
+        : message,
+      1
+    )
+  })
+  return shardNodes(shardsDirectory, ports.slice(0, -2), endpoints)
+}
 
 function isPort(port) {
   return Number.isInteger(port) && port > 0 && port < 65_536
@@ -46,9 +92,13 @@ function configOf(id) {
   return own
 }
 
-function start(id) {
+function plainNode(id) {
   const directory = options.dir === undefined ? [] : ['--data-dir', join(options.dir, `node${id}`)]
-  const child = spawn(process.execPath, [cli, 'serve', '-f', configOf(id), ...directory], {
+  return { name: `node ${id}`, port: ports[id - 1], args: ['-f', configOf(id), ...directory] }
+}
+
+function start(node) {
+  const child = spawn(process.execPath, [cli, 'serve', ...node.args], {
     stdio: ['ignore', 'pipe', 'pipe'],
     cwd: inRoot()
   })
@@ -57,21 +107,44 @@ function start(id) {
     stream.setEncoding('utf8').on('data', (text) => {
       const lines = (rest + text).split('\n')
       rest = lines.pop()
-      for (const line of lines) show(id, line)
+      for (const line of lines) show(node, line)
     })
   }
-  child.on('exit', (code, signal) => ended(id, code ?? signal))
-  return child
+  child.on('exit', (code, signal) => ended(node, code ?? signal))
+  return Object.assign(node, { child })
 }
 
-function show(id, line) {
-  console.log(`node ${id} | ${line}`)
-  const node = nodes[id - 1]
+function show(node, line) {
+  console.log(`${node.name} | ${line}`)
+  node.url ??= /(http:\S+\/)readyz/.exec(line)?.[1]
   if (node.isReady || !line.includes('listening on')) return
   node.isReady = true
   if (!nodes.every(({ isReady }) => isReady)) return
-  const seconds = ((performance.now() - began) / 1000).toFixed(1)
-  console.log(`\nThree nodes serve, after ${seconds} s. In another terminal:\n`)
+  if (isSharded) announceShards()
+  else announceNodes()
+}
+
+function seconds() {
+  return ((performance.now() - began) / 1000).toFixed(1)
+}
+
+async function announceShards() {
+  if (!(await joinShards(shardsDirectory, nodes, stopping.signal)))
+    return fail('The shards could not be joined; see above.')
+  const at = options.ports === undefined ? '' : ` --port ${ports[0]}`
+  console.log(
+    `\n${groups === 1 ? 'One shard serves' : `${groups} shards serve`}, after ${seconds()} s. In another terminal:\n`
+  )
+  console.log(`  npx varve shards status${at}`)
+  console.log(`  npx varve set test1 value1${at}`)
+  console.log(`  redis-cli -c -p ${ports[0]} get test1   # clients of Redis need their cluster mode\n`)
+  for (const { id, shard, port, url } of nodes)
+    if (id === 1) console.log(`  ${shard}: 127.0.0.1:${port}, console ${url}#shards`)
+  console.log(`\nCtrl-C stops everything. The data stays in ${shardsDirectory}.\n`)
+}
+
+function announceNodes() {
+  console.log(`\nThree nodes serve, after ${seconds()} s. In another terminal:\n`)
   const at = (id) => (options.ports === undefined && id === 1 ? '' : ` --port ${nodes[id - 1].port}`)
   console.log(`  npx varve cluster status${at(1)}`)
   console.log(`  npx varve set test1 value1${at(1)}              # by the leader`)
@@ -80,14 +153,20 @@ function show(id, line) {
   console.log(`  kill -9 ${nodes[0].child.pid}                          # another one leads at once\n`)
 }
 
-function ended(id, how) {
-  console.log(`node ${id} has ended (${how})`)
-  if (nodes.every(({ child }) => child.exitCode !== null || child.signalCode !== null)) process.exit(0)
+function ended(node, how) {
+  console.log(`${node.name} has ended (${how})`)
+  if (isSharded && !node.isReady) fail(`${node.name} could not start; see above.`)
+  if (nodes.every(({ child }) => child.exitCode !== null || child.signalCode !== null)) process.exit()
 }
 
-for (const signal of ['SIGINT', 'SIGTERM']) {
-  process.on(signal, () => {
-    // With Ctrl-C the terminal signals the nodes, too. SIGTERM only reaches this process.
-    if (signal === 'SIGTERM') for (const { child } of nodes) child.kill('SIGTERM')
-  })
+function fail(sentence) {
+  if (stopping.signal.aborted) return
+  console.error(sentence)
+  process.exitCode = 1
+  stop()
+}
+
+function stop() {
+  stopping.abort()
+  for (const { child } of nodes) child.kill('SIGTERM')
 }

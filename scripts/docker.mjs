@@ -3,7 +3,7 @@
 //
 //   docker:build    packs varve on this machine and copies the package into the image; if that is not possible,
 //                   compiles varve in a container
-//   docker:up       starts the nodes, and waits until all of them are healthy
+//   docker:up       starts the nodes, and waits until all of them are healthy, and shards are balanced
 //   docker:logs     shows the logs; passes --follow and other arguments to Docker Compose
 //   docker:down     stops the nodes; with --volumes it also removes their data
 import { chmodSync, cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -18,6 +18,7 @@ helpIfAsked(import.meta.url)
 
 const image = 'varve'
 const healthyMs = 120_000
+const initRestartsMax = 5
 
 class DockerError extends Error {}
 
@@ -92,7 +93,7 @@ function compose(...args) {
 
 /**
  * Returns name → health of each container: "starting", "healthy" or "unhealthy". For a container without a health check
- * it is the state, such as "running".
+ * it is the state, such as "running". The job "init" of compose.shards.yml is left out.
  */
 function healthOfNodes() {
   const ids =
@@ -104,7 +105,9 @@ function healthOfNodes() {
     output('docker', ['inspect', '--format', format, ...ids])
       ?.trim()
       .split('\n') ?? []
-  return new Map(lines.map((line) => line.replace(/^\//, '').split(' ')))
+  return new Map(
+    lines.filter((line) => !/[-_]init[-_]\d+ /.test(line)).map((line) => line.replace(/^\//, '').split(' '))
+  )
 }
 
 async function up(args) {
@@ -123,7 +126,32 @@ async function up(args) {
     await sleep(250)
     nodes = healthOfNodes()
   }
-  console.log(`\nThree nodes serve at 127.0.0.1:9000, 9001 and 9002, after ${seconds(began)} s.`)
+  if (
+    output(...compose('config', '--services'))
+      ?.split('\n')
+      .includes('init')
+  ) {
+    await awaitInit()
+    console.log(`\nThree shards serve at 127.0.0.1:9000 to 9008, after ${seconds(began)} s.`)
+  } else console.log(`\nThree nodes serve at 127.0.0.1:9000, 9001 and 9002, after ${seconds(began)} s.`)
+}
+
+/** It has no time limit, because the job may move much data. */
+async function awaitInit() {
+  console.log('Joining and balancing the shards. "npm run docker:logs -- --follow init" shows the progress …')
+  const id = output(...compose('ps', '--all', '-q', 'init'))?.trim() ?? ''
+  for (; ; await sleep(250)) {
+    const state = output('docker', [
+      'inspect',
+      '--format',
+      '{{.State.Status}} {{.State.ExitCode}} {{.RestartCount}}',
+      id
+    ])
+    const [status = 'exited', code, restarts] = state?.split(' ') ?? []
+    if (status === 'exited' && code === '0') return
+    if (status === 'exited' || Number(restarts) > initRestartsMax)
+      throw new DockerError('The shards could not be joined. "npm run docker:logs -- init" says why.')
+  }
 }
 
 const seconds = (began) => ((performance.now() - began) / 1000).toFixed(1)

@@ -1,10 +1,10 @@
-// Checks the manifests of deploy/k8s: with a real API server, for consistency with each other, and whether varve accepts
-// their configuration.
+// Checks the manifests of deploy/k8s and deploy/k8s-shards: with a real API server, for consistency with each other, and
+// whether varve accepts their configuration.
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
-import { makeCertificates } from '../support/certificates.mjs'
+import { makeCertificates, makeDocumentedCertificates } from '../support/certificates.mjs'
 import { inRoot } from '../support/project.mjs'
 import { ControlPlane } from './api-server.mjs'
 
@@ -14,16 +14,15 @@ const strictly = ['--validate=strict', '--warnings-as-errors']
 const faultsOf = ({ status, stderr }) => (status === 0 ? [] : [stderr.trim()])
 
 /** Runs the commands of docs/cluster/deploy.md that create objects, in a namespace with the strictest pod security. */
-function deploy(plane) {
-  makeCertificates(join(plane.directory, 'k8s-certs'), ['varve'])
-  writeFileSync(join(plane.directory, 'k8s-certs', 'password'), 'a password of this check')
+function deploy(plane, namespace) {
+  const flag = namespace === 'default' ? '' : `-n ${namespace} `
   const page = readFileSync(inRoot('docs', 'cluster', 'deploy.md'), 'utf8')
-  const documented = [...page.matchAll(/^kubectl ((?:create|apply) .*)$/gm)].map(([, line]) => [
-    ...line.split(' ').map((word) => (word === 'deploy/k8s' ? directory : word)),
+  const documented = [...page.matchAll(new RegExp(`^kubectl (${flag}(?:create|apply) .*)$`, 'gm'))].map(([, line]) => [
+    ...line.split(' ').map((word) => (word.startsWith('deploy/') ? inRoot(word) : word)),
     ...strictly
   ])
   const levels = ['enforce', 'warn'].map((mode) => `pod-security.kubernetes.io/${mode}=restricted`)
-  return [['label', 'namespace', 'default', ...levels], ...documented].flatMap((args) => faultsOf(plane.kubectl(args)))
+  return [['label', 'namespace', namespace, ...levels], ...documented].flatMap((args) => faultsOf(plane.kubectl(args)))
 }
 
 /** Checks that the claims, secrets and ConfigMap of each pod exist, with the files that the configuration names. */
@@ -31,7 +30,7 @@ function volumeFaults(pods, objects) {
   const find = (kind, name) => objects.find((one) => one.kind === kind && one.metadata.name === name)
   const config = readFileSync(join(directory, 'config.yaml'), 'utf8')
   return pods.flatMap(({ metadata, spec }) => {
-    const [{ volumeMounts, command }] = spec.containers
+    const [{ name: program, volumeMounts, command, env }] = spec.containers
     const files = volumeMounts.flatMap(({ name, mountPath }) => {
       const { secret, configMap, persistentVolumeClaim: claim } = spec.volumes.find((volume) => volume.name === name)
       if (claim) return find('PersistentVolumeClaim', claim.claimName) ? [`${mountPath}/data`] : []
@@ -40,7 +39,8 @@ function volumeFaults(pods, objects) {
       const source = find('Secret', secret?.secretName) ?? find('ConfigMap', configMap?.name)
       return Object.keys(source?.data ?? {}).map((file) => `${mountPath}/${file}`)
     })
-    const needed = [command.at(-1), ...config.match(/(?<=: )\/\S+/g)]
+    const texts = [...command, ...env.map(({ value }) => value), program === 'varve' ? config : '']
+    const needed = texts.join(' ').match(/(?<=[ =])\/\S+/g)
     return needed.filter((path) => !files.includes(path)).map((path) => `${metadata.name} has no ${path}`)
   })
 }
@@ -94,10 +94,10 @@ function ruleFaults(manifests) {
     .map(([rule]) => `${metadata.name}: not so: ${rule}`)
 }
 
-/** Has varve read the configuration with the environment variables of each pod. */
+/** Has varve read the configuration with the environment variables of each pod of one group. */
 function configurationFaults(pods) {
-  return pods.flatMap(({ metadata, spec }, i) => {
-    const ordinal = i + 1
+  return pods.flatMap(({ metadata, spec }) => {
+    const host = `${spec.hostname}.${spec.subdomain}`
     const labels = Object.entries(metadata.labels).map(([name, value]) => [`metadata.labels['${name}']`, value])
     const fields = { 'metadata.name': metadata.name, ...Object.fromEntries(labels) }
     const env = {}
@@ -108,9 +108,13 @@ function configurationFaults(pods) {
       encoding: 'utf8',
       env: { ...process.env, ...env }
     })
-    if (status !== 0) return [`varve-${ordinal}: ${stderr}`]
-    const wanted = [`id: ${ordinal}`, `advertise: "varve-${ordinal}.varve-members:9000"`]
-    return wanted.filter((line) => !stdout.includes(line)).map((line) => `varve-${ordinal} has no ${line}`)
+    if (status !== 0) return [`${metadata.name}: ${stderr}`]
+    const wanted = [
+      `id: ${metadata.name.at(-1)}`,
+      `advertise: "${host}:9000"`,
+      ...pods.map((pod) => `${pod.spec.hostname}.${spec.subdomain}`)
+    ]
+    return wanted.filter((line) => !stdout.includes(line)).map((line) => `${metadata.name} has no ${line}`)
   })
 }
 
@@ -164,12 +168,42 @@ function* findMistakes(plane, manifests) {
   }
 }
 
+async function* checkShards(plane) {
+  const list = (...words) => JSON.parse(plane.kubectl(['-n', 'shards', 'get', ...words, '--output=json']).stdout).items
+  makeDocumentedCertificates('k8s-shard-certs', plane.directory)
+  const refusals = deploy(plane, 'shards')
+  yield ['shards: the API server accepts the documented commands without a warning', refusals]
+  if (refusals.length > 0) return
+  const [job] = list('jobs')
+  const shards = job.spec.template.spec.containers[0].env.find(({ name }) => name === 'SHARDS').value.split(' ')
+  const groups = [...shards.map((name) => `varve/shard=${name}`), 'app.kubernetes.io/name=varve-etcd']
+  await plane.until(
+    'the pods of etcd and of the shards of the job are admitted',
+    () => list('pods').length === 3 * groups.length
+  )
+  await plane.until('each disruption budget counts one group', () =>
+    list('pdb').every(({ status }) => status.expectedPods === 3)
+  )
+  yield [
+    'shards: the volumes of each pod',
+    volumeFaults([...list('pods'), job.spec.template], list('secrets,configmaps,pvc'))
+  ]
+  for (const group of groups) {
+    yield [`${group}: the manifests against each other`, ruleFaults(list('sts,svc,pdb,netpol', '-l', group))]
+    if (group !== groups.at(-1))
+      yield [`${group}: the configuration of each pod`, configurationFaults(list('pods', '-l', group))]
+  }
+}
+
 export async function* checkKubernetes() {
   const plane = new ControlPlane()
   const list = (kinds) => JSON.parse(plane.kubectl(['get', kinds, '--output=json']).stdout).items
   try {
     await plane.start()
-    const refusals = deploy(plane)
+    makeCertificates(join(plane.directory, 'k8s-certs'), ['varve'])
+    writeFileSync(join(plane.directory, 'k8s-certs', 'password'), 'a password of this check')
+    writeFileSync(join(plane.directory, '.env'), 'VARVE_ARCHIVE_URL=s3://bucket/orders\n')
+    const refusals = deploy(plane, 'default')
     yield ['the API server accepts the documented commands without a warning', refusals]
     if (refusals.length > 0) return
     const manifests = parseAllDocuments(plane.kubectl(['kustomize', directory]).stdout).map((one) => one.toJS())
@@ -180,6 +214,7 @@ export async function* checkKubernetes() {
     yield ['the volumes of each pod', volumeFaults(pods, list('secrets,configmaps,pvc'))]
     yield ['the configuration of each pod', configurationFaults(pods)]
     yield* findMistakes(plane, manifests)
+    yield* checkShards(plane)
   } finally {
     await plane.stop()
   }

@@ -1,4 +1,6 @@
 // Makes certificates for scripts, with the code of `varve certs`.
+import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { inRoot, run } from './project.mjs'
 
@@ -10,4 +12,12 @@ export function makeCertificates(directory, hosts) {
   const { certify } = createRequire(import.meta.url)('../../dist/server/cli/certificates/directory.js')
   // Only `deploy.sh apply` renews the certificate on EC2, and a cluster may run for years without it.
   certify(directory, { hosts, days: 3650 })
+}
+
+/** Runs the block of docs/cluster/deploy.md that makes the folder `name`, in the directory `cwd`. */
+export function makeDocumentedCertificates(name, cwd) {
+  const blocks = readFileSync(inRoot('docs', 'cluster', 'deploy.md'), 'utf8').split(/```(?:sh)?\n/)
+  const block = blocks.find((text) => text.startsWith(`npx varve certs ${name} `))
+  const args = [block.replaceAll('npx varve', '"$0" "$1"'), process.execPath, inRoot('dist', 'server', 'cli.js')]
+  execFileSync('bash', ['--norc', '-ec', ...args], { cwd })
 }

@@ -1,0 +1,47 @@
+// The parts of `npm run cluster -- --shards N` that an unsharded cluster lacks: the configurations, and the joining.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { inRoot } from './project.mjs'
+
+const host = '127.0.0.1'
+
+/** Writes a configuration for each node. `ports` has those for clients, and then as many for the other nodes. */
+export function shardNodes(directory, ports, endpoints) {
+  const peerPorts = ports.slice(ports.length / 2)
+  return peerPorts.map((peerPort, i) => {
+    const [shard, id] = [`shard${Math.floor(i / 3) + 1}`, (i % 3) + 1]
+    const peers = peerPorts.slice(i - id + 1, i - id + 4).map((port) => `{ host: ${host}, port: ${port} }`)
+    const file = join(directory, shard, `node${id}.yaml`)
+    const lines = [
+      '# npm run cluster writes this file at each start.',
+      `node: { id: ${id} }`,
+      `server: { host: ${host}, port: ${ports[i]} }`,
+      `replication: { port: ${peerPort} }`,
+      `peers: [${peers.join(', ')}]`,
+      `storage: { data_dir: ${JSON.stringify(join(directory, shard, `node${id}`))} }`,
+      'http: { port: 0 }',
+      `shards: { etcd_endpoints: ${JSON.stringify(endpoints)} }`
+    ]
+    mkdirSync(join(directory, shard), { recursive: true })
+    writeFileSync(file, `${lines.join('\n')}\n`)
+    return { name: `${shard} node ${id}`, shard, id, port: ports[i], args: ['-f', file] }
+  })
+}
+
+/** Returns false if a command fails. A restart with the same shards leaves the slots where the user has put them. */
+export async function joinShards(directory, nodes, signal) {
+  const [first, ...others] = nodes.filter(({ id }) => id === 1)
+  const [stamp, count] = [join(directory, 'joined'), String(others.length + 1)]
+  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === count) return true
+  const additions = others.map(({ shard, port }) => ['add', `${host}:${port}`, '--name', shard])
+  for (const words of [['init', '--name', first.shard], ...additions, ['rebalance']]) {
+    console.log(`$ npx varve shards ${words.join(' ')}`)
+    const args = [inRoot('dist', 'server', 'cli.js'), 'shards', ...words, '--host', host, '--port', String(first.port)]
+    const [code] = await once(spawn(process.execPath, args, { stdio: 'inherit', signal }), 'exit').catch(() => [])
+    if (code !== 0) return false
+  }
+  writeFileSync(stamp, count)
+  return true
+}
