@@ -1,0 +1,66 @@
+// Tests `npm run cluster -- --shards N`.
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { join } from 'node:path'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { run } from '../../server/cli/support/in-process.ts'
+import { isLong } from '../../support/campaign.ts'
+import { skipUnless } from '../../support/skip.ts'
+import { root, runNode, temporaryDirectory } from '../../support/varve.ts'
+import { steadyPorts } from '../cluster/support/ports.ts'
+import { askNode, needsEtcd } from './support/shards.ts'
+
+const script = join(root, 'scripts', 'cluster.mjs')
+
+/** Resolves when the shards serve, with a function that signals all processes as Ctrl-C does. */
+async function start(args: readonly string[]): Promise<() => Promise<unknown>> {
+  const child = spawn(process.execPath, [script, ...args], { detached: true })
+  const closed = once(child, 'close')
+  onTestFinished(() => void child.kill())
+  let said = ''
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (said += text))
+  await expect.poll(() => said.includes('Ctrl-C') || child.exitCode !== null, { timeout: 120_000 }).toBe(true)
+  expect(said).toMatch(/shard2: 127.0.0.1:\d+, console http/)
+  return () => {
+    process.kill(-Number(child.pid), 'SIGINT')
+    return closed
+  }
+}
+
+test('says how to install etcd', () => {
+  const env = { ...process.env, ETCD_PROGRAM: join(root, 'missing') }
+  const ended = spawnSync(process.execPath, [script, '--shards', '3'], { env, encoding: 'utf8' })
+  expect(ended).toMatchObject({ status: 1, stderr: expect.stringContaining('apt install etcd-server') })
+})
+
+describe.runIf(skipUnless(...needsEtcd))('with etcd', () => {
+  test('balances the shards, stops everything at Ctrl-C, and keeps the data', async () => {
+    using directory = temporaryDirectory()
+    const count = isLong ? 3 : 2
+    const ports = [...(await steadyPorts(10)), ...(await steadyPorts(10))].slice(0, 6 * count + 2)
+    const args = [`--shards=${count}`, `--dir=${directory.path}`, `--ports=${ports}`]
+    const varve = async (...words: string[]) => (await run([...words, '--port', String(ports[0])])).stdout
+    const interrupt = await start(args)
+    expect(await varve('shards', 'rebalance', '--dry-run')).toBe('The shards are balanced.\n')
+    expect(JSON.parse(await varve('shards', 'status', '--json')).shards).toHaveLength(count)
+    for (const key of 'abc') await varve('set', key, key)
+    expect(await interrupt()).toEqual([0, null])
+    for (const port of ports) await expect.poll(() => askNode({ port }, 'PING')).toBeUndefined()
+    const interruptAgain = await start(args)
+    for (const key of 'abc') expect(await varve('get', key)).toBe(`${key}\n`)
+    await interruptAgain()
+  })
+
+  test('leaves another program on the port of etcd alone, and does not start a part of a cluster', async () => {
+    using directory = temporaryDirectory()
+    const ports = await steadyPorts(8)
+    await using other = createServer().listen(ports[6], '127.0.0.1')
+    await once(other, 'listening')
+    const args = [script, '--shards=1', `--dir=${directory.path}`, `--ports=${ports}`]
+    expect(await runNode(args)).toMatchObject({ code: 1, stderr: expect.stringContaining('etcd needs the ports') })
+    mkdirSync(join(directory.path, 'shard2'))
+    expect(await runNode(args)).toMatchObject({ code: 2, stderr: expect.stringContaining('Raise --shards') })
+  })
+})
