@@ -6,6 +6,7 @@ import { refusalOf } from '../auth/permission.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { Command, Request, RequestKind } from '../commands/base/command.ts'
 import { lineCommands } from '../commands/line.ts'
+import { channelRefusal } from '../commands/pubsub/slots.ts'
 import { busyText } from '../lua/scripts.ts'
 import {
   type Arguments,
@@ -127,6 +128,7 @@ const busyRefusal = ({ flags }: Command): Reply | undefined =>
  * does. After the first MOVED, node-redis closes the connection and would fail the reads in progress.
  */
 function redirection(command: Command, args: Arguments, caller: Caller): Reply | undefined {
+  if (command.channels !== undefined) return channelRefusal(command.name, args, caller)
   const leader = caller.link.isOnClusterPort ? caller.server.cluster?.ports.movedTo : undefined
   if (leader === undefined || (caller.readsLocally && !command.flags.includes('write'))) return undefined
   const [key] = keysOf(command, args)

@@ -2,7 +2,7 @@
 // which it runs, and its keyspace checks each key again when it is used.
 import type { Workspace } from '../../lib/write/workspace.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import { checkAllSlots, crossSlot, fenced, redirectTo } from '../commands/base/slots.ts'
+import { checkAllSlots, crossSlot, fenced, notLocal, redirectTo } from '../commands/base/slots.ts'
 import type { Invocation } from '../lua/host.ts'
 import { type Arguments, type CommandDescription, keysOf } from '../protocol/description.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
@@ -13,7 +13,6 @@ import type { Ownership } from '../topology/shards/ownership.ts'
 import { commonSlotOf } from '../topology/slots.ts'
 
 export const noCluster = errorReply("Can not run script on cluster, 'no-cluster' flag is set.")
-const notLocal = errorReply('Script attempted to access a non local key in a cluster node')
 const otherSlot = errorReply('Script attempted to access keys that do not hash to the same slot')
 
 /** A refusal by the applied record, for a request that is not executed at once. It does not replace the check of its job. */

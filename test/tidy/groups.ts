@@ -209,11 +209,11 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...forCommands,
     'lib/waits',
     'lib/write',
-    ...server('lua commands commands/sessions commands/connection')
+    ...server('lua commands commands/pubsub commands/sessions commands/connection')
   ],
   'server/connection': ['lib/base', ...server('auth net protocol store services commands commands/base execute')],
   'server/cluster/forwarding': server(
-    'protocol store topology services commands/base commands/cluster execute connection'
+    'protocol store topology services commands/base commands/cluster commands/pubsub execute connection'
   ),
   'server/logging': server('config lua services'),
   'server/http': [
@@ -278,7 +278,9 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   // server/server.ts, which connects the parts.
   server: [
-    ...server('auth backup config net protocol store lua services commands execute connection cluster/forwarding'),
+    ...server(
+      'auth backup config net protocol store topology lua services commands execute connection cluster/forwarding'
+    ),
     ...commands('base pubsub')
   ],
   // `varve/server`, which starts and stops all parts of a server, also for `varve serve`.

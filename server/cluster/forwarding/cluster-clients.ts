@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto'
 import type { Caller, ServedCluster } from '../../commands/base/caller.ts'
 import { listensToSentinels, publishSwitch } from '../../commands/cluster/sentinel-events.ts'
 import { isTransferring } from '../../commands/cluster/varve-cluster.ts'
+import { endMovedSubscriptions } from '../../commands/pubsub/slots.ts'
 import type { ClientConnection } from '../../connection/client-connection.ts'
 import type { Broker, ChannelKind } from '../../services/pubsub/broker.ts'
 import { Relay } from '../../services/pubsub/relay.ts'
@@ -149,13 +150,16 @@ export class ClusterClients {
 
   /** This member does not see the writes to slots that have left. A waiter that runs again is redirected. */
   #followSlots(): (() => void) | undefined {
-    const { store, server } = this.#context
+    const { store, server, connections } = this.#context
     let last = store.shard?.ownership
     return store.shard?.onChange(() => {
       const before = last
       last = store.shard?.ownership
       if (last?.stamp !== before?.stamp) server().trackingTable.invalidateAll()
       server().waits.wakeAll()
+      if (last?.isRemoved === true) this.#disconnectSubscribers()
+      if (last !== undefined && last.stamp !== before?.stamp)
+        for (const { caller } of connections.values()) endMovedSubscriptions(caller, last)
     })
   }
 

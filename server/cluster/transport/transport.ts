@@ -309,7 +309,7 @@ export class Transport {
     if (lane === 'bootstrap') {
       if (onStatement !== undefined) answer(this.#wiring, accepted, onStatement)
     } else if (lane === 'shard') {
-      if (accepted.route !== undefined) this.shardLane.take(accepted, accepted.route)
+      if (accepted.route !== undefined) this.shardLane.take(accepted.connection, accepted.route)
     } else if (lane === 'snapshot') {
       if (onSnapshot !== undefined) {
         this.#receiving.set(accepted, new SnapshotReceiver(this.#wiring, accepted, onSnapshot))
@@ -331,7 +331,7 @@ export class Transport {
       this.#receiving.get(accepted)?.ended(fault)
       this.#receiving.delete(accepted)
     } else if (lane === 'shard') {
-      this.shardLane.ended(accepted)
+      this.shardLane.ended(accepted.connection)
     } else if (lane !== 'bootstrap') {
       this.#inbound.ended(accepted, lane)
       if (cause === 'bytes') this.#wiring.onNotice({ peer: peer.name, lane, kind: 'ended', fault })

@@ -10,6 +10,7 @@ import type { Caller } from './caller.ts'
 
 export const crossSlot = errorReply("Keys in request don't hash to the same slot", 'CROSSSLOT')
 export const tryAgain = errorReply('Slots are being handed over to another shard. Send the request again.', 'TRYAGAIN')
+export const notLocal = errorReply('Script attempted to access a non local key in a cluster node')
 const noOwner = errorReply('Hash slot not served', 'CLUSTERDOWN')
 
 /** Ends an attempt, which has to be repeated through `pastFence`. */

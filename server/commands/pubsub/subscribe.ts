@@ -16,7 +16,9 @@ import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { alsoInScripts, outsideTransactions } from '../base/command.ts'
 import { container } from '../base/container.ts'
+import { notLocal } from '../base/slots.ts'
 import { canSubscribe } from './rights.ts'
+import { channelRefusal } from './slots.ts'
 
 const many = (replies: readonly Reply[]): Reply => ({ kind: 'many', replies })
 
@@ -30,7 +32,11 @@ function subscription(name: string, kind: SubscriptionKind, summary: string): Co
     group: 'pubsub',
     summary,
     usage: kind !== 'patterns' ? 'channel [channel ...]' : 'pattern [pattern ...]',
-    serve: (caller, names) => outsideTransactions(caller) ?? subscribeAll(caller, name.toLowerCase(), kind, names)
+    // The slot may have moved since the request was admitted.
+    serve: (caller, names) =>
+      outsideTransactions(caller) ??
+      channelRefusal(name, names, caller) ??
+      subscribeAll(caller, name.toLowerCase(), kind, names)
   }
 }
 
@@ -92,8 +98,11 @@ const publication = (name: string, kind: ChannelKind): Command => ({
   group: 'pubsub',
   summary: `Sends a message to the subscribers of a ${nouns[kind]}, and returns their number on this server.`,
   usage: 'channel message',
-  serve: ({ server }, args) => integerReply(server.publish(argument(args, 0), argument(args, 1), kind)),
+  serve: (caller, args) =>
+    channelRefusal(name, args, caller) ??
+    integerReply(caller.server.publish(argument(args, 0), argument(args, 1), kind)),
   inScript: (db, args) => {
+    if (channelRefusal(name, args, db.caller) !== undefined) return notLocal
     const [{ server }, channel, message] = [db.caller, argument(args, 0), argument(args, 1)]
     db.afterWrite(() => server.publish(channel, message, kind), channel.length + message.length)
     return integerReply(server.broker.receiverCount(channel, kind))

@@ -13,6 +13,7 @@ export class Ownership {
   /** Changes with the owned slots and their epochs, and is the same on all members. */
   readonly stamp: string = ''
   readonly isFenced: boolean = false
+  readonly isRemoved: boolean = false
   /** Whether the store may hold keys of slots that it does not own. */
   readonly hasHiddenKeys: boolean = true
   readonly #record: ShardRecord | undefined
@@ -30,6 +31,7 @@ export class Ownership {
     for (const { first, last } of owned) this.#states.fill(served, first, last + 1)
     if (move?.step === 'fenced') for (const [first, last] of move.slots) this.#states.fill(fenced, first, last + 1)
     this.isFenced = move?.step === 'fenced'
+    this.isRemoved = this.#record.map.removedIds.includes(shardId)
     this.hasHiddenKeys = move?.step === 'receiving' || move?.step === 'cleaning'
     const ranges = owned.map(({ first, last, epoch }) => [first, last, epoch])
     this.stamp = createHash('sha256').update(`${shardId} ${ranges}`).digest('hex').slice(0, 16)

@@ -1,6 +1,5 @@
 // ShardLane: the connections between the members of a sharded cluster, which carry calls. The host decides which shards
 // belong to the cluster, and is asked again for each request.
-import type { Accepted } from '../acceptor.ts'
 import type { Address } from '../address.ts'
 import type { Connection } from '../connection.ts'
 import { TransportFault } from '../fault.ts'
@@ -39,7 +38,7 @@ export class ShardLane {
     return this.host?.admit(route) ?? noShard
   }
 
-  take({ connection }: Accepted, route: ShardRoute): void {
+  take(connection: Connection, route: ShardRoute): void {
     const { limits, security } = this.#wiring
     const running = { count: 0, bytes: 0 }
     let checked = this.admit(route)
@@ -66,7 +65,7 @@ export class ShardLane {
     })
   }
 
-  ended({ connection }: Accepted): void {
+  ended(connection: Connection): void {
     this.#accepted.delete(connection)
   }
 

@@ -1,6 +1,5 @@
 // What clients see of several shards: CLUSTER, and pub/sub.
 import { expect, test, vi } from 'vitest'
-import type { ShardLane } from '../../../../server/cluster/transport/shards/lane.ts'
 import { nodeIdOf } from '../../../../server/topology/node-id.ts'
 import { type Ask, connectTo } from '../../support/ask.ts'
 import { requestOf } from '../../support/resp-peer.ts'
@@ -68,27 +67,14 @@ test('PUBLISH reaches every member once and in order, also during a change of le
     expect((await one.peer.ask([], messages.length)).map((reply) => reply.split('\r\n').at(-2))).toEqual(messages)
 })
 
-test.each([0, 1])('a subscriber is disconnected if a message is lost after %i others', async (before) => {
-  const site = await ServedShards.start({ a: 1, b: 1 })
-  const [a, b] = [site.member('a'), site.member('b')]
-  const [ask, listening] = [await connect(a), await subscriber(b, 'SUBSCRIBE news')]
-  if (before > 0) await Promise.all([ask('PUBLISH news first'), listening.next()])
-  const lane = b.serving.served.node?.shardLane as ShardLane
-  const { host } = lane
-  lane.close()
-  await ask('PUBLISH news lost')
-  await until(() => a.serving.server.cluster?.relayed?.dropped)
-  lane.host = host
-  await expect(listening.next()).rejects.toThrow('the connection ended')
-})
-
 test('shard channels belong to the owner of their slot, and their subscriptions end when it moves', async () => {
   const site = await ServedShards.start({ a: 2, b: 1 })
   const [a, b] = [await connect(site.member('a')), await connect(site.member('b'))]
   const subscribers = await Promise.all(site.group('a').map((member) => subscriber(member, 'SSUBSCRIBE x')))
   for (const one of subscribers) await one('SSUBSCRIBE y')
   for (const line of ['SSUBSCRIBE x', 'SPUBLISH x 1']) expect(await b(line)).toMatch(/^-MOVED 16287 /)
-  expect(await b('EVAL', 'return redis.call("spublish", "x", 1)', 0)).toMatch(/^-/)
+  expect(await b('EVAL', 'return redis.call("spublish", "x", 1)', 0)).toContain('non local key')
+  expect([await b('MULTI'), await b('SPUBLISH x 1'), await b('EXEC')].join()).toMatch(/^\+OK,-MOVED .*,-EXECABORT/)
   expect(await a('SSUBSCRIBE x y')).toMatch(/^-CROSSSLOT/)
 
   await site.move('a', 'b', [[16_287, 16_287]])

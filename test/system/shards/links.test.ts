@@ -1,10 +1,12 @@
-// The calls between shards, and the map that they keep up to date.
+// The calls between shards, and the map that they keep up to date, with restarts and real timers.
 import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { certify } from '../../../../server/cli/certificates/directory.ts'
-import { shardOf } from '../../../../server/topology/shards/map.ts'
-import { directory } from '../../embed/support.ts'
-import { type ServedMember, ServedShards, until } from '../support/served-shards.ts'
+import { certify } from '../../../server/cli/certificates/directory.ts'
+import type { ShardLane } from '../../../server/cluster/transport/shards/lane.ts'
+import { shardOf } from '../../../server/topology/shards/map.ts'
+import { directory } from '../../server/embed/support.ts'
+import { type ServedMember, ServedShards, until } from '../../server/shards/support/served-shards.ts'
+import { connectTo } from '../../server/support/ask.ts'
 
 const call = (from: ServedMember, to: ServedMember, name = 'map', bytes?: Buffer) =>
   from.shards.calls.call(to.shardId, name, { fields: {}, bytes })
@@ -70,7 +72,10 @@ test('with TLS, a leader that was added meanwhile gets through, and the certific
   }
   // These are valid only by the names of the members, which repeat between the shards.
   const ofMembers = ['1', '2'].map((member) => tlsOf({ member, hosts: [`member-${member}.invalid`] }))
-  const site = await ServedShards.start({ a: 1, b: 1 }, ({ id }) => ({ tls: { ...ofMembers[id - 1] } }))
+  const site = await ServedShards.start({ a: 1, b: 1 }, ({ id, group }) => ({
+    tls: { ...ofMembers[id - 1] },
+    cluster: { election_timeout_ms: group === 'b' ? 2_500 : 500 }
+  }))
   const [a, first] = [site.member('a'), site.member('b')]
   await a.stop()
   const added = await site.addMember('b')
@@ -84,4 +89,43 @@ test('with TLS, a leader that was added meanwhile gets through, and the certific
   await a.start()
   await expect(call(a, added)).rejects.toThrow(/could not be authenticated: the certificate is for .*ann/)
   await expect(call(added, a)).rejects.toThrow('certificate')
+})
+
+test.each([0, 1])('a subscriber is disconnected if a message is lost after %i others', async (before) => {
+  const site = await ServedShards.start({ a: 1, b: 1 })
+  const [a, b] = [site.member('a'), site.member('b')]
+  const [ask, listening] = [await connectTo({ port: a.port }), await connectTo({ port: b.port })]
+  await listening('SUBSCRIBE news')
+  if (before > 0) await Promise.all([ask('PUBLISH news first'), listening.next()])
+  const lane = b.serving.served.node?.shardLane as ShardLane
+  const { host } = lane
+  lane.close()
+  await ask('PUBLISH news lost')
+  await until(() => a.serving.server.cluster?.relayed?.dropped)
+  lane.host = host
+  await expect(listening.next()).rejects.toThrow('the connection ended')
+})
+
+test('a call does not wait for a silent leader once another one is known', async () => {
+  const site = await ServedShards.start({ a: 1, b: 2 })
+  const [a, b] = [site.member('a'), site.member('b')]
+  b.shards.calls.handle('hang', () => b.view.transferLeadership().then(() => new Promise(() => {})))
+  // The bytes raise the time limit of the call to 21 s.
+  await expect(call(a, b, 'hang', Buffer.alloc(16e6))).rejects.toThrow('It has lost the lead')
+})
+
+test('followers learn that a shard is down, and a shard that was down learns of a new one', async () => {
+  const site = await ServedShards.unsharded({ a: 2, b: 1, c: 1 })
+  const [a, b, c] = [site.member('a'), site.member('b'), site.member('c')]
+  await a.shards.found('a')
+  await site.add('b', 'a')
+  const { shardId } = b
+  await b.stop()
+  await site.add('c', 'a')
+  await until(() => !site.member('a', 2).shards.isReachable(shardId))
+  expect(a.logged.join()).toMatch(/a shard cannot be reached.*ECONNREFUSED/)
+  await b.start()
+  await site.agreed()
+  await call(c, b)
+  await until(() => a.shards.isReachable(shardId))
 })

@@ -1,0 +1,29 @@
+// Pub/sub on a shard. A shard channel belongs to the owner of its slot, also during a fence. A removed shard exchanges no
+// messages with the others, so it redirects the requests for all channels.
+import type { Arguments } from '../../protocol/description.ts'
+import type { Reply } from '../../protocol/reply.ts'
+import { subscriptionReply } from '../../services/pubsub/broker.ts'
+import type { Ownership } from '../../topology/shards/ownership.ts'
+import { commonSlotOf, slotOf } from '../../topology/slots.ts'
+import type { Caller } from '../base/caller.ts'
+import { crossSlot, redirectTo } from '../base/slots.ts'
+
+/** Takes a request that publishes or subscribes. */
+export function channelRefusal(name: string, args: Arguments, caller: Caller): Reply | undefined {
+  const ownership = caller.server.store.shard?.ownership
+  if (ownership === undefined) return undefined
+  if (name !== 'SPUBLISH' && name !== 'SSUBSCRIBE' && !ownership.isRemoved) return undefined
+  const slot = commonSlotOf(name === 'SSUBSCRIBE' ? args : args.slice(0, 1))
+  if (slot === undefined) return crossSlot
+  return ownership.owns(slot) ? undefined : redirectTo(slot, caller)
+}
+
+/** As in Redis, the client gets `sunsubscribe`, and subscribes again at the new owner. */
+export function endMovedSubscriptions(caller: Caller, ownership: Ownership): void {
+  for (const name of caller.shardChannels.values()) {
+    if (ownership.owns(slotOf(name))) continue
+    caller.push(
+      subscriptionReply('sunsubscribe', name, caller.server.broker.unsubscribe(caller, 'shardChannels', name))
+    )
+  }
+}
