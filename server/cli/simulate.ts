@@ -12,6 +12,7 @@ interface Flags {
   readonly seeds: number
   readonly steps?: number
   readonly production?: boolean
+  readonly shards?: boolean
   readonly class?: string
   readonly plan?: string
   readonly events?: boolean
@@ -34,7 +35,7 @@ interface Outcome extends Shrinkable<string> {
   readonly totals: object
 }
 
-/** The simulated system: a model around the Raft core, or the production code. */
+/** The simulated system: a model around the Raft core, or the production code in one group or in shards. */
 interface Subject {
   readonly steps: number
   readonly flag: string
@@ -51,11 +52,16 @@ export const simulateCommand = (): Command =>
     )
     .option('--seed <n>', 'the first seed', whole, 1)
     .option('--seeds <n>', 'number of consecutive seeds to run', whole, 1)
-    .option('--steps <n>', 'minimum number of events per run (default: 5000, with --production 3000)', whole)
+    .option(
+      '--steps <n>',
+      'minimum number of events per run (default: 5000, with --production or --shards 3000)',
+      whole
+    )
     .option(
       '--production',
       'simulate the production code of members, logs and tables instead of a model around the Raft core'
     )
+    .option('--shards', 'simulate production code in two or three shards, between which slots move')
     .option('--class <name>', 'class of faults (default: chosen by the seed)')
     .option('--plan <file>', 'JSON file with the list of faults (default: generated from the seed)')
     .option('--events', 'print every event')
@@ -68,6 +74,7 @@ export const simulateCommand = (): Command =>
         'varve simulate --seed 7 --steps 20000 --json',
         'varve simulate --seed 1 --seeds 1000',
         'varve simulate --production --seed 1 --seeds 3',
+        'varve simulate --shards --seed 1 --seeds 2',
         'varve simulate --seed 7 --events | tail -50',
         'varve simulate --seed 7 --plan faults.json'
       )
@@ -83,13 +90,14 @@ function whole(text: string): number {
 }
 
 async function run(flags: Flags): Promise<void> {
-  const subject = flags.production ? await productionSubject() : await modelSubject()
+  const subject = await (flags.shards ? shardsSubject() : flags.production ? productionSubject() : modelSubject())
   try {
     subject.classOf(flags.seed, flags.class)
   } catch (error) {
     throw exit(exitCodes.usage, messageOf(error))
   }
   const plan = flags.plan === undefined ? undefined : await readPlan(flags.plan, subject.kinds)
+  const sums = new Map<string, number>()
   let failed = 0
   for (let seed = flags.seed; seed < flags.seed + flags.seeds; seed++) {
     const options: Options = {
@@ -102,10 +110,12 @@ async function run(flags: Flags): Promise<void> {
     const outcome = await subject.simulate(options)
     if (flags.json) printJson({ ...outcome, plan: outcome.violation === undefined ? undefined : outcome.plan })
     else print(lineOf(outcome))
+    for (const [name, count] of Object.entries(outcome.totals)) sums.set(name, (sums.get(name) ?? 0) + count)
     if (outcome.violation === undefined) continue
     failed++
     if (flags.shrink) await showShrunk(subject, options, outcome, flags)
   }
+  if (flags.seeds > 1 && !flags.json) say(`seeds ${flags.seeds}  broken ${failed}  ${countsText([...sums])}`)
   if (failed > 0) process.exitCode = exitCodes.failed
 }
 
@@ -130,6 +140,13 @@ async function productionSubject(): Promise<Subject> {
   }
 }
 
+async function shardsSubject(): Promise<Subject> {
+  const { shardClassOf, simulateShards } = await import('../simulation/shards/simulation.ts')
+  const { shardFaultKinds } = await import('../simulation/shards/plan.ts')
+  const one = (options: Options) => simulateShards(options as Parameters<typeof simulateShards>[0])
+  return { steps: 3_000, flag: '--shards ', kinds: shardFaultKinds, classOf: shardClassOf, simulate: one }
+}
+
 async function readPlan(path: string, kinds: readonly string[]): Promise<readonly Fault<string>[]> {
   const { planOf } = await import('../simulation/plan.ts')
   try {
@@ -139,11 +156,12 @@ async function readPlan(path: string, kinds: readonly string[]): Promise<readonl
   }
 }
 
+const countsText = (counts: readonly [string, number][]): string => counts.map((pair) => pair.join(' ')).join('  ')
+
 /** The result of a run on one line. */
 export function lineOf({ seed, seedClass, traceHash, totals, violation }: Outcome): string {
-  const counts = Object.entries(totals).map(([name, count]) => `${name} ${count}`)
   const end = violation === undefined ? 'ok' : `BROKEN: ${violation.promised}. ${violation.sentence}`
-  return `seed ${seed}  class ${seedClass}  trace ${traceHash}  ${counts.join('  ')}  ${end}`
+  return `seed ${seed}  class ${seedClass}  trace ${traceHash}  ${countsText(Object.entries(totals))}  ${end}`
 }
 
 async function showShrunk(subject: Subject, options: Options, outcome: Outcome, flags: Flags): Promise<void> {

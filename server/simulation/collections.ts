@@ -9,6 +9,11 @@ import { checkHistory, type Operation, type Verdict } from './linearizability.ts
 import type { Random } from './random.ts'
 import type { CheckOptions, ClientConnection, Request, TransactionsContext, Workload } from './transactions.ts'
 
+interface CollectionsContext extends Pick<TransactionsContext, 'random' | 'groupsInUse' | 'now' | 'isSharded'> {
+  /** The number of members that some commands add at once. */
+  readonly bulkCount?: number
+}
+
 interface Draws {
   readonly random: Random
   readonly key: string
@@ -82,7 +87,6 @@ const kinds: readonly Kind[] = [
 ]
 
 const kindOf = (group: number): Kind => kinds[group % kinds.length] as Kind
-const keyOf = (group: number, cell: number): string => `collection:${group}:${cell}`
 const isRead = ([name = '']: Request): boolean =>
   /LEN|CARD|RANGE$|^ZRANK|MEMBERS|GETALL/.test(name) && name !== 'DELRANGE'
 
@@ -98,13 +102,13 @@ function wordsOf(reply: ReplyValue, name = ''): string[] {
 export class Collections implements Workload {
   /** The operations with a reply, and those without one or with an error. */
   readonly counts = { answered: 0, unknown: 0, refused: 0 }
-  readonly #context: Pick<TransactionsContext, 'random' | 'groupsInUse' | 'now'>
+  readonly #context: CollectionsContext
   readonly #history: Operation<readonly Request[], string>[] = []
   /** The keys that probably have thousands of members. */
   readonly #bulky = new Set<string>()
   #serial = 0
 
-  constructor(context: Pick<TransactionsContext, 'random' | 'groupsInUse' | 'now'>) {
+  constructor(context: CollectionsContext) {
     this.#context = context
   }
 
@@ -131,18 +135,22 @@ export class Collections implements Workload {
 
   read(connection: ClientConnection, group: number): Promise<boolean> {
     const { readAll } = kindOf(group)
-    return this.#run(connection, group, [readAll(keyOf(group, 0)), readAll(keyOf(group, 1))])
+    return this.#run(connection, group, [readAll(this.#keyOf(group, 0)), readAll(this.#keyOf(group, 1))])
+  }
+
+  #keyOf(group: number, cell: number): string {
+    return this.#context.isSharded ? `collection:{${group}}:${cell}` : `collection:${group}:${cell}`
   }
 
   #request(group: number): Request {
     const { random } = this.#context
     const [kind, cell, draw] = [kindOf(group), random.below(2), random.below(100)]
-    const [key, other] = [keyOf(group, cell), keyOf(group, 1 - cell)]
+    const [key, other] = [this.#keyOf(group, cell), this.#keyOf(group, 1 - cell)]
     const member = (): string => `m${random.below(12)}`.padEnd(random.chance(8) ? longBytes : 0, '-')
     const draws = { random, key, other, member: member() }
     if (draw < 4 && !this.#bulky.has(key)) {
       this.#bulky.add(key)
-      const members = Array.from({ length: bulkCount }, (_, i) => `${cell}${i}`)
+      const members = Array.from({ length: this.#context.bulkCount ?? bulkCount }, (_, i) => `${cell}${i}`)
       return kind.add(key, members, ++this.#serial)
     }
     if (draw < (this.#bulky.has(other) ? 20 : 7)) return kind.build(draws)
@@ -153,7 +161,7 @@ export class Collections implements Workload {
     // DELRANGE leaves the parts to the sweeper.
     return random.oneOf<Request>([
       ['DEL', key],
-      ['DELRANGE', key, `${key}~`],
+      this.#context.isSharded ? ['DEL', key] : ['DELRANGE', key, `${key}~`],
       ['RENAME', key, other]
     ])
   }

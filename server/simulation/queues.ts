@@ -13,6 +13,8 @@ import { Violation } from './violation.ts'
 export interface QueuesContext {
   readonly random: Random
   readonly nowMs: () => number
+  /** All keys share a hash tag. */
+  readonly isSharded?: boolean
 }
 
 /** The last one is a sorted set. Only BLMOVE writes to `moved`. */
@@ -53,7 +55,7 @@ export class Queues implements Workload {
 
   async read(connection: ClientConnection, group: number): Promise<boolean> {
     const key = keys[group] as string
-    const [reply] = (await connection.ask([[key === 'ranked' ? 'ZRANGE' : 'LRANGE', key, '0', '-1']])) ?? []
+    const [reply] = (await this.#ask(connection, [key === 'ranked' ? 'ZRANGE' : 'LRANGE', key, '0', '-1'])) ?? []
     if (Array.isArray(reply)) this.#found.push(...elementsIn(reply))
     return Array.isArray(reply)
   }
@@ -74,13 +76,18 @@ export class Queues implements Workload {
     return { verdict: 'linearizable', steps: 0 }
   }
 
+  #ask(connection: ClientConnection, request: Request, timeoutMs?: number): ReturnType<ClientConnection['ask']> {
+    const tag = this.#context.isSharded ? '{0}' : ''
+    return connection.ask([request.map((word) => (keys.some((key) => key === word) ? word + tag : word))], timeoutMs)
+  }
+
   async #push(connection: ClientConnection): Promise<boolean> {
     const { random } = this.#context
     const key = random.oneOf(['first', 'first', 'second', 'ranked'])
     const elements = Array.from({ length: random.oneOf([1, 1, 1, 3]) }, (_, i) => `element ${this.operations}.${i}`)
     const request =
       key === 'ranked' ? ['ZADD', key, ...elements.flatMap((one) => ['1.5', one])] : ['RPUSH', key, ...elements]
-    const [reply] = (await connection.ask([request])) ?? []
+    const [reply] = (await this.#ask(connection, request)) ?? []
     const push = reply === undefined ? 'unknown' : reply instanceof ReplyError ? 'refused' : 'acknowledged'
     for (const element of elements) this.#pushes.set(element, push)
     return push === 'acknowledged'
@@ -100,7 +107,7 @@ export class Queues implements Workload {
     ])
     const [isMove, beganMs] = [request[0] === 'BLMOVE', nowMs()]
     // Some clients close their connection while a push is likely to be on its way.
-    const [reply] = (await connection.ask([request], random.chance(10) ? random.between(1, 60) : undefined)) ?? []
+    const [reply] = (await this.#ask(connection, request, random.chance(10) ? random.between(1, 60) : undefined)) ?? []
     if (reply === undefined) {
       this.counts.unknown++
       if (!isMove) this.#unanswered.push({ connection, count: request[0] === 'BLMPOP' ? 2 : 1 })

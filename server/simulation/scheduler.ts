@@ -37,6 +37,10 @@ export class Scheduler {
     heap[at] = task
   }
 
+  pass(ms: number): Promise<void> {
+    return new Promise((resolve) => this.after(ms, resolve))
+  }
+
   /** Runs the next task. Returns false if there is none. */
   step(): boolean {
     const heap = this.#heap

@@ -52,9 +52,14 @@ export class Timetable<Kind extends string, Target extends { readonly id: NodeId
     // identical.
     this.#begun.push(fault)
     if (this.#isOver) return
-    const { scheduler, trace, targetOf, make } = this.#context
-    const target = targetOf(fault)
-    if (target === undefined) return
+    const target = this.#context.targetOf(fault)
+    if (target !== undefined) this.start(fault, target)
+  }
+
+  /** Starts a fault at once, for example one that had no target at its time. */
+  start(fault: Fault<Kind>, target: Target): void {
+    if (this.#isOver) return
+    const { scheduler, trace, make } = this.#context
     const made = make(fault, target)
     if (made === 'nothing') return
     trace.note(fault.kind, target.id, fault.forMs)

@@ -21,14 +21,14 @@ export interface ClientConnection {
 }
 
 /** What the clients of servers do, and its history. */
-export interface Workload {
+export interface Workload<Connection = ClientConnection> {
   /** The number of operations in the history. */
   readonly operations: number
   readonly groupCount: number
   /** Performs a random operation. If the result is false, it has failed, and the connection must not be used again. */
-  perform(connection: ClientConnection): Promise<boolean>
+  perform(connection: Connection): Promise<boolean>
   /** Reads all keys of a group. */
-  read(connection: ClientConnection, group: number): Promise<boolean>
+  read(connection: Connection, group: number): Promise<boolean>
   check(options?: CheckOptions): Verdict<unknown, unknown>
 }
 
@@ -41,6 +41,8 @@ export interface TransactionsContext {
   readonly think: () => Promise<void>
   /** Whether some scripts call KEYS, which needs the thread for long scripts. */
   readonly hasLongScripts: boolean
+  /** The keys of a group share a hash tag. There is no DELRANGE, which is not redirected to the owner of its keys. */
+  readonly isSharded?: boolean
 }
 
 const stepNames = ['GET', 'GET', 'SET', 'SETNX', 'INCR', 'COPY', 'DEL', 'DEL', 'DELRANGE', 'GETDEL'] as const
@@ -59,19 +61,11 @@ end
 return replies`
 const longScript = `redis.call('KEYS', KEYS[1])\n${script}`
 /** Too much work for a short attempt, so its transaction becomes a long run. A script in it would need a thread. */
-const ballast: Request = ['EXISTS', ...new Array<string>(4_000).fill('-')]
+const ballastOf = (key: string): Request => ['EXISTS', ...new Array<string>(4_000).fill(key)]
 
-const keyOf = (group: number, cell: number): string => `group:${group}:${cell}`
 const allCells = Array.from({ length: cellCount }, (_, cell) => cell)
 const readAll: readonly Step[] = allCells.map((cell) => ({ name: 'GET', cell }))
 const isRead = (steps: readonly Step[]): boolean => steps.every(({ name }) => name === 'GET')
-
-function requestOf(group: number, step: Step): Request {
-  const key = keyOf(group, step.cell)
-  if (step.name === 'COPY') return ['COPY', key, keyOf(group, step.to), 'REPLACE']
-  if (step.name === 'DELRANGE') return ['DELRANGE', key, `${key}~`]
-  return 'value' in step ? [step.name, key, String(step.value)] : [step.name, key]
-}
 
 /** A reply that no step can have becomes NaN, which no state explains. */
 function cellOf(reply: ReplyValue): Cell {
@@ -129,19 +123,19 @@ export class Transactions implements Workload {
   }
 
   read(connection: ClientConnection, group: number): Promise<boolean> {
-    const request = ['MGET', ...allCells.map((cell) => keyOf(group, cell))]
+    const request = ['MGET', ...allCells.map((cell) => this.#keyOf(group, cell))]
     return this.#run(connection, group, { kind: 'run', steps: readAll }, [request], 'commands')
   }
 
   #command(connection: ClientConnection, group: number, step: Step): Promise<boolean> {
-    return this.#run(connection, group, { kind: 'run', steps: [step] }, [requestOf(group, step)], 'commands')
+    return this.#run(connection, group, { kind: 'run', steps: [step] }, [this.#requestOf(group, step)], 'commands')
   }
 
   async #watch(connection: ClientConnection, group: number): Promise<boolean> {
     const { random, think } = this.#context
     const cell = random.below(cellCount)
     const call = { kind: 'watch', watch: ++this.#serial, cells: random.chance(75) ? [cell] : allCells } as const
-    const request = ['WATCH', ...call.cells.map((each) => keyOf(group, each))]
+    const request = ['WATCH', ...call.cells.map((each) => this.#keyOf(group, each))]
     if (!(await this.#run(connection, group, call, [request], 'watches'))) return false
     if (random.chance(50)) await think()
     if (random.chance(50) && !(await this.#command(connection, group, { name: 'GET', cell }))) return false
@@ -152,19 +146,30 @@ export class Transactions implements Workload {
     const { random } = this.#context
     const steps = this.#steps()
     const inScript = random.chance(25) ? random.below(steps.length) : steps.length
-    const requests = steps.slice(0, inScript).map((step) => requestOf(group, step))
+    const requests = steps.slice(0, inScript).map((step) => this.#requestOf(group, step))
     if (inScript < steps.length) requests.push(this.#scriptOf(group, steps.slice(inScript)))
-    else if (random.chance(2)) requests.unshift(ballast)
+    else if (random.chance(2)) requests.unshift(ballastOf(this.#context.isSharded ? `{${group}}` : '-'))
     const call: GroupCall = watch === undefined ? { kind: 'run', steps } : { kind: 'run', steps, watch }
     return this.#run(connection, group, call, [['MULTI'], ...requests, ['EXEC']], 'multis')
+  }
+
+  #keyOf(group: number, cell: number): string {
+    return this.#context.isSharded ? `group:{${group}}:${cell}` : `group:${group}:${cell}`
+  }
+
+  #requestOf(group: number, step: Step): Request {
+    const key = this.#keyOf(group, step.cell)
+    if (step.name === 'COPY') return ['COPY', key, this.#keyOf(group, step.to), 'REPLACE']
+    if (step.name === 'DELRANGE') return ['DELRANGE', key, `${key}~`]
+    return 'value' in step ? [step.name, key, String(step.value)] : [step.name, key]
   }
 
   /** Some scripts do not declare their keys. */
   #scriptOf(group: number, steps: readonly Step[]): Request {
     const { random, hasLongScripts } = this.#context
     const isLong = hasLongScripts && random.chance(5)
-    const keys = isLong || random.chance(70) ? allCells.map((cell) => keyOf(group, cell)) : []
-    const words = steps.map((step) => requestOf(group, step)).flatMap((words) => [String(words.length), ...words])
+    const keys = isLong || random.chance(70) ? allCells.map((cell) => this.#keyOf(group, cell)) : []
+    const words = steps.map((step) => this.#requestOf(group, step)).flatMap((words) => [String(words.length), ...words])
     return [isRead(steps) ? 'EVAL_RO' : 'EVAL', isLong ? longScript : script, String(keys.length), ...keys, ...words]
   }
 
@@ -180,6 +185,7 @@ export class Transactions implements Workload {
     const { random } = this.#context
     const cell = random.below(cellCount)
     const name = random.oneOf(stepNames)
+    if (name === 'DELRANGE' && this.#context.isSharded) return { name: 'DEL', cell }
     if (name === 'SET' || name === 'SETNX') return this.#set(name, cell)
     return name === 'COPY' ? { name, cell, to: (cell + 1) % cellCount } : { name, cell }
   }
@@ -206,7 +212,7 @@ export class Transactions implements Workload {
     } else if (last instanceof ReplyError) this.counts.refused++
     else {
       const reply =
-        form === 'multis' && last === null ? 'aborted' : cellsOf(last).slice(requests[1] === ballast ? 1 : 0)
+        form === 'multis' && last === null ? 'aborted' : cellsOf(last).slice(requests[1]?.[0] === 'EXISTS' ? 1 : 0)
       this.counts[form]++
       if (call.kind === 'run' && call.watch !== undefined) this.counts[reply === 'aborted' ? 'aborted' : 'committed']++
       this.#history.push({ ...operation, returned: { at: now(), reply } })

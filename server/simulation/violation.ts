@@ -22,6 +22,10 @@ export type Guarantee =
   | 'waits last their time'
   | 'entries expire by log time'
   | 'decisions see what is before them'
+  | 'one owner a slot'
+  | 'each key is in one shard'
+  | 'each increment counts once'
+  | 'an expired key never returns'
 
 export class Violation extends Error {
   readonly promised: Guarantee

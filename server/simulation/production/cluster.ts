@@ -23,6 +23,9 @@ interface ClusterOptions {
   readonly trace: Trace
   readonly random: Random
   readonly settings: ProductionSettings
+  /** The id of the first node; 1 if it is missing. */
+  readonly firstId?: NodeId
+  readonly onServer?: NodeContext['onServer']
 }
 
 const unreachablePercent = 30
@@ -65,7 +68,7 @@ export class ProductionCluster {
   readonly #chores: (() => Promise<void>)[] = []
   #violation: Violation | undefined
 
-  constructor({ scheduler, time, trace, random, settings }: ClusterOptions) {
+  constructor({ scheduler, time, trace, random, settings, firstId = 1, onServer }: ClusterOptions) {
     this.scheduler = scheduler
     this.trace = trace
     this.#random = random
@@ -73,10 +76,10 @@ export class ProductionCluster {
       deliver: (message) => this.#deliver(message),
       lost: (message) => this.#lost(message)
     })
-    const voters = Array.from({ length: settings.voters }, (_, at) => at + 1)
+    const voters = Array.from({ length: settings.voters }, (_, at) => firstId + at)
     const members = voters.map((id) => memberInfoOf(id))
     this.roster = rosterOf(storedOf({ ...emptyMembership, voters }, { members, version: ownVersion }))
-    const context = this.#nodeContext(settings, time)
+    const context = { ...this.#nodeContext(settings, time), onServer }
     this.addNode = (id) => {
       const host = new Host({ scheduler, time, random: random.stream(`host ${id}`), settings: settings.disk })
       const node = new ProductionNode(id, host, context, random.stream(`node ${id}`))

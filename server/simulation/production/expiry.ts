@@ -7,7 +7,8 @@ import type { ClusterMember } from '../../cluster/member/member.ts'
 import type { Random } from '../random.ts'
 import { Violation } from '../violation.ts'
 import type { ProductionCluster } from './cluster.ts'
-import { clockSkewMsMax, epochMs, type ProductionNode } from './node.ts'
+import { epochMs, type ProductionNode } from './node.ts'
+import { clockSkewMsMax } from './settings.ts'
 
 interface Expiring {
   readonly key: Buffer

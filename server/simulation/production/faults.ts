@@ -43,15 +43,11 @@ export class ProductionFaults {
     this.#cluster = cluster
     this.operator = new Operator(cluster)
     const { scheduler, trace } = cluster
-    const links = linkFaults(cluster)
     this.#timetable = new Timetable<ProductionFaultKind, ProductionNode>(plan, {
       scheduler,
       trace,
       targetOf: (fault) => this.#targetOf(fault),
-      make: (fault, target) => {
-        const { kind } = fault
-        return isOfLinks(kind) ? links[kind](fault, target.id) : this.#makers[kind](fault, target)
-      }
+      make: (fault, target) => this.make(fault, target)
     })
   }
 
@@ -70,6 +66,12 @@ export class ProductionFaults {
     this.#rejoin?.()
     this.#cluster.network.calm()
     for (const node of this.#cluster.nodes) this.#cluster.restart(node)
+  }
+
+  /** Starts a fault at once. */
+  make(fault: Fault<ProductionFaultKind>, target: ProductionNode): FaultEffect {
+    const { kind } = fault
+    return isOfLinks(kind) ? linkFaults(this.#cluster)[kind](fault, target.id) : this.#makers[kind](fault, target)
   }
 
   // Half of the faults hit the leader, if there is one.
@@ -113,13 +115,13 @@ export class ProductionFaults {
     damage: ({ second }, target) => this.#damage(target, second),
     clock: ({ second }, target) => {
       this.#mistimed ??= target
-      return this.#setClocks([this.#mistimed], pickOf(jumpsMs, second) ?? 0)
+      return this.setClocks([this.#mistimed], pickOf(jumpsMs, second) ?? 0)
     },
-    clockAll: ({ second }) => this.#setClocks(this.#cluster.nodes, (second % 120_000) - 60_000),
+    clockAll: ({ second }) => this.setClocks(this.#cluster.nodes, (second % 120_000) - 60_000),
     handback: (_fault, target) => this.#handBack(this.#cluster.leader ?? target)
   }
 
-  #setClocks(nodes: readonly ProductionNode[], jumpMs: number): FaultEffect {
+  setClocks(nodes: readonly ProductionNode[], jumpMs: number): FaultEffect {
     const move = (byMs: number): void => {
       for (const node of nodes) node.clockJumpMs += byMs
       if (nodes.length > 1) this.#jumpMs += byMs

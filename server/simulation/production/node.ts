@@ -44,6 +44,8 @@ export interface NodeContext extends PeersContext, TransfersContext {
   requestTables(from: NodeId, leader: NodeId, index: LogIndex): void
   /** A node has replaced damaged tables. */
   repaired(): void
+  /** A process has started its server. */
+  readonly onServer?: ((node: ProductionNode, store: ClusterMember, server: SimulatedServer) => void) | undefined
   /** Runs the pending callbacks and promises. */
   settle(): Promise<void>
   /** Adds work that must finish before the next event. */
@@ -53,7 +55,6 @@ export interface NodeContext extends PeersContext, TransfersContext {
 export const directory = '/data'
 const clusterId = 'lakes'
 export const epochMs = 1_700_000_000_000
-export const clockSkewMsMax = 500
 
 export class ProductionNode {
   readonly id: NodeId
@@ -84,6 +85,7 @@ export class ProductionNode {
     this.peers = new SimulatedPeers(id, context)
     this.#context = context
     this.#random = random
+    const { clockSkewMsMax } = context.settings
     this.#clockSkewMs = random.between(-clockSkewMsMax, clockSkewMsMax)
     this.sent = new SentState(id)
   }
@@ -334,7 +336,8 @@ export class ProductionNode {
       }
     })
     this.#server = server
-    context.chore(() => server.prepare(context.settle))
+    context.onServer?.(this, store, server)
+    if (context.settings.hasScripts) context.chore(() => server.prepare(context.settle))
   }
 
   #tickAfter(delayMs: number, tickMs: number): void {

@@ -4,6 +4,7 @@ import { EventEmitter } from 'node:events'
 import type { ClusterMember } from '../../cluster/member/member.ts'
 import { MemberView } from '../../cluster/member/view.ts'
 import type { NodeId } from '../../cluster/raft/types.ts'
+import type { Clock } from '../../net/clock.ts'
 import type { Connection } from '../../net/connection.ts'
 import { ReplyParser, type ReplyValue } from '../../protocol/resp-replies.ts'
 import { encodeRequest } from '../../protocol/resp-requests.ts'
@@ -23,6 +24,9 @@ export interface ServerContext extends Pick<PeersContext, 'roster' | 'isConnecte
 
 export class SimulatedServer {
   readonly view: MemberView
+  /** Its timers end with the process. */
+  readonly clock: Clock
+  onEnd: (() => void) | undefined
   readonly #server: Server
   readonly #connections = new Set<MemoryConnection>()
 
@@ -44,6 +48,7 @@ export class SimulatedServer {
       after: (ms: number, call: () => void) => timer(ms, call, false),
       everySecond: (call: () => void) => timer(1_000, call, true)
     }
+    this.clock = clock
     this.view = new MemberView({
       clusterId: 'lakes',
       ownId: id,
@@ -89,6 +94,7 @@ export class SimulatedServer {
   /** The process has ended. */
   end(): void {
     for (const connection of this.#connections) connection.destroy()
+    this.onEnd?.()
     void this.#server.stop(0)
   }
 }

@@ -38,6 +38,9 @@ export interface NodeSettings {
   readonly bulkEvery: number
   /** Whether each process runs a server (served.ts). */
   readonly hasServer: boolean
+  readonly hasScripts: boolean
+  /** Maximum deviation of a wall clock without faults. */
+  readonly clockSkewMsMax: number
 }
 
 export interface ProductionSettings {
@@ -67,6 +70,7 @@ export interface ProductionTuning {
 }
 
 const KiB = 1024
+export const clockSkewMsMax = 500
 
 export function drawSettings(random: Random, tuning: ProductionTuning): ProductionSettings {
   const node: NodeSettings = {
@@ -87,7 +91,9 @@ export function drawSettings(random: Random, tuning: ProductionTuning): Producti
     keepEntries: tuning.keepEntries ?? random.oneOf([0, 5, 20, 1_000_000]),
     paddingBytesMax: tuning.paddingBytesMax ?? random.oneOf([10, 400, 2_000]),
     bulkEvery: tuning.bulkEvery ?? random.oneOf([6, 20]),
-    hasServer: tuning.transactionClients !== undefined
+    hasServer: tuning.transactionClients !== undefined,
+    hasScripts: true,
+    clockSkewMsMax
   }
   const disk: DiskSettings = {
     msMin: 0,

@@ -11,17 +11,22 @@
 // All promises are settled between two events, and nothing runs in parallel. So the same options give the same run, the
 // same bytes on every disk and the same trace hash.
 import { Clients } from '../clients.ts'
+import { Collections } from '../collections.ts'
 import { checkHistories, checkVerdicts } from '../histories.ts'
 import { classOf, drawPlan, type Fault } from '../plan.ts'
+import { Queues } from '../queues.ts'
 import { Random } from '../random.ts'
 import { Scheduler } from '../scheduler.ts'
 import type { Outcome } from '../simulation.ts'
 import { Trace, type TraceListener } from '../trace.ts'
-import { type Broken, brokenBy, Violation } from '../violation.ts'
+import { Transactions } from '../transactions.ts'
+import { type Broken, brokenBy } from '../violation.ts'
 import { checkContents, digestOf, isSettled, verifyCollectionsOf } from './agreement.ts'
 import { ProductionCluster } from './cluster.ts'
+import { connectTo, type NodeConnection } from './connection.ts'
 import { ExpiryChecks } from './expiry.ts'
 import { ProductionFaults } from './faults.ts'
+import { runUntil } from './phase.ts'
 import { type ProductionClass, type ProductionFaultKind, productionClasses, productionFaultKinds } from './plan.ts'
 import { drawSettings } from './settings.ts'
 import { VirtualTime } from './time.ts'
@@ -83,12 +88,6 @@ const joinUnderLoadMsMax = 29_000
 const joinUnderLoadEventsMax = 170_000
 // Share of the steps in which faults happen.
 const faultyShare = 0.7
-const phaseMsMax = 30_000
-// A run with this many times the requested events has an endless exchange of messages. Short runs are measured as if
-// they had `stormStepsMin` steps.
-const stormFactor = 60
-const stormStepsMin = 3_000
-const checkEvery = 16
 
 export function productionClassOf(seed: number, name?: string): ProductionClass {
   return classOf(productionClasses, seed, name)
@@ -108,7 +107,7 @@ class Run {
   readonly #trace: Trace
   readonly #cluster: ProductionCluster
   readonly #clients: Clients
-  readonly #transactions: TransactionClients
+  readonly #transactions: TransactionClients<NodeConnection>
   readonly #faults: ProductionFaults
   readonly #expiry: ExpiryChecks
   #undecided = 0
@@ -130,8 +129,7 @@ class Run {
       settings
     })
     this.#clients = new Clients(this.#cluster, settings.client, random.stream('clients'))
-    const { workload } = this.#seedClass.tuning
-    this.#transactions = new TransactionClients(this.#cluster, random.stream('transactions'), workload)
+    this.#transactions = this.#clientsOfServers(random.stream('transactions'))
     this.#expiry = new ExpiryChecks(this.#cluster, random.stream('expiry'))
     const { weights } = this.#seedClass
     const drawn = plan ?? drawPlan(random.stream('faults'), productionFaultKinds, weights, settings.faultEveryMs)
@@ -159,6 +157,21 @@ class Run {
     }
   }
 
+  #clientsOfServers(random: Random): TransactionClients<NodeConnection> {
+    const scheduler = this.#scheduler
+    const kind = this.#seedClass.tuning.workload ?? 'transactions'
+    const workload = new { transactions: Transactions, collections: Collections, queues: Queues }[kind]({
+      random,
+      groupsInUse: 3,
+      now: () => scheduler.events,
+      nowMs: () => scheduler.nowMs,
+      think: () => this.#transactions.think(),
+      hasLongScripts: false
+    })
+    const connect = () => connectTo(this.#cluster, random.next(), kind === 'queues')
+    return new TransactionClients<NodeConnection>(workload, { scheduler, random, thinkMsMax: 20, connect })
+  }
+
   async #violation(): Promise<Broken | undefined> {
     try {
       await this.#play()
@@ -177,8 +190,8 @@ class Run {
       operations: this.#clients.operations,
       acknowledged: receipts.size,
       served: workload.operations,
-      watched: 'committed' in workload.counts ? workload.counts.committed : 0,
-      delivered: 'delivered' in workload.counts ? workload.counts.delivered : 0,
+      watched: workload instanceof Transactions ? workload.counts.committed : 0,
+      delivered: workload instanceof Queues ? workload.counts.delivered : 0,
       verified: this.#verified,
       faults: this.#faults.happened,
       ...counts,
@@ -274,19 +287,8 @@ class Run {
     for (const { host } of this.#cluster.nodes) host.wake()
   }
 
-  // Runs events until `isThere` holds, or throws a liveness violation after a time limit.
-  async #until(what: string, isThere: () => boolean, withinMs = phaseMsMax): Promise<void> {
-    const scheduler = this.#scheduler
-    const endMs = scheduler.nowMs + withinMs
-    const eventsMax = Math.max(this.#options.steps, stormStepsMin) * stormFactor
-    const eventsBefore = scheduler.events
-    for (let looked = 0; looked % checkEvery !== 0 || !isThere(); looked++) {
-      if (!scheduler.step()) throw new Violation('liveness', `Waiting for ${what}, nothing is left to happen.`)
-      await this.#time.settle()
-      await this.#cluster.finishEvent()
-      if (scheduler.nowMs > endMs) throw new Violation('liveness', `There was not ${what} within ${withinMs} ms.`)
-      if (scheduler.events - eventsBefore > eventsMax)
-        throw new Violation('liveness', `There was not ${what} after ${eventsMax} events.`)
-    }
+  #until(what: string, isThere: () => boolean, withinMs?: number): Promise<void> {
+    const run = { scheduler: this.#scheduler, time: this.#time, cluster: this.#cluster, steps: this.#options.steps }
+    return runUntil(run, what, isThere, withinMs)
   }
 }

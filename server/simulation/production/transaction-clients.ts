@@ -1,34 +1,31 @@
-// TransactionClients: run the workload of transactions.ts, collections.ts or queues.ts on the servers of all nodes, over the
-// virtual network. A client stays with its node until an operation fails, and then takes any other.
-import { Collections } from '../collections.ts'
+// TransactionClients: run a workload such as that of transactions.ts, collections.ts or queues.ts on simulated servers. A
+// client keeps its connection until an operation fails, and then opens another.
 import { Queues } from '../queues.ts'
-import { pickOf, type Random } from '../random.ts'
-import { type ClientConnection, Transactions } from '../transactions.ts'
-import type { ProductionCluster } from './cluster.ts'
-import type { ProductionNode } from './node.ts'
-import type { MemoryConnection } from './served.ts'
-import type { ProductionTuning } from './settings.ts'
+import type { Random } from '../random.ts'
+import type { Scheduler } from '../scheduler.ts'
+import type { Workload } from '../transactions.ts'
 
-const thinkMsMax = 20
-const timeoutMs = 1_500
+export interface ClientsContext<Connection> {
+  readonly scheduler: Scheduler
+  readonly random: Random
+  readonly thinkMsMax: number
+  /** Returns undefined if the connection is refused. */
+  readonly connect: () => Connection | undefined
+}
+
 const reconnectMs = 50
 /** The time in which servers put back the elements of closed connections, although some messages are lost. */
 const puttingBackMs = 6_000
 
-export class TransactionClients {
-  readonly workload: Transactions | Collections | Queues
+export class TransactionClients<Connection extends { close(): void }> {
+  readonly workload: Workload<Connection>
   isStopped = false
-  readonly #cluster: ProductionCluster
-  readonly #random: Random
+  readonly #context: ClientsContext<Connection>
   #working = 0
 
-  constructor(cluster: ProductionCluster, random: Random, kind: ProductionTuning['workload']) {
-    this.#cluster = cluster
-    this.#random = random
-    const now = (): number => cluster.scheduler.events
-    const context = { random, groupsInUse: 3, now, think: () => this.#think(), hasLongScripts: false }
-    if (kind === 'queues') this.workload = new Queues({ random, nowMs: () => cluster.scheduler.nowMs })
-    else this.workload = kind === 'collections' ? new Collections(context) : new Transactions(context)
+  constructor(workload: Workload<Connection>, context: ClientsContext<Connection>) {
+    this.workload = workload
+    this.#context = context
   }
 
   get isIdle(): boolean {
@@ -49,7 +46,7 @@ export class TransactionClients {
   async #settle(queues: Queues, clients: readonly Promise<void>[]): Promise<void> {
     this.#working++
     await Promise.all(clients)
-    await this.#pass(puttingBackMs)
+    await this.#context.scheduler.pass(puttingBackMs)
     queues.settled()
     this.#working--
   }
@@ -68,51 +65,21 @@ export class TransactionClients {
     )
   }
 
-  async #work(isDone: () => boolean, perform: (connection: ClientConnection) => Promise<boolean>): Promise<void> {
+  think(): Promise<void> {
+    const { scheduler, random, thinkMsMax } = this.#context
+    return scheduler.pass(random.between(1, thinkMsMax))
+  }
+
+  async #work(isDone: () => boolean, perform: (connection: Connection) => Promise<boolean>): Promise<void> {
+    const { scheduler, connect } = this.#context
     this.#working++
     while (!isDone()) {
-      await this.#pass(reconnectMs)
-      const node = pickOf(this.#cluster.nodes, this.#random.next())
-      const connection = node?.isPaused === false ? node.server?.connect() : undefined
-      if (node === undefined || connection === undefined) continue
-      const client = this.#clientOf(node, connection)
-      while (!isDone() && (await perform(client))) await this.#think()
-      node.operate(() => connection.destroy())
+      await scheduler.pass(reconnectMs)
+      const connection = connect()
+      if (connection === undefined) continue
+      while (!isDone() && (await perform(connection))) await this.think()
+      connection.close()
     }
     this.#working--
-  }
-
-  #clientOf(node: ProductionNode, connection: MemoryConnection): ClientConnection {
-    const { scheduler, network, trace } = this.#cluster
-    const { server } = node
-    return {
-      hasServerEnded: () => node.server !== server,
-      ask: (requests, withinMs = timeoutMs) =>
-        new Promise((resolve) => {
-          let isAnswered = false
-          const onClose = (): void => resolve(undefined)
-          // A paused process that ends drops its input, and never answers it.
-          if (this.workload instanceof Queues) connection.once('close', onClose)
-          // An element must not get lost in a reply that is on its way, so such a client reads to the end of its connection.
-          const close = (): void => node.operate(() => isAnswered || connection.destroy())
-          scheduler.after(withinMs, this.workload instanceof Queues ? close : () => resolve(undefined))
-          const send = (): void =>
-            connection.ask(requests, (replies) => {
-              isAnswered = true
-              connection.off('close', onClose)
-              trace.note('replies', node.id, replies?.length ?? 0)
-              scheduler.after(network.delayMs(), () => resolve(replies))
-            })
-          scheduler.after(network.delayMs(), () => (connection.destroyed ? send() : node.operate(send)))
-        })
-    }
-  }
-
-  #think(): Promise<void> {
-    return this.#pass(this.#random.between(1, thinkMsMax))
-  }
-
-  #pass(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#cluster.scheduler.after(ms, resolve))
   }
 }

@@ -185,7 +185,9 @@ export function sourcesIn(folders: readonly string[], files: readonly string[] =
 /** The sources that a simulation imports. */
 export const readSources = (): Map<string, string> =>
   new Map(
-    [...sourcesIn(['server/cluster/raft', 'server/simulation'])].filter(([path]) => !path.includes('/production/'))
+    [...sourcesIn(['server/cluster/raft', 'server/simulation'])].filter(
+      ([path]) => !/\/(production|shards)\//.test(path)
+    )
   )
 
 /** Applies the patches of a mutant. Throws if a patch does not fit. */

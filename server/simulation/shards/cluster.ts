@@ -1,0 +1,154 @@
+// ShardedCluster: two or three groups of production code. Each process runs a member, a server and `Moves`. There is no
+// live map, so a shard redirects clients by the map in its record, which only its own moves change.
+import type { ClusterMember } from '../../cluster/member/member.ts'
+import { Moves } from '../../shards/moves/moves.ts'
+import type { Shard, ShardMap } from '../../topology/shards/map.ts'
+import type { ShardRecord } from '../../topology/shards/record.ts'
+import { slotCount } from '../../topology/slots.ts'
+import { ProductionCluster } from '../production/cluster.ts'
+import type { ProductionNode } from '../production/node.ts'
+import type { SimulatedServer } from '../production/served.ts'
+import type { VirtualTime } from '../production/time.ts'
+import { Random } from '../random.ts'
+import type { Scheduler } from '../scheduler.ts'
+import type { Trace } from '../trace.ts'
+import { CallNetwork } from './calls.ts'
+import { Ownership } from './ownership.ts'
+import { drawGroupSettings, type ShardClass } from './plan.ts'
+
+interface ShardedOptions {
+  readonly scheduler: Scheduler
+  readonly time: VirtualTime
+  readonly trace: Trace
+  readonly random: Random
+  readonly seedClass: ShardClass
+}
+
+/** The nodes of shard 2 are 21, 22 and 23. */
+export const shardIdOf = (nodeId: number): string => String(Math.floor(nodeId / 10))
+
+export class ShardedCluster {
+  readonly scheduler: Scheduler
+  readonly trace: Trace
+  readonly shardIds: readonly [string, ...string[]]
+  readonly groups: readonly ProductionCluster[]
+  readonly nodes: readonly ProductionNode[]
+  readonly calls: CallNetwork
+  readonly ownership = new Ownership()
+  /** Is called before the next event when a member has applied a new record. */
+  onStep: () => void = () => {}
+  readonly #random: Random
+  readonly #moves = new Map<ProductionNode, Moves>()
+  readonly #noted = new Map<ProductionNode, ShardRecord>()
+
+  constructor({ scheduler, time, trace, random, seedClass }: ShardedOptions) {
+    const { skewMsMax = 0 } = seedClass
+    this.scheduler = scheduler
+    this.trace = trace
+    this.#random = random
+    this.shardIds = random.chance(70) ? ['1', '2'] : ['1', '2', '3']
+    this.calls = new CallNetwork({
+      scheduler,
+      trace,
+      random: random.stream('calls'),
+      nodesOf: (id) => this.group(id).nodes
+    })
+    this.groups = this.shardIds.map((id) => {
+      const own = new Random(random.next())
+      const settings = drawGroupSettings(own.stream('settings'), seedClass)
+      const onServer = this.#startMoves.bind(this)
+      const group = new ProductionCluster({
+        scheduler,
+        time,
+        trace,
+        random: own,
+        settings,
+        firstId: 10 * Number(id) + 1,
+        onServer
+      })
+      const skewMs = random.between(-skewMsMax, skewMsMax)
+      for (const node of group.nodes) node.clockJumpMs = skewMs
+      return group
+    })
+    this.nodes = this.groups.flatMap(({ nodes }) => nodes)
+  }
+
+  group(shardId: string): ProductionCluster {
+    return this.groups[Number(shardId) - 1] as ProductionCluster
+  }
+
+  /** Starts all nodes, and has each group record its slots. In half of the runs, the first shard gets all of them. */
+  async found(): Promise<void> {
+    const owners = this.#random.chance(50) ? this.shardIds : [this.shardIds[0]]
+    const startOf = (at: number): number => Math.floor((at * slotCount) / owners.length)
+    const map: ShardMap = {
+      id: 'lakes',
+      shards: this.shardIds.map((id) => this.#describe(id)),
+      removedIds: [],
+      ranges: owners.map((shardId, at) => ({ first: startOf(at), last: startOf(at + 1) - 1, shardId, epoch: 1 }))
+    }
+    for (const shardId of this.shardIds) {
+      await this.group(shardId).found()
+      const owned = map.ranges.filter((range) => range.shardId === shardId)
+      this.#record({ formatVersion: 1, shardId, owned, ended: [], map })
+    }
+  }
+
+  /** Gives an order to the leader of a shard, if it has one. The order may be refused. */
+  order(shardId: string, give: (moves: Moves) => Promise<void>): void {
+    const { leader } = this.group(shardId)
+    leader?.operate(() => give(this.#moves.get(leader) as Moves).catch(() => this.trace.note('refused', leader.id)))
+  }
+
+  /** What holds up the moves, for the report of a run in which they do not end. */
+  obstacles(): string[] {
+    return [...this.#moves.values()].flatMap(({ progress }) => progress?.obstacle ?? [])
+  }
+
+  /** Completes the work that must finish before the next event. Throws the first violation that was found. */
+  async finishEvent(): Promise<void> {
+    for (const node of this.nodes) {
+      const record = node.store?.shard.record
+      if (record === undefined || record === this.#noted.get(node)) continue
+      this.#noted.set(node, record)
+      if (this.ownership.note(record, node.applied)) this.onStep()
+    }
+    for (const group of this.groups) await group.finishEvent()
+  }
+
+  #record(first: ShardRecord): void {
+    if (this.ownership.ranges.length > 0) return
+    this.scheduler.after(25, () => this.#record(first))
+    this.group(first.shardId).leader?.operate(({ shard }) => {
+      if (shard.record === undefined) shard.change((record) => record ?? first).catch(() => undefined)
+    })
+  }
+
+  #describe(id: string): Shard {
+    const members = this.group(id).ids.map((nodeId) => {
+      const name = `node-${nodeId}`
+      return { id: name, name, host: name, port: 6379, tls: false, peer: [], isOnline: true }
+    })
+    return { id, name: id, members, leaderId: members[0]?.id, stamp: [0, 1, 0] }
+  }
+
+  #startMoves(node: ProductionNode, store: ClusterMember, server: SimulatedServer): void {
+    const note = (fields: object, message: string): void => {
+      if (node.store === store) this.trace.note(`${message} ${JSON.stringify(fields, withMessages)}`, node.id)
+    }
+    const moves = new Moves({
+      store,
+      calls: this.calls.callsOf(shardIdOf(node.id), node, server),
+      clock: server.clock,
+      log: { info: note, warn: note },
+      pieceLimits: { entriesMax: this.#random.oneOf([8, 32, 256]), bytesMax: this.#random.oneOf([4_096, 65_536]) }
+    })
+    this.#moves.set(node, moves)
+    server.onEnd = () => {
+      this.calls.ended(node)
+      moves.close()
+    }
+  }
+}
+
+const withMessages = (_: string, value: unknown): unknown => (value instanceof Error ? value.message : value)

@@ -1,0 +1,223 @@
+// One run of a sharded cluster of production code. It ends with the first violation, or after these phases:
+//
+//   faults     clients work and slots move while faults start and end
+//   recovery   all faults have ended: within a time limit, one more move is done while the clients work
+//   rest       clients and the controller stop, and all moves must end
+//   darkness   all machines lose power at once, and then the clients read all their keys
+//   checks     the members of a shard agree, each key is only in its shard, and the histories are linearizable
+import { Collections } from '../collections.ts'
+import { checkVerdicts } from '../histories.ts'
+import { classOf, drawPlan, type Fault } from '../plan.ts'
+import { checkContents, digestOf, isSettled, verifyCollectionsOf } from '../production/agreement.ts'
+import { runUntil } from '../production/phase.ts'
+import type { ProductionOptions } from '../production/simulation.ts'
+import { VirtualTime } from '../production/time.ts'
+import { TransactionClients } from '../production/transaction-clients.ts'
+import { Queues } from '../queues.ts'
+import { Random } from '../random.ts'
+import { Scheduler } from '../scheduler.ts'
+import type { Outcome } from '../simulation.ts'
+import { Trace } from '../trace.ts'
+import { Transactions } from '../transactions.ts'
+import { type Broken, brokenBy } from '../violation.ts'
+import { ShardedCluster } from './cluster.ts'
+import { Controller } from './controller.ts'
+import { type Hits, ShardFaults } from './faults.ts'
+import { checkPlacement } from './placement.ts'
+import { type ShardClass, type ShardFaultKind, shardClasses, shardFaultKinds, type WorkloadName } from './plan.ts'
+import { Router } from './router.ts'
+import { Counters } from './workloads/counters.ts'
+import { Locks } from './workloads/locks.ts'
+import { Registers } from './workloads/registers.ts'
+import { Stock } from './workloads/stock.ts'
+
+export interface ShardOptions extends Omit<ProductionOptions, 'plan'> {
+  readonly plan?: readonly Fault<ShardFaultKind>[]
+}
+
+export interface ShardTotals extends Readonly<Hits> {
+  readonly events: number
+  readonly virtualMs: number
+  readonly operations: number
+  readonly redirects: number
+  readonly faults: number
+  readonly movesDone: number
+  readonly movesAborted: number
+  /** The numbers of keys and of collections that were checked at the end, on all nodes together. */
+  readonly keys: number
+  readonly verified: number
+  /** Number of histories whose check was given up because the search took too long. */
+  readonly undecided: number
+}
+
+export type ShardOutcome = Outcome<ShardTotals, ShardFaultKind>
+
+const workloads = {
+  registers: Registers,
+  counters: Counters,
+  locks: Locks,
+  stock: Stock,
+  transactions: Transactions,
+  collections: Collections,
+  queues: Queues
+}
+const faultsMin = 4
+const faultEveryMs = 200
+const searchStepsMax = 100_000
+
+export const shardClassOf = (seed: number, name?: string): ShardClass => classOf(shardClasses, seed, name)
+
+/** Only one run at a time per process, because it replaces the timers of the process. */
+export const simulateShards = async (options: ShardOptions): Promise<ShardOutcome> => new Run(options).outcome()
+
+class Run {
+  readonly #options: ShardOptions
+  readonly #seedClass: ShardClass
+  readonly #random: Random
+  readonly #scheduler = new Scheduler()
+  readonly #time: VirtualTime
+  readonly #cluster: ShardedCluster
+  readonly #controller: Controller
+  readonly #faults: ShardFaults
+  readonly #clients: TransactionClients<Router>[] = []
+  readonly #counts = { redirects: 0, keys: 0, verified: 0, undecided: 0 }
+
+  constructor(options: ShardOptions) {
+    const { seed, plan, listener } = options
+    const [seedClass, random, scheduler] = [shardClassOf(seed, options.seedClass), new Random(seed), this.#scheduler]
+    const trace = new Trace(scheduler, listener)
+    this.#options = options
+    this.#seedClass = seedClass
+    this.#random = random
+    this.#time = new VirtualTime(scheduler, () => {
+      for (const { host } of this.#cluster.nodes) host.wake()
+    })
+    this.#cluster = new ShardedCluster({ scheduler, time: this.#time, trace, random, seedClass })
+    this.#controller = new Controller(this.#cluster, random.stream('controller'))
+    const drawn = plan ?? drawPlan(random.stream('faults'), shardFaultKinds, seedClass.weights, faultEveryMs)
+    this.#faults = new ShardFaults(this.#cluster, this.#controller, drawn)
+  }
+
+  async outcome(): Promise<ShardOutcome> {
+    const { seed, steps } = this.#options
+    try {
+      const violation = await this.#play().then(
+        () => undefined,
+        (error: unknown) => this.#brokenBy(error)
+      )
+      return {
+        seed,
+        seedClass: this.#seedClass.name,
+        steps,
+        traceHash: this.#cluster.trace.hash(),
+        totals: this.#totals(),
+        plan: this.#faults.timetable.begun,
+        ...(violation && { violation })
+      }
+    } finally {
+      for (const group of this.#cluster.groups) await group.end()
+      await this.#time.settle()
+      this.#time.end()
+    }
+  }
+
+  #brokenBy(error: unknown): Broken {
+    const broken = brokenBy(error, this.#scheduler.nowMs)
+    const obstacles = broken.promised === 'liveness' ? this.#cluster.obstacles() : []
+    return { ...broken, sentence: [broken.sentence, ...obstacles].join(' ') }
+  }
+
+  #totals(): ShardTotals {
+    const { ownership } = this.#cluster
+    return {
+      events: this.#scheduler.events,
+      virtualMs: this.#scheduler.nowMs,
+      operations: this.#clients.reduce((sum, { workload }) => sum + workload.operations, 0),
+      faults: this.#faults.timetable.happened,
+      movesDone: ownership.count('done'),
+      movesAborted: ownership.count('aborted'),
+      ...this.#faults.hits,
+      ...this.#counts
+    }
+  }
+
+  async #play(): Promise<void> {
+    const { steps } = this.#options
+    const scheduler = this.#scheduler
+    const { ownership } = this.#cluster
+    await this.#cluster.found()
+    await this.#until('a record in each shard', () => ownership.ranges.length > 0)
+    for (const [name, count] of Object.entries(this.#seedClass.clients)) this.#startClients(name as WorkloadName, count)
+    void this.#controller.run()
+    // An aimed fault may wait for a step that no move reaches.
+    const isLong = (): boolean => scheduler.events >= steps * (this.#faults.timetable.happened < faultsMin ? 3 : 1)
+    await this.#until('its share of faults', isLong, Number.POSITIVE_INFINITY)
+    this.#faults.end()
+    const doneThen = ownership.count('done')
+    await this.#until('a complete move without faults', () => ownership.count('done') > doneThen)
+    this.#controller.isStopped = true
+    for (const clients of this.#clients) clients.isStopped = true
+    await this.#until('an end of all moves and operations', () => this.#isAtRest())
+    await this.#darken()
+    await this.#check()
+  }
+
+  #startClients(name: WorkloadName, count: number): void {
+    const [cluster, scheduler, random] = [this.#cluster, this.#scheduler, this.#random.stream(name)]
+    const workload = new workloads[name]({
+      random,
+      cluster,
+      scheduler,
+      isSharded: true,
+      groupsInUse: 3,
+      bulkCount: random.chance(10) ? 2_100 : 150,
+      hasLongScripts: false,
+      now: () => scheduler.events,
+      nowMs: () => scheduler.nowMs,
+      // Some watches last while their slot moves there and back.
+      think: () => scheduler.pass(random.between(1, random.chance(20) ? 600 : 20))
+    })
+    const onRedirect = (): void => void this.#counts.redirects++
+    const connect = (): Router => new Router({ cluster, random, readsToEnd: name === 'queues', onRedirect })
+    const clients = new TransactionClients<Router>(workload, {
+      scheduler,
+      random,
+      thinkMsMax: random.oneOf([30, 80]),
+      connect
+    })
+    this.#clients.push(clients)
+    clients.start(count)
+  }
+
+  #isAtRest(): boolean {
+    const { ownership, groups } = this.#cluster
+    return ownership.running.length === 0 && this.#clients.every(({ isIdle }) => isIdle) && groups.every(isSettled)
+  }
+
+  async #darken(): Promise<void> {
+    const { groups } = this.#cluster
+    for (const group of groups) for (const node of group.nodes) group.cutPower(node)
+    await this.#cluster.finishEvent()
+    for (const group of groups) for (const node of group.nodes) group.restart(node)
+    await this.#until('a next leader in each shard', () => groups.every(isSettled))
+    for (const clients of this.#clients) clients.readAll()
+    await this.#until('an end of the last reads', () => this.#isAtRest())
+  }
+
+  async #check(): Promise<void> {
+    const { groups, nodes, ownership, trace } = this.#cluster
+    for (const group of groups) trace.note('contents', await checkContents(group))
+    for (const node of nodes) {
+      this.#counts.keys += await checkPlacement(node, ownership)
+      this.#counts.verified += await verifyCollectionsOf(node)
+      trace.note('disk', node.id, await digestOf(node))
+    }
+    const verdicts = this.#clients.map(({ workload }) => workload.check({ stepsMax: searchStepsMax }))
+    this.#counts.undecided = checkVerdicts(verdicts, true)
+  }
+
+  #until(what: string, isThere: () => boolean, withinMs?: number): Promise<void> {
+    const run = { scheduler: this.#scheduler, time: this.#time, cluster: this.#cluster, steps: this.#options.steps }
+    return runUntil(run, what, isThere, withinMs)
+  }
+}
