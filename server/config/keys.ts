@@ -13,7 +13,9 @@ import {
   integer,
   longDuration,
   oneOf,
+  originList,
   path,
+  pathOrBucket,
   peers,
   port,
   type Reader,
@@ -101,6 +103,18 @@ const keys = {
     'auto',
     'what a follower does with writes. `forward`: it hands them to the leader; `reject`: it names the leader; `auto`: it forwards those of the Redis protocol'
   ),
+  'shards.etcd_endpoints': optional(
+    originList,
+    'URLs of the members of etcd, which only [shards](cluster/shards.md) need'
+  ),
+  'shards.etcd_prefix': key(text, '/varve', 'prefix of the keys in etcd; each sharded cluster needs its own'),
+  'shards.etcd_user': optional(text, 'user of etcd that may read and write below the prefix'),
+  'shards.etcd_password': secret('password of `shards.etcd_user`'),
+  'shards.etcd_password_file': optional(path, 'file that contains the password for etcd'),
+  'shards.etcd_ca': optional(path, 'file of the CA that signs the certificates of etcd; default: the CAs of Node.js'),
+  'shards.etcd_cert': optional(path, 'file of the client certificate for etcd'),
+  'shards.etcd_key': optional(path, 'file of the private key of that certificate'),
+  'shards.move_rate': optional(rate, 'bytes per second for each move of slots; default: 32 MiB'),
   'storage.data_dir': key(path, './data', 'directory of the data'),
   'storage.cache_size': optional(cacheSize, 'block cache; default: 1/8 of the memory, from 64 MiB to 4 GiB'),
   'storage.durability': key(
@@ -131,8 +145,8 @@ const keys = {
     'size of the data above which puts are refused: see [`maxmemory`](server/redis.md#parameters); not set: no limit'
   ),
   'backup.dir': optional(
-    path,
-    'directory for [backups](library/backup.md#backing-up-a-server); default: `backup` in the data directory'
+    pathOrBucket,
+    'directory or `s3://bucket/prefix` for [backups](library/backup.md#backing-up-a-server); default: `backup` in the data directory'
   ),
   'backup.every': optional(duration, 'time between backups, such as `30m`, `6h` or `1d`; not set: only on request'),
   'backup.keep': key(integer(1, 10_000), 7, 'number of backups that are kept'),

@@ -140,6 +140,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/net': ['lib/base'],
   'server/topology': [],
   'server/backup': ['lib'],
+  'server/shards/copies': ['lib', 'lib/base', 'lib/buckets', 'lib/database', ...server('store topology')],
   'server/config': ['lib/base', 'lib/options', 'server/net'],
   'server/store': [
     'lib/waits',
@@ -221,6 +222,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib/database',
     ...server('auth http net services store')
   ],
+  'server/shards/etcd': server('config net topology'),
+  'server/shards/controller': server('config logging net shards/etcd store topology'),
   'server/cluster/raft': [],
   'server/cluster/transport': ['server/net', 'server/cluster/raft'],
   'server/cluster/snapshots': [
@@ -277,6 +280,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server',
     'server/auth',
     'server/backup',
+    'server/shards/copies',
     'server/client',
     'server/cluster/member',
     'server/config',
@@ -299,6 +303,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server',
     'server/auth',
     'server/backup',
+    'server/shards/copies',
+    'lib/replica',
     'server/client',
     'server/topology',
     'server/commands',
