@@ -1,9 +1,11 @@
 // Tests that the simulation of production code detects bugs: it must find a violation in each mutant within two
 // minutes, and none in the unchanged sources.
 import { afterAll, describe, expect, test } from 'vitest'
+import { simulateShards } from '../../server/simulation/shards/simulation.ts'
 import { type HuntResult, Hunts } from '../server/simulation/support/hunt.ts'
 import { mutate } from '../server/simulation/support/mutants.ts'
 import { productionMutants, readProductionSources } from '../server/simulation/support/production-mutants.ts'
+import { shardMutants } from '../server/simulation/support/shard-mutants.ts'
 import { report } from '../support/campaign.ts'
 
 const huntSeconds = 120
@@ -16,7 +18,7 @@ const found: Record<string, { readonly seconds: number } & HuntResult> = {}
 afterAll(() => {
   hunts.close()
   report('simulation mutants of production', {
-    built: productionMutants.length,
+    built: productionMutants.length + shardMutants.length,
     found: Object.keys(found).length,
     mutants: found
   })
@@ -41,5 +43,18 @@ describe('mutants of production code', () => {
     const result = await hunts.hunt(sources, { seedClass: 'mixed', seconds: cleanSeconds, form: 'production' })
     expect(result.promised).toBeUndefined()
     expect(result.seeds).toBeGreaterThan(0)
+  })
+})
+
+describe('mutants of moves', () => {
+  test.each(shardMutants)('detects a shard that $name', async (mutant) => {
+    const start = performance.now()
+    const { seedClass, seed: firstSeed } = mutant
+    const result = await hunts.hunt(mutate(sources, mutant), { seedClass, firstSeed, seconds: huntSeconds, form: 'shards' })
+    const seed = firstSeed + result.seeds - 1
+    console.log(`${mutant.name}: ${result.promised ?? 'NOT SEEN'} at seed ${seed}. ${result.sentence}`)
+    expect(mutant.breaks).toContain(result.promised)
+    expect((await simulateShards({ seed, seedClass, steps: 3_000 })).violation).toBeUndefined()
+    found[mutant.name] = { seconds: Math.round((performance.now() - start) / 1_000), ...result }
   })
 })

@@ -3,10 +3,12 @@ import { expect, test } from 'vitest'
 import { mixedMutants, readMixedSources } from '../../lib/support/mixed/mutants.ts'
 import { mutants, mutate, readSources } from './support/mutants.ts'
 import { productionMutants, readProductionSources } from './support/production-mutants.ts'
+import { shardMutants } from './support/shard-mutants.ts'
 
 test.each([
   ['the core', mutants, readSources],
   ['production code', productionMutants, readProductionSources],
+  ['moves', shardMutants, readProductionSources],
   ['the library', mixedMutants, readMixedSources]
 ])('every patch of %s fits its source', (_, all, read) => {
   const sources = read()

@@ -26,10 +26,11 @@ export interface HuntResult {
 export interface HuntOptions {
   /** Only for the simulations. */
   readonly seedClass?: string
+  readonly firstSeed?: number
   /** Of processor time. */
   readonly seconds: number
-  /** What runs: the simulation of the model or of production code, or the mixed model test of the library. */
-  readonly form: 'model' | 'production' | 'library'
+  /** What runs: the simulation of the model, of production code or of shards, or the mixed model test of the library. */
+  readonly form: 'model' | 'production' | 'shards' | 'library'
 }
 
 export class Hunts {
@@ -45,7 +46,7 @@ export class Hunts {
   /** Simulates the sources `changed`. */
   async hunt(
     changed: ReadonlyMap<string, string>,
-    { seedClass = '', seconds, form }: HuntOptions
+    { seedClass = '', firstSeed = 1, seconds, form }: HuntOptions
   ): Promise<HuntResult> {
     const folder = mkdtempSync(join(this.#scratch, 'copy-'))
     writeFileSync(join(folder, 'package.json'), JSON.stringify(manifest))
@@ -57,7 +58,7 @@ export class Hunts {
       mkdirSync(dirname(target), { recursive: true })
       writeFileSync(target, text === this.#sources.get(path) ? (this.#compiled.get(path) ?? '') : compile(path, text))
     }
-    const args = [hunter, folder, form, seedClass, String(seconds)]
+    const args = [hunter, folder, form, seedClass, String(seconds), String(firstSeed)]
     const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 4 * seconds * 1000 + 60_000 })
     return JSON.parse(stdout)
   }

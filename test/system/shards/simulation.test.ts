@@ -1,0 +1,35 @@
+// Runs sharded clusters of production code with moves and faults: no seed may violate a guarantee.
+import { describe, expect, test } from 'vitest'
+import { lineOf } from '../../../server/cli/simulate.ts'
+import { shardClasses } from '../../../server/simulation/shards/plan.ts'
+import { simulateShards } from '../../../server/simulation/shards/simulation.ts'
+import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
+import { varve } from '../../support/varve.ts'
+
+describe('simulation of shards', () => {
+  test('no seed violates a guarantee', async () => {
+    const seeds = campaign('simulation of shards', { short: shardClasses.length, long: 5_000 })
+    const first = seedOf('simulation of shards')
+    const sums: Record<string, number> = {}
+    for (let seed = first; seed < first + seeds; seed++) {
+      const { violation, totals } = await simulateShards({ seed, steps: 3_000 })
+      expect(violation, `varve simulate --shards --seed ${seed}`).toBeUndefined()
+      for (const [name, count] of Object.entries(totals)) sums[name] = (sums[name] ?? 0) + count
+    }
+    report('simulation of shards', { seeds, totals: sums })
+    const { undecided, ...seen } = sums
+    expect(undecided).toBeLessThanOrEqual(seeds / 20)
+    for (const name of ['movesDone', 'redirects', 'faults', 'keys']) expect(seen[name], name).toBeGreaterThan(seeds)
+    // This includes a kill of either leader after each step.
+    if (isLong) for (const [name, count] of Object.entries(seen)) expect(count, name).toBeGreaterThan(50)
+  })
+
+  test('a seed gives the same run with its recorded plan, and on the command line', async () => {
+    const options = { seed: 8, steps: 1_500 }
+    const once = await simulateShards(options)
+    expect(await simulateShards({ ...options, plan: once.plan })).toEqual(once)
+    const { code, stdout, stderr } = await varve(['simulate', '--shards', '--seed', '8', '--seeds', '2', '--steps', '1500'])
+    expect([code, stdout.split('\n')[0]]).toEqual([0, lineOf(once)])
+    expect(stderr).toMatch(/seeds 2 {2}broken 0 {2}events \d+ .* movesDone \d+ /)
+  })
+})
