@@ -50,7 +50,12 @@ describe('mutants of moves', () => {
   test.each(shardMutants)('detects a shard that $name', async (mutant) => {
     const start = performance.now()
     const { seedClass, seed: firstSeed } = mutant
-    const result = await hunts.hunt(mutate(sources, mutant), { seedClass, firstSeed, seconds: huntSeconds, form: 'shards' })
+    const result = await hunts.hunt(mutate(sources, mutant), {
+      seedClass,
+      firstSeed,
+      seconds: huntSeconds,
+      form: 'shards'
+    })
     const seed = firstSeed + result.seeds - 1
     console.log(`${mutant.name}: ${result.promised ?? 'NOT SEEN'} at seed ${seed}. ${result.sentence}`)
     expect(mutant.breaks).toContain(result.promised)

@@ -13,7 +13,7 @@ import { Random } from '../random.ts'
 import type { Scheduler } from '../scheduler.ts'
 import type { Trace } from '../trace.ts'
 import { CallNetwork } from './calls.ts'
-import { Ownership } from './ownership.ts'
+import { Owners } from './owners.ts'
 import { drawGroupSettings, type ShardClass } from './plan.ts'
 
 interface ShardedOptions {
@@ -34,7 +34,7 @@ export class ShardedCluster {
   readonly groups: readonly ProductionCluster[]
   readonly nodes: readonly ProductionNode[]
   readonly calls: CallNetwork
-  readonly ownership = new Ownership()
+  readonly owners = new Owners()
   /** Is called before the next event when a member has applied a new record. */
   onStep: () => void = () => {}
   readonly #random: Random
@@ -79,13 +79,13 @@ export class ShardedCluster {
 
   /** Starts all nodes, and has each group record its slots. In half of the runs, the first shard gets all of them. */
   async found(): Promise<void> {
-    const owners = this.#random.chance(50) ? this.shardIds : [this.shardIds[0]]
-    const startOf = (at: number): number => Math.floor((at * slotCount) / owners.length)
+    const ownerIds = this.#random.chance(50) ? this.shardIds : [this.shardIds[0]]
+    const startOf = (at: number): number => Math.floor((at * slotCount) / ownerIds.length)
     const map: ShardMap = {
       id: 'lakes',
       shards: this.shardIds.map((id) => this.#describe(id)),
       removedIds: [],
-      ranges: owners.map((shardId, at) => ({ first: startOf(at), last: startOf(at + 1) - 1, shardId, epoch: 1 }))
+      ranges: ownerIds.map((shardId, at) => ({ first: startOf(at), last: startOf(at + 1) - 1, shardId, epoch: 1 }))
     }
     for (const shardId of this.shardIds) {
       await this.group(shardId).found()
@@ -111,13 +111,13 @@ export class ShardedCluster {
       const record = node.store?.shard.record
       if (record === undefined || record === this.#noted.get(node)) continue
       this.#noted.set(node, record)
-      if (this.ownership.note(record, node.applied)) this.onStep()
+      if (this.owners.note(record, node.applied)) this.onStep()
     }
     for (const group of this.groups) await group.finishEvent()
   }
 
   #record(first: ShardRecord): void {
-    if (this.ownership.ranges.length > 0) return
+    if (this.owners.ranges.length > 0) return
     this.scheduler.after(25, () => this.#record(first))
     this.group(first.shardId).leader?.operate(({ shard }) => {
       if (shard.record === undefined) shard.change((record) => record ?? first).catch(() => undefined)

@@ -24,9 +24,9 @@ export class Controller {
   }
 
   async run(): Promise<void> {
-    const { scheduler, ownership } = this.#cluster
+    const { scheduler, owners } = this.#cluster
     for (await scheduler.pass(150); !this.isStopped; await scheduler.pass(this.#random.between(20, 100)))
-      if (!this.#isDead && ownership.running.length === 0) this.#orderNext()
+      if (!this.#isDead && owners.running.length === 0) this.#orderNext()
   }
 
   /** Returns the function that starts its successor, which gives an order whether or not a move is running. */
@@ -45,19 +45,19 @@ export class Controller {
 
   /** Cancels the move in which a shard takes part. */
   cancel(shardId: string): void {
-    const moves = this.#cluster.ownership.running.map(({ move }) => move)
+    const moves = this.#cluster.owners.running.map(({ move }) => move)
     const move = moves.find(({ sourceId, targetId }) => shardId === sourceId || shardId === targetId)
     if (move !== undefined) this.#cluster.order(shardId, (control) => control.cancel(move.id))
   }
 
   #orderNext(): void {
     const random = this.#random
-    const { ownership, shardIds } = this.#cluster
+    const { owners, shardIds } = this.#cluster
     const last = random.chance(40) ? this.#orders.at(-1) : undefined
-    const sourceId = last?.targetId ?? (pickOf(ownership.ranges, random.next())?.shardId as string)
+    const sourceId = last?.targetId ?? (pickOf(owners.ranges, random.next())?.shardId as string)
     const others = shardIds.filter((id) => id !== sourceId)
     const targetId = last?.sourceId ?? (pickOf(others, random.next()) as string)
-    const owned = slotsIn(ownership.ranges.filter(({ shardId }) => shardId === sourceId))
+    const owned = slotsIn(owners.ranges.filter(({ shardId }) => shardId === sourceId))
     const slots = intersectionOf(owned, last?.slots ?? unionOf(parts.filter(() => random.chance(75))))
     if (slots.length === 0) return
     const bytesPerSecond = random.oneOf([2 ** 19, 2 ** 26])

@@ -7,7 +7,7 @@ import { pickOf } from '../random.ts'
 import { type FaultEffect, Timetable } from '../timetable.ts'
 import { type ShardedCluster, shardIdOf } from './cluster.ts'
 import type { Controller } from './controller.ts'
-import { type MoveStep, moveSteps } from './ownership.ts'
+import { type MoveStep, moveSteps } from './owners.ts'
 import type { ShardFaultKind } from './plan.ts'
 
 type ShardFault = Fault<ShardFaultKind>
@@ -69,7 +69,7 @@ export class ShardFaults {
     const cluster = this.#cluster
     for (const aim of this.#aims) {
       const { fault, side, step } = aim
-      const move = cluster.ownership.running.find((running) => running.step === step)?.move
+      const move = cluster.owners.running.find((running) => running.step === step)?.move
       const leader = move && cluster.group(move[`${side}Id`]).leader
       if (leader === undefined) continue
       this.#aims.delete(aim)
@@ -115,7 +115,7 @@ export class ShardFaults {
 
   #countHit(shardId: string): void {
     for (const side of sides) {
-      const running = this.#cluster.ownership.running.find(({ move }) => move[`${side}Id`] === shardId)
+      const running = this.#cluster.owners.running.find(({ move }) => move[`${side}Id`] === shardId)
       if (running !== undefined) this.hits[`${side}At${running.step}`]++
     }
   }

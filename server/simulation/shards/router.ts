@@ -58,7 +58,7 @@ export class Router implements ClientConnection {
   shardFor(requests: readonly Request[]): string {
     const { cluster, random } = this.#context
     const tag = tagOf(requests)
-    const shardId = this.#routes.get(tag) ?? cluster.ownership.rangeOf(tag).shardId
+    const shardId = this.#routes.get(tag) ?? cluster.owners.rangeOf(tag).shardId
     this.#routes.set(tag, shardId)
     return random.chance(strayPercent) ? random.oneOf(cluster.shardIds) : shardId
   }

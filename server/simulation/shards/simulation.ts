@@ -128,14 +128,14 @@ class Run {
   }
 
   #totals(): ShardTotals {
-    const { ownership } = this.#cluster
+    const { owners } = this.#cluster
     return {
       events: this.#scheduler.events,
       virtualMs: this.#scheduler.nowMs,
       operations: this.#clients.reduce((sum, { workload }) => sum + workload.operations, 0),
       faults: this.#faults.timetable.happened,
-      movesDone: ownership.count('done'),
-      movesAborted: ownership.count('aborted'),
+      movesDone: owners.count('done'),
+      movesAborted: owners.count('aborted'),
       ...this.#faults.hits,
       ...this.#counts
     }
@@ -144,17 +144,17 @@ class Run {
   async #play(): Promise<void> {
     const { steps } = this.#options
     const scheduler = this.#scheduler
-    const { ownership } = this.#cluster
+    const { owners } = this.#cluster
     await this.#cluster.found()
-    await this.#until('a record in each shard', () => ownership.ranges.length > 0)
+    await this.#until('a record in each shard', () => owners.ranges.length > 0)
     for (const [name, count] of Object.entries(this.#seedClass.clients)) this.#startClients(name as WorkloadName, count)
     void this.#controller.run()
     // An aimed fault may wait for a step that no move reaches.
     const isLong = (): boolean => scheduler.events >= steps * (this.#faults.timetable.happened < faultsMin ? 3 : 1)
     await this.#until('its share of faults', isLong, Number.POSITIVE_INFINITY)
     this.#faults.end()
-    const doneThen = ownership.count('done')
-    await this.#until('a complete move without faults', () => ownership.count('done') > doneThen)
+    const doneThen = owners.count('done')
+    await this.#until('a complete move without faults', () => owners.count('done') > doneThen)
     this.#controller.isStopped = true
     for (const clients of this.#clients) clients.isStopped = true
     await this.#until('an end of all moves and operations', () => this.#isAtRest())
@@ -190,8 +190,8 @@ class Run {
   }
 
   #isAtRest(): boolean {
-    const { ownership, groups } = this.#cluster
-    return ownership.running.length === 0 && this.#clients.every(({ isIdle }) => isIdle) && groups.every(isSettled)
+    const { owners, groups } = this.#cluster
+    return owners.running.length === 0 && this.#clients.every(({ isIdle }) => isIdle) && groups.every(isSettled)
   }
 
   async #darken(): Promise<void> {
@@ -205,10 +205,10 @@ class Run {
   }
 
   async #check(): Promise<void> {
-    const { groups, nodes, ownership, trace } = this.#cluster
+    const { groups, nodes, owners, trace } = this.#cluster
     for (const group of groups) trace.note('contents', await checkContents(group))
     for (const node of nodes) {
-      this.#counts.keys += await checkPlacement(node, ownership)
+      this.#counts.keys += await checkPlacement(node, owners)
       this.#counts.verified += await verifyCollectionsOf(node)
       trace.note('disk', node.id, await digestOf(node))
     }

@@ -28,7 +28,16 @@ describe('simulation of shards', () => {
     const options = { seed: 8, steps: 1_500 }
     const once = await simulateShards(options)
     expect(await simulateShards({ ...options, plan: once.plan })).toEqual(once)
-    const { code, stdout, stderr } = await varve(['simulate', '--shards', '--seed', '8', '--seeds', '2', '--steps', '1500'])
+    const { code, stdout, stderr } = await varve([
+      'simulate',
+      '--shards',
+      '--seed',
+      '8',
+      '--seeds',
+      '2',
+      '--steps',
+      '1500'
+    ])
     expect([code, stdout.split('\n')[0]]).toEqual([0, lineOf(once)])
     expect(stderr).toMatch(/seeds 2 {2}broken 0 {2}events \d+ .* movesDone \d+ /)
   })

@@ -91,12 +91,12 @@ export class Stock implements Workload<Router> {
   }
 
   async #deleteRange(router: Router, item: Item): Promise<boolean> {
-    const { ownership, shardIds } = this.#cluster
+    const { owners, shardIds } = this.#cluster
     const { key, select } = item
-    const [shardId, before] = [this.#random.oneOf(shardIds), ownership.rangeOf(key)]
+    const [shardId, before] = [this.#random.oneOf(shardIds), owners.rangeOf(key)]
     const reply = (await router.askShard(shardId, [select, ['DELRANGE', key, `${key}~`]]))?.at(-1)
     if (reply instanceof ReplyError) return false
-    if (reply === undefined || ownership.rangeOf(key).epoch !== before.epoch) item.state = 'unknown'
+    if (reply === undefined || owners.rangeOf(key).epoch !== before.epoch) item.state = 'unknown'
     else if (shardId === before.shardId) item.state = 'missing'
     return reply !== undefined
   }

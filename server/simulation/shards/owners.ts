@@ -1,4 +1,4 @@
-// Ownership: the newest record that a member of each shard has applied. After each change, no slot may be served by two
+// Owners: the newest record that a member of each shard has applied. After each change, no slot may be served by two
 // shards or owned by none, and a slot may change its owner only with a higher epoch.
 import { mergeRanges, type OwnedRange, rangeOf, slotsIn } from '../../topology/shards/map.ts'
 import type { EndedMove, Move } from '../../topology/shards/moves.ts'
@@ -23,7 +23,7 @@ const servedBy = ({ owned, move }: ShardRecord): Slots =>
 const nameOf = ({ id, startedAt }: Move | EndedMove): string => `${id} ${startedAt}`
 const broken = (sentence: string): Violation => new Violation('one owner a slot', sentence)
 
-export class Ownership {
+export class Owners {
   /** The owner of each slot. */
   ranges: readonly OwnedRange[] = []
   /** Has a move twice if both of its shards have recorded it. */
