@@ -67,6 +67,7 @@ const rules = [
   ['shard-control', /^server\/shards\/(controller|etcd)\//],
   ['shard-copies', /^server\/shards\/copies\//],
   ['cli-copies', /^server\/cli\/copies\//],
+  ['shard-moves', /^server\/shards\/moves\//],
   ['cli-aof', /^server\/cli\/import\/redis\/aof\//],
   ['cli-redis', /^server\/cli\/import\/redis\//],
   ['cli-$1', /^server\/cli\/(bench|doctor|export|import|shell)\/.*/],
