@@ -62,6 +62,8 @@ export interface ServerOptions extends Listening {
   readonly reads?: ReadConsistency | undefined
   /** Forwards writes to the leader when this member is a follower. `auto`: as in `cluster.writes`. */
   readonly forwardsWrites?: boolean | 'auto'
+  /** Differs between all processes. Random if it is missing. */
+  readonly runId?: string
   /** The keyspace notifications at the start, in the letters of `notify-keyspace-events`. */
   readonly keyspaceEvents?: string | undefined
   /** The limit for the size of the data at the start, which is `maxmemory` for clients. */
@@ -409,6 +411,7 @@ export class Server {
     backups,
     configFile,
     loadingMs,
+    runId = randomBytes(20).toString('hex'),
     stalls
   }: ServerOptions): ServerView {
     const clients = this.#callers
@@ -419,7 +422,7 @@ export class Server {
     const { monitors, notifications, usage } = this.#activity
     return {
       nodeId: this.#nodeId,
-      runId: randomBytes(20).toString('hex'),
+      runId,
       version: version(),
       startedMs: this.#clock.nowMs(),
       clients,

@@ -272,7 +272,9 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server',
     'server/net',
     'server/protocol',
-    'server/store'
+    'server/shards/moves',
+    'server/store',
+    'server/topology'
   ],
   // server/server.ts, which connects the parts.
   server: [

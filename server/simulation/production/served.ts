@@ -69,7 +69,9 @@ export class SimulatedServer {
     })
     this.view.time = store.time
     store.cluster = this.view
-    this.#server = Server.withoutListener({ store, nodeId: id, forwardsWrites: true, clock, onFault })
+    // The sessions of blocking pops store the run id, so it must not be random.
+    const runId = `${id}-${nowMs()}`.padStart(40, '0')
+    this.#server = Server.withoutListener({ store, nodeId: id, runId, forwardsWrites: true, clock, onFault })
   }
 
   connect(): MemoryConnection {

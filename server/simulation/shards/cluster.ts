@@ -37,6 +37,8 @@ export class ShardedCluster {
   readonly owners = new Owners()
   /** Is called before the next event when a member has applied a new record. */
   onStep: () => void = () => {}
+  /** The most entries that a command of the run writes. They take one piece or a few. */
+  readonly bulkCount: number
   readonly #random: Random
   readonly #moves = new Map<ProductionNode, Moves>()
   readonly #noted = new Map<ProductionNode, ShardRecord>()
@@ -46,6 +48,7 @@ export class ShardedCluster {
     this.scheduler = scheduler
     this.trace = trace
     this.#random = random
+    this.bulkCount = seedClass.clients.collections === undefined ? 32 : random.chance(10) ? 2_100 : 200
     this.shardIds = random.chance(70) ? ['1', '2'] : ['1', '2', '3']
     this.calls = new CallNetwork({
       scheduler,
@@ -141,7 +144,10 @@ export class ShardedCluster {
       calls: this.calls.callsOf(shardIdOf(node.id), node, server),
       clock: server.clock,
       log: { info: note, warn: note },
-      pieceLimits: { entriesMax: this.#random.oneOf([8, 32, 256]), bytesMax: this.#random.oneOf([4_096, 65_536]) }
+      pieceLimits: {
+        entriesMax: Math.ceil(this.bulkCount / this.#random.oneOf([1, 5])),
+        bytesMax: this.#random.oneOf([8_192, 65_536])
+      }
     })
     this.#moves.set(node, moves)
     server.onEnd = () => {

@@ -170,7 +170,7 @@ class Run {
       scheduler,
       isSharded: true,
       groupsInUse: 3,
-      bulkCount: random.chance(10) ? 2_100 : 150,
+      bulkCount: cluster.bulkCount,
       hasLongScripts: false,
       now: () => scheduler.events,
       nowMs: () => scheduler.nowMs,

@@ -25,14 +25,14 @@ describe('simulation of shards', () => {
   })
 
   test('a seed gives the same run with its recorded plan, and on the command line', async () => {
-    const options = { seed: 8, steps: 1_500 }
+    const options = { seed: 7, steps: 1_500 }
     const once = await simulateShards(options)
     expect(await simulateShards({ ...options, plan: once.plan })).toEqual(once)
     const { code, stdout, stderr } = await varve([
       'simulate',
       '--shards',
       '--seed',
-      '8',
+      '7',
       '--seeds',
       '2',
       '--steps',

@@ -1,0 +1,94 @@
+// Weakenings of the handover of slots, as patches of the sources. The simulation of shards must detect each of them.
+import type { Guarantee } from '../../../../server/simulation/violation.ts'
+import type { SimulatedMutant } from './mutants.ts'
+
+export interface ShardMutant extends SimulatedMutant {
+  /** The seed that detects it. If a change of the sources alters that run, the following seeds are tried. */
+  readonly seed: number
+  /** The violation must be one of these. */
+  readonly breaks: readonly Guarantee[]
+}
+
+const source = 'server/shards/moves/source.ts'
+const target = 'server/shards/moves/target.ts'
+const whileFenced = 'this.#fence ??= { sequence, timeMs }'
+const lostWrite: readonly Guarantee[] = [
+  'linearizability',
+  'each increment counts once',
+  'nothing acknowledged is lost'
+]
+
+export const shardMutants: readonly ShardMutant[] = [
+  {
+    name: 'lifts the fence after 2 s',
+    seedClass: 'partitions',
+    seed: 1,
+    breaks: ['one owner a slot'],
+    edits: [
+      {
+        file: source,
+        find: whileFenced,
+        replace: `${whileFenced}
+      if (time.nowMs() > this.#fence.timeMs + 2_000)
+        return this.#duty.change((record, _, { nowMs }) => abortedIn(record, 'The target is silent.', nowMs))`
+      }
+    ]
+  },
+  {
+    name: 'keeps the fence only in the memory of its leader',
+    seedClass: 'crashes',
+    seed: 1,
+    breaks: ['one owner a slot'],
+    edits: [
+      // The record stands for that memory: the next leader drops a fence that it has not set itself.
+      {
+        file: source,
+        find: whileFenced,
+        replace: `if (!this.hasFenced) return this.#duty.change((record) => ({ ...record, move: { ...move, step: 'copying' } }))
+      ${whileFenced}`
+      },
+      { file: source, find: 'putMarker(view, ', replace: 'this.hasFenced = true; putMarker(view, ' }
+    ]
+  },
+  {
+    name: 'accepts pieces after it has taken over',
+    seedClass: 'orders',
+    seed: 1,
+    breaks: [...lostWrite, 'each key is in one shard'],
+    edits: [
+      {
+        file: target,
+        find: 'const isWanted = ',
+        replace: `const last = record.ended.at(-1)
+        const isWanted = (move === undefined && isSame(last, name) && last.outcome === 'done') || `
+      }
+    ]
+  },
+  {
+    name: 'takes over without having the log up to the fence',
+    seedClass: 'crashes',
+    seed: 1,
+    breaks: lostWrite,
+    edits: [{ file: target, find: ' && position.sequence >= fence.sequence', replace: '' }]
+  },
+  {
+    name: 'takes over before its log time has reached that of the fence',
+    seedClass: 'clocks',
+    seed: 1,
+    breaks: ['an expired key never returns'],
+    edits: [{ file: target, find: 'if (waitMs > 0)', replace: 'if (false)' }]
+  },
+  {
+    name: 'checks ownership without the entries that are only proposed',
+    seedClass: 'partitions',
+    seed: 1,
+    breaks: [...lostWrite, 'each key is in one shard'],
+    edits: [
+      {
+        file: 'server/cluster/member/writes.ts',
+        find: '    return record === undefined ? this.#databases.ownership : ownershipAfter(record)',
+        replace: '    return this.#databases.ownership'
+      }
+    ]
+  }
+]
