@@ -147,7 +147,8 @@ export class Transactions implements Workload {
     const steps = this.#steps()
     const inScript = random.chance(25) ? random.below(steps.length) : steps.length
     const requests = steps.slice(0, inScript).map((step) => this.#requestOf(group, step))
-    if (inScript < steps.length) requests.push(this.#scriptOf(group, steps.slice(inScript)))
+    if (inScript < steps.length)
+      requests.push(this.#scriptOf(group, steps.slice(inScript), this.#context.isSharded && inScript === 0))
     else if (random.chance(2)) requests.unshift(ballastOf(this.#context.isSharded ? `{${group}}` : '-'))
     const call: GroupCall = watch === undefined ? { kind: 'run', steps } : { kind: 'run', steps, watch }
     return this.#run(connection, group, call, [['MULTI'], ...requests, ['EXEC']], 'multis')
@@ -164,11 +165,11 @@ export class Transactions implements Workload {
     return 'value' in step ? [step.name, key, String(step.value)] : [step.name, key]
   }
 
-  /** Some scripts do not declare their keys. */
-  #scriptOf(group: number, steps: readonly Step[]): Request {
+  /** Some scripts do not declare their keys. A transaction needs one declared key, so that a shard can redirect it. */
+  #scriptOf(group: number, steps: readonly Step[], mustDeclare = false): Request {
     const { random, hasLongScripts } = this.#context
     const isLong = hasLongScripts && random.chance(5)
-    const keys = isLong || random.chance(70) ? allCells.map((cell) => this.#keyOf(group, cell)) : []
+    const keys = isLong || mustDeclare || random.chance(70) ? allCells.map((cell) => this.#keyOf(group, cell)) : []
     const words = steps.map((step) => this.#requestOf(group, step)).flatMap((words) => [String(words.length), ...words])
     return [isRead(steps) ? 'EVAL_RO' : 'EVAL', isLong ? longScript : script, String(keys.length), ...keys, ...words]
   }

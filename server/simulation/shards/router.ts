@@ -65,9 +65,8 @@ export class Router implements ClientConnection {
 
   /** Returns whether the reply is a redirect. */
   learn(requests: readonly Request[], reply: ReplyValue | undefined): boolean {
-    const nodeId = reply instanceof ReplyError ? /^MOVED \d+ node-(\d+):/.exec(reply.message)?.[1] : undefined
-    if (nodeId === undefined) return false
-    this.#routes.set(tagOf(requests), shardIdOf(Number(nodeId)))
+    if (!(reply instanceof ReplyError) || reply.code !== 'MOVED') return false
+    this.#routes.set(tagOf(requests), shardIdOf(Number(/ node-(\d+):/.exec(reply.message)?.[1])))
     this.#context.onRedirect()
     return true
   }
