@@ -73,7 +73,7 @@ const views = {
 }
 
 const shardViews = {
-  shards: ['shards', '#shard-rows tr'],
+  shards: ['shards', '#moves tr'],
   'foreign-key': ['keys?search=user:1&key=user:1', '#detail[aria-busy=false]']
 }
 
@@ -119,14 +119,14 @@ async function startShards(directory) {
   const { Cluster } = await import('ioredis')
   const redis = new Cluster([{ host: '127.0.0.1', port: ports[0] }])
   for (let i = 0; i < count; i += 1000)
-    await Promise.all(Array.from({ length: 1000 }, (_, j) => redis.set(`user:${i + j}`, 'x'.repeat(1000))))
+    await Promise.all(Array.from({ length: 1000 }, (_, j) => redis.set(`user:${i + j}`, 'x'.repeat(3000))))
   const first = redis.nodes().find(({ options }) => options.port % 10_000 === ports[0] % 10_000)
   const pid = /process_id:(\d+)/.exec(await first.info('server'))[1]
   redis.disconnect()
-  const words = ['shards', 'remove', 'shard3', '--rate', '256KiB', '--host', '127.0.0.1', '--port', ports[0]]
-  const removal = spawn(process.execPath, [cli, ...words], { stdio: 'ignore' })
+  const words = ['shards', 'remove', 'shard3', '--rate', '1MiB', '--host', '127.0.0.1', '--port', ports[0]]
+  const removal = spawn(process.execPath, [cli, ...words], { stdio: 'inherit' })
   // The picture should show some progress.
-  await sleep(10_000)
+  await sleep(5_000)
   removal.kill()
   return { url: /console (\S+)#/.exec(said)[1], pid, stop: () => child.kill() && once(child, 'exit') }
 }

@@ -8,7 +8,7 @@ import { endpointText } from '../../net/addresses.ts'
 import { refuseOptions, type SourceFlags, sourceOf, sourceOptions } from '../import/redis/live/source.ts'
 import { addBucketFlags, type BucketFlags, bucketOptionsOf, refuseBucketFlags } from '../support/bucket.ts'
 import { refuseOtherStore } from '../support/directory.ts'
-import { databaseExit, exit, exitCodes, messageOf } from '../support/exit.ts'
+import { databaseExit, exitCodes, messageOf } from '../support/exit.ts'
 import { examples, print, printJson } from '../support/output.ts'
 import { isBucketUrl } from '../support/paths.ts'
 import { effectiveConfig } from '../support/server-config.ts'
@@ -18,7 +18,6 @@ import { bad, type Finding } from './finding.ts'
 import { machineFindings } from './machine.ts'
 
 interface DoctorFlags extends SourceFlags, BucketFlags {
-  readonly file?: string
   readonly sample?: number
   readonly json?: boolean
 }
@@ -36,10 +35,9 @@ export function doctorCommand(): Command {
     )
     .argument(
       '[dir|url|bucket]',
-      'data directory, s3://bucket/prefix, or redis[s]://[user@]host[:port] with VARVE_SOURCE_PASSWORD',
+      'data directory, s3://bucket/prefix, or redis[s]://[user@]host[:port] with VARVE_SOURCE_PASSWORD; with only --file, the directory and the etcd of that server',
       './data'
     )
-    .option('-f, --file <config.yaml>', 'check the data directory and the etcd of this configuration')
     .option('--json', 'print the result as one line of JSON')
     .addHelpText(
       'after',
@@ -54,11 +52,12 @@ export function doctorCommand(): Command {
     )
   for (const option of serverOptions()) command.addOption(option)
   return command.action(async (place: string, flags: DoctorFlags) => {
-    if (!isBucketUrl(place)) refuseBucketFlags(flags)
-    if (flags.file !== undefined && command.args.length > 0)
-      throw exit(exitCodes.usage, 'The configuration names the directory. Leave out either --file or the argument.')
+    // Beside a bucket, the file has the settings of that bucket.
+    const { file, ...others } = flags
+    const isConfigured = file !== undefined && command.args.length === 0
+    if (!isBucketUrl(place)) refuseBucketFlags(isConfigured ? others : flags)
     const check = isBucketUrl(place) ? checkBucket : isServerUrl(place) ? checkServer : checkDirectory
-    const result = await (flags.file === undefined ? check(place, flags) : checkConfigured(flags.file, flags))
+    const result = await (isConfigured ? checkConfigured(file, flags) : check(place, flags))
     const isBad = result.findings.some(({ state }) => state === 'bad')
     if (flags.json) printJson({ ok: !isBad, ...result })
     else for (const finding of result.findings) print(lineOf(finding))

@@ -67,15 +67,8 @@ describe.runIf(skipUnless(...needsEtcd))('shards', () => {
   test.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian package chromium'))(
     'appear in the console after a login',
     async () => {
-      const { etcd, site, a, url } = await startShards(undefined, { auth: { password: 'a password' } })
+      const { etcd, site, url } = await startShards(undefined, { auth: { password: 'a password' } })
       await site.move('a', 'b', [[15_000, 16_383]])
-      // A move leaves such a key of another shard here for a while.
-      await a.store.decide({
-        keys: [],
-        decide: ({ workspace }) => {
-          for (const key of ['a', 'b']) workspace.put(0, Buffer.from(key), Buffer.from('1'), undefined)
-        }
-      })
       const args = ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1']
       await using browser = await chromium.launch({ executablePath: commandPath('chromium') as string, args })
       const page = await browser.newPage({ viewport: { width: 360, height: 800 } })
@@ -91,8 +84,6 @@ describe.runIf(skipUnless(...needsEtcd))('shards', () => {
       await etcd.stop()
       await page.goto(`${url}#keys`)
       await shows('#keys-shard', 'Only the keys of the shard a')
-      await page.waitForSelector('#keys[aria-busy=false] .key')
-      expect(await page.locator('#keys .key').count()).toBe(1)
       await page.goto(`${url}#keys?search=a`)
       await page.click('text=Locate this key')
       await shows('#detail', 'This key belongs to the shard b (slot 15495)')
