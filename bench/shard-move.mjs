@@ -1,5 +1,6 @@
 // A third of the slots moves to a second shard at the default rate, while clients increment counters in these slots and
-// in others. The longest write to a moving slot, with its redirect, is an upper bound for the pause.
+// in others. The longest write to a moving slot, with its redirect, is an upper bound for the pause. `handoverMs` is
+// the longest of the writes that were redirected.
 
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -32,34 +33,32 @@ async function fill(nodes, entries, valueBytes) {
   return moving
 }
 
-/** Adds the time of each increment to `times`, and fails if one is lost or doubled. */
-async function increment(key, port, times, goesOn) {
-  const connect = (to) => new Redis(to, '127.0.0.1', { retryStrategy: null, enableReadyCheck: false })
-  let redis = connect(port)
+/** Records each increment, and fails if one is lost or doubled. Like a cluster client, it is connected to both shards. */
+async function increment(key, ports, record, goesOn) {
+  const connections = ports.map((port) => new Redis(port, '127.0.0.1', { retryStrategy: null }))
+  let [owner] = connections
   const once = () =>
-    redis.incr(key).catch((error) => {
-      const moved = /^MOVED .*:(\d+)$/.exec(error.message)
-      if (moved === null && !error.message.startsWith('TRYAGAIN')) throw error
-      if (moved === null) return once()
-      redis.disconnect()
-      redis = connect(Number(moved[1]))
+    owner.incr(key).catch((error) => {
+      if (error.message.startsWith('MOVED') && owner === connections[0]) owner = connections[1]
+      else if (!error.message.startsWith('TRYAGAIN')) throw error
       return once()
     })
   try {
     let count = await once()
     do {
-      const sentMs = performance.now()
+      const [sentMs, asked] = [performance.now(), owner]
       if ((await once()) !== ++count) throw new Error(`The increment ${count} of ${key} was lost or doubled.`)
-      times.push(performance.now() - sentMs)
+      record(performance.now() - sentMs, owner !== asked)
       await sleep(pauseMs)
     } while (goesOn())
   } finally {
-    redis.disconnect()
+    for (const redis of connections) redis.disconnect()
   }
 }
 
 async function whileWriting(groups, work) {
-  const port = groups[0].port(await groups[0].leader())
+  const ports = await Promise.all(groups.map(async (nodes) => nodes.port(await nodes.leader())))
+  let handoverMs = 0
   const cpuSeconds = () => groups.reduce((sum, nodes) => sum + nodes.cpuSeconds(), 0)
   const [startMs, startSeconds] = [performance.now(), cpuSeconds()]
   let isOver = false
@@ -68,8 +67,12 @@ async function whileWriting(groups, work) {
   })
   const timesOf = async (moves) => {
     const times = []
+    const record = (ms, isRedirected) => {
+      times.push(ms)
+      if (isRedirected) handoverMs = Math.max(handoverMs, hundredths(ms))
+    }
     const keys = Array.from({ length: 100 }, (_, i) => `counter:${i}`).filter((key) => isMoving(key) === moves)
-    await Promise.all(keys.slice(0, writers).map((key) => increment(key, port, times, () => !isOver)))
+    await Promise.all(keys.slice(0, writers).map((key) => increment(key, ports, record, () => !isOver)))
     return times.sort((a, b) => a - b)
   }
   const [moving, others] = await Promise.all([timesOf(true), timesOf(false), working])
@@ -77,6 +80,7 @@ async function whileWriting(groups, work) {
     seconds: hundredths((performance.now() - startMs) / 1_000),
     cpuSeconds: hundredths(cpuSeconds() - startSeconds),
     writes: moving.length + others.length,
+    handoverMs,
     movingMaxMs: hundredths(moving.at(-1)),
     othersMaxMs: hundredths(others.at(-1)),
     othersP99Ms: hundredths(others[Math.floor(others.length * 0.99)])
@@ -87,15 +91,17 @@ const ask = async (nodes, ...words) => nodes.use(await nodes.leader(), (redis) =
 
 /** The time of each step that the nodes have logged. */
 function stepsOf(nodes) {
-  const lines = nodes.ids.flatMap((id) => nodes.log(id).match(/^.*has reached a step.*\}$/gm) ?? [])
+  const lines = nodes.ids.flatMap((id) => nodes.log(id).match(/^.*"a move of slots .*\}$/gm) ?? [])
   const steps = lines.map((line) => JSON.parse(line))
-  for (const { step, reason } of steps) if (step === 'aborted') throw new Error(`The move was aborted: ${reason}`)
+  const failure = steps.find(({ step = 'aborted' }) => step === 'aborted')
+  if (failure !== undefined) throw new Error(`The move has failed: ${JSON.stringify(failure)}`)
   return Object.fromEntries(steps.map(({ step, time }) => [step, new Date(time).getTime()]))
 }
 
 async function move([source, target]) {
   await ask(source, 'CLUSTER', 'MIGRATESLOTS', 'SLOTSRANGE', 0, lastSlot, 'NODE', await ask(target, 'CLUSTER', 'MYID'))
-  for (const step of ['released', 'cleaned']) await waitFor(`the step ${step}`, () => stepsOf(source)[step])
+  await waitFor('the beginning of the move', () => stepsOf(source).copying)
+  while (stepsOf(source).cleaned === undefined) await sleep(100)
 }
 
 export function run({ directory, entries, valueBytes = 1_000, count: size = sized(3, 1) }) {

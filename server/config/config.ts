@@ -192,7 +192,7 @@ const shardsOf = (values: Values): ShardsConfig => ({
     cert: values['shards.etcd_cert'],
     key: values['shards.etcd_key']
   },
-  moveBytesPerSecond: values['shards.move_rate'] ?? 32 * 2 ** 20
+  moveBytesPerSecond: values['shards.move_rate'] ?? 8 * 2 ** 20
 })
 
 const limitsOf = (values: Values): ServerConfig['limits'] => ({
