@@ -1,27 +1,17 @@
 // CrossSlots: counts the requests that use several slots, for `varve shards check`. It computes slots only for the time that
 // was asked for. A request counts on the member that executes it. The memory is bounded by the number of commands.
+
 import { randomUUID } from 'node:crypto'
 import { type CommandDescription, displayNameOf } from '../protocol/description.ts'
+import { beginningOf, printable } from '../protocol/printable.ts'
 import type { Key } from '../store/store.ts'
+import { type CrossSlotCount, type CrossSlotReport, examplesMax } from '../topology/shards/cross-slots.ts'
 import { slotOf } from '../topology/slots.ts'
 
-export interface CrossSlotCount {
-  readonly command: string
-  count: number
-  /** The beginnings of two keys of one request, as latin1 text. */
-  readonly examples: (readonly [string, string])[]
-}
-
-export interface CrossSlotReport {
-  /** Changes whenever the counts begin at 0. */
-  readonly id: string
-  readonly commands: readonly CrossSlotCount[]
-}
-
-const examplesMax = 3
 const shownBytesMax = 128
 
-const shown = (key: Key): string => Buffer.from(key.subarray(0, shownBytesMax)).toString('latin1')
+const shown = (key: Key): string =>
+  printable(beginningOf(Buffer.from(key.subarray(0, shownBytesMax + 1)), shownBytesMax))
 
 export class CrossSlots {
   readonly #nowMs: () => number
@@ -54,7 +44,7 @@ export class CrossSlots {
 /** The keys of one request, with those of its queued commands and of the calls of its scripts. */
 export class UsedSlots {
   readonly #counts: Map<string, CrossSlotCount>
-  #first: { readonly text: string; readonly slot: number } | undefined
+  #first: { readonly key: Key; readonly slot: number } | undefined
   #other: string | undefined
 
   constructor(counts: Map<string, CrossSlotCount>) {
@@ -64,7 +54,7 @@ export class UsedSlots {
   add(keys: readonly Key[]): void {
     for (const key of keys) {
       if (this.#other !== undefined) return
-      if (this.#first === undefined) this.#first = { text: shown(key), slot: slotOf(key) }
+      if (this.#first === undefined) this.#first = { key, slot: slotOf(key) }
       else if (slotOf(key) !== this.#first.slot) this.addForeign(key)
     }
   }
@@ -75,8 +65,8 @@ export class UsedSlots {
 
   /** With `db`, the request counts only if this attempt is its last one. */
   end(description: CommandDescription, db?: { afterWrite(call: () => void): void }): void {
-    const [first, other] = [this.#first?.text, this.#other]
-    if (first === undefined || other === undefined) return
+    if (this.#first === undefined || this.#other === undefined) return
+    const [first, other] = [shown(this.#first.key), this.#other]
     const count = (): void => {
       const command = displayNameOf(description)
       const counted: CrossSlotCount = this.#counts.get(command) ?? { command, count: 0, examples: [] }

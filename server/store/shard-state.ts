@@ -4,12 +4,14 @@
 //    that are only proposed, and the earlier decisions of its batch.
 // 2. The commands of clients (execute/slots.ts), `putPlaced` and `getFramed` are checked against it. All other calls of the
 //    store reach every key, which is how a move copies and deletes them.
+
 import { putFlags, type Source } from '../../lib/base/source.ts'
 import type { Spans } from '../../lib/base/spans.ts'
 import { Workspace } from '../../lib/write/workspace.ts'
 import type { Write } from '../../lib/write/write-set.ts'
 import { Ownership } from '../topology/shards/ownership.ts'
 import { parseRecord, type ShardRecord, shardRecordKey } from '../topology/shards/record.ts'
+import { slotAt } from '../topology/slots.ts'
 import { type BasicStore, type DecisionView, type ShardState, systemDatabase } from './store.ts'
 
 export type { ShardState }
@@ -55,8 +57,17 @@ export function writeRecord(workspace: Workspace, record: ShardRecord | undefine
   }
 }
 
+/** The index of the first item whose key is not served, or `count`. Each item has `width` numbers in `spans`. */
+export function servedEnd({ source, spans, from, count }: Spans, width: 2 | 4, ownership: Ownership): number {
+  for (let i = from; i < count; i++) {
+    const start = spans[width * i] as number
+    if (!ownership.serves(slotAt(source, start, start + (spans[width * i + 1] as number)))) return i
+  }
+  return count
+}
+
 export function checkServed(puts: Spans, ownership: Ownership | undefined): void {
-  if (ownership !== undefined && ownership.servedEnd(puts, 4) < puts.count) throw notServed
+  if (ownership !== undefined && servedEnd(puts, 4, ownership) < puts.count) throw notServed
 }
 
 export class MemberShard implements ShardState {

@@ -12,8 +12,10 @@ const table = Uint16Array.from({ length: 256 }, (_, byte) => {
 const open = 0x7b
 const close = 0x7d
 
-/** The key may be a part of `bytes`. */
-export function slotOf(bytes: Uint8Array, start = 0, end: number = bytes.length): number {
+export const slotOf = (key: Uint8Array): number => slotAt(key, 0, key.length)
+
+/** The slot of a key that is a part of `bytes`. */
+export function slotAt(bytes: Uint8Array, start: number, end: number): number {
   let from = start
   while (from < end && bytes[from] !== open) from++
   let to = ++from

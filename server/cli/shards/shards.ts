@@ -1,4 +1,5 @@
 // `varve shards` with its subcommands. Each can be repeated, and then follows what is in progress or does nothing.
+
 import { Command, InvalidArgumentError } from 'commander'
 import { parseEndpoint, rate } from '../../config/readers.ts'
 import { isActive, type PlannedMove, titleOf } from '../../topology/shards/operation.ts'
@@ -6,6 +7,7 @@ import { type Entered, refusal, type ShardChange } from '../../topology/shards/s
 import { addClientFlags, type ClientFlags, parseEndpointFlag, targetOf } from '../support/address.ts'
 import { exit, exitCodes } from '../support/exit.ts'
 import { examples, print, printJson, say } from '../support/output.ts'
+import { checkSubcommand } from './check.ts'
 import { detachSubcommand, rejoinSubcommand } from './copies.ts'
 import { follow } from './follow.ts'
 import { moveText, rateText, shardLines, statusLines } from './report.ts'
@@ -25,6 +27,7 @@ export const shardsCommand = (): Command =>
       'after',
       examples('varve shards init', 'varve shards add 10.0.1.1:9000', 'varve shards rebalance', 'varve shards status')
     )
+    .addCommand(checkSubcommand())
     .addCommand(initSubcommand())
     .addCommand(addSubcommand())
     .addCommand(rebalanceSubcommand())

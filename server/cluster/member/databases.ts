@@ -1,7 +1,6 @@
 // MemberDatabases: the numbered databases (store/databases.ts) of a member. It encodes the leader's writes to them, and
 // reports the changes of applied entries.
 import { isMovedAfter } from '../../../lib/changes/moved.ts'
-import type { StoredSource } from '../../../lib/database/stored-source.ts'
 import { type Batch, type EntryBody, type Member, operationsOf } from '../../../lib/replica/member.ts'
 import { SpaceIds } from '../../../lib/replica/space-ids.ts'
 import { type Change, Changes } from '../../store/changes.ts'
@@ -66,7 +65,7 @@ export class MemberDatabases extends Databases {
   }
 
   /** @see OwnedSource */
-  override source(...options: Parameters<Databases['source']>): StoredSource {
+  override source(...options: Parameters<Databases['source']>): ReturnType<Databases['source']> {
     for (;;) {
       const { ownership } = this
       const source = super.source(...options)

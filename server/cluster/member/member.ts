@@ -145,7 +145,6 @@ export class ClusterMember implements Store {
       readBarrier: () => this.refresh(),
       write: (operation) => this.#writes.writeSystem(operation)
     })
-    const { electionTicks } = config
     const repair = this.#makeRepair()
     this.#repair = repair
     driver.mayLead(!repair.isDamaged)
@@ -154,7 +153,7 @@ export class ClusterMember implements Store {
       driver,
       leadership,
       applied: () => this.#applied,
-      electionTicks,
+      electionTicks: config.electionTicks,
       isDamaged: () => repair.isDamaged
     })
     this.participation = this.#makeParticipation()

@@ -2,9 +2,11 @@
 //
 // Linearizable reads wait for the leader's commit index. Local reads do so only if the applied state may be older than
 // their bound. Once half of the bound has passed, the index is requested in advance, so that frequent reads seldom wait.
+
 import type { Source } from '../../../lib/base/source.ts'
 import type { Spans } from '../../../lib/base/spans.ts'
 import type { Member } from '../../../lib/replica/member.ts'
+import { servedEnd } from '../../store/shard-state.ts'
 import type { Framed, Reads, Snapshot } from '../../store/store.ts'
 import { type LogIndex, none } from '../raft/types.ts'
 import type { MemberDatabases } from './databases.ts'
@@ -56,7 +58,7 @@ export class MemberReads implements Reads {
   getFramed(keys: Spans, framed: Framed): number | undefined {
     const { databases } = this.#context
     const { ownership } = databases
-    const served = ownership === undefined ? keys : { ...keys, count: ownership.servedEnd(keys, 2) }
+    const served = ownership === undefined ? keys : { ...keys, count: servedEnd(keys, 2, ownership) }
     const next = served.count === keys.from ? undefined : this.#getFramed(served, framed)
     return databases.ownership === ownership ? next : undefined
   }

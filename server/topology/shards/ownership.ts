@@ -1,6 +1,5 @@
 // Ownership: what one version of the record `shard` allows. An unsharded store has none, and computes no slots.
 import { createHash } from 'node:crypto'
-import type { Spans } from '../../../lib/base/spans.ts'
 import { slotCount, slotOf } from '../slots.ts'
 import { rangeOf } from './map.ts'
 import { parseRecord, type ShardRecord } from './record.ts'
@@ -53,14 +52,5 @@ export class Ownership {
   /** Undefined if the slot of the key is not owned. */
   epochOf(key: Uint8Array): number | undefined {
     return rangeOf(this.#record?.owned ?? [], slotOf(key))?.epoch
-  }
-
-  /** The index of the first item whose key is not served, or `count`. Each item has `width` numbers in `spans`. */
-  servedEnd({ source, spans, from, count }: Spans, width: 2 | 4): number {
-    for (let i = from; i < count; i++) {
-      const start = spans[width * i] as number
-      if (!this.serves(slotOf(source, start, start + (spans[width * i + 1] as number)))) return i
-    }
-    return count
   }
 }

@@ -5,6 +5,7 @@
 // 2. A wait that has to end early is cancelled at the leader, and may have taken an element by then. If its client has
 //    gone, the element is put back.
 // 3. If no leader answers for long, the connection closes. The wait stays for an hour, so that its element can be put back.
+
 import type { Caller } from '../../../commands/base/caller.ts'
 import type { Blocking, Request } from '../../../commands/base/command.ts'
 import { notFinalized } from '../../../execute/collections.ts'
@@ -23,6 +24,7 @@ import { queuedBytesMax, refused, tooLarge } from '../messages.ts'
 import { type LinkedWait, MemberLink } from './member-link.ts'
 import type { Calls, Outcome, SentWait } from './messages.ts'
 import { putBackOf } from './put-back.ts'
+import { isMisplaced, PutBackRelay } from './put-back-relay.ts'
 
 /** The connections of waiting clients close after this many seconds without an answer of a leader. */
 const silentSweepsMax = 10
@@ -51,6 +53,8 @@ class Wait implements LinkedWait {
   client: { readonly caller: Caller; readonly resolve: (reply: Reply) => void } | undefined
   wasSent = false
   isOnLink = false
+  /** It puts elements back in another shard, so no link may send it again. */
+  isRelayed = false
   sentCount = 0
   /** Set when it is cancelled: the reply if it has taken nothing. */
   ending: Reply | undefined
@@ -88,6 +92,7 @@ const unwrapped = (reply: Reply): Reply => (reply.kind === 'array' && reply.isEn
 export class MemberWaits {
   readonly link: MemberLink
   readonly #context: ForwarderContext
+  readonly #relay: PutBackRelay
   readonly #waits = new Map<number, Wait>()
   readonly #orphans = new Set<Wait>()
   #lastNumber = 0
@@ -95,7 +100,8 @@ export class MemberWaits {
 
   constructor(context: ForwarderContext, send: (to: string, calls: Calls) => boolean) {
     this.#context = context
-    const waits = () => this.#waits.values()
+    this.#relay = new PutBackRelay(context)
+    const waits = () => [...this.#waits.values()].filter(({ isRelayed }) => !isRelayed)
     this.link = new MemberLink(context, { waits, finished: (outcome) => this.#finished(outcome), send })
   }
 
@@ -199,6 +205,7 @@ export class MemberWaits {
     else if (isOpen) this.#retry(wait)
     else if (wait.ticket !== undefined) this.#settle(wait, sent)
     else if (reply.kind === 'encoded') this.#took(wait, reply)
+    else if (wait.blocking === undefined && isMisplaced(reply)) this.#followSlot(wait, reply)
     else if (isNil(reply)) {
       if (wait.ending !== undefined || wait.remainingMs <= 0) this.#settle(wait, wait.ending ?? reply)
       else this.#retry(wait)
@@ -208,6 +215,12 @@ export class MemberWaits {
       wait.ending ??= reply
       this.#retry(wait)
     }
+  }
+
+  #followSlot(wait: Wait, reply: Reply): void {
+    wait.isRelayed = reply.kind === 'error' && reply.code === 'MOVED'
+    if (!wait.isRelayed) this.#retry(wait)
+    else void this.#relay.send(wait.toSent(), () => this.#waits.has(wait.number)).then(() => this.#settle(wait, reply))
   }
 
   #retry(wait: Wait): void {

@@ -56,10 +56,11 @@ export const itemsMax = 128
 export const itemBytesMax = 2 ** 20
 
 const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0
+const isRun = (value: unknown): value is string => typeof value === 'string' && /^[0-9a-f]{1,40}$/.test(value)
 const fieldsOf = (value: unknown): Record<string, unknown> => (isObject(value) ? value : {})
 
 function isOnLink({ run, link, sequence }: Record<string, unknown>): boolean {
-  return typeof run === 'string' && /^[0-9a-f]{1,40}$/.test(run) && isCount(link) && isCount(sequence)
+  return isRun(run) && isCount(link) && isCount(sequence)
 }
 
 function isWait(value: unknown): boolean {
@@ -85,4 +86,10 @@ export function decodeAnswers(message: Buffer): Answers | undefined {
   const body = fieldsOf(bodyOf(message))
   const { outcomes } = body
   return isOnLink(body) && isListOf(outcomes, isOutcome) ? (body as unknown as Answers) : undefined
+}
+
+/** @see PutBackRelay */
+export function decodeRelayed(message: Buffer): { readonly run: string; readonly wait: SentWait } | undefined {
+  const { run, wait } = fieldsOf(bodyOf(message))
+  return isRun(run) && isWait(wait) ? { run, wait: wait as SentWait } : undefined
 }

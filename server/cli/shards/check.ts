@@ -1,0 +1,132 @@
+// `varve shards check` lets all members count the requests that use several slots, and adds up their counts. It renews the
+// counting every second, so that it ends soon after the command, however that ends.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Command, InvalidArgumentError } from 'commander'
+import { duration, durationMs } from '../../config/readers.ts'
+import { endpointText } from '../../net/addresses.ts'
+import { type CrossSlotCount, type CrossSlotReport, examplesMax } from '../../topology/shards/cross-slots.ts'
+import { askState } from '../cluster/state.ts'
+import { addClientFlags, type ClientFlags, targetOf, withTarget } from '../support/address.ts'
+import { exit, exitCodes, messageOf } from '../support/exit.ts'
+import { alignedRows, examples, print, printJson, say } from '../support/output.ts'
+import { Progress } from '../support/progress.ts'
+import { textIn } from '../support/replies.ts'
+import { isReplyError, type Target, type Wire } from '../support/wire.ts'
+
+interface Watched {
+  readonly name: string
+  readonly target: Target
+  /** By their id. A restart of the member begins a new one. */
+  readonly reports: Map<string, CrossSlotReport>
+  /** The counts of an earlier check, from which this one has to start. */
+  before?: CrossSlotReport
+  /** Why some of its requests may be missing. */
+  gap?: string
+}
+
+const pollMs = 1_000
+const renewedSeconds = 10
+
+export const checkSubcommand = (): Command =>
+  addClientFlags(new Command('check'))
+    .description('watch the traffic for requests that shards would refuse; exit code 1 if there are any')
+    .option('--duration <time>', 'how long to watch; Ctrl-C ends it early', parseDuration, '1m')
+    .addHelpText('after', examples('varve shards check', 'varve shards check --duration 24h --json'))
+    .action(async (flags: ClientFlags & { readonly duration: string }) => {
+      const members = await membersAt(await targetOf(flags))
+      if (!flags.json)
+        say(
+          `Watching the requests to ${members.length === 1 ? 'the server' : `${members.length} members`} for ${flags.duration}.`
+        )
+      const seconds = Math.round((await watch(members, durationMs(flags.duration))) / 1_000)
+      const commands = totalsOf(members)
+      const gaps = members.flatMap(({ name, gap }) => (gap === undefined ? [] : { member: name, reason: gap }))
+      if (flags.json) printJson({ ok: commands.length + gaps.length === 0, seconds, commands, gaps })
+      else print(commands.length === 0 ? `No request used several slots in ${seconds} s.` : tableOf(commands))
+      const faults = gaps.map(({ member, reason }) => `Requests to member ${member} may be missing. ${reason}`)
+      if (commands.length > 0)
+        faults.push(
+          'With shards, these requests can fail with CROSSSLOT. Divide them, or give their keys one hash tag, as in {user:7}:cart.'
+        )
+      if (faults.length > 0) throw exit(exitCodes.failed, faults.join('\n'))
+    })
+
+function parseDuration(text: string): string {
+  const given = duration.read(/^\d+$/.test(text) ? `${text}s` : text)
+  if (given === undefined) throw new InvalidArgumentError(`It must be ${duration.what}.`)
+  return given
+}
+
+const renew = async (wire: Wire): Promise<CrossSlotReport> =>
+  JSON.parse(textIn(await wire.call('VARVE.SHARDS', 'CHECK', renewedSeconds)) ?? '') as CrossSlotReport
+
+function membersAt(target: Target): Promise<Watched[]> {
+  return withTarget(target, async (wire) => {
+    // A refusal ends the command before it waits.
+    const before = await renew(wire)
+    const state = await askState(wire).catch((error: unknown) => {
+      // A stand-alone server has no members.
+      if (!isReplyError(error) || error.word !== 'ERR') throw error
+    })
+    const others = (state?.members ?? []).filter(({ name }) => name !== state?.member)
+    return [
+      { name: state?.member ?? endpointText(target), target, before },
+      ...others.map(({ name, host, port }) => ({ name, target: { ...target, host, port, socket: undefined } }))
+    ].map((member) => ({ ...member, reports: new Map() }))
+  })
+}
+
+/** Returns the time that has passed. */
+async function watch(members: readonly Watched[], ms: number): Promise<number> {
+  const [progress, ending] = [new Progress('check'), new AbortController()]
+  const end = (): void => ending.abort()
+  const follow = async (member: Watched): Promise<void> => {
+    await poll(member)
+    while (!ending.signal.aborted) {
+      await sleep(pollMs, undefined, { signal: ending.signal }).catch(() => undefined)
+      progress.update({ done: Math.min(progress.elapsedMs, ms), total: ms })
+      await poll(member)
+    }
+  }
+  const timer = setTimeout(end, ms)
+  process.once('SIGINT', end)
+  await Promise.all(members.map(follow))
+  process.off('SIGINT', end)
+  clearTimeout(timer)
+  progress.end()
+  return Math.min(progress.elapsedMs, ms)
+}
+
+async function poll(member: Watched): Promise<void> {
+  try {
+    const report = await withTarget(member.target, renew)
+    member.before ??= report
+    member.reports.set(report.id, report)
+    if (report.id !== member.before.id) member.gap ??= 'Its counting was interrupted.'
+  } catch (error) {
+    member.gap ??= messageOf(error)
+  }
+}
+
+function totalsOf(members: readonly Watched[]): CrossSlotCount[] {
+  const totals = new Map<string, CrossSlotCount>()
+  for (const { reports, before } of members) {
+    for (const { id, commands } of reports.values()) {
+      for (const { command, count, examples } of commands) {
+        const earlier = id === before?.id ? before.commands.find((one) => one.command === command) : undefined
+        const total: CrossSlotCount = totals.get(command) ?? { command, count: 0, examples: [] }
+        total.count += count - (earlier?.count ?? 0)
+        total.examples.push(...examples.slice(0, examplesMax - total.examples.length))
+        if (total.count > 0) totals.set(command, total)
+      }
+    }
+  }
+  return [...totals.values()].sort((a, b) => b.count - a.count)
+}
+
+function tableOf(commands: readonly CrossSlotCount[]): string {
+  const rows = commands.flatMap(({ command, count, examples }) =>
+    examples.map((keys, i) => [i === 0 ? command : '', i === 0 ? String(count) : '', keys.join(' and ')])
+  )
+  return alignedRows([['command', 'requests', 'example keys'], ...rows]).join('\n')
+}

@@ -1,0 +1,72 @@
+// Tests the counting of requests that use several slots, and `varve shards check`.
+import { expect, test } from 'vitest'
+import type { Server } from '../../../../server/server.ts'
+import type { CrossSlotReport } from '../../../../server/topology/shards/cross-slots.ts'
+import { run } from '../../cli/support/in-process.ts'
+import { TickClock } from '../../cluster/support/served-members.ts'
+import { connectTo } from '../../support/ask.ts'
+import { databaseStore, served } from '../../support/served.ts'
+import { ServedShards, until } from '../support/served-shards.ts'
+import { together } from './support.ts'
+
+const isCounting = ({ view }: Server): boolean => view.activity.crossSlots.begin() !== undefined
+
+/** Runs the command until the traffic is over. */
+async function check(servers: readonly Server[], traffic: () => Promise<unknown>, ...flags: string[]) {
+  const listeners = process.listeners('SIGINT')
+  const interrupt = () => process.listeners('SIGINT').find((listener) => !listeners.includes(listener))
+  const ended = run(['shards', 'check', '--port', String(servers[0]?.address.port), '--duration', '1h', ...flags])
+  await until(() => servers.every(isCounting) && interrupt())
+  await traffic()
+  interrupt()?.('SIGINT')
+  return ended
+}
+
+test('a server counts each such request once, for the time that was asked for', async () => {
+  const clock = new TickClock()
+  const server = await served({ store: await databaseStore(), clock })
+  const client = await connectTo(server.address)
+  const countFor = async (seconds: number) =>
+    (JSON.parse((await client('VARVE.SHARDS CHECK', seconds)).replace(/^\S+/, '')) as CrossSlotReport).commands
+  await client('MGET a b')
+  expect(await countFor(1)).toEqual([])
+  await together(client, 'MGET {a}1 {a}2', 'SORT a BY {a}*', 'MULTI', 'INCR {a}1', 'INCR {a}2', 'EXEC')
+  await together(client, 'WATCH a b', 'MULTI', 'INCR a', 'INCR b', 'EXEC', 'SORT l BY w*')
+  await client('EVAL', 'for i = 1, 3000 do redis.call("SET", "b", i) end', 1, 'a')
+  for (let i = 0; i < 9; i++) await client('MGET', i, 'x'.repeat(999))
+  for (let i = 0; i < 40; i++) clock.tick()
+  expect(isCounting(server)).toBe(false)
+  await client('DEL a b')
+  expect(await countFor(0)).toEqual([
+    { command: 'watch', count: 1, examples: [['a', 'b']] },
+    { command: 'exec', count: 1, examples: [['a', 'b']] },
+    { command: 'sort', count: 1, examples: [['l', 'w*']] },
+    { command: 'eval', count: 1, examples: [['a', 'b']] },
+    { command: 'mget', count: 9, examples: ['0', '1', '2'].map((key) => [key, 'x'.repeat(128)]) }
+  ])
+  expect(await client('VARVE.SHARDS CHECK 3601')).toBe('-ERR the time is from 0 to 3600 seconds')
+  const found = await check([server], () => client('MGET a b\n'))
+  expect(found).toMatchObject({ code: 1, stdout: 'command  requests  example keys\nmget     1         a and b\\n\n' })
+  expect(await check([server], () => client('GET a'))).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/^No request/)
+  })
+})
+
+test('the command adds up all members, and names one that it could not watch', async () => {
+  const site = await ServedShards.unsharded({ a: 3 })
+  await site.member('a', 3).stop()
+  const servers = site.group('a').map(({ serving }) => serving.server)
+  const traffic = async () => {
+    for (const { address } of servers) await together(await connectTo(address), 'MSET a 1 b 1', 'MGET a b')
+  }
+  const { code, stdout } = await check(servers, traffic, '--json')
+  expect({ code, ...JSON.parse(stdout) }).toMatchObject({
+    code: 1,
+    commands: [
+      { command: 'mset', count: 2 },
+      { command: 'mget', count: 2 }
+    ],
+    gaps: [{ member: '3' }]
+  })
+})
