@@ -13,6 +13,7 @@ import { Relay } from '../../services/pubsub/relay.ts'
 import { ClusterPorts } from '../../topology/cluster-ports.ts'
 import { Deliveries } from '../../topology/deliveries.ts'
 import { LeaderWatch } from '../../topology/leader-watch.ts'
+import type { Ownership } from '../../topology/shards/ownership.ts'
 import type { ServedShards } from '../../topology/shards/view.ts'
 import type { ForwarderContext } from './context.ts'
 import { Forwarder } from './forwarding.ts'
@@ -35,6 +36,9 @@ const staleSweepsMax = 7
 
 const followsRedirects = ({ isClusterClient, link, knowsRedirect }: Caller): boolean =>
   isClusterClient || link.isOnClusterPort || knowsRedirect
+
+const lastMoveOf = (ownership: Ownership | undefined): string | undefined =>
+  ownership?.fault === undefined ? ownership?.record.ended.at(-1)?.id : undefined
 
 /** This member itself publishes the invalidations and the events of a Sentinel, so it cannot miss them. */
 function listensToOthers(caller: Caller): boolean {
@@ -156,7 +160,8 @@ export class ClusterClients {
       const before = last
       last = store.shard?.ownership
       if (last?.stamp !== before?.stamp) server().trackingTable.invalidateAll()
-      server().waits.wakeAll()
+      // A waiter may have met the fence of a move that was then aborted.
+      if (last?.stamp !== before?.stamp || lastMoveOf(last) !== lastMoveOf(before)) server().waits.wakeAll()
       if (last?.isRemoved === true) this.#disconnectSubscribers()
       if (last !== undefined && last.stamp !== before?.stamp)
         for (const { caller } of connections.values()) endMovedSubscriptions(caller, last)

@@ -8,17 +8,19 @@
 
 import type { Caller } from '../../../commands/base/caller.ts'
 import type { Blocking, Request } from '../../../commands/base/command.ts'
+import { tryAgain } from '../../../commands/base/slots.ts'
 import { notFinalized } from '../../../execute/collections.ts'
 import { errorReplyTo, isRefused } from '../../../execute/errors.ts'
 import { wrapOnce } from '../../../execute/once.ts'
 import { unblocked } from '../../../execute/waiting.ts'
-import type { CommandRequest } from '../../../protocol/description.ts'
+import { type CommandRequest, keysOf } from '../../../protocol/description.ts'
 import { isNil, type Reply, unanswered, unknownOutcome } from '../../../protocol/reply.ts'
 import { ownCopies } from '../../../protocol/request.ts'
 import { idleMsMax } from '../../../services/sessions/record.ts'
 import { envelope, type Ticket } from '../../../services/sessions/ticket.ts'
 import type { Ending } from '../../../services/waits.ts'
 import { leaderWaitMs } from '../../../store/waiting-list.ts'
+import { isInTransit } from '../../../topology/shards/move-steps.ts'
 import type { ForwarderContext } from '../context.ts'
 import { queuedBytesMax, refused, tooLarge } from '../messages.ts'
 import { type LinkedWait, MemberLink } from './member-link.ts'
@@ -101,7 +103,7 @@ export class MemberWaits {
   constructor(context: ForwarderContext, send: (to: string, calls: Calls) => boolean) {
     this.#context = context
     this.#relay = new PutBackRelay(context)
-    const waits = () => [...this.#waits.values()].filter(({ isRelayed }) => !isRelayed)
+    const waits = () => this.#onLink()
     this.link = new MemberLink(context, { waits, finished: (outcome) => this.#finished(outcome), send })
   }
 
@@ -126,7 +128,8 @@ export class MemberWaits {
     const reply = new Promise<Reply>((resolve) => {
       wait.client = { caller, resolve }
     })
-    const end = (ending: Ending): boolean => this.#end(wait, ending)
+    const { command } = request
+    const end = (ending: Ending): boolean => this.#end(wait, ending, command)
     // The leader checks the rights of the user.
     const registered = { hasTimeout: Number.isFinite(wait.timeoutMs), end, checkAccess: () => {} }
     const unregister = server.waits.add(caller, registered, wait.timeoutMs + overdueMs)
@@ -155,6 +158,10 @@ export class MemberWaits {
     for (const wait of this.#waits.values()) this.#settle(wait, unknownOutcome)
   }
 
+  *#onLink(): Iterable<Wait> {
+    for (const wait of this.#waits.values()) if (!wait.isRelayed) yield wait
+  }
+
   #add(sender: Sender, request: CommandRequest): Wait {
     const wait = new Wait(++this.#lastNumber, sender, request, this.#context.nowMs)
     this.#waits.set(wait.number, wait)
@@ -172,7 +179,11 @@ export class MemberWaits {
     wait.client?.resolve(reply)
   }
 
-  #end(wait: Wait, ending: Ending): boolean {
+  #end(wait: Wait, ending: Ending, command: Request['command']): boolean {
+    const isHeld = (key: Uint8Array): boolean => isInTransit(this.#context.store.shard?.record, key)
+    // The leader has not ended it in time, because it has not got past a fence. Its keys may have elements.
+    if (ending === 'timeout' && wait.remainingMs <= 0 && keysOf(command, wait.request.args).some(isHeld))
+      return this.#cancel(wait, tryAgain)
     const isUntried = !wait.wasSent && wait.remainingMs <= 0
     const timeout = isUntried ? refused : (wait.blocking as Blocking).timeoutReply
     return this.#cancel(wait, { release: unanswered, error: unblocked, timeout }[ending])

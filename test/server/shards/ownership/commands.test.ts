@@ -96,5 +96,7 @@ test('the commands that read or write without naming keys are those that have a 
   const onData = names
     .filter(({ run, rangesIn }) => run !== undefined || rangesIn !== undefined)
     .map(({ name }) => name)
-  expect(onData.sort().join(' ')).toBe('CHANGES DBSIZE DELRANGE FLUSHALL FLUSHDB KEYS PAGE RANDOMKEY RANGE SCAN SWAPDB')
+  expect(onData.sort().join(' ')).toBe(
+    'CHANGES DBSIZE DELRANGE FLUSHALL FLUSHDB KEYS PAGE RANDOMKEY RANGE SCAN SWAPDB VARVE.SESSION'
+  )
 })

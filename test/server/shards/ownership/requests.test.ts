@@ -1,6 +1,9 @@
 // Tests the requests of clients while the slots of a shard change.
+
 import { expect, test } from 'vitest'
+import { putFlags } from '../../../../lib/base/source.ts'
 import { databasesOf } from '../../../../server/http/console/data/key-spaces.ts'
+import { abortedIn } from '../../../../server/topology/shards/move-steps.ts'
 import { clientOf } from '../../support/served.ts'
 import { crossSlot, moved, oneShard, recordAt, together } from './support.ts'
 
@@ -22,9 +25,10 @@ test('runs of SET and GET, other databases and the line protocol are redirected 
       expect(await together(client, 'GET {a}', 'GET {b}', 'GET {a}')).toEqual(['$1 2', moved, '$1 2'])
     }
   }
+  const redirect = `${moved}\n`
   const line = await clientOf(cluster.server(1))
   for (const request of ['PUT {b} 1', 'GET {b}', 'DELETE {b}'])
-    expect(await line.ask(request)).toContain(moved.slice(1))
+    expect(await line.ask(`${request}\n`, redirect)).toBe(redirect)
   expect(await stored('{b}')).toBe('old')
   const record = recordAt('gone')
   await leader.shard.change(() => ({ ...record, map: { ...record.map, ranges: record.owned } }))
@@ -197,4 +201,21 @@ test('waiting clients outlast a fence, and the release redirects them and emptie
   expect(await caching.next()).toBe('>2 $10 invalidate _')
   await ask(1, 'RPUSH {a} x')
   expect(await staying.done).toBe('*2 $3 {a} $1 x')
+})
+
+test('a waiter takes nothing behind a fence, and is served if the move is aborted', async () => {
+  const { cluster, leader, enter, ask, wait } = await oneShard()
+  await enter('copying')
+  await ask(1, 'RPUSH {b}other x')
+  const waiting = await wait(2, 'BLPOP {b} 0')
+  // A batch may end before it has served the waiters of its pushes, and the next one may bring the fence.
+  await leader.shard.change((_, view) => {
+    const head = view.get(Buffer.from('{b}other'))?.value as Buffer
+    view.workspace.put(0, Buffer.from('{b}'), head, undefined, putFlags.typed)
+    return recordAt('fenced')
+  })
+  await cluster.pass(0.3)
+  expect(waiting.reply).toBeUndefined()
+  await leader.shard.change((record) => record && abortedIn(record, 'It was cancelled.', 0))
+  expect(await waiting.done).toBe('*2 $3 {b} $1 x')
 })

@@ -1,13 +1,13 @@
 // Tests the counting of requests that use several slots, and `varve shards check`.
 import { expect, test } from 'vitest'
-import type { Server } from '../../../../server/server.ts'
-import type { CrossSlotReport } from '../../../../server/topology/shards/cross-slots.ts'
-import { run } from '../../cli/support/in-process.ts'
-import { TickClock } from '../../cluster/support/served-members.ts'
-import { connectTo } from '../../support/ask.ts'
-import { databaseStore, served } from '../../support/served.ts'
-import { ServedShards, until } from '../support/served-shards.ts'
-import { together } from './support.ts'
+import type { Server } from '../../../server/server.ts'
+import type { CrossSlotReport } from '../../../server/topology/shards/cross-slots.ts'
+import { run } from '../../server/cli/support/in-process.ts'
+import { TickClock } from '../../server/cluster/support/served-members.ts'
+import { together } from '../../server/shards/ownership/support.ts'
+import { ServedShards, until } from '../../server/shards/support/served-shards.ts'
+import { connectTo } from '../../server/support/ask.ts'
+import { databaseStore, served } from '../../server/support/served.ts'
 
 const isCounting = ({ view }: Server): boolean => view.activity.crossSlots.begin() !== undefined
 
