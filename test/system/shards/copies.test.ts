@@ -73,12 +73,6 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
     const lines = Array.from({ length: 600 }, (_, i) => JSON.stringify({ key: `key${i}`, ...forms[i % forms.length] }))
     writeFileSync(at('in.jsonl'), lines.join('\n'))
     await ok('import', at('in.jsonl'), ...on())
-    await askNode(
-      shards.node(),
-      'FUNCTION',
-      'LOAD',
-      "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
-    )
     expected = await exported()
     await Promise.all([uploaded(shards.group('a'), /orders$/), uploaded(shards.group('b'), /orders\/empty-/)])
     await shards.join()
@@ -115,6 +109,10 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
   })
 
   test('an RDB file has all shards, and its import reaches all of them', async () => {
+    const library = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
+    await askNode(shards.node('a'), 'FUNCTION', 'LOAD', library)
+    expect((await run(['export', at('all.rdb'), ...on()])).stderr).toContain('different libraries')
+    await askNode(shards.node('b'), 'FUNCTION', 'LOAD', library)
     await ok('export', at('all.rdb'), ...on())
     const lists = await exported(undefined, '--db', '2')
     for (const node of shards.nodes) await askNode(node, 'FLUSHALL').then(() => askNode(node, 'FUNCTION', 'FLUSH'))
