@@ -8,7 +8,7 @@ import { archiveKeys } from '../../server/support/archive.ts'
 import { startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { isLong } from '../../support/campaign.ts'
 import { skipUnless } from '../../support/skip.ts'
-import { temporaryDirectory } from '../../support/varve.ts'
+import { temporaryDirectory, varve } from '../../support/varve.ts'
 import { ClusterProcesses, type Node } from '../cluster/support/nodes.ts'
 import { connect } from '../operations/support/operated.ts'
 import { patiently } from '../operations/support/prometheus.ts'
@@ -43,6 +43,14 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
     await ok('export', at('out.jsonl'), ...on(node), ...flags)
     return readFileSync(at('out.jsonl'), 'utf8')
   }
+  async function linesIn(restored: string): Promise<string[]> {
+    let text = ''
+    for (const name of readdirSync(restored)) {
+      await ok('export', at('out.jsonl'), '--dir', join(restored, name))
+      text += readFileSync(at('out.jsonl'), 'utf8')
+    }
+    return text.split('\n').sort()
+  }
   const status = async (node?: Node): Promise<ShardsStatus> =>
     JSON.parse((await run(['shards', 'status', '--json', ...on(node)])).stdout)
   const startFrom = (path: string): Promise<ClusterProcesses> =>
@@ -70,7 +78,7 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
   })
 
   test('a cluster with an archive becomes the first shard', async () => {
-    const lines = Array.from({ length: 600 }, (_, i) => JSON.stringify({ key: `key${i}`, ...forms[i % forms.length] }))
+    const lines = Array.from({ length: 300 }, (_, i) => JSON.stringify({ key: `key${i}`, ...forms[i % forms.length] }))
     writeFileSync(at('in.jsonl'), lines.join('\n'))
     await ok('import', at('in.jsonl'), ...on())
     expected = await exported()
@@ -122,7 +130,7 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
     for (const node of shards.nodes) expect(await askNode(node, 'FCALL', 'one', '0')).toContain(':1')
 
     writeFileSync(at('in.redis'), 'SELECT 3\nMSET a 1 b 2 c 3 d 4 e 5\nDEL c d\nRENAME a b')
-    expect((await run(['import', at('in.redis'), ...on()])).stderr).toMatch(/in.redis:4: .*CROSSSLOT/)
+    expect((await run(['import', at('in.redis'), ...on()])).stderr).toMatch(/in.redis:4: .*same slot/)
     await ok('export', at('out.csv'), ...on(), '--db', '3', '--limit', '2')
     expect(readFileSync(at('out.csv'), 'utf8').trim().split(/\r?\n/)).toEqual(['key,value', 'a,1', 'b,2'])
   })
@@ -130,9 +138,7 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
   test('a restored set runs beside the original, with the same etcd and bucket', async () => {
     await ok('backup', ...on())
     await ok('restore', `${s3.url}/nightly`, at('nightly'), ...access)
-    for (const name of 'ab') await ok('export', at(`${name}.jsonl`), '--dir', at('nightly', name))
-    const lines = [...'ab'].map((name) => readFileSync(at(`${name}.jsonl`), 'utf8')).join('')
-    expect(lines.split('\n').sort()).toEqual(expected.split('\n').sort())
+    expect(await linesIn(at('nightly'))).toEqual(expected.split('\n').sort())
 
     const time = String(Date.now())
     const map = await shards.map()
@@ -163,10 +169,39 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
     await uploaded(shards.group('a'), /shards-/)
   })
 
+  if (isLong) {
+    test.each(['a', 'b'])('shard %s is lost during a move, whose moments are all restored or refused', async (name) => {
+      const filler = Array.from({ length: 2_000 }, (_, i) => JSON.stringify({ key: `${i}`, value: 'x'.repeat(3_000) }))
+      writeFileSync(at('filler.jsonl'), filler.join('\n'))
+      await ok('import', at('filler.jsonl'), '--db', '5', ...on())
+      const [set, firstMs] = [`${s3.url}/orders/shards-${(await shards.map()).id.slice(0, 12)}`, Date.now()]
+      const other = shards.node(name === 'a' ? 'b' : 'a')
+      const removal = varve(['shards', 'remove', 'b', '--rate', '1MiB', ...on(other)])
+      await expect.poll(async () => (await status()).shards[0]?.progress?.keys, patiently).toBeGreaterThan(0)
+      await ok('checkpoint', (await shards.group(name).leader()).directory, at(`lost-${name}`))
+      await shards.group(name)[Symbol.asyncDispose]()
+      await ok('shards', 'rejoin', at(`lost-${name}`), ...on(other))
+      shards.groups.set(name, await startFrom(at(`lost-${name}`)))
+      await removal
+      await shards.run(['remove', 'b'])
+      await shards.add('b')
+      await shards.run(['rebalance'])
+      expect(await exported()).toBe(expected)
+      await Promise.all([...shards.groups.values()].map((group) => uploaded(group, /shards-/)))
+      const [spanMs, moments] = [Date.now() - firstMs, 8]
+      for (let i = 0; i <= moments; i++) {
+        const [time, dir] = [String(firstMs + Math.floor((spanMs * i) / moments)), at(`moment-${name}${i}`)]
+        const { code, stderr } = await run(['restore', set, dir, '--time', time, ...access])
+        if (code !== 0 && i > 0 && i < moments) expect(stderr).toMatch(/The slots .* have/)
+        else expect(await linesIn(dir), stderr).toEqual(expected.split('\n').sort())
+      }
+    })
+  }
+
   test('a survivor rejoins by a checkpoint, and the last shard becomes a cluster without shards', async () => {
     await using lost = shards.group('b')
-    const survivor = shards.node('b')
-    await lost.kill(survivor)
+    const survivor = await lost.leader()
+    await Promise.all(lost.nodes.map((node) => lost.kill(node)))
     expect((await run(['cluster', 'recover', survivor.directory])).stderr).toContain('varve shards rejoin')
     await ok('checkpoint', survivor.directory, at('b'))
     await ok('shards', 'rejoin', at('b'), ...on())
