@@ -22,6 +22,7 @@ export class PieceContent {
   readonly batch = new Batch()
   readonly leadMs: number
   #hasOwners = false
+  #deletedCollections = 0
 
   constructor(leadMs: number) {
     this.leadMs = leadMs
@@ -30,6 +31,11 @@ export class PieceContent {
 
   get hasCollections(): boolean {
     return this.#hasOwners || this.batch.mayHaveHeads
+  }
+
+  /** The work of the target, as a number of entries. It has to look up the parts of each deleted collection. */
+  get work(): number {
+    return this.batch.operations + 8 * this.#deletedCollections
   }
 
   /** `expiresAt` is in log time. */
@@ -50,6 +56,7 @@ export class PieceContent {
   }
 
   deleteCollection(id: Uint8Array): void {
+    this.#deletedCollections++
     this.batch.del(systemDatabase, ownerKey(id))
   }
 }

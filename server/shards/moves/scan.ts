@@ -111,6 +111,7 @@ export class Scan {
       this.readBytes += key.length + value.length
       if (this.#isFull(limits)) return false
     }
+    if (rest !== undefined) await new Promise(setImmediate)
     return rest === undefined
   }
 

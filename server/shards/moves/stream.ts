@@ -43,7 +43,7 @@ interface Reading {
 
 /** A piece examines up to this many times as much of the log as it may contain. */
 const examinedFactor = 16
-const slicesPerTurn = 8
+const slicesPerTurn = 4
 const gap = 'The log of the source lacks changes that the target has not received. Repeat the move.'
 
 export class MoveStream {
@@ -103,13 +103,13 @@ export class MoveStream {
 
   async #readLog(cursor: Cursor, end: number, reading: Reading): Promise<void> {
     const { entriesMax, bytesMax } = this.#duty.pieceLimits
-    const [{ batch }, { work }] = [reading.content, cursor]
+    const [{ content }, { work }] = [reading, cursor]
     const last = {
       operations: work.operations + examinedFactor * entriesMax,
       bytes: work.bytes + examinedFactor * bytesMax
     }
     for (let slices = 1; cursor.sequence < end; slices++) {
-      if (batch.operations >= entriesMax || batch.payloadBytes >= bytesMax) return
+      if (content.work >= entriesMax || content.batch.payloadBytes >= bytesMax) return
       if (work.operations >= last.operations || work.bytes >= last.bytes) return
       if (cursor.isAtEnd) throw new BrokenStream(gap)
       await this.#addChanges(cursor.take(Math.min(end - cursor.sequence, entriesMax)), reading)

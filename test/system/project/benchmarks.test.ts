@@ -8,6 +8,7 @@ import { campaign } from '../../support/campaign.ts'
 import { blocksOf } from '../../support/pages.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { root, runNode, temporaryDirectory } from '../../support/varve.ts'
+import { needsEtcd } from '../shards/support/shards.ts'
 import { pathsUnder, sh, textOf } from './support/shell.ts'
 
 const directory = temporaryDirectory()
@@ -33,7 +34,8 @@ const withOwnTest = [
   'outage',
   'cluster',
   'queues',
-  'failover'
+  'failover',
+  'shard_move'
 ]
 const isLinux = process.platform === 'linux'
 /** The short form leaves out clusters and servers whose set-up other cases share, and does not link C++. */
@@ -49,6 +51,12 @@ test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('outag
   const refused = await runNode(['bench/run.mjs', 'outage', '--seconds=0'])
   expect(refused).toMatchObject({ code: 2, stderr: '--seconds takes a positive number.\n' })
   if (isWhole) expect(await trial('outage')).toMatchObject({ bench: 'outage' })
+})
+
+describe.runIf(skipUnless(...needsEtcd))('with shards', () => {
+  test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('shard_move', async () => {
+    expect((await trial('shard_move')).stdout).toMatch(/^met +missing or surplus keys/m)
+  })
 })
 
 test('cluster measures, or says which programs it lacks', async () => {
