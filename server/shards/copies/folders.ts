@@ -1,7 +1,7 @@
 // Where a group keeps its backups or its archive below the configured place, which all groups may share:
 //
 //   shards-<cluster id>/<name>-<shard id>   a shard; the folders of one sharded cluster are a *set*
-//   empty-<group id>                        a group with `shards.*` that has no keys, and is no shard
+//   empty-<id>                              a group with `shards.*` and no keys, before it is added or after its removal
 //   the place itself                        any other group
 //
 // A restored set has a new cluster id, so it never writes to the folders of its original.
@@ -21,7 +21,9 @@ const short = (id: string): string => id.replace(/\W/g, '').slice(0, 12)
 export const fileNameOf = (record: ShardRecord): string => nameOf(record).replace(/^\.|[^\w.-]/g, '_')
 
 export const folderOfShard = (record: ShardRecord): string =>
-  `shards-${short(record.map.id)}/${fileNameOf(record)}-${short(record.shardId)}`
+  record.map.removedIds.includes(record.shardId)
+    ? `empty-${short(record.shardId)}`
+    : `shards-${short(record.map.id)}/${fileNameOf(record)}-${short(record.shardId)}`
 
 export function below(place: string, folder: string): string {
   return isUrl(place) ? `${place.trim().replace(/\/+$/, '')}/${folder}` : join(place, folder)
