@@ -60,7 +60,8 @@ function notLeader(leader: string | undefined, asker: Caller, key?: Key): Reply 
 }
 
 function rejection(leader: string, { isClusterClient, link, knowsRedirect, server }: Caller, key?: Key): Reply {
-  if (isClusterClient || link.isOnClusterPort) {
+  // The clients of a shard have to follow MOVED, also on connections on which they have sent no CLUSTER command.
+  if (isClusterClient || link.isOnClusterPort || (server.store.shard?.ownership !== undefined && !knowsRedirect)) {
     // Clients note the address for the slot, so a request without a key names one of this shard.
     const slot = key === undefined ? (server.store.shard?.record?.owned[0]?.first ?? 0) : slotOf(key)
     return movedReply(server.cluster?.ports.movedTo ?? leader, slot)

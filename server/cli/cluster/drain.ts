@@ -16,7 +16,7 @@ interface DrainFlags extends ClientFlags {
 const retryMs = 250
 const handoverMsMax = 30_000
 /** The errors that may be gone at the next attempt. */
-const temporaryErrors = ['BUSY', 'CLUSTERDOWN', 'READONLY', 'NOT_LEADER', 'NO_LEADER']
+const temporaryErrors = ['BUSY', 'CLUSTERDOWN', 'READONLY', 'MOVED', 'NOT_LEADER', 'NO_LEADER']
 
 export const drainSubcommand = (): Command =>
   addClientFlags(new Command('drain'))

@@ -22,7 +22,7 @@ import { isReplyError, type Target, type Wire } from '../support/wire.ts'
 export const pollMs = 200
 /** Shorter waits are normal, and are not reported. */
 const quietMs = 1_000
-const temporaryErrors = ['TRYAGAIN', 'BUSY', 'CLUSTERDOWN', 'NOT_LEADER', 'NO_LEADER', 'TIMEOUT']
+const temporaryErrors = ['TRYAGAIN', 'BUSY', 'CLUSTERDOWN', 'MOVED', 'NOT_LEADER', 'NO_LEADER', 'TIMEOUT']
 
 interface Membership {
   readonly ownId: string

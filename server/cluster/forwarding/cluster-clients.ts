@@ -33,8 +33,8 @@ const drainMs = 1_000
 /** A member becomes stale after about 4 seconds, so its clients wait for about 10. */
 const staleSweepsMax = 7
 
-const followsRedirects = ({ isClusterClient, link, knowsRedirect }: Caller): boolean =>
-  isClusterClient || link.isOnClusterPort || knowsRedirect
+const followsRedirects = ({ isClusterClient, link, knowsRedirect, server }: Caller): boolean =>
+  isClusterClient || link.isOnClusterPort || knowsRedirect || server.store.shard?.ownership !== undefined
 
 /** This member itself publishes the invalidations and the events of a Sentinel, so it cannot miss them. */
 function listensToOthers(caller: Caller): boolean {

@@ -83,3 +83,11 @@ test('shard channels belong to the owner of their slot, and their subscriptions 
   for (const one of subscribers)
     expect([await one.next(), await one.next()]).toEqual(['*3 $12 sunsubscribe $1 x :1', '*3 $8 smessage $1 y $1 2'])
 })
+
+test('without a cluster port and forwarding, a former leader keeps its connections and answers MOVED', async () => {
+  const site = await ServedShards.start({ a: 2 }, () => ({ cluster: { writes: 'reject' } }))
+  const ask = await connect(site.member('a'))
+  expect(await ask('SET x 1')).toBe('+OK')
+  await site.member('a').view.transferLeadership()
+  expect(await ask('SET x 2')).toBe(`-MOVED 16287 127.0.0.1:${site.member('a', 2).port}`)
+})
