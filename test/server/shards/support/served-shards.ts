@@ -195,7 +195,11 @@ export class ServedShards {
       storage: { data_dir: join(this.#root, `${member.group}-${member.id}`), ...given.storage },
       replication: { port: member.peerPort, ...given.replication },
       // A busy machine must not cause elections.
-      cluster: { election_timeout_ms: group.length > 1 ? 5_000 : 500, ...(token && { join_token: token }), ...given.cluster },
+      cluster: {
+        election_timeout_ms: group.length > 1 ? 5_000 : 500,
+        ...(token && { join_token: token }),
+        ...given.cluster
+      },
       peers: group.map(({ peerPort }) => ({ host: '127.0.0.1', port: peerPort }))
     }
     return member.start()
