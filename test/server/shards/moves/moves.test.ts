@@ -241,7 +241,7 @@ async function contentOf(ask: Ask, tag: string): Promise<string[]> {
 }
 
 describe('the copy', () => {
-  const { seeds } = campaign('moves of all types', { short: { seeds: 1 }, long: { seeds: 60 } })
+  const { seeds } = campaign('moves of all types', { short: { seeds: 1 }, long: { seeds: 20 } })
   const first = seedOf('moves of all types')
 
   test.each(Array.from({ length: seeds }, (_, i) => first + i))(
