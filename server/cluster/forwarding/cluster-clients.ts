@@ -34,8 +34,8 @@ const drainMs = 1_000
 /** A member becomes stale after about 4 seconds, so its clients wait for about 10. */
 const staleSweepsMax = 7
 
-const followsRedirects = ({ isClusterClient, link, knowsRedirect }: Caller): boolean =>
-  isClusterClient || link.isOnClusterPort || knowsRedirect
+const followsRedirects = ({ isClusterClient, link, knowsRedirect, server }: Caller): boolean =>
+  isClusterClient || link.isOnClusterPort || knowsRedirect || server.store.shard?.ownership !== undefined
 
 const lastMoveOf = (ownership: Ownership | undefined): string | undefined =>
   ownership?.fault === undefined ? ownership?.record.ended.at(-1)?.id : undefined
