@@ -14,6 +14,8 @@ import { writeMoved } from './piece.ts'
 /** A delete counts against the rate with this size in addition to its key. */
 const deleteBytes = 64
 const ownersPerStep = 32
+/** The requests that have waited at the fence are answered first. */
+const delayMs = 100
 
 export class Cleanup {
   readonly #duty: Duty
@@ -29,8 +31,9 @@ export class Cleanup {
     this.#mask = maskOf(duty.move.slots)
   }
 
-  run(): Promise<void> {
+  async run(): Promise<void> {
     const duty = this.#duty
+    await duty.sleep(delayMs)
     return duty.repeat(async () => {
       this.#keys ??= await duty.estimateKeys()
       await (this.#space < databaseIndexes.length ? this.#deleteKeys(this.#keys) : this.#deleteParts())

@@ -12,8 +12,8 @@ const defaultPieceLimits: PageLimits = { entriesMax: 512, bytesMax: 256 * 2 ** 1
 const retryMs = { min: 10, max: 250 } as const
 /** An obstacle is logged once it has lasted for this many attempts, which is longer than an election. */
 const quietFailures = 16
-/** The rate holds for each interval of this length. */
-const burstMs = 50
+/** The rate holds for each interval of this length, so a move does not make up for the time in which a shard was busy. */
+const burstMs = 16
 
 export class Duty {
   readonly context: MovesContext
@@ -90,9 +90,9 @@ export class Duty {
     })
   }
 
-  /** The time until the rate allows more work. */
+  /** The time until the rate allows more work. A timer may fire a millisecond early. */
   get restMs(): number {
-    return Math.max(0, this.#dueMs - this.context.clock.nowMs())
+    return Math.max(0, Math.floor(this.#dueMs - this.context.clock.nowMs() - 1))
   }
 
   spend(bytes: number): void {

@@ -19,12 +19,13 @@ import type { ShardRecord } from '../../topology/shards/record.ts'
 type Value = Partial<Pick<Entry, 'expiresAt' | 'isTyped'>> & { readonly value?: Uint8Array }
 
 export class PieceContent {
-  readonly batch = new Batch()
+  readonly batch: Batch
   readonly leadMs: number
   #hasOwners = false
   #deletedCollections = 0
 
-  constructor(leadMs: number) {
+  constructor(leadMs: number, expectedBytes: number) {
+    this.batch = new Batch(expectedBytes + 16 * 2 ** 10)
     this.leadMs = leadMs
     this.batch.beginBatch()
   }

@@ -19,7 +19,7 @@ import { slotOf } from '../../topology/slots.ts'
 import type { Duty } from './duty.ts'
 import type { Position } from './messages.ts'
 import { PieceContent } from './piece.ts'
-import { Scan } from './scan.ts'
+import { isScanned, Scan } from './scan.ts'
 
 /** No leader can continue the stream, so the move has to be aborted. */
 export class BrokenStream extends Error {}
@@ -66,12 +66,13 @@ export class MoveStream {
     if (start.sequence > end) throw new Error('Another leader of this shard has continued the move.')
     const snapshot = databases.source(true, 'short')
     try {
-      const content = new PieceContent(time.leadMs)
+      const hasPage = duty.restMs === 0 && !isScanned(start)
+      const content = new PieceContent(time.leadMs, hasPage ? duty.pageLimits.bytesMax : 0)
       const scan = new Scan({ snapshot, databases, mask: this.#mask, content }, start)
       const cursor = this.#cursorAt(start.sequence)
       await this.#readLog(cursor, end, { snapshot, content, scan, moving: new Map(), databases: new Map() })
       // Two values of the maximal size would not fit into one batch.
-      if (duty.restMs === 0 && content.batch.payloadBytes < 2 ** 26) await scan.readPage(duty.pageLimits)
+      if (hasPage && content.batch.payloadBytes < 2 ** 26) await scan.readPage(duty.pageLimits)
       duty.spend(scan.readBytes)
       const position = { ...scan.position, sequence: cursor.sequence, bytes: start.bytes + content.batch.payloadBytes }
       return { content, position, isCurrent: cursor.sequence >= end }

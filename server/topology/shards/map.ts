@@ -1,6 +1,5 @@
 // ShardMap: what is known about the shards of a cluster and their slots. It only directs clients; the record of a shard
 // decides what that shard serves. Maps can be merged in any order, so an old copy never replaces newer knowledge.
-import { slotCount } from '../slots.ts'
 import { type SlotRange, type Slots, unionOf } from './slot-set.ts'
 
 export interface ShardMember {
@@ -68,15 +67,19 @@ export function rangeOf(ranges: readonly OwnedRange[], slot: number): OwnedRange
 
 /** Gives each slot to the range with the highest epoch. */
 export function mergeRanges(...lists: readonly (readonly OwnedRange[])[]): OwnedRange[] {
-  const winners = new Array<OwnedRange | undefined>(slotCount)
-  for (const range of lists.flat().sort((a, b) => a.epoch - b.epoch)) winners.fill(range, range.first, range.last + 1)
+  const ranges = lists.flat().sort((a, b) => a.epoch - b.epoch)
+  const edges = [...new Set(ranges.flatMap(({ first, last }) => [first, last + 1]))].sort((a, b) => a - b)
+  const indexes = new Map(edges.map((edge, index) => [edge, index]))
+  /** For the slots from each edge to the next one. */
+  const winners = new Array<OwnedRange | undefined>(edges.length)
+  for (const range of ranges) winners.fill(range, indexes.get(range.first), indexes.get(range.last + 1))
   const merged: OwnedRange[] = []
-  for (let first = 0, last = 0; first < slotCount; first = ++last) {
-    const winner = winners[first]
+  for (let start = 0, end = 1; end < edges.length; start = end++) {
+    const winner = winners[start]
     if (winner === undefined) continue
     const { shardId, epoch } = winner
-    while (winners[last + 1]?.epoch === epoch && winners[last + 1]?.shardId === shardId) last++
-    merged.push({ first, last, shardId, epoch })
+    while (winners[end]?.epoch === epoch && winners[end]?.shardId === shardId) end++
+    merged.push({ first: edges[start] as number, last: (edges[end] as number) - 1, shardId, epoch })
   }
   return merged
 }
