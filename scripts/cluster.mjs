@@ -115,7 +115,8 @@ function start(node) {
 }
 
 function show(node, line) {
-  console.log(`${node.name} | ${line}`)
+  // The hints that each node prints at its start do not fit a shard.
+  if (!isSharded || !/^ {2}(data|http|open|try|or|stop) /.test(line)) console.log(`${node.name} | ${line}`)
   node.url ??= /(http:\S+\/)readyz/.exec(line)?.[1]
   if (node.isReady || !line.includes('listening on')) return
   node.isReady = true

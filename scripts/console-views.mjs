@@ -115,7 +115,7 @@ async function startShards(directory) {
   process.on('exit', () => child.kill())
   let said = ''
   child.stdout.on('data', (chunk) => (said += chunk))
-  for (; !said.includes('Ctrl-C'); await sleep(100)) if (child.exitCode !== null) throw new Error(said)
+  for (; !said.includes('Ctrl-C stops everything'); await sleep(100)) if (child.exitCode !== null) throw new Error(said)
   const { Cluster } = await import('ioredis')
   const redis = new Cluster([{ host: '127.0.0.1', port: ports[0] }])
   for (let i = 0; i < count; i += 1000)
