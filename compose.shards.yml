@@ -22,7 +22,7 @@ x-node: &node
 x-sharded: &sharded
   VARVE_SHARDS_ETCD_ENDPOINTS: http://etcd:2379
   # Shards are restored together, by `varve restore`.
-  VARVE_ARCHIVE_RESTORE_IF_MISSING: "false"
+  VARVE_ARCHIVE_RESTORE_IF_MISSING: ""
 
 x-environment: &environment
   <<: *sharded

@@ -182,7 +182,7 @@ groups:
           description: "The target of the move needs a majority, and a connection to this shard."
       - alert: VarveMoveStuck
         expr: >-
-          count by (job, source, target) (varve_shard_move_blocked == 1
+          count by (job, source, target) (varve_shard_move_blocked == 1 or varve_shard_move_aborts >= 3
           or (changes(varve_shard_move_bytes[5m]) + changes(varve_shard_move_progress_ratio[5m]) == 0
           and varve_shard_move_bytes and varve_shard_move_bytes offset 5m))
         for: 5m

@@ -25,7 +25,7 @@ spec:
             - { name: VARVE_SHARDS_ETCD_CERT, value: /run/secrets/varve-etcd-client/tls.crt }
             - { name: VARVE_SHARDS_ETCD_KEY, value: /run/secrets/varve-etcd-client/tls.key }
             # Shards are restored together, by `varve restore`.
-            - { name: VARVE_ARCHIVE_RESTORE_IF_MISSING, value: "false" }
+            - { name: VARVE_ARCHIVE_RESTORE_IF_MISSING, value: "" }
           volumeMounts:
             - { name: etcd, mountPath: /run/secrets/varve-etcd-client, readOnly: true }
       volumes:

@@ -12,10 +12,13 @@ import { Refusal } from '../answer.ts'
 
 /** A status asks the leaders of all shards, so all pages share it for this time. */
 const statusKeptMs = 1_500
+/** The counting of keys costs each leader more. */
+const sizesKeptMs = 15_000
 
 export class ConsoleShards {
   readonly #server: ServerView
   #status: Promise<ShardsStatus | undefined> | undefined
+  #sized: ShardsStatus | undefined
 
   constructor(server: ServerView) {
     this.#server = server
@@ -29,7 +32,7 @@ export class ConsoleShards {
 
   async statusFor(access: Access): Promise<object> {
     if (!hasRole(access, 'read')) throw new Refusal(403, 'Log in as a user that may read, to see all shards.')
-    this.#status ??= this.#server.cluster?.shards?.control.status().finally(() => {
+    this.#status ??= this.#ask().finally(() => {
       setTimeout(() => (this.#status = undefined), statusKeptMs).unref()
     })
     const status = await this.#status
@@ -47,6 +50,19 @@ export class ConsoleShards {
       operation: operation && { ...operation, title: titleOf(operation) },
       etcdError: hasRole(access, 'admin') ? etcd.error : undefined
     }
+  }
+
+  async #ask(): Promise<ShardsStatus | undefined> {
+    const sized = this.#sized
+    const status = await this.#server.cluster?.shards?.control.status(sized === undefined)
+    if (status === undefined) return undefined
+    if (sized === undefined) {
+      this.#sized = status
+      setTimeout(() => (this.#sized = undefined), sizesKeptMs).unref()
+      return status
+    }
+    const sizes = new Map(sized.shards.map(({ id, keys, bytes }) => [id, { keys, bytes }]))
+    return { ...status, shards: status.shards.map((shard) => ({ ...shard, ...sizes.get(shard.id) })) }
   }
 
   /** Says where a key is, if another shard has it. */

@@ -13,6 +13,8 @@ export function exposeShards(to: Exposition, figures: ShardFigures, redirects: n
   to.gauge('varve_shard_controller_known', 'Whether this member knows a controller.', Number(figures.hasController))
   to.gauge('varve_shard_controller', 'Whether this member is the controller.', Number(figures.isController))
   to.gauge('varve_shard_fence_age_seconds', 'How long moving slots have not been served.', figures.fenceMs / 1_000)
+  const aborts = figures.aborts.map(({ target, count }) => ({ labels: { source: figures.name, target }, value: count }))
+  to.gauge('varve_shard_move_aborts', 'Recent aborted attempts of a move that is still wanted.', aborts)
   exposeMove(to, figures.move)
 }
 

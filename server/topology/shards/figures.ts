@@ -2,6 +2,7 @@
 import { slotCount } from '../slots.ts'
 import { type ShardMap, shardOf, slotsIn } from './map.ts'
 import type { Move, MoveControl, MoveProgress } from './moves.ts'
+import { isActive, plannedIdOf } from './operation.ts'
 import type { ShardRecord } from './record.ts'
 import { sizeOf } from './slot-set.ts'
 import type { ControlFigures, ShardControl } from './status.ts'
@@ -24,6 +25,8 @@ export interface ShardFigures extends ControlFigures {
   /** The names of the shards that the leader of this one does not reach. */
   readonly unreachable: readonly string[]
   readonly move: MoveFigures | undefined
+  /** The aborted attempts of the moves out of this shard that are still wanted, by the name of their target. */
+  readonly aborts: readonly { readonly target: string; readonly count: number }[]
   /** For how long this process has seen the present fence; 0 without one. */
   readonly fenceMs: number
 }
@@ -65,8 +68,20 @@ export function figuresOf(
       slots: sizeOf(move.slots),
       progress: shards.moves.progress
     },
+    aborts: [...abortsIn(record)].map(([id, count]) => ({ target: names.get(id) ?? id, count })),
     fenceMs
   }
+}
+
+function abortsIn({ shardId, operation, ended }: ShardRecord): Map<string, number> {
+  const counts = new Map<string, number>()
+  if (operation === undefined || !isActive(operation)) return counts
+  for (const { id, sourceId, targetId, isCancelled } of operation.moves) {
+    if (sourceId !== shardId || isCancelled) continue
+    const attempts = ended.filter((move) => plannedIdOf(move) === id)
+    if (attempts.at(-1)?.outcome === 'aborted') counts.set(targetId, (counts.get(targetId) ?? 0) + attempts.length)
+  }
+  return counts
 }
 
 /** Measures the age of a fence by the clock of this process. */

@@ -143,6 +143,16 @@ describe.runIf(skipUnless(...needsEtcd))('shards', () => {
       await prometheus.resolves(alerts)
     })
 
+    test('while each attempt of a move is aborted', async () => {
+      const { a, b, httpPorts, place } = await startShards()
+      const prometheus = await Prometheus.start(httpPorts)
+      await askNode(a, 'SET', 'a', '1')
+      expect(await askNode(b, 'CONFIG', 'SET', 'maxmemory', '1')).toMatch('+OK')
+      await prometheus.raises(['VarveMoveStuck'], () => a.shards.control.change({ kind: 'rebalance' }))
+      await succeeds('varve shards cancel', place)
+      await prometheus.resolves(['VarveMoveStuck'])
+    })
+
     test('while a shard runs on a disk from before a move', async () => {
       const { site, b, httpPorts } = await startShards()
       const prometheus = await Prometheus.start(httpPorts)

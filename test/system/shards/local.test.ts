@@ -21,7 +21,9 @@ async function start(args: readonly string[]): Promise<() => Promise<unknown>> {
   onTestFinished(() => void child.kill())
   let said = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (said += text))
-  await expect.poll(() => said.includes('Ctrl-C stops everything') || child.exitCode !== null, { timeout: 120_000 }).toBe(true)
+  await expect
+    .poll(() => said.includes('Ctrl-C stops everything') || child.exitCode !== null, { timeout: 120_000 })
+    .toBe(true)
   expect(said).toMatch(/shard2: 127.0.0.1:\d+, console http/)
   return () => {
     process.kill(-Number(child.pid), 'SIGINT')

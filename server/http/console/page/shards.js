@@ -96,7 +96,8 @@ function shape(tag, attributes, ...children) {
 function picture(label, parts) {
   const paths = parts.map(({ name, slots, fill }) => {
     const d = slots.map(([first, last]) => `M${first} 0H${last + 1}V1H${first}Z`).join('')
-    return shape('path', { d, fill }, shape('title', {}, name))
+    // The stroke keeps a range of a few slots visible.
+    return shape('path', { d, fill, stroke: fill, 'vector-effect': 'non-scaling-stroke' }, shape('title', {}, name))
   })
   return shape(
     'svg',
