@@ -202,8 +202,7 @@ export const info: Command = {
 }
 
 /** The counts of keys are shown only to users that may read all keys. */
-export const seesAllKeys = ({ access }: Pick<Caller, 'access'>): boolean =>
-  canAccessRange(access, {}) && hasRole(access, 'read')
+export const seesAllKeys = ({ access }: Caller): boolean => canAccessRange(access, {}) && hasRole(access, 'read')
 
 function sectionsFor(args: Arguments, caller: Caller): Section[] {
   const isShard = caller.server.cluster?.shards?.map !== undefined

@@ -1,8 +1,7 @@
 // ConsoleShards: what the console shows of a sharded cluster.
-import type { Access } from '../../auth/access.ts'
+import { type Access, canAccessRange } from '../../auth/access.ts'
 import { hasRole } from '../../auth/command-rules.ts'
 import type { ServerView } from '../../commands/base/caller.ts'
-import { seesAllKeys } from '../../commands/server/info.ts'
 import { rangeOf, shardOf } from '../../topology/shards/map.ts'
 import { titleOf } from '../../topology/shards/operation.ts'
 import type { ShardsStatus } from '../../topology/shards/status.ts'
@@ -41,7 +40,7 @@ export class ConsoleShards {
     const shards = status.shards.map(({ move: _move, progress: _progress, keys, ...shard }) => {
       const members = shardOf(map, shard.id)?.members ?? []
       const online = members.filter(({ isOnline }) => isOnline).length
-      return { ...shard, members: members.length, online, keys: seesAllKeys({ access }) ? keys : undefined }
+      return { ...shard, members: members.length, online, keys: canAccessRange(access, {}) ? keys : undefined }
     })
     return {
       ownId,
