@@ -208,8 +208,8 @@ export const productionMutants: readonly SimulatedMutant[] = [
     edits: [
       {
         file: 'server/execute/transaction.ts',
-        find: 'for (const one of watched) if',
-        replace: "for (const one of requests.some(({ command }) => command.flags.includes('script')) ? [] : watched) if"
+        find: 'for (const one of watched) {',
+        replace: "for (const one of requests.some(({ command }) => command.flags.includes('script')) ? [] : watched) {"
       }
     ]
   },

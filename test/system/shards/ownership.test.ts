@@ -1,11 +1,11 @@
 // Tests the requests of clients while the slots of a shard change.
 
 import { expect, test } from 'vitest'
-import { putFlags } from '../../../../lib/base/source.ts'
-import { databasesOf } from '../../../../server/http/console/data/key-spaces.ts'
-import { abortedIn } from '../../../../server/topology/shards/move-steps.ts'
-import { clientOf } from '../../support/served.ts'
-import { crossSlot, moved, oneShard, recordAt, together } from './support.ts'
+import { putFlags } from '../../../lib/base/source.ts'
+import { databasesOf } from '../../../server/http/console/data/key-spaces.ts'
+import { abortedIn } from '../../../server/topology/shards/move-steps.ts'
+import { crossSlot, moved, oneShard, recordAt, together } from '../../server/shards/ownership/support.ts'
+import { clientOf } from '../../server/support/served.ts'
 
 const longLoop = 'for i = 1, 3000 do redis.call("SET", KEYS[1] .. i, i) end'
 
