@@ -25,7 +25,7 @@ interface ClusterOptions {
   readonly settings: ProductionSettings
   /** The id of the first node; 1 if it is missing. */
   readonly firstId?: NodeId
-  readonly onServer?: NodeContext['onServer']
+  readonly startShard?: NodeContext['startShard']
 }
 
 const unreachablePercent = 30
@@ -68,7 +68,7 @@ export class ProductionCluster {
   readonly #chores: (() => Promise<void>)[] = []
   #violation: Violation | undefined
 
-  constructor({ scheduler, time, trace, random, settings, firstId = 1, onServer }: ClusterOptions) {
+  constructor({ scheduler, time, trace, random, settings, firstId = 1, startShard }: ClusterOptions) {
     this.scheduler = scheduler
     this.trace = trace
     this.#random = random
@@ -79,7 +79,7 @@ export class ProductionCluster {
     const voters = Array.from({ length: settings.voters }, (_, at) => firstId + at)
     const members = voters.map((id) => memberInfoOf(id))
     this.roster = rosterOf(storedOf({ ...emptyMembership, voters }, { members, version: ownVersion }))
-    const context = { ...this.#nodeContext(settings, time), onServer }
+    const context = { ...this.#nodeContext(settings, time), startShard }
     this.addNode = (id) => {
       const host = new Host({ scheduler, time, random: random.stream(`host ${id}`), settings: settings.disk })
       const node = new ProductionNode(id, host, context, random.stream(`node ${id}`))

@@ -60,6 +60,9 @@ export interface Shape {
   readonly bulkEvery: number
 }
 
+export const fillBatch = (store: Store): void =>
+  void store.decide({ ...nothing, count: bulkCount }).catch(() => undefined)
+
 export function perform(store: Store, command: Command, shape: Shape): Promise<Reply> {
   if (isRecord(command)) return performOnRecord(store, command)
   const { call, serial } = command

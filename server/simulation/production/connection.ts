@@ -30,13 +30,15 @@ export function connectTo(cluster: ProductionCluster, pick: number, readsToEnd: 
         if (readsToEnd) connection.once('close', onClose)
         const close = (): void => node.operate(() => isAnswered || connection.destroy())
         scheduler.after(withinMs, readsToEnd ? close : onClose)
-        const send = (): void =>
+        const send = (): void => {
+          node.requested()
           connection.ask(requests, (replies) => {
             isAnswered = true
             connection.off('close', onClose)
             trace.note('replies', node.id, replies?.length ?? 0)
             scheduler.after(network.delayMs(), () => resolve(replies))
           })
+        }
         scheduler.after(network.delayMs(), () => (connection.destroyed ? send() : node.operate(send)))
       })
   }

@@ -10,17 +10,18 @@ import { ClusterMember } from '../../cluster/member/member.ts'
 import { Excluded } from '../../cluster/member/membership/exclusion.ts'
 import { storedOf } from '../../cluster/member/membership/roster.ts'
 import type { InstallSnapshot, LogIndex, NodeId, PeerMessage, SoftState, Status } from '../../cluster/raft/types.ts'
+import type { Clock } from '../../net/clock.ts'
 import { StoreError, writtenNothing } from '../../store/store.ts'
 import type { Command } from '../machine.ts'
 import type { Answer } from '../node.ts'
 import type { Random } from '../random.ts'
 import type { Scheduler } from '../scheduler.ts'
 import { Violation } from '../violation.ts'
-import { leavesReceipt, perform, receiptOf } from './commands.ts'
+import { fillBatch, leavesReceipt, perform, receiptOf } from './commands.ts'
 import type { Host } from './host.ts'
 import { type PeersContext, SimulatedPeers } from './peers.ts'
 import { SentState } from './sent-state.ts'
-import { SimulatedServer } from './served.ts'
+import { type ShardParts, SimulatedServer } from './served.ts'
 import { configOf, type NodeSettings } from './settings.ts'
 import type { ShippedVersion } from './shipping.ts'
 import { Transfers, type TransfersContext } from './transfers.ts'
@@ -44,8 +45,7 @@ export interface NodeContext extends PeersContext, TransfersContext {
   requestTables(from: NodeId, leader: NodeId, index: LogIndex): void
   /** A node has replaced damaged tables. */
   repaired(): void
-  /** A process has started its server. */
-  readonly onServer?: ((node: ProductionNode, store: ClusterMember, server: SimulatedServer) => void) | undefined
+  readonly startShard?: ((node: ProductionNode, store: ClusterMember, clock: Clock) => ShardParts) | undefined
   /** Runs the pending callbacks and promises. */
   settle(): Promise<void>
   /** Adds work that must finish before the next event. */
@@ -209,6 +209,12 @@ export class ProductionNode {
     })
   }
 
+  /** A request has reached the server. @see NodeSettings.fillsBatches */
+  requested(): void {
+    const store = this.#store
+    if (this.#context.settings.fillsBatches && store?.leadership.isReady) this.#later(0, () => fillBatch(store))
+  }
+
   /** Executes a request of a client, which may never get a reply. */
   ask(command: Command, _isRead: boolean, respond: (answer: Answer) => void): void {
     // The connection is refused, so the client knows that nothing was executed.
@@ -329,6 +335,7 @@ export class ProductionNode {
       sendPeerMessage: (to, message) => {
         if (isAlive()) context.sendPeerMessage(this.id, to, message)
       },
+      startShard: (clock) => context.startShard?.(this, store, clock),
       onFault: (error) => {
         const cause = error instanceof Error ? error.stack : error
         if (isAlive())
@@ -336,7 +343,6 @@ export class ProductionNode {
       }
     })
     this.#server = server
-    context.onServer?.(this, store, server)
     if (context.settings.hasScripts) context.chore(() => server.prepare(context.settle))
   }
 

@@ -9,8 +9,14 @@ import type { Connection } from '../../net/connection.ts'
 import { ReplyParser, type ReplyValue } from '../../protocol/resp-replies.ts'
 import { encodeRequest } from '../../protocol/resp-requests.ts'
 import { Server } from '../../server.ts'
+import type { ServedShards } from '../../topology/shards/view.ts'
 import type { Request } from '../transactions.ts'
 import type { PeersContext } from './peers.ts'
+
+/** The parts of a process that belong to a shard. */
+export interface ShardParts extends Pick<ServedShards, 'map' | 'calls' | 'start' | 'publish'> {
+  close(): void
+}
 
 export interface ServerContext extends Pick<PeersContext, 'roster' | 'isConnected'> {
   readonly id: NodeId
@@ -19,18 +25,18 @@ export interface ServerContext extends Pick<PeersContext, 'roster' | 'isConnecte
   /** Runs the task as an event of this process, unless it has ended. */
   readonly later: (ms: number, task: () => void) => void
   readonly sendPeerMessage: (to: NodeId, message: Buffer) => void
+  /** The timers of the clock end with the process. */
+  readonly startShard: (clock: Clock) => ShardParts | undefined
   readonly onFault: (error: unknown) => void
 }
 
 export class SimulatedServer {
   readonly view: MemberView
-  /** Its timers end with the process. */
-  readonly clock: Clock
-  onEnd: (() => void) | undefined
+  readonly #shard: ShardParts | undefined
   readonly #server: Server
   readonly #connections = new Set<MemoryConnection>()
 
-  constructor({ id, store, roster, isConnected, nowMs, later, sendPeerMessage, onFault }: ServerContext) {
+  constructor({ id, store, roster, isConnected, nowMs, later, sendPeerMessage, startShard, onFault }: ServerContext) {
     const timer = (ms: number, call: () => void, repeats: boolean): (() => void) => {
       let isCancelled = false
       const fire = (): void => {
@@ -48,7 +54,6 @@ export class SimulatedServer {
       after: (ms: number, call: () => void) => timer(ms, call, false),
       everySecond: (call: () => void) => timer(1_000, call, true)
     }
-    this.clock = clock
     this.view = new MemberView({
       clusterId: 'lakes',
       ownId: id,
@@ -71,7 +76,10 @@ export class SimulatedServer {
     store.cluster = this.view
     // The sessions of blocking pops store the run id, so it must not be random.
     const runId = `${id}-${nowMs()}`.padStart(40, '0')
-    this.#server = Server.withoutListener({ store, nodeId: id, runId, forwardsWrites: true, clock, onFault })
+    this.#shard = startShard(clock)
+    // The other parts serve only commands that no simulated client sends.
+    const shards = this.#shard as unknown as ServedShards | undefined
+    this.#server = Server.withoutListener({ store, nodeId: id, runId, shards, forwardsWrites: true, clock, onFault })
   }
 
   connect(): MemoryConnection {
@@ -96,7 +104,7 @@ export class SimulatedServer {
   /** The process has ended. */
   end(): void {
     for (const connection of this.#connections) connection.destroy()
-    this.onEnd?.()
+    this.#shard?.close()
     void this.#server.stop(0)
   }
 }

@@ -39,6 +39,8 @@ export interface NodeSettings {
   /** Whether each process runs a server (served.ts). */
   readonly hasServer: boolean
   readonly hasScripts: boolean
+  /** Each request to a server fills its batch, as under a high load, so it is decided while earlier ones are only proposed. */
+  readonly fillsBatches: boolean
   /** Maximum deviation of a wall clock without faults. */
   readonly clockSkewMsMax: number
 }
@@ -93,6 +95,7 @@ export function drawSettings(random: Random, tuning: ProductionTuning): Producti
     bulkEvery: tuning.bulkEvery ?? random.oneOf([6, 20]),
     hasServer: tuning.transactionClients !== undefined,
     hasScripts: true,
+    fillsBatches: false,
     clockSkewMsMax
   }
   const disk: DiskSettings = {

@@ -1,8 +1,9 @@
 // CallNetwork: carries the calls between shards. Requests and answers are lost, and requests arrive twice, or many seconds
 // after their call has failed. A request goes to any member that takes itself for the leader, also to a deposed one.
+
+import type { Clock } from '../../net/clock.ts'
 import type { ShardCalls, ShardMessage } from '../../topology/shards/calls.ts'
 import type { ProductionNode } from '../production/node.ts'
-import type { SimulatedServer } from '../production/served.ts'
 import { pickOf, type Random } from '../random.ts'
 import type { Scheduler } from '../scheduler.ts'
 import type { Trace } from '../trace.ts'
@@ -50,8 +51,8 @@ export class CallNetwork {
     this.#mishapPercent = context.random.oneOf([0, 1, 3, 6])
   }
 
-  /** The calls of the process that runs this server. */
-  callsOf(from: string, node: ProductionNode, { clock }: SimulatedServer): ShardCalls {
+  /** The calls of the present process of a node. */
+  callsOf(from: string, node: ProductionNode, clock: Clock): ShardCalls {
     const handlers = new Map<string, Handler>()
     const { store } = node
     this.#handlers.set(node, handlers)
@@ -114,6 +115,7 @@ export class CallNetwork {
     }
     this.#open.set(answer, node)
     node.operate(() => {
+      node.requested()
       trace.note(name, node.id, message.bytes?.length)
       const handler = this.#handlers.get(node)?.get(name) as Handler
       handler(copyOf(message), from).then(

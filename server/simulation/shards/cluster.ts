@@ -1,13 +1,15 @@
-// ShardedCluster: two or three groups of production code. Each process runs a member, a server and `Moves`. There is no
-// live map, so a shard redirects clients by the map in its record, which only its own moves change.
+// ShardedCluster: two or three groups of production code. Each process runs a member, a server and `Moves`. They all
+// share one live map, which is always somewhat out of date.
+import { noop } from '../../../lib/base/empty.ts'
 import type { ClusterMember } from '../../cluster/member/member.ts'
+import type { Clock } from '../../net/clock.ts'
 import { Moves } from '../../shards/moves/moves.ts'
 import type { Shard, ShardMap } from '../../topology/shards/map.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
 import { slotCount } from '../../topology/slots.ts'
 import { ProductionCluster } from '../production/cluster.ts'
 import type { ProductionNode } from '../production/node.ts'
-import type { SimulatedServer } from '../production/served.ts'
+import type { ShardParts } from '../production/served.ts'
 import type { VirtualTime } from '../production/time.ts'
 import { Random } from '../random.ts'
 import type { Scheduler } from '../scheduler.ts'
@@ -23,6 +25,8 @@ interface ShardedOptions {
   readonly random: Random
   readonly seedClass: ShardClass
 }
+
+const mapDelayMs = 200
 
 /** The nodes of shard 2 are 21, 22 and 23. */
 export const shardIdOf = (nodeId: number): string => String(Math.floor(nodeId / 10))
@@ -42,6 +46,7 @@ export class ShardedCluster {
   readonly #random: Random
   readonly #moves = new Map<ProductionNode, Moves>()
   readonly #noted = new Map<ProductionNode, ShardRecord>()
+  #liveMap: ShardMap | undefined
 
   constructor({ scheduler, time, trace, random, seedClass }: ShardedOptions) {
     const { skewMsMax = 0 } = seedClass
@@ -59,7 +64,7 @@ export class ShardedCluster {
     this.groups = this.shardIds.map((id) => {
       const own = new Random(random.next())
       const settings = drawGroupSettings(own.stream('settings'), seedClass)
-      const onServer = this.#startMoves.bind(this)
+      const startShard = this.#startShard.bind(this)
       const group = new ProductionCluster({
         scheduler,
         time,
@@ -67,7 +72,7 @@ export class ShardedCluster {
         random: own,
         settings,
         firstId: 10 * Number(id) + 1,
-        onServer
+        startShard
       })
       const skewMs = random.between(-skewMsMax, skewMsMax)
       for (const node of group.nodes) node.clockJumpMs = skewMs
@@ -114,7 +119,9 @@ export class ShardedCluster {
       const record = node.store?.shard.record
       if (record === undefined || record === this.#noted.get(node)) continue
       this.#noted.set(node, record)
-      if (this.owners.note(record, node.applied)) this.onStep()
+      if (!this.owners.note(record, node.applied)) continue
+      this.#spread(record)
+      this.onStep()
     }
     for (const group of this.groups) await group.finishEvent()
   }
@@ -135,14 +142,15 @@ export class ShardedCluster {
     return { id, name: id, members, leaderId: members[0]?.id, stamp: [0, 1, 0] }
   }
 
-  #startMoves(node: ProductionNode, store: ClusterMember, server: SimulatedServer): void {
+  #startShard(node: ProductionNode, store: ClusterMember, clock: Clock): ShardParts {
     const note = (fields: object, message: string): void => {
       if (node.store === store) this.trace.note(`${message} ${JSON.stringify(fields, withMessages)}`, node.id)
     }
+    const calls = this.calls.callsOf(shardIdOf(node.id), node, clock)
     const moves = new Moves({
       store,
-      calls: this.calls.callsOf(shardIdOf(node.id), node, server),
-      clock: server.clock,
+      calls,
+      clock,
       log: { info: note, warn: note },
       pieceLimits: {
         entriesMax: Math.ceil(this.bulkCount / this.#random.oneOf([1, 5])),
@@ -150,10 +158,27 @@ export class ShardedCluster {
       }
     })
     this.#moves.set(node, moves)
-    server.onEnd = () => {
-      this.calls.ended(node)
-      moves.close()
+    const liveMap = (): ShardMap | undefined => this.#liveMap
+    return {
+      calls,
+      get map() {
+        return liveMap()
+      },
+      start: noop,
+      publish: noop,
+      close: () => {
+        this.calls.ended(node)
+        moves.close()
+      }
     }
+  }
+
+  #spread({ map }: ShardRecord): void {
+    const { ranges } = this.owners
+    this.#liveMap ??= map
+    this.scheduler.after(mapDelayMs, () => {
+      this.#liveMap = { ...map, ranges }
+    })
   }
 }
 

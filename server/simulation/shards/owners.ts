@@ -1,5 +1,6 @@
 // Owners: the newest record that a member of each shard has applied. After each change, no slot may be served by two
 // shards or owned by none, and a slot may change its owner only with a higher epoch.
+import { isDeepStrictEqual } from 'node:util'
 import { mergeRanges, type OwnedRange, rangeOf, slotsIn } from '../../topology/shards/map.ts'
 import type { EndedMove, Move } from '../../topology/shards/moves.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
@@ -41,11 +42,13 @@ export class Owners {
 
   /** A member has this record after the entry `index`. Returns whether that is news. Throws a Violation. */
   note(record: ShardRecord, index: number): boolean {
-    if (index <= (this.#records.get(record.shardId)?.index ?? 0)) return false
+    const before = this.#records.get(record.shardId)
+    if (index <= (before?.index ?? 0)) return false
     this.#records.set(record.shardId, { record, index })
     const records = [...this.#records.values()].map((known) => known.record)
     if (records.length < record.map.shards.length) return false
-    this.ranges = mergeRanges(...records.map(({ owned }) => owned), this.ranges)
+    if (!isDeepStrictEqual(record.owned, before?.record.owned))
+      this.ranges = mergeRanges(...records.map(({ owned }) => owned), this.ranges)
     this.#check(record, records)
     for (const ended of record.ended) {
       if ((this.#outcomes.get(nameOf(ended)) ?? ended.outcome) !== ended.outcome)

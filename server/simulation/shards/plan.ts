@@ -74,7 +74,7 @@ export const shardClasses: readonly [ShardClass, ...ShardClass[]] = [
 
 export function drawGroupSettings(random: Random, { clients }: ShardClass): ProductionSettings {
   // A group of one member costs a fraction of the events.
-  const voters = random.chance(40) ? 3 : 1
+  const voters = random.chance(35) ? 3 : 1
   const { node, disk, weather, ...rest } = drawSettings(random, { voters, keepEntries: random.oneOf([5, 1e6, 1e6]) })
   return {
     ...rest,
@@ -85,6 +85,7 @@ export function drawGroupSettings(random: Random, { clients }: ShardClass): Prod
       messageBytesMax: 1 << 20,
       catchUpBytesPerTick: 1 << 20,
       hasServer: true,
+      fillsBatches: random.chance(60),
       hasScripts: clients.transactions !== undefined,
       clockSkewMsMax: 10
     },
