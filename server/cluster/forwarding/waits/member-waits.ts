@@ -5,24 +5,28 @@
 // 2. A wait that has to end early is cancelled at the leader, and may have taken an element by then. If its client has
 //    gone, the element is put back.
 // 3. If no leader answers for long, the connection closes. The wait stays for an hour, so that its element can be put back.
+
 import type { Caller } from '../../../commands/base/caller.ts'
 import type { Blocking, Request } from '../../../commands/base/command.ts'
+import { tryAgain } from '../../../commands/base/slots.ts'
 import { notFinalized } from '../../../execute/collections.ts'
 import { errorReplyTo, isRefused } from '../../../execute/errors.ts'
 import { wrapOnce } from '../../../execute/once.ts'
 import { unblocked } from '../../../execute/waiting.ts'
-import type { CommandRequest } from '../../../protocol/description.ts'
+import { type CommandRequest, keysOf } from '../../../protocol/description.ts'
 import { isNil, type Reply, unanswered, unknownOutcome } from '../../../protocol/reply.ts'
 import { ownCopies } from '../../../protocol/request.ts'
 import { idleMsMax } from '../../../services/sessions/record.ts'
 import { envelope, type Ticket } from '../../../services/sessions/ticket.ts'
 import type { Ending } from '../../../services/waits.ts'
 import { leaderWaitMs } from '../../../store/waiting-list.ts'
+import { isInTransit } from '../../../topology/shards/move-steps.ts'
 import type { ForwarderContext } from '../context.ts'
 import { queuedBytesMax, refused, tooLarge } from '../messages.ts'
 import { type LinkedWait, MemberLink } from './member-link.ts'
 import type { Calls, Outcome, SentWait } from './messages.ts'
 import { putBackOf } from './put-back.ts'
+import { isMisplaced, PutBackRelay } from './put-back-relay.ts'
 
 /** The connections of waiting clients close after this many seconds without an answer of a leader. */
 const silentSweepsMax = 10
@@ -51,6 +55,8 @@ class Wait implements LinkedWait {
   client: { readonly caller: Caller; readonly resolve: (reply: Reply) => void } | undefined
   wasSent = false
   isOnLink = false
+  /** It puts elements back in another shard, so no link may send it again. */
+  isRelayed = false
   sentCount = 0
   /** Set when it is cancelled: the reply if it has taken nothing. */
   ending: Reply | undefined
@@ -88,6 +94,7 @@ const unwrapped = (reply: Reply): Reply => (reply.kind === 'array' && reply.isEn
 export class MemberWaits {
   readonly link: MemberLink
   readonly #context: ForwarderContext
+  readonly #relay: PutBackRelay
   readonly #waits = new Map<number, Wait>()
   readonly #orphans = new Set<Wait>()
   #lastNumber = 0
@@ -95,7 +102,8 @@ export class MemberWaits {
 
   constructor(context: ForwarderContext, send: (to: string, calls: Calls) => boolean) {
     this.#context = context
-    const waits = () => this.#waits.values()
+    this.#relay = new PutBackRelay(context)
+    const waits = () => this.#onLink()
     this.link = new MemberLink(context, { waits, finished: (outcome) => this.#finished(outcome), send })
   }
 
@@ -120,7 +128,8 @@ export class MemberWaits {
     const reply = new Promise<Reply>((resolve) => {
       wait.client = { caller, resolve }
     })
-    const end = (ending: Ending): boolean => this.#end(wait, ending)
+    const { command } = request
+    const end = (ending: Ending): boolean => this.#end(wait, ending, command)
     // The leader checks the rights of the user.
     const registered = { hasTimeout: Number.isFinite(wait.timeoutMs), end, checkAccess: () => {} }
     const unregister = server.waits.add(caller, registered, wait.timeoutMs + overdueMs)
@@ -149,6 +158,10 @@ export class MemberWaits {
     for (const wait of this.#waits.values()) this.#settle(wait, unknownOutcome)
   }
 
+  *#onLink(): Iterable<Wait> {
+    for (const wait of this.#waits.values()) if (!wait.isRelayed) yield wait
+  }
+
   #add(sender: Sender, request: CommandRequest): Wait {
     const wait = new Wait(++this.#lastNumber, sender, request, this.#context.nowMs)
     this.#waits.set(wait.number, wait)
@@ -166,7 +179,11 @@ export class MemberWaits {
     wait.client?.resolve(reply)
   }
 
-  #end(wait: Wait, ending: Ending): boolean {
+  #end(wait: Wait, ending: Ending, command: Request['command']): boolean {
+    const isHeld = (key: Uint8Array): boolean => isInTransit(this.#context.store.shard?.record, key)
+    // The leader has not ended it in time, because it has not got past a fence. Its keys may have elements.
+    if (ending === 'timeout' && wait.remainingMs <= 0 && keysOf(command, wait.request.args).some(isHeld))
+      return this.#cancel(wait, tryAgain)
     const isUntried = !wait.wasSent && wait.remainingMs <= 0
     const timeout = isUntried ? refused : (wait.blocking as Blocking).timeoutReply
     return this.#cancel(wait, { release: unanswered, error: unblocked, timeout }[ending])
@@ -199,6 +216,7 @@ export class MemberWaits {
     else if (isOpen) this.#retry(wait)
     else if (wait.ticket !== undefined) this.#settle(wait, sent)
     else if (reply.kind === 'encoded') this.#took(wait, reply)
+    else if (wait.blocking === undefined && isMisplaced(reply)) this.#followSlot(wait, reply)
     else if (isNil(reply)) {
       if (wait.ending !== undefined || wait.remainingMs <= 0) this.#settle(wait, wait.ending ?? reply)
       else this.#retry(wait)
@@ -208,6 +226,12 @@ export class MemberWaits {
       wait.ending ??= reply
       this.#retry(wait)
     }
+  }
+
+  #followSlot(wait: Wait, reply: Reply): void {
+    wait.isRelayed = reply.kind === 'error' && reply.code === 'MOVED'
+    if (!wait.isRelayed) this.#retry(wait)
+    else void this.#relay.send(wait.toSent(), () => this.#waits.has(wait.number)).then(() => this.#settle(wait, reply))
   }
 
   #retry(wait: Wait): void {
