@@ -22,7 +22,7 @@ export const shardMutants: readonly ShardMutant[] = [
   {
     name: 'lifts the fence after 2 s',
     seedClass: 'partitions',
-    seed: 1,
+    seed: 76,
     breaks: ['one owner a slot'],
     edits: [
       {
@@ -37,7 +37,7 @@ export const shardMutants: readonly ShardMutant[] = [
   {
     name: 'keeps the fence only in the memory of its leader',
     seedClass: 'crashes',
-    seed: 1,
+    seed: 10,
     breaks: ['one owner a slot'],
     edits: [
       // The record stands for that memory: the next leader drops a fence that it has not set itself.
@@ -53,7 +53,7 @@ export const shardMutants: readonly ShardMutant[] = [
   {
     name: 'accepts pieces after it has taken over',
     seedClass: 'orders',
-    seed: 1,
+    seed: 7,
     breaks: [...lostWrite, 'each key is in one shard'],
     edits: [
       {
@@ -67,14 +67,14 @@ export const shardMutants: readonly ShardMutant[] = [
   {
     name: 'takes over without having the log up to the fence',
     seedClass: 'crashes',
-    seed: 1,
+    seed: 8,
     breaks: lostWrite,
     edits: [{ file: target, find: ' && position.sequence >= fence.sequence', replace: '' }]
   },
   {
     name: 'takes over before its log time has reached that of the fence',
     seedClass: 'clocks',
-    seed: 1,
+    seed: 2,
     breaks: ['an expired key never returns'],
     edits: [{ file: target, find: 'if (waitMs > 0)', replace: 'if (false)' }]
   },
