@@ -253,17 +253,26 @@ export class Users {
     })
   }
 
+  /** Replaces all users, one by one. Resolves with the reason if that is refused. REQUIRES: the names differ. */
+  replace(users: readonly User[], clusterVersion: number): Promise<string | undefined> {
+    return this.#serialize(async () => {
+      if (users.length === 0 && this.isOpen) return undefined
+      if (!users.some(isAdmin)) return 'one of the users must be an admin'
+      if (users.some(needsVersion2) && clusterVersion < 3) return notFinalized
+      for (const user of users.toSorted((a, b) => Number(isAdmin(b)) - Number(isAdmin(a)))) await this.#store(user)
+      const names = new Set(users.map(({ name }) => name))
+      for (const { name } of this.list()) if (!names.has(name)) await this.#delete(name)
+      return undefined
+    })
+  }
+
   /** Removes a user. Resolves with the reason if that is not allowed, else with whether the user existed. */
   remove(name: string): Promise<string | boolean> {
     return this.#serialize(async () => {
-      const known = this.#known.get(name)
-      if (known === undefined) return false
+      if (!this.#known.has(name)) return false
       const fault = this.#adminFault(name, undefined)
       if (fault !== undefined) return fault
-      await this.#records?.del(keyOfUser(name))
-      known.identity.access = noAccess
-      this.#known.delete(name)
-      this.#changed()
+      await this.#delete(name)
       return true
     })
   }
@@ -303,6 +312,12 @@ export class Users {
   async #store(user: User): Promise<void> {
     await this.#records?.put(keyOfUser(user.name), encodeUser(user))
     this.#put(user)
+    this.#changed()
+  }
+
+  async #delete(name: string): Promise<void> {
+    await this.#records?.del(keyOfUser(name))
+    this.#forget(name)
     this.#changed()
   }
 

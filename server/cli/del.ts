@@ -1,7 +1,8 @@
 // `varve del <key>`: deletes a key.
 import { Command } from 'commander'
 import type { ClientFlags } from './support/address.ts'
-import { addClientFlags, withClient } from './support/address.ts'
+import { addClientFlags } from './support/address.ts'
+import { withOwner } from './support/shard-routing.ts'
 import { writeDirectly } from './support/direct-write.ts'
 import { examples, print, printJson } from './support/output.ts'
 
@@ -11,7 +12,7 @@ export const delCommand = (): Command =>
     .argument('<key>')
     .addHelpText('after', examples('varve del hello', 'varve del hello --json'))
     .action((key: string, flags: ClientFlags) =>
-      withClient(flags, async (client) => {
+      withOwner(flags, key, async (client) => {
         await writeDirectly(client, 'DEL', key)
         if (flags.json) printJson({ ok: true, key })
         else print('OK')

@@ -2,7 +2,8 @@
 import { Command } from 'commander'
 import { nounOf } from '../protocol/type-names.ts'
 import type { ClientFlags } from './support/address.ts'
-import { addClientFlags, withClient } from './support/address.ts'
+import { addClientFlags } from './support/address.ts'
+import { withOwner } from './support/shard-routing.ts'
 import { exit, exitCodes } from './support/exit.ts'
 import { examples, print, printJson } from './support/output.ts'
 import { bytesIn } from './support/replies.ts'
@@ -14,7 +15,7 @@ export const getCommand = (): Command =>
     .argument('<key>')
     .addHelpText('after', examples('varve get hello', 'varve get hello --json', 'varve get hello || echo none'))
     .action((key: string, flags: ClientFlags) =>
-      withClient(flags, async (client) => {
+      withOwner(flags, key, async (client) => {
         const value = bytesIn(await client.call('GET', key).catch((error: unknown) => explain(error, client, key)))
         if (flags.json) printJson(value === undefined ? { key, found: false } : { key, found: true, value: `${value}` })
         else if (value !== undefined) print(value)

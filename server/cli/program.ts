@@ -24,6 +24,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
     status: async () => (await import('./status.ts')).statusCommand(),
     config: async () => (await import('./config.ts')).configCommand(),
     user: async () => (await import('./user.ts')).userCommand(),
+    function: async () => (await import('./function.ts')).functionCommand(),
     certs: async () => (await import('./certificates/certs.ts')).certsCommand(),
     cluster: async () => (await import('./cluster.ts')).clusterCommand(),
     shards: async () => (await import('./shards/shards.ts')).shardsCommand()

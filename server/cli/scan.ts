@@ -1,7 +1,8 @@
 // `varve scan`: prints the entries of a key range in key order.
 import { Command } from 'commander'
 import type { ClientFlags } from './support/address.ts'
-import { addClientFlags, withClient } from './support/address.ts'
+import { addClientFlags } from './support/address.ts'
+import { withRouter } from './support/shard-routing.ts'
 import { summaryOf } from './support/collections.ts'
 import { plural } from './support/copying.ts'
 import { examples, print, say, wrote } from './support/output.ts'
@@ -40,9 +41,9 @@ export function scanCommand(): Command {
     )
   for (const option of rangeOptions()) command.addOption(option)
   return command.action((flags: ScanFlags) =>
-    withClient(flags, async (client) => {
+    withRouter(flags, async (client, router) => {
       const keysOnly = flags.keysOnly === true
-      const read = (range: KeyRange) => pagesOf(client, range, keysOnly ? 'keys' : 'values')
+      const read = (range: KeyRange) => pagesOf(client, range, keysOnly ? 'keys' : 'values', [], router?.page)
       let skipped = 0
       const pages = flags.collections ? read(rangeOf(flags)) : stringsIn(rangeOf(flags), read, () => skipped++)
       for await (const page of pages) {

@@ -2,7 +2,8 @@
 import { Command, InvalidArgumentError } from 'commander'
 import { durationMs } from '../config/readers.ts'
 import type { ClientFlags } from './support/address.ts'
-import { addClientFlags, withClient } from './support/address.ts'
+import { addClientFlags } from './support/address.ts'
+import { withOwner } from './support/shard-routing.ts'
 import { writeDirectly } from './support/direct-write.ts'
 import { examples, print, printJson } from './support/output.ts'
 
@@ -28,7 +29,7 @@ export const setCommand = (): Command =>
       )
     )
     .action((key: string, value: string, flags: SetFlags) =>
-      withClient(flags, async (client) => {
+      withOwner(flags, key, async (client) => {
         await writeDirectly(client, 'SET', key, value, ...(flags.ttl === undefined ? [] : ['PX', flags.ttl]))
         if (flags.json) printJson({ ok: true, key })
         else print('OK')

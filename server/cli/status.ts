@@ -1,6 +1,9 @@
 // `varve status`: prints the state of a server.
 import { Command } from 'commander'
 import { countedKeysMax } from '../store/store.ts'
+import { shardOf, slotsOfShard } from '../topology/shards/map.ts'
+import { sizeOf } from '../topology/shards/slot-set.ts'
+import { mapAt } from './support/shards.ts'
 import { sizeText } from './doctor/finding.ts'
 import type { ClientFlags } from './support/address.ts'
 import { addClientFlags, withClient } from './support/address.ts'
@@ -26,12 +29,24 @@ export const statusCommand = (): Command =>
         const hasLeader = !status.some(([name]) => name === 'last_leader')
         const fields = [
           ...status.map(([name, value]) => ({ name: camel(name), value, line: `${titled(name)}: ${value}` })),
+          ...(await fieldsOfShard(wire)),
           ...(await fieldsOfInfo(wire, hasLeader))
         ]
         if (flags.json) printJson(Object.fromEntries(fields.map(({ name, value }) => [name, value])))
         else for (const { line } of fields) print(line)
       })
     )
+
+async function fieldsOfShard(wire: Wire): Promise<Field[]> {
+  const told = await mapAt(wire).catch(unlessRefused)
+  if (told === undefined) return []
+  const name = shardOf(told.map, told.ownId)?.name ?? '(removed)'
+  const slots = sizeOf(slotsOfShard(told.map, told.ownId))
+  return [
+    { name: 'shard', value: name, line: `Shard: ${name} ("varve shards status" shows all shards)` },
+    { name: 'slots', value: slots, line: `Slots: ${slots}` }
+  ]
+}
 
 /** Leaves out what an older server lacks, and what the user may not see. */
 async function fieldsOfInfo(wire: Wire, hasLeader: boolean): Promise<Field[]> {
@@ -65,7 +80,7 @@ function healthOf(named: (name: string) => string | undefined, hasLeader: boolea
 
 /** INFO lists no databases if they are empty, but also if the user may not read all keys. No prefix grants the empty key. */
 const seesAllKeys = async (wire: Wire): Promise<boolean> =>
-  (await wire.call('EXISTS', '').catch(unlessRefused)) !== undefined
+  (await wire.call('EXISTS', '').catch((error) => (error.word === 'MOVED' ? 0 : unlessRefused(error)))) !== undefined
 
 function unlessRefused(error: unknown): undefined {
   if (!isReplyError(error)) throw error

@@ -1,8 +1,10 @@
-// `varve user add|list|del`: manages the users of a server with its ACL commands. Passwords come from a prompt or
+// `varve user add|list|del`: manages the users of a server, or of all shards. Passwords come from a prompt or
 // stdin, never from arguments.
 import { Command, InvalidArgumentError, Option } from 'commander'
 import type { ClientFlags } from './support/address.ts'
-import { addClientFlags, withClient } from './support/address.ts'
+import { addClientFlags } from './support/address.ts'
+import { changeEverywhere, listEverywhere } from './support/shard-settings.ts'
+import type { Wire } from './support/wire.ts'
 import { exit, exitCodes } from './support/exit.ts'
 import { examples, print, printJson } from './support/output.ts'
 import { newPassword } from './support/password.ts'
@@ -93,8 +95,8 @@ const addSubcommand = (): Command =>
       if (/\s/.test(name)) throw exit(exitCodes.usage, 'The name of a user must not contain spaces.')
       const password = await newPassword(name)
       const rules = ['reset', 'on', `>${password}`, ...rulesOf(flags)]
-      await withClient(flags, (wire) => wire.call('ACL', 'SETUSER', name, ...rules))
-      if (flags.json) printJson({ ok: true, user: name, role: flags.role })
+      const { fields } = await changeEverywhere(flags, (wire) => wire.call('ACL', 'SETUSER', name, ...rules))
+      if (flags.json) printJson({ ok: true, user: name, role: flags.role, ...fields })
       else print(flags.role === 'none' ? `${name} is stored without a role` : `${name} may ${flags.role} from now on`)
     })
 
@@ -103,26 +105,23 @@ const listSubcommand = (): Command =>
     .description('print the users and their permissions, without passwords')
     .addHelpText('after', examples('varve user list --user root', 'varve user list --user root --json'))
     .action((flags: ClientFlags) =>
-      withClient(flags, async (wire) => {
-        const users = itemsIn(await wire.call('ACL', 'LIST')).map(String)
-        const shown = users.map((line) => line.split(' ').filter((word) => !/^[#>]/.test(word)))
-        if (flags.json) printJson(shown.map(([, name, ...rules]) => ({ name, rules })))
-        else for (const [, ...words] of shown) print(words.join(' '))
-      })
-    )
+listEverywhere(flags, usersAt, ({ name, rules }) => [name, ...rules].join(' ')))
+
+async function usersAt(wire: Wire): Promise<{ name: string; rules: string[] }[]> {
+  const lines = itemsIn(await wire.call('ACL', 'LIST')).map((line) => String(line).split(' '))
+  return lines.map(([, name = '', ...words]) => ({ name, rules: words.filter((word) => !/^[#>]/.test(word)) }))
+}
 
 const delSubcommand = (): Command =>
   addClientFlags(new Command('del'))
     .description('remove a user; exit code 1 if the user does not exist')
     .argument('<name>')
     .addHelpText('after', examples('varve user del ada --user root'))
-    .action((name: string, flags: ClientFlags) =>
-      withClient(flags, async (wire) => {
-        const removed = (await wire.call('ACL', 'DELUSER', name)) === 1
-        if (flags.json) printJson({ ok: removed, user: name })
-        else if (removed) print(`${name} is removed`)
-        if (removed) return
-        if (!flags.json) throw exit(exitCodes.failed, `There is no user ${name}.`)
-        process.exitCode = exitCodes.failed
-      })
-    )
+    .action(async (name: string, flags: ClientFlags) => {
+      const remove = async (wire: Wire) => (await wire.call('ACL', 'DELUSER', name)) === 1
+      const { isChanged, fields } = await changeEverywhere(flags, remove)
+      if (flags.json) printJson({ ok: isChanged, user: name, ...fields })
+      else if (isChanged) print(`${name} is removed`)
+      else throw exit(exitCodes.failed, `There is no user ${name}.`)
+      if (!isChanged) process.exitCode = exitCodes.failed
+    })

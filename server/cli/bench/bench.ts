@@ -7,7 +7,8 @@ import { connectionExit } from '../support/exit.ts'
 import { examples, print, printJson, say } from '../support/output.ts'
 import { Progress } from '../support/progress.ts'
 import { prefixEnd } from '../support/range.ts'
-import type { Target } from '../support/wire.ts'
+import { ShardRouter } from '../support/shard-routing.ts'
+import { type Target, Wire } from '../support/wire.ts'
 import { type Outcome, runLoad, withWire } from './load.ts'
 
 interface BenchFlags extends ClientFlags {
@@ -66,37 +67,67 @@ function parseTests(text: string): readonly TestName[] {
 
 const prefix = 'varve-bench:'
 
-async function bench(target: Target, flags: BenchFlags): Promise<void> {
-  await withWire(target, async (wire) => {
-    const value = Buffer.alloc(flags.size, 'x')
-    for (let i = 0; i < flags.keys; i++) {
-      await wire.room()
-      // Only the last call is awaited: replies come in order, and a lost connection rejects it too.
-      void wire.call('SET', keyOf(i), value).catch(() => {})
-    }
-    await wire.call('SET', keyOf(0), value)
-  })
+/** The keys of one server. Those of a shard have a hash tag, so that MGET works. */
+interface Share {
+  readonly target: Target
+  readonly start: string
+  readonly keys: number
+}
+
+async function fill(wire: Wire, share: Share, size: number): Promise<Share> {
+  const value = Buffer.alloc(size, 'x')
+  for (let i = 0; i < share.keys; i++) {
+    await wire.room()
+    // Only the last call is awaited: replies come in order, and a lost connection rejects it too.
+    void wire.call('SET', keyOf(share, i), value).catch(() => {})
+  }
+  await wire.call('SET', keyOf(share, 0), value)
+  return share
+}
+
+/** Adds each share to the list once it has keys. */
+async function fillShares(server: Target, { keys, size }: BenchFlags, shares: Share[]): Promise<void> {
+  await using wire = await Wire.connect(server)
+  await using router = await ShardRouter.at(wire, server)
+  if (router === undefined) {
+    shares.push(await fill(wire, { target: server, start: prefix, keys }, size))
+    return
+  }
+  const tagged = (id: string): string => {
+    for (let tag = 0; ; tag++) if (router.ownerIdOf(String(tag)) === id) return `${prefix}{${tag}}`
+  }
+  const starts = router.owners.map(({ id }) => tagged(id))
+  for (const start of starts) {
+    const share = { start, keys: Math.ceil(keys / starts.length) }
+    shares.push(await router.use(() => router.ownerIdOf(start), (owner, target) => fill(owner, { ...share, target }, size)))
+  }
+}
+
+async function bench(server: Target, flags: BenchFlags): Promise<void> {
+  const shares: Share[] = []
   try {
+    await fillShares(server, flags, shares)
     if (!flags.json) print(headLine())
     for (const test of flags.tests) {
-      const outcome = await measured(target, test, flags)
+      const outcome = await measured(shares, test, flags)
       if (flags.json) printJson(resultOf(test, outcome, flags))
       else print(lineOf(test, outcome))
     }
   } finally {
-    if (!flags.keep) {
+    for (const { target } of flags.keep ? [] : shares) {
       const cleaned = withWire(target, (wire) => wire.call('DELRANGE', prefix, prefixEnd(Buffer.from(prefix))))
       await cleaned.catch(() => say(`The keys that begin with ${prefix} could not be removed.`))
     }
   }
 }
 
-async function measured(target: Target, test: TestName, flags: BenchFlags): Promise<Outcome> {
+async function measured(shares: readonly Share[], test: TestName, flags: BenchFlags): Promise<Outcome> {
   const { clients, pipeline, requests } = flags
   const progress = new Progress(test)
-  const load = { clients: Math.min(clients, requests), pipeline, requests, next: requestsOf(test, flags) }
+  const load = { clients: Math.min(clients, requests), pipeline, requests }
+  const sites = shares.map((share) => ({ target: share.target, next: requestsOf(test, share, flags) }))
   try {
-    return await runLoad(target, load, (done) => {
+    return await runLoad(sites, load, (done) => {
       // Progress is shown on a terminal only: in a log file its lines would be noise.
       if (process.stderr.isTTY) progress.update({ done, total: requests, count: done })
     })
@@ -108,13 +139,13 @@ async function measured(target: Target, test: TestName, flags: BenchFlags): Prom
 const mgetKeys = 10
 const rangeEntries = 100
 
-function requestsOf(test: TestName, { size, keys, seed }: BenchFlags): () => readonly RequestPart[] {
+function requestsOf(test: TestName, share: Share, { size, seed }: BenchFlags): () => readonly RequestPart[] {
   const value = Buffer.alloc(size, 'x')
   let state = seed >>> 0
   // A linear congruential generator: its cost is negligible beside that of a request.
   const key = (): string => {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0
-    return keyOf(Math.floor((state / 2 ** 32) * keys))
+    return keyOf(share, Math.floor((state / 2 ** 32) * share.keys))
   }
   switch (test) {
     case 'set':
@@ -122,7 +153,7 @@ function requestsOf(test: TestName, { size, keys, seed }: BenchFlags): () => rea
     case 'get':
       return () => ['GET', key()]
     case 'incr':
-      return () => ['INCR', `${prefix}counter`]
+      return () => ['INCR', `${share.start}counter`]
     case 'mget':
       return () => ['MGET', ...Array.from({ length: mgetKeys }, key)]
     case 'range':
@@ -130,25 +161,25 @@ function requestsOf(test: TestName, { size, keys, seed }: BenchFlags): () => rea
   }
 }
 
-const keyOf = (number: number): string => `${prefix}${String(number).padStart(12, '0')}`
+const keyOf = ({ start }: Share, number: number): string => `${start}${String(number).padStart(12, '0')}`
 
-const shares = [0.5, 0.95, 0.99, 0.999] as const
+const quantiles = [0.5, 0.95, 0.99, 0.999] as const
 
 const nameOf = (share: number): string => `p${String(share * 100).replace('.', '')}`
 
 const columns = (cells: readonly string[]): string =>
   cells.map((cell, i) => (i === 0 ? cell.padEnd(8) : cell.padStart(12))).join('')
 
-const headLine = (): string => columns(['test', 'ops/s', 'mean ms', ...shares.map(nameOf), 'max ms'])
+const headLine = (): string => columns(['test', 'ops/s', 'mean ms', ...quantiles.map(nameOf), 'max ms'])
 
 function lineOf(test: TestName, { requests, seconds, latencies }: Outcome): string {
-  const times = [latencies.meanMs, ...shares.map((share) => latencies.percentileMs(share)), latencies.maxMs]
+  const times = [latencies.meanMs, ...quantiles.map((share) => latencies.percentileMs(share)), latencies.maxMs]
   return columns([test, String(Math.round(requests / seconds)), ...times.map((ms) => ms.toFixed(3))])
 }
 
 function resultOf(test: TestName, { requests, seconds, latencies }: Outcome, flags: BenchFlags): object {
   const rounded = (ms: number): number => Math.round(ms * 1000) / 1000
-  const percentiles = shares.map((share) => [`${nameOf(share)}Ms`, rounded(latencies.percentileMs(share))])
+  const percentiles = quantiles.map((share) => [`${nameOf(share)}Ms`, rounded(latencies.percentileMs(share))])
   return {
     test,
     clients: flags.clients,

@@ -11,7 +11,12 @@ export interface Load {
   /** Unanswered requests per connection. */
   readonly pipeline: number
   readonly requests: number
-  /** Makes the parts of the next request. */
+}
+
+/** A server, which gets an equal share of the connections. */
+export interface Site {
+  readonly target: Target
+  /** Makes the parts of its next request. */
   readonly next: () => readonly RequestPart[]
 }
 
@@ -21,15 +26,16 @@ export interface Outcome {
   readonly latencies: Latencies
 }
 
-export async function runLoad(target: Target, load: Load, onProgress: (done: number) => void): Promise<Outcome> {
+export async function runLoad(sites: readonly Site[], load: Load, onProgress: (done: number) => void): Promise<Outcome> {
   const latencies = new Latencies()
   const state = { left: load.requests, done: 0 }
-  const clients = await Promise.all(Array.from({ length: load.clients }, () => openLoggedIn(target)))
+  const siteOf = (client: number): Site => sites[client % sites.length] as Site
+  const clients = await Promise.all(Array.from({ length: load.clients }, (_, i) => openLoggedIn(siteOf(i).target)))
   const start = performance.now()
   try {
     await Promise.all(
-      clients.map((socket) =>
-        keepBusy(socket, load, state, (ms, count) => {
+      clients.map((socket, i) =>
+        keepBusy(socket, { ...load, ...siteOf(i) }, state, (ms, count) => {
           latencies.add(ms, count)
           onProgress(state.done)
         })
@@ -71,7 +77,7 @@ async function prepare(socket: Socket, request: readonly RequestPart[], code: st
 
 function keepBusy(
   socket: Socket,
-  { pipeline, next }: Load,
+  { pipeline, next }: Load & Site,
   state: { left: number; done: number },
   onBatch: (ms: number, count: number) => void
 ): Promise<void> {

@@ -10,6 +10,8 @@ export class ConnectionState {
   /** The database that the open transaction selects. */
   #queuedDatabase: number | undefined
   #isSelected = false
+  /** Whether the connection has watched keys or queued commands, which another one would lack. */
+  isBound = false
   /** The last successful AUTH and HELLO, in their order. */
   #greetings: (readonly Buffer[])[] = []
 
@@ -18,7 +20,7 @@ export class ConnectionState {
   }
 
   async connect(target: Target): Promise<Wire> {
-    this.isInTransaction = false
+    this.isInTransaction = this.isBound = false
     const wire = await Wire.connect({ ...target, database: undefined })
     try {
       for (const words of this.#greetings) await wire.call(...words)
@@ -46,7 +48,9 @@ export class ConnectionState {
   note(words: readonly Buffer[], reply: ReplyValue | undefined): void {
     const name = nameOf(words)
     if (name === 'EXEC' && Array.isArray(reply)) this.database = this.#queuedDatabase ?? this.database
-    if (name === 'EXEC' || name === 'DISCARD' || name === 'RESET') this.isInTransaction = false
+    if (name === 'EXEC' || name === 'DISCARD' || name === 'RESET') this.isInTransaction = this.isBound = false
+    if (this.isInTransaction) this.isBound = true
+    else if (reply !== undefined && (name === 'WATCH' || name === 'UNWATCH')) this.isBound = name === 'WATCH'
     if (reply === undefined) return
     if (name === 'RESET') {
       this.database = 0

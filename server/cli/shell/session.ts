@@ -3,6 +3,9 @@
 import { nearest } from '../../../lib/base/nearest.ts'
 import { lineCommands } from '../../commands/line.ts'
 import { commands } from '../../commands/table.ts'
+import { targetOf } from '../../client/endpoints.ts'
+import { mapAt } from '../support/shards.ts'
+import { ShardRouter } from '../support/shard-routing.ts'
 import { endpointText } from '../../net/addresses.ts'
 import { acceptsCount } from '../../protocol/description.ts'
 import { ReplyError, type ReplyValue } from '../../protocol/resp-replies.ts'
@@ -15,6 +18,7 @@ import { ConnectionState, nameOf } from './connection-state.ts'
 import { requestOf } from './line-words.ts'
 
 const completionsMax = 50
+const redirectsMax = 5
 /** Commands that are answered by messages until the connection ends. */
 const streaming = /^([PS]?SUBSCRIBE|MONITOR)$/
 /** Commands that are answered by a message for each name. */
@@ -28,7 +32,7 @@ type Outcome = 'done' | 'failed' | 'end'
 export type Notation = 'json' | 'terminal' | 'plain'
 
 export class Shell {
-  readonly #target: Target
+  #target: Target
   readonly #notation: Notation
   readonly #state: ConnectionState
   #wire: Wire | undefined
@@ -92,7 +96,25 @@ export class Shell {
     return name === 'QUIT' ? 'end' : outcome
   }
 
-  async #ask(words: readonly Buffer[]): Promise<Outcome> {
+  /** Continues at the server that a shard has named, like `redis-cli -c`. Returns false if the error is to be shown. */
+  async #follow(moved: string): Promise<boolean> {
+    const named = targetOf(moved.split(' ').at(-1) ?? '', this.#target.tls)
+    const { isBound, isInTransaction } = this.#state
+    if (named === undefined || isBound) return false
+    // In a transaction, the request for the map would only be queued.
+    if (!isInTransaction && (await mapAt(await this.connect())) === undefined) return false
+    const target = { ...this.#target, ...named, socket: undefined }
+    const wire = await this.#state.connect(target).catch((error) => Promise.reject(connectionExit(error, target)))
+    await this.close()
+    this.#wire = wire
+    this.#target = target
+    await this.#state.select(wire)
+    if (isInTransaction) this.#state.note([Buffer.from('MULTI')], await wire.call('MULTI'))
+    if (this.#notation === 'terminal') say(`-> Redirected to ${this.endpoint}`)
+    return true
+  }
+
+  async #ask(words: readonly Buffer[], redirects = 0): Promise<Outcome> {
     const wire = await this.connect()
     const wasOpen = wire.isOpen
     const waiting = mayWait(words) && !this.#state.isInTransaction ? new AbortController() : undefined
@@ -110,6 +132,8 @@ export class Shell {
         return 'done'
       }
       if (!isReplyError(error)) throw error
+      if (error.word === 'MOVED' && redirects < redirectsMax && (await this.#follow(error.message)))
+        return await this.#ask(words, redirects + 1)
       this.#state.note(words, undefined)
       this.#show(words, new ReplyError(`${error.word} ${error.message}`))
       const meant = suggestionFor(words, error.message)
@@ -194,14 +218,16 @@ export class Shell {
       const names = allNames.filter((name) => name.startsWith(part.toUpperCase()))
       return [part === part.toUpperCase() ? names : names.map((name) => name.toLowerCase()), part]
     }
-    if (/["'\\]/.test(part) || part === '') return [[], part]
+    if (/["'\\]/.test(part) || part === '' || this.#state.isInTransaction) return [[], part]
     return [await this.#keysWithPrefix(part).catch(() => []), part]
   }
 
   async #keysWithPrefix(text: string): Promise<string[]> {
     const start = Buffer.from(text)
     const wire = await this.connect()
-    const [, ...items] = await callPage(wire, start, prefixEnd(start), 'KEYS', 'COUNT', completionsMax)
+    const words = [start, prefixEnd(start), 'KEYS', 'COUNT', completionsMax]
+    await using router = await ShardRouter.at(wire, { ...this.#target, database: this.#state.database })
+    const [, ...items] = await (router?.page(...words) ?? callPage(wire, ...words))
     const keys = items.map((item): unknown => (Array.isArray(item) ? item[0] : item))
     return keys.flatMap((key) => (Buffer.isBuffer(key) && !/[\s"'\\]/.test(printable(key)) ? key.toString() : []))
   }

@@ -147,13 +147,14 @@ export async function* pagesOf(
   wire: Wire,
   range: KeyRange,
   content: PageContent,
-  options: readonly string[] = []
+  options: readonly string[] = [],
+  askPage = (...words: readonly RequestPart[]) => callPage(wire, ...words)
 ): AsyncGenerator<readonly PageEntry[]> {
   let { from, to, limit } = range
   while (limit > 0) {
     const count = Math.min(limit, pageEntries)
     const words = [...(range.isReverse ? ['REV'] : []), ...pageWords[content], ...options, 'COUNT', count]
-    const [more, ...items] = await callPage(wire, from, to, ...words)
+    const [more, ...items] = await askPage(from, to, ...words)
     const all = entriesOf(wire, items, content)
     // Entries without a value were deleted after the server made the page.
     const page =

@@ -2,6 +2,7 @@
 
 import { missing, textValue } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
+import { shardUsers } from './shard-users.ts'
 import { container } from '../base/container.ts'
 import { shardChanges } from './shard-changes.ts'
 
@@ -19,5 +20,5 @@ const map: Command = {
 
 export const varveShards = container(
   { name: 'VARVE.SHARDS', group: 'varve', summary: 'Describes and changes the shards of the cluster.' },
-  [map, ...shardChanges]
+  [map, ...shardChanges, ...shardUsers]
 )
