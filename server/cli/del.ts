@@ -2,9 +2,9 @@
 import { Command } from 'commander'
 import type { ClientFlags } from './support/address.ts'
 import { addClientFlags } from './support/address.ts'
-import { withOwner } from './support/shard-routing.ts'
 import { writeDirectly } from './support/direct-write.ts'
 import { examples, print, printJson } from './support/output.ts'
+import { withOwner } from './support/shard-routing.ts'
 
 export const delCommand = (): Command =>
   addClientFlags(new Command('del'))

@@ -53,7 +53,10 @@ async function librariesAt(wire: Wire): Promise<{ name: string; digest: string; 
     .map(mapIn)
     .map((library) => ({
       name: String(library.get('library_name')),
-      digest: createHash('sha256').update(bytesIn(library.get('library_code')) ?? '').digest('hex').slice(0, 12),
+      digest: createHash('sha256')
+        .update(bytesIn(library.get('library_code')) ?? '')
+        .digest('hex')
+        .slice(0, 12),
       functions: itemsIn(library.get('functions')).map((each) => String(mapIn(each).get('name')))
     }))
 }

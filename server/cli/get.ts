@@ -3,10 +3,10 @@ import { Command } from 'commander'
 import { nounOf } from '../protocol/type-names.ts'
 import type { ClientFlags } from './support/address.ts'
 import { addClientFlags } from './support/address.ts'
-import { withOwner } from './support/shard-routing.ts'
 import { exit, exitCodes } from './support/exit.ts'
 import { examples, print, printJson } from './support/output.ts'
 import { bytesIn } from './support/replies.ts'
+import { withOwner } from './support/shard-routing.ts'
 import { isReplyError, type Wire } from './support/wire.ts'
 
 export const getCommand = (): Command =>

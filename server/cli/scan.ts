@@ -2,7 +2,6 @@
 import { Command } from 'commander'
 import type { ClientFlags } from './support/address.ts'
 import { addClientFlags } from './support/address.ts'
-import { withRouter } from './support/shard-routing.ts'
 import { summaryOf } from './support/collections.ts'
 import { plural } from './support/copying.ts'
 import { examples, print, say, wrote } from './support/output.ts'
@@ -16,6 +15,7 @@ import {
   rangeOptions,
   stringsIn
 } from './support/range.ts'
+import { withRouter } from './support/shard-routing.ts'
 
 interface ScanFlags extends ClientFlags, RangeFlags {
   readonly keysOnly?: boolean

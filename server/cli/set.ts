@@ -3,9 +3,9 @@ import { Command, InvalidArgumentError } from 'commander'
 import { durationMs } from '../config/readers.ts'
 import type { ClientFlags } from './support/address.ts'
 import { addClientFlags } from './support/address.ts'
-import { withOwner } from './support/shard-routing.ts'
 import { writeDirectly } from './support/direct-write.ts'
 import { examples, print, printJson } from './support/output.ts'
+import { withOwner } from './support/shard-routing.ts'
 
 interface SetFlags extends ClientFlags {
   /** In milliseconds. */

@@ -3,12 +3,12 @@
 import { Command, InvalidArgumentError, Option } from 'commander'
 import type { ClientFlags } from './support/address.ts'
 import { addClientFlags } from './support/address.ts'
-import { changeEverywhere, listEverywhere } from './support/shard-settings.ts'
-import type { Wire } from './support/wire.ts'
 import { exit, exitCodes } from './support/exit.ts'
 import { examples, print, printJson } from './support/output.ts'
 import { newPassword } from './support/password.ts'
 import { itemsIn } from './support/replies.ts'
+import { changeEverywhere, listEverywhere } from './support/shard-settings.ts'
+import type { Wire } from './support/wire.ts'
 
 export const userCommand = (): Command =>
   new Command('user')
@@ -104,8 +104,7 @@ const listSubcommand = (): Command =>
   addClientFlags(new Command('list'))
     .description('print the users and their permissions, without passwords')
     .addHelpText('after', examples('varve user list --user root', 'varve user list --user root --json'))
-    .action((flags: ClientFlags) =>
-listEverywhere(flags, usersAt, ({ name, rules }) => [name, ...rules].join(' ')))
+    .action((flags: ClientFlags) => listEverywhere(flags, usersAt, ({ name, rules }) => [name, ...rules].join(' ')))
 
 async function usersAt(wire: Wire): Promise<{ name: string; rules: string[] }[]> {
   const lines = itemsIn(await wire.call('ACL', 'LIST')).map((line) => String(line).split(' '))

@@ -1,7 +1,7 @@
 // Converts replies of the server to the expected types. A reply of another type is a PROTOCOL error.
 import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestPart } from '../protocol/resp-requests.ts'
-import type { Entry } from '../store/store.ts'
+import type { Entry as StoredEntry } from '../store/store.ts'
 import { ClientError, errorOfReply } from './errors.ts'
 
 export interface ServerStatus {
@@ -45,6 +45,8 @@ export function appliedOf(reply: ReplyValue): boolean {
   throw unexpected('OK', reply)
 }
 
+type Entry = StoredEntry & { readonly epoch?: number }
+
 /** @internal */
 export interface Entries {
   readonly nowMs: number
@@ -62,11 +64,12 @@ export function entriesOf(reply: ReplyValue): Entries {
 
 function entryOf(reply: ReplyValue): Entry | undefined {
   if (reply === null) return undefined
-  const [value, sequence, expiresAt] = listOf(reply)
+  const [value, sequence, expiresAt, epoch] = listOf(reply)
   const bytes = bytesOrNone(value)
   if (bytes === undefined) throw unexpected('an entry', reply)
   const at = numberOf(expiresAt)
-  return { value: bytes, sequence: numberOf(sequence), expiresAt: at < 0 ? undefined : at }
+  const entry = { value: bytes, sequence: numberOf(sequence), expiresAt: at < 0 ? undefined : at }
+  return epoch === undefined ? entry : { ...entry, epoch: numberOf(epoch) }
 }
 
 /**

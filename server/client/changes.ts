@@ -1,27 +1,31 @@
-// ChangeFeed: the object that `client.changes` returns. It asks for one page of changes at a time (CHANGES), on a
-// connection of its own because the server holds the request until there is a change.
+// ChangeFeed: the object that `client.changes` returns. It reads the pages of one group, or the merged feed of all shards.
 import { closingIterator } from '../../lib/base/closing-iterator.ts'
 import { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../../lib/base/resume-token.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
-import { encodeRequest, type RequestPart } from '../protocol/resp-requests.ts'
 import { bytesOrNone, listOf, numberOf } from './answers.ts'
+import { ChangePages, type FeedRequest } from './change-pages.ts'
 import { decodeKey, decodeValue, type KeyEncoding, type ValueEncoding } from './encoding.ts'
 import { ClientError, invalid, isTransient } from './errors.ts'
 import { checkEncodings, type Settings, time } from './options.ts'
-import { Pool } from './pool.ts'
 import { boundsOf, type RangeOptions, rangeOf } from './ranges.ts'
 import type { Router } from './router.ts'
+import { MergedFeed } from './shards/merged-feed.ts'
 
 /** One change of the server's data. */
 export type Change<Key = string, Value = string> = {
-  /** Pass it as `since` to continue after this change, at any member of the cluster. */
+  /** Pass it as `since` to continue after this change, at any member of the cluster. With shards, use the feed's `token`. */
   readonly sequence: number
   /** When the change was written, in milliseconds since 1970. */
   readonly timeMs: number
 } & (
   | { readonly type: 'put'; readonly key: Key; readonly value: Value; readonly expiresAt: number | undefined }
   | { readonly type: 'del' | 'expire'; readonly key: Key }
-  | { readonly type: 'deleteRange'; readonly range: { readonly gte: Buffer; readonly lt?: Buffer } }
+  | {
+      readonly type: 'deleteRange'
+      readonly range: { readonly gte: Buffer; readonly lt?: Buffer }
+      /** With shards: whether a key of the range was in the shard that deleted it. Each shard reports its own deletion. */
+      readonly covers?: (key: string | Uint8Array) => boolean
+    }
 )
 
 /** A write to the hash, list, set or sorted set at a key. Only a feed with the option `collections` has these changes. */
@@ -70,9 +74,9 @@ const optionNames = new Set([
   'lt',
   'lte'
 ])
-/** How long a server holds a request. A server that stops waits for its reply. */
-const blockMsMax = 500
 const namedKeyBytesMax = 100
+
+const isOfShards = (since: unknown): boolean => typeof since === 'string' && since.includes('=')
 
 /**
  * The changes of a range in the order in which they were written. A `for await` loop closes the feed at its end.
@@ -82,12 +86,10 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
   readonly #router: Router
   readonly #settings: Settings
   readonly #signal: AbortSignal | undefined
-  readonly #range: readonly RequestPart[]
-  /** The words of CHANGES that a server of version 0.2.0 refuses. */
-  readonly #newerWords: readonly RequestPart[]
+  readonly #request: FeedRequest
   readonly #changes: AsyncGenerator<Change<Key, Value> | Failure, undefined>
   readonly #ending = new AbortController()
-  #pool: Pool | undefined
+  #merged: MergedFeed | undefined
   #point: ResumePoint | undefined
   #error: ClientError | undefined
 
@@ -103,18 +105,25 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
     const { keyEncoding = settings.keyEncoding, valueEncoding = settings.valueEncoding } = options
     checkEncodings(keyEncoding, valueEncoding)
     this.#point = resumePointOf(since)
-    if (since !== 'now' && since !== 'start' && this.#point === undefined) {
+    if (since !== 'now' && since !== 'start' && this.#point === undefined && !isOfShards(since)) {
       throw invalid(`since must be 'start', 'now', a sequence or the token of a feed, not ${String(since)}.`)
     }
     const range = rangeOf(options, keyEncoding)
-    this.#range = ['RANGE', ...(range === undefined ? ['\0', '\0'] : boundsOf(range))]
-    this.#newerWords = options.collections === true ? ['WITHTOKENS', 'WITHCOLLECTIONS'] : ['WITHTOKENS']
+    this.#request = {
+      range: ['RANGE', ...(range === undefined ? ['\0', '\0'] : boundsOf(range))],
+      newerWords: options.collections === true ? ['WITHTOKENS', 'WITHCOLLECTIONS'] : ['WITHTOKENS'],
+      follows: follow,
+      signal: this.#ending.signal
+    }
     this.#router = router
-    this.#settings = { ...settings, keyEncoding, valueEncoding, poolSize: 1, timeoutMs: time('timeoutMs', timeoutMs) }
+    this.#settings = { ...settings, keyEncoding, valueEncoding, timeoutMs: time('timeoutMs', timeoutMs) }
     this.#signal = signal
-    const now = since === 'now' || !follow ? this.#askNow() : Promise.resolve(0)
+    if (router.shards !== undefined && this.#point?.line === unnamed)
+      throw invalid("Each shard has its own sequences, so since must be 'start', 'now' or the token of a feed.")
+    this.#merged = router.isClosed ? undefined : this.#mergedFrom(this.#point ?? String(since))
+    const now = this.#merged === undefined && (since === 'now' || !follow) ? this.#askNow(since) : Promise.resolve(0)
     now.catch(() => undefined)
-    this.#changes = this.#read(now, since === 'now', follow)
+    this.#changes = this.#read(now, since)
     if (router.isClosed) this.#onClientClosed()
     else router.feeds.add(this.#onClientClosed)
     signal?.addEventListener('abort', this.#onAbort)
@@ -123,10 +132,10 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
 
   /**
    * The sequence up to which the feed has returned all of its changes. It also advances with writes to other keys.
-   * With 'now' and 'start', it is undefined until the feed is read.
+   * With 'now' and 'start', it is undefined until the feed is read. With shards, there is only `token`.
    */
   get position(): number | undefined {
-    return this.#point?.sequence
+    return this.#merged === undefined ? this.#point?.sequence : undefined
   }
 
   /**
@@ -134,7 +143,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
    * data was restored, repaired or recovered meanwhile.
    */
   get token(): string | undefined {
-    return this.#point && encodeToken(this.#point)
+    return this.#merged?.token ?? (this.#point && encodeToken(this.#point))
   }
 
   /**
@@ -147,19 +156,51 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
     return value
   }
 
+  #mergedFrom(since: string | ResumePoint): MergedFeed | undefined {
+    const { shards } = this.#router
+    return shards && new MergedFeed(shards, this.#settings, this.#request, since)
+  }
+
   async *#read(
     first: Promise<number>,
-    isFromNow: boolean,
-    follows: boolean
+    since: string | number
   ): AsyncGenerator<Change<Key, Value> | Failure, undefined> {
     const { signal } = this.#ending
     try {
       const now = await first
-      if (isFromNow) this.#point = barePoint(now)
+      if (this.#merged === undefined) yield* this.#readGroup(now, since)
+      for await (const { fields, covers, pass } of this.#merged?.read() ?? []) {
+        const item = itemOf(fields, this.#settings, true) as Change<Key, Value> | Failure
+        if (!('error' in item)) pass()
+        yield covers === undefined ? item : Object.assign(item, { covers })
+        signal.throwIfAborted()
+        pass()
+      }
+    } catch (error) {
+      if (this.#error !== undefined || !signal.aborted) throw this.#error ?? error
+    } finally {
+      this.close()
+    }
+    return undefined
+  }
+
+  /** It ends early if the group turns out to be a shard. */
+  async *#readGroup(now: number, since: string | number): AsyncGenerator<Change<Key, Value> | Failure, undefined> {
+    const { signal, follows } = this.#request
+    const pages = new ChangePages(this.#settings, this.#request)
+    try {
+      if (isOfShards(since)) {
+        await pages.read(undefined)
+        throw new ClientError(
+          'HISTORY_GONE',
+          'The token is that of a sharded cluster, and this server belongs to none.'
+        )
+      }
+      if (since === 'now') this.#point = barePoint(now)
       const last = follows ? Number.POSITIVE_INFINITY : now
       // The first page is read even if it cannot have changes, because its reply checks or names the line of history.
       do {
-        const [position, items, token] = listOf(await this.#page(follows))
+        const [position, items, token] = listOf(await pages.read(this.#point))
         let end = this.#pointOf(numberOf(position), token)
         for (const fields of listOf(items).map(listOf)) {
           signal.throwIfAborted()
@@ -179,9 +220,10 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
         }
       } while ((this.#point as ResumePoint).sequence < last)
     } catch (error) {
-      if (this.#error !== undefined || !signal.aborted) throw this.#error ?? error
+      if ((error as ClientError).reply === 'CROSSSLOT') this.#merged = this.#mergedFrom(this.#point ?? String(since))
+      if (this.#merged === undefined) throw error
     } finally {
-      this.close()
+      pages.close()
     }
     return undefined
   }
@@ -193,19 +235,19 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
   }
 
   /** The request does not count as a read, so it keeps its place before the client's later writes. */
-  async #askNow(): Promise<number> {
+  async #askNow(since: string | number): Promise<number> {
     const { timeoutMs, environment } = this.#settings
     const router = this.#router
     const endMs = environment.nowMs() + timeoutMs
-    for (let leftMs = timeoutMs; ; ) {
+    for (let leftMs = timeoutMs; router.shards === undefined || router.isClosed; ) {
       const options = { timeoutMs: leftMs, signal: this.#ending.signal }
-      const reply = router.toLeader(['CHANGES', 'SINCE', 'NOW', ...this.#range], false, options)
+      const reply = router.toLeader(['CHANGES', 'SINCE', 'NOW', ...this.#request.range], false, options)
       const { lastWrite } = router
       try {
         return numberOf(listOf(await reply)[0])
       } catch (caught) {
         const error = caught as ClientError
-        if (error.code !== 'OUTCOME_UNKNOWN' && !isTransient(error)) throw error
+        if (error.code !== 'OUTCOME_UNKNOWN' && !isTransient(error) && error.reply !== 'CROSSSLOT') throw error
         leftMs = Math.ceil(endMs - environment.nowMs())
         // Another attempt would come after the writes that were made since, and the feed would miss them.
         if (leftMs > 0 && router.lastWrite === lastWrite && error.reply !== 'BUSY') continue
@@ -214,34 +256,8 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
         })
       }
     }
-  }
-
-  async #page(waits: boolean): Promise<ReplyValue> {
-    const { signal } = this.#ending
-    const { timeoutMs, silenceMs, targets, environment } = this.#settings
-    const block = waits ? ['BLOCK', Math.ceil(Math.min(blockMsMax, timeoutMs / 4, silenceMs / 4))] : []
-    const request = (since: RequestPart | undefined, ...more: RequestPart[]) =>
-      encodeRequest(['CHANGES', 'SINCE', since ?? 'START', ...this.#range, ...block, ...more])
-    const endMs = environment.nowMs() + timeoutMs
-    for (let refusals = 0, knowsTokens = true; ; ) {
-      signal.throwIfAborted()
-      this.#pool ??= Pool.forReads(this.#settings)
-      try {
-        const leftMs = Math.max(1, Math.ceil(endMs - environment.nowMs()))
-        const bytes = knowsTokens ? request(this.token, ...this.#newerWords) : request(this.position)
-        return await this.#pool.submit(bytes, true, { signal, timeoutMs: leftMs })
-      } catch (caught) {
-        const error = caught as ClientError
-        // A server of version 0.2.0 refuses the syntax. It is asked again with the sequence.
-        knowsTokens = !(knowsTokens && error.reply === 'ERR' && /syntax error|SINCE takes/.test(error.message))
-        if (!knowsTokens) continue
-        const isPassing = error.code === 'UNREACHABLE' || isTransient(error)
-        // Another member may have a longer history, or a later version of varve.
-        const asksOthers = !isPassing && error.reply !== undefined && ++refusals < targets.length
-        if (!(isPassing || asksOthers) || environment.nowMs() >= endMs) throw error
-        this.#pool.tryNextMember()
-      }
-    }
+    this.#merged = this.#mergedFrom(this.#point ?? String(since))
+    return 0
   }
 
   readonly #onAbort = (): void => {
@@ -260,7 +276,6 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
     this.#signal?.removeEventListener('abort', this.#onAbort)
     this.#router.feeds.delete(this.#onClientClosed)
     this.#ending.abort()
-    void this.#pool?.close()
   }
 
   [Symbol.asyncIterator](): AsyncIterator<Change<Key, Value> | Other, undefined> {
@@ -274,14 +289,14 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
 
 type AnyChange = Change<unknown, unknown> | CollectionChange<unknown>
 
-function itemOf(fields: readonly ReplyValue[], settings: Settings): AnyChange | Failure {
+function itemOf(fields: readonly ReplyValue[], settings: Settings, isSharded = false): AnyChange | Failure {
   try {
     return changeOf(fields, settings)
   } catch (error) {
     if (!(error instanceof ClientError && error.code === 'INVALID_ARGUMENT')) throw error
     const sequence = numberOf(fields[1])
     const key = JSON.stringify(bytesOrNone(fields[3])?.toString('utf8', 0, namedKeyBytesMax))
-    const text = `The change of the key ${key} at sequence ${sequence} cannot be decoded. ${error.message} To pass it, call next() again, or begin a feed with since: ${sequence}.`
+    const text = `The change of the key ${key} at sequence ${sequence} cannot be decoded. ${error.message} To pass it, call next() again${isSharded ? '' : `, or begin a feed with since: ${sequence}`}.`
     return { error: new ClientError(error.code, text, { cause: error.cause, sequence }) }
   }
 }

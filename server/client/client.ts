@@ -46,6 +46,8 @@ export interface Entry<Value> {
   readonly value: Value
   /** Sequence number of the write that created the entry. Every write of the key has a different one. */
   readonly sequence: number
+  /** Only with shards. It grows when the key moves to another shard, and a sequence is valid only together with it. */
+  readonly epoch?: number
   /** Expiry time in milliseconds since 1970; undefined if the entry does not expire. */
   readonly expiresAt: number | undefined
 }

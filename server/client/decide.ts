@@ -48,9 +48,22 @@ export async function decide<Result>(
     // check.
     if (words.length === 0 && keys.length < 2) return result
     const checks = keys.flatMap((key, i) => ['IF', key, seen.entries[i]?.sequence ?? 0])
-    const request = ['APPLY', ...(sync ? ['SYNC'] : []), ...checks, ...words]
-    if (appliedOf(await send(request, words.length === 0, options))) return result
+    const epoch = seen.entries.find((entry) => entry !== undefined)?.epoch
+    const request = [
+      'APPLY',
+      ...(sync ? ['SYNC'] : []),
+      ...(epoch === undefined ? [] : ['EPOCH', epoch]),
+      ...checks,
+      ...words
+    ]
+    if (appliedOf(await send(request, words.length === 0, options).catch(unlessSharded))) return result
   }
+}
+
+/** The entries have no epoch if the cluster has become sharded since they were read. */
+function unlessSharded(error: ClientError): null {
+  if (error.reply !== 'NOEPOCH') throw error
+  return null
 }
 
 const contended = (tries: number): ClientError =>

@@ -19,7 +19,7 @@ export type Operation<Key, Value> =
 /** The condition of a conditional write: the entry is absent, has this sequence, or has this value. */
 export type Condition<Value> =
   | { readonly absent: true }
-  | { readonly sequence: number }
+  | { readonly sequence: number; readonly epoch?: number | undefined }
   | { readonly value: Input<Value> }
 
 /** @internal */
@@ -47,12 +47,18 @@ export function wordsOf(operation: Operation<unknown, unknown>, encodings: Encod
 
 /** @internal */
 export function conditionOf(key: unknown, condition: Condition<unknown>, encodings: Encodings): RequestPart[] {
-  const given = (typeof condition === 'object' && condition !== null ? condition : {}) as Record<string, unknown>
+  const { epoch, ...given } = (typeof condition === 'object' && condition !== null ? condition : {}) as Record<
+    string,
+    unknown
+  >
   const keyed = encodeKey(encodings.keyEncoding, key)
   const { sequence } = given as { sequence?: unknown }
   if (Object.keys(given).length === 1) {
     if (given['absent'] === true) return ['IF', keyed, 0]
-    if (typeof sequence === 'number' && Number.isSafeInteger(sequence) && sequence > 0) return ['IF', keyed, sequence]
+    if (typeof sequence === 'number' && Number.isSafeInteger(sequence) && sequence > 0) {
+      if (epoch === undefined) return ['IF', keyed, sequence]
+      if (Number.isSafeInteger(epoch)) return ['EPOCH', epoch as number, 'IF', keyed, sequence]
+    }
     if ('value' in given) return ['IFVALUE', keyed, encodeValue(encodings.valueEncoding, given['value'])]
   }
   throw invalid('A condition is { absent: true }, { sequence } or { value }.')

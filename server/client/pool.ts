@@ -9,6 +9,7 @@
 //    rejected.
 // 4. When the leader changes, the old connections are retired: they close after their last reply. Nothing new is sent
 //    until then, which keeps the order of calls.
+import { onAbort } from '../../lib/base/abort.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import { Call, type CallOptions } from './call.ts'
 import { Connection } from './connection.ts'
@@ -185,12 +186,12 @@ export class Pool {
     this.#unsettled++
     if (!call.isRead) this.#unsettledWrites++
     const stop = environment.after(timeoutMs, () => call.reject(this.#late(call, timeoutMs)))
-    const onAbort = () =>
+    const abort = () =>
       call.reject(call.state === 'sent' && !call.isRead ? outcomeUnknown('its signal was aborted') : aborted(signal))
-    signal?.addEventListener('abort', onAbort, { once: true })
+    const stopListening = signal && onAbort(signal, abort)
     call.release = () => {
       stop()
-      signal?.removeEventListener('abort', onAbort)
+      stopListening?.()
       this.#onSettled(call)
     }
   }

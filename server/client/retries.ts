@@ -79,7 +79,8 @@ export class Retries {
 
   #isRepeatedAfter(reply: ReplyError, error: ClientError, call: Call, move: Move): boolean {
     const { targets, environment } = this.#settings
-    if (call.session !== undefined && (reply.code === 'OUTOFORDER' || reply.code === 'TRYAGAIN')) return true
+    if (call.session !== undefined && reply.code === 'OUTOFORDER') return true
+    if (reply.code === 'TRYAGAIN') return call.isInDoubt
     if (call.session !== undefined && lacksSession(reply)) {
       // A follower of an earlier release does not know the command, but its leader may.
       const asksOthers = call.isInDoubt && reply.code === 'ERR' && ++call.strangers < targets.length

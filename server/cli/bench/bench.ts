@@ -99,7 +99,12 @@ async function fillShares(server: Target, { keys, size }: BenchFlags, shares: Sh
   const starts = router.owners.map(({ id }) => tagged(id))
   for (const start of starts) {
     const share = { start, keys: Math.ceil(keys / starts.length) }
-    shares.push(await router.use(() => router.ownerIdOf(start), (owner, target) => fill(owner, { ...share, target }, size)))
+    shares.push(
+      await router.use(
+        () => router.ownerIdOf(start),
+        (owner, target) => fill(owner, { ...share, target }, size)
+      )
+    )
   }
 }
 

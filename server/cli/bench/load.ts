@@ -26,7 +26,11 @@ export interface Outcome {
   readonly latencies: Latencies
 }
 
-export async function runLoad(sites: readonly Site[], load: Load, onProgress: (done: number) => void): Promise<Outcome> {
+export async function runLoad(
+  sites: readonly Site[],
+  load: Load,
+  onProgress: (done: number) => void
+): Promise<Outcome> {
   const latencies = new Latencies()
   const state = { left: load.requests, done: 0 }
   const siteOf = (client: number): Site => sites[client % sites.length] as Site

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { type OwnedRange, slotsIn } from '../../topology/shards/map.ts'
 import { allSlots, intersectionOf, type Slots, slotsText, unionOf, without } from '../../topology/shards/slot-set.ts'
 import { exit, exitCodes } from '../support/exit.ts'
-import { mapAt, type ShardWire } from './connections.ts'
+import { mapAt, type ShardWire } from '../support/shards.ts'
 
 const handoverMs = 10_000
 const pollMs = 50

@@ -2,7 +2,6 @@
 // its progress, and reports at the end what it assumed and skipped.
 import { Command, Option } from 'commander'
 import { refuseShard } from '../../shards/copies/directory.ts'
-import { withServerOrShards } from '../copies/connections.ts'
 import { addClientFlags, type ClientFlags, targetOf } from '../support/address.ts'
 import { TypeCounts, type TypeReport, typeSentences } from '../support/collections.ts'
 import { refuseOtherStore, spaceNeedsDirectory, withDirectory } from '../support/directory.ts'
@@ -10,6 +9,7 @@ import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from '../suppor
 import { examples, print, printJson, say } from '../support/output.ts'
 import { Progress, perSecond } from '../support/progress.ts'
 import { isServerUrl } from '../support/server-url.ts'
+import { withServerOrShards } from '../support/shards.ts'
 import type { Target as Server } from '../support/wire.ts'
 import { type FileEntry, isLastPart, type Mapping, shown, timeUnits } from './entry.ts'
 import type { Input } from './input.ts'

@@ -3,10 +3,10 @@ import { Command, InvalidArgumentError } from 'commander'
 import { parseEndpoint, rate } from '../../config/readers.ts'
 import { isActive, type PlannedMove, titleOf } from '../../topology/shards/operation.ts'
 import { type Entered, refusal, type ShardChange } from '../../topology/shards/status.ts'
-import { copyUsersAndFunctions } from '../support/shard-settings.ts'
 import { addClientFlags, type ClientFlags, parseEndpointFlag, targetOf } from '../support/address.ts'
 import { exit, exitCodes } from '../support/exit.ts'
 import { examples, print, printJson, say } from '../support/output.ts'
+import { copyUsersAndFunctions } from '../support/shard-settings.ts'
 import { detachSubcommand, rejoinSubcommand } from './copies.ts'
 import { follow } from './follow.ts'
 import { moveText, rateText, shardLines, statusLines } from './report.ts'
@@ -102,7 +102,8 @@ async function add(address: string, flags: ChangeFlags): Promise<Entered> {
   const entrance = { name: flags.name, map: cluster.map }
   const planned = await enter(group, { ...entrance, isDryRun: true }, waitMs)
   if (flags.dryRun) return planned
-  if (planned.isNew) await (await groupAt(cluster.target)).use((from) => group.use((to) => copyUsersAndFunctions(from, to)))
+  if (planned.isNew)
+    await (await groupAt(cluster.target)).use((from) => group.use((to) => copyUsersAndFunctions(from, to)))
   const { name } = await enter(group, { ...entrance, isDryRun: false }, waitMs)
   await persist(waitMs, async () => {
     const shard = (await cluster.status()).shards.find((each) => each.name === name)

@@ -1,11 +1,9 @@
 // Shell: runs the lines of `varve shell` over one connection, and completes commands and keys.
 
 import { nearest } from '../../../lib/base/nearest.ts'
+import { targetOf } from '../../client/endpoints.ts'
 import { lineCommands } from '../../commands/line.ts'
 import { commands } from '../../commands/table.ts'
-import { targetOf } from '../../client/endpoints.ts'
-import { mapAt } from '../support/shards.ts'
-import { ShardRouter } from '../support/shard-routing.ts'
 import { endpointText } from '../../net/addresses.ts'
 import { acceptsCount } from '../../protocol/description.ts'
 import { ReplyError, type ReplyValue } from '../../protocol/resp-replies.ts'
@@ -13,6 +11,8 @@ import { replyJson, replyLines, terminalLines } from '../../protocol/shell-repli
 import { codeOf, connectionExit, messageOf } from '../support/exit.ts'
 import { print, printJson, say } from '../support/output.ts'
 import { callPage, prefixEnd, printable } from '../support/range.ts'
+import { ShardRouter } from '../support/shard-routing.ts'
+import { mapAt } from '../support/shards.ts'
 import { isReplyError, type Target, type Wire } from '../support/wire.ts'
 import { ConnectionState, nameOf } from './connection-state.ts'
 import { requestOf } from './line-words.ts'

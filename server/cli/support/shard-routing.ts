@@ -66,7 +66,8 @@ export class ShardRouter {
     const parts = ['PAGE', ...words, 'COLLECTIONS']
     for (const endMs = performance.now() + patienceMs; performance.now() < endMs; await sleep(pauseMs)) {
       const { owners } = this
-      const atEach = <T>(work: (wire: Wire) => Promise<T>) => Promise.all(owners.map(({ id }) => this.use(() => id, work)))
+      const atEach = <T>(work: (wire: Wire) => Promise<T>) =>
+        Promise.all(owners.map(({ id }) => this.use(() => id, work)))
       const page = mergedPage(parts, await atEach((wire) => wire.request(shareOf(parts, owners.length))))
       if (page !== undefined) return page
       await atEach((wire) => this.#learnFrom(wire))

@@ -18,10 +18,12 @@ function atEachShard<Result>(flags: ClientFlags, work: (wire: Wire) => Promise<R
   return withRouter<Outcome<Result>[]>(flags, async (wire, router) => {
     if (router === undefined) return [{ result: await work(wire) }]
     const outcomes = router.shards.map(({ id, name }) =>
-      router.use(() => id, work).then(
-        (result) => ({ name, result }),
-        (error: unknown) => (isExit(error) ? { name, error } : Promise.reject(error))
-      )
+      router
+        .use(() => id, work)
+        .then(
+          (result) => ({ name, result }),
+          (error: unknown) => (isExit(error) ? { name, error } : Promise.reject(error))
+        )
     )
     return Promise.all(outcomes)
   })
@@ -46,7 +48,10 @@ export async function changeEverywhere(
     return { isChanged: outcomes.some(({ result }) => result), fields: shards.length === 0 ? {} : { shards } }
   if (flags.json) printJson({ ok: false, shards })
   const names = failed.map(({ name }) => name).join(', ')
-  throw exit(failed[0]?.error?.exitCode ?? exitCodes.failed, `The change has failed in ${names}. Remove the cause, and run the same command again.`)
+  throw exit(
+    failed[0]?.error?.exitCode ?? exitCodes.failed,
+    `The change has failed in ${names}. Remove the cause, and run the same command again.`
+  )
 }
 
 /** Prints the items of the server, or of all shards. An item that some shards lack names those that have it. */
@@ -62,7 +67,8 @@ export async function listEverywhere<Item extends { readonly name: string }>(
       say(`${name}: ${error.message}`)
       process.exitCode = error.exitCode
     }
-    for (const item of result) holders.set(lineOf(item), { item, names: [...(holders.get(lineOf(item))?.names ?? []), name] })
+    for (const item of result)
+      holders.set(lineOf(item), { item, names: [...(holders.get(lineOf(item))?.names ?? []), name] })
   }
   const answeredCount = outcomes.filter(({ error }) => error === undefined).length
   const items = [...holders.values()]

@@ -68,6 +68,12 @@ export class Directory {
     return (this.map && shardOf(this.map, id)?.name) ?? id
   }
 
+  /** Names the shard in an error. */
+  explained(id: string, cause: ClientError): ClientError {
+    const { code, message, reply } = cause
+    return new ClientError(code, `Shard ${this.nameOf(id)}: ${message}`, { cause, ...(reply && { reply }) })
+  }
+
   /** Requests without a slot go to the shard that the client has connected to, for as long as that can be reached. */
   ownerOf(slot: number): Group | undefined {
     if (slot !== noSlot) return this.groupOf(rangeOf(this.map?.ranges ?? [], slot)?.shardId)

@@ -248,8 +248,7 @@ export class Shards {
       const cause = caught as ClientError
       limits.obstacle = cause
       if (this.#isPassing(cause)) return undefined
-      const { code, message, reply } = cause
-      throw new ClientError(code, `Shard ${this.directory.nameOf(id)}: ${message}`, { cause, ...(reply && { reply }) })
+      throw this.directory.explained(id, cause)
     }
   }
 

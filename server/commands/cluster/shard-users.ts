@@ -30,7 +30,8 @@ const setUsers: Command = {
   serve: async ({ server: { users, cluster } }, args) => {
     if (cluster === undefined) return notShardable
     const all = usersIn(argument(args, 0).toString())
-    const fault = all === undefined ? 'SETUSERS takes the reply of GETUSERS' : await users.replace(all, cluster.view.version)
+    const fault =
+      all === undefined ? 'SETUSERS takes the reply of GETUSERS' : await users.replace(all, cluster.view.version)
     return fault === undefined ? ok : errorReply(fault)
   }
 }

@@ -2,9 +2,9 @@
 
 import { missing, textValue } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
-import { shardUsers } from './shard-users.ts'
 import { container } from '../base/container.ts'
 import { shardChanges } from './shard-changes.ts'
+import { shardUsers } from './shard-users.ts'
 
 const map: Command = {
   name: 'VARVE.SHARDS MAP',

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { withShards } from '../../../server/cli/copies/connections.ts'
+import { withShards } from '../../../server/cli/support/shards.ts'
 import { datasetOfServer } from '../../../server/cli/export/dataset.ts'
 import { withDatasetOfShards } from '../../../server/cli/export/shards.ts'
 import { ShardsTarget } from '../../../server/cli/import/targets/shards.ts'

@@ -3,10 +3,10 @@ import { endpointText } from '../../net/addresses.ts'
 import { fieldsOf } from '../../topology/peer-calls.ts'
 import type { Shard, ShardMap, ShardMember } from '../../topology/shards/map.ts'
 import { parseMap } from '../../topology/shards/map-parser.ts'
-import { type ClientFlags, targetOf, withTarget } from '../support/address.ts'
-import { connectionExit, type Exit, exit, exitCodes } from '../support/exit.ts'
-import { textIn } from '../support/replies.ts'
-import { isReplyError, type Target, Wire } from '../support/wire.ts'
+import { type ClientFlags, targetOf, withTarget } from './address.ts'
+import { connectionExit, type Exit, exit, exitCodes } from './exit.ts'
+import { textIn } from './replies.ts'
+import { isReplyError, type Target, Wire } from './wire.ts'
 
 export interface ShardWire {
   readonly shard: Shard
@@ -28,7 +28,7 @@ export async function mapAt(wire: Wire): Promise<{ ownId: string; map: ShardMap 
 }
 
 /** Connects to the last known leader, or else to any member. */
-async function connectTo(shard: Shard, server: Target): Promise<ShardWire> {
+export async function connectTo(shard: Shard, server: Target): Promise<ShardWire> {
   const rankOf = ({ id, isOnline }: ShardMember): number => (id === shard.leaderId ? 0 : isOnline ? 1 : 2)
   let fault: Exit | undefined
   for (const { host, port } of shard.members.toSorted((a, b) => rankOf(a) - rankOf(b))) {

@@ -1,0 +1,67 @@
+// ChangePages: asks one group for pages of changes (CHANGES), on a connection of its own because the server holds the request
+// until there is a change.
+import { onAbort } from '../../lib/base/abort.ts'
+import { encodeToken, type ResumePoint } from '../../lib/base/resume-token.ts'
+import type { ReplyValue } from '../protocol/resp-replies.ts'
+import { encodeRequest, type RequestPart } from '../protocol/resp-requests.ts'
+import { type ClientError, isTransient } from './errors.ts'
+import type { Settings } from './options.ts'
+import { Pool } from './pool.ts'
+
+export interface FeedRequest {
+  readonly range: readonly RequestPart[]
+  /** The words of CHANGES that a server of version 0.2.0 refuses. */
+  readonly newerWords: readonly RequestPart[]
+  readonly follows: boolean
+  /** Ends the feed, and closes its connections. */
+  readonly signal: AbortSignal
+}
+
+/** How long a server holds a request. A server that stops waits for its reply. */
+const blockMsMax = 500
+
+export class ChangePages {
+  readonly #settings: Settings
+  readonly #request: FeedRequest
+  #pool: Pool | undefined
+
+  constructor(settings: Settings, request: FeedRequest) {
+    this.#settings = { ...settings, poolSize: 1 }
+    this.#request = request
+    onAbort(request.signal, () => this.close())
+  }
+
+  /** Without a point, it reads from the oldest change that is kept. */
+  async read(point: ResumePoint | undefined): Promise<ReplyValue> {
+    const { signal, range, newerWords, follows } = this.#request
+    const { timeoutMs, silenceMs, targets, environment } = this.#settings
+    const block = follows ? ['BLOCK', Math.ceil(Math.min(blockMsMax, timeoutMs / 4, silenceMs / 4))] : []
+    const request = (since: RequestPart | undefined, ...more: RequestPart[]) =>
+      encodeRequest(['CHANGES', 'SINCE', since ?? 'START', ...range, ...block, ...more])
+    const endMs = environment.nowMs() + timeoutMs
+    for (let refusals = 0, knowsTokens = true; ; ) {
+      signal.throwIfAborted()
+      this.#pool ??= Pool.forReads(this.#settings)
+      try {
+        const leftMs = Math.max(1, Math.ceil(endMs - environment.nowMs()))
+        const bytes = knowsTokens ? request(point && encodeToken(point), ...newerWords) : request(point?.sequence)
+        return await this.#pool.submit(bytes, true, { signal, timeoutMs: leftMs })
+      } catch (caught) {
+        const error = caught as ClientError
+        if (error.reply === 'CROSSSLOT') throw error
+        // A server of version 0.2.0 refuses the syntax. It is asked again with the sequence.
+        knowsTokens = !(knowsTokens && error.reply === 'ERR' && /syntax error|SINCE takes/.test(error.message))
+        if (!knowsTokens) continue
+        const isPassing = error.code === 'UNREACHABLE' || isTransient(error)
+        // Another member may have a longer history, or a later version of varve.
+        const asksOthers = !isPassing && error.reply !== undefined && ++refusals < targets.length
+        if (!(isPassing || asksOthers) || environment.nowMs() >= endMs) throw error
+        this.#pool.tryNextMember()
+      }
+    }
+  }
+
+  close(): void {
+    void this.#pool?.close()
+  }
+}
