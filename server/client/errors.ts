@@ -69,7 +69,8 @@ export const busy = (queueBytesMax: number): ClientError =>
   new ClientError('BUSY', `Over ${queueBytesMax} bytes wait to be sent: await some calls before you make more.`)
 
 /** Whether a shard has refused a request because it does not serve the slot at present. @internal */
-export const isRedirect = ({ reply }: ClientError): boolean => reply === 'MOVED' || reply === 'TRYAGAIN'
+export const isRedirect = ({ reply, message }: ClientError): boolean =>
+  reply === 'MOVED' || reply === 'TRYAGAIN' || (reply === 'CLUSTERDOWN' && message === 'Hash slot not served')
 
 /** Converts the refusal of a call for strings, one of whose keys holds a collection. Other errors stay. @internal */
 export function forStrings(error: unknown, keys: readonly (string | Uint8Array)[]): unknown {

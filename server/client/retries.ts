@@ -7,7 +7,7 @@
 import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
 import type { Call } from './call.ts'
 import { targetOf } from './endpoints.ts'
-import { ClientError, errorOfReply, isTransient, outcomeUnknown } from './errors.ts'
+import { ClientError, errorOfReply, isRedirect, isTransient, outcomeUnknown } from './errors.ts'
 import { followsLeader, type Settings } from './options.ts'
 import { lacksSession, type Sessions } from './sessions.ts'
 
@@ -59,7 +59,7 @@ export class Retries {
   answered(call: Call, reply: ReplyValue, move: Move, isSharded: boolean): void {
     if (reply instanceof ReplyError) {
       const error = errorOfReply(reply)
-      if (isSharded && this.#isForOtherShard(reply, call)) call.reject(error)
+      if (isSharded && isRedirect(error) && this.#isForOtherShard(reply, call)) call.reject(error)
       else if (!this.#isRepeatedAfter(reply, error, call, move)) call.reject(error)
       else if (call.state === 'sent') {
         call.refusal = error
@@ -72,7 +72,7 @@ export class Retries {
   /** A session names another shard only as the stored reply of a write, which no earlier attempt can then execute. */
   #isForOtherShard(reply: ReplyError, call: Call): boolean {
     // The request that opens a session has no order, and no slot.
-    if (reply.code !== 'MOVED' || call.session !== undefined || call.order === 0) return false
+    if (call.session !== undefined || call.order === 0) return false
     const named = targetOf(leaderIn(reply) ?? '', undefined)
     return named === undefined || this.#settings.shard?.has(named) !== true
   }
@@ -80,7 +80,6 @@ export class Retries {
   #isRepeatedAfter(reply: ReplyError, error: ClientError, call: Call, move: Move): boolean {
     const { targets, environment } = this.#settings
     if (call.session !== undefined && reply.code === 'OUTOFORDER') return true
-    if (reply.code === 'TRYAGAIN') return call.isInDoubt
     if (call.session !== undefined && lacksSession(reply)) {
       // A follower of an earlier release does not know the command, but its leader may.
       const asksOthers = call.isInDoubt && reply.code === 'ERR' && ++call.strangers < targets.length

@@ -32,9 +32,10 @@ import { arrayReply, errorReply, type Reply, sizeOf, valueReply } from '../proto
 import type { UsedSlots } from '../services/cross-slots.ts'
 import type { Executed, ObservedKeyspace } from '../services/observers.ts'
 import { examinedBy, ownedPart } from '../store/owned-keys.ts'
-import { ownershipIn } from '../store/shard-state.ts'
+import { ownershipIn, putMarker } from '../store/shard-state.ts'
 import { type Entry, type Key, type Range, StoreError } from '../store/store.ts'
 import { isLongChunked, WholeStrings } from '../store/whole-strings.ts'
+import { slotsIn } from '../topology/shards/map.ts'
 import type { Ownership } from '../topology/shards/ownership.ts'
 import { slotOf } from '../topology/slots.ts'
 import { CommandCollections } from './collections.ts'
@@ -442,6 +443,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       (range.gte?.length ?? 0) + (range.lt?.length ?? 0)
     )
     abortMove(this.workspace, 'A client deleted a range of keys or a database.')
+    if (this.ownership) putMarker(this.workspace, { type: 'slotsOwned', slots: slotsIn(this.ownership.record.owned) })
     this.workspace.deleteRange(this.database, range)
   }
 

@@ -76,6 +76,7 @@ export type ErrorCode =
   | 'READONLY'
   | 'MISCONF'
   | 'MOVED'
+  | 'NOEPOCH'
   | 'TRYAGAIN'
   | 'CROSSSLOT'
   | 'REDIRECT'

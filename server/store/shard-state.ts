@@ -8,6 +8,7 @@ import { putFlags, type Source } from '../../lib/base/source.ts'
 import type { Spans } from '../../lib/base/spans.ts'
 import { Workspace } from '../../lib/write/workspace.ts'
 import type { Write } from '../../lib/write/write-set.ts'
+import { type MoveMarker, moveMarkerKey } from '../topology/shards/moves.ts'
 import { Ownership } from '../topology/shards/ownership.ts'
 import { parseRecord, type ShardRecord, shardRecordKey } from '../topology/shards/record.ts'
 import { type BasicStore, type DecisionView, type ShardState, systemDatabase } from './store.ts'
@@ -53,6 +54,12 @@ export function writeRecord(workspace: Workspace, record: ShardRecord | undefine
     const value = Buffer.from(JSON.stringify(parseRecord(record)))
     workspace.put(systemDatabase, recordKey, value, undefined, putFlags.shrinking)
   }
+}
+
+/** A full disk accepts it, so that slots can leave a full shard. */
+export function putMarker(workspace: Workspace, marker: MoveMarker): void {
+  const value = Buffer.from(JSON.stringify(marker))
+  workspace.put(systemDatabase, Buffer.from(moveMarkerKey), value, undefined, putFlags.shrinking)
 }
 
 export function checkServed(puts: Spans, ownership: Ownership | undefined): void {

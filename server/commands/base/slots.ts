@@ -1,16 +1,30 @@
 // What a shard answers to requests for slots that it does not serve. The words are those of Redis Cluster, because clients
 // compare them.
-import { errorReply, type Reply } from '../../protocol/reply.ts'
+import { errorReply, type Reply, textValue } from '../../protocol/reply.ts'
 import type { Key } from '../../store/store.ts'
-import { rangeOf, shardOf } from '../../topology/shards/map.ts'
+import { rangeOf, shardOf, slotsIn } from '../../topology/shards/map.ts'
 import type { Ownership } from '../../topology/shards/ownership.ts'
-import { commonSlotOf } from '../../topology/slots.ts'
+import { allSlots, sizeOf, slotsText } from '../../topology/shards/slot-set.ts'
+import { commonSlotOf, slotCount } from '../../topology/slots.ts'
 import { endpointOf } from '../../topology/view.ts'
 import type { Caller } from './caller.ts'
 
 export const crossSlot = errorReply("Keys in request don't hash to the same slot", 'CROSSSLOT')
 export const tryAgain = errorReply('Slots are being handed over to another shard. Send the request again.', 'TRYAGAIN')
 const noOwner = errorReply('Hash slot not served', 'CLUSTERDOWN')
+
+/** Refuses a request whose client would take this shard's part of a range for the whole. */
+export const onlyWith = (word: string): Reply =>
+  errorReply(
+    `This shard has only a part of the range. Upgrade varve/client, or send the request to each shard with ${word}.`,
+    'CROSSSLOT'
+  )
+
+export const lacksSlots = (ownership: Ownership | undefined): boolean =>
+  ownership !== undefined && sizeOf(slotsIn(ownership.record.owned)) < slotCount
+
+export const slotsReply = (ownership: Ownership | undefined): Reply =>
+  textValue(slotsText(ownership === undefined ? allSlots : slotsIn(ownership.record.owned)))
 
 /** Ends an attempt, which has to be repeated through `pastFence`. */
 export const fenced = new Error('The request needs a fenced slot.')

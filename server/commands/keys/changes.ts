@@ -14,6 +14,7 @@ import { slotsText } from '../../topology/shards/slot-set.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { wholeNumberOf } from '../base/number.ts'
+import { onlyWith } from '../base/slots.ts'
 import { rangeOf } from './range.ts'
 import { rangeOfPrefix } from './scan.ts'
 
@@ -62,6 +63,7 @@ async function run(caller: Caller, options: Options): Promise<Reply> {
   const log = caller.server.store.changeLog
   const now = await log.now()
   const page = await nextPage(log, now, caller, options)
+  if (!options.withMoves && caller.server.store.shard?.ownership !== undefined) return onlyWith('WITHMOVES')
   const tokenOf = (sequence: number): Reply[] =>
     options.withTokens ? [valueReply(Buffer.from(log.tokenAt(sequence)))] : []
   const items = page.changes.map((change) => arrayReply([...fieldsOf(change, options), ...tokenOf(change.sequence)]))
@@ -104,8 +106,10 @@ function fieldsOf(change: ChangePage['changes'][number], { withCollections }: Op
 
 function markerFieldsOf(marker: MoveMarker, sequence: number, timeMs: number): Reply[] {
   const items: Reply[] = [{ kind: 'simple', text: marker.type }, integerReply(sequence), integerReply(timeMs)]
+  if (marker.type === 'slotsOwned') return [...items, valueReply(Buffer.from(slotsText(marker.slots)))]
   for (const text of [marker.moveId, slotsText(marker.slots), marker.shardId]) items.push(valueReply(Buffer.from(text)))
-  if (marker.type === 'slotsIn') items.push(integerReply(marker.sourceSequence))
+  if (marker.type === 'slotsIn')
+    items.push(integerReply(marker.sourceSequence), valueReply(Buffer.from(marker.targetId)))
   return items
 }
 

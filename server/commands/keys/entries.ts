@@ -20,13 +20,14 @@ export const entries: Command = {
     const { nowMs } = db
     const items = db.array(1 + keys.length)
     items.add(integerReply(nowMs))
-    yield* eachKey(db, keys, (key) => items.add(entryReply(db.read(key))))
+    yield* eachKey(db, keys, (key) => items.add(entryReply(db.read(key), db.ownership?.epochOf(key))))
     return items.end()
   }
 }
 
-function entryReply(entry: Entry | undefined): Reply {
+function entryReply(entry: Entry | undefined, epoch: number | undefined): Reply {
   if (entry === undefined) return missingArray
   const { value, sequence, expiresAt } = entry
-  return arrayReply([valueReply(value), integerReply(sequence), integerReply(expiresAt ?? -1)])
+  const items = [valueReply(value), integerReply(sequence), integerReply(expiresAt ?? -1)]
+  return arrayReply(epoch === undefined ? items : [...items, integerReply(epoch)])
 }

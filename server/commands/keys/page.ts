@@ -15,7 +15,8 @@
 //
 // Pages are small whatever the size of the range. A client continues from the last key of the previous page. With PIN,
 // the connection keeps the snapshot of this page, and pages with PINNED read the same one. Other pages show the moment
-// at which they are read. A shard shows the slots that it owned at that moment.
+// at which they are read. A shard shows the slots that it owned at that moment. WITHSLOTS adds them as the last item;
+// without it, PIN or PINNED, a shard that lacks some slots refuses.
 
 import type { Pair, Steps } from '../../../lib/base/source.ts'
 import { collectionOf } from '../../../lib/collections/any.ts'
@@ -47,7 +48,7 @@ import { syntaxError } from '../base/expiry.ts'
 import { wrongType } from '../base/keyspace.ts'
 import { smallNumberOf, wholeNumberOf } from '../base/number.ts'
 import { invalidCursor } from '../base/scan-options.ts'
-import { checkAllSlots, pastFence, redirectTo } from '../base/slots.ts'
+import { checkAllSlots, lacksSlots, onlyWith, pastFence, redirectTo, slotsReply } from '../base/slots.ts'
 import { rangeOf } from './range.ts'
 
 const entriesMax = 1_000
@@ -59,6 +60,7 @@ interface Options extends PageLimits {
   readonly times: boolean
   readonly collections: boolean
   readonly isEncoded: boolean
+  readonly withSlots: boolean
   /** Whether the page takes a snapshot for the connection, reads that of the connection, or has its own. */
   readonly snapshot: 'taken' | 'kept' | 'own'
 }
@@ -70,7 +72,7 @@ export const page: Command = {
   rangesIn: (args) => [rangeOf(argument(args, 0), argument(args, 1))],
   group: 'varve',
   summary: 'Some entries of a range, in order, and whether there may be more.',
-  usage: 'from to [REV] [KEYS | TIMES | RDB] [COLLECTIONS] [PIN | PINNED] [COUNT entries] [BYTES bytes]',
+  usage: 'from to [REV] [KEYS | TIMES | RDB] [COLLECTIONS] [PIN | PINNED] [COUNT entries] [BYTES bytes] [WITHSLOTS]',
   serve: (caller, args) => {
     const options = optionsOf(args)
     if ('kind' in options) return options
@@ -82,7 +84,9 @@ export const page: Command = {
       const ownership = await pinned.ownership()
       // An export has to be possible while the target of a fenced move is down.
       if (snapshot === 'own' || ownership?.isFenced !== true) checkAllSlots(ownership)
-      return pinned.run((store) => pageReply(store, entries, options), database)
+      if (snapshot === 'own' && !options.withSlots && lacksSlots(ownership)) return onlyWith('WITHSLOTS')
+      const items = await pinned.run((store) => pageItems(store, entries, options), database)
+      return arrayReply(options.withSlots ? [...items, slotsReply(ownership)] : items)
     }
     return pastFence(caller, () => withSnapshot(caller, snapshot, read))
   }
@@ -184,7 +188,7 @@ async function withSnapshot(
   return reply ?? errorReply('this connection has no snapshot: begin again with PIN')
 }
 
-function* pageReply(store: SnapshotStore, entries: readonly Pair[], options: Options): Steps<Reply> {
+function* pageItems(store: SnapshotStore, entries: readonly Pair[], options: Options): Steps<Reply[]> {
   const { values, times, isEncoded, ...limits } = options
   const items: Reply[] = []
   let bytes = 0
@@ -214,7 +218,7 @@ function* pageReply(store: SnapshotStore, entries: readonly Pair[], options: Opt
     if (store.isSliceOver) yield
   }
   const isFull = entries.length >= limits.entriesMax || (entries.length > 0 && bytes >= limits.bytesMax)
-  return arrayReply([integerReply(isFull ? 1 : 0), ...items])
+  return [integerReply(isFull ? 1 : 0), ...items]
 }
 
 function optionsOf(args: Arguments): Options | Reply {
@@ -223,6 +227,7 @@ function optionsOf(args: Arguments): Options | Reply {
   let times = false
   let collections = false
   let isEncoded = false
+  let withSlots = false
   let snapshot: Options['snapshot'] = 'own'
   const limits = { entriesMax, bytesMax }
   for (let i = 2; i < args.length; i++) {
@@ -232,6 +237,7 @@ function optionsOf(args: Arguments): Options | Reply {
     else if (word === 'TIMES' && values) times = true
     else if (word === 'RDB' && values) isEncoded = times = true
     else if (word === 'COLLECTIONS') collections = true
+    else if (word === 'WITHSLOTS') withSlots = true
     else if (word === 'PIN') snapshot = 'taken'
     else if (word === 'PINNED') snapshot = 'kept'
     else if ((word === 'COUNT' || word === 'BYTES') && i + 1 < args.length) {
@@ -241,5 +247,5 @@ function optionsOf(args: Arguments): Options | Reply {
       limits[limit] = number < limits[limit] ? Number(number) : limits[limit]
     } else return syntaxError
   }
-  return { reverse, values, times, collections, isEncoded, snapshot, ...limits }
+  return { reverse, values, times, collections, isEncoded, withSlots, snapshot, ...limits }
 }

@@ -1,7 +1,8 @@
 // APPLY: executes several writes atomically if all checks hold. It exposes the engine's atomic primitive; Redis has no
 // such command.
 //
-//   APPLY [SYNC] { IF key sequence | IFVALUE key value | IFEXISTS key }
+//   APPLY [SYNC] [EPOCH epoch] [WITHSLOTS]
+//                { IF key sequence | IFVALUE key value | IFEXISTS key }
 //                { PUT key value | PUTPX key value ms | PUTPXAT key value time | DEL key | DELRANGE from to |
 //                  TOUCHPX key ms | TOUCHPXAT key time | PERSIST key }
 //
@@ -11,6 +12,8 @@
 // 2. DELRANGE removes keys from `from` (inclusive) to `to` (exclusive); an empty `to` is the end of all keys.
 // 3. TOUCHPX, TOUCHPXAT and PERSIST change only the expiry of a key of any type, and do nothing if it is missing.
 // 4. With SYNC the reply comes after the writes are on disk.
+// 5. Each shard has its own sequences, so there a sequence above 0 needs the EPOCH that ENTRIES has returned with it.
+// 6. A shard that lacks some slots takes DELRANGE only with WITHSLOTS. The reply is then the slots that it owns.
 
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, missing, ok, type Reply } from '../../protocol/reply.ts'
@@ -19,6 +22,7 @@ import type { Command } from '../base/command.ts'
 import { expireAt, setExpiring } from '../base/expiry.ts'
 import type { Keyspace } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
+import { lacksSlots, onlyWith, slotsReply } from '../base/slots.ts'
 import { delrange, rangeOf } from '../keys/range.ts'
 
 type Check =
@@ -33,6 +37,8 @@ type ApplyOperation =
 
 interface Parsed {
   readonly sync: boolean
+  readonly epoch: number | undefined
+  readonly withSlots: boolean
   readonly checks: readonly Check[]
   readonly operations: readonly ApplyOperation[]
 }
@@ -49,8 +55,15 @@ const argumentsOf: Readonly<Record<string, number>> = {
   DELRANGE: 2,
   TOUCHPX: 2,
   TOUCHPXAT: 2,
-  PERSIST: 1
+  PERSIST: 1,
+  EPOCH: 1,
+  WITHSLOTS: 0
 }
+
+const noEpoch = errorReply(
+  'In a sharded cluster, a condition needs the sequence and the epoch of the entry: { sequence, epoch } in varve/client, EPOCH in APPLY.',
+  'NOEPOCH'
+)
 
 export const apply: Command = {
   name: 'APPLY',
@@ -77,7 +90,7 @@ export const apply: Command = {
   group: 'varve',
   summary: 'Checks entries and writes, all at once or not at all.',
   usage:
-    '[SYNC] [IF key sequence | IFVALUE key value | IFEXISTS key ...] ' +
+    '[SYNC] [EPOCH epoch] [WITHSLOTS] [IF key sequence | IFVALUE key value | IFEXISTS key ...] ' +
     '[PUT key value | PUTPX key value milliseconds | PUTPXAT key value time | DEL key | DELRANGE from to | ' +
     'TOUCHPX key milliseconds | TOUCHPXAT key time | PERSIST key ...]',
   needsSync: (args) => {
@@ -87,13 +100,23 @@ export const apply: Command = {
   *run(db, args) {
     const parsed = parse(args)
     if ('kind' in parsed) return parsed
+    const { ownership } = db
+    const refusal = ownership === undefined && parsed.epoch === undefined ? undefined : shardRefusal(parsed, db)
+    if (refusal !== undefined) return refusal
     if (!parsed.checks.every((check) => holds(check, db))) return missing
     for (const operation of parsed.operations) {
       if (db.isSliceOver) yield
       perform(operation, db)
     }
-    return ok
+    return parsed.withSlots ? slotsReply(ownership) : ok
   }
+}
+
+function shardRefusal(parsed: Parsed, { ownership }: Keyspace): Reply | undefined {
+  if (!parsed.withSlots && rangesOf(parsed).length > 0 && lacksSlots(ownership)) return onlyWith('WITHSLOTS')
+  const check = parsed.checks.find((each) => each.value === undefined && each.sequence !== 'any' && each.sequence > 0)
+  if (check === undefined || ownership?.epochOf(check.key) === parsed.epoch) return undefined
+  return parsed.epoch === undefined ? noEpoch : missing
 }
 
 function holds(check: Check, db: Keyspace): boolean {
@@ -117,6 +140,8 @@ function perform(operation: ApplyOperation, db: Keyspace): void {
 
 function parse(args: Arguments): Parsed | Reply {
   let sync = false
+  let withSlots = false
+  let epoch: number | undefined
   const checks: Check[] = []
   const operations: ApplyOperation[] = []
   for (let at = 0; at < args.length; ) {
@@ -127,7 +152,11 @@ function parse(args: Arguments): Parsed | Reply {
     const part = args.slice(at, at + count)
     at += count
     if (word === 'SYNC') sync = true
-    else if (word.startsWith('IF')) {
+    else if (word === 'WITHSLOTS') withSlots = true
+    else if (word === 'EPOCH') {
+      epoch = numberOf(argument(part, 0), 0)
+      if (epoch === undefined) return errorReply('an epoch is a whole number')
+    } else if (word.startsWith('IF')) {
       if (operations.length > 0) return errorReply(`${word} stands before what is written`)
       const check = checkOf(word, part)
       if ('kind' in check) return check
@@ -138,7 +167,7 @@ function parse(args: Arguments): Parsed | Reply {
       operations.push(operation)
     }
   }
-  return { sync, checks, operations }
+  return { sync, epoch, withSlots, checks, operations }
 }
 
 function checkOf(word: string, part: Arguments): Check | Reply {

@@ -1,11 +1,10 @@
 // What the parts of a move work with. They have no sockets, time or randomness of their own.
-import { type PageLimits, putFlags } from '../../../lib/base/source.ts'
+import type { PageLimits } from '../../../lib/base/source.ts'
 import type { ClusterMember } from '../../cluster/member/member.ts'
 import type { Log } from '../../logging/log.ts'
 import type { Clock } from '../../net/clock.ts'
-import { type DecisionView, systemDatabase } from '../../store/store.ts'
+import type { DecisionView } from '../../store/store.ts'
 import type { ShardCalls } from '../../topology/shards/calls.ts'
-import { type MoveMarker, moveMarkerKey } from '../../topology/shards/moves.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
 
 export interface MovesContext {
@@ -43,10 +42,4 @@ export async function decideOnRecord<Result>(
     return decided.next ?? record
   })
   return decided?.result as Result
-}
-
-/** A full disk accepts it, so that slots can leave a full shard. */
-export function putMarker({ workspace }: DecisionView, marker: MoveMarker): void {
-  const value = Buffer.from(JSON.stringify(marker))
-  workspace.put(systemDatabase, Buffer.from(moveMarkerKey), value, undefined, putFlags.shrinking)
 }

@@ -1,14 +1,16 @@
 // MoveSource: the leader of the source sends one piece at a time, commits the fence, and records what the target decides.
 // It always continues at the position of the target's last answer.
+
 import { noop } from '../../../lib/base/empty.ts'
 import { allParts } from '../../../lib/collections/parts.ts'
+import { putMarker } from '../../store/shard-state.ts'
 import type { Fields } from '../../topology/peer-calls.ts'
 import { slotsIn } from '../../topology/shards/map.ts'
 import { abortedIn, completedIn } from '../../topology/shards/move-steps.ts'
 import type { Move } from '../../topology/shards/moves.ts'
 import { sizeOf } from '../../topology/shards/slot-set.ts'
 import { Brake } from './brake.ts'
-import { decideOnRecord, type MovesContext, putMarker, skewMsMax, skewReason } from './context.ts'
+import { decideOnRecord, type MovesContext, skewMsMax, skewReason } from './context.ts'
 import type { Duty } from './duty.ts'
 import {
   type Answer,
@@ -112,7 +114,7 @@ export class MoveSource {
     return this.#duty.change((record, move, view) => {
       if (move.step !== 'copying') return record
       if (this.#lagOf(position) > this.#duty.pieceLimits.entriesMax && ++this.#delays <= delaysMax) return record
-      putMarker(view, { type: 'slotsOut', moveId: move.id, slots: move.slots, shardId: move.targetId })
+      putMarker(view.workspace, { type: 'slotsOut', moveId: move.id, slots: move.slots, shardId: move.targetId })
       return { ...record, move: { ...move, step: 'fenced' } }
     })
   }

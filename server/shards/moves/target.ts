@@ -1,6 +1,8 @@
 // MoveTarget: the leader of the target stores the pieces in their order, and decides the outcome of a fenced move.
+
 import { noBytes } from '../../../lib/base/empty.ts'
 import { VarveError } from '../../../lib/index.ts'
+import { putMarker } from '../../store/shard-state.ts'
 import { type DecisionView, systemDatabase } from '../../store/store.ts'
 import { countOf, type Fields, fieldsOf } from '../../topology/peer-calls.ts'
 import type { ShardMessage } from '../../topology/shards/calls.ts'
@@ -9,7 +11,7 @@ import { abortedIn, completedIn } from '../../topology/shards/move-steps.ts'
 import type { Move } from '../../topology/shards/moves.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
 import { intersectionOf } from '../../topology/shards/slot-set.ts'
-import { type Decided, decideOnRecord, type MovesContext, putMarker, skewMsMax, skewReason } from './context.ts'
+import { type Decided, decideOnRecord, type MovesContext, skewMsMax, skewReason } from './context.ts'
 import type { Duty } from './duty.ts'
 import {
   type Answer,
@@ -125,7 +127,14 @@ export class MoveTarget {
     if (waitMs > 0) return { result: { ...answerOf(received, view), waitMs } }
     const { id, slots, sourceId } = record.move
     view.workspace.del(systemDatabase, receivedKey)
-    putMarker(view, { type: 'slotsIn', moveId: id, slots, shardId: sourceId, sourceSequence: fence.sequence })
+    putMarker(view.workspace, {
+      type: 'slotsIn',
+      moveId: id,
+      slots,
+      shardId: sourceId,
+      targetId: move.targetId,
+      sourceSequence: fence.sequence
+    })
     return { result: { state: 'done' }, next: completedIn(record, record.move, view.nowMs) }
   }
 

@@ -50,7 +50,7 @@ export interface MoveControl {
 export const moveMarkerKey = 'move:marker'
 
 /** Tells the readers of change feeds where the changes of slots end in one shard, and go on in another. */
-export type MoveMarker = {
+type Handover = {
   readonly moveId: string
   readonly slots: Slots
   /** The other shard. */
@@ -58,5 +58,8 @@ export type MoveMarker = {
 } & (
   | { readonly type: 'slotsOut' }
   /** The feed of the source has all earlier changes of the slots up to `sourceSequence`. */
-  | { readonly type: 'slotsIn'; readonly sourceSequence: number }
+  | { readonly type: 'slotsIn'; readonly sourceSequence: number; readonly targetId: string }
 )
+
+/** `slotsOwned` precedes each deleted range, which concerns only these slots. */
+export type MoveMarker = Handover | { readonly type: 'slotsOwned'; readonly slots: Slots }

@@ -375,7 +375,8 @@ test('feeds and subscribers get markers and each expiry once, but no moved entry
   await shards.members.pass(2 * 40)
   release()
   await moved
-  const [, sourceSequence] = /\*1 \*7 \+slotsIn :\d+ :\d+ \$5 move1 \$6 0-8191 \$1 a :(\d+)$/.exec(await waiting) ?? []
+  const [, sourceSequence] =
+    /\*1 \*8 \+slotsIn :\d+ :\d+ \$5 move1 \$6 0-8191 \$1 a :(\d+) \$1 b$/.exec(await waiting) ?? []
   await shards.members.pass(5 * 40)
   const changes = async (ask: Ask, from: unknown) => (await ask(`CHANGES SINCE ${from}`)).match(/\+\w+|\{b\}\d+/g)
   expect(await changes(a, `${since} WITHMOVES`)).toEqual(['+expire', '{b}0', '+slotsOut'])

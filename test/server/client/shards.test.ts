@@ -1,0 +1,223 @@
+// varve/client against whole servers that form a sharded cluster.
+import { connect as dial } from 'node:net'
+import { expect, test } from 'vitest'
+import { realEnvironment } from '../../../server/client/environment.ts'
+import { type Change, type ChangeFeed, Client, type ClientOptions } from '../../../server/client/index.ts'
+import type { Slots } from '../../../server/topology/shards/slot-set.ts'
+import { atEnd } from '../../support/cleanup.ts'
+import { ServedShards, until } from '../shards/support/served-shards.ts'
+
+/** The tag {b} is in the low half, and {a} in the high one. */
+const low: Slots = [[0, 8191]]
+const high: Slots = [[8192, 16_383]]
+const keysOf = (count: number): string[] => Array.from({ length: count }, (_, i) => `k${String(i).padStart(4, '0')}`)
+
+async function connect({ port }: { port: number }, options: ClientOptions = {}): Promise<Client> {
+  const client = await Client.connect({ ...(options.addresses ? {} : { port }), ...options })
+  atEnd(() => client.close())
+  return client
+}
+
+async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+  const found: Item[] = []
+  for await (const item of items) found.push(item)
+  return found
+}
+
+async function halves(sizes = { a: 1, b: 1 }): Promise<ServedShards> {
+  const site = await ServedShards.start(sizes)
+  await site.move('a', 'b', low)
+  return site
+}
+
+async function during(work: Promise<unknown>, ...loops: (() => Promise<unknown>)[]): Promise<void> {
+  let isDone = false
+  const repeat = async (loop: () => Promise<unknown>) => {
+    while (!isDone) await loop()
+    await loop()
+  }
+  await Promise.all([work.finally(() => (isDone = true)), ...loops.map(repeat)])
+}
+
+const shown = (change: Change | undefined): string => (change?.type === 'put' ? change.value : String(change?.type))
+
+async function next(feed: ChangeFeed, count: number): Promise<string[]> {
+  const found: string[] = []
+  while (found.length < count) found.push(shown(await feed.next()))
+  return found
+}
+
+test('each kind of call notices that the cluster has become sharded', async () => {
+  const site = await ServedShards.unsharded({ a: 1, b: 1 })
+  const keys = keysOf(40)
+  const calls: [(client: Client) => Promise<unknown>, unknown][] = [
+    [(client) => client.getMany(keys), keys],
+    [(client) => all(client.keys({ prefix: 'k' })), keys],
+    [
+      (client) => Promise.all([client.put('{b}', '1'), client.increment('{b}'), client.get('{b}')]),
+      [undefined, 2, '2']
+    ],
+    [async (client) => (await all(client.changes({ prefix: 'k', since: 'start', follow: false }))).length, 40],
+    [(client) => client.deleteRange({ prefix: 'k000' }).then(() => client.count({ prefix: 'k' })), 30],
+    [(client) => client.clear({ prefix: 'k001' }).then(() => client.count({ prefix: 'k' })), 20]
+  ]
+  const open = () => connect(site.member('a'))
+  const [writer, waiter, reader, hasty] = await Promise.all([open(), open(), open(), open()])
+  const clients = await Promise.all(calls.map(open))
+  await Promise.all(keys.map((key) => writer.put(key, key)))
+  const popped = waiter.list('{b}list').shift({ waitMs: 60_000 })
+  const feed = reader.changes({ prefix: '{b}fed' })
+  await reader.put('{b}fed', 'before')
+  expect(await next(feed, 1)).toEqual(['before'])
+  const { token } = feed
+  await site.leader('a').shards.found('a')
+  await site.add('b', 'a')
+  await site.agreed()
+  await site.move('a', 'b', low)
+  for (const [i, [call, expected]] of calls.entries())
+    expect(await call(clients[i] as Client), `${call}`).toEqual(expected)
+  await writer.list('{b}list').push('job')
+  expect(await popped).toBe('job')
+  await writer.put('{b}fed', 'after')
+  expect(await next(feed, 1)).toEqual(['after'])
+  expect((await all(writer.changes({ prefix: '{b}fed', since: token, follow: false }))).map(shown)).toEqual(['after'])
+  const [deleted] = await Promise.allSettled([hasty.deleteRange({ prefix: '{a}' }), hasty.put('{a}', 'kept')])
+  expect([deleted.status, await hasty.get('{a}')]).toEqual(['rejected', 'kept'])
+})
+
+test('calls on several keys', async () => {
+  const site = await halves()
+  const client = await connect(site.member('b'))
+  const keys = [...keysOf(1_100), ...keysOf(600).map((key) => `{b}${key}`)]
+  for (const key of keys) void client.put(key, key)
+  expect(await all(client.values())).toEqual(keys)
+  expect(await all(client.keys({ reverse: true, limit: 1_200 }))).toEqual(keys.toReversed().slice(0, 1_200))
+  expect(await client.first({ gt: 'k0007' })).toEqual(['k0008', 'k0008'])
+  expect(await client.getMany(['k0001', '{b}k0000', 'none', 'k0001'])).toEqual([
+    'k0001',
+    '{b}k0000',
+    undefined,
+    'k0001'
+  ])
+  const del = (key: string) => ({ type: 'del', key }) as const
+  await client.batch([del('{b}1'), del('{b}2')])
+  for (const call of [
+    () => client.batch([del('{a}'), del('{b}')]),
+    () => client.batch([{ type: 'deleteRange', range: { prefix: 'k' } }, del('{b}')]),
+    () => client.decide(['{a}', '{b}'], () => ({ result: 0 }))
+  ])
+    await expect(call()).rejects.toMatchObject({ reply: 'CROSSSLOT', message: expect.stringContaining('hash tag') })
+  await expect(client.call(['flushall'])).rejects.toThrow('only one shard')
+  const sha = String(await client.call(['SCRIPT', 'LOAD', 'return 7']))
+  for (const key of ['{a}', '{b}']) expect(await client.call(['EVALSHA', sha, 1, key])).toBe(7)
+  const last = Promise.all([client.put('x', '1'), client.clear(), client.put('{a}', '1'), all(client.keys())])
+  await client.close()
+  expect((await last)[3]).toEqual(['{a}'])
+  expect(client.openConnections).toBe(0)
+})
+
+test('counters, ranges, streams and feeds stay exact while slots move back and forth', async () => {
+  const site = await halves({ a: 2, b: 1 })
+  const addresses = site.members.map(({ port }) => `127.0.0.1:${port}`)
+  const client = await connect(site.member('a', 2))
+  const reader = await connect(site.member('a'), { addresses, readFrom: 'follower' })
+  const keys = keysOf(50)
+  await Promise.all(keys.map((key) => client.put(key, key)))
+  const feed = client.changes({ prefix: '{b}count' })
+  const entries = reader.stream('{b}stream').read({ after: '0-0', waitMs: 60_000 })
+  const moves = async () => {
+    await site.move('b', 'a', low)
+    await site.move('a', 'b', low)
+    await site.move('b', 'a', low)
+  }
+  let [count, decided] = [0, 0]
+  const add = async (expected: number) => expect(await client.increment('{b}count')).toBe(expected)
+  const decide = async () => {
+    const result = await client.decide(['{b}d'], ([entry]) => {
+      const sum = Number(entry?.value ?? 0) + 1
+      return { operations: [{ type: 'put', key: '{b}d', value: String(sum) }], result: sum }
+    })
+    expect(result).toBe(++decided)
+  }
+  const adders = Array.from({ length: 8 }, () => () => add(++count))
+  await during(moves(), ...adders, decide, async () => expect(await all(reader.keys({ prefix: 'k' }))).toEqual(keys))
+  await client.stream('{b}stream').add({ n: '1' }, { sync: true })
+  expect(await entries).toMatchObject([{ fields: { n: '1' } }])
+  const first = await next(feed, count >> 1)
+  const rest = await all(reader.changes({ prefix: '{b}count', since: feed.token, follow: false }))
+  expect([...first, ...rest.map(shown)]).toEqual(Array.from({ length: count }, (_, i) => String(i + 1)))
+})
+
+test('conditions, deleted ranges and lost replies after a move', async () => {
+  const site = await halves()
+  const [client, stale] = [await connect(site.member('a')), await connect(site.member('a'))]
+  const sockets: ReturnType<typeof dial>[] = []
+  const environment = {
+    ...realEnvironment,
+    dial: ({ port }: { port: number }) => sockets[sockets.push(dial(port, '127.0.0.1')) - 1] as ReturnType<typeof dial>
+  }
+  const deaf = await connect(site.member('a'), { environment })
+  await deaf.increment('{b}n')
+  for (const socket of sockets) socket.pause()
+  const unanswered = deaf.increment('{b}n')
+  await until(async () => (await client.get('{b}n')) === '2')
+  const before = await client.getEntry('{b}n')
+  await site.move('b', 'a', low)
+  for (const socket of sockets) socket.destroy()
+  expect([await unanswered, await deaf.get('{b}n')]).toEqual([2, '2'])
+  const { sequence = 0, epoch } = (await client.getEntry('{b}n')) ?? {}
+  await expect(client.putIf('{b}n', 'x', { sequence })).rejects.toThrow('{ sequence, epoch }')
+  expect(await client.putIf('{b}n', 'x', { sequence, epoch: before?.epoch })).toBe(false)
+  expect(await client.putIf('{b}n', 'x', { sequence, epoch })).toBe(true)
+  await client.put('{a}n', 'x')
+  await site.move('a', 'b', high)
+  const feed = stale.changes()
+  await stale.get('{a}n')
+  await client.deleteRange({ prefix: '{' })
+  expect(await stale.count()).toBe(0)
+  const covered = [await feed.next(), await feed.next()].map((change) =>
+    ['{a}n', '{b}n'].filter((key) => change?.type === 'deleteRange' && change.covers?.(key))
+  )
+  expect(covered.sort()).toEqual([['{a}n'], ['{b}n']])
+})
+
+test('a shard is unreachable, the first one is removed, and the last one becomes a plain cluster', async () => {
+  const site = await halves()
+  const options = { reconnect: { firstMs: 1, mostMs: 10 } }
+  const [client, idle] = [await connect(site.member('a'), options), await connect(site.member('a'), options)]
+  const feed = client.changes()
+  await client.put('{a}', '1')
+  await next(feed, 1)
+  const { token } = feed
+  await site.member('b').stop()
+  const waiting = client.increment('{b}')
+  expect(await client.increment('{a}')).toBe(2)
+  await site.member('b').start()
+  expect(await waiting).toBe(1)
+  await site.move('a', 'b', high)
+  await client.increment('{a}')
+  expect((await next(feed, 3)).sort()).toEqual(['1', '2', '3'])
+  await site.leader('a').shards.leave()
+  await until(() => site.member('b').map.shards.length === 1)
+  await site.member('a').stop()
+  await Promise.all([idle.ping(), idle.increment('{a}')])
+  expect(await next(feed, 1)).toEqual(['4'])
+  await expect(all(idle.changes({ since: token }))).rejects.toMatchObject({ code: 'HISTORY_GONE' })
+  await site.leader('b').shards.leave()
+  await site.member('b').stop()
+  await site.member('b').start()
+  expect(await idle.getMany(['{a}', '{b}'])).toEqual(['4', '1'])
+  expect(await idle.count()).toBe(2)
+})
+
+test('a user with a single command is routed', async () => {
+  const site = await halves()
+  for (const member of site.members) await member.serving.server.users.seed('root', Buffer.from('secret'))
+  const root = await connect(site.member('a'), { user: 'root', password: 'secret' })
+  await root.call(['ACL', 'SETUSER', 'few', 'on', '>pw', '~{b}*', '-@all', '+incrby'])
+  const few = await connect(site.member('a'), { user: 'few', password: 'pw' })
+  expect(await few.increment('{b}')).toBe(1)
+  await site.move('b', 'a', low)
+  expect(await few.increment('{b}')).toBe(2)
+  await expect(few.count()).rejects.toMatchObject({ code: 'DENIED' })
+})
