@@ -125,14 +125,14 @@ export class MoveTarget {
     const waitMs = countOf(fence.timeMs) + shiftMs - (view.nowMs + this.#context.store.time.leadMs)
     if (waitMs > skewMsMax) return aborting(record, view, skewReason(waitMs))
     if (waitMs > 0) return { result: { ...answerOf(received, view), waitMs } }
-    const { id, slots, sourceId } = record.move
+    const { id, slots, sourceId, targetId } = record.move
     view.workspace.del(systemDatabase, receivedKey)
     putMarker(view.workspace, {
       type: 'slotsIn',
       moveId: id,
       slots,
       shardId: sourceId,
-      targetId: move.targetId,
+      targetId,
       sourceSequence: fence.sequence
     })
     return { result: { state: 'done' }, next: completedIn(record, record.move, view.nowMs) }

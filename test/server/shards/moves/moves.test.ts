@@ -381,7 +381,8 @@ test('feeds and subscribers get markers and each expiry once, but no moved entry
   const changes = async (ask: Ask, from: unknown) => (await ask(`CHANGES SINCE ${from}`)).match(/\+\w+|\{b\}\d+/g)
   expect(await changes(a, `${since} WITHMOVES`)).toEqual(['+expire', '{b}0', '+slotsOut'])
   expect(await a(`CHANGES SINCE ${sourceSequence} WITHMOVES`)).toMatch(/\*0$/)
-  for (let from = 0; from < 12; from++) expect(await changes(b, from)).toEqual(['+expire', '{b}1'])
+  for (let from = 0; from < 12; from++)
+    expect((await changes(b, `${from} WITHMOVES`))?.filter((word) => word !== '+slotsIn')).toEqual(['+expire', '{b}1'])
   const events = subscribers.map(async (ask) => {
     const all: string[] = []
     for (let line = await ask('PING'); !line.includes('pong'); line = await ask.next())

@@ -1,0 +1,75 @@
+// The commands for keys, users and functions against any member of a sharded cluster.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { Wire } from '../../../server/cli/support/wire.ts'
+import { ServedShards } from '../../server/shards/support/served-shards.ts'
+import { skipUnless } from '../../support/skip.ts'
+import { temporaryDirectory, varve } from '../../support/varve.ts'
+import { needsEtcd, ShardProcesses } from './support/shards.ts'
+
+const library = "#!lua name=lib\nredis.register_function('seven', function() return 7 end)\n"
+
+const at =
+  ({ port }: { port: number }, ...flags: string[]) =>
+  async (line: string, input = '', expected = 0) => {
+    const args = [...line.split(' '), '--port', String(port), ...flags]
+    const { code, stdout, stderr } = await varve(args, { input, env: { VARVE_PASSWORD: 'secret' } })
+    expect(code, `${line}: ${stdout}${stderr}`).toBe(expected)
+    return stdout
+  }
+
+test('keys, at a follower', async () => {
+  const site = await ServedShards.start({ a: 2, b: 1 })
+  await site.move('a', 'b', [[0, 8191]])
+  const run = at(site.member('a', 2), '--db', '2')
+  await Promise.all([run('set a 1'), run('set b 2')])
+  const shell = await run('shell', 'SET c 3\nMULTI\nSET d 4\nEXEC\nGET b\n')
+  expect(shell).toMatch(/^OK\nOK\nQUEUED\n.*OK\n2\n$/)
+  expect(await run('get c')).toBe('3\n')
+  await run('del c')
+  expect((await run('bench -c 2 -n 8 -r 8 --json')).trim().split('\n')).toHaveLength(5)
+  expect(await run('scan --reverse')).toBe('d\t4\nb\t2\na\t1\n')
+  expect(JSON.parse(await run('status --json'))).toMatchObject({ shard: 'a', slots: 8_192 })
+})
+
+test('users and functions reach all shards, also after a partial failure', async () => {
+  const site = await ServedShards.start({ a: 2, b: 1 })
+  expect(await at(site.member('a', 2))('user add root --role admin', 'secret\n')).toMatch(/^a: done\nb: done\n/)
+  const run = at(site.member('a', 2), '--user', 'root')
+  await site.member('b').stop()
+  expect(await run('user add ann', 'hers\n', 3)).toMatch(/^a: done\nb: .*Nothing listens/)
+  await site.member('b').start()
+  expect(await run('user list')).toMatch(/^ann .*\(only in a\)\nroot [^(]*$/)
+  expect(await run('user del ann')).toBe('a: done\nb: nothing to do\nann is removed\n')
+  using directory = temporaryDirectory()
+  const file = join(directory.path, 'lib.lua')
+  writeFileSync(file, `\ufeff${library.replaceAll('\n', '\r\n')}`)
+  await at(site.member('b'), '--user', 'root', file)('function load')
+  expect(await run('function list')).toMatch(/^lib \w{12} seven\n$/)
+  expect(await run('function delete lib')).toBe('a: done\nb: done\nlib is removed\n')
+})
+
+test.skipIf(skipUnless(...needsEtcd))('an added shard gets the users and functions', async () => {
+  await using shards = await ShardProcesses.start({ groups: { a: 1, b: 1 } })
+  const login = (name: string, user?: string) =>
+    Wire.connect({ host: '127.0.0.1', port: shards.node(name).port, user, password: user && 'secret' })
+  const add = (wire: Wire, name: string, ...rules: string[]) =>
+    wire.call('ACL', 'SETUSER', name, 'on', '>secret', '~*', '+@all', ...rules)
+  for (const name of ['a', 'b']) {
+    await using wire = await login(name)
+    if (name === 'a') await wire.call('FUNCTION', 'LOAD', library)
+    await add(wire, 'root')
+    await wire.call('AUTH', 'root', 'secret')
+    await add(wire, `of-${name}`, '-acl|setuser')
+    for (const json of ['{', '[]', '[null]'])
+      await expect(wire.call('VARVE.SHARDS', 'SETUSERS', json)).rejects.toThrow()
+  }
+  const run = at(shards.node('a'), '--user', 'root')
+  await run('shards init')
+  await run(`shards add 127.0.0.1:${shards.node('b').port}`)
+  await using copied = await login('b', 'of-a')
+  expect(await copied.call('FCALL', 'seven', 0)).toBe(7)
+  expect(String(await copied.call('ACL', 'USERS'))).toBe('of-a,root')
+  await expect(copied.call('VARVE.SHARDS', 'GETUSERS')).rejects.toThrow('NOPERM')
+})
