@@ -9,7 +9,8 @@ import { shardUsers } from './shard-users.ts'
 const map: Command = {
   name: 'VARVE.SHARDS MAP',
   arity: 2,
-  flags: [],
+  // No rule can forbid it, because clients need it to send the commands that they may run.
+  flags: ['envelope'],
   group: 'varve',
   summary: 'The shards with their members and slots as JSON, or nil if the cluster is not sharded.',
   serve: ({ server }) => {

@@ -103,7 +103,7 @@ test('the client finds the first key where the server does', () => {
   const wrong = lines.filter(({ command, args }) => {
     const [key] = keysOf(
       command,
-      args.map((word) => Buffer.from(word))
+      [...command.name.split(' ').slice(1), ...args].map((word) => Buffer.from(word))
     )
     return key !== undefined && String(key) !== firstKeyOf([...command.name.split(' '), ...args])
   })

@@ -110,6 +110,15 @@ test('calls on several keys', async () => {
   await expect(client.call(['flushall'])).rejects.toThrow('only one shard')
   const sha = String(await client.call(['SCRIPT', 'LOAD', 'return 7']))
   for (const key of ['{a}', '{b}']) expect(await client.call(['EVALSHA', sha, 1, key])).toBe(7)
+  const [source, target] = [site.leader('a'), site.leader('b')]
+  await source.shards.moves.begin({
+    id: 'slow',
+    sourceId: source.shardId,
+    targetId: target.shardId,
+    slots: high,
+    bytesPerSecond: 1_000
+  })
+  await until(() => target.store.shard?.record?.move ?? !source.store.shard?.record?.move)
   const last = Promise.all([client.put('x', '1'), client.clear(), client.put('{a}', '1'), all(client.keys())])
   await client.close()
   expect((await last)[3]).toEqual(['{a}'])
@@ -161,10 +170,15 @@ test('conditions, deleted ranges and lost replies after a move', async () => {
   for (const socket of sockets) socket.pause()
   const unanswered = deaf.increment('{b}n')
   await until(async () => (await client.get('{b}n')) === '2')
+  const fields = keysOf(600)
+  await client.call(['SADD', '{b}set', ...fields])
+  const members = client.set('{b}set')[Symbol.asyncIterator]()
+  const { value: firstMember } = await members.next()
   const before = await client.getEntry('{b}n')
   await site.move('b', 'a', low)
   for (const socket of sockets) socket.destroy()
   expect([await unanswered, await deaf.get('{b}n')]).toEqual([2, '2'])
+  expect([firstMember, ...(await all({ [Symbol.asyncIterator]: () => members }))].sort()).toEqual(fields)
   const { sequence = 0, epoch } = (await client.getEntry('{b}n')) ?? {}
   await expect(client.putIf('{b}n', 'x', { sequence })).rejects.toThrow('{ sequence, epoch }')
   expect(await client.putIf('{b}n', 'x', { sequence, epoch: before?.epoch })).toBe(false)
@@ -173,7 +187,8 @@ test('conditions, deleted ranges and lost replies after a move', async () => {
   await site.move('a', 'b', high)
   const feed = stale.changes()
   await stale.get('{a}n')
-  await client.deleteRange({ prefix: '{' })
+  // This client still takes the first shard for the owner of all slots.
+  await deaf.deleteRange({ prefix: '{' })
   expect(await stale.count()).toBe(0)
   const covered = [await feed.next(), await feed.next()].map((change) =>
     ['{a}n', '{b}n'].filter((key) => change?.type === 'deleteRange' && change.covers?.(key))
@@ -212,9 +227,9 @@ test('a shard is unreachable, the first one is removed, and the last one becomes
 
 test('a user with a single command is routed', async () => {
   const site = await halves()
-  for (const member of site.members) await member.serving.server.users.seed('root', Buffer.from('secret'))
+  await (await connect(site.member('a'))).call(['ACL', 'SETUSER', 'root', 'on', '>secret', '~*', '+@all'])
   const root = await connect(site.member('a'), { user: 'root', password: 'secret' })
-  await root.call(['ACL', 'SETUSER', 'few', 'on', '>pw', '~{b}*', '-@all', '+incrby'])
+  await root.call(['ACL', 'SETUSER', 'few', 'on', '>pw', '~{b}*', '-@all', '-@slow', '+incrby'])
   const few = await connect(site.member('a'), { user: 'few', password: 'pw' })
   expect(await few.increment('{b}')).toBe(1)
   await site.move('b', 'a', low)

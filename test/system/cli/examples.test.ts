@@ -93,6 +93,7 @@ async function prepare(): Promise<void> {
     'password.txt': 'battery staple\n',
     'root.txt': password,
     'commands.txt': 'SET a 1\nGET a\n',
+    'counters.lua': "#!lua name=counters\nredis.register_function('one', function() return 1 end)",
     'faults.json': '[]'
   }
   for (const [name, content] of Object.entries(files)) writeFileSync(join(work, name), content)

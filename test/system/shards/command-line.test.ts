@@ -50,7 +50,7 @@ test('users and functions reach all shards, also after a partial failure', async
   expect(await run('function delete lib')).toBe('a: done\nb: done\nlib is removed\n')
 })
 
-test.skipIf(skipUnless(...needsEtcd))('an added shard gets the users and functions', async () => {
+test.runIf(skipUnless(...needsEtcd))('an added shard gets the users and functions', async () => {
   await using shards = await ShardProcesses.start({ groups: { a: 1, b: 1 } })
   const login = (name: string, user?: string) =>
     Wire.connect({ host: '127.0.0.1', port: shards.node(name).port, user, password: user && 'secret' })
