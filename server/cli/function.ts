@@ -63,7 +63,6 @@ async function librariesAt(wire: Wire): Promise<{ name: string; digest: string; 
 
 const deleteSubcommand = (): Command =>
   addClientFlags(new Command('delete'))
-    .alias('del')
     .description('remove a library; exit code 1 if the library does not exist')
     .argument('<library>')
     .addHelpText('after', examples('varve function delete counters --user root'))
