@@ -5,11 +5,13 @@ import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { shardChanges } from './shard-changes.ts'
 import { shardCheck } from './shard-check.ts'
+import { shardUsers } from './shard-users.ts'
 
 const map: Command = {
   name: 'VARVE.SHARDS MAP',
   arity: 2,
-  flags: [],
+  // No rule can forbid it, because clients need it to send the commands that they may run.
+  flags: ['envelope'],
   group: 'varve',
   summary: 'The shards with their members and slots as JSON, or nil if the cluster is not sharded.',
   serve: ({ server }) => {
@@ -20,5 +22,5 @@ const map: Command = {
 
 export const varveShards = container(
   { name: 'VARVE.SHARDS', group: 'varve', summary: 'Describes and changes the shards of the cluster.' },
-  [map, shardCheck, ...shardChanges]
+  [map, shardCheck, ...shardChanges, ...shardUsers]
 )
