@@ -16,11 +16,9 @@ export interface ShardWire {
 
 /** Undefined if the server is no shard. */
 export async function mapAt(wire: Wire): Promise<{ ownId: string; map: ShardMap } | undefined> {
-  const reply = await wire.call('VARVE.SHARDS', 'MAP').catch(async (error: unknown) => {
-    // The server may be older, or the user may lack this command. One shard must not pass for the whole then.
-    if (!isReplyError(error)) throw error
-    const greeting = error.word === 'NOAUTH' ? null : await wire.call('HELLO').catch(() => null)
-    if (!Array.isArray(greeting) || !greeting.map(String).includes('shard')) return null
+  const reply = await wire.call('VARVE.SHARDS', 'MAP').catch((error: unknown) => {
+    // After NOAUTH the next request fails too. Other errors must not make one shard pass for the whole.
+    if (isReplyError(error) && (error.word === 'NOAUTH' || error.message.includes('unknown command'))) return null
     throw error
   })
   const text = textIn(reply)

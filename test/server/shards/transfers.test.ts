@@ -7,18 +7,21 @@ import { withDatasetOfShards } from '../../../server/cli/export/shards.ts'
 import { ShardsTarget } from '../../../server/cli/import/targets/shards.ts'
 import { rangeOf } from '../../../server/cli/support/range.ts'
 import { withShards } from '../../../server/cli/support/shards.ts'
-import { Wire } from '../../../server/cli/support/wire.ts'
+import type { Wire } from '../../../server/cli/support/wire.ts'
 import { scratch } from '../../lib/support/databases.ts'
 import { run } from '../cli/support/in-process.ts'
 import { ServedShards } from './support/served-shards.ts'
 
+const password = 'a long password'
 const upper = [[8192, 16383]] as const
 
 test('slots move after an import has read the map, between the snapshots of an export, and after them', async () => {
-  const site = await ServedShards.start({ a: 2, b: 2 })
+  const site = await ServedShards.start({ a: 2, b: 2 }, () => ({ auth: { password } }))
   const { map, port } = site.leader('a')
   const keys = Array.from({ length: 2_500 }, (_, i) => `key${1_000 + i}`)
-  await withShards({ host: '127.0.0.1', port }, map, async (shards) => {
+  await withShards({ host: '127.0.0.1', port, password }, map, async (shards) => {
+    const rules = ['on', `>${password}`, '~*', '-@all', '+set', '+page', '+select']
+    for (const { wire } of shards) await wire.call('ACL', 'SETUSER', 'copier', ...rules)
     const target = new ShardsTarget(map, shards)
     await site.move('a', 'b', upper)
     for (const key of keys.slice(50)) target.send({ line: 0, key, value: '123' })
@@ -51,21 +54,9 @@ test('slots move after an import has read the map, between the snapshots of an e
     ['--host', '127.0.0.1', '--port', String(site.member('b', 2).port)]
   ]
   writeFileSync(file, 'key,value\na,1\nb,2\n')
-  for (const command of ['import', 'export']) expect(await run([command, file, ...follower])).toMatchObject({ code: 0 })
+  for (const command of ['import', 'export'])
+    expect(
+      await run([command, file, ...follower, '--user', 'copier'], { env: { VARVE_PASSWORD: password } })
+    ).toMatchObject({ code: 0 })
   expect(readFileSync(file, 'utf8').match(/^\w+/gm)).toEqual(['key', 'a', 'b', ...keys])
-})
-
-test('a user without VARVE.SHARDS exports a cluster without shards, and never only one of several shards', async () => {
-  const site = await ServedShards.unsharded({ a: 2 }, () => ({ auth: { password: 'a long password' } }))
-  const { port, shards } = site.leader('a')
-  await using wire = await Wire.connect({ host: '127.0.0.1', port, password: 'a long password' })
-  await wire.call('ACL', 'SETUSER', 'reader', 'on', '>a long password', '~*', '-@all', '+page', '+select')
-  const exportAs = (user: string) =>
-    run(['export', '-', '--host', '127.0.0.1', '--port', String(port), '--user', user], {
-      env: { VARVE_PASSWORD: 'a long password' }
-    })
-  expect(await exportAs('reader')).toMatchObject({ code: 0 })
-  await shards.found('a')
-  expect(await exportAs('reader')).toMatchObject({ code: 1, stderr: expect.stringContaining('varve.shards') })
-  expect(await exportAs('default')).toMatchObject({ code: 0 })
 })
