@@ -33,13 +33,13 @@ export interface ChangesRequest {
 }
 
 const markerKey = Buffer.from(moveMarkerKey)
-const markerSpace: WatchedSpace = { id: systemSpace }
 
 export class ChangeLog {
   readonly #context: ChangeLogContext
   readonly #pages: ChangePages
   /** By the numbers of the databases. */
   readonly #spaces = new Map<number, WatchedSpace>()
+  readonly #markerSpace: WatchedSpace = { id: systemSpace }
 
   constructor(context: ChangeLogContext) {
     this.#context = context
@@ -114,7 +114,7 @@ export class ChangeLog {
       )
     const subscription = subscribe(this.#spaceOf(request.database), request.range)
     const all = [subscription]
-    if (request.withMoves === true) all.push(subscribe(markerSpace, { gte: markerKey, lt: keyAfter(markerKey) }))
+    if (request.withMoves === true) all.push(subscribe(this.#markerSpace, { gte: markerKey, lt: keyAfter(markerKey) }))
     const timer = timers.after(ms, wake, true)
     try {
       let position = since
