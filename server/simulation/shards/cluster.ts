@@ -143,7 +143,7 @@ export class ShardedCluster {
   }
 
   #startShard(node: ProductionNode, store: ClusterMember, clock: Clock): ShardParts {
-    const note = (fields: object, message: string): void => {
+    const note = (fields: object | string, message?: string): void => {
       if (node.store === store) this.trace.note(`${message} ${JSON.stringify(fields, withMessages)}`, node.id)
     }
     const calls = this.calls.callsOf(shardIdOf(node.id), node, clock)
