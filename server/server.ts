@@ -407,18 +407,9 @@ export class Server {
     for (const listener of this.#listeners) listener.limit(connectionsMax + connectionsBeyondMax)
   }
 
-  #makeView({
-    reads,
-    onScriptLog,
-    onSlow,
-    commands = allCommands,
-    onShutdown,
-    backups,
-    configFile,
-    loadingMs,
-    runId = randomBytes(20).toString('hex'),
-    stalls
-  }: ServerOptions): ServerView {
+  #makeView(options: ServerOptions): ServerView {
+    const { reads, onScriptLog, onSlow, onShutdown, backups, configFile, loadingMs, stalls } = options
+    const { commands = allCommands, runId = randomBytes(20).toString('hex') } = options
     const clients = this.#callers
     const address = () => this.#listener?.address
     const socket = () => this.#socketListener
