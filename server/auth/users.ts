@@ -254,7 +254,7 @@ export class Users {
   }
 
   /** Replaces all users, one by one. Resolves with the reason if that is refused. REQUIRES: the names differ. */
-  replace(users: readonly User[], clusterVersion: number): Promise<string | undefined> {
+  replace(users: readonly User[], clusterVersion = 3): Promise<string | undefined> {
     return this.#serialize(async () => {
       if (users.length === 0 && this.isOpen) return undefined
       if (!users.some(isAdmin)) return 'one of the users must be an admin'
