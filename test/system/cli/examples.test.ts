@@ -167,7 +167,7 @@ async function runAtFirst(example: string): Promise<Ended> {
 async function runStage(stage: string, piped: string): Promise<Ended> {
   const [, command = '', into, from] = /^(.*?)(?: >>? (\S+)| < (\S+)| \|\| .*)?$/.exec(stage) ?? []
   // A simulation of production code replaces the timers of its process, so it needs its own.
-  if (!/^(\w+=\S+ )?varve /.test(command) || command.includes('--production')) return await runInBash(stage, piped)
+  if (!/^(\w+=\S+ )?varve /.test(command) || /--(production|shards)/.test(command)) return await runInBash(stage, piped)
   const ended = await runHere(command, from === undefined ? piped : readFileSync(join(work, from), 'utf8'))
   if (into !== undefined) writeFileSync(into.replace('~', home), ended.stdout)
   return ended
@@ -221,9 +221,9 @@ async function examplesOf(): Promise<string[]> {
 
 const isServe = (line: string): boolean => /\bvarve serve\b/.test(line)
 const isConsole = (line: string): boolean => line.startsWith('varve console ')
-/** These need real members. Tests in test/system/cluster/ run them. */
+/** These need real members. Tests in test/system/cluster/ and test/system/shards/ run them. */
 const changesMembers = (line: string): boolean =>
-  /^varve cluster (add|replace|remove|promote|drain|verify|upgrade|recover) /.test(line)
+  /^varve (shards|cluster (add|replace|remove|promote|drain|verify|upgrade|recover)) /.test(line)
 
 describe('the examples of --help', () => {
   test('succeed', async () => {
