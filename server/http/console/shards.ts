@@ -1,8 +1,7 @@
 // ConsoleShards: what the console shows of a sharded cluster.
-import type { Access } from '../../auth/access.ts'
+import { type Access, canAccessRange } from '../../auth/access.ts'
 import { hasRole } from '../../auth/command-rules.ts'
 import type { ServerView } from '../../commands/base/caller.ts'
-import { seesAllKeys } from '../../commands/server/info.ts'
 import { rangeOf, shardOf } from '../../topology/shards/map.ts'
 import { titleOf } from '../../topology/shards/operation.ts'
 import type { ShardsStatus } from '../../topology/shards/status.ts'
@@ -12,10 +11,13 @@ import { Refusal } from '../answer.ts'
 
 /** A status asks the leaders of all shards, so all pages share it for this time. */
 const statusKeptMs = 1_500
+/** The counting of keys costs each leader more. */
+const sizesKeptMs = 15_000
 
 export class ConsoleShards {
   readonly #server: ServerView
   #status: Promise<ShardsStatus | undefined> | undefined
+  #sized: ShardsStatus | undefined
 
   constructor(server: ServerView) {
     this.#server = server
@@ -29,7 +31,7 @@ export class ConsoleShards {
 
   async statusFor(access: Access): Promise<object> {
     if (!hasRole(access, 'read')) throw new Refusal(403, 'Log in as a user that may read, to see all shards.')
-    this.#status ??= this.#server.cluster?.shards?.control.status().finally(() => {
+    this.#status ??= this.#ask().finally(() => {
       setTimeout(() => (this.#status = undefined), statusKeptMs).unref()
     })
     const status = await this.#status
@@ -38,7 +40,7 @@ export class ConsoleShards {
     const shards = status.shards.map(({ move: _move, progress: _progress, keys, ...shard }) => {
       const members = shardOf(map, shard.id)?.members ?? []
       const online = members.filter(({ isOnline }) => isOnline).length
-      return { ...shard, members: members.length, online, keys: seesAllKeys({ access }) ? keys : undefined }
+      return { ...shard, members: members.length, online, keys: canAccessRange(access, {}) ? keys : undefined }
     })
     return {
       ownId,
@@ -47,6 +49,19 @@ export class ConsoleShards {
       operation: operation && { ...operation, title: titleOf(operation) },
       etcdError: hasRole(access, 'admin') ? etcd.error : undefined
     }
+  }
+
+  async #ask(): Promise<ShardsStatus | undefined> {
+    const sized = this.#sized
+    const status = await this.#server.cluster?.shards?.control.status(sized === undefined)
+    if (status === undefined) return undefined
+    if (sized === undefined) {
+      this.#sized = status
+      setTimeout(() => (this.#sized = undefined), sizesKeptMs).unref()
+      return status
+    }
+    const sizes = new Map(sized.shards.map(({ id, keys, bytes }) => [id, { keys, bytes }]))
+    return { ...status, shards: status.shards.map((shard) => ({ ...shard, ...sizes.get(shard.id) })) }
   }
 
   /** Says where a key is, if another shard has it. */

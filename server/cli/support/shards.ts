@@ -3,10 +3,10 @@ import { endpointText } from '../../net/addresses.ts'
 import { fieldsOf } from '../../topology/peer-calls.ts'
 import type { Shard, ShardMap, ShardMember } from '../../topology/shards/map.ts'
 import { parseMap } from '../../topology/shards/map-parser.ts'
-import { type ClientFlags, targetOf, withTarget } from '../support/address.ts'
-import { connectionExit, type Exit, exit, exitCodes } from '../support/exit.ts'
-import { textIn } from '../support/replies.ts'
-import { isReplyError, type Target, Wire } from '../support/wire.ts'
+import { type ClientFlags, targetOf, withTarget } from './address.ts'
+import { connectionExit, type Exit, exit, exitCodes } from './exit.ts'
+import { textIn } from './replies.ts'
+import { isReplyError, type Target, Wire } from './wire.ts'
 
 export interface ShardWire {
   readonly shard: Shard
@@ -16,11 +16,9 @@ export interface ShardWire {
 
 /** Undefined if the server is no shard. */
 export async function mapAt(wire: Wire): Promise<{ ownId: string; map: ShardMap } | undefined> {
-  const reply = await wire.call('VARVE.SHARDS', 'MAP').catch(async (error: unknown) => {
-    // The server may be older, or the user may lack this command. One shard must not pass for the whole then.
-    if (!isReplyError(error)) throw error
-    const greeting = error.word === 'NOAUTH' ? null : await wire.call('HELLO').catch(() => null)
-    if (!Array.isArray(greeting) || !greeting.map(String).includes('shard')) return null
+  const reply = await wire.call('VARVE.SHARDS', 'MAP').catch((error: unknown) => {
+    // After NOAUTH the next request fails too. Other errors must not make one shard pass for the whole.
+    if (isReplyError(error) && (error.word === 'NOAUTH' || error.message.includes('unknown command'))) return null
     throw error
   })
   const text = textIn(reply)
@@ -30,7 +28,7 @@ export async function mapAt(wire: Wire): Promise<{ ownId: string; map: ShardMap 
 }
 
 /** Connects to the last known leader, or else to any member. */
-async function connectTo(shard: Shard, server: Target): Promise<ShardWire> {
+export async function connectTo(shard: Shard, server: Target): Promise<ShardWire> {
   const rankOf = ({ id, isOnline }: ShardMember): number => (id === shard.leaderId ? 0 : isOnline ? 1 : 2)
   let fault: Exit | undefined
   for (const { host, port } of shard.members.toSorted((a, b) => rankOf(a) - rankOf(b))) {
