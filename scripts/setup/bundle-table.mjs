@@ -60,7 +60,7 @@ const rules = [
     'cli',
     /^server\/cli\/(program|version|support\/(exit|help-flags|leading-flags|output|paths|server-url|databases))$/
   ],
-  ['slots', /^server\/topology\/(slots|peer-calls|shards\/(map|map-parser|slot-set))$/],
+  ['slots', /^server\/topology\/(slots|peer-calls|shards\/(map|map-parser|operation|slot-set|status))$/],
   ['client-shards', /^server\/client\/shards\//],
   ['cli-server', /^server\/cli\/serve\/(?!serve$|signals$)/],
   ['cli-support', /^server\/(cli\/(support\/|serve\/|import\/(encoding|entry|report)$))/],

@@ -23,7 +23,7 @@ export const shardsCommand = (): Command =>
     .description('divide the keys among several clusters, and move them while they are served')
     .addHelpText(
       'after',
-      examples('varve shards init', 'varve shards add 10.0.1.1:9000', 'varve shards rebalance', 'varve shards status')
+      examples('varve shards init', 'varve shards add 127.0.0.1:9010', 'varve shards rebalance', 'varve shards status')
     )
     .addCommand(initSubcommand())
     .addCommand(addSubcommand())
@@ -87,7 +87,7 @@ const addSubcommand = (): Command =>
     .description('add an empty, running cluster as a shard without slots, and give it the users and functions')
     .argument('<host:port>', 'any of its members; it must accept the same login', parseEndpointFlag)
     .option('--name <name>', 'name of the shard (default: shard2, shard3 and so on)')
-    .addHelpText('after', examples('varve shards add 10.0.1.1:9000', 'varve shards add 10.0.2.1:9000 --name c'))
+    .addHelpText('after', examples('varve shards add 127.0.0.1:9010', 'varve shards add 127.0.0.1:9020 --name c'))
     .action(async (address: string, flags: ChangeFlags) => {
       concludeEntrance(flags, address, await add(address, flags), '. "varve shards rebalance" gives it slots.')
     })

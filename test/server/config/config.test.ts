@@ -118,7 +118,7 @@ describe('valid configurations', () => {
     const samples: Readonly<Record<string, readonly [yaml: string, variable: string]>> = {
       'a text': ['"x"', 'x'],
       'a path in the file system (only archive.url and backup.dir take the URL of a bucket)': ['"x"', 'x'],
-      'a path, s3://bucket/prefix or file:///directory': ['"x"', 's3://a/b'],
+      'a path, s3://bucket/prefix or file:///directory': ['s3://a/b', 's3://a/b'],
       's3://bucket/prefix or file:///directory': ['s3://a/b', 's3://a/b'],
       'a URL such as https://s3.example.com': ['http://127.0.0.1:1', 'http://127.0.0.1:1'],
       'URLs such as https://etcd1:2379, with a scheme and without a path or a login': ['[http://a:1]', 'http://a:1'],

@@ -220,9 +220,9 @@ async function examplesOf(): Promise<string[]> {
 
 const isServe = (line: string): boolean => /\bvarve serve\b/.test(line)
 const isConsole = (line: string): boolean => line.startsWith('varve console ')
-/** These need real members. Tests in test/system/cluster/ run them. */
+/** These need real members. Tests in test/system/cluster/ and test/system/shards/ run these commands. */
 const changesMembers = (line: string): boolean =>
-  /^varve cluster (add|replace|remove|promote|drain|verify|upgrade|recover) /.test(line)
+  /^varve (shards|cluster (add|replace|remove|promote|drain|verify|upgrade|recover)) /.test(line)
 
 describe('the examples of --help', () => {
   test('succeed', async () => {

@@ -179,6 +179,7 @@ describe.runIf(skipUnless(...needsEtcd))('varve shards', () => {
   test('a removed group joins again, the shard of the controller leaves, and the last one keeps all keys', async () => {
     await call('c', 'CONFIG', 'SET', 'maxmemory', '0')
     await run(`add ${addressOf('c')} --name c`)
+    expect(itemsIn(await call('c', 'ACL', 'USERS')).map(textIn)).toContain('app')
     expect(await run('rebalance --rate 64MiB')).toMatch(/^b +\.{10}\+#{10}\+\.{10} +5461 /m)
     expect(await json('rebalance')).toMatchObject({ changed: false })
     const first = (await status()).controller?.shard ?? 'a'
