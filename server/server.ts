@@ -65,6 +65,8 @@ export interface ServerOptions extends Listening {
   readonly reads?: ReadConsistency | undefined
   /** Forwards writes to the leader when this member is a follower. `auto`: as in `cluster.writes`. */
   readonly forwardsWrites?: boolean | 'auto'
+  /** Differs between all processes. Random if it is missing. */
+  readonly runId?: string
   /** The keyspace notifications at the start, in the letters of `notify-keyspace-events`. */
   readonly keyspaceEvents?: string | undefined
   /** The limit for the size of the data at the start, which is `maxmemory` for clients. */
@@ -414,6 +416,7 @@ export class Server {
     backups,
     configFile,
     loadingMs,
+    runId = randomBytes(20).toString('hex'),
     stalls
   }: ServerOptions): ServerView {
     const clients = this.#callers
@@ -424,7 +427,7 @@ export class Server {
     const { monitors, notifications, usage } = this.#activity
     return {
       nodeId: this.#nodeId,
-      runId: randomBytes(20).toString('hex'),
+      runId,
       version: version(),
       startedMs: this.#clock.nowMs(),
       clients,
