@@ -80,7 +80,7 @@ export type Flag =
   | 'dangerous'
   /** It may wait for the writes of other clients. */
   | 'blocking'
-  /** It carries another request, and the rules for commands apply only to that one. */
+  /** It carries or directs other requests, and the rules for commands apply only to those. */
   | 'envelope'
   /** It needs no login. */
   | 'noauth'

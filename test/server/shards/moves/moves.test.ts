@@ -375,12 +375,14 @@ test('feeds and subscribers get markers and each expiry once, but no moved entry
   await shards.members.pass(2 * 40)
   release()
   await moved
-  const [, sourceSequence] = /\*1 \*7 \+slotsIn :\d+ :\d+ \$5 move1 \$6 0-8191 \$1 a :(\d+)$/.exec(await waiting) ?? []
+  const [, sourceSequence] =
+    /\*1 \*8 \+slotsIn :\d+ :\d+ \$5 move1 \$6 0-8191 \$1 a :(\d+) \$1 b$/.exec(await waiting) ?? []
   await shards.members.pass(5 * 40)
   const changes = async (ask: Ask, from: unknown) => (await ask(`CHANGES SINCE ${from}`)).match(/\+\w+|\{b\}\d+/g)
   expect(await changes(a, `${since} WITHMOVES`)).toEqual(['+expire', '{b}0', '+slotsOut'])
   expect(await a(`CHANGES SINCE ${sourceSequence} WITHMOVES`)).toMatch(/\*0$/)
-  for (let from = 0; from < 12; from++) expect(await changes(b, from)).toEqual(['+expire', '{b}1'])
+  for (let from = 0; from < 12; from++)
+    expect((await changes(b, `${from} WITHMOVES`))?.filter((word) => word !== '+slotsIn')).toEqual(['+expire', '{b}1'])
   const events = subscribers.map(async (ask) => {
     const all: string[] = []
     for (let line = await ask('PING'); !line.includes('pong'); line = await ask.next())

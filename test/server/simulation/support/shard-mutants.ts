@@ -47,7 +47,7 @@ export const shardMutants: readonly ShardMutant[] = [
         replace: `if (!this.hasFenced) return this.#duty.change((record) => ({ ...record, move: { ...move, step: 'copying' } }))
       ${whileFenced}`
       },
-      { file: source, find: 'putMarker(view, ', replace: 'this.hasFenced = true; putMarker(view, ' }
+      { file: source, find: 'putMarker(view.workspace, ', replace: 'this.hasFenced = true; putMarker(view.workspace, ' }
     ]
   },
   {
