@@ -10,7 +10,7 @@ import { leaderOf } from '../../topology/view.ts'
 
 export interface ControlContext {
   readonly store: Store
-  readonly shards: Omit<ShardsView, 'control'>
+  readonly shards: Omit<ShardsView, 'control' | 'figures'>
   readonly config: ShardsConfig
   readonly clock: Clock
   readonly log: Log
