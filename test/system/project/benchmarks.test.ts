@@ -35,6 +35,7 @@ const withOwnTest = [
   'cluster',
   'queues',
   'failover',
+  'shard_cost',
   'shard_move'
 ]
 const isLinux = process.platform === 'linux'
@@ -54,7 +55,8 @@ test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('outag
 })
 
 describe.runIf(skipUnless(...needsEtcd))('with shards', () => {
-  test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('shard_move', async () => {
+  test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('shard_cost and shard_move', async () => {
+    expect((await trial('shard_cost')).stdout).toContain('HSET, 16 in flight, 1 shard')
     expect((await trial('shard_move')).stdout).toMatch(/^met +missing or surplus keys/m)
   })
 })

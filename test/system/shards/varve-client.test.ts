@@ -4,8 +4,8 @@ import { expect, test } from 'vitest'
 import { realEnvironment } from '../../../server/client/environment.ts'
 import { type Change, type ChangeFeed, Client, type ClientOptions } from '../../../server/client/index.ts'
 import type { Slots } from '../../../server/topology/shards/slot-set.ts'
+import { ServedShards, until } from '../../server/shards/support/served-shards.ts'
 import { atEnd } from '../../support/cleanup.ts'
-import { ServedShards, until } from '../shards/support/served-shards.ts'
 
 /** The tag {b} is in the low half, and {a} in the high one. */
 const low: Slots = [[0, 8191]]
