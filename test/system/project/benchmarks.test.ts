@@ -35,7 +35,6 @@ const withOwnTest = [
   'cluster',
   'queues',
   'failover',
-  'shard_cost',
   'shard_move'
 ]
 const isLinux = process.platform === 'linux'
@@ -55,8 +54,7 @@ test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('outag
 })
 
 describe.runIf(skipUnless(...needsEtcd))('with shards', () => {
-  test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('shard_cost and shard_move', async () => {
-    expect((await trial('shard_cost')).stdout).toContain('HSET, 16 in flight, 1 shard')
+  test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('shard_move', async () => {
     expect((await trial('shard_move')).stdout).toMatch(/^met +missing or surplus keys/m)
   })
 })
