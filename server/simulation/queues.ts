@@ -93,6 +93,13 @@ export class Queues implements Workload {
     return push === 'acknowledged'
   }
 
+  /** Some clients close their connection while an element is on its way. Few of those meet a handover, so shards get more. */
+  #patienceMs(): number | undefined {
+    const { random, isSharded } = this.#context
+    if (isSharded && random.chance(50)) return random.between(2, 8)
+    return random.chance(10) ? random.between(1, 60) : undefined
+  }
+
   async #wait(connection: ClientConnection): Promise<boolean> {
     const { random, nowMs } = this.#context
     const timeoutMs = random.oneOf([1, 20, 20, 100, 100, 600, 0])
@@ -106,8 +113,7 @@ export class Queues implements Workload {
       ['BZPOPMIN', 'ranked', seconds]
     ])
     const [isMove, beganMs] = [request[0] === 'BLMOVE', nowMs()]
-    // Some clients close their connection while a push is likely to be on its way.
-    const [reply] = (await this.#ask(connection, request, random.chance(10) ? random.between(1, 60) : undefined)) ?? []
+    const [reply] = (await this.#ask(connection, request, this.#patienceMs())) ?? []
     if (reply === undefined) {
       this.counts.unknown++
       if (!isMove) this.#unanswered.push({ connection, count: request[0] === 'BLMPOP' ? 2 : 1 })

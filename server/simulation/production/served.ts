@@ -1,5 +1,6 @@
 // SimulatedServer: the production server of one process of a node, on connections in memory. Requests pass the codec, the
 // commands and the forwarding to the leader as those of a socket do.
+import { createHash } from 'node:crypto'
 import { EventEmitter } from 'node:events'
 import type { ClusterMember } from '../../cluster/member/member.ts'
 import { MemberView } from '../../cluster/member/view.ts'
@@ -74,8 +75,8 @@ export class SimulatedServer {
     })
     this.view.time = store.time
     store.cluster = this.view
-    // The sessions of blocking pops store the run id, so it must not be random.
-    const runId = `${id}-${nowMs()}`.padStart(40, '0')
+    // The sessions of blocking pops store the run id, so it must not be random. Members accept only hexadecimal digits.
+    const runId = createHash('sha1').update(`${id} ${nowMs()}`).digest('hex')
     this.#shard = startShard(clock)
     // The other parts serve only commands that no simulated client sends.
     const shards = this.#shard as unknown as ServedShards | undefined

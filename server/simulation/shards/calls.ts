@@ -36,6 +36,8 @@ const copyOf = ({ fields, bytes }: ShardMessage): ShardMessage => ({
 
 export class CallNetwork {
   readonly cuts = new Set<Cut>()
+  /** The answers that an element was put back for a member of another shard. */
+  putBacks = 0
   readonly #context: CallsContext
   readonly #handlers = new Map<ProductionNode, Map<string, Handler>>()
   /** The requests that a node has yet to answer. */
@@ -119,7 +121,10 @@ export class CallNetwork {
       trace.note(name, node.id, message.bytes?.length)
       const handler = this.#handlers.get(node)?.get(name) as Handler
       handler(copyOf(message), from).then(
-        (reply) => answer(copyOf(reply)),
+        (reply) => {
+          if (reply.fields['isMisplaced'] === false) this.putBacks++
+          answer(copyOf(reply))
+        },
         (error: Error) => answer(new Error(error.message))
       )
     })

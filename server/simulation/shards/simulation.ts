@@ -40,6 +40,7 @@ export interface ShardTotals extends Readonly<Hits> {
   readonly virtualMs: number
   readonly operations: number
   readonly redirects: number
+  readonly putBacks: number
   readonly faults: number
   readonly movesDone: number
   readonly movesAborted: number
@@ -133,6 +134,7 @@ class Run {
       events: this.#scheduler.events,
       virtualMs: this.#scheduler.nowMs,
       operations: this.#clients.reduce((sum, { workload }) => sum + workload.operations, 0),
+      putBacks: this.#cluster.calls.putBacks,
       faults: this.#faults.timetable.happened,
       movesDone: owners.count('done'),
       movesAborted: owners.count('aborted'),

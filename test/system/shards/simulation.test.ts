@@ -24,6 +24,16 @@ describe('simulation of shards', () => {
     if (isLong) for (const [name, count] of Object.entries(seen)) expect(count, name).toBeGreaterThan(50)
   })
 
+  test('the members of a run put elements back in other shards', async () => {
+    let putBacks = 0
+    for (let seed = 2; seed < 100 && putBacks === 0; seed++) {
+      const { violation, totals } = await simulateShards({ seed, steps: 3_000, seedClass: 'queues' })
+      expect(violation, `seed ${seed}`).toBeUndefined()
+      putBacks += totals.putBacks
+    }
+    expect(putBacks).toBeGreaterThan(0)
+  })
+
   test('a seed gives the same run with its recorded plan, and on the command line', async () => {
     const options = { seed: 7, steps: 1_500 }
     const once = await simulateShards(options)

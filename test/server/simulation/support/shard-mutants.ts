@@ -79,6 +79,19 @@ export const shardMutants: readonly ShardMutant[] = [
     edits: [{ file: target, find: 'if (waitMs > 0)', replace: 'if (false)' }]
   },
   {
+    name: 'puts no element back whose slot has moved',
+    seedClass: 'queues',
+    seed: 2,
+    breaks: ['each element goes to one client'],
+    edits: [
+      {
+        file: 'server/cluster/forwarding/waits/member-waits.ts',
+        find: 'void this.#followSlot(wait, reply)',
+        replace: 'this.#settle(wait, reply)'
+      }
+    ]
+  },
+  {
     name: 'checks ownership without the entries that are only proposed',
     seedClass: 'partitions',
     seed: 1,
