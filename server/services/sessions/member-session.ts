@@ -27,7 +27,7 @@ const keyOf = (run: string, number: number): Buffer => Buffer.from(`${prefix}${r
 /** One time that a member has sent a wait. */
 export interface Attempt {
   /** The reply in place of any further execution; undefined while the wait may take an element. */
-  refusal(): Reply | undefined
+  refusal(workspace: Workspace): Reply | undefined
   /** The longest reply that can reach the member. */
   readonly replyBytesMax: number
 }
@@ -52,7 +52,7 @@ class MemberStep implements Step {
 
   check(): Reply | undefined {
     const stored = this.#workspace.get(systemDatabase, this.#key)?.value
-    const reply = stored === undefined ? this.#attempt.refusal() : encoded(stored.subarray(headBytes))
+    const reply = stored === undefined ? this.#attempt.refusal(this.#workspace) : encoded(stored.subarray(headBytes))
     return reply && envelope(reply)
   }
 
@@ -86,6 +86,13 @@ function deletion(keysAt: (nowMs: number) => readonly Key[], count: number): Dec
 
 export function deleteReplies(store: Store, run: string, numbers: readonly number[]): Promise<void> {
   return store.decide(deletion(() => numbers.map((number) => keyOf(run, number)), numbers.length))
+}
+
+/** Whether a member may still have to learn of a pop, or to put its elements back. */
+export async function hasReplies(store: Store): Promise<boolean> {
+  const pinned = store.pin(systemDatabase)
+  const page = pinned.page({ ...allKeys, values: false }, { ...pageLimits, entriesMax: 1 })
+  return (await page.finally(() => pinned.close())).length > 0
 }
 
 export async function deleteOldReplies(store: Store): Promise<void> {

@@ -4,6 +4,7 @@ import { noBytes } from '../../../lib/base/empty.ts'
 import type { Page } from '../../../lib/base/source.ts'
 import { type Swept, type SweptStore, sweepStep } from '../../../lib/collections/sweep.ts'
 import { partsIn } from '../../cluster/member/leader-sweeps.ts'
+import { hasReplies } from '../../services/sessions/member-session.ts'
 import { fetched } from '../../store/reading.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import { maskOf } from '../../topology/shards/slot-set.ts'
@@ -16,6 +17,8 @@ const deleteBytes = 64
 const ownersPerStep = 32
 /** The requests that have waited at the fence are answered first. */
 const delayMs = 100
+/** The stored replies of a member that has crashed stay for hours, so a removal waits only this long. */
+const putBacksMsMax = 15_000
 
 export class Cleanup {
   readonly #duty: Duty
@@ -34,11 +37,24 @@ export class Cleanup {
   async run(): Promise<void> {
     const duty = this.#duty
     await duty.sleep(delayMs)
+    await this.#awaitPutBacks()
     return duty.repeat(async () => {
       this.#keys ??= await duty.estimateKeys()
       await (this.#space < databaseIndexes.length ? this.#deleteKeys(this.#keys) : this.#deleteParts())
       await (duty.restMs > 0 ? duty.sleep(duty.restMs) : new Promise(setImmediate))
     })
+  }
+
+  /** Once a shard is removed, its members cannot put elements back at the new owner. */
+  async #awaitPutBacks(): Promise<void> {
+    const duty = this.#duty
+    const { store } = duty.context
+    const { record } = store.shard
+    if (record?.owned.length !== 0 || record.operation?.shard?.id !== record.shardId) return
+    for (let ms = 0; ms < putBacksMsMax && !duty.isOver && (await hasReplies(store)); ms += delayMs) {
+      duty.obstacle = `The shard waits up to ${putBacksMsMax / 1_000} s for its members to finish blocking pops.`
+      await duty.sleep(delayMs)
+    }
   }
 
   get #database(): number {

@@ -57,6 +57,8 @@ class Wait implements LinkedWait {
   isOnLink = false
   /** It puts elements back in another shard, so no link may send it again. */
   isRelayed = false
+  /** The pop whose elements it puts back. The stored reply of that pop shows the leader that they are on their way. */
+  popNumber: number | undefined
   sentCount = 0
   /** Set when it is cancelled: the reply if it has taken nothing. */
   ending: Reply | undefined
@@ -172,6 +174,7 @@ export class MemberWaits {
     this.#waits.delete(wait.number)
     this.#orphans.delete(wait)
     this.link.forget(wait)
+    if (wait.popNumber !== undefined) this.link.acknowledge(wait.popNumber)
   }
 
   #settle(wait: Wait, reply: Reply): void {
@@ -216,7 +219,7 @@ export class MemberWaits {
     else if (isOpen) this.#retry(wait)
     else if (wait.ticket !== undefined) this.#settle(wait, sent)
     else if (reply.kind === 'encoded') this.#took(wait, reply)
-    else if (wait.blocking === undefined && isMisplaced(reply)) this.#followSlot(wait, reply)
+    else if (wait.blocking === undefined && isMisplaced(reply)) void this.#followSlot(wait, reply)
     else if (isNil(reply)) {
       if (wait.ending !== undefined || wait.remainingMs <= 0) this.#settle(wait, wait.ending ?? reply)
       else this.#retry(wait)
@@ -228,15 +231,17 @@ export class MemberWaits {
     }
   }
 
-  #followSlot(wait: Wait, reply: Reply): void {
+  async #followSlot(wait: Wait, reply: Reply): Promise<void> {
     wait.isRelayed = reply.kind === 'error' && reply.code === 'MOVED'
-    if (!wait.isRelayed) this.#retry(wait)
-    else void this.#relay.send(wait.toSent(), () => this.#waits.has(wait.number)).then(() => this.#settle(wait, reply))
+    const isDone = wait.isRelayed && (await this.#relay.send(wait.toSent(), () => this.#waits.has(wait.number)))
+    wait.isRelayed = false
+    if (isDone) this.#settle(wait, reply)
+    else this.#retry(wait)
   }
 
   #retry(wait: Wait): void {
     this.#context.after(retryDelayMs, () => {
-      if (this.#waits.has(wait.number)) this.link.send(wait)
+      if (this.#waits.has(wait.number) && !wait.isRelayed) this.link.send(wait)
     })
   }
 
@@ -244,12 +249,13 @@ export class MemberWaits {
     const { client } = wait
     const isWanted = client !== undefined && !client.caller.link.isDraining
     const request = isWanted ? undefined : putBackOf(wait.request, reply.bytes)
-    this.link.acknowledge(wait.number)
     if (request === undefined) {
+      this.link.acknowledge(wait.number)
       this.#settle(wait, reply)
       return
     }
     const back = this.#add(wait.sender, request)
+    back.popNumber = wait.number
     // A server that stops waits for its connections, and so for this write.
     if (client === undefined) this.#orphans.add(back)
     else back.client = { caller: client.caller, resolve: () => client.resolve(unanswered) }

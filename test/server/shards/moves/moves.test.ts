@@ -1,5 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import native from '#native'
+import { deleteReplies } from '../../../../server/services/sessions/member-session.ts'
+import { systemDatabase } from '../../../../server/store/store.ts'
+import type { Operation } from '../../../../server/topology/shards/operation.ts'
 import { campaign, seedOf } from '../../../support/campaign.ts'
 import { randomOf } from '../../../support/random.mjs'
 import type { Ask } from '../../support/ask.ts'
@@ -164,6 +167,23 @@ describe('the steps', () => {
     release()
     expect(await shards.end(order)).toMatchObject(abortedFor(cause))
     expect([await a('DBSIZE'), await shards.stored('b')]).toEqual([':21', nothing])
+  })
+
+  test.each([true, false])('delay a removal for an element on its way, which arrives: %s', async (arrives) => {
+    const { shards } = await filled()
+    const [{ members }, store] = [shards, shards.store('a')]
+    const operation = { kind: 'remove', shard: { id: 'a', name: 'a' } } as Operation
+    await store.shard.change((record, { workspace }) => {
+      workspace.put(systemDatabase, Buffer.from('client:wait:f:1'), Buffer.alloc(8))
+      return record && { ...record, operation }
+    })
+    const order = await shards.begin({ slots: [[0, 16_383]] })
+    await members.until(() => shards.moves('a').progress?.obstacle !== undefined || !shards.record('a').move)
+    expect(shards.moves('a').progress?.obstacle).toContain('blocking pops')
+    const beganMs = members.wallMs
+    if (arrives) await deleteReplies(store, 'f', [1])
+    await shards.end(order)
+    expect(members.wallMs - beganMs < 10_000).toBe(arrives)
   })
 
   test('take slots away from a full shard', async () => {
