@@ -58,15 +58,17 @@ async function send(port, pipelines, depth, count) {
   await Promise.all(Array.from({ length: connections }, work))
 }
 
-/** Microseconds for a write in all members of the cluster, beyond what they use while idle. */
+/**
+ * Microseconds for a write in the members of its shard. The idle time of the cluster is shown separately and not subtracted,
+ * because it is lower on a busy machine, so subtracting it would favor more shards.
+ */
 async function costOf(cluster, pipelines, { depth, share }, entries) {
   const [first] = cluster.groups
   const port = first.port(await first.leader())
   const count = Math.ceil((entries * share) / depth)
-  const [startMs, startSeconds] = [performance.now(), cpuSecondsOf(cluster)]
+  const startSeconds = first.cpuSeconds()
   await send(port, pipelines, depth, count)
-  const idleSeconds = (cluster.idleShare * (performance.now() - startMs)) / 1_000
-  return ((cpuSecondsOf(cluster) - startSeconds - idleSeconds) * 1e6) / (count * depth)
+  return ((first.cpuSeconds() - startSeconds) * 1e6) / (count * depth)
 }
 
 async function measureIdle(clusters) {
@@ -76,10 +78,10 @@ async function measureIdle(clusters) {
   await sleep(idleMs)
   return clusters.map((cluster, i) => {
     const memory = cluster.groups.flatMap((nodes) => nodes.ids.map((id) => nodes.residentMiB(id)))
-    cluster.idleShare = ((cpuSecondsOf(cluster) - before[i]) * 1_000) / idleMs
+    const idleShare = ((cpuSecondsOf(cluster) - before[i]) * 1_000) / idleMs
     return {
       name: cluster.name,
-      corePercentPerShard: hundredths((100 * cluster.idleShare) / cluster.groups.length),
+      corePercentPerShard: hundredths((100 * idleShare) / cluster.groups.length),
       memberMiB: Math.round(median(memory)),
       mapBytes: JSON.stringify(cluster.known?.map)?.length ?? 0
     }
@@ -87,9 +89,11 @@ async function measureIdle(clusters) {
 }
 
 async function measure(clusters, entries) {
+  console.log('measuring the idle clusters')
   const idle = await measureIdle(clusters)
   const [limits, micros] = [[], []]
   for (const workload of workloads) {
+    console.log(`measuring ${workload.name}`)
     const series = clusters.map((cluster) => ({ cluster, pipelines: pipelinesOf(cluster, workload), costs: [] }))
     // The rounds before round 0 warm up.
     for (let round = sized(-2, 0); round < sized(15, 1); round++)
@@ -106,7 +110,7 @@ async function measure(clusters, entries) {
   }
   console.log('While idle:')
   printRows(idle)
-  console.log(`Microseconds of CPU time for a write, in all members together, with ${connections} connections:`)
+  console.log(`Microseconds of CPU time for a write, in the members of its shard together, with ${connections} connections:`)
   printRows(micros)
   return { limits, figures: { idle, micros } }
 }
@@ -119,9 +123,11 @@ export function run({ directory, entries, count: size = sized(3, 1) }) {
     clusters.push({ name, groups, known })
     const count = counts.shift()
     if (count === undefined) return measure(clusters, entries)
+    const next = count === 1 ? '1 shard' : `${count} shards`
+    console.log(`starting ${next}`)
     return withShards(join(directory, `shards${count}`), { count, size }, async (started, shards) => {
       await shards('rebalance')
-      return add(count === 1 ? '1 shard' : `${count} shards`, started)
+      return add(next, started)
     })
   }
   mkdirSync(directory, { recursive: true })
