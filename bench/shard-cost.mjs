@@ -2,13 +2,11 @@
 // Only the first shard of each gets the writes: on one machine, several busy shards would make smaller batches.
 
 import { once } from 'node:events'
-import { mkdirSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { rangeOf } from '../dist/server/topology/shards/map.js'
 import { slotOf } from '../dist/server/topology/slots.js'
-import { withNodes } from './support/nodes.mjs'
 import { hundredths, limit, median, printRows } from './support/report.mjs'
 import { withShards } from './support/shards.mjs'
 import { sized } from './support/trial.mjs'
@@ -116,20 +114,17 @@ async function measure(clusters, entries) {
 }
 
 export function run({ directory, entries, count: size = sized(3, 1) }) {
-  const counts = sized([1, 2, 4], [1])
   const clusters = []
-  const add = async (name, groups) => {
-    const known = JSON.parse(await groups[0].use(1, (redis) => redis.call('VARVE.SHARDS', 'MAP')))
-    clusters.push({ name, groups, known })
-    const count = counts.shift()
+  const start = ([count, ...others]) => {
     if (count === undefined) return measure(clusters, entries)
-    const next = count === 1 ? '1 shard' : `${count} shards`
-    console.log(`starting ${next}`)
-    return withShards(join(directory, `shards${count}`), { count, size }, async (started, shards) => {
-      await shards('rebalance')
-      return add(next, started)
+    const name = count === 1 ? '1 shard' : `${count || 'no'} shards`
+    console.log(`starting a cluster with ${name}`)
+    return withShards(join(directory, `shards${count}`), { count, size }, async (groups, shards) => {
+      if (count > 1) await shards('rebalance')
+      const known = JSON.parse(await groups[0].use(1, (redis) => redis.call('VARVE.SHARDS', 'MAP')))
+      clusters.push({ name, groups, known })
+      return start(others)
     })
   }
-  mkdirSync(directory, { recursive: true })
-  return withNodes(directory, (nodes) => add('no shards', [nodes]), { size })
+  return start(sized([0, 1, 2, 4], [0, 1]))
 }
