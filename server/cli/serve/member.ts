@@ -22,3 +22,12 @@ export async function prepareMember({ server }: ServerConfig): Promise<void> {
     setV8Flag('--lazy')
   }
 }
+
+/**
+ * V8 lets a small heap grow by only 8 MB between full collections, and counts buffers against that. The buffers of a move
+ * would cause five of them a second, each of which delays requests.
+ * Call it after the start, because V8 rejects cached code once a flag has changed.
+ */
+export function prepareForMoves({ shards }: ServerConfig): void {
+  if (shards.etcd.endpoints.length > 0) setV8Flag('--heap-growing-percent=200')
+}
