@@ -40,7 +40,7 @@ export class SlotError extends Error {
   }
 }
 
-const fenceWaitMs = 2_000
+export const fenceWaitMs = 2_000
 /** A request can meet a fence that this member has not reported yet, or has already reported as lifted. */
 const recheckMs = 5
 /** When a request of each client last got TRYAGAIN. */

@@ -2,6 +2,7 @@
 import { type Access, canAccessRange } from '../../auth/access.ts'
 import { hasRole } from '../../auth/command-rules.ts'
 import type { ServerView } from '../../commands/base/caller.ts'
+import { fenceWaitMs } from '../../commands/base/slots.ts'
 import { rangeOf, shardOf } from '../../topology/shards/map.ts'
 import { titleOf } from '../../topology/shards/operation.ts'
 import type { ShardsStatus } from '../../topology/shards/status.ts'
@@ -26,7 +27,7 @@ export class ConsoleShards {
   /** It has only what /metrics shows, too. */
   get state(): object | undefined {
     const figures = this.#server.cluster?.shards?.figures()
-    return figures && { ...figures, move: undefined, operation: undefined }
+    return figures && { ...figures, move: undefined, operation: undefined, isFenceLong: figures.fenceMs > fenceWaitMs }
   }
 
   async statusFor(access: Access): Promise<object> {

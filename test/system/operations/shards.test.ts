@@ -67,7 +67,7 @@ describe.runIf(skipUnless(...needsEtcd))('shards', () => {
   test.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian package chromium'))(
     'appear in the console after a login',
     async () => {
-      const { etcd, site, url } = await startShards(undefined, { auth: { password: 'a password' } })
+      const { etcd, site, a, b, url } = await startShards(undefined, { auth: { password: 'a password' } })
       await site.move('a', 'b', [[15_000, 16_383]])
       const args = ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1']
       await using browser = await chromium.launch({ executablePath: commandPath('chromium') as string, args })
@@ -91,6 +91,8 @@ describe.runIf(skipUnless(...needsEtcd))('shards', () => {
       await page.click('#logout')
       await shows('#shard-warnings', /^etcd is unavailable[^.]*\.$/)
       await shows('#shard-rows', /^$/)
+      await (await blockMove(a, b))()
+      await shows('#shard-warnings', 'Moving slots are not served')
     }
   )
 

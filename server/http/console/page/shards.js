@@ -2,8 +2,6 @@
 import { byId, call, count, element, optionalCell, percent, row, setChildren, setText, size } from './shared.js'
 
 const slotCount = 16_384
-/** From this age on, clients get TRYAGAIN. */
-const fenceMsMax = 2_000
 const listedMax = 8
 const moveStates = {
   moving: 'Copying',
@@ -19,10 +17,10 @@ let isAsking = false
 /** The faults that this node knows without asking, the worst one first. */
 export function shardFaults(shard) {
   if (shard === undefined) return []
-  const { unownedSlots, fenceMs, unreachable, isEtcdAvailable, hasController } = shard
+  const { unownedSlots, isFenceLong, unreachable, isEtcdAvailable, hasController } = shard
   return [
     unownedSlots > 0 && `Slots without an owner: ${count(unownedSlots)}`,
-    fenceMs > fenceMsMax && 'Moving slots are not served until their target answers',
+    isFenceLong && 'Moving slots are not served until their target answers',
     unreachable.length === 1 && `The shard ${unreachable[0]} is unreachable`,
     unreachable.length > 1 && `${unreachable.length} shards are unreachable`,
     !isEtcdAvailable && 'etcd is unavailable, so changes of the shards wait',
