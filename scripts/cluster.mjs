@@ -21,8 +21,7 @@ import { inRoot } from './support/project.mjs'
 
 helpIfAsked(import.meta.url)
 
-const string = { type: 'string' }
-const { values: options } = parseArgs({ options: { dir: string, ports: string, shards: string } })
+const options = parseOptions()
 const cli = inRoot('dist', 'server', 'cli.js')
 const isSharded = options.shards !== undefined
 const groups = Number(options.shards ?? 1)
@@ -42,6 +41,8 @@ const nodes = []
 // With Ctrl-C the terminal signals the nodes, too. SIGTERM only reaches this process. etcd ends with it.
 process.on('SIGINT', () => stopping.abort())
 process.on('SIGTERM', stop)
+// The nodes would outlive a closed terminal, because SIGHUP only makes them reload their files.
+process.on('SIGHUP', stop)
 const planned = isSharded ? await prepareShards() : [1, 2, 3].map(plainNode)
 if (stopping.signal.aborted) process.exit(0)
 nodes.push(...planned.map(start))
@@ -49,6 +50,15 @@ nodes.push(...planned.map(start))
 function refuse(sentence, code = 2) {
   console.error(sentence)
   process.exit(code)
+}
+
+function parseOptions() {
+  const string = { type: 'string' }
+  try {
+    return parseArgs({ options: { dir: string, ports: string, shards: string } }).values
+  } catch ({ message }) {
+    refuse(`${message}. Options follow two dashes, as in "npm run cluster -- --shards 3".`)
+  }
 }
 
 async function prepareShards() {
@@ -63,10 +73,11 @@ async function prepareShards() {
       `${surplus} belongs to this cluster. Raise --shards, choose another --dir, or delete it after "varve shards remove".`
     )
   const { endpoints } = await startEtcd(shardsDirectory, { ports: ports.slice(-2) }).catch(({ message }) => {
+    if (stopping.signal.aborted) process.exit(0)
     const isTaken = message.includes('address already in use')
     refuse(
       isTaken
-        ? `etcd needs the ports ${ports.slice(-2).join(' and ')}. Free them, or choose others with --ports.`
+        ? `etcd needs the ports ${ports.slice(-2).join(' and ')}. If this cluster is not running already, free them or choose others with --ports.`
         : message,
       1
     )

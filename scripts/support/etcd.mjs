@@ -39,6 +39,7 @@ export class EtcdMember {
     return new Promise((resolve, reject) => {
       child.stderr.on('data', (text) => {
         log = log.slice(-4000) + text
+        if (text.includes('flocked')) console.error(`etcd waits for ${this.directory}. Stop the etcd that uses it.`)
         if (log.includes('serving client traffic')) resolve(undefined)
       })
       ended.then(() => reject(new Error(`etcd has ended:\n${log}`)), reject)

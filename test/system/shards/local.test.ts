@@ -14,8 +14,8 @@ import { askNode, needsEtcd } from './support/shards.ts'
 
 const script = join(root, 'scripts', 'cluster.mjs')
 
-/** Resolves when the shards serve, with a function that signals all processes as Ctrl-C does. */
-async function start(args: readonly string[]): Promise<() => Promise<unknown>> {
+/** Resolves when the shards serve, with a function that signals all processes as the terminal does. */
+async function start(args: readonly string[]): Promise<(signal?: string) => Promise<unknown>> {
   const child = spawn(process.execPath, [script, ...args], { detached: true })
   const closed = once(child, 'close')
   onTestFinished(() => void child.kill())
@@ -25,8 +25,8 @@ async function start(args: readonly string[]): Promise<() => Promise<unknown>> {
     .poll(() => said.includes('Ctrl-C stops everything') || child.exitCode !== null, { timeout: 120_000 })
     .toBe(true)
   expect(said).toMatch(/shard2: 127.0.0.1:\d+, console http/)
-  return () => {
-    process.kill(-Number(child.pid), 'SIGINT')
+  return (signal = 'SIGINT') => {
+    process.kill(-Number(child.pid), signal)
     return closed
   }
 }
@@ -38,7 +38,7 @@ test('says how to install etcd', () => {
 })
 
 describe.runIf(skipUnless(...needsEtcd))('with etcd', () => {
-  test('balances the shards, stops everything at Ctrl-C, and keeps the data', async () => {
+  test('balances the shards, stops everything at Ctrl-C or a hangup, and keeps the data', async () => {
     using directory = temporaryDirectory()
     const count = isLong ? 3 : 2
     const ports = [...(await steadyPorts(10)), ...(await steadyPorts(10))].slice(0, 6 * count + 2)
@@ -52,7 +52,7 @@ describe.runIf(skipUnless(...needsEtcd))('with etcd', () => {
     for (const port of ports) await expect.poll(() => askNode({ port }, 'PING')).toBeUndefined()
     const interruptAgain = await start(args)
     for (const key of 'abc') expect(await varve('get', key)).toBe(`${key}\n`)
-    await interruptAgain()
+    expect(await interruptAgain('SIGHUP')).toEqual([0, null])
   })
 
   test('leaves another program on the port of etcd alone, and does not start a part of a cluster', async () => {
