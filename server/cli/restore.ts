@@ -35,6 +35,7 @@ export const restoreCommand = (): Command =>
       new Option('--sequence <n>', 'last write to take from an archive').argParser(parseSequence).conflicts('backup')
     )
     .option('--shard <name>', 'with shards: check the whole set, and restore only this shard of the new cluster')
+    .option('--cluster-id <id>', 'with --shard: the id that the restore of the first shard has printed')
     .option('--accept-loss', 'with shards: restore although slots have two owners or none')
     .addOption(
       new Option('--unsharded', 'restore the copies from before or after the time with shards').conflicts([
@@ -62,7 +63,7 @@ export const restoreCommand = (): Command =>
       })
       if (restored === undefined) return
       if (flags.json) return printJson(restored)
-      if ('shards' in restored) return printShards(restored.shards)
+      if ('shards' in restored) return printShards(restored.shards, flags)
       print(`${dir}: ${summaryOf(restored)}`)
       const record = await recordAt(dir)
       if (record !== undefined) say(copyAdvice(dir, record))
@@ -74,7 +75,12 @@ const momentOf = ({ backup, time, sequence }: RestoreFlags): RestoreOptions => (
   ...(sequence !== undefined && { sequence })
 })
 
-function checkFlags(dest: string, { backup, sequence, shard, acceptLoss }: RestoreFlags, isSet: boolean): void {
+function checkFlags(
+  dest: string,
+  { backup, sequence, shard, clusterId, acceptLoss }: RestoreFlags,
+  isSet: boolean
+): void {
+  if (clusterId !== undefined && shard === undefined) throw exit(exitCodes.usage, '--cluster-id needs --shard.')
   if (isSet && (backup ?? sequence) !== undefined)
     throw exit(
       exitCodes.usage,
@@ -84,7 +90,7 @@ function checkFlags(dest: string, { backup, sequence, shard, acceptLoss }: Resto
     throw exit(exitCodes.usage, `--shard and --accept-loss need the copies of all shards, which ${dest} does not have.`)
 }
 
-function printShards(shards: readonly RestoredShard[]): void {
+function printShards(shards: readonly RestoredShard[], flags: SetFlags): void {
   for (const shard of shards) {
     const made = shard.series === undefined ? `, made ${new Date(shard.timeMs).toISOString()}` : ''
     print(`${shard.dir}: shard ${shard.name}, slots ${shard.slots || 'none'}, ${summaryOf(shard)}${made}`)
@@ -92,6 +98,11 @@ function printShards(shards: readonly RestoredShard[]): void {
   print(
     `The new sharded cluster has the id ${shards[0]?.clusterId}. Start one member of each shard with its directory, ` +
       'and the others with empty ones. The shards find each other through etcd.'
+  )
+  if (flags.shard === undefined || flags.clusterId !== undefined) return
+  print(
+    `Restore the other shards with the same options and --cluster-id ${shards[0]?.clusterId}. To replace a lost shard ` +
+      'of a running cluster instead, restore its folder, which "varve backups" lists, without --shard.'
   )
 }
 

@@ -6,7 +6,7 @@ import type { ServerConfig } from '../config/config.ts'
 import type { Effective } from '../config/load.ts'
 import { storedOptionsOf } from '../config/stored-options.ts'
 import type { Log } from '../logging/log.ts'
-import { refuseShard, refuseShardAt, refuseUnsettled } from '../shards/copies/directory.ts'
+import { refuseRestoredSet, refuseShard, refuseShardAt, refuseUnsettled } from '../shards/copies/directory.ts'
 import { groupPlace } from '../shards/copies/folders.ts'
 import type { Store, SystemRecords } from '../store/store.ts'
 import type { ClusterEvents } from '../topology/events.ts'
@@ -38,6 +38,7 @@ export interface StoreContext extends ArchiveContext {
 
 export async function openServedStore(dataDir: string, context: StoreContext): Promise<ServedStore> {
   const { effective, log, db } = context
+  if (db === undefined) await refuseRestoredSet(dataDir)
   if (modeOf(effective, log) === 'member') return openMember(dataDir, context)
   const served = await (db === undefined ? openAlone(dataDir, context) : share(db))
   try {

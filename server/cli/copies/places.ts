@@ -22,8 +22,10 @@ async function contentsOf(place: string, options: ListBackupsOptions): Promise<C
   const isListed = isBucketUrl(place) || (existsSync(`${place}/.`) && !existsSync(join(place, 'CURRENT')))
   const folders = isListed ? await foldersIn(place, options) : []
   const hasOwn = hasCopies(folders)
-  if (!hasOwn && isSet(place)) return { sets: [place], hasOwn }
-  return { sets: folders.filter(isSet).map((name) => below(place, name)), hasOwn }
+  const sets = folders.filter(isSet).map((name) => below(place, name))
+  // The folders of the shards may have been collected under any name.
+  const hasShards = sets.length === 0 && folders.some((name) => isShardFolder(name) && !name.startsWith('empty-'))
+  return { sets: !hasOwn && (isSet(place) || hasShards) ? [place] : sets, hasOwn }
 }
 
 export const shardPlacesOf = async (set: string, options: ListBackupsOptions): Promise<string[]> =>

@@ -1,21 +1,23 @@
 // Restores the copies of all shards as a new sharded cluster. It reads their records first, so a set is refused before
 // its data is copied, and each machine can restore only its own shard.
-import { createHash, randomUUID } from 'node:crypto'
-import { mkdir, readdir, rm, rmdir } from 'node:fs/promises'
-import { join } from 'node:path'
+import { createHash, randomBytes } from 'node:crypto'
+import { mkdir, readdir, rename, rm, rmdir } from 'node:fs/promises'
+import { join, relative } from 'node:path'
 import { restoreSystemRecord } from '../../../lib/database/backups.ts'
 import {
   archiveSpans,
+  type BackupInfo,
   backups,
   type ListBackupsOptions,
   type Restored,
   type RestoreOptions,
   restore
 } from '../../../lib/index.ts'
-import { recordAt } from '../../shards/copies/directory.ts'
+import { syncDirectory } from '../../cluster/member/sync-directory.ts'
+import { recordAt, refuseRestoredSet, stagingName } from '../../shards/copies/directory.ts'
 import { fileNameOf } from '../../shards/copies/folders.ts'
 import { nameOf, type Settled, settleSet } from '../../shards/copies/settle.ts'
-import { slotsIn } from '../../topology/shards/map.ts'
+import { mergeMaps, slotsIn } from '../../topology/shards/map.ts'
 import { type ShardRecord, shardRecordKey } from '../../topology/shards/record.ts'
 import { slotsText } from '../../topology/shards/slot-set.ts'
 import { exit, exitCodes } from '../support/exit.ts'
@@ -27,6 +29,7 @@ import { settleWithProgress } from './settling.ts'
 export interface SetFlags {
   readonly time?: number
   readonly shard?: string
+  readonly clusterId?: string
   readonly acceptLoss?: boolean
 }
 
@@ -47,8 +50,9 @@ interface Copy {
 }
 
 const advice =
-  'Choose a moment without a move with --time; "varve backups" lists the copies. If the cluster runs, make a new set with ' +
-  '"varve backup". With --accept-loss, a slot goes to its later owner, and one without an owner is empty.'
+  'Add the folder of a missing shard, or choose a moment without a move with --time; "varve backups" lists the copies. ' +
+  'If the cluster runs, make a new set with "varve backup". With --accept-loss, a slot goes to its later owner, and one ' +
+  'without an owner is empty.'
 
 /** `dir` is empty again after a failure. */
 export async function restoreSet(
@@ -59,14 +63,28 @@ export async function restoreSet(
 ): Promise<RestoredShard[]> {
   const isNew = (await mkdir(dir, { recursive: true, mode: 0o700 })) !== undefined
   const names = async () => (await readdir(dir)).filter((name) => name !== 'lost+found')
+  await refuseRestoredSet(dir)
   if ((await names()).length > 0) throw exit(exitCodes.usage, `${dir} is not empty. Restore into a new directory.`)
+  const staging = join(dir, stagingName)
+  await mkdir(staging)
   try {
-    return await restoreCopies(await copiesOf(set, join(dir, '.record'), flags, options), dir, flags, options)
+    const copies = await copiesOf(set, join(staging, '.record'), flags, options)
+    const restored = await restoreCopies(copies, staging, flags, options)
+    await moveEntries(staging, dir)
+    return restored.map((shard) => ({ ...shard, dir: join(dir, relative(staging, shard.dir)) }))
   } catch (error) {
     for (const name of await names()) await rm(join(dir, name), { recursive: true, force: true })
     if (isNew) await rmdir(dir)
     throw error
   }
+}
+
+/** With --shard, the entries are the files of one database. It exists from CURRENT on, so that comes last. */
+async function moveEntries(from: string, to: string): Promise<void> {
+  const names = (await readdir(from)).sort((a, b) => Number(a === 'CURRENT') - Number(b === 'CURRENT'))
+  for (const name of names) await rename(join(from, name), join(to, name))
+  await rmdir(from)
+  await syncDirectory(to)
 }
 
 async function copiesOf(
@@ -104,9 +122,7 @@ async function copyAt(
   options: ListBackupsOptions
 ): Promise<Copy | undefined> {
   const isArchive = (await archiveSpans(place, options)).length > 0
-  const backup = isArchive
-    ? undefined
-    : (await backups(place, options)).findLast(({ createdMs }) => time === undefined || createdMs <= time)
+  const backup = isArchive ? undefined : backupAt(await backups(place, options), time)
   if (!isArchive && backup === undefined) return undefined
   const asked = backup === undefined ? { time } : { backup: backup.id }
   const { sequence, timeMs = backup?.createdMs ?? 0 } = await restoreSystemRecord(place, scratch, shardRecordKey, {
@@ -117,26 +133,48 @@ async function copyAt(
   return record && { place, moment: isArchive ? { sequence } : asked, timeMs, record }
 }
 
-/** Shards that are restored one by one get the same id only if they were settled with the same copies. */
-const idOf = (copies: readonly Copy[]): string =>
-  createHash('sha256')
-    .update(JSON.stringify(copies.map(({ record, moment }) => [record.map.id, record.shardId, moment])))
-    .digest('hex')
-    .slice(0, 32)
+/** A damaged backup has no time. It is passed over only if the user has asked for an earlier state. */
+function backupAt(listed: readonly BackupInfo[], time: number | undefined): BackupInfo | undefined {
+  const at = listed.findLastIndex(({ createdMs, error }) => error === undefined && createdMs <= (time ?? createdMs))
+  for (const { error } of listed.slice(at + 1)) {
+    if (error === undefined) break
+    if (time === undefined) throw exit(exitCodes.damaged, `${error} Choose earlier backups with --time.`)
+    say(`Warning: ${error}`)
+  }
+  return listed[at]
+}
+
+/**
+ * The first half is random, because two restores of the same copies must not meet in etcd or in an archive. The second
+ * half shows whether shards that are restored one by one are settled with the same copies.
+ */
+function idOf(copies: readonly Copy[], given: string | undefined): string {
+  const random = given?.slice(0, 16) ?? randomBytes(8).toString('hex')
+  const content = JSON.stringify([random, copies.map(({ record, moment }) => [record.map.id, record.shardId, moment])])
+  const id = random + createHash('sha256').update(content).digest('hex').slice(0, 16)
+  if (id === (given ?? id)) return id
+  throw exit(
+    exitCodes.failed,
+    `The cluster ${given} was restored from other copies. Check the id, and restore all shards with the same absolute --time in the past.`
+  )
+}
 
 async function restoreCopies(
   copies: readonly Copy[],
   dir: string,
-  { shard, acceptLoss }: SetFlags,
+  { shard, clusterId, acceptLoss }: SetFlags,
   options: ListBackupsOptions
 ): Promise<RestoredShard[]> {
   const records = copies.map(({ record }) => record)
-  const id = shard === undefined ? randomUUID() : idOf(copies)
-  const { shards, faults } = settleSet(records, id)
+  const { shards, faults } = settleSet(records, idOf(copies, clusterId))
   if (faults.length > 0 && !acceptLoss) throw exit(exitCodes.failed, [...faults, advice].join('\n'))
   if (shard !== undefined && !records.map(nameOf).includes(shard))
     throw exit(exitCodes.usage, `The set has no shard "${shard}". It has ${records.map(nameOf).join(', ')}.`)
   for (const fault of faults) say(`Warning: ${fault}`)
+  for (const { id, name } of records.map(({ map }) => map).reduce(mergeMaps).shards) {
+    if (!records.some(({ shardId }) => shardId === id))
+      say(`Warning: The set has no copy of "${name}" for this moment. The new cluster lacks that shard and its writes.`)
+  }
   const restored: RestoredShard[] = []
   for (const [at, copy] of copies.entries()) {
     if (shard !== undefined && shard !== nameOf(copy.record)) continue

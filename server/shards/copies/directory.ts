@@ -3,7 +3,7 @@
 // A copy has the slots and addresses of its moment, so no server starts with it until it is settled. The mark for that is
 // a file and not a record, because later copies must not inherit it.
 import { existsSync } from 'node:fs'
-import { rm, writeFile } from 'node:fs/promises'
+import { readdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { invalid, VarveError } from '../../../lib/base/errors.ts'
 import { Database } from '../../../lib/database/database.ts'
@@ -17,6 +17,8 @@ import { slotOf } from '../../topology/slots.ts'
 import { nameOf } from './settle.ts'
 
 const markName = 'shard.settled'
+/** Holds restored shards until all are complete, so that a killed restore leaves no part of a cluster to start. */
+export const stagingName = '.incomplete'
 const batchKeys = 4_096
 
 export async function recordIn(db: Pick<Database, 'system' | 'path'>): Promise<ShardRecord | undefined> {
@@ -42,6 +44,20 @@ export const copyAdvice = (directory: string, record: ShardRecord): string =>
 export async function refuseUnsettled(directory: string): Promise<void> {
   const record = existsSync(join(directory, markName)) ? undefined : await recordAt(directory)
   if (record !== undefined) throw invalid(copyAdvice(directory, record))
+}
+
+/** A server would begin an empty database beside the restored shards. */
+export async function refuseRestoredSet(directory: string): Promise<void> {
+  const names = existsSync(join(directory, 'CURRENT')) ? [] : await readdir(directory).catch(() => [])
+  if (names.includes(stagingName))
+    throw invalid(
+      `A restore into ${directory} is running or was interrupted. If it has ended, delete ${directory} and repeat it.`
+    )
+  const shard = names.map((name) => join(directory, name)).find((path) => existsSync(join(path, markName)))
+  if (shard !== undefined)
+    throw invalid(
+      `${directory} is not empty: it has a directory for each shard. A member needs one of them, such as ${shard}.`
+    )
 }
 
 /** A server without a cluster would show hidden keys. It would also write keys of all slots, as would an import. */

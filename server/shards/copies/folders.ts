@@ -70,4 +70,4 @@ export const isSet = (place: string): boolean => /(^|[\\/])shards-\w{12}[\\/]*$/
 
 export const hasCopies = (folders: readonly string[]): boolean => folders.includes('backups') || folders.includes('log')
 
-export const isShardFolder = (name: string): boolean => /-\w{12}$/.test(name)
+export const isShardFolder = (name: string): boolean => /-[\da-f]{12}$/.test(name)

@@ -1,6 +1,6 @@
 // The copies of shards: which slots they own after a restore, where they are kept, and what opens them.
-import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { backups, open, verify } from '../../../lib/index.ts'
@@ -16,6 +16,7 @@ import type { ShardRecord } from '../../../server/topology/shards/record.ts'
 import { allSlots, slotsText, unionOf } from '../../../server/topology/shards/slot-set.ts'
 import { scratch } from '../../lib/support/databases.ts'
 import { run } from '../cli/support/in-process.ts'
+import { until } from './support/served-shards.ts'
 
 const [a, b] = ['a'.repeat(16), 'b'.repeat(16)]
 const member = { id: '1', name: '1', host: '127.0.0.1', port: 1, tls: false, peer: ['127.0.0.1:1'], isOnline: true }
@@ -155,8 +156,15 @@ test('varve restore refuses a set with a slot that has no owner, and never resto
   const { ok, collections } = await verify(join(dir, 'new/b'))
   expect([ok, collections?.orphans ?? 0]).toEqual([true, 0])
 
-  for (const name of 'ab')
-    expect(await restore(name, '--shard', name, '--time', String(timeMs))).toMatchObject({ code: 0 })
+  await expect(serve({ path: join(dir, 'new') })).rejects.toThrow('has a directory for each shard')
+
+  const idAfter = async (name: string): Promise<string> =>
+    JSON.parse((await restore(name, '--shard', 'a', '--time', String(timeMs), '--json')).stdout).shards[0].clusterId
+  const id = await idAfter('a')
+  expect(await idAfter('drill')).not.toBe(id)
+  const second = ['--shard', 'b', '--cluster-id', id]
+  expect(await restore('b', ...second, '--accept-loss')).toMatchObject(failure('from other copies'))
+  expect(await restore('b', ...second, '--time', String(timeMs))).toMatchObject({ code: 0 })
   expect([await keysAt(join(dir, 'a')), await keysAt(join(dir, 'b'))]).toEqual([['{a}', '{b}', '{a}hash'], []])
   expect((await recordAt(join(dir, 'a')))?.map).toEqual((await recordAt(join(dir, 'b')))?.map)
   await refuseUnsettled(join(dir, 'a'))
@@ -174,6 +182,33 @@ test('varve restore refuses a set with a slot that has no owner, and never resto
   await later.backup(place)
   expect(await restore('plain')).toMatchObject(failure(/several clusters.*\n.*shards-ccc.*\n.*--unsharded/))
   expect(await restore('plain', '--unsharded')).toMatchObject({ code: 0 })
+})
+
+test('a set can have any name, and a restore tells of its damaged and missing copies', async () => {
+  const [place, timeMs] = [scratch(), Date.now() - 60_000]
+  for (const record of [source.idle, source.done]) await backUp(place, record, timeMs)
+  const set = join(place, 'collected')
+  writeFileSync(join(place, folderOfShard(source.idle), 'backups', '000002.catalogue'), 'damaged')
+  renameSync(join(place, dirname(folderOfShard(source.idle))), set)
+  expect(await run(['restore', set, scratch()])).toMatchObject(failure(/is damaged.*--time/))
+  expect(await run(['restore', set, scratch(), '--time', String(timeMs)])).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/Warning: .*is damaged.*Warning: The set has no copy of "b"/s)
+  })
+})
+
+test('a restored shard appears only when all are complete, and the remains of a killed restore are refused', async () => {
+  const [place, dir] = [scratch(), scratch()]
+  for (const record of [source.done, target.done]) await backUp(place, record, Date.now())
+  mkdirSync(join(dir, '.incomplete'))
+  expect(await run(['restore', place, dir])).toMatchObject(failure('was interrupted'))
+  await expect(serve({ path: dir })).rejects.toThrow('was interrupted')
+  rmSync(dir, { recursive: true })
+  const restored = run(['restore', place, dir])
+  await until(() => existsSync(join(dir, 'a')))
+  expect(['.incomplete/b', 'b'].some((path) => existsSync(join(dir, path, 'shard.settled')))).toBe(true)
+  expect((await restored).stdout).toContain(`${join(dir, 'b')}: shard b`)
+  expect(readdirSync(dir)).toEqual(['a', 'b'])
 })
 
 test('the copy of one shard can be checked and exported, and is served only once it is detached', async () => {
