@@ -104,7 +104,7 @@ async function backUpShards(shards: readonly ShardWire[], { full, json }: Backup
     where: `on ${endpointText(target)} (shard ${shard.name})`
   }))
   let attempts = 0
-  const { taken, slots } = await betweenHandovers(shards, attemptsMax, () => {
+  const { taken, slots } = await betweenHandovers(shards, { attempts: attemptsMax }, () => {
     if (++attempts > 1) say('Slots have moved meanwhile, so each shard makes another backup.')
     return backUpAll(servers, full === true && attempts === 1)
   })

@@ -6,19 +6,21 @@ import { allSlots, intersectionOf, type Slots, slotsText, unionOf, without } fro
 import { exit, exitCodes } from '../support/exit.ts'
 import { mapAt, type ShardWire } from '../support/shards.ts'
 
-const handoverMs = 10_000
 const pollMs = 50
 
-const ownedBy = (shards: readonly ShardWire[]): Promise<OwnedRange[][]> =>
+/** In the order of the shards. */
+type Owned = readonly (readonly OwnedRange[])[]
+
+const ownedBy = (shards: readonly ShardWire[]): Promise<Owned> =>
   Promise.all(
     shards.map(async ({ shard, wire }) => {
       const found = await mapAt(wire)
-      return found?.ownId === shard.id ? found.map.ranges.filter(({ shardId }) => shardId === shard.id) : []
+      return found?.ownId === shard.id ? found.owned : []
     })
   )
 
 /** Waits for the end of a handover, in which both shards or neither may claim a slot. */
-async function partitionOf(shards: readonly ShardWire[]): Promise<OwnedRange[][]> {
+async function partitionOf(shards: readonly ShardWire[], handoverMs: number): Promise<Owned> {
   for (const endMs = performance.now() + handoverMs; ; await sleep(pollMs)) {
     const owned = await ownedBy(shards)
     let [once, twice]: [Slots, Slots] = [[], []]
@@ -42,11 +44,11 @@ async function partitionOf(shards: readonly ShardWire[]): Promise<OwnedRange[][]
  */
 export async function betweenHandovers<T>(
   shards: readonly ShardWire[],
-  attempts: number,
+  { attempts, handoverMs = 10_000 }: { readonly attempts: number; readonly handoverMs?: number },
   take: () => Promise<T>
 ): Promise<{ readonly taken: T; readonly slots: readonly Slots[] }> {
   for (let attempt = 0; attempt < attempts; attempt++) {
-    const before = await partitionOf(shards)
+    const before = await partitionOf(shards, handoverMs)
     const taken = await take()
     if (isDeepStrictEqual(before, await ownedBy(shards))) return { taken, slots: before.map(slotsIn) }
   }

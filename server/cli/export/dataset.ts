@@ -6,10 +6,10 @@ import { filledDatabases } from '../support/databases.ts'
 import { spaceOf } from '../support/directory.ts'
 import { exit, exitCodes } from '../support/exit.ts'
 import { say } from '../support/output.ts'
-import { isUnknownOption, type KeyRange, pagesOf, printable } from '../support/range.ts'
+import { type KeyRange, pagesOf, printable } from '../support/range.ts'
 import { bytesIn, itemsIn } from '../support/replies.ts'
 import { isReplyError, type Wire } from '../support/wire.ts'
-import { type Pages, pagesOfServer, pagesOfSpace } from './sources.ts'
+import { type Pages, pagesOfServer, pagesOfSpace, pin } from './sources.ts'
 
 export interface Choice {
   /** Undefined for all. */
@@ -38,17 +38,17 @@ const databasesOf = ({ database }: Choice): readonly number[] => (database === u
 const pinsMax = 100
 
 /** The connection has selected the chosen database. */
-export async function datasetOfServer(wire: Wire, choice: Choice): Promise<Dataset> {
+export async function datasetOfServer(wire: Wire, choice: Choice, isShard = false): Promise<Dataset> {
   const estimatedKeys = isWhole(choice) ? await estimateKeys(wire, databasesOf(choice)) : undefined
   let libraries = isWhole(choice) ? await librariesOf(wire) : undefined
-  let hasSnapshot = await pin(wire, choice.range)
+  let hasSnapshot = await pin(wire, choice.range, 'RDB', isShard)
   // Libraries are not read from the snapshot. They belong to its moment if they are the same before and after it.
   for (let left = pinsMax; hasSnapshot && libraries !== undefined; left--) {
     const before = libraries
     libraries = await librariesOf(wire)
     if (isDeepStrictEqual(before, libraries)) break
     if (left === 1) throw exit(exitCodes.failed, 'The libraries of functions keep changing: run the export again.')
-    hasSnapshot = await pin(wire, choice.range)
+    hasSnapshot = await pin(wire, choice.range, 'RDB', isShard)
   }
   const databases = hasSnapshot || choice.database !== undefined ? databasesOf(choice) : await filledDatabases(wire)
   if (!hasSnapshot && databases.length > 1)
@@ -58,17 +58,6 @@ export async function datasetOfServer(wire: Wire, choice: Choice): Promise<Datas
     return hasSnapshot ? (range) => pagesOf(wire, range, 'rdb', ['PINNED']) : await pagesOfServer(wire, choice.range)
   }
   return { databases, libraries: libraries ?? [], estimatedKeys, open }
-}
-
-/** Takes a snapshot of all databases. Returns false if the server is too old for that; it then has only strings. */
-async function pin(wire: Wire, { from, to }: KeyRange): Promise<boolean> {
-  try {
-    await wire.call('PAGE', from, to, 'RDB', 'PIN', 'COUNT', 1)
-    return true
-  } catch (error) {
-    if (isUnknownOption(error)) return false
-    throw error
-  }
 }
 
 /** Undefined if the server has no functions, or does not show them to this user. */

@@ -102,11 +102,11 @@ function report(done: Done): void {
 
 function withDataset(flags: ExportFlags, use: (dataset: Dataset) => Promise<Done>): Promise<Done> {
   const choice = { database: flags.db, space: flags.space, range: rangeOf(flags) }
-  const pin = (wire: Wire) => datasetOfServer(wire, choice)
+  const pin = (wire: Wire) => datasetOfServer(wire, choice, true)
   return flags.dir === undefined
     ? withServerOrShards(
         flags,
-        async (wire) => use(await pin(wire)),
+        async (wire) => use(await datasetOfServer(wire, choice)),
         (shards) => withDatasetOfShards(shards, choice.range, pin, use)
       )
     : withDirectory(flags.dir, true, async (db) => use(await datasetOfDirectory(db, choice)))
@@ -126,7 +126,7 @@ async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done
         if (flags.db === undefined)
           nameOthers((await Promise.all(shards.map(({ wire }) => filledDatabases(wire)))).flat())
         const pin = async (wire: Wire): Promise<Dataset> => {
-          const pages = await pagesOfServer(wire, range)
+          const pages = await pagesOfServer(wire, range, true)
           return { databases: [], libraries: [], estimatedKeys: undefined, open: async () => pages }
         }
         return await withDatasetOfShards(shards, range, pin, async ({ open }) => use(await open(flags.db ?? 0)))

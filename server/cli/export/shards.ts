@@ -21,7 +21,7 @@ export async function withDatasetOfShards<T>(
   pin: (wire: Wire) => Promise<Dataset>,
   use: (dataset: Dataset) => Promise<T>
 ): Promise<T> {
-  const { taken, slots } = await betweenHandovers(shards, attemptsMax, () =>
+  const { taken, slots } = await betweenHandovers(shards, { attempts: attemptsMax }, () =>
     Promise.all(shards.map(({ wire }) => pin(wire)))
   )
   const { databases, libraries } = taken[0] as Dataset
@@ -47,7 +47,7 @@ export async function withDatasetOfShards<T>(
   return use({ databases, libraries, estimatedKeys, open }).finally(() => clearInterval(timer))
 }
 
-/** The snapshot of a fenced source still shows the slots that its map already gives to the target. */
+/** The snapshot of a target can show a takeover shortly before the member reports it. */
 async function* within(source: Pages, range: KeyRange, mask: Uint8Array): ReturnType<Pages> {
   for await (const page of source({ ...range, limit: Number.POSITIVE_INFINITY }))
     yield page.filter(({ key }) => mask[slotOf(key)] === 1)

@@ -19,19 +19,29 @@ import type { Wire } from '../support/wire.ts'
 export type Pages = (range: KeyRange) => AsyncIterable<readonly PageEntry[]>
 
 /** Takes a snapshot on the connection, which keeps it for all pages. */
-export async function pagesOfServer(wire: Wire, range: KeyRange): Promise<Pages> {
-  const options = await snapshotOf(wire, range)
-  return (part) => pagesOf(wire, part, 'times', options)
+export async function pagesOfServer(wire: Wire, range: KeyRange, isShard = false): Promise<Pages> {
+  const hasSnapshot = await pin(wire, range, 'KEYS', isShard)
+  if (!hasSnapshot)
+    say('This server is older than the command and has no snapshots: writes during the export may appear in part.')
+  return (part) => pagesOf(wire, part, 'times', hasSnapshot ? ['PINNED'] : [])
 }
 
-async function snapshotOf(wire: Wire, { from, to }: KeyRange): Promise<readonly string[]> {
+/**
+ * Takes a snapshot, with RDB of all databases. Returns false if the server is too old for that; it then has only strings.
+ * Without `isShard`, a server refuses unless it has all slots.
+ */
+export async function pin(
+  wire: Wire,
+  { from, to }: KeyRange,
+  form: 'KEYS' | 'RDB',
+  isShard: boolean
+): Promise<boolean> {
   try {
-    await wire.call('PAGE', from, to, 'KEYS', 'PIN', 'COUNT', 1)
-    return ['PINNED']
+    await wire.call('PAGE', from, to, form, 'PIN', 'COUNT', 1, ...(isShard ? ['WITHSLOTS'] : []))
+    return true
   } catch (error) {
-    if (!isUnknownOption(error)) throw error
-    say('This server is older than the command and has no snapshots: writes during the export may appear in part.')
-    return []
+    if (isUnknownOption(error)) return false
+    throw error
   }
 }
 

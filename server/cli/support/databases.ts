@@ -23,6 +23,8 @@ export async function filledDatabases(wire: Wire): Promise<number[]> {
     const [, page] = await Promise.all([wire.call('SELECT', database), wire.call('SCAN', 0, 'COUNT', 1)])
     return (page as [unknown, unknown[]])[1].length > 0
   }
+  // Without a login, the server would close the connection after the many refusals below.
+  await wire.call('SELECT', 0)
   // A server of the first release refuses all databases but 0. The caller's next request meets any other error again.
   const found = await Promise.all(databaseIndexes.map((database) => hasKeys(database).catch(() => false)))
   await wire.call('SELECT', 0)

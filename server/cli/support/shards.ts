@@ -1,8 +1,8 @@
 // Connections to all shards of a cluster, with the login and the TLS options of the first one.
 import { endpointText } from '../../net/addresses.ts'
 import { fieldsOf } from '../../topology/peer-calls.ts'
-import type { Shard, ShardMap, ShardMember } from '../../topology/shards/map.ts'
-import { parseMap } from '../../topology/shards/map-parser.ts'
+import type { OwnedRange, Shard, ShardMap, ShardMember } from '../../topology/shards/map.ts'
+import { parseMap, parseRanges } from '../../topology/shards/map-parser.ts'
 import { type ClientFlags, targetOf, withTarget } from './address.ts'
 import { connectionExit, type Exit, exit, exitCodes } from './exit.ts'
 import { textIn } from './replies.ts'
@@ -14,17 +14,28 @@ export interface ShardWire {
   readonly wire: Wire
 }
 
+interface ToldMap {
+  readonly ownId: string
+  /** By the shard's own log. The map can give it more, if its members were started from old disks. */
+  readonly owned: readonly OwnedRange[]
+  readonly map: ShardMap
+}
+
+/** Takes the reply to VARVE.SHARDS MAP. */
+export function parseToldMap(text: string): ToldMap {
+  const { ownId, owned, map } = fieldsOf(JSON.parse(text))
+  return { ownId: String(ownId), owned: parseRanges(owned), map: parseMap(map) }
+}
+
 /** Undefined if the server is no shard. */
-export async function mapAt(wire: Wire): Promise<{ ownId: string; map: ShardMap } | undefined> {
+export async function mapAt(wire: Wire): Promise<ToldMap | undefined> {
   const reply = await wire.call('VARVE.SHARDS', 'MAP').catch((error: unknown) => {
     // After NOAUTH the next request fails too. Other errors must not make one shard pass for the whole.
     if (isReplyError(error) && (error.word === 'NOAUTH' || error.message.includes('unknown command'))) return null
     throw error
   })
   const text = textIn(reply)
-  if (text === undefined) return undefined
-  const { ownId, map } = fieldsOf(JSON.parse(text))
-  return { ownId: String(ownId), map: parseMap(map) }
+  return text === undefined ? undefined : parseToldMap(text)
 }
 
 /** Connects to the last known leader, or else to any member. */

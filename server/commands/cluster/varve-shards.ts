@@ -16,7 +16,9 @@ const map: Command = {
   summary: 'The shards with their members and slots as JSON, or nil if the cluster is not sharded.',
   serve: ({ server }) => {
     const shards = server.cluster?.shards
-    return shards?.map === undefined ? missing : textValue(JSON.stringify({ ownId: shards.ownId, map: shards.map }))
+    if (shards?.map === undefined) return missing
+    const owned = server.store.shard?.record?.owned ?? []
+    return textValue(JSON.stringify({ ownId: shards.ownId, owned, map: shards.map }))
   }
 }
 

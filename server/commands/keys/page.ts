@@ -16,7 +16,7 @@
 // Pages are small whatever the size of the range. A client continues from the last key of the previous page. With PIN,
 // the connection keeps the snapshot of this page, and pages with PINNED read the same one. Other pages show the moment
 // at which they are read. A shard shows the slots that it owned at that moment. WITHSLOTS adds them as the last item;
-// without it, PIN or PINNED, a shard that lacks some slots refuses.
+// without it or PINNED, a shard that lacks some slots refuses.
 
 import type { Pair, Steps } from '../../../lib/base/source.ts'
 import { collectionOf } from '../../../lib/collections/any.ts'
@@ -84,7 +84,7 @@ export const page: Command = {
       const ownership = await pinned.ownership()
       // An export has to be possible while the target of a fenced move is down.
       if (snapshot === 'own' || ownership?.isFenced !== true) checkAllSlots(ownership)
-      if (snapshot === 'own' && !options.withSlots && lacksSlots(ownership)) return onlyWith('WITHSLOTS')
+      if (snapshot !== 'kept' && !options.withSlots && lacksSlots(ownership)) return onlyWith('WITHSLOTS')
       const items = await pinned.run((store) => pageItems(store, entries, options), database)
       return arrayReply(options.withSlots ? [...items, slotsReply(ownership)] : items)
     }

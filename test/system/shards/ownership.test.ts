@@ -113,12 +113,9 @@ test('listings show only own slots, and their cursors end with a change of those
   expect(await client('PAGE 0 9 PINNED KEYS COUNT 1')).toBe('*2 :1 $5 1{b}0')
   await enter('receiving')
   const both = '$4 2{a} $4 3{a}'
-  expect(await together(client, 'KEYS *', 'SCAN 0 TYPE string', 'PAGE 0 9 KEYS PIN', 'RANGE 0 9 REV LIMIT 1')).toEqual([
-    `*2 ${both}`,
-    `*2 $1 0 *2 ${both}`,
-    `*3 :0 ${both}`,
-    '*2 $4 3{a} $1 v'
-  ])
+  expect(
+    await together(client, 'KEYS *', 'SCAN 0 TYPE string', 'PAGE 0 9 KEYS PIN WITHSLOTS', 'RANGE 0 9 REV LIMIT 1')
+  ).toEqual([`*2 ${both}`, `*2 $1 0 *2 ${both}`, expect.stringContaining(`*4 :0 ${both} `), '*2 $4 3{a} $1 v'])
   expect(await client('RANDOMKEY')).toMatch(/^\$4 [23]\{a\}$/)
   const inConsole = await databasesOf(leader.reads).read('0', async (source, space) => ({
     keys: source

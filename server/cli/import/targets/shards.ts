@@ -126,13 +126,19 @@ export class ShardsTarget implements Target {
 
   async #drain(database: number, slot: number, waiting: Write[]): Promise<void> {
     this.#waiting.set(database * slotCount + slot, waiting)
-    while (waiting.length > 0) {
-      const writes = waiting.splice(0)
+    for (let writesMax = Number.POSITIVE_INFINITY; waiting.length > 0; ) {
+      const writes = waiting.splice(0, writesMax)
       const errors = await this.#deliver(
         database,
         slot,
         writes.flatMap(({ requests }) => requests)
       )
+      if (writes.length > 1 && discarding.has(errors[0] as Error)) {
+        // One of the writes is refused, or they are too large together.
+        waiting.unshift(...writes)
+        writesMax = 1
+        continue
+      }
       let next = 0
       for (const { item, requests, bytes, isLast } of writes) {
         const error = errors.slice(next, next + requests.length).find(Boolean)
@@ -183,10 +189,20 @@ export class ShardsTarget implements Target {
 
 const noErrors = (): readonly unknown[] => []
 
-/** Rejects with a reply only if none of the requests was executed. */
+/** The replies for which a server has discarded a transaction because of its content. */
+const discarding = new WeakSet<Error>()
+
+/** Rejects with the first error, unless that is a part of the reply to EXEC. */
 function sendTogether(wire: Wire, requests: readonly Request[]): Promise<readonly unknown[]> {
   if (requests.length === 1) return wire.request(requests[0] as Request).then(noErrors)
-  return Promise.all([['MULTI'], ...requests, ['EXEC']].map((words) => wire.request(words))).then((replies) =>
-    itemsIn(replies.at(-1)).map((reply) => (reply instanceof ReplyError ? replyError(reply) : undefined))
+  const sent = [['MULTI'], ...requests, ['EXEC']].map((words) => wire.request(words))
+  return Promise.all(sent).then(
+    (replies) => itemsIn(replies.at(-1)).map((reply) => (reply instanceof ReplyError ? replyError(reply) : undefined)),
+    async (error: unknown) => {
+      const end = await sent.at(-1)?.catch((last: unknown) => last)
+      const isDiscarded = isReplyError(end) && ['EXECABORT', 'CROSSSLOT'].includes(end.word)
+      if (isDiscarded && isReplyError(error) && !repeatedWords.includes(error.word)) discarding.add(error)
+      throw error
+    }
   )
 }

@@ -20,7 +20,11 @@ test('a cluster becomes the first shard with its keys, and unsharded again', asy
   const { map, shardId } = a
   await a.shards.found('a')
   await expect(a.shards.found('b')).rejects.toThrow('is the shard a already')
-  expect(JSON.parse((await ask('VARVE.SHARDS MAP')).replace(/^\S+/, ''))).toEqual({ ownId: shardId, map })
+  expect(JSON.parse((await ask('VARVE.SHARDS MAP')).replace(/^\S+/, ''))).toEqual({
+    ownId: shardId,
+    owned: map.ranges,
+    map
+  })
   expect(readFileSync(join(a.serving.dataDir, 'cluster.json'), 'utf8')).toContain('"formatVersion":4')
   expect(await ask('GET x')).toBe('$1 1')
   expect(await ask('HELLO')).toContain('mode $7 cluster')

@@ -66,7 +66,7 @@ test('no command on keys escapes the checks, on the leader or through a follower
     await enter('owned')
     await check('{a}1', crossSlot, ({ keyCount }) => keyCount > 1)
     await enter('receiving')
-    await client('PAGE a b PIN')
+    await client('PAGE a b PIN WITHSLOTS')
     await check('{b}1', moved)
     await enter('fenced')
     // ELEMENTS reads an earlier snapshot.

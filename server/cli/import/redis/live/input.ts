@@ -13,7 +13,7 @@ import { isEntry } from '../../read.ts'
 import { Download, downloadDirectory } from '../download.ts'
 import { openRdb, type RdbOptions } from '../rdb-file.ts'
 import { keyCountsOf } from './keys.ts'
-import { infoIn, type Node, nodesOf } from './nodes.ts'
+import { checkShardsCover, infoIn, type Node, nodesOf } from './nodes.ts'
 import { downloadSnapshot } from './replica.ts'
 import { downloadKeys } from './scan.ts'
 import { type Method, type SourceFlags, sourceOf } from './source.ts'
@@ -41,6 +41,7 @@ export async function openServer(url: string, options: ServerOptions, target: Ta
     const methods: Method[] = []
     // The moments of the nodes are closer together if no check lies between them.
     for (const [i, node] of nodes.entries()) methods.push(await download(node, pathOf(i), reading))
+    await checkShardsCover(nodes)
     for (const [i, node] of nodes.entries()) {
       const name = `The data of ${endpointText(node.source)}`
       files.push(await openRdb(pathOf(i), { ...reading, name, wasChecksummed: methods[i] === 'scan' }))

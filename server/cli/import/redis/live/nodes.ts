@@ -1,9 +1,14 @@
 // Finds out what the URL names: one server, a Sentinel, or a node of Redis Cluster, whose masters each hold a part of
 // the keys. Hosted services forbid various commands, so none of them is required.
 import { setTimeout } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 import { endpointText } from '../../../../net/addresses.ts'
 import { ReplyError, type ReplyValue } from '../../../../protocol/resp-replies.ts'
+import { type OwnedRange, slotsIn } from '../../../../topology/shards/map.ts'
+import { sizeOf } from '../../../../topology/shards/slot-set.ts'
+import { slotCount } from '../../../../topology/slots.ts'
 import { type Exit, exit, exitCodes, isExit } from '../../../support/exit.ts'
+import { parseToldMap } from '../../../support/shards.ts'
 import { SourceConnection, withoutControls } from './connection.ts'
 import { nodeAt, type Source } from './source.ts'
 import { retryMs, Waiting } from './waiting.ts'
@@ -16,16 +21,17 @@ export interface Node {
   /** Empty if INFO is forbidden. */
   readonly info: Info
   readonly isInCluster: boolean
+  /** Only if all shards of varve are read. */
+  readonly owned?: readonly OwnedRange[] | undefined
 }
-
-const slotCount = 16_384
 
 /** The nodes that together hold all keys. Each has answered, and has loaded its data. */
 export async function nodesOf(source: Source, isSingle = false): Promise<readonly Node[]> {
   using connection = await SourceConnection.open(source)
   const info = await infoWhenReady(connection)
-  // Every member of a cluster of varve holds all keys.
-  const mode = info.has('varve_version') ? 'standalone' : await modeOf(connection, info)
+  // Without shards, every member of a cluster of varve holds all keys.
+  const hasAll = info.has('varve_version') && (await ownedAt(connection, info)) === undefined
+  const mode = hasAll ? 'standalone' : await modeOf(connection, info)
   if (mode === 'sentinel') throw sentinelExit(connection, info)
   const isInCluster = mode === 'cluster'
   if (!isInCluster || isSingle) return [{ source, info, isInCluster }]
@@ -33,13 +39,40 @@ export async function nodesOf(source: Source, isSingle = false): Promise<readonl
   for (const master of await mastersOf(connection)) {
     try {
       using other = await SourceConnection.open(master)
-      nodes.push({ source: master, info: await infoWhenReady(other), isInCluster })
+      nodes.push({ source: master, info: await infoWhenReady(other), isInCluster, owned: await ownedAt(other, info) })
     } catch (error) {
       if (!isExit(error)) throw error
       throw exit(error.exitCode, `${error.message} It is a master of the cluster. ${singleAdvice}`)
     }
   }
   return nodes
+}
+
+/** Undefined unless the server is a shard of varve. */
+async function ownedAt(connection: SourceConnection, info: Info): Promise<Node['owned']> {
+  const reply = info.has('varve_version') ? await connection.call('VARVE.SHARDS', 'MAP') : null
+  try {
+    return Buffer.isBuffer(reply) ? parseToldMap(reply.toString()).owned : undefined
+  } catch {
+    throw connection.malformed('the reply to VARVE.SHARDS MAP is not a map')
+  }
+}
+
+/** If the nodes are shards of varve, rejects unless each slot has stayed in one of them since `nodesOf`. */
+export async function checkShardsCover(nodes: readonly Node[]): Promise<void> {
+  if (nodes.every(({ owned }) => owned === undefined)) return
+  const stayed: OwnedRange[] = []
+  for (const { source, info, owned = [] } of nodes) {
+    using connection = await SourceConnection.open(source)
+    if (isDeepStrictEqual(owned, await ownedAt(connection, info))) stayed.push(...owned)
+  }
+  const claims = stayed.reduce((sum, { first, last }) => sum + last - first + 1, 0)
+  if (claims === slotCount && sizeOf(slotsIn(stayed)) === slotCount) return
+  throw exit(
+    exitCodes.failed,
+    'Slots of the source have moved meanwhile, or have two owners or none, so keys may be missing. Nothing was imported. ' +
+      'Check "varve shards status" there. "varve export" also works during a move.'
+  )
 }
 
 const singleAdvice = 'To read the masters one by one, run the command with --single-node for the address of each.'
