@@ -113,7 +113,7 @@ services:
   # One member is enough on one machine: the shards serve without etcd, and fill an empty one again.
   etcd:
     <<: *hardened
-    image: ${VARVE_ETCD_IMAGE:-gcr.io/etcd-development/etcd:v3.6.5}
+    image: ${VARVE_ETCD_IMAGE:-gcr.io/etcd-development/etcd:v3.5.30}
     read_only: true
     volumes: ["etcd:/var/lib/etcd"]
     environment:

@@ -15,4 +15,4 @@ images:
     newTag: latest
   - name: etcd
     newName: gcr.io/etcd-development/etcd
-    newTag: v3.6.5
+    newTag: v3.5.30
