@@ -5,7 +5,7 @@ import type { User } from './user.ts'
 
 const loginsMax = 1_000
 
-const passwordsOf = (user: User | undefined): string => (user?.isOn === true ? user.hashes.join() : '')
+export const passwordsOf = (user: User | undefined): string => (user?.isOn === true ? user.hashes.join() : '')
 
 /** A bounded set of logins. An entry is valid as long as the user has the same passwords. */
 class LoginSet {

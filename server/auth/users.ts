@@ -14,7 +14,7 @@ import type { SystemRecords } from '../store/store.ts'
 import { type Access, fullAccess, noAccess } from './access.ts'
 import { canRun, standIn } from './command-rules.ts'
 import { Denials } from './denials.ts'
-import { Logins } from './logins.ts'
+import { Logins, passwordsOf } from './logins.ts'
 import { hashOf, isAmong, newHashing } from './password.ts'
 import { applyRules, newUser } from './rules.ts'
 import { Throttle } from './throttle.ts'
@@ -123,7 +123,10 @@ export class Users {
   #reload(): void {
     try {
       const applied = this.#records?.listApplied?.(userKeys)
-      if (applied !== undefined) this.#replaceAll(applied)
+      if (applied === undefined) return
+      // Each piece of a move changes another record, and the listeners visit all connections.
+      const isSame = JSON.stringify(applied.map(([, value]) => value)) === JSON.stringify(this.list().map(encodeUser))
+      if (!isSame) this.#replaceAll(applied)
     } catch {
       setTimeout(() => this.#reload(), reloadMs).unref()
     }
@@ -212,8 +215,8 @@ export class Users {
       this.#repetitions.count(digest)
       return { fault: 'wrong' }
     }
-    // The user may have changed while the hash was computed.
-    if (this.#known.get(user.name) !== known || known.user.hashes !== user.hashes || !known.user.isOn) {
+    // The user may have changed while the hash was computed. A reload replaces its object even if it has not.
+    if (this.#known.get(user.name) !== known || passwordsOf(known.user) !== passwordsOf(user)) {
       return { fault: 'wrong' }
     }
     this.#throttle.forgive(address)

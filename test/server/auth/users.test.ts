@@ -77,6 +77,19 @@ describe('users', () => {
     await expect(records.list('user:')).rejects.toThrow('nobody leads')
   })
 
+  test('changes of other records neither fail a login nor call the listeners', async () => {
+    const records = new MemberRecords()
+    const users = await Users.open({ records })
+    await users.change('ada', admin)
+    await (await Users.open({ records: records.elsewhere })).change('bob', rules('on'))
+    let calls = 0
+    users.onChange(() => calls++)
+    const login = users.login('ada', bytes('secret'), '')
+    records.tell()
+    records.tell()
+    expect([await login, calls]).toMatchObject([{ identity: { name: 'ada' } }, 1])
+  })
+
   test('a change during the first read of the users is not missed', async () => {
     const records = new MemberRecords()
     const elsewhere = await Users.open({ records: records.elsewhere })
