@@ -31,20 +31,21 @@ export class ChangePages {
     onAbort(request.signal, () => this.close())
   }
 
-  /** Without a point, it reads from the oldest change that is kept. */
-  async read(point: ResumePoint | undefined): Promise<ReplyValue> {
+  /** Without a point, it reads from the oldest change that is kept. With `isBrief`, it hardly waits for a new one. */
+  async read(point: ResumePoint | number | undefined, isBrief = false): Promise<ReplyValue> {
     const { signal, range, newerWords, follows } = this.#request
     const { timeoutMs, silenceMs, targets, environment } = this.#settings
-    const block = follows ? ['BLOCK', Math.ceil(Math.min(blockMsMax, timeoutMs / 4, silenceMs / 4))] : []
+    const block = follows ? ['BLOCK', Math.ceil(Math.min(isBrief ? 1 : blockMsMax, timeoutMs / 4, silenceMs / 4))] : []
     const request = (since: RequestPart | undefined, ...more: RequestPart[]) =>
       encodeRequest(['CHANGES', 'SINCE', since ?? 'START', ...range, ...block, ...more])
+    const [token, sequence] = typeof point === 'object' ? [encodeToken(point), point.sequence] : [point, point]
     const endMs = environment.nowMs() + timeoutMs
     for (let refusals = 0, knowsTokens = true; ; ) {
       signal.throwIfAborted()
       this.#pool ??= Pool.forReads(this.#settings)
       try {
         const leftMs = Math.max(1, Math.ceil(endMs - environment.nowMs()))
-        const bytes = knowsTokens ? request(point && encodeToken(point), ...newerWords) : request(point?.sequence)
+        const bytes = knowsTokens ? request(token, ...newerWords) : request(sequence)
         return await this.#pool.submit(bytes, true, { signal, timeoutMs: leftMs })
       } catch (caught) {
         const error = caught as ClientError

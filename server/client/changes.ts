@@ -200,7 +200,9 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
       const last = follows ? Number.POSITIVE_INFINITY : now
       // The first page is read even if it cannot have changes, because its reply checks or names the line of history.
       do {
-        const [position, items, token] = listOf(await pages.read(this.#point))
+        // `varve shards check` reports a sequence that the program has given.
+        const isGiven = since !== 'now' && since !== 'start' && this.#point?.line === unnamed
+        const [position, items, token] = listOf(await pages.read(isGiven ? this.#point?.sequence : this.#point))
         let end = this.#pointOf(numberOf(position), token)
         for (const fields of listOf(items).map(listOf)) {
           signal.throwIfAborted()

@@ -442,7 +442,7 @@ export class Client<Key = string, Value = string> {
       throw invalid(
         `${name} would hold up all other calls. Use the option waitMs of list(key), sortedSet(key) or stream(key).`
       )
-    return this.send(parts, false, options)
+    return this.#router.call(parts, options)
   }
 
   /** Ends all waits, and closes the connections after all other calls are answered. Idempotent. */

@@ -95,6 +95,10 @@ export class Connection {
     return this.#shardId !== unshardedId
   }
 
+  get isProbing(): boolean {
+    return this.#probe !== undefined
+  }
+
   get target(): Target {
     return this.#target
   }
@@ -118,6 +122,13 @@ export class Connection {
     call.state = 'sent'
     if (!call.isRead) this.unansweredWrites++
     this.#channel.send(call)
+  }
+
+  /** Asks whether the server has become a shard, unless that is known, impossible or being asked. */
+  probe(): void {
+    if (this.isSharded || !this.isResp3 || !this.isOpen || this.isProbing) return
+    this.#probe = { hello: new Call(encodeRequest(['HELLO', 3]), true), held: [] }
+    this.send(this.#probe.hello)
   }
 
   /** Closes the connection after everything that was sent is answered. Idempotent. */
@@ -183,11 +194,12 @@ export class Connection {
     if (call === this.#probe?.hello) {
       this.#greetedBy(reply)
       this.#endProbe()
-    } else if (this.#probe !== undefined) this.#probe.held.push([call, reply])
-    else if (!this.isSharded && dependsOnShards(call, reply) && this.isResp3 && this.isOpen) {
-      this.#probe = { hello: new Call(encodeRequest(['HELLO', 3]), true), held: [[call, reply]] }
-      this.send(this.#probe.hello)
-    } else this.#answer(call, reply)
+      return
+    }
+    const isUnclear = !this.isSharded && dependsOnShards(call, reply)
+    if (isUnclear) this.probe()
+    if (this.#probe !== undefined && (isUnclear || this.#probe.held.length > 0)) this.#probe.held.push([call, reply])
+    else this.#answer(call, reply)
   }
 
   #endProbe(): void {

@@ -3,6 +3,7 @@
 // progress.
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestPart } from '../protocol/resp-requests.ts'
+import { ifWithEpoch } from '../protocol/shard-scopes.ts'
 import { appliedOf, type Entries, entriesOf } from './answers.ts'
 import type { CallOptions } from './call.ts'
 import { ClientError } from './errors.ts'
@@ -47,7 +48,7 @@ export async function decide<Result>(
     // A single entry was read atomically. Several entries may have been read at different moments, so they need the
     // check.
     if (words.length === 0 && keys.length < 2) return result
-    const checks = keys.flatMap((key, i) => ['IF', key, seen.entries[i]?.sequence ?? 0])
+    const checks = keys.flatMap((key, i) => [ifWithEpoch, key, seen.entries[i]?.sequence ?? 0])
     const epoch = seen.entries.find((entry) => entry !== undefined)?.epoch
     const request = [
       'APPLY',

@@ -1,5 +1,6 @@
 // The types of operations and conditions, and their encoding as arguments of APPLY.
 import type { RequestPart } from '../protocol/resp-requests.ts'
+import { ifWithEpoch } from '../protocol/shard-scopes.ts'
 import { encodeKey, encodeValue, type Input, type KeyEncoding, type ValueEncoding } from './encoding.ts'
 import { invalid } from './errors.ts'
 import { boundsOf, type RangeOptions, rangeOfSome } from './ranges.ts'
@@ -56,7 +57,7 @@ export function conditionOf(key: unknown, condition: Condition<unknown>, encodin
   if (Object.keys(given).length === 1) {
     if (given['absent'] === true) return ['IF', keyed, 0]
     if (typeof sequence === 'number' && Number.isSafeInteger(sequence) && sequence > 0) {
-      if (epoch === undefined) return ['IF', keyed, sequence]
+      if (epoch === undefined) return ['epoch' in condition ? ifWithEpoch : 'IF', keyed, sequence]
       if (Number.isSafeInteger(epoch)) return ['EPOCH', epoch as number, 'IF', keyed, sequence]
     }
     if ('value' in given) return ['IFVALUE', keyed, encodeValue(encodings.valueEncoding, given['value'])]

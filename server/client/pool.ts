@@ -41,6 +41,8 @@ export class Pool {
   #leaderRule: 'accept' | 'skip' | 'skipped' = 'accept'
   #unsettledWrites = 0
   #lastOrder = 0
+  /** The order of the first call that has to wait for a probe. */
+  #probeOrder: number | undefined
   #failures = 0
   #waitingBytes = 0
   #unsettled = 0
@@ -127,6 +129,11 @@ export class Pool {
   /** Rejects the waiting calls with CLOSED, so that they can go to another shard. Writes with a number in a session stay. */
   withdraw(): void {
     this.#rejectSome(({ session }) => session === undefined, closedBefore())
+  }
+
+  /** The next call is sent only after the server has said again whether it belongs to a shard. */
+  probeBeforeNext(): void {
+    this.#probeOrder ??= this.#lastOrder + 1
   }
 
   /** Continues at the next address, even if that is the leader's. */
@@ -237,6 +244,11 @@ export class Pool {
       this.#writeConnection = this.#slots.find(({ connection }) => connection !== undefined)?.connection
     const writeConnection = this.#writeConnection
     if (writeConnection === undefined) return undefined
+    if (this.#probeOrder !== undefined && call.order >= this.#probeOrder) {
+      this.#probeOrder = undefined
+      writeConnection.probe()
+    }
+    if (writeConnection.isProbing) return undefined
     if (call.isRead && call.remake !== undefined) call.bytes = call.remake()
     if (call.isRead && writeConnection.unansweredWrites === 0) return this.#leastBusy()
     if (!this.#hasRoom(writeConnection)) return undefined

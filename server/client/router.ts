@@ -2,6 +2,7 @@
 // `Shards` takes over, also for the calls that are under way.
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import { encodeRequest, type RequestPart } from '../protocol/resp-requests.ts'
+import { forEachShard, forOneShard } from '../protocol/shard-scopes.ts'
 import type { CallOptions } from './call.ts'
 import type { Target } from './endpoints.ts'
 import { type ClientError, isRedirect } from './errors.ts'
@@ -49,6 +50,12 @@ export class Router {
 
   send(parts: readonly RequestPart[], isRead: boolean, options: CallOptions, key?: Uint8Array): Promise<ReplyValue> {
     return this.#send(this.#requestOf(parts, isRead, options, false, key))
+  }
+
+  /** Sends a command of the user. No reply would tell that it has covered only one shard, so the server is asked first. */
+  call(parts: readonly RequestPart[], options: CallOptions = {}): Promise<ReplyValue> {
+    if (this.shards === undefined && concernsAllShards(parts)) this.#first.leader.probeBeforeNext()
+    return this.send(parts, false, options)
   }
 
   readonly toLeader = (parts: readonly RequestPart[], isRead: boolean, options: CallOptions): Promise<ReplyValue> =>
@@ -99,4 +106,12 @@ export class Router {
     if (this.isClosed && this.#first.leader.isIdle) return
     this.shards ??= new Shards(this.#first, id, target, this.lastWrite)
   }
+}
+
+function concernsAllShards([first, second = '']: readonly RequestPart[]): boolean {
+  const name = String(first).toUpperCase()
+  const word = (): string => String(typeof second === 'object' ? Buffer.from(second) : second)
+  // A shard refuses the cursors from before it became one.
+  if (name === 'SCAN') return word() === '0'
+  return forOneShard.has(name) || forEachShard.get(name)?.test(word()) === true
 }

@@ -156,4 +156,4 @@ const distinct = (keys: readonly Key[]): readonly Key[] => [...new Map(keys.map(
 
 /** Whether the server rejected the content of a request, and therefore wrote nothing. */
 const isRefusal = (error: unknown): boolean =>
-  error instanceof ClientError && (error.code === 'DENIED' || error.code === 'TOO_LARGE')
+  error instanceof ClientError && (error.code === 'DENIED' || error.code === 'TOO_LARGE' || error.reply === 'CROSSSLOT')

@@ -28,6 +28,8 @@ const unshardedMap: ShardMap = {
 
 const addressOf = ({ host, port, socket }: Target): string => socket ?? `${host}:${port}`
 
+const hasTls = ({ members }: Shard): boolean => members.some(({ tls }) => tls)
+
 const mapIn = (reply: ReplyValue): ShardMap => (reply === null ? unshardedMap : parseMap(JSON.parse(String(reply)).map))
 
 export class Directory {
@@ -109,7 +111,8 @@ export class Directory {
   /** Asks for the map, and resolves when it has changed, or after a pause that grows with `tries`. */
   changed(tries: number, refusal?: ClientError): Promise<void> {
     const address = refusal?.reply === 'MOVED' ? refusal.message.split(' ').at(-1) : undefined
-    const named = address === undefined ? undefined : targetOf(address, this.#seeds[0]?.tls)
+    const named =
+      address === undefined ? undefined : targetOf(address, this.#tlsFor(this.map?.shards.some(hasTls) !== false))
     if (named !== undefined) void this.#ask(named)
     this.#askNext()
     return new Promise((resolve) => {
@@ -159,10 +162,15 @@ export class Directory {
 
   /** The leader comes first. */
   #targetsOf(shard: Shard | undefined): Target[] {
-    const [given] = this.#settings.targets
     return (shard?.members ?? [])
       .toSorted((a, b) => Number(b.id === shard?.leaderId) - Number(a.id === shard?.leaderId))
-      .map(({ host, port, tls }) => ({ host, port, tls: given?.tls ?? (tls ? {} : undefined) }))
+      .map(({ host, port, tls }) => ({ host, port, tls: this.#tlsFor(tls) }))
+  }
+
+  /** Only a client of a Unix socket has not chosen whether to use TLS. */
+  #tlsFor(isOffered: boolean): Target['tls'] {
+    const [given] = this.#settings.targets
+    return given?.socket !== undefined && isOffered ? {} : given?.tls
   }
 
   #candidates(): Target[] {

@@ -1,11 +1,11 @@
 // Where the requests have their first key. A test compares it with the server's table of commands.
+import { keyBytesMax } from '../../../lib/base/keys.ts'
 import type { RequestPart } from '../../protocol/resp-requests.ts'
 import { slotOf } from '../../topology/slots.ts'
 
 type Parts = readonly RequestPart[]
 
-export const bytesOf = (part: RequestPart = ''): Uint8Array =>
-  typeof part === 'object' ? part : Buffer.from(String(part))
+const bytesOf = (part: RequestPart = ''): Uint8Array => (typeof part === 'object' ? part : Buffer.from(String(part)))
 
 export const wordOf = (part: RequestPart = ''): string =>
   String(typeof part === 'object' ? Buffer.from(part.subarray(0, 32)) : part).toUpperCase()
@@ -55,10 +55,24 @@ export const noSlot = -1
 
 export const slotOfKey = (key: RequestPart | undefined): number => (key === undefined ? noSlot : slotOf(bytesOf(key)))
 
-/** Whether any argument lies in one of the ranges. A value that is taken for a key only makes its request wait. */
-export function mayTouch(parts: Parts, ranges: readonly Parts[]): boolean {
-  const bounds = ranges.map(([from, to]) => [bytesOf(from), bytesOf(to)] as const)
-  const isInside = (key: Uint8Array): boolean =>
-    bounds.some(([from, to]) => Buffer.compare(from, key) <= 0 && (to.length === 0 || Buffer.compare(key, to) < 0))
-  return parts.some((part, at) => at > 0 && isInside(bytesOf(part)))
+/** Such texts have the order of their bytes, and are compared faster. */
+const textOf = (part?: RequestPart): string => Buffer.from(bytesOf(part)).toString('latin1')
+
+const mayBeKey = (part: RequestPart, at: number): boolean =>
+  at > 0 && (typeof part === 'number' || part.length <= keyBytesMax)
+
+const argumentTexts = new WeakMap<Parts, readonly string[]>()
+
+/** Selects the requests with any argument in one of the ranges. A value that is taken for a key only makes its request wait. */
+export function touching(ranges: readonly Parts[]): (request: { readonly parts: Parts }) => boolean {
+  const bounds = ranges.map(([from, to]) => ({ from: textOf(from), to: textOf(to) }))
+  const isInside = (key: string): boolean => bounds.some(({ from, to }) => from <= key && (to === '' || key < to))
+  return ({ parts }) => {
+    let texts = argumentTexts.get(parts)
+    if (texts === undefined) {
+      texts = parts.filter(mayBeKey).map(textOf)
+      argumentTexts.set(parts, texts)
+    }
+    return texts.some(isInside)
+  }
 }

@@ -7,7 +7,6 @@
 //    writes, which therefore reject.
 // 4. A barrier holds the later calls that it covers, and with them the rest of their slots' calls.
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import type { RequestPart } from '../../protocol/resp-requests.ts'
 import { busy, ClientError, closedBefore, isRedirect } from '../errors.ts'
 import type { Group, Request } from '../group.ts'
 import type { Settings } from '../options.ts'
@@ -17,9 +16,18 @@ import { Limits } from './limits.ts'
 
 export type Outcome = { readonly reply: ReplyValue; readonly error?: undefined } | { readonly error: ClientError }
 
+/** What has to end before some work begins, besides the earlier barriers. */
+export interface Precedence {
+  /** Selects among the earlier calls. */
+  readonly follows?: ((request: Request) => boolean) | undefined
+  /** Leaves out the barriers of deleted ranges. */
+  readonly passesDeletions?: boolean
+}
+
 interface Barrier {
   readonly order: number
-  readonly covers: (parts: readonly RequestPart[]) => boolean
+  readonly covers: (request: Request) => boolean
+  readonly isDeletion: boolean
   readonly lifted: Promise<unknown>
 }
 
@@ -74,17 +82,19 @@ export class Lanes {
     return job.promise
   }
 
-  /** Resolves when the calls before `order` have ended, as far as they are under way and `matters` selects them. */
-  earlier(order: number, matters: (request: Request) => boolean): Promise<unknown> {
-    const jobs = [...this.#jobs].filter(({ request }) => request.order < order && matters(request))
-    const barriers = [...this.#barriers].filter((barrier) => barrier.order < order)
-    return Promise.allSettled([...jobs.map(({ promise }) => promise), ...barriers.map(({ lifted }) => lifted)])
+  /** Waits for one at a time, so that the memory of many such waits does not grow with the number of calls. */
+  async earlier(order: number, { follows, passesDeletions = false }: Precedence): Promise<void> {
+    for (const barrier of this.#barriers)
+      if (barrier.order < order && !(passesDeletions && barrier.isDeletion)) await barrier.lifted
+    if (follows === undefined) return
+    for (const { request, promise } of this.#jobs)
+      if (request.order < order && follows(request)) await promise.catch(() => undefined)
   }
 
   /** Holds the calls after `order` that `covers` selects, until the work has ended. */
-  holdDuring(work: Promise<unknown>, order: number, covers: Barrier['covers']): void {
+  holdDuring(work: Promise<unknown>, order: number, covers: Barrier['covers'], isDeletion = false): void {
     const lift = (): boolean => this.#barriers.delete(barrier)
-    const barrier: Barrier = { order, covers, lifted: work.then(lift, lift) }
+    const barrier: Barrier = { order, covers, isDeletion, lifted: work.then(lift, lift) }
     this.#barriers.add(barrier)
   }
 
@@ -114,8 +124,7 @@ export class Lanes {
   }
 
   #barrierOf({ request }: Job): Barrier | undefined {
-    for (const barrier of this.#barriers)
-      if (barrier.order < request.order && barrier.covers(request.parts)) return barrier
+    for (const barrier of this.#barriers) if (barrier.order < request.order && barrier.covers(request)) return barrier
     return undefined
   }
 

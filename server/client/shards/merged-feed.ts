@@ -1,5 +1,6 @@
 // MergedFeed: the changes of all shards. It holds one page of each, and keeps the order of each key: at the marker `slotsIn`, a
-// shard's changes wait until those of the slots' previous owner have been returned.
+// shard's changes wait until those of the slots' previous owner have been returned. That marker may have left the history, so
+// the changes from before the feed began are also merged by their times, which do not decrease when a slot moves.
 //
 // Its token is `shard=position,…`. A position is the token of that shard's feed, `start`, or `gone` for a shard that was removed
 // before the feed began. A `~` follows while the feed passes over what a group did before it got its first slots.
@@ -12,7 +13,7 @@ import { ChangePages, type FeedRequest } from '../change-pages.ts'
 import { ClientError, invalid } from '../errors.ts'
 import { Fifo } from '../fifo.ts'
 import type { Settings } from '../options.ts'
-import { slotOfKey } from './keys.ts'
+import { slotOfKey, touching } from './keys.ts'
 import { Limits } from './limits.ts'
 import type { Shards } from './shards.ts'
 
@@ -51,6 +52,8 @@ export class MergedFeed {
   readonly #request: FeedRequest
   readonly #readers = new Map<string, Reader>()
   readonly #begun: Promise<void>
+  /** The positions of the shards when the feed began. */
+  #ends = new Map<string, ResumePoint>()
   #mapId: string | undefined
   #error: unknown
   #wake = (): void => {}
@@ -102,7 +105,8 @@ export class MergedFeed {
 
   async #begin(since: string | ResumePoint): Promise<void> {
     const { follows } = this.#request
-    const ends = await this.#askEnds(since === 'now' || typeof since === 'object' || !follows)
+    const ends = await this.#askEnds(since === 'now')
+    this.#ends = ends
     const { map, shardIds } = this.#shards.directory
     const removedIds = map?.removedIds ?? []
     this.#mapId = map?.id
@@ -122,15 +126,18 @@ export class MergedFeed {
     if (!follows) for (const [id, { sequence }] of ends) this.#readerOf(id).last = sequence
   }
 
-  /** Updates the map. The requests for the present positions do not count as reads, so they precede later writes. */
-  async #askEnds(areNeeded: boolean): Promise<Map<string, ResumePoint>> {
-    const { signal, range, newerWords } = this.#request
+  /** Updates the map. If the feed begins or ends at these positions, their requests do not count as reads, and so precede later writes. */
+  async #askEnds(beginsNow: boolean): Promise<Map<string, ResumePoint>> {
+    const { signal, range, newerWords, follows } = this.#request
     const { directory } = this.#shards
     const limits = new Limits(this.#settings, { signal })
     const bytes = encodeRequest(['CHANGES', 'SINCE', 'NOW', ...range, ...newerWords])
     const ask = async (id: string): Promise<[string, ResumePoint]> => {
       try {
-        return [id, pointIn(listOf(await directory.groupOf(id)?.leader.submit(bytes, false, limits.left)))]
+        return [
+          id,
+          pointIn(listOf(await directory.groupOf(id)?.leader.submit(bytes, follows && !beginsNow, limits.left)))
+        ]
       } catch (cause) {
         if ((cause as ClientError).code === 'DENIED') throw cause
         throw new ClientError(
@@ -140,9 +147,12 @@ export class MergedFeed {
         )
       }
     }
-    const asked = await this.#shards.inTurn(areNeeded ? [range.slice(1)] : [], limits, async () => {
+    const holds = touching(beginsNow || !follows ? [range.slice(1)] : [])
+    // Only a feed that ends could miss an earlier write that is redirected. That write may wait for a shard that is down.
+    const turn = { holds, follows: follows ? undefined : holds }
+    const asked = await this.#shards.inTurn(turn, limits, async () => {
       await directory.refresh(limits.left)
-      return areNeeded ? directory.shardIds.map(ask) : []
+      return directory.shardIds.map(ask)
     })
     return new Map(await Promise.all(asked))
   }
@@ -175,8 +185,13 @@ export class MergedFeed {
       const isWanted = reader.items.isEmpty && (reader.cursor?.sequence ?? -1) < reader.last
       if (reader.state === 'idle' && isWanted) void this.#load(reader)
     }
+    if (readers.some((reader) => reader.state === 'loading' && this.#isBehind(reader))) return undefined
     const timeOf = ({ items }: Reader): number => numberOf(items.first?.[2])
     return readers.filter((reader) => this.#isReady(reader)).sort((a, b) => timeOf(a) - timeOf(b))[0]
+  }
+
+  #isBehind({ id, cursor }: Reader): boolean {
+    return (cursor?.sequence ?? -1) < (this.#ends.get(id)?.sequence ?? -1)
   }
 
   /** A group that was a shard before has the markers of that time too, under another id. */
@@ -223,7 +238,7 @@ export class MergedFeed {
     reader.state = 'loading'
     try {
       reader.pages ??= await this.#pagesOf(reader.id, isRemoved)
-      const page = listOf(await reader.pages.read(reader.cursor))
+      const page = listOf(await reader.pages.read(reader.cursor, this.#isBehind(reader)))
       for (const item of listOf(page[1])) reader.items.push(listOf(item))
       reader.state = wasRemoved && page[0] === reader.cursor?.sequence ? 'ended' : 'idle'
       reader.cursor = pointIn(page)

@@ -1,6 +1,7 @@
 // Shards: answers the requests of a client from a sharded cluster, with the replies that a single server would give.
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import { encodeRequest, type RequestPart } from '../../protocol/resp-requests.ts'
+import { forEachShard, forOneShard } from '../../protocol/shard-scopes.ts'
 import { allSlots, intersectionOf, parseSlots, type Slots, slotsText, without } from '../../topology/shards/slot-set.ts'
 import { listOf } from '../answers.ts'
 import type { Target } from '../endpoints.ts'
@@ -9,19 +10,25 @@ import type { Group, Request } from '../group.ts'
 import type { Settings } from '../options.ts'
 import type { WaitingParts, WaitOptions } from '../waits.ts'
 import { Directory } from './directory.ts'
-import { firstKeyOf, mayTouch, slotOfKey, startOfApply, wordOf } from './keys.ts'
-import { Lanes, type Outcome, overtaken } from './lanes.ts'
+import { firstKeyOf, slotOfKey, startOfApply, touching, wordOf } from './keys.ts'
+import { Lanes, type Outcome, overtaken, type Precedence } from './lanes.ts'
 import { Limits } from './limits.ts'
 import { mergedPage, shareOf } from './merged-page.ts'
 
 type Parts = readonly RequestPart[]
 
-const forOneShard = /^(CHANGES|DBSIZE|FLUSHALL|FLUSHDB|KEYS|PAGE|RANDOMKEY|RANGE|SCAN|SWAPDB)$/
-const forEachShard: Readonly<Record<string, RegExp>> = {
-  ACL: /^(SETUSER|DELUSER)$/,
-  FUNCTION: /^(LOAD|DELETE|FLUSH|RESTORE)$/,
-  SCRIPT: /^(LOAD|FLUSH)$/
+/** The place of some work among the calls of the client. */
+export interface Turn extends Precedence {
+  /** The later calls that wait for the work. */
+  readonly holds: (request: Request) => boolean
+  readonly isDeletion?: boolean
 }
+
+const isForOneShard = ({ parts, isRead, needsLeader }: Request): boolean =>
+  !isRead && !needsLeader && forOneShard.has(wordOf(parts[0]))
+
+const isForEachShard = ({ parts }: Request): boolean =>
+  forEachShard.get(wordOf(parts[0]))?.test(wordOf(parts[1])) === true
 
 const withParts = (request: Request, parts: Parts): Request => ({ ...request, parts, bytes: encodeRequest(parts) })
 
@@ -45,6 +52,7 @@ export class Shards {
     this.#lanes = new Lanes(first.settings, this.directory)
     this.#adopted = first.retire()
     this.#lanes.holdDuring(this.#adopted, 0, () => true)
+    first.leader.withdraw()
   }
 
   get openConnections(): number {
@@ -68,15 +76,23 @@ export class Shards {
 
   send(request: Request): Promise<ReplyValue> {
     this.#lastOrder = request.order
-    const name = wordOf(request.parts[0])
-    if (!request.isRead && forOneShard.test(name))
-      throw invalid(`${name} would cover only one shard. Use keys(), count(), clear() or changes(), which cover all.`)
-    return this.#spread(request) ?? this.#lanes.submit(request)
+    return this.#route(request)
   }
 
-  /** Continues a call that was sent before the client knew of the shards. */
+  #route(request: Request): Promise<ReplyValue> {
+    if (!isForOneShard(request)) return this.#spread(request) ?? this.#lanes.submit(request)
+    const name = wordOf(request.parts[0])
+    throw invalid(`${name} would cover only one shard. Use keys(), count(), clear() or changes(), which cover all.`)
+  }
+
+  /** Continues a call that was made before the client knew of the shards. */
   adopt(request: Request, outcome: Outcome): Promise<ReplyValue> {
     const { error } = outcome
+    if (error?.code === 'CLOSED') return this.#route(request)
+    if (isForOneShard(request) || isForEachShard(request)) {
+      if (error !== undefined && isRedirect(error)) return this.#route(request)
+      throw error ?? outcomeUnknown('the cluster has become sharded, and only one shard has executed it')
+    }
     const isPartial = error === undefined && wordOf(request.parts[0]) === 'DELRANGE'
     const isRefused = error !== undefined && (error.reply === 'CROSSSLOT' || isRedirect(error))
     if (!isPartial && !isRefused) return this.#lanes.submit(request, outcome)
@@ -104,16 +120,14 @@ export class Shards {
     throw closedBefore()
   }
 
-  /** Does the work after the client's earlier calls on the ranges, and before its later ones. */
   inTurn<Result>(
-    ranges: readonly Parts[],
+    turn: Turn,
     limits: Limits,
     work: () => Promise<Result>,
     order = this.#lastOrder + 0.5
   ): Promise<Result> {
-    const covers = (parts: Parts): boolean => mayTouch(parts, ranges)
-    const done = this.#after(order, ({ parts }) => covers(parts), limits, work)
-    this.#lanes.holdDuring(done, order, covers)
+    const done = this.#after(order, turn, limits, work)
+    this.#lanes.holdDuring(done, order, turn.holds, turn.isDeletion)
     return done
   }
 
@@ -121,7 +135,7 @@ export class Shards {
     this.#lanes.isClosing = true
     this.directory.beginClosing()
     await this.#adopted
-    await Promise.allSettled([this.#lanes.earlier(Number.POSITIVE_INFINITY, () => true), ...this.#running])
+    await Promise.allSettled([this.#lanes.earlier(Number.POSITIVE_INFINITY, { follows: () => true }), ...this.#running])
     await this.directory.close()
   }
 
@@ -133,28 +147,23 @@ export class Shards {
     if (name === 'MGET' || name === 'ENTRIES') return parts.length > 2 ? this.#split(request, name) : undefined
     const ranges = deletedRangesOf(parts)
     const isPage = isRead && name === 'PAGE'
-    if (ranges.length === 0 && !isPage && !forEachShard[name]?.test(wordOf(parts[1]))) return undefined
+    if (ranges.length === 0 && !isPage && !isForEachShard(request)) return undefined
     const limits = new Limits(this.#settings, request.options, request.startMs)
     if (isPage)
-      return this.#after(
-        order,
-        (earlier) => !earlier.isRead,
-        limits,
-        () => this.#page(request, limits)
-      )
-    if (ranges.length > 0) return this.inTurn(ranges, limits, () => this.#delete(request, limits), order)
-    const sent = this.inTurn([['', '']], limits, () => this.#sendToEach(request, limits), order)
-    return sent.then(async (replies) => (await Promise.all(replies)).find((reply) => reply !== null) ?? null)
+      return this.#after(order, { follows: (earlier) => !earlier.isRead }, limits, () => this.#page(request, limits))
+    if (ranges.length === 0) return this.#track(this.#changeEach(request, limits))
+    const isInside = touching(ranges)
+    const turn = { follows: isInside, holds: isInside, isDeletion: true, passesDeletions: true }
+    return this.inTurn(turn, limits, () => this.#delete(request, limits), order)
   }
 
-  #after<Result>(
-    order: number,
-    matters: (request: Request) => boolean,
-    limits: Limits,
-    work: () => Promise<Result>
-  ): Promise<Result> {
-    const earlier = this.#adopted.then(() => this.#lanes.earlier(order, matters))
-    const done = Promise.all([limits.within(earlier), this.#ready(limits)]).then(work)
+  #after<Result>(order: number, precedence: Precedence, limits: Limits, work: () => Promise<Result>): Promise<Result> {
+    const earlier = this.#adopted.then(() => this.#lanes.earlier(order, precedence))
+    return this.#track(Promise.all([limits.within(earlier), this.#ready(limits)]).then(work))
+  }
+
+  /** Makes `close` wait for it. */
+  #track<Result>(done: Promise<Result>): Promise<Result> {
     const end = (): boolean => this.#running.delete(done)
     this.#running.add(done)
     done.then(end, end)
@@ -203,15 +212,12 @@ export class Shards {
     try {
       for (let tries = 0; left.length > 0; tries++) {
         if (tries > 0) await this.#pause(limits, tries).then(() => this.directory.refresh(limits.left))
-        const errors: ClientError[] = []
-        for (const outcome of await Promise.allSettled(
-          this.#ownersOf(left).map((id) => this.#sendTo(id, deletion, limits))
-        )) {
-          if (outcome.status === 'rejected') errors.push(outcome.reason)
-          else if (outcome.value !== undefined) left = without(left, parseSlots(String(outcome.value)))
+        const deleteIn = async (id: string): Promise<void> => {
+          const reply = await this.#sendTo(id, deletion, limits)
+          if (reply !== undefined) left = without(left, parseSlots(String(reply)))
         }
-        if (errors.length > 0 && left.length > 0)
-          throw errors.find(({ code }) => code === 'OUTCOME_UNKNOWN') ?? errors[0]
+        const error = worstOf(await Promise.allSettled(this.#ownersOf(left).map(deleteIn)))
+        if (error !== undefined && left.length > 0) throw error
       }
     } catch (cause) {
       if (left === allSlots) throw cause
@@ -221,16 +227,36 @@ export class Shards {
     return 'OK'
   }
 
-  async #sendToEach(request: Request, limits: Limits): Promise<Promise<ReplyValue>[]> {
-    await this.directory.refresh(limits.left)
-    return this.directory.shardIds.map(async (id) => {
-      for (let tries = 0; this.directory.shardIds.includes(id); tries++) {
+  /**
+   * It does not wait for the replies to earlier calls, or one shard that is down would hold up the calls to all others. The
+   * connection to each shard keeps the order.
+   */
+  async #changeEach(request: Request, limits: Limits): Promise<ReplyValue> {
+    const { directory } = this
+    const done = new Map<string, ReplyValue>()
+    const change = async (id: string): Promise<void> => {
+      for (let tries = 0; !done.has(id) && directory.shardIds.includes(id); tries++) {
         const reply = await this.#sendTo(id, request, limits)
-        if (reply !== undefined) return reply
-        await this.#pause(limits, tries)
+        if (reply === undefined) await this.#pause(limits, tries)
+        else done.set(id, reply)
       }
-      return null
-    })
+    }
+    const send = () => directory.refresh(limits.left).then(() => directory.shardIds.map(change))
+    const sent = await this.inTurn({ holds: () => true, passesDeletions: true }, limits, send, request.order)
+    const cause = worstOf(await Promise.allSettled(sent))
+    const replies = [...done.values()]
+    // After a failure, only some shards may have the user that ACL DELUSER counts.
+    if (cause === undefined) return replies.find((reply) => reply !== 0) ?? replies[0] ?? null
+    if (done.size === 0) throw cause
+    const names = [...done.keys()]
+      .map((id) => directory.nameOf(id))
+      .sort()
+      .join(', ')
+    throw new ClientError(
+      'OUTCOME_UNKNOWN',
+      `The change was made in ${names}, but perhaps not in all shards. ${cause.message}`,
+      { cause }
+    )
   }
 
   #ownersOf(slots: Slots): string[] {
@@ -261,6 +287,12 @@ export class Shards {
     limits.obstacle ??= this.directory.lastError
     return limits.within(this.directory.changed(tries))
   }
+}
+
+/** Prefers an error that leaves the outcome open. */
+function worstOf(outcomes: readonly PromiseSettledResult<unknown>[]): ClientError | undefined {
+  const errors = outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? (outcome.reason as ClientError) : []))
+  return errors.find(({ code }) => code === 'OUTCOME_UNKNOWN') ?? errors[0]
 }
 
 /** The ranges of a request that does nothing but delete them. */

@@ -1,15 +1,22 @@
 // varve/client against whole servers that form a sharded cluster.
+
+import { readFileSync } from 'node:fs'
 import { connect as dial } from 'node:net'
 import { expect, test } from 'vitest'
+import { certify } from '../../../server/cli/certificates/directory.ts'
 import { realEnvironment } from '../../../server/client/environment.ts'
-import { type Change, type ChangeFeed, Client, type ClientOptions } from '../../../server/client/index.ts'
+import { type Change, type ChangeFeed, Client, type ClientOptions, ClientStore } from '../../../server/client/index.ts'
 import type { Slots } from '../../../server/topology/shards/slot-set.ts'
+import { run } from '../../server/cli/support/in-process.ts'
+import { directory } from '../../server/embed/support.ts'
 import { ServedShards, until } from '../../server/shards/support/served-shards.ts'
 import { atEnd } from '../../support/cleanup.ts'
+import { steadyPorts } from '../cluster/support/ports.ts'
 
 /** The tag {b} is in the low half, and {a} in the high one. */
 const low: Slots = [[0, 8191]]
 const high: Slots = [[8192, 16_383]]
+const library = "#!lua name=lib\nredis.register_function('seven', function() return 7 end)"
 const keysOf = (count: number): string[] => Array.from({ length: count }, (_, i) => `k${String(i).padStart(4, '0')}`)
 
 async function connect({ port }: { port: number }, options: ClientOptions = {}): Promise<Client> {
@@ -51,6 +58,14 @@ test('each kind of call notices that the cluster has become sharded', async () =
   const site = await ServedShards.unsharded({ a: 1, b: 1 })
   const keys = keysOf(40)
   const calls: [(client: Client) => Promise<unknown>, unknown][] = [
+    ...['FLUSHALL', 'swapdb 0 1', 'DBSIZE', 'SCAN 0', 'KEYS *'].map((line): (typeof calls)[0] => [
+      (client) => Promise.all([client.call(line.split(' ')).catch(({ code }) => code), client.get('k0001')]),
+      ['INVALID_ARGUMENT', 'k0001']
+    ]),
+    [
+      (client) => Promise.all([client.call(['FUNCTION', 'LOAD', library]), client.call(['FCALL', 'seven', 1, '{b}'])]),
+      [Buffer.from('lib'), 7]
+    ],
     [(client) => client.getMany(keys), keys],
     [(client) => all(client.keys({ prefix: 'k' })), keys],
     [
@@ -110,6 +125,12 @@ test('calls on several keys', async () => {
   await expect(client.call(['flushall'])).rejects.toThrow('only one shard')
   const sha = String(await client.call(['SCRIPT', 'LOAD', 'return 7']))
   for (const key of ['{a}', '{b}']) expect(await client.call(['EVALSHA', sha, 1, key])).toBe(7)
+  const { port } = site.member('a')
+  await using store = await ClientStore.over(
+    await Client.connect({ port, keyEncoding: 'buffer', valueEncoding: 'buffer' })
+  )
+  await Promise.all(['k0001', 'k0002'].map((key) => store.write([{ type: 'del', key: Buffer.from(key) }])))
+  expect(await client.hasMany(['k0001', 'k0002'])).toEqual([false, false])
   const [source, target] = [site.leader('a'), site.leader('b')]
   await source.shards.moves.begin({
     id: 'slow',
@@ -235,4 +256,79 @@ test('a user with a single command is routed', async () => {
   await site.move('b', 'a', low)
   expect(await few.increment('{b}')).toBe(2)
   await expect(few.count()).rejects.toMatchObject({ code: 'DENIED' })
+})
+
+test('a change for all shards holds up no other call while one is down, and says where it has failed', async () => {
+  const site = await halves()
+  const client = await connect(site.member('a'), { reconnect: { firstMs: 1, mostMs: 10 } })
+  await site.member('b').stop()
+  const waiting = client.increment('{b}')
+  const ending = new AbortController()
+  const loaded = client.call(['FUNCTION', 'LOAD', library], { signal: ending.signal })
+  expect(await client.call(['FCALL', 'seven', 1, '{a}'])).toBe(7)
+  ending.abort()
+  await expect(loaded).rejects.toMatchObject({
+    code: 'OUTCOME_UNKNOWN',
+    message: expect.stringMatching(/in a, .* Shard b/)
+  })
+  await site.member('b').start()
+  expect(await waiting).toBe(1)
+  await Promise.all([client.call(['FUNCTION', 'LOAD', 'REPLACE', library]), client.close()])
+  expect(await (await connect(site.member('a'))).call(['FCALL', 'seven', 1, '{b}'])).toBe(7)
+})
+
+test('a feed from the start keeps the order of a key that has passed through a removed shard', async () => {
+  const site = await ServedShards.start({ a: 1, b: 1, c: 1 })
+  const client = await connect(site.member('a'))
+  const values = keysOf(2_100)
+  await Promise.all(values.map((value) => client.put('{b}', value)))
+  await site.move('a', 'b', low)
+  await site.move('b', 'c', low)
+  await site.leader('b').shards.leave()
+  await until(() => site.members.every(({ map }) => map.shards.length === 2))
+  await client.put('{b}', 'last')
+  const feed = client.changes({ since: 'start' })
+  const first = await next(feed, 5)
+  const rest = await next(client.changes({ since: feed.token }), values.length - 4)
+  expect([...first, ...rest].indexOf('last')).toBe(values.length)
+})
+
+test('with TLS, certificates for each shard, logins and cluster ports', async () => {
+  const certificates = directory()
+  const issue = (holder: object, hosts = ['127.0.0.1']) => {
+    const { file: cert, key, ca } = certify(certificates, { ...holder, hosts, days: 1 })
+    return { cert, key, ca }
+  }
+  const [ofA, ofAnn, ports] = [issue({ shard: 'a' }), issue({ client: 'ann' }, []), await steadyPorts(4)]
+  const site = await ServedShards.start({ a: 2, b: 2 }, ({ group, id }) => ({
+    server: { cluster_port: ports[group === 'a' ? id - 1 : id + 1] as number },
+    tls: { ...(group === 'a' ? ofA : issue({ shard: group, member: String(id) })), client_auth: true }
+  }))
+  const port = ports[1] as number
+  const flags = Object.entries({ ...ofAnn, port }).flatMap(([name, value]) => [`--${name}`, String(value)])
+  const varve = (line: string, input = '') =>
+    run([...line.split(' '), ...flags], { input, env: { VARVE_PASSWORD: 'pw' } })
+  expect(await varve('user add ann --role admin', 'pw\n')).toMatchObject({ code: 0 })
+  await until(() => site.members.every(({ serving }) => serving.server.view.users.list().length > 0))
+  const tls = Object.fromEntries(Object.entries(ofAnn).map(([name, file]) => [name, readFileSync(file)]))
+  await expect(connect({ port }, { tls, user: 'ann', password: 'wrong' })).rejects.toMatchObject({ code: 'DENIED' })
+  const client = await connect({ port }, { tls, user: 'ann', password: 'pw' })
+  const feed = client.changes({ prefix: '{b}n' })
+  const popped = client.list('{b}list').shift({ waitMs: 60_000 })
+  let count = 0
+  const events = site.move('a', 'b', low).then(() => site.leader('b').view.transferLeadership())
+  await during(events, async () => expect(await client.increment('{b}n')).toBe(++count))
+  await client.list('{b}list').push('job')
+  expect([await popped, (await next(feed, count)).at(-1)]).toEqual(['job', String(count)])
+  for (const key of ['{a}', '{b}']) expect(await varve(`set ${key} 1 --user ann`)).toMatchObject({ code: 0 })
+  expect(await all(client.keys())).toEqual(['{a}', '{b}', '{b}n'])
+  expect(await varve('scan --keys-only --user ann')).toMatchObject({ stdout: '{a}\n{b}\n{b}n\n' })
+  expect(await varve('shell --user ann', 'INCR {b}\nINCR {a}\n')).toMatchObject({ code: 0 })
+  expect(await client.getMany(['{a}', '{b}'])).toEqual(['2', '2'])
+})
+
+test('a client without TLS stays without it while the members accept both', async () => {
+  const { file: cert, key, ca } = certify(directory(), { hosts: ['127.0.0.1'], days: 1 })
+  const site = await ServedShards.start({ a: 1 }, () => ({ tls: { cert, key, ca, mode: 'prefer' } }))
+  expect(await (await connect(site.member('a'))).increment('n')).toBe(1)
 })
