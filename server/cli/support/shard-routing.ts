@@ -55,10 +55,26 @@ export class ShardRouter {
       } catch (error) {
         if (!isPassing(error) || performance.now() > endMs) throw connectionExit(error, target)
       }
-      await this.#learnFrom(wire)
+      // The next member may answer, if this one is stopping.
+      await this.#learnFrom(wire).catch(() => undefined)
       this.#wires.delete(shard.id)
       await wire.close()
     }
+  }
+
+  /** Does the work in each shard, also in those that only the others know. A shard that fails does not stop the others. */
+  async inEach<T>(work: (wire: Wire) => Promise<T>): Promise<[Shard, PromiseSettledResult<T>][]> {
+    const outcomes = new Map<string, PromiseSettledResult<T>>()
+    const visit = async ({ id }: Shard): Promise<void> => {
+      const done = this.use(
+        () => id,
+        (wire) => this.#learnFrom(wire).then(() => work(wire))
+      )
+      outcomes.set(id, (await Promise.allSettled([done]))[0])
+    }
+    for (let left = this.shards; left.length > 0; left = this.shards.filter(({ id }) => !outcomes.has(id)))
+      await Promise.all(left.map(visit))
+    return this.shards.map((shard) => [shard, outcomes.get(shard.id) as PromiseSettledResult<T>])
   }
 
   /** Like `callPage`, for the keys of all shards. */

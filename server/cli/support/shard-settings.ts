@@ -13,19 +13,14 @@ interface Outcome<Result> {
   readonly error?: Exit
 }
 
-/** A shard that fails does not keep the others from their work. */
 function atEachShard<Result>(flags: ClientFlags, work: (wire: Wire) => Promise<Result>): Promise<Outcome<Result>[]> {
   return withRouter<Outcome<Result>[]>(flags, async (wire, router) => {
     if (router === undefined) return [{ result: await work(wire) }]
-    const outcomes = router.shards.map(({ id, name }) =>
-      router
-        .use(() => id, work)
-        .then(
-          (result) => ({ name, result }),
-          (error: unknown) => (isExit(error) ? { name, error } : Promise.reject(error))
-        )
-    )
-    return Promise.all(outcomes)
+    return (await router.inEach(work)).map(([{ name }, outcome]) => {
+      if (outcome.status === 'fulfilled') return { name, result: outcome.value }
+      if (!isExit(outcome.reason)) throw outcome.reason
+      return { name, error: outcome.reason }
+    })
   })
 }
 

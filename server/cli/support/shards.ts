@@ -38,16 +38,30 @@ export async function mapAt(wire: Wire): Promise<ToldMap | undefined> {
   return text === undefined ? undefined : parseToldMap(text)
 }
 
+/** A Unix socket needs no TLS, but the password must not go without it to a member that has it. */
+export const targetOfMember = (
+  { host, port, tls }: Pick<ShardMember, 'host' | 'port' | 'tls'>,
+  server: Target
+): Target => ({
+  ...server,
+  host,
+  port,
+  socket: undefined,
+  tls: server.tls ?? (tls && server.socket !== undefined ? {} : undefined)
+})
+
 /** Connects to the last known leader, or else to any member. */
 export async function connectTo(shard: Shard, server: Target): Promise<ShardWire> {
   const rankOf = ({ id, isOnline }: ShardMember): number => (id === shard.leaderId ? 0 : isOnline ? 1 : 2)
   let fault: Exit | undefined
-  for (const { host, port } of shard.members.toSorted((a, b) => rankOf(a) - rankOf(b))) {
-    const target = { ...server, host, port, socket: undefined }
+  for (const member of shard.members.toSorted((a, b) => rankOf(a) - rankOf(b))) {
+    const target = targetOfMember(member, server)
     let wire: Wire | undefined
     try {
       wire = await Wire.connect(target)
       if ((await mapAt(wire))?.ownId === shard.id) return { shard, target, wire }
+      // This names a missing login.
+      await wire.call('VARVE.SHARDS', 'MAP')
       throw exit(exitCodes.connection, `The server at ${endpointText(target)} is not one of its members.`)
     } catch (error) {
       await wire?.close()

@@ -3,7 +3,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { Wire } from '../../../server/cli/support/wire.ts'
-import { ServedShards } from '../../server/shards/support/served-shards.ts'
+import { run as inProcess } from '../../server/cli/support/in-process.ts'
+import { ServedShards, until } from '../../server/shards/support/served-shards.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { temporaryDirectory, varve } from '../../support/varve.ts'
 import { needsEtcd, ShardProcesses } from './support/shards.ts'
@@ -48,6 +49,23 @@ test('users and functions reach all shards, also after a partial failure', async
   await at(site.member('b'), '--user', 'root', file)('function load')
   expect(await run('function list')).toMatch(/^lib \w{12} seven\n$/)
   expect(await run('function delete lib')).toBe('a: done\nb: done\nlib is removed\n')
+})
+
+test('a member with an old map leads to all shards, and a shard that needs a login says so', async () => {
+  const site = await ServedShards.unsharded({ a: 1, b: 1, c: 1 })
+  await site.leader('a').shards.found('a')
+  await site.add('b', 'a')
+  await site.agreed()
+  await site.leader('b').shards.leave()
+  await until(() => site.member('a').map.shards.length === 1)
+  await site.add('c', 'a')
+  await site.agreed()
+  const add = () =>
+    inProcess(['user', 'add', 'root', '--role', 'admin', '--port', String(site.member('b').port)], {
+      input: 'secret\n'
+    })
+  expect((await add()).stdout).toMatch(/^a: done\nc: done\n/)
+  expect((await add()).stdout).toMatch(/^a: .*--user/)
 })
 
 test.runIf(skipUnless(...needsEtcd))('an added shard gets the users and functions', async () => {
