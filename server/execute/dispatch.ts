@@ -4,7 +4,7 @@
 // refuses the write, and it goes to the new leader like the writes after it.
 import type { Caller } from '../commands/base/caller.ts'
 import type { Request } from '../commands/base/command.ts'
-import { type CommandRequest, keysOf } from '../protocol/description.ts'
+import type { CommandRequest } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { withUpgradeAdvice } from './collections.ts'
 import { errorReplyTo, repeatable, replaced } from './errors.ts'
@@ -46,7 +46,7 @@ const needsLeader = ({ kind, command: { flags } }: Request): boolean =>
 
 export function serve(request: Request, caller: Caller, isInTransaction = false): Reply[] | Promise<Reply[]> {
   const usedSlots = caller.server.activity.crossSlots.begin()
-  usedSlots?.add(request.name === 'SSUBSCRIBE' ? request.args : keysOf(request.command, request.args))
+  usedSlots?.add(request)
   usedSlots?.end(request.command)
   const reply = request.command.serve?.(caller, request.args, isInTransaction) as Reply | Promise<Reply>
   if (!(reply instanceof Promise)) return [reply]

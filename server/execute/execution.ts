@@ -26,7 +26,7 @@ import {
 } from '../commands/base/keyspace.ts'
 import { checkAllSlots, checkKeys } from '../commands/base/slots.ts'
 import type { Invocation } from '../lua/host.ts'
-import { type Arguments, keysOf } from '../protocol/description.ts'
+import type { Arguments } from '../protocol/description.ts'
 import { headOf, type Shape } from '../protocol/pieces.ts'
 import { arrayReply, errorReply, type Reply, sizeOf, valueReply } from '../protocol/reply.ts'
 import type { UsedSlots } from '../services/cross-slots.ts'
@@ -88,7 +88,7 @@ export interface Runner {
 
 export function execute(db: DatabaseView, request: Request): Outcome {
   for (const observer of db.caller.server.observers.executing) observer.executing(request, db)
-  db.execution.usedSlots?.add(keysOf(request.command, request.args))
+  db.execution.usedSlots?.add(request, db.isInScript)
   const { run, inScript = run } = request.command
   try {
     const outcome = ((db.isInScript ? inScript : run) as NonNullable<typeof run>)(db, request.args)

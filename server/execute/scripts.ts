@@ -31,7 +31,10 @@ const needsWorker = new Fetch(async () => {}, true)
 export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnly: boolean): Outcome {
   const bytes = bytesOf(invocation.keys) + bytesOf(invocation.args)
   if (bytes > receivedBytesMax) return tooLarge
-  if (outer.ownership !== undefined && invocation.script.flags?.includes('no-cluster') === true) return noCluster
+  if (invocation.script.flags?.includes('no-cluster') === true) {
+    if (outer.ownership !== undefined) return noCluster
+    outer.execution.usedSlots?.note('noCluster', invocation.keys)
+  }
   if (outer.execution.mode === 'short') {
     if (bytes > shortBytesMax) throw tooLong
     return runShort(new Calls(outer, invocation, isReadOnly), invocation)

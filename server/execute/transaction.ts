@@ -120,6 +120,7 @@ export async function transact(
 
 function* runAll(db: DatabaseView, requests: readonly Request[], watched: readonly Watched[]): Steps<Reply> {
   const { ownership } = db
+  db.execution.usedSlots?.addKeys(watched.map(({ key }) => key))
   for (const one of watched) {
     if (ownership?.epochOf(one.key) !== one.epoch) return missingArray
     if (ownership?.serves(slotOf(one.key)) === false) {

@@ -1,11 +1,12 @@
-// CrossSlots: counts the requests that use several slots, for `varve shards check`. It computes slots only for the time that
+// CrossSlots: counts the requests that shards would refuse or divide, for `varve shards check`. It computes slots only for the time that
 // was asked for. A request counts on the member that executes it. The memory is bounded by the number of commands.
 
 import { randomUUID } from 'node:crypto'
-import { type CommandDescription, displayNameOf } from '../protocol/description.ts'
+import { type Arguments, type CommandDescription, displayNameOf, keysOf } from '../protocol/description.ts'
 import { beginningOf, printable } from '../protocol/printable.ts'
+import { forOneShard } from '../protocol/shard-scopes.ts'
 import type { Key } from '../store/store.ts'
-import { type CrossSlotCount, type CrossSlotReport, examplesMax } from '../topology/shards/cross-slots.ts'
+import { addExample, type CrossSlotCount, type CrossSlotReport, type Obstacle } from '../topology/shards/cross-slots.ts'
 import { slotOf } from '../topology/slots.ts'
 
 const shownBytesMax = 128
@@ -41,40 +42,71 @@ export class CrossSlots {
   }
 }
 
+/** Finds what keeps a request from working with shards, apart from the slots of its keys. */
+export type ObstaclesIn = (args: Arguments) => Iterable<readonly [Obstacle, ...Key[]]>
+
+interface Request {
+  readonly command: CommandDescription & { readonly obstaclesIn?: ObstaclesIn }
+  readonly args: Arguments
+}
+
+/** The channels of these two commands have slots like keys. */
+const slottedIn = ({ command, args }: Request): readonly Key[] =>
+  command.name === 'SSUBSCRIBE' ? args : command.name === 'SPUBLISH' ? args.slice(0, 1) : keysOf(command, args)
+
+/** varve/client sends these to several shards. */
+const divided: ReadonlySet<string> = new Set(['CHANGES', 'DELRANGE', 'PAGE'])
+
 /** The keys of one request, with those of its queued commands and of the calls of its scripts. */
 export class UsedSlots {
   readonly #counts: Map<string, CrossSlotCount>
   #first: { readonly key: Key; readonly slot: number } | undefined
-  #other: string | undefined
+  readonly #obstacles = new Map<Obstacle, readonly string[]>()
 
   constructor(counts: Map<string, CrossSlotCount>) {
     this.#counts = counts
   }
 
-  add(keys: readonly Key[]): void {
+  add(request: Request, isInScript = false): void {
+    const [{ name, obstaclesIn }, keys] = [request.command, slottedIn(request)]
+    if (isInScript && this.#first === undefined && keys.length > 0) this.note('undeclared', keys)
+    this.addKeys(keys)
+    if (name.startsWith('SENTINEL')) this.note('sentinel')
+    else if (divided.has(name)) this.note('divided')
+    else if (forOneShard.has(name)) this.note('oneShard')
+    for (const [cause, ...examples] of obstaclesIn?.(request.args) ?? []) this.note(cause, examples)
+  }
+
+  addKeys(keys: readonly Key[]): void {
     for (const key of keys) {
-      if (this.#other !== undefined) return
+      if (this.#obstacles.has('slots')) return
       if (this.#first === undefined) this.#first = { key, slot: slotOf(key) }
       else if (slotOf(key) !== this.#first.slot) this.addForeign(key)
     }
   }
 
   addForeign(key: Key): void {
-    this.#other ??= shown(key)
+    if (this.#first !== undefined) this.note('slots', [this.#first.key, key])
+  }
+
+  note(cause: Obstacle, keys: readonly Key[] = []): void {
+    if (!this.#obstacles.has(cause)) this.#obstacles.set(cause, keys.slice(0, 2).map(shown))
   }
 
   /** With `db`, the request counts only if this attempt is its last one. */
   end(description: CommandDescription, db?: { afterWrite(call: () => void): void }): void {
-    if (this.#first === undefined || this.#other === undefined) return
-    const [first, other] = [shown(this.#first.key), this.#other]
+    if (this.#obstacles.size === 0) return
     const count = (): void => {
       const command = displayNameOf(description)
-      const counted: CrossSlotCount = this.#counts.get(command) ?? { command, count: 0, examples: [] }
-      const { examples } = counted
-      this.#counts.set(command, counted)
-      counted.count++
-      if (examples.length < examplesMax && !examples.some(([a, b]) => a === first && b === other))
-        examples.push([first, other])
+      for (const [obstacle, keys] of this.#obstacles) {
+        // `getMany` of varve/client sends one ENTRIES for each slot.
+        const cause = description.name === 'ENTRIES' ? 'divided' : obstacle
+        const name = `${command} ${cause}`
+        const counted = this.#counts.get(name) ?? { command, cause, count: 0, examples: [] }
+        this.#counts.set(name, counted)
+        counted.count++
+        addExample(counted, keys)
+      }
     }
     if (db === undefined) count()
     else db.afterWrite(count)

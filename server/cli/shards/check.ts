@@ -1,16 +1,22 @@
-// `varve shards check` lets all members count the requests that use several slots, and adds up their counts. It renews the
+// `varve shards check` lets all members count the requests that shards would refuse or divide, and adds up their counts. It renews the
 // counting every second, so that it ends soon after the command, however that ends.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Command, InvalidArgumentError } from 'commander'
 import { duration, durationMs } from '../../config/readers.ts'
 import { endpointText } from '../../net/addresses.ts'
-import { type CrossSlotCount, type CrossSlotReport, examplesMax } from '../../topology/shards/cross-slots.ts'
+import {
+  addExample,
+  type CrossSlotCount,
+  type CrossSlotReport,
+  type Obstacle
+} from '../../topology/shards/cross-slots.ts'
 import { askState } from '../cluster/state.ts'
 import { addClientFlags, type ClientFlags, targetOf, withTarget } from '../support/address.ts'
 import { exit, exitCodes, messageOf } from '../support/exit.ts'
 import { alignedRows, examples, print, printJson, say } from '../support/output.ts'
 import { Progress } from '../support/progress.ts'
 import { textIn } from '../support/replies.ts'
+import { targetOfMember } from '../support/shards.ts'
 import { isReplyError, type Target, type Wire } from '../support/wire.ts'
 
 interface Watched {
@@ -23,6 +29,20 @@ interface Watched {
   /** Why some of its requests may be missing. */
   gap?: string
 }
+
+const advice: Readonly<Record<Obstacle, string>> = {
+  slots: 'These fail with CROSSSLOT. Divide them, or give their keys one hash tag, as in {user:7}:cart.',
+  undeclared: 'These scripts declare none of their keys, and would run in the wrong shard. Pass the keys in KEYS.',
+  noCluster: 'Shards refuse these scripts, because they have the flag no-cluster.',
+  noEpoch: 'These conditions fail with NOEPOCH. Upgrade varve/client, and pass { sequence, epoch } from getEntry.',
+  sequence: 'These feeds resume from a sequence, but each shard has its own. Resume from feed.token.',
+  sentinel: 'Shards refuse Sentinel. Switch these clients to their cluster mode.',
+  oneShard: 'Note: these cover only one shard, and call() of varve/client refuses them.',
+  divided: 'Note: this version of varve/client divides these among the shards. Other clients have to do so themselves.'
+}
+
+/** A server cannot tell whether the client of such a request will send it to all shards. */
+const isNote = ({ cause }: CrossSlotCount): boolean => cause === 'oneShard' || cause === 'divided'
 
 const pollMs = 1_000
 const renewedSeconds = 10
@@ -39,15 +59,20 @@ export const checkSubcommand = (): Command =>
           `Watching the requests to ${members.length === 1 ? 'the server' : `${members.length} members`} for ${flags.duration}.`
         )
       const seconds = Math.round((await watch(members, durationMs(flags.duration))) / 1_000)
-      const commands = totalsOf(members)
+      const totals = totalsOf(members)
+      const [commands, notes] = [totals.filter((total) => !isNote(total)), totals.filter(isNote)]
       const gaps = members.flatMap(({ name, gap }) => (gap === undefined ? [] : { member: name, reason: gap }))
-      if (flags.json) printJson({ ok: commands.length + gaps.length === 0, seconds, commands, gaps })
-      else print(commands.length === 0 ? `No request used several slots in ${seconds} s.` : tableOf(commands))
+      if (flags.json) printJson({ ok: commands.length + gaps.length === 0, seconds, commands, notes, gaps })
+      else
+        print(
+          [
+            ...(commands.length === 0 ? [`No request of these ${seconds} s is sure to fail with shards.`] : []),
+            ...sectionsOf(totals)
+          ].join('\n\n')
+        )
       const faults = gaps.map(({ member, reason }) => `Requests to member ${member} may be missing. ${reason}`)
       if (commands.length > 0)
-        faults.push(
-          'With shards, these requests can fail with CROSSSLOT. Divide them, or give their keys one hash tag, as in {user:7}:cart.'
-        )
+        faults.push('Some requests would fail with shards. Change them before "varve shards init".')
       if (faults.length > 0) throw exit(exitCodes.failed, faults.join('\n'))
     })
 
@@ -71,7 +96,7 @@ function membersAt(target: Target): Promise<Watched[]> {
     const others = (state?.members ?? []).filter(({ name }) => name !== state?.member)
     return [
       { name: state?.member ?? endpointText(target), target, before },
-      ...others.map(({ name, host, port }) => ({ name, target: { ...target, host, port, socket: undefined } }))
+      ...others.map((member) => ({ name: member.name, target: targetOfMember(member, target) }))
     ].map((member) => ({ ...member, reports: new Map() }))
   })
 }
@@ -112,17 +137,24 @@ function totalsOf(members: readonly Watched[]): CrossSlotCount[] {
   const totals = new Map<string, CrossSlotCount>()
   for (const { reports, before } of members) {
     for (const { id, commands } of reports.values()) {
-      for (const { command, count, examples } of commands) {
-        const earlier = id === before?.id ? before.commands.find((one) => one.command === command) : undefined
-        const total: CrossSlotCount = totals.get(command) ?? { command, count: 0, examples: [] }
+      for (const { command, cause, count, examples } of commands) {
+        const earlier =
+          id === before?.id ? before.commands.find((one) => one.command === command && one.cause === cause) : undefined
+        const total: CrossSlotCount = totals.get(`${command} ${cause}`) ?? { command, cause, count: 0, examples: [] }
         total.count += count - (earlier?.count ?? 0)
-        total.examples.push(...examples.slice(0, examplesMax - total.examples.length))
-        if (total.count > 0) totals.set(command, total)
+        for (const keys of examples) addExample(total, keys)
+        if (total.count > 0) totals.set(`${command} ${cause}`, total)
       }
     }
   }
   return [...totals.values()].sort((a, b) => b.count - a.count)
 }
+
+const sectionsOf = (totals: readonly CrossSlotCount[]): string[] =>
+  Object.entries(advice).flatMap(([obstacle, text]) => {
+    const commands = totals.filter(({ cause }) => cause === obstacle)
+    return commands.length === 0 ? [] : `${text}\n${tableOf(commands)}`
+  })
 
 function tableOf(commands: readonly CrossSlotCount[]): string {
   const rows = commands.flatMap(({ command, count, examples }) =>

@@ -3,6 +3,7 @@
 import type { Arguments, CommandDescription, CommandRequest } from '../../protocol/description.ts'
 import { refusalText } from '../../protocol/refusals.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
+import type { ObstaclesIn } from '../../services/cross-slots.ts'
 import type { Ticket } from '../../services/sessions/ticket.ts'
 import type { Watched } from '../../services/watched-keys.ts'
 import type { Caller } from './caller.ts'
@@ -21,6 +22,7 @@ export interface Command extends CommandDescription {
   readonly prepare?: (caller: Caller) => Promise<unknown> | undefined
   /** Whether the reply must wait until the writes are on disk, whatever the durability of the store. */
   readonly needsSync?: (args: Arguments) => boolean
+  readonly obstaclesIn?: ObstaclesIn
   /** Whether this request of a command that may write is known not to, as a script with the flag no-writes is. */
   readonly onlyReads?: (args: Arguments, caller: Caller) => boolean
   /** Set if it pops from its first key, and its reply begins with the element. Returns whether that is the last one. */

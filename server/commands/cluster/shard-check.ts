@@ -13,7 +13,7 @@ export const shardCheck: Command = {
   flags: ['admin', 'dangerous', 'allow_busy'],
   group: 'varve',
   summary:
-    'Counts the requests that use several slots for this time from now on, and returns the counts so far as JSON.',
+    'Counts the requests that shards would refuse for this time from now on, and returns the counts so far as JSON.',
   usage: 'seconds',
   serve: ({ server, access }, args) => {
     const seconds = smallNumberOf(argument(args, 0)) ?? -1

@@ -50,6 +50,11 @@ export const changes: Command = {
     const options = optionsOf(args)
     return 'kind' in options ? [] : [options.range]
   },
+  *obstaclesIn(args) {
+    const options = optionsOf(args)
+    if ('kind' in options || options.withMoves) return
+    if (numberOf(argument(args, 1)) !== undefined) yield ['sequence', options.range.gte ?? noBytes]
+  },
   group: 'varve',
   summary: 'The next changes after a sequence or token, or after START or NOW, and the sequence at which to continue.',
   usage,

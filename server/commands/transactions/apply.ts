@@ -17,6 +17,7 @@
 
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, missing, ok, type Reply } from '../../protocol/reply.ts'
+import { ifWithEpoch } from '../../protocol/shard-scopes.ts'
 import type { Key, Operation, Range } from '../../store/store.ts'
 import type { Command } from '../base/command.ts'
 import { expireAt, setExpiring } from '../base/expiry.ts'
@@ -87,6 +88,14 @@ export const apply: Command = {
     const parsed = parse(args)
     return !('kind' in parsed) && parsed.operations.some(({ type }) => type === 'put' || type === 'putFor')
   },
+  *obstaclesIn(args) {
+    const parsed = parse(args)
+    if ('kind' in parsed) return
+    const [[range], [key], check] = [rangesOf(parsed), keysOf(parsed), parsed.checks.find(needsEpoch)]
+    if (range !== undefined) yield key === undefined ? ['divided'] : ['slots', key, range.gte ?? Buffer.alloc(0)]
+    if (check !== undefined && args[args.indexOf(check.key as Buffer) - 1]?.toString() !== ifWithEpoch)
+      yield ['noEpoch', check.key]
+  },
   group: 'varve',
   summary: 'Checks entries and writes, all at once or not at all.',
   usage:
@@ -112,9 +121,12 @@ export const apply: Command = {
   }
 }
 
+const needsEpoch = (check: Check): boolean =>
+  check.value === undefined && check.sequence !== 'any' && check.sequence > 0
+
 function shardRefusal(parsed: Parsed, { ownership }: Keyspace): Reply | undefined {
   if (!parsed.withSlots && rangesOf(parsed).length > 0 && lacksSlots(ownership)) return onlyWith('WITHSLOTS')
-  const check = parsed.checks.find((each) => each.value === undefined && each.sequence !== 'any' && each.sequence > 0)
+  const check = parsed.checks.find(needsEpoch)
   if (check === undefined || ownership?.epochOf(check.key) === parsed.epoch) return undefined
   return parsed.epoch === undefined ? noEpoch : missing
 }

@@ -1,16 +1,32 @@
-// The reply of VARVE.SHARDS CHECK: the requests that have used several slots.
+// The reply of VARVE.SHARDS CHECK: the requests that shards would refuse or divide.
 
-export const examplesMax = 3
+const examplesMax = 3
+
+/** docs/cluster/shard-check.md explains each of them. */
+export type Obstacle =
+  | 'slots'
+  | 'undeclared'
+  | 'noCluster'
+  | 'noEpoch'
+  | 'sequence'
+  | 'sentinel'
+  | 'oneShard'
+  | 'divided'
 
 export interface CrossSlotCount {
   readonly command: string
+  readonly cause: Obstacle
   count: number
-  /** The beginnings of two keys of one request, as printable text. */
-  readonly examples: (readonly [string, string])[]
+  /** The beginnings of up to two keys of one request, as printable text. */
+  readonly examples: (readonly string[])[]
 }
 
 export interface CrossSlotReport {
   /** Changes whenever the counts begin at 0. */
   readonly id: string
   readonly commands: readonly CrossSlotCount[]
+}
+
+export function addExample({ examples }: CrossSlotCount, keys: readonly string[]): void {
+  if (examples.length < examplesMax && !examples.some(([a, b]) => a === keys[0] && b === keys[1])) examples.push(keys)
 }

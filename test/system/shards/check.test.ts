@@ -1,5 +1,6 @@
-// Tests the counting of requests that use several slots, and `varve shards check`.
+// Tests the counting of requests that shards would refuse, and `varve shards check`.
 import { expect, test } from 'vitest'
+import { Client } from '../../../server/client/index.ts'
 import type { Server } from '../../../server/server.ts'
 import type { CrossSlotReport } from '../../../server/topology/shards/cross-slots.ts'
 import { run } from '../../server/cli/support/in-process.ts'
@@ -38,19 +39,78 @@ test('a server counts each such request once, for the time that was asked for', 
   expect(isCounting(server)).toBe(false)
   await client('DEL a b')
   expect(await countFor(0)).toEqual([
-    { command: 'watch', count: 1, examples: [['a', 'b']] },
-    { command: 'exec', count: 1, examples: [['a', 'b']] },
-    { command: 'sort', count: 1, examples: [['l', 'w*']] },
-    { command: 'eval', count: 1, examples: [['a', 'b']] },
-    { command: 'mget', count: 9, examples: ['0', '1', '2'].map((key) => [key, 'x'.repeat(128)]) }
+    { command: 'watch', cause: 'slots', count: 1, examples: [['a', 'b']] },
+    { command: 'exec', cause: 'slots', count: 1, examples: [['a', 'b']] },
+    { command: 'sort', cause: 'slots', count: 1, examples: [['l', 'w*']] },
+    { command: 'eval', cause: 'slots', count: 1, examples: [['a', 'b']] },
+    { command: 'mget', cause: 'slots', count: 9, examples: ['0', '1', '2'].map((key) => [key, 'x'.repeat(128)]) }
   ])
   expect(await client('VARVE.SHARDS CHECK 3601')).toBe('-ERR the time is from 0 to 3600 seconds')
   const found = await check([server], () => client('MGET a b\n'))
-  expect(found).toMatchObject({ code: 1, stdout: 'command  requests  example keys\nmget     1         a and b\\n\n' })
+  expect(found).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining(':cart.\ncommand  requests  example keys\nmget     1         a and b\\n\n')
+  })
   expect(await check([server], () => client('GET a'))).toMatchObject({
     code: 0,
     stdout: expect.stringMatching(/^No request/)
   })
+})
+
+test('it reports each other cause, but no call that varve/client adapts', async () => {
+  const server = await served({ store: await databaseStore() })
+  await using client = await Client.connect({ port: server.address.port })
+  const raw = await connectTo(server.address)
+  const found = async (traffic: () => Promise<unknown>) => {
+    server.view.activity.crossSlots.countFor(0)
+    const { code, stdout } = await check([server], traffic, '--json')
+    const { commands, notes } = JSON.parse(stdout) as Record<string, CrossSlotReport['commands']>
+    return [code, ...[commands, notes].map((list) => list?.map(({ command, cause }) => `${command} ${cause}`).sort())]
+  }
+  const adapted = async () => {
+    using feed = client.changes()
+    await client.put('a', '1')
+    await feed.next()
+    await client.changes({ since: feed.token, follow: false }).next()
+    const [entry] = await client.getEntries(['a', 'b'])
+    expect(await client.putIf('a', '2', { sequence: entry?.sequence ?? 0, epoch: entry?.epoch })).toBe(true)
+    await Promise.all([
+      client.persist('a'),
+      client.putIf('b', '1', { absent: true }),
+      client.deleteRange({ prefix: 'x' })
+    ])
+    await Promise.all([client.count(), raw('DBSIZE')])
+  }
+  expect(await found(adapted)).toEqual([
+    0,
+    [],
+    ['apply divided', 'changes divided', 'dbsize oneShard', 'entries divided', 'page divided']
+  ])
+  const failing = async () => {
+    await client.delIf('a', { sequence: 1 })
+    await client.changes({ since: 1, follow: false }).next()
+    await client.batch([
+      { type: 'deleteRange', range: { prefix: 'x' } },
+      { type: 'del', key: 'x' }
+    ])
+    await raw('EVAL', '#!lua flags=no-cluster\nreturn 1', 0)
+    await raw('EVAL', 'return redis.call("GET", "a")', 0)
+    await raw('EVAL', 'return redis.call("SPUBLISH", "b", "")', 1, 'a')
+    await together(raw, 'WATCH a', 'MULTI', 'INCR b', 'EXEC')
+  }
+  expect(await found(failing)).toEqual([
+    1,
+    [
+      'apply noEpoch',
+      'apply slots',
+      'changes sequence',
+      'eval noCluster',
+      'eval slots',
+      'eval undeclared',
+      'exec slots'
+    ],
+    ['changes divided']
+  ])
 })
 
 test('the command adds up all members, and names one that it could not watch', async () => {
@@ -58,14 +118,16 @@ test('the command adds up all members, and names one that it could not watch', a
   await site.member('a', 3).stop()
   const servers = site.group('a').map(({ serving }) => serving.server)
   const traffic = async () => {
-    for (const { address } of servers) await together(await connectTo(address), 'MSET a 1 b 1', 'MGET a b')
+    for (const { address } of servers)
+      await together(await connectTo(address), 'MSET a 1 b 1', 'MGET a b', 'SENTINEL MASTERS')
   }
   const { code, stdout } = await check(servers, traffic, '--json')
   expect({ code, ...JSON.parse(stdout) }).toMatchObject({
     code: 1,
     commands: [
       { command: 'mset', count: 2 },
-      { command: 'mget', count: 2 }
+      { command: 'mget', count: 2 },
+      { command: 'sentinel|masters', cause: 'sentinel', count: 2 }
     ],
     gaps: [{ member: '3' }]
   })
