@@ -29,6 +29,8 @@ export interface CommandDescription {
   readonly keys?: KeyPositions
   /** The positions of the channels or channel patterns. */
   readonly channels?: KeyPositions
+  /** The positions of shard channels. COMMAND INFO reports them like keys, because cluster clients route by them. */
+  readonly shardChannels?: KeyPositions
   /** The subcommands by their own word in upper case, for commands such as CLIENT. */
   readonly subcommands?: ReadonlyMap<string, CommandDescription>
   /** Finds the keys if fixed positions cannot describe them. */

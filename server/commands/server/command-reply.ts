@@ -18,7 +18,7 @@ const emptySet: Reply = { kind: 'set', items: [] }
  * specifications and subcommands.
  */
 export function infoOf(command: CommandDescription): Reply {
-  const { arity, keys, subcommands } = command
+  const { arity, keys = command.shardChannels, subcommands } = command
   return arrayReply([
     textValue(displayNameOf(command)),
     integerReply(arity),
@@ -40,8 +40,8 @@ const mapOf = (pairs: readonly (readonly [string, Reply])[]): Reply => ({
 
 /** If the keys have different flags, the first key has a specification of its own. */
 function keySpecs(command: CommandDescription): Reply[] {
-  const { keys, keyCountAt, keysAfter, keyOptions } = command
-  const flags = keyFlagsOf(command)
+  const { shardChannels, keys = shardChannels, keyCountAt, keysAfter, keyOptions } = command
+  const flags = shardChannels === undefined ? keyFlagsOf(command) : ['not_key']
   const specs: Reply[] = []
   const add = (begin: Reply, type: string, spec: Readonly<Record<string, number>>): void => {
     const used = setOf(flagsAt(flags, specs.length).split(' '))

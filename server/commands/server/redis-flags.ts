@@ -41,11 +41,25 @@ const commandFlags: Readonly<Record<string, Test>> = {
 export const redisFlagsOf = (command: CommandDescription): string[] =>
   command.subcommands === undefined ? Object.keys(commandFlags).filter((flag) => commandFlags[flag]?.(command)) : []
 
+const named =
+  (names: RegExp): Test =>
+  ({ name }) =>
+    names.test(name)
+
+/** `multi_shard` is left out: clients would split an MSET that is atomic in a cluster without shards. */
 const tips: Readonly<Record<string, Test>> = {
+  'request_policy:all_nodes': named(/^SCRIPT (LOAD|FLUSH)$/),
+  'request_policy:all_shards': named(
+    /^(KEYS|DBSIZE|FLUSH(DB|ALL)|SCRIPT (EXISTS|KILL)|FUNCTION (LOAD|DELETE|FLUSH|RESTORE|KILL))$/
+  ),
+  'response_policy:all_succeeded': named(/^(FLUSH(DB|ALL)|(SCRIPT|FUNCTION) (LOAD|DELETE|FLUSH|RESTORE))$/),
+  'response_policy:one_succeeded': named(/^(SCRIPT|FUNCTION) KILL$/),
+  'response_policy:agg_logical_and': named(/^SCRIPT EXISTS$/),
+  'response_policy:agg_sum': among('DBSIZE'),
   nondeterministic_output: among(
     'HRANDFIELD HSCAN SPOP SRANDMEMBER SSCAN XADD XAUTOCLAIM XCLAIM XPENDING XTRIM ZRANDMEMBER ZSCAN'
   ),
-  nondeterministic_output_order: among('HGETALL HKEYS HVALS SDIFF SINTER SMEMBERS SUNION')
+  nondeterministic_output_order: among('HGETALL HKEYS HVALS KEYS SDIFF SINTER SMEMBERS SUNION')
 }
 
 export const tipsOf = (command: CommandDescription): string[] => Object.keys(tips).filter((tip) => tips[tip]?.(command))

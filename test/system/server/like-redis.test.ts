@@ -103,6 +103,16 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       return expectSame(({ peer }) => peer.ask(requestsOf(lines.join(';'))))
     })
 
+    test('COMMAND tells cluster clients where to send requests without keys', async () => {
+      const channels = 'COMMAND INFO spublish ssubscribe sunsubscribe; COMMAND GETKEYS SPUBLISH a b'
+      await expectSame(({ peer }) => peer.ask(requestsOf(channels)))
+      const names = `keys dbsize flushdb flushall script|load script|exists script|flush script|kill
+        function|load function|delete function|flush function|restore function|kill`
+      const lines = names.split(/\s+/).map((name) => `COMMAND INFO ${name}`)
+      const policiesIn = (reply: string): string => String(reply.match(/\w+_policy:\w+/g))
+      await expectSame(async ({ peer }) => (await peer.ask(requestsOf(lines.join(';')))).map(policiesIn))
+    })
+
     test('COMMAND describes the commands of streams', () => {
       // XREADGROUP needs a grant to write, and Redis has a remark on the key of XADD.
       const names =
