@@ -115,9 +115,15 @@ function stateRefusal(command: Command, args: Arguments, caller: Caller, origin:
   return (
     refusalOf(caller.access, command, args) ??
     (origin === 'resp' ? redirection(command, args, caller) : undefined) ??
-    activity.quota.refusalOf(command, args) ??
+    quotaRefusal(command, args, caller) ??
     (scripts.isBusy && origin === 'resp' ? busyRefusal(command) : undefined)
   )
+}
+
+/** A full shard gives slots away, and its clients must learn of that. */
+function quotaRefusal(command: Command, args: Arguments, caller: Caller): Reply | undefined {
+  const refusal = caller.server.activity.quota.refusalOf(command, args)
+  return refusal && (earlyRefusal(command, args, caller) ?? refusal)
 }
 
 const busyRefusal = ({ flags }: Command): Reply | undefined =>

@@ -159,7 +159,9 @@ export class ClusterClients {
     return store.shard?.onChange(() => {
       const before = last
       last = store.shard?.ownership
-      if (last?.stamp !== before?.stamp) server().trackingTable.invalidateAll()
+      // The target may take writes long before this shard hears of that.
+      const isNewFence = last?.isFenced === true && before?.isFenced !== true
+      if (last?.stamp !== before?.stamp || isNewFence) server().trackingTable.invalidateAll()
       // A waiter may have met the fence of a move that was then aborted.
       if (last?.stamp !== before?.stamp || lastMoveOf(last) !== lastMoveOf(before)) server().waits.wakeAll()
       if (last?.isRemoved === true) this.#disconnectSubscribers()
