@@ -13,6 +13,7 @@ import { leaderOf } from '../../../topology/view.ts'
 import type { ForwarderContext } from '../context.ts'
 import { plain, queuedBytesMax } from '../messages.ts'
 import { type Answers, type Calls, itemBytesMax, itemsMax, type Outcome, type SentWait } from './messages.ts'
+import { lastingRefusalOf } from './put-back.ts'
 
 interface Link {
   readonly member: string
@@ -222,7 +223,7 @@ export class LeaderWaits {
     }
     const replyBytesMax = isOwn ? Number.POSITIVE_INFINITY : queuedBytesMax
     const ticket = request.ticket ?? memberTicket(link.run, wait.number, wait, { refusal, replyBytesMax })
-    return { ...request, kind: 'write', ticket }
+    return { ...request, kind: 'write', reply: lastingRefusalOf(request), ticket }
   }
 
   /** The outcomes of one batch share a message. */

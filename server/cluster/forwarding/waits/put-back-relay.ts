@@ -18,6 +18,7 @@ import { slotOf } from '../../../topology/slots.ts'
 import type { ForwarderContext } from '../context.ts'
 import { queuedBytesMax } from '../messages.ts'
 import { decodeRelayed, type SentWait } from './messages.ts'
+import { isPutBack, lastingRefusalOf } from './put-back.ts'
 
 const callName = 'waits.put-back'
 const retryDelayMs = 250
@@ -54,14 +55,15 @@ export class PutBackRelay {
 
   async #execute({ fields: { epoch }, bytes = new Uint8Array() }: ShardMessage): Promise<ShardMessage> {
     const relayed = decodeRelayed(Buffer.from(bytes))
-    if (relayed === undefined || !['LPUSH', 'RPUSH', 'ZADD'].includes(relayed.wait.request.name))
+    if (relayed === undefined || !isPutBack(relayed.wait.request))
       throw new Error('The request does not put elements back.')
     const [server, { wait }] = [this.#context.server(), relayed]
     const caller = Caller.detached(server, server.users.identityOf(wait.user), wait.version, wait.database)
     const refusal = (workspace: Workspace): Reply | undefined =>
       ownershipIn(workspace)?.epochOf(wait.request.args[0] as Buffer) === epoch ? undefined : otherEpoch
     const ticket = memberTicket(relayed.run, wait.number, wait, { refusal, replyBytesMax: queuedBytesMax })
-    const [reply] = await run([{ ...admitted(wait.request, caller, 'resp'), kind: 'write', ticket }], caller)
+    const request = admitted(wait.request, caller, 'resp')
+    const [reply] = await run([{ ...request, kind: 'write', reply: lastingRefusalOf(request), ticket }], caller)
     if (reply?.kind !== 'array' || isMisplaced(reply.items[0])) throw new Error('The shard has not stored the write.')
     return { fields: { isMisplaced: reply.items[0] === otherEpoch } }
   }

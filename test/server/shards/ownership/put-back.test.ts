@@ -40,6 +40,8 @@ async function atFence([pop, push, read]: readonly [string, string, string] = li
   await ask(1, push)
   expect(await ask(1, read)).toBe(without)
   await enter('fenced')
+  // The quota must not refuse it, here or at the new owner.
+  await ask(1, 'CONFIG SET maxmemory 1')
   cluster.intercepts = () => false
   for (const deliver of late) deliver()
   const nextCall = async (shardId: string): Promise<Call> => {
