@@ -236,6 +236,11 @@ export class Server {
     return this.#memory
   }
 
+  /** Those in use; undefined without TLS. */
+  get certificates(): TlsAcceptor['certificates'] | undefined {
+    return this.#tlsAcceptor?.certificates
+  }
+
   get isStopping(): boolean {
     return (this.#stopping ?? this.#draining) !== undefined
   }

@@ -7,6 +7,7 @@ import { invalid, VarveError } from '../../lib/base/errors.ts'
 import { sleep } from '../../lib/base/timers.ts'
 import { Client } from '../client/client.ts'
 import type { KeyEncoding, KeyOf, ValueEncoding, ValueOf } from '../client/encoding.ts'
+import type { Target } from '../client/endpoints.ts'
 import { realEnvironment } from '../client/environment.ts'
 import type { ClientOptions } from '../client/options.ts'
 import type { Effective } from '../config/load.ts'
@@ -163,13 +164,11 @@ export class EmbeddedServer {
     const place = placeOptions.find((name) => name in options)
     if (place !== undefined) throw invalid(`server.client() connects in memory: leave ${place} out.`)
     this.#checkOpen()
-    // The client connects again from timers, where an exception would end the process.
-    const dial = (): Socket => (this.#isClosed ? refused() : this.#dial()) as unknown as Socket
     const client = await Client.connect<K, V>({
       ...(options.user === undefined && options.password === undefined && this.#login),
       ...options,
       socket: memory,
-      environment: { ...realEnvironment, dial }
+      environment: { ...realEnvironment, dial: (target) => this.#dialFor(target) }
     })
     if (this.#isClosed) await client.close()
     this.#checkOpen()
@@ -205,6 +204,19 @@ export class EmbeddedServer {
 
   #closeClients(): Promise<unknown> {
     return Promise.allSettled([...this.#clients].map((client) => client.close()))
+  }
+
+  /** Never throws, because a client connects again from timers. Only with shards does it need other members. */
+  #dialFor(target: Target): Socket {
+    if (this.#isClosed) return refused() as unknown as Socket
+    const { cluster, certificates } = this.#serving?.server ?? {}
+    const own = cluster?.view.members.find(({ id }) => id === cluster.view.ownId)
+    const isOwn = target.socket !== undefined || (target.host === own?.host && target.port === own.port)
+    if (!isOwn && cluster?.shards?.map !== undefined)
+      return realEnvironment.dial({ ...target, tls: target.tls && { ...certificates } })
+    const socket = this.#dial() as unknown as Socket
+    // The map may list this member with TLS, which a connection in memory does not need.
+    return socket.once('connect', () => socket.emit('secureConnect'))
   }
 
   #dial(): MemorySocket {
