@@ -148,7 +148,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib/changes',
     'lib/collections',
     'lib/write',
-    ...server('cluster/member logging net store topology')
+    ...server('cluster/member logging net services store topology')
   ],
   'server/config': ['lib/base', 'lib/options', 'server/net'],
   'server/store': [

@@ -4,12 +4,11 @@
 // 2. A request runs only in the epoch of the slot that it names. So a refusal holds for its late copies too, even if the slot
 //    returns, and the next owner can be asked.
 // 3. A shard with stored replies delays its removal (shards/moves/cleanup.ts), because it cannot call or answer afterwards.
-import type { Workspace } from '../../../../lib/write/workspace.ts'
 import { Caller } from '../../../commands/base/caller.ts'
 import { admitted } from '../../../execute/accept.ts'
 import { run } from '../../../execute/dispatch.ts'
 import { errorReply, type Reply } from '../../../protocol/reply.ts'
-import { memberTicket } from '../../../services/sessions/member-session.ts'
+import { type Attempt, memberTicket } from '../../../services/sessions/member-session.ts'
 import { ownershipIn } from '../../../store/shard-state.ts'
 import { encodePeerMessage } from '../../../topology/peer-messages.ts'
 import type { ShardMessage } from '../../../topology/shards/calls.ts'
@@ -59,7 +58,7 @@ export class PutBackRelay {
       throw new Error('The request does not put elements back.')
     const [server, { wait }] = [this.#context.server(), relayed]
     const caller = Caller.detached(server, server.users.identityOf(wait.user), wait.version, wait.database)
-    const refusal = (workspace: Workspace): Reply | undefined =>
+    const refusal: Attempt['refusal'] = (workspace) =>
       ownershipIn(workspace)?.epochOf(wait.request.args[0] as Buffer) === epoch ? undefined : otherEpoch
     const ticket = memberTicket(relayed.run, wait.number, wait, { refusal, replyBytesMax: queuedBytesMax })
     const request = admitted(wait.request, caller, 'resp')
