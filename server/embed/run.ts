@@ -13,7 +13,7 @@ import type { Log } from '../logging/log.ts'
 import type { Address } from '../net/connection.ts'
 import type { Server, ServerOptions } from '../server.ts'
 import type { Sharding } from '../shards/sharding.ts'
-import { codeOf, untilAborted } from './errors.ts'
+import { codeOf, failure, rejectable, untilAborted } from './errors.ts'
 import { drainAtRemoval } from './leaving.ts'
 import { listen, listenHttp, openConsole, type SettingNames } from './listen.ts'
 import { type WatchedStalls, watchStalls } from './stalls.ts'
@@ -85,7 +85,9 @@ export async function runServer(host: Host): Promise<void> {
       log.warn({ err }, 'requests of "varve backup" cannot be answered')
     )
     parts.backups = await openBackups(source, served, config, log)
-    parts.sharding = await shardingOf(parts, config, log)
+    const lost = rejectable()
+    parts.sharding = await shardingOf(parts, config, log, lost.reject)
+    if (parts.sharding?.ready) await untilAborted(Promise.race([lost.promise, parts.sharding.ready]), signal)
     const given = {
       store,
       shards: parts.sharding?.shards,
@@ -105,7 +107,7 @@ export async function runServer(host: Host): Promise<void> {
     log.info({ dataDir, ...address, socket, clusterPort: server.cluster?.ports.own, http }, 'listening')
     host.onServing({ server, served, dataDir, address, socket, http })
     drainAtRemoval(server, log)
-    await Promise.race([stopped, served.failed])
+    await Promise.race([stopped, served.failed, lost.promise])
     await served.handOver()
     await server.drain()
   } catch (error) {
@@ -129,12 +131,18 @@ async function stop(parts: Parts): Promise<void> {
   await parts.served?.close().finally(parts.stopLogging)
 }
 
-async function shardingOf(parts: Parts, config: ServerConfig, log: Log): Promise<Sharding | undefined> {
+async function shardingOf(
+  parts: Parts,
+  config: ServerConfig,
+  log: Log,
+  fail: (error: Error) => void
+): Promise<Sharding | undefined> {
   const node = parts.served?.node
   if (node === undefined) return undefined
   const { openSharding } = await import('../shards/sharding.ts')
   const isOverQuota = (): boolean => parts.server?.view.activity.quota.isExceeded === true
-  return openSharding({ node, config: config.shards, log, isOverQuota })
+  const onLoss = (message: string): void => fail(failure('MEMBER_FAILED', message, undefined))
+  return openSharding({ node, config: config.shards, log, isOverQuota, onLoss })
 }
 
 /** The directory of another store must stay as it is. All other errors are left to the code that opens it. */

@@ -7,6 +7,8 @@ import { systemClock as clock } from '../net/clock.ts'
 import { FenceAge, figuresOf } from '../topology/shards/figures.ts'
 import type { ServedShards } from '../topology/shards/view.ts'
 import { Control } from './controller/control.ts'
+import { LossCheck } from './controller/loss-check.ts'
+import { findsKey } from './links/entrance.ts'
 import { Links } from './links/links.ts'
 import { Moves } from './moves/moves.ts'
 
@@ -15,15 +17,37 @@ export interface ShardingOptions {
   readonly config: ShardsConfig
   readonly log: Log
   readonly isOverQuota: () => boolean
+  /** The member has to stop, because its group has taken the place of a shard without having its data. */
+  readonly onLoss: (message: string) => void
 }
 
 export interface Sharding {
   readonly shards: ServedShards
+  /** Clients must not be served before it resolves. */
+  readonly ready: Promise<void> | undefined
   /** Has to follow the stop of the server, and to precede that of the node. */
   close(): Promise<void>
 }
 
-export function openSharding({ node, config, log, isOverQuota }: ShardingOptions): Sharding {
+async function checkForLoss({ node, config, onLoss }: ShardingOptions): Promise<LossCheck | undefined> {
+  const { store, shardLane } = node
+  const isShard = (): boolean => store.shard.ownership !== undefined
+  if (config.etcd.endpoints.length === 0 || isShard()) return undefined
+  const hadKeys = await findsKey(store).catch(() => true)
+  if (isShard()) return undefined
+  const check = new LossCheck({ store, config, clock, hadKeys, onLoss })
+  shardLane.onDialled = () => check.called()
+  const stop = store.shard.onChange(() => {
+    stop()
+    shardLane.onDialled = undefined
+    check.close()
+  })
+  return check
+}
+
+export async function openSharding(options: ShardingOptions): Promise<Sharding> {
+  const { node, config, log, isOverQuota } = options
+  const lossCheck = await checkForLoss(options)
   const { store, view, shardLane: lane } = node
   const links = new Links({ store, state: store.shard, view, lane, clock, log })
   const moves = new Moves({ store, calls: links.calls, clock, log, isOverQuota })
@@ -35,7 +59,9 @@ export function openSharding({ node, config, log, isOverQuota }: ShardingOptions
   const stopMeasuring = store.shard.onChange(fenceMs)
   return {
     shards: Object.assign(controlled, { figures: () => figuresOf(controlled, store.shard.record, fenceMs()) }),
+    ready: lossCheck?.ready,
     close: () => {
+      lossCheck?.close()
       stopMeasuring()
       control.close()
       moves.close()

@@ -1,4 +1,6 @@
 // Turns the copy of a shard into the data directory of that shard, or into a database without shards.
+import { readdir } from 'node:fs/promises'
+import { open } from '../../../lib/index.ts'
 import { ownerOf } from '../../../lib/replica/member.ts'
 import { recordAt, settleDirectory } from '../../shards/copies/directory.ts'
 import { type Living, nameOf, obstacleTo, type Settled, settleInto } from '../../shards/copies/settle.ts'
@@ -14,6 +16,7 @@ import { textIn } from '../support/replies.ts'
 
 export interface RejoinFlags extends ClientFlags {
   readonly acceptLoss?: boolean
+  readonly empty?: readonly string[]
 }
 
 export async function settleWithProgress(
@@ -46,18 +49,44 @@ const lossAdvice =
 const lineOf = (dir: string, slots: string, deletedKeys: number): string =>
   `${dir} has ${slots === '' ? 'no slots' : `the slots ${slots}`}; deleted ${plural(deletedKeys, 'key')} of other slots.`
 
+/** Stands for a copy from before the shard had any slots. */
+function emptyRecordOf(name: string, { map, shards }: Living, { acceptLoss }: RejoinFlags): ShardRecord {
+  const shard = shards.find((each) => each.name === name)
+  if (shard === undefined)
+    throw exit(
+      exitCodes.failed,
+      `There is no shard ${name}. The cluster has ${shards.map((each) => each.name).join(', ')}.`
+    )
+  if (!acceptLoss) throw exit(exitCodes.usage, `--empty gives up all keys of ${name}. Confirm that with --accept-loss.`)
+  return { formatVersion: 1, shardId: shard.id, owned: [], ended: [], map }
+}
+
+/** The directories for the shards of --empty. */
+async function newDirsIn(dirs: readonly string[], { empty = [] }: RejoinFlags): Promise<readonly string[]> {
+  if (empty.length > dirs.length) throw exit(exitCodes.usage, 'Name a new directory for each shard of --empty.')
+  const newDirs = dirs.slice(dirs.length - empty.length)
+  for (const dir of newDirs) {
+    if ((await readdir(dir).catch(() => [])).some((name) => name !== 'lost+found'))
+      throw exit(exitCodes.usage, `${dir} is not empty. --empty needs a new directory.`)
+  }
+  return newDirs
+}
+
 export async function rejoin(dirs: readonly string[], flags: RejoinFlags): Promise<void> {
   const records: ShardRecord[] = []
-  for (const dir of dirs) records.push(await recordOfCopy(dir))
+  const newDirs = await newDirsIn(dirs, flags)
+  for (const dir of dirs.slice(0, dirs.length - newDirs.length)) records.push(await recordOfCopy(dir))
   const text = textIn(await withClient(flags, (wire) => wire.call('VARVE.SHARDS', 'STATUS')))
   if (text === undefined)
     throw exit(exitCodes.failed, 'That server is no shard. Name a member of a running shard with --host and --port.')
   const living = JSON.parse(text) as Living
+  records.push(...(flags.empty ?? []).map((name) => emptyRecordOf(name, living, flags)))
   const obstacle = obstacleTo(records, living)
   if (obstacle !== undefined) throw exit(exitCodes.failed, obstacle)
   const { shards, faults } = settleInto(records, living)
   if (faults.length > 0 && !flags.acceptLoss) throw exit(exitCodes.failed, [...faults, lossAdvice].join('\n'))
   for (const fault of faults) say(`Warning: ${fault}`)
+  for (const dir of newDirs) await (await open(dir).catch((error) => Promise.reject(databaseExit(error)))).close()
   const done = []
   for (const [at, dir] of dirs.entries()) {
     const settled = shards[at] as Settled

@@ -10,7 +10,11 @@ export const rejoinSubcommand = (): Command =>
     .description('prepare the copy of a lost shard to take its place; the address is that of a running shard')
     .argument('<dir...>', 'restored backup or checkpoint of each lost shard')
     .option('--accept-loss', 'leave the slots empty that the shard got after the copy was made')
-    .addHelpText('after', examples('varve shards rejoin ./restored --host 10.0.1.10'))
+    .option('--empty <name...>', 'shards of which no copy is left; each is created in one of the last directories')
+    .addHelpText(
+      'after',
+      examples('varve shards rejoin ./restored --host 10.0.1.10', 'varve shards rejoin ./new --empty c --accept-loss')
+    )
     .action((dirs: string[], flags: RejoinFlags) => rejoin(dirs, flags))
 
 export const detachSubcommand = (): Command =>

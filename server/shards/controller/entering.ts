@@ -4,7 +4,7 @@ import { mergeMaps, type ShardMap, shardOf } from '../../topology/shards/map.ts'
 import { type Entered, type Entrance, refusal } from '../../topology/shards/status.ts'
 import type { Etcd } from '../etcd/etcd.ts'
 import { type ControlContext, joinedMapOf, mapOf } from './context.ts'
-import { clusterOfShardKey, enteringKey, folderOf, mapIn, shardKey } from './layout.ts'
+import { clusterOfShardKey, enteringKey, folderOf, ifGone, mapIn, shardKey } from './layout.ts'
 
 const lockSeconds = 10
 
@@ -58,7 +58,7 @@ async function admit(
     if (found === undefined) return { name: name ?? 'shard1' }
     throw refusal(
       `The prefix ${prefix} in etcd belongs to another sharded cluster. Join that with "varve shards add", or set ` +
-        `another shards.etcd_prefix. If that cluster is gone, run "etcdctl del --prefix ${prefix}${folderOf(found)}".`
+        `another shards.etcd_prefix. ${ifGone(prefix, found)}`
     )
   }
   if (found === undefined) {

@@ -2,7 +2,7 @@
 //
 //   entering                  a lock, held while a group becomes a shard
 //   <cluster>/controller      Holder, with the lease of the controller
-//   <cluster>/shards/<shard>  Shard, written by its leader
+//   <cluster>/shards/<shard>  Shard, written by its leader, or by the controller if it is missing
 //   <cluster>/wanted          Wanted, written by the controller
 //
 // A cluster that is restored from backups has a new id, so it does not disturb the original.
@@ -34,6 +34,9 @@ export const wantedKey = (clusterId: string): string => `${clusterId}/wanted`
 export const shardKey = (clusterId: string, shardId: string): string => `${clusterId}/shards/${shardId}`
 /** The id of the cluster, if this is the key of a shard. */
 export const clusterOfShardKey = (key: string): string | undefined => /^([^/]+)\/shards\/[^/]+$/.exec(key)?.[1]
+
+export const ifGone = (prefix: string, clusterId: string): string =>
+  `If that cluster is gone, run "etcdctl del --prefix ${prefix}${folderOf(clusterId)}".`
 
 const areTexts = (...values: unknown[]): boolean => values.every((value) => typeof value === 'string')
 

@@ -83,6 +83,7 @@ export class Presence {
     try {
       await this.#register(own)
       await (this.controller === undefined ? this.#campaign(own, map) : this.#renew(this.controller))
+      if (this.controller !== undefined) await this.#registerMissing(map)
       this.#failure = undefined
     } catch (error) {
       this.#failure = (error as Error).message
@@ -91,12 +92,20 @@ export class Presence {
     return renewMs
   }
 
-  async #register(own: Shard): Promise<void> {
-    const key = shardKey(this.clusterId, own.id)
+  async #register(shard: Shard): Promise<void> {
+    const key = shardKey(this.clusterId, shard.id)
     const entry = this.#mirror.entries.get(key)
     const [stored] = mapIn(this.clusterId, entry === undefined ? [] : [entry]).shards
-    if (stored !== undefined && byStamp(own, stored) <= 0) return
-    await this.#etcd.transact([{ key, revision: entry?.revision ?? 0 }], [{ put: key, value: own }])
+    if (stored !== undefined && byStamp(shard, stored) <= 0) return
+    await this.#etcd.transact([{ key, revision: entry?.revision ?? 0 }], [{ put: key, value: shard }])
+  }
+
+  /** A shard that is down cannot register in an emptied etcd, and LossCheck needs its addresses there. */
+  async #registerMissing({ shards }: ShardMap): Promise<void> {
+    const missing = shards.filter(({ id }) => !this.#mirror.entries.has(shardKey(this.clusterId, id)))
+    await Promise.all(
+      missing.filter(({ id }) => !this.#context.shards.isReachable(id)).map((shard) => this.#register(shard))
+    )
   }
 
   async #campaign(own: Shard, map: ShardMap): Promise<void> {

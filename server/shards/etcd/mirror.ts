@@ -10,7 +10,7 @@ import { Rounds } from './rounds.ts'
 export const checkMs = 3_000
 const retryMs = 500
 /** A login costs etcd a hash of the password, so a refused one is repeated less often. */
-const refusedRetryMs = 10_000
+export const refusedRetryMs = 10_000
 
 export class Mirror {
   /** While etcd is unavailable, these are the last known ones. */

@@ -10,7 +10,7 @@ export class Rounds {
   #dueMs = 0
   #isClosed = false
 
-  /** `round` resolves with the pause that follows it, in milliseconds. It must not reject. */
+  /** `round` resolves with the pause that follows it, in milliseconds or infinite. It must not reject. */
   constructor(clock: Clock, round: () => Promise<number>) {
     this.#clock = clock
     this.#round = round
@@ -32,6 +32,8 @@ export class Rounds {
     if (this.#isClosed) return
     this.#cancel?.()
     this.#dueMs = this.#clock.nowMs() + ms
+    this.#cancel = () => {}
+    if (ms === Number.POSITIVE_INFINITY) return
     this.#cancel = this.#clock.after(ms, () => {
       this.#cancel = undefined
       this.#pauseMsMax = Number.POSITIVE_INFINITY

@@ -91,7 +91,7 @@ function joined(record: ShardRecord | undefined, shard: Shard, given: ShardMap):
   return { formatVersion: 1, shardId: shard.id, owned: [], ended: [], map }
 }
 
-async function findsKey(store: Store): Promise<boolean> {
+export async function findsKey(store: Store): Promise<boolean> {
   for (const database of databaseIndexes) {
     const pinned = store.pin(database)
     const page = pinned.page({ values: false, collections: true }, { entriesMax: 1, bytesMax: 1 })

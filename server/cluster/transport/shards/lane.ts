@@ -22,6 +22,8 @@ const noShard: Refusal = { code: 'stranger', sentence: 'The node is starting or 
 
 export class ShardLane {
   host: ShardHost | undefined
+  /** A node takes this one for a member of a shard. It has not been authenticated. */
+  onDialled: (() => void) | undefined
   readonly #wiring: Wiring
   readonly #accepted = new Set<Connection>()
 
@@ -35,6 +37,7 @@ export class ShardLane {
   }
 
   admit(route: ShardRoute): Admission {
+    this.onDialled?.()
     return this.host?.admit(route) ?? noShard
   }
 

@@ -29,6 +29,8 @@ export class ServedMember {
   readonly logged: string[] = []
   /** A change applies from the next start on. */
   config: Config = {}
+  /** Rejects if the last run has failed. */
+  ended: Promise<void> | undefined
   #serving: Serving | undefined
   #stop = async (): Promise<void> => {}
 
@@ -73,7 +75,7 @@ export class ServedMember {
     const stopped = once(stopping.signal, 'abort')
     const note = (line: string): void => void this.logged.push(line)
     this.#serving = await new Promise<Serving>((onServing, reject) => {
-      const ended = runServer({
+      this.ended = runServer({
         effective: effectiveOf({ port: this.port, config: this.config }),
         log: logToLogger('info', { info: note, warn: note, error: note }),
         names: keysAsNames,
@@ -81,7 +83,8 @@ export class ServedMember {
         onListening: () => stopped,
         onServing,
         onRejoin: () => {}
-      }).catch(reject)
+      })
+      const ended = this.ended.catch(reject)
       this.#stop = () => {
         stopping.abort()
         return ended

@@ -1,0 +1,82 @@
+// A shard whose members all start with empty directories.
+import { cpSync, rmSync } from 'node:fs'
+import { describe, expect, test } from 'vitest'
+import { type ServedMember, ServedShards, until } from '../../server/shards/support/served-shards.ts'
+import { connectTo } from '../../server/support/ask.ts'
+import { isLong } from '../../support/campaign.ts'
+import { skipUnless } from '../../support/skip.ts'
+import { needsEtcd } from './support/shards.ts'
+import { balance, changeAt, etcdOfTest, shardsAt } from './support/with-etcd.ts'
+
+const directoryOf = ({ config }: ServedMember): string => String(config.storage?.data_dir)
+const ask = async ({ port }: ServedMember, line: string) => (await connectTo({ port }))(line)
+
+async function wipe(member: ServedMember): Promise<void> {
+  await member.stop()
+  rmSync(directoryOf(member), { recursive: true })
+}
+
+async function started(names: string) {
+  const etcd = await etcdOfTest()
+  const sizes = Object.fromEntries([...names].map((name) => [name, 1]))
+  const site = await ServedShards.unsharded(sizes, () => ({ shards: { etcd_endpoints: etcd.endpoints } }))
+  await balance(site, names)
+  return { etcd, a: site.member('a'), b: site.member('b') }
+}
+
+/** A slow machine can let the member start before it knows. */
+const endOf = (member: ServedMember): Promise<unknown> => member.start().then(() => member.ended)
+
+describe.runIf(skipUnless(...needsEtcd))('an empty group at the address of a shard', () => {
+  test('stops, also without etcd, and rejoin --empty brings the slots back', async () => {
+    const { etcd, a, b } = await started('ab')
+    const rejoin = (...args: string[]) => shardsAt(a, 'rejoin', directoryOf(b), '--empty', ...args)
+    await wipe(b)
+    await expect(endOf(b)).rejects.toThrow(/address of the shard b.*varve shards rejoin.*etcdctl del/)
+    await etcd.stop()
+    await expect(endOf(b)).rejects.toThrow(/that other shards call.*varve shards rejoin/)
+    await etcd.start()
+
+    expect((await rejoin('b', '--accept-loss')).stderr).toContain('is not empty')
+    await wipe(b)
+    expect((await rejoin('b')).stderr).toContain('--accept-loss')
+    expect((await rejoin('x')).stderr).toContain('The cluster has a, b.')
+    expect((await rejoin('a', '--accept-loss')).stderr).toContain('is running')
+    expect((await rejoin('b', '--accept-loss')).stdout).toContain('has the slots 8192-16383')
+    await b.start()
+    expect([await ask(b, 'SET x 1'), await ask(b, 'GET b')]).toEqual(['+OK', `-MOVED 3300 127.0.0.1:${a.port}`])
+    await changeAt(a, 'remove', 'b')
+    expect(await ask(a, 'GET x')).toBe('$1 1')
+  })
+
+  test('is not confused with a former shard that an old copy of etcd lists', async () => {
+    const { etcd, a } = await started('a')
+    const { directory } = etcd.first
+    await etcd.stop()
+    cpSync(directory, `${directory}-old`, { recursive: true })
+    await etcd.start()
+    await changeAt(a, 'remove', 'a')
+    await Promise.all([a.stop(), etcd.stop()])
+    rmSync(directory, { recursive: true })
+    cpSync(`${directory}-old`, directory, { recursive: true })
+    await etcd.start()
+    await a.start()
+    expect(await ask(a, 'MSET x 1 y 2')).toBe('+OK')
+  })
+
+  if (isLong) {
+    test('serves while it cannot know, and stops once the controller has filled an emptied etcd', async () => {
+      const { etcd, a, b } = await started('ab')
+      await Promise.all([wipe(b), a.stop(), etcd.stop()])
+      rmSync(etcd.first.directory, { recursive: true })
+      await b.start()
+      expect(await ask(b, 'SET b 1')).toBe('+OK')
+      await b.stop()
+      await Promise.all([a.start(), b.start()])
+      await until(() => a.logged.join().includes('belongs to no sharded cluster'))
+      expect(await ask(b, 'GET b')).toBe('$1 1')
+      await etcd.start()
+      await expect(b.ended).rejects.toThrow('address of the shard b')
+    })
+  }
+})

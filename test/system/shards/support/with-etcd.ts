@@ -1,0 +1,30 @@
+// Groups of servers in this process, with real etcd and the command line.
+import { expect } from 'vitest'
+import { startEtcd } from '../../../../scripts/support/etcd.mjs'
+import { run } from '../../../server/cli/support/in-process.ts'
+import { directory } from '../../../server/embed/support.ts'
+import type { ServedMember, ServedShards } from '../../../server/shards/support/served-shards.ts'
+import { atEnd } from '../../../support/cleanup.ts'
+
+export async function etcdOfTest(options: Parameters<typeof startEtcd>[1] = {}) {
+  const cluster = await startEtcd(directory(), options)
+  atEnd(() => cluster.stop())
+  return { ...cluster, first: cluster.members[0] as (typeof cluster.members)[number] }
+}
+
+export const shardsAt = ({ port }: ServedMember, ...args: string[]) =>
+  run(['shards', ...args, '--host', '127.0.0.1', '--port', String(port)])
+
+/** Runs a change that has to succeed. */
+export async function changeAt(member: ServedMember, ...args: string[]): Promise<void> {
+  const { code, stderr } = await shardsAt(member, ...args, '--wait', '600')
+  expect(code, stderr).toBe(0)
+}
+
+/** Makes the groups shards with equal numbers of slots. */
+export async function balance(site: ServedShards, [first = '', ...others]: Iterable<string>): Promise<void> {
+  const member = site.member(first)
+  await changeAt(member, 'init', '--name', first)
+  for (const name of others) await changeAt(member, 'add', `127.0.0.1:${site.member(name).port}`, '--name', name)
+  await changeAt(member, 'rebalance')
+}
