@@ -2,7 +2,7 @@
 //
 //   entering                  a lock, held while a group becomes a shard
 //   <cluster>/controller      Holder, with the lease of the controller
-//   <cluster>/shards/<shard>  Shard, written by its leader, or by the controller if it is missing
+//   <cluster>/shards/<shard>  Shard, written by its leader, or by the controller while that is unreachable
 //   <cluster>/wanted          Wanted, written by the controller
 //
 // A cluster that is restored from backups has a new id, so it does not disturb the original.
@@ -18,6 +18,8 @@ import type { EtcdEntry } from '../etcd/etcd.ts'
 export interface Holder extends ControllerStatus {
   /** The term in which the member leads its shard. */
   readonly term: number
+  /** The ids of the shards that it does not reach. */
+  readonly unreachable: readonly string[]
 }
 
 export interface Wanted {
@@ -41,8 +43,10 @@ export const ifGone = (prefix: string, clusterId: string): string =>
 const areTexts = (...values: unknown[]): boolean => values.every((value) => typeof value === 'string')
 
 export function holderIn(entry: EtcdEntry | undefined): Holder | undefined {
-  const { shardId, shard, member } = fieldsOf(entry?.value)
-  return areTexts(shardId, shard, member) ? (entry?.value as Holder) : undefined
+  const { shardId, shard, member, unreachable } = fieldsOf(entry?.value)
+  return areTexts(shardId, shard, member)
+    ? { ...(entry?.value as Holder), unreachable: Array.isArray(unreachable) ? unreachable : [] }
+    : undefined
 }
 
 const isRange = (range: unknown): boolean =>

@@ -1,5 +1,8 @@
 // Presence: the part that a member of a shard has in etcd. Every member learns the addresses of the shards from there.
 // A leader also registers its shard, and campaigns for the office of the controller.
+//
+// A controller that reaches no other shard cannot tell whether it is cut off or the only survivor. So it only notes in its
+// key which shards it misses, and one of these takes the office if it misses fewer.
 import { byStamp, type Shard, type ShardMap, shardOf } from '../../topology/shards/map.ts'
 import type { Etcd } from '../etcd/etcd.ts'
 import { Mirror } from '../etcd/mirror.ts'
@@ -11,6 +14,8 @@ import { controllerKey, folderOf, type Holder, holderIn, mapIn, shardKey } from 
 /** It outlasts the failover from a member of etcd that hangs. */
 const leaseSeconds = 5
 const renewMs = 1_000
+/** Within this time the controller notices that a shard is back. */
+const takeoverMs = 3_000
 
 export class Presence {
   readonly clusterId: string
@@ -22,6 +27,7 @@ export class Presence {
   readonly #rounds: Rounds
   /** Why the last write has failed. */
   #failure: string | undefined
+  #betterSinceMs: number | undefined
   #hasWarned = false
   #isClosed = false
 
@@ -77,13 +83,17 @@ export class Presence {
     const own = map && shardOf(map, ownId)
     if (map === undefined || own === undefined || !isLeader(this.#context) || this.#mirror.error !== undefined) {
       this.#failure = undefined
+      this.#betterSinceMs = undefined
       await this.#resign()
       return renewMs
     }
     try {
       await this.#register(own)
-      await (this.controller === undefined ? this.#campaign(own, map) : this.#renew(this.controller))
-      if (this.controller !== undefined) await this.#registerMissing(map)
+      const unreachable = map.shards.filter(({ id }) => !this.#context.shards.isReachable(id))
+      const self = this.#asHolder(own, unreachable)
+      await (this.controller === undefined ? this.#campaign(self, map) : this.#renew(this.controller, self))
+      // A shard that is down cannot register in an emptied etcd, and LossCheck needs its addresses there.
+      if (this.controller !== undefined) await Promise.all(unreachable.map((shard) => this.#register(shard)))
       this.#failure = undefined
     } catch (error) {
       this.#failure = (error as Error).message
@@ -100,45 +110,47 @@ export class Presence {
     await this.#etcd.transact([{ key, revision: entry?.revision ?? 0 }], [{ put: key, value: shard }])
   }
 
-  /** A shard that is down cannot register in an emptied etcd, and LossCheck needs its addresses there. */
-  async #registerMissing({ shards }: ShardMap): Promise<void> {
-    const missing = shards.filter(({ id }) => !this.#mirror.entries.has(shardKey(this.clusterId, id)))
-    await Promise.all(
-      missing.filter(({ id }) => !this.#context.shards.isReachable(id)).map((shard) => this.#register(shard))
-    )
+  #asHolder(own: Shard, unreachable: readonly Shard[]): Holder {
+    const { term = 0, ownId, members = [] } = this.#context.store.cluster ?? {}
+    const member = members.find(({ id }) => id === ownId)?.name ?? ''
+    return { shardId: own.id, shard: own.name, member, term, unreachable: unreachable.map(({ id }) => id) }
   }
 
-  async #campaign(own: Shard, map: ShardMap): Promise<void> {
-    const { store, log } = this.#context
+  #hasBeenBetter(self: Holder, missed: Holder['unreachable']): boolean {
+    const nowMs = this.#context.clock.nowMs()
+    const isBetter = missed.includes(self.shardId) && self.unreachable.length < missed.length
+    this.#betterSinceMs = isBetter ? (this.#betterSinceMs ?? nowMs) : undefined
+    return nowMs - (this.#betterSinceMs ?? nowMs) >= takeoverMs
+  }
+
+  async #campaign(self: Holder, map: ShardMap): Promise<void> {
     const [etcd, mirror, { clusterId }] = [this.#etcd, this.#mirror, this]
     const key = controllerKey(clusterId)
-    const { term = 0, ownId, members = [] } = store.cluster ?? {}
     const entry = mirror.entries.get(key)
     if (entry !== undefined) {
-      const { shardId = '', term: heldTerm = 0 } = holderIn(entry) ?? {}
+      const { shardId = '', term = 0, unreachable = [] } = holderIn(entry) ?? {}
       // These holders have lost the office for certain. A key that was copied by hand has no lease that could end.
-      const isGone = (shardId === own.id && heldTerm <= term) || map.removedIds.includes(shardId) || entry.lease === '0'
-      if (!isGone) return
-      await etcd.transact([{ key, revision: entry.revision }], [{ deletePrefix: key }])
+      const isGone =
+        (shardId === self.shardId && term <= self.term) || map.removedIds.includes(shardId) || entry.lease === '0'
+      if (!isGone && !this.#hasBeenBetter(self, unreachable)) return
     }
-    const member = members.find(({ id }) => id === ownId)?.name ?? ''
-    const lease = await etcd.acquire(
-      key,
-      { shardId: own.id, shard: own.name, member, term } satisfies Holder,
-      leaseSeconds
-    )
+    this.#betterSinceMs = undefined
+    const lease = await etcd.acquire(key, self, leaseSeconds, entry?.revision)
     if (lease === undefined) return
     if (this.#isClosed) return etcd.revoke(lease)
     this.controller = new Controller(this.#context, { etcd, mirror, clusterId, lease })
-    log.info('this member is the controller of the shards')
+    this.#context.log.info('this member is the controller of the shards')
   }
 
-  async #renew({ office: { lease } }: Controller): Promise<void> {
+  async #renew({ office: { lease } }: Controller, self: Holder): Promise<void> {
     const key = controllerKey(this.clusterId)
-    // The lease outlives its key if that is deleted.
-    if ((await this.#etcd.renew(lease)) && (await this.#etcd.get(key))?.lease === lease) return
-    await this.#resign()
-    this.#rounds.wake()
+    // The lease outlives its key if that is deleted or replaced.
+    const entry = (await this.#etcd.renew(lease)) ? await this.#etcd.get(key) : undefined
+    if (entry?.lease !== lease) {
+      await this.#resign()
+      this.#rounds.wake()
+    } else if (String(holderIn(entry)?.unreachable) !== String(self.unreachable))
+      await this.#etcd.transact([{ key, lease }], [{ put: key, value: self, lease }])
   }
 
   async #resign(): Promise<void> {

@@ -76,10 +76,10 @@ export class Etcd {
     return (await this.#gateway.send({ path: 'kv/txn', body: { compare, success } }))['succeeded'] === true
   }
 
-  /** Creates a key with a new lease, and returns the lease; undefined if the key exists. */
-  async acquire(key: string, value: unknown, seconds: number): Promise<string | undefined> {
+  /** Writes a key with a new lease, and returns the lease; undefined if the key has another revision. */
+  async acquire(key: string, value: unknown, seconds: number, revision = 0): Promise<string | undefined> {
     const lease = String((await this.#gateway.send({ path: 'lease/grant', body: { TTL: seconds } }))['ID'])
-    if (await this.transact([{ key, revision: 0 }], [{ put: key, value, lease }])) return lease
+    if (await this.transact([{ key, revision }], [{ put: key, value, lease }])) return lease
     // This also frees the key if the transaction has failed only because it was repeated.
     await this.revoke(lease)
     return undefined
