@@ -16,3 +16,10 @@ export const systemClock: Clock = {
     return () => clearTimeout(timer)
   }
 }
+
+/** Rejects with this message unless the work has ended in time. The work goes on. */
+export function withinMs<Result>(clock: Clock, ms: number, work: Promise<Result>, message: string): Promise<Result> {
+  return new Promise((resolve, reject) => {
+    void work.then(resolve, reject).then(clock.after(ms, () => reject(new Error(message))))
+  })
+}

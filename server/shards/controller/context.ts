@@ -6,7 +6,7 @@ import type { Store } from '../../store/store.ts'
 import type { ShardMap } from '../../topology/shards/map.ts'
 import { notSharded, refusal } from '../../topology/shards/status.ts'
 import type { ShardsView } from '../../topology/shards/view.ts'
-import { leaderOf } from '../../topology/view.ts'
+import { leads } from '../../topology/view.ts'
 
 export interface ControlContext {
   readonly store: Store
@@ -25,8 +25,7 @@ export function mapOf({ shards: { map } }: ControlContext): ShardMap {
 export const joinedMapOf = ({ shards: { map, ownId = '' } }: ControlContext): ShardMap | undefined =>
   map?.removedIds.includes(ownId) ? undefined : map
 
-export const isLeader = ({ store: { cluster } }: ControlContext): boolean =>
-  cluster !== undefined && leaderOf(cluster)?.id === cluster.ownId
+export const isLeader = ({ store: { cluster } }: ControlContext): boolean => cluster !== undefined && leads(cluster)
 
 /** Returns a function that runs its tasks one after the other. */
 export function serially(): <Result>(task: () => Promise<Result>) => Promise<Result> {

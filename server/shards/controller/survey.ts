@@ -1,4 +1,5 @@
 // Asks the leaders of all shards for their state.
+import { withinMs } from '../../net/clock.ts'
 import type { Fields } from '../../topology/peer-calls.ts'
 import { mergeRanges, type ShardMap } from '../../topology/shards/map.ts'
 import type { MoveProgress } from '../../topology/shards/moves.ts'
@@ -35,14 +36,14 @@ const answerMsMax = 2_000
 export const newestOf = (...operations: readonly (Operation | undefined)[]): Operation | undefined =>
   operations.reduce((newest, each) => ((each?.serial ?? 0) > (newest?.serial ?? 0) ? each : newest))
 
-export function ask({ shards, clock }: ControlContext, shardId: string, name: string, fields: Fields): Promise<Fields> {
-  return new Promise((resolve, reject) => {
-    const cancel = clock.after(answerMsMax, () => reject(new Error('Its leader has not answered for 2 s.')))
-    shards.calls
-      .call(shardId, `control.${name}`, { fields })
-      .then((answer) => resolve(answer.fields), reject)
-      .finally(cancel)
-  })
+export async function ask(
+  { shards, clock }: ControlContext,
+  shardId: string,
+  name: string,
+  fields: Fields
+): Promise<Fields> {
+  const answer = shards.calls.call(shardId, `control.${name}`, { fields })
+  return (await withinMs(clock, answerMsMax, answer, 'Its leader has not answered for 2 s.')).fields
 }
 
 /** The live map learns the slots of the answers. */

@@ -9,6 +9,7 @@
 import { randomBytes } from 'node:crypto'
 import { ByteReader, ByteWriter } from '../../cluster/transport/bytes.ts'
 import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
+import { withinMs } from '../../net/clock.ts'
 import { countOf, fieldsOf } from '../../topology/peer-calls.ts'
 import type { ShardClients } from '../../topology/shards/view.ts'
 import type { Channels, Recipient } from './channels.ts'
@@ -88,10 +89,7 @@ export class Broadcast {
   /** Gives the last messages a moment to arrive. */
   async close(): Promise<void> {
     this.#flush()
-    let cancel = (): void => {}
-    const late = new Promise<void>((resolve) => (cancel = this.#context.clock.after(closingMsMax, resolve)))
-    await Promise.race([this.#lastSent, late])
-    cancel()
+    if (this.#lastSent) await withinMs(this.#context.clock, closingMsMax, this.#lastSent, '').catch(() => {})
   }
 
   #recipients(): Recipient[] {

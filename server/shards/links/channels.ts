@@ -17,7 +17,7 @@ export interface Recipient {
 }
 
 const idleMsMax = 60_000
-const answerMsMax = 5_000
+export const answerMsMax = 5_000
 /** A request gets the time that its bytes take at 1 MB/s. */
 const bytesPerMs = 1_000
 const stopping = 'This member is stopping.'
@@ -65,7 +65,7 @@ export class Channels {
 
   sweep(): void {
     for (const [key, channel] of this.#open) {
-      if (channel.idleMs > idleMsMax) channel.close('The connection was idle.')
+      if (channel.idleMs > idleMsMax || this.#live.map === undefined) channel.close('The connection was idle.')
       if (channel.isEnded) this.#open.delete(key)
     }
   }

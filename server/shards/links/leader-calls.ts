@@ -5,12 +5,13 @@
 //   answer   { fields } or { error }; from a member that does not lead { isFollower: true, leader }
 import { faultOf } from '../../cluster/transport/fault.ts'
 import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
+import { withinMs } from '../../net/clock.ts'
 import { fieldsOf } from '../../topology/peer-calls.ts'
 import type { ShardCalls, ShardMessage } from '../../topology/shards/calls.ts'
 import type { Shard, ShardMember } from '../../topology/shards/map.ts'
 import { parseMember } from '../../topology/shards/map-parser.ts'
 import { leaderOf, leads } from '../../topology/view.ts'
-import type { Channels, Recipient } from './channels.ts'
+import { answerMsMax, type Channels, type Recipient } from './channels.ts'
 import type { LinksContext } from './context.ts'
 import type { LiveMap } from './live-map.ts'
 
@@ -24,6 +25,7 @@ interface Waiting extends Recipient {
 /** A former leader that is still running answers within this time. */
 const deposedMs = 500
 const attemptsMax = 16
+const ownSilence = `This member has not finished the request within ${answerMsMax / 1_000} s.`
 
 export class LeaderCalls implements ShardCalls {
   readonly #context: LinksContext
@@ -48,7 +50,9 @@ export class LeaderCalls implements ShardCalls {
   async call(shardId: string, name: string, { fields, bytes }: ShardMessage): Promise<ShardMessage> {
     const request = { head: { name, fields }, bytes }
     const isLocal = shardId === this.#live.ownId && leads(this.#context.view)
-    const answer = await (isLocal ? this.answer(request, shardId) : this.#search(shardId, request))
+    const answer = await (isLocal
+      ? withinMs(this.#context.clock, answerMsMax, this.answer(request, shardId), ownSilence)
+      : this.#search(shardId, request))
     const { error, fields: result } = fieldsOf(answer.head)
     if (typeof error === 'string') throw new Error(error)
     return { fields: fieldsOf(result), bytes: answer.bytes }

@@ -22,8 +22,9 @@ export class Links implements ShardLinks {
   readonly #announcer: Announcer
   #clients: ShardClients | undefined
   #broadcast: Broadcast | undefined
-  #stopWatching = (): void => {}
-  #cancelSweep = (): void => {}
+  #stops: readonly (() => void)[] = []
+  /** Undefined while the member has no map, and so no timer. */
+  #cancelSweep: (() => void) | undefined
 
   constructor(options: Omit<LinksContext, 'members'>) {
     const context = { ...options, members: () => this.#members() }
@@ -44,17 +45,20 @@ export class Links implements ShardLinks {
 
   /** Begins to answer and to announce, once the server listens. */
   start(clients: ShardClients): void {
-    const { lane, view } = this.#context
+    const { lane, view, clock } = this.#context
     this.#clients = clients
     this.#broadcast = new Broadcast(this.#context, this.#live, this.#channels, clients)
     lane.host = {
       admit: (route) => this.#channels.admit(route),
       answer: (request, { fromId }) => this.#answer(request, fromId)
     }
-    // Listeners run while the member applies entries, where it cannot take a write.
-    const update = (): void => queueMicrotask(() => this.#guarded(() => this.#announcer.update()))
-    this.#live.onChange(update)
-    this.#stopWatching = view.onChange(update)
+    const update = (): void => {
+      if (this.map === undefined) return
+      this.#cancelSweep ??= clock.after(sweepMs, () => this.#sweep())
+      // Listeners run while the member applies entries, where it cannot take a write.
+      queueMicrotask(() => this.#guarded(() => this.#announcer.update()))
+    }
+    this.#stops = [this.#live.onChange(update), view.onChange(update)]
     this.#sweep()
   }
 
@@ -92,8 +96,8 @@ export class Links implements ShardLinks {
   }
 
   async close(): Promise<void> {
-    this.#stopWatching()
-    this.#cancelSweep()
+    for (const stop of this.#stops) stop()
+    this.#cancelSweep?.()
     this.#announcer.close()
     this.#context.lane.close()
     await this.#broadcast?.close()
@@ -109,7 +113,7 @@ export class Links implements ShardLinks {
   }
 
   #sweep(): void {
-    this.#cancelSweep = this.#context.clock.after(sweepMs, () => this.#sweep())
+    this.#cancelSweep = this.map && this.#context.clock.after(sweepMs, () => this.#sweep())
     this.#guarded(() => {
       this.#channels.sweep()
       this.#broadcast?.sweep()

@@ -1,8 +1,10 @@
 // The calls between shards, and the map that they keep up to date, with restarts and real timers.
 import { randomBytes } from 'node:crypto'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { certify } from '../../../server/cli/certificates/directory.ts'
 import type { ShardLane } from '../../../server/cluster/transport/shards/lane.ts'
+import { systemClock } from '../../../server/net/clock.ts'
+import { Announcer } from '../../../server/shards/links/announcer.ts'
 import { shardOf } from '../../../server/topology/shards/map.ts'
 import { directory } from '../../server/embed/support.ts'
 import { type ServedMember, ServedShards, until } from '../../server/shards/support/served-shards.ts'
@@ -30,6 +32,25 @@ test('calls and maps follow the leader, and a restart needs no other shard', asy
   await a.start()
   expect(shardOf(a.map, shardId)?.leaderId).toBe(leaderId)
   await expect(a.shards.calls.call(shardId, 'who', { fields: {} })).rejects.toThrow(/shard b cannot be.*ECONNREFUSED/)
+})
+
+test('only a shard has the timer of the links, and a call to itself has a time limit', async () => {
+  using after = vi.spyOn(systemClock, 'after')
+  using sweep = vi.spyOn(Announcer.prototype, 'sweep')
+  const fire = (ms: number): void => {
+    sweep.mockClear()
+    for (const [length, call] of after.mock.calls.splice(0)) if (length === ms) call()
+  }
+  const a = (await ServedShards.unsharded({ a: 1 })).member('a')
+  fire(1_000)
+  expect(sweep).not.toHaveBeenCalled()
+  await a.shards.found('a')
+  await until(() => sweep.mock.calls.length > 0)
+
+  a.shards.calls.handle('hang', () => new Promise(() => {}))
+  const hanging = call(a, a, 'hang')
+  fire(5_000)
+  await expect(hanging).rejects.toThrow('within 5 s')
 })
 
 test('long calls have a bounded queue of their own', async () => {
