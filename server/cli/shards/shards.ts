@@ -139,7 +139,7 @@ const removeSubcommand = (): Command =>
       'move all slots of a shard to the others, and remove it; the last one becomes a cluster without shards'
     )
     .argument('<name>', 'name of the shard')
-    .addHelpText('after', examples('varve shards remove shard3 --dry-run', 'varve shards remove shard3'))
+    .addHelpText('after', examples('varve shards remove shard2 --dry-run', 'varve shards remove shard2'))
     .action(async (name: string, flags: ChangeFlags) => {
       const cluster = await ShardedCluster.find(await targetOf(flags), flags.wait * 1_000)
       const moves = cluster && (await operate(cluster, { kind: 'remove', name }, flags))

@@ -16,11 +16,14 @@ import { wordsOf } from '../../../server/protocol/shell-words.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { type LocalServer, startServer } from '../../server/cli/support/local-server.ts'
 import { type MockRedis, mockRedis } from '../../server/cli/support/mock-redis.ts'
+import { ServedShards } from '../../server/shards/support/served-shards.ts'
 import { type ServedGroup, serveGroup } from '../../server/support/served-group.ts'
 import { blocksOf, pages } from '../../support/pages.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { type Ended, program, root, ServerProcess, temporaryDirectory, tracked } from '../../support/varve.ts'
 import { steadyPorts } from '../cluster/support/ports.ts'
+import { needsEtcd } from '../shards/support/shards.ts'
+import { etcdOfTest } from '../shards/support/with-etcd.ts'
 
 const password = 'correct horse'
 const directory = temporaryDirectory()
@@ -221,7 +224,7 @@ async function examplesOf(): Promise<string[]> {
 
 const isServe = (line: string): boolean => /\bvarve serve\b/.test(line)
 const isConsole = (line: string): boolean => line.startsWith('varve console ')
-/** These need real members. Tests in test/system/cluster/ and test/system/shards/ run them. */
+/** These need real members. Tests in test/system/cluster/ run those of `varve cluster`. */
 const changesMembers = (line: string): boolean =>
   /^varve (shards|cluster (add|replace|remove|promote|drain|verify|upgrade|recover)) /.test(line)
 
@@ -235,6 +238,32 @@ describe('the examples of --help', () => {
       if (code !== 0) failed.push(`${example} ended with ${code}: ${stderr}`)
     }
     expect(failed).toEqual([])
+  })
+
+  test.runIf(skipUnless(...needsEtcd))('of shards succeed', async () => {
+    const { endpoints } = await etcdOfTest()
+    const config = { shards: { etcd_endpoints: endpoints }, auth: { user: 'root', password } }
+    const site = await ServedShards.unsharded({ a: 1, b: 1, c: 1 }, () => config)
+    const [a, b, c] = [site.member('a'), site.member('b'), site.member('c')]
+    const left = new Set((await examplesOf()).filter((line) => line.startsWith('varve shards ')))
+    const run = async (...starts: string[]): Promise<void> => {
+      for (const start of starts) {
+        for (const example of [...left].filter((line) => line.startsWith(`varve shards ${start}`))) {
+          const line = localized(example)
+            .replace(/:9010\b/, `:${b.port}`)
+            .replace(/:9020\b/, `:${c.port}`)
+          const flags = start === 'detach' ? '' : ` --port ${a.port}${start === 'check' ? ' --duration 1s' : ''}`
+          const { code, stderr } = await runHere(line + flags, '')
+          expect(code, `${example}: ${stderr}`).toBe(0)
+          left.delete(example)
+        }
+      }
+    }
+    await run('check', 'init --', 'init', 'add', 'rebalance', 'status', 'cancel', 'remove')
+    await c.stop()
+    await runExample(`varve checkpoint ${c.config.storage?.data_dir} ./restored`)
+    await run('rejoin', 'detach')
+    expect([...left]).toEqual([])
   })
 
   test('of console serve the page until they are stopped', async () => {

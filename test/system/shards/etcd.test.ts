@@ -7,17 +7,17 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { describe, expect, test } from 'vitest'
-import { type EtcdMember, startEtcd } from '../../../scripts/support/etcd.mjs'
 import type { EtcdConfig } from '../../../server/config/config.ts'
 import { type Clock, systemClock } from '../../../server/net/clock.ts'
 import { Etcd } from '../../../server/shards/etcd/etcd.ts'
 import { answerMsMax, Gateway } from '../../../server/shards/etcd/gateway.ts'
 import { checkMs, Mirror } from '../../../server/shards/etcd/mirror.ts'
+import { directory } from '../../server/embed/support.ts'
 import { makeCertificates } from '../../server/support/certificates.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { skipUnless } from '../../support/skip.ts'
-import { temporaryDirectory } from '../../support/varve.ts'
 import { needsEtcd } from './support/shards.ts'
+import { cheapHashes, etcdOfTest, login, requireLogins } from './support/with-etcd.ts'
 
 class HeldClock implements Clock {
   readonly #held = new Map<() => void, number>()
@@ -34,18 +34,6 @@ class HeldClock implements Clock {
     await expect.poll(() => [...this.#held.values()]).toContain(ms)
     for (const [call, length] of [...this.#held]) if (length === ms && this.#held.delete(call)) call()
   }
-}
-
-function directory(): string {
-  const made = temporaryDirectory()
-  atEnd(() => made[Symbol.dispose]())
-  return made.path
-}
-
-async function started(options: Parameters<typeof startEtcd>[1] = {}) {
-  const cluster = await startEtcd(directory(), options)
-  atEnd(() => cluster.stop())
-  return { ...cluster, first: cluster.members[0] as EtcdMember }
 }
 
 function clientOf(endpoints: readonly string[], more: Partial<EtcdConfig> = {}) {
@@ -77,23 +65,9 @@ const relayTo = (url: string, beforeWatch: () => Promise<unknown>): Promise<stri
     asked.pipe(sent).on('error', () => reply.destroy())
   })
 
-async function requireLogins({ send }: ReturnType<typeof clientOf>): Promise<void> {
-  for (const name of ['root', 'varve']) {
-    await send('auth/user/add', { name, password: 'sécret' })
-    await send('auth/role/add', { name })
-    await send('auth/user/grant', { user: name, role: name })
-  }
-  const perm = { permType: 'READWRITE', key: btoa('/varve/'), range_end: btoa('/varve0') }
-  await send('auth/role/grant', { name: 'varve', perm })
-  await send('auth/enable')
-}
-
-const login = { user: 'varve', password: 'sécret' }
-const cheapHashes = ['--bcrypt-cost', '4']
-
 describe.runIf(skipUnless(...needsEtcd))('the client of etcd', () => {
   test('a lease holds a key, and guards writes until it ends', async () => {
-    const { etcd } = clientOf((await started()).endpoints)
+    const { etcd } = clientOf((await etcdOfTest()).endpoints)
     const lease = (await etcd.acquire('lock', 'first', 600)) ?? ''
     const guarded = (value: string) => etcd.transact([{ key: 'lock', lease }], [{ put: 'ä', value }])
     expect(await etcd.acquire('lock', 'second', 600)).toBeUndefined()
@@ -107,7 +81,7 @@ describe.runIf(skipUnless(...needsEtcd))('the client of etcd', () => {
 
   test('fails over from a member that is down, hangs or has no leader, and stays with the next', async () => {
     const flags = ['--heartbeat-interval', '20', '--election-timeout', '200']
-    const [pair, hanging, good] = await Promise.all([started({ size: 2, flags }), started(), started()])
+    const [pair, hanging, good] = await Promise.all([etcdOfTest({ size: 2, flags }), etcdOfTest(), etcdOfTest()])
     const alone = clientOf(pair.endpoints.slice(1))
     await pair.first.stop()
     await expect
@@ -126,7 +100,7 @@ describe.runIf(skipUnless(...needsEtcd))('the client of etcd', () => {
   })
 
   test('logs in when etcd begins to require it, and again when the token is invalid', async () => {
-    const { endpoints } = await started({ flags: cheapHashes })
+    const { endpoints } = await etcdOfTest({ flags: cheapHashes })
     const [user, anonymous] = [clientOf(endpoints, login), clientOf(endpoints)]
     await user.put('a', 1)
     await requireLogins(anonymous)
@@ -149,7 +123,7 @@ describe.runIf(skipUnless(...needsEtcd))('the client of etcd', () => {
     const cwd = directory()
     const { ca, first, client, stranger } = makeCertificates(cwd)
     const files = ['--cert-file', first.cert, '--key-file', first.key, '--trusted-ca-file', ca.cert]
-    const { endpoints } = await started({ scheme: 'https', flags: [...files, '--client-cert-auth', ...cheapHashes] })
+    const { endpoints } = await etcdOfTest({ scheme: 'https', flags: [...files, '--client-cert-auth', ...cheapHashes] })
     const failureOf = (config: Partial<EtcdConfig>) => clientOf(endpoints, config).put('a', 0).catch(String)
     expect(await failureOf(client)).toContain('with shards.etcd_ca')
     expect(await failureOf({ ca: ca.cert })).toContain('shards.etcd_cert')
@@ -169,7 +143,7 @@ describe.runIf(skipUnless(...needsEtcd))('the client of etcd', () => {
   })
 
   test('a mirror survives the compaction of its revision, and a silent watch', async () => {
-    const { first, endpoints } = await started()
+    const { first, endpoints } = await etcdOfTest()
     const { put, send, etcd } = clientOf(endpoints)
     let watches = 0
     const compacting = await relayTo(first.url, async () => {
@@ -198,7 +172,7 @@ describe.runIf(skipUnless(...needsEtcd))('the client of etcd', () => {
   })
 
   test('a mirror follows etcd back to an old revision', async () => {
-    const { first, endpoints } = await started()
+    const { first, endpoints } = await etcdOfTest()
     const { put, mirrored } = clientOf(endpoints)
     const [state, copy] = [mirrored(), directory()]
     await put('a', 1)

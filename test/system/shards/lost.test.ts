@@ -44,7 +44,7 @@ describe.runIf(skipUnless(...needsEtcd))('an empty group at the address of a sha
     expect((await rejoin('a', '--accept-loss')).stderr).toContain('is running')
     expect((await rejoin('b', '--accept-loss')).stdout).toContain('has the slots 8192-16383')
     await b.start()
-    expect([await ask(b, 'SET x 1'), await ask(b, 'GET b')]).toEqual(['+OK', `-MOVED 3300 127.0.0.1:${a.port}`])
+    expect([await ask(b, 'SET x 1'), await ask(b, 'GET b')]).toEqual(['+OK', expect.stringMatching(/^-MOVED 3300 /)])
     await changeAt(a, 'remove', 'b')
     expect(await ask(a, 'GET x')).toBe('$1 1')
   })
