@@ -5,7 +5,7 @@ import { parseEndpoint, rate } from '../../config/readers.ts'
 import { isActive, type PlannedMove, titleOf } from '../../topology/shards/operation.ts'
 import { type Entered, refusal, type ShardChange } from '../../topology/shards/status.ts'
 import { addClientFlags, type ClientFlags, parseEndpointFlag, targetOf } from '../support/address.ts'
-import { exit, exitCodes } from '../support/exit.ts'
+import { exit, exitCodes, isExit } from '../support/exit.ts'
 import { examples, print, printJson, say } from '../support/output.ts'
 import { copyUsersAndFunctions } from '../support/shard-settings.ts'
 import { checkSubcommand } from './check.ts'
@@ -103,7 +103,9 @@ async function add(address: string, flags: ChangeFlags): Promise<Entered> {
   await cluster.change({ kind: 'cancel', isDryRun: true })
   const group = await groupAt({ ...cluster.target, socket: undefined, ...parseEndpoint(address) })
   const entrance = { name: flags.name, map: cluster.map }
-  const planned = await enter(group, { ...entrance, isDryRun: true }, waitMs)
+  const planned = await enter(group, { ...entrance, isDryRun: true }, waitMs).catch((error: unknown) => {
+    throw isExit(error) ? exit(error.exitCode, `${address} cannot be added. ${error.message}`) : error
+  })
   if (flags.dryRun) return planned
   if (planned.isNew)
     await (await groupAt(cluster.target)).use((from) => group.use((to) => copyUsersAndFunctions(from, to)))
@@ -149,9 +151,13 @@ const removeSubcommand = (): Command =>
         .sort()
       const fields = { changed: moves !== undefined, name, moves: moves ?? [] }
       const verb = flags.dryRun ? 'would be' : 'is'
-      if (moves === undefined)
-        conclude(flags, fields, `There is no shard ${name}. The cluster has ${others.join(', ') || 'none'}.`)
-      else if (others.length === 0)
+      if (moves === undefined) {
+        const text = `There is no shard ${name}. The cluster has ${others.join(', ') || 'none'}.`
+        // After a success, a script may delete the members of the shard whose name it has misspelt.
+        if (cluster && (await cluster.status('PROGRESS')).lastOperation?.shard?.name !== name)
+          throw exit(exitCodes.failed, text)
+        conclude(flags, fields, text)
+      } else if (others.length === 0)
         conclude(flags, fields, `${name} ${verb} a cluster without shards, with all its keys.`)
       else conclude(flags, fields, `${name} ${verb} removed.${flags.dryRun ? '' : ' Its members can be stopped.'}`)
     })

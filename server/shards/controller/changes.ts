@@ -18,7 +18,8 @@ const planned = (transfers: readonly Transfer[], { ranges }: ShardMap): PlannedM
 
 function requireAnswers(survey: Survey, ids = survey.map.shards.map(({ id }) => id)): void {
   const silence = silenceOf(survey, ids)
-  if (silence !== undefined) throw refusal(`${silence} Start a majority of its members.`, true)
+  if (silence !== undefined)
+    throw refusal(`${silence} Start a majority of its members. If they are lost, use "varve shards rejoin".`, true)
 }
 
 /** Returns the next operation, the current one if it stays as it is, or undefined if there is nothing to do. */
