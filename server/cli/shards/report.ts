@@ -41,7 +41,7 @@ export const shardLines = ({ shards }: ShardsStatus): string[] =>
       String(shard.keys ?? '-'),
       shard.bytes === undefined ? '-' : sizeText(shard.bytes),
       shard.leader ?? '-',
-      shard.isReachable ? (shard.move?.step ?? 'ok') : 'unreachable'
+      !shard.isReachable ? 'unreachable' : shard.missingSlots?.length ? 'outdated' : (shard.move?.step ?? 'ok')
     ])
   ])
 
@@ -56,13 +56,22 @@ function operationLines({ operation, lastOperation: last, map }: ShardsStatus): 
   ]
 }
 
+function faultLines({ name, error, missingSlots = [] }: ShardStatus): string[] {
+  if (error !== undefined) return [`${name} is unreachable: ${error}`]
+  if (missingSlots.length === 0) return []
+  return [
+    `${name} does not serve its slots ${slotsText(missingSlots)}, because its disks are older than a move.`,
+    '  Start its members with their current disks. If those are lost, use "varve shards rejoin".'
+  ]
+}
+
 export function statusLines(status: ShardsStatus): string[] {
   const { shards, controller, etcd } = status
   return [
     ...shardLines(status),
     '(# owned, + partly owned, > leaving, < arriving)',
     '',
-    ...shards.flatMap(({ name, error }) => (error === undefined ? [] : `${name} is unreachable: ${error}`)),
+    ...shards.flatMap(faultLines),
     ...operationLines(status),
     `controller: ${controller === undefined ? 'none' : `member ${controller.member} of ${controller.shard}`}`,
     etcd.isAvailable

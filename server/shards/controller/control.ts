@@ -1,9 +1,9 @@
 // Control: ShardControl on any member. It sends changes on to the controller. A group without shards contacts etcd only
 // when it is asked to become one.
 import type { Fields } from '../../topology/peer-calls.ts'
-import { type Shard, slotsOfShard } from '../../topology/shards/map.ts'
+import { type Shard, slotsIn, slotsOfShard } from '../../topology/shards/map.ts'
 import { isActive, type Operation } from '../../topology/shards/operation.ts'
-import { sizeOf } from '../../topology/shards/slot-set.ts'
+import { sizeOf, without } from '../../topology/shards/slot-set.ts'
 import {
   type ControlFigures,
   type Entered,
@@ -46,9 +46,11 @@ function refusalOf(error: unknown): Refusal {
 function statusOfShard({ id, name, members, leaderId }: Shard, { map, reports, errors }: Survey): ShardStatus {
   const slots = slotsOfShard(map, id)
   const leader = members.find((member) => member.id === leaderId)
-  const { keys, bytes, move, progress } = reports.get(id) ?? {}
+  const { keys, bytes, move, progress, owned } = reports.get(id) ?? {}
+  // The map may already show the end of the move that the shard has reported.
+  const missingSlots = owned && without(without(slots, slotsIn(owned)), move?.slots ?? [])
   const known = { id, name, slots, slotCount: sizeOf(slots), leader: leader && endpointOf(leader) }
-  return { ...known, isReachable: reports.has(id), error: errors.get(id), keys, bytes, move, progress }
+  return { ...known, isReachable: reports.has(id), error: errors.get(id), missingSlots, keys, bytes, move, progress }
 }
 
 export class Control implements ShardControl {

@@ -14,6 +14,8 @@ export interface ShardStatus {
   /** Whether its leader has answered. If not, `error` says why, and the fields after that are missing. */
   readonly isReachable: boolean
   readonly error?: string | undefined
+  /** Those of `slots` that it does not serve, because its disks are older than a move. */
+  readonly missingSlots?: Slots | undefined
   /** In all databases. Large numbers are estimates. */
   readonly keys?: number | undefined
   /** The size of the data on its leader. */

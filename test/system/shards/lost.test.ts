@@ -31,6 +31,9 @@ describe.runIf(skipUnless(...needsEtcd))('an empty group at the address of a sha
   test('stops, also without etcd, and rejoin --empty brings the slots back', async () => {
     const { etcd, a, b } = await started('ab')
     const rejoin = (...args: string[]) => shardsAt(a, 'rejoin', directoryOf(b), '--empty', ...args)
+    // This is the record of a disk from before the rebalance.
+    await b.store.shard?.change((record) => record && { ...record, owned: [] })
+    expect((await shardsAt(a, 'status')).stdout).toMatch(/ ok\n.* outdated\n.*b does not serve its slots 8192-16383/s)
     await wipe(b)
     await expect(endOf(b)).rejects.toThrow(/address of the shard b.*varve shards rejoin.*etcdctl del/)
     await etcd.stop()
@@ -49,22 +52,22 @@ describe.runIf(skipUnless(...needsEtcd))('an empty group at the address of a sha
     expect(await ask(a, 'GET x')).toBe('$1 1')
   })
 
-  test('is not confused with a former shard that an old copy of etcd lists', async () => {
-    const { etcd, a } = await started('a')
-    const { directory } = etcd.first
-    await etcd.stop()
-    cpSync(directory, `${directory}-old`, { recursive: true })
-    await etcd.start()
-    await changeAt(a, 'remove', 'a')
-    await Promise.all([a.stop(), etcd.stop()])
-    rmSync(directory, { recursive: true })
-    cpSync(`${directory}-old`, directory, { recursive: true })
-    await etcd.start()
-    await a.start()
-    expect(await ask(a, 'MSET x 1 y 2')).toBe('+OK')
-  })
-
   if (isLong) {
+    test('is not confused with a former shard that an old copy of etcd lists', async () => {
+      const { etcd, a } = await started('a')
+      const { directory } = etcd.first
+      await etcd.stop()
+      cpSync(directory, `${directory}-old`, { recursive: true })
+      await etcd.start()
+      await changeAt(a, 'remove', 'a')
+      await Promise.all([a.stop(), etcd.stop()])
+      rmSync(directory, { recursive: true })
+      cpSync(`${directory}-old`, directory, { recursive: true })
+      await etcd.start()
+      await a.start()
+      expect(await ask(a, 'MSET x 1 y 2')).toBe('+OK')
+    })
+
     test('serves while it cannot know, and stops once the controller has filled an emptied etcd', async () => {
       const { etcd, a, b } = await started('ab')
       await Promise.all([wipe(b), a.stop(), etcd.stop()])
