@@ -124,7 +124,7 @@ export class Users {
     try {
       const applied = this.#records?.listApplied?.(userKeys)
       if (applied === undefined) return
-      // Each piece of a move changes another record, and the listeners visit all connections.
+      // Another record may have changed, such as that of a shard, and the listeners visit all connections.
       const isSame = JSON.stringify(applied.map(([, value]) => value)) === JSON.stringify(this.list().map(encodeUser))
       if (!isSame) this.#replaceAll(applied)
     } catch {
