@@ -67,21 +67,21 @@ export const shardMutants: readonly ShardMutant[] = [
   {
     name: 'takes over without having the log up to the fence',
     seedClass: 'crashes',
-    seed: 8,
+    seed: 57,
     breaks: lostWrite,
     edits: [{ file: target, find: ' && position.sequence >= fence.sequence', replace: '' }]
   },
   {
     name: 'takes over before its log time has reached that of the fence',
     seedClass: 'clocks',
-    seed: 2,
+    seed: 19,
     breaks: ['an expired key never returns'],
     edits: [{ file: target, find: 'if (waitMs > 0)', replace: 'if (false)' }]
   },
   {
     name: 'puts no element back whose slot has moved',
     seedClass: 'queues',
-    seed: 2,
+    seed: 21,
     breaks: ['each element goes to one client'],
     edits: [
       {
@@ -94,7 +94,7 @@ export const shardMutants: readonly ShardMutant[] = [
   {
     name: 'checks ownership without the entries that are only proposed',
     seedClass: 'partitions',
-    seed: 1,
+    seed: 23,
     breaks: [...lostWrite, 'each key is in one shard'],
     edits: [
       {
