@@ -71,6 +71,7 @@ export class DiskSpace {
   #hasOverflowed = false
   #needsAll = false
   #hasReported = false
+  #wasFull = false
 
   constructor(context: DiskSpaceContext) {
     this.#context = context
@@ -201,7 +202,9 @@ export class DiskSpace {
     this.#needsAll = false
     if (status.role === 'leader' && isAnyFull) this.#lead(status)
     else this.#silentSince.clear()
-    if (this.#ticks % reportTicks === 0) this.#report(status, isFull)
+    // Equal disks fill together, and a full leader hands over to any member that has not reported a full disk.
+    if (this.#ticks % reportTicks === 0 || isFull !== this.#wasFull) this.#report(status, isFull)
+    this.#wasFull = isFull
   }
 
   // In another term, or after a snapshot, the next append may be a different one.

@@ -52,3 +52,14 @@ test('puts are refused if no majority has room', async () => {
   expect(await ask('SET k v')).toMatch(/^-MISCONF/)
   expect(await ask('DEL k')).toBe(':0')
 })
+
+test('members whose disks fill at the same time do not pass the leadership back and forth', async () => {
+  const { cluster, fill } = await start()
+  const { members } = cluster
+  // The next periodic report is as far away as it can be.
+  await members.until(() => members.ticks % 4 === 1)
+  const { term } = members.store(1).raftStatus
+  fill(1, 2, 3)
+  await cluster.pass(1)
+  expect((await members.elected()).raftStatus.term).toBeLessThanOrEqual(term + 1)
+})
