@@ -6,6 +6,21 @@ import { popped, waitingCluster } from '../../server/cluster/support/waits.ts'
 import { requestOf } from '../../server/support/resp-peer.ts'
 import { usersWith } from '../../server/support/users.ts'
 
+async function withSmallDisks() {
+  let freeBytes: number | undefined
+  const engine = { memtableBytes: 256 << 10, tableBytes: 256 << 10, limits: { diskReserveBytes: 256 << 10 } }
+  const waiting = await waitingCluster({ engine, freeBytes: () => freeBytes })
+  const resizeDisks = async (bytes: number): Promise<void> => {
+    freeBytes = bytes - 1
+    for (const { fs, member } of waiting.members.nodes) {
+      native.memoryCapacity(fs, bytes)
+      member?.checkSpace()
+    }
+    await waiting.cluster.pass(2)
+  }
+  return { ...waiting, resizeDisks }
+}
+
 describe('a wait on a follower', () => {
   test('keeps its place in a pipeline, its database and its errors', async () => {
     const { cluster, ask } = await waitingCluster()
@@ -86,21 +101,32 @@ describe('a wait on a follower', () => {
   })
 
   test('pops although all disks are full', async () => {
-    let freeBytes: number | undefined
-    const engine = { memtableBytes: 256 << 10, tableBytes: 256 << 10, limits: { diskReserveBytes: 256 << 10 } }
-    const { cluster, members, ask } = await waitingCluster({ engine, freeBytes: () => freeBytes })
+    const { ask, resizeDisks } = await withSmallDisks()
     await ask(1, 'RPUSH jobs a b')
-    freeBytes = 0
-    for (const { fs, member } of members.nodes) {
-      native.memoryCapacity(fs, 1)
-      member?.checkSpace()
-    }
-    await cluster.pass(2)
+    await resizeDisks(1)
     expect(await ask(2, 'RPUSH jobs c')).toMatch(/^-MISCONF/)
     expect([await ask(2, 'BLPOP jobs 0'), await ask(1, 'BLPOP jobs 0')]).toEqual([
       popped('jobs', 'a'),
       popped('jobs', 'b')
     ])
+  })
+
+  test('puts the element of a closed connection back once the disks have room', async () => {
+    const { cluster, members, ask, wait, resizeDisks } = await withSmallDisks()
+    const { client } = await wait(2, 'BLPOP jobs 0')
+    const late: (() => void)[] = []
+    cluster.intercepts = ({ kind, deliver }) => kind === 'waited' && late.push(deliver) > 0
+    await ask(1, 'RPUSH jobs a')
+    client.peer[Symbol.dispose]()
+    await resizeDisks(1)
+    cluster.intercepts = () => false
+    for (const deliver of late) deliver()
+    await cluster.pass(1)
+    expect(await ask(1, 'LLEN jobs')).toBe(':0')
+    await resizeDisks(2 ** 30)
+    await members.until(() => members.nodes.every(({ member }) => member?.refusal === undefined))
+    await cluster.pass(1)
+    expect(await ask(1, 'LRANGE jobs 0 -1')).toBe('*1 $1 a')
   })
 
   test('is refused before the cluster has version 3', async () => {

@@ -38,6 +38,8 @@ const retryDelayMs = 50
 /** The most waits that are kept without a client. */
 const orphansMax = 20_000
 
+const isDiskRefusal = (reply: Reply): boolean => reply.kind === 'error' && reply.code === 'MISCONF'
+
 type Sender = Pick<SentWait, 'user' | 'version' | 'database'>
 
 class Wait implements LinkedWait {
@@ -220,6 +222,7 @@ export class MemberWaits {
     else if (wait.ticket !== undefined) this.#settle(wait, sent)
     else if (reply.kind === 'encoded') this.#took(wait, reply)
     else if (wait.blocking === undefined && isMisplaced(reply)) void this.#followSlot(wait, reply)
+    else if (wait.blocking === undefined && isDiskRefusal(reply)) this.#retry(wait)
     else if (isNil(reply)) {
       if (wait.ending !== undefined || wait.remainingMs <= 0) this.#settle(wait, wait.ending ?? reply)
       else this.#retry(wait)
