@@ -7,7 +7,7 @@ import { setV8Flag } from '../support/v8-flags.ts'
  * V8 compiles a function at its first call. A follower would compile the whole path of a write when it first leads, while
  * all clients wait for it, as in every rolling restart. These modules are therefore compiled as they are loaded.
  */
-export async function prepareMember({ server }: ServerConfig): Promise<void> {
+export async function prepareMember({ server, shards }: ServerConfig): Promise<void> {
   if (!server.hasTcp) {
     throw exit(
       exitCodes.usage,
@@ -21,13 +21,13 @@ export async function prepareMember({ server }: ServerConfig): Promise<void> {
   } finally {
     setV8Flag('--lazy')
   }
+  if (shards.etcd.endpoints.length > 0) prepareForMoves()
 }
 
-/**
- * V8 lets a small heap grow by only 8 MB between full collections, and counts buffers against that. The buffers of a move
- * would cause five of them a second, each of which delays requests.
- * Call it after the start, because V8 rejects cached code once a flag has changed.
- */
-export function prepareForMoves({ shards }: ServerConfig): void {
-  if (shards.etcd.endpoints.length > 0) setV8Flag('--heap-growing-percent=200')
+function prepareForMoves(): void {
+  // V8 lets a small heap grow by only 8 MB between full collections, and counts buffers against that. The buffers of a
+  // move would cause five of them a second.
+  setV8Flag('--heap-growing-percent=200')
+  // Those collections discard code that has not run for a while, which would be compiled again during the handover.
+  setV8Flag('--no-flush-bytecode')
 }

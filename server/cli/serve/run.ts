@@ -5,7 +5,7 @@ import { runServer } from '../../embed/run.ts'
 import { codeOf, databaseExit, exit, exitCodes, messageOf } from '../support/exit.ts'
 import { print } from '../support/output.ts'
 import { printBanner } from './banner.ts'
-import { prepareForMoves, prepareMember } from './member.ts'
+import { prepareMember } from './member.ts'
 import { type Reloading, reloadAtHangup } from './reload.ts'
 import { exitAtSignal, shutdownRequests, untilSignal } from './signals.ts'
 
@@ -36,7 +36,6 @@ export async function run(configured: Omit<Reloading, 'users'>, stopExitingAtSig
       },
       onServing: (serving) => {
         isServing = true
-        prepareForMoves(effective.config)
         printBanner({ ...serving, hasConsole: http.console, isTls: tls.cert !== undefined })
       },
       onRejoin: () => {
