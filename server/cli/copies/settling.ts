@@ -83,7 +83,7 @@ export async function rejoin(dirs: readonly string[], flags: RejoinFlags): Promi
   records.push(...(flags.empty ?? []).map((name) => emptyRecordOf(name, living, flags)))
   const obstacle = obstacleTo(records, living)
   if (obstacle !== undefined) throw exit(exitCodes.failed, obstacle)
-  const { shards, faults } = settleInto(records, living)
+  const { shards, faults } = settleInto(records, living, flags.empty)
   if (faults.length > 0 && !flags.acceptLoss) throw exit(exitCodes.failed, [...faults, lossAdvice].join('\n'))
   for (const fault of faults) say(`Warning: ${fault}`)
   for (const dir of newDirs) await (await open(dir).catch((error) => Promise.reject(databaseExit(error)))).close()

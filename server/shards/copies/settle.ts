@@ -111,8 +111,8 @@ export function obstacleTo(records: readonly ShardRecord[], { map, shards }: Liv
   )
 }
 
-/** Replaces lost shards of a living cluster. REQUIRES: there is no `obstacleTo` that. */
-export function settleInto(records: readonly ShardRecord[], living: Living): Settlement {
+/** Replaces lost shards of a living cluster; those named in `empty` have no copy. REQUIRES: there is no `obstacleTo` that. */
+export function settleInto(records: readonly ShardRecord[], living: Living, empty: readonly string[] = []): Settlement {
   const ids = records.map(({ shardId }) => shardId)
   // A running shard keeps what it serves, whatever a copy says: a survivor's log may end with uncommitted entries.
   const served = unionOf(
@@ -132,7 +132,8 @@ export function settleInto(records: readonly ShardRecord[], living: Living): Set
     const { shardId } = record
     const [slots, had] = [slotsOfShard(map, shardId), slotsIn(record.owned)]
     const lost = slotsText(without(slots, had))
-    if (lost !== '')
+    if (empty.includes(nameOf(record))) faults.push(`The keys of "${nameOf(record)}" are lost. It starts empty.`)
+    else if (lost !== '')
       faults.push(`The slots ${lost} have no owner: the copy of "${nameOf(record)}" is from before it got them.`)
     return { record: recordOf(shardId, map), kept: intersectionOf(slots, had) }
   })

@@ -45,7 +45,10 @@ describe.runIf(skipUnless(...needsEtcd))('an empty group at the address of a sha
     expect((await rejoin('b')).stderr).toContain('--accept-loss')
     expect((await rejoin('x')).stderr).toContain('The cluster has a, b.')
     expect((await rejoin('a', '--accept-loss')).stderr).toContain('is running')
-    expect((await rejoin('b', '--accept-loss')).stdout).toContain('has the slots 8192-16383')
+    expect(await rejoin('b', '--accept-loss')).toMatchObject({
+      stdout: expect.stringContaining('has the slots 8192-16383'),
+      stderr: 'Warning: The keys of "b" are lost. It starts empty.\n'
+    })
     await b.start()
     expect([await ask(b, 'SET x 1'), await ask(b, 'GET b')]).toEqual(['+OK', expect.stringMatching(/^-MOVED 3300 /)])
     await changeAt(a, 'remove', 'b')
