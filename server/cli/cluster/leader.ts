@@ -1,10 +1,10 @@
 // Leader: sends the requests of one command to the leader of a cluster, whichever member the flags name.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Endpoint } from '../../net/addresses.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import { type ClientFlags, targetOf, withTarget } from '../support/address.ts'
 import { exit, exitCodes } from '../support/exit.ts'
+import { targetOfMember } from '../support/shards.ts'
 import type { Target, Wire } from '../support/wire.ts'
 import { askState, type ClusterState } from './state.ts'
 
@@ -35,7 +35,7 @@ export class Leader {
       if (await this.#leadsAt(this.#target)) return this.#last
       const online = this.#last.members.filter((member) => member.online)
       for (const member of [...online.filter(({ role }) => role === 'leader'), ...online]) {
-        if (await this.#leadsAt(member)) return this.#last
+        if (await this.#leadsAt(targetOfMember(member, this.#target))) return this.#last
       }
     }
     const leader = this.#last.members.find(({ role }) => role === 'leader')
@@ -66,8 +66,7 @@ export class Leader {
     while (!isDone(await this.state())) await sleep(pollMs)
   }
 
-  async #leadsAt({ host, port, socket }: Endpoint): Promise<boolean> {
-    const target = { ...this.#target, host, port, socket }
+  async #leadsAt(target: Target): Promise<boolean> {
     const state = await withTarget(target, askState).catch(() => undefined)
     if (state?.clusterId !== this.#last.clusterId) return false
     this.#last = state

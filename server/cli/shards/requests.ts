@@ -17,6 +17,7 @@ import { withTarget } from '../support/address.ts'
 import { capital, exit, exitCodes, isExit } from '../support/exit.ts'
 import { say } from '../support/output.ts'
 import { textIn } from '../support/replies.ts'
+import { targetOfMember } from '../support/shards.ts'
 import { isReplyError, type Target, type Wire } from '../support/wire.ts'
 
 export const pollMs = 200
@@ -110,7 +111,7 @@ export class ShardedCluster {
 
   async #ask<Result>(word: string, argument?: object): Promise<Result | undefined> {
     const members = this.map.shards.flatMap((shard) => shard.members)
-    const others = members.map(({ host, port }) => ({ ...this.target, host, port, socket: undefined }))
+    const others = members.map((member) => targetOfMember(member, this.target))
     let failure: unknown
     for (const target of [this.target, ...others]) {
       try {

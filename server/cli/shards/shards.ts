@@ -2,12 +2,14 @@
 
 import { Command, InvalidArgumentError } from 'commander'
 import { parseEndpoint, rate } from '../../config/readers.ts'
+import { hasTls } from '../../topology/shards/map.ts'
 import { isActive, type PlannedMove, titleOf } from '../../topology/shards/operation.ts'
 import { type Entered, refusal, type ShardChange } from '../../topology/shards/status.ts'
 import { addClientFlags, type ClientFlags, parseEndpointFlag, targetOf } from '../support/address.ts'
-import { exit, exitCodes, isExit } from '../support/exit.ts'
+import { type Address, exit, exitCodes, isExit } from '../support/exit.ts'
 import { examples, print, printJson, say } from '../support/output.ts'
 import { copyUsersAndFunctions } from '../support/shard-settings.ts'
+import { targetOfMember } from '../support/shards.ts'
 import { checkSubcommand } from './check.ts'
 import { detachSubcommand, rejoinSubcommand } from './copies.ts'
 import { follow } from './follow.ts'
@@ -101,7 +103,8 @@ async function add(address: string, flags: ChangeFlags): Promise<Entered> {
   const cluster = await clusterOf(flags)
   // This changes nothing. It needs the rights of an administrator, etcd and a controller.
   await cluster.change({ kind: 'cancel', isDryRun: true })
-  const group = await groupAt({ ...cluster.target, socket: undefined, ...parseEndpoint(address) })
+  const member = { ...(parseEndpoint(address) as Address), tls: cluster.map.shards.some(hasTls) }
+  const group = await groupAt(targetOfMember(member, cluster.target))
   const entrance = { name: flags.name, map: cluster.map }
   const planned = await enter(group, { ...entrance, isDryRun: true }, waitMs).catch((error: unknown) => {
     throw isExit(error) ? exit(error.exitCode, `${address} cannot be added. ${error.message}`) : error

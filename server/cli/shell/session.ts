@@ -8,11 +8,12 @@ import { endpointText } from '../../net/addresses.ts'
 import { acceptsCount } from '../../protocol/description.ts'
 import { ReplyError, type ReplyValue } from '../../protocol/resp-replies.ts'
 import { replyJson, replyLines, terminalLines } from '../../protocol/shell-replies.ts'
+import { hasTls } from '../../topology/shards/map.ts'
 import { codeOf, connectionExit, messageOf } from '../support/exit.ts'
 import { print, printJson, say } from '../support/output.ts'
 import { callPage, prefixEnd, printable } from '../support/range.ts'
 import { ShardRouter } from '../support/shard-routing.ts'
-import { mapAt } from '../support/shards.ts'
+import { mapAt, targetOfMember } from '../support/shards.ts'
 import { isReplyError, type Target, type Wire } from '../support/wire.ts'
 import { ConnectionState, nameOf } from './connection-state.ts'
 import { requestOf } from './line-words.ts'
@@ -101,9 +102,12 @@ export class Shell {
     const named = targetOf(moved.split(' ').at(-1) ?? '', this.#target.tls)
     const { isBound, isInTransaction } = this.#state
     if (named === undefined || isBound) return false
+    const former = await this.connect()
     // In a transaction, the request for the map would only be queued.
-    if (!isInTransaction && (await mapAt(await this.connect())) === undefined) return false
-    const target = { ...this.#target, ...named, socket: undefined }
+    if (isInTransaction) await former.call('DISCARD')
+    const map = (await mapAt(former))?.map
+    if (!isInTransaction && map === undefined) return false
+    const target = targetOfMember({ ...named, tls: map?.shards.some(hasTls) !== false }, this.#target)
     const wire = await this.#state.connect(target).catch((error) => Promise.reject(connectionExit(error, target)))
     await this.close()
     this.#wire = wire

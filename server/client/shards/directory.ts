@@ -2,7 +2,7 @@
 // redirect, after a failed connection, and at intervals, so that an idle client outlasts the shards that it knew.
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import { encodeRequest } from '../../protocol/resp-requests.ts'
-import { mergeMaps, rangeOf, type Shard, type ShardMap, shardOf } from '../../topology/shards/map.ts'
+import { hasTls, mergeMaps, rangeOf, type Shard, type ShardMap, shardOf } from '../../topology/shards/map.ts'
 import { parseMap } from '../../topology/shards/map-parser.ts'
 import { slotCount } from '../../topology/slots.ts'
 import type { CallOptions } from '../call.ts'
@@ -27,8 +27,6 @@ const unshardedMap: ShardMap = {
 }
 
 const addressOf = ({ host, port, socket }: Target): string => socket ?? `${host}:${port}`
-
-const hasTls = ({ members }: Shard): boolean => members.some(({ tls }) => tls)
 
 const mapIn = (reply: ReplyValue): ShardMap => (reply === null ? unshardedMap : parseMap(JSON.parse(String(reply)).map))
 

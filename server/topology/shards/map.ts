@@ -94,3 +94,5 @@ export function mergeMaps(a: ShardMap, b: ShardMap): ShardMap {
   const shards = [...newest.values()].sort((x, y) => (x.id < y.id ? -1 : 1))
   return { id: a.id, shards, removedIds, ranges: mergeRanges(a.ranges, b.ranges) }
 }
+
+export const hasTls = ({ members }: Shard): boolean => members.some(({ tls }) => tls)
