@@ -1,6 +1,6 @@
 // Pub/sub on a shard. A shard channel belongs to the owner of its slot, also during a fence. A removed shard exchanges no
 // messages with the others, so it redirects the requests for all channels.
-import type { Arguments } from '../../protocol/description.ts'
+import { type Arguments, argument } from '../../protocol/description.ts'
 import type { Reply } from '../../protocol/reply.ts'
 import { subscriptionReply } from '../../services/pubsub/broker.ts'
 import type { Ownership } from '../../topology/shards/ownership.ts'
@@ -8,14 +8,21 @@ import { commonSlotOf, slotOf } from '../../topology/slots.ts'
 import type { Caller } from '../base/caller.ts'
 import { crossSlot, redirectTo } from '../base/slots.ts'
 
-/** Takes a request that publishes or subscribes. */
+/** Takes a request that publishes or subscribes. SUBSCRIBE and PSUBSCRIBE are left to `dismissSubscriber`. */
 export function channelRefusal(name: string, args: Arguments, caller: Caller): Reply | undefined {
   const ownership = caller.server.store.shard?.ownership
   if (ownership === undefined) return undefined
-  if (name !== 'SPUBLISH' && name !== 'SSUBSCRIBE' && !ownership.isRemoved) return undefined
+  if (name !== 'SPUBLISH' && name !== 'SSUBSCRIBE' && !(name === 'PUBLISH' && ownership.isRemoved)) return undefined
   const slot = commonSlotOf(name === 'SSUBSCRIBE' ? args : args.slice(0, 1))
   if (slot === undefined) return crossSlot
   return ownership.owns(slot) ? undefined : redirectTo(slot, caller)
+}
+
+/** ioredis ignores this redirect when it subscribes again. It chooses another node only after the connection has ended. */
+export function dismissSubscriber(names: Arguments, caller: Caller): Reply | undefined {
+  if (caller.server.store.shard?.ownership?.isRemoved !== true) return undefined
+  caller.link.close()
+  return redirectTo(slotOf(argument(names, 0)), caller)
 }
 
 /** As in Redis, the client gets `sunsubscribe`, and subscribes again at the new owner. */

@@ -18,7 +18,7 @@ import { alsoInScripts, outsideTransactions } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { notLocal } from '../base/slots.ts'
 import { canSubscribe } from './rights.ts'
-import { channelRefusal } from './slots.ts'
+import { channelRefusal, dismissSubscriber } from './slots.ts'
 
 const many = (replies: readonly Reply[]): Reply => ({ kind: 'many', replies })
 
@@ -37,6 +37,7 @@ function subscription(name: string, kind: SubscriptionKind, summary: string): Co
     serve: (caller, names) =>
       outsideTransactions(caller) ??
       channelRefusal(name, names, caller) ??
+      dismissSubscriber(names, caller) ??
       subscribeAll(caller, name.toLowerCase(), kind, names)
   }
 }
