@@ -15,9 +15,9 @@ import { addClientFlags, type ClientFlags, targetOf, withTarget } from '../suppo
 import { exit, exitCodes, messageOf } from '../support/exit.ts'
 import { alignedRows, examples, print, printJson, say } from '../support/output.ts'
 import { Progress } from '../support/progress.ts'
-import { textIn } from '../support/replies.ts'
 import { targetOfMember } from '../support/shards.ts'
 import { isReplyError, type Target, type Wire } from '../support/wire.ts'
+import { request } from './requests.ts'
 
 interface Watched {
   readonly name: string
@@ -83,7 +83,7 @@ function parseDuration(text: string): string {
 }
 
 const renew = async (wire: Wire): Promise<CrossSlotReport> =>
-  JSON.parse(textIn(await wire.call('VARVE.SHARDS', 'CHECK', renewedSeconds)) ?? '') as CrossSlotReport
+  (await request(wire, 'CHECK', renewedSeconds)) as CrossSlotReport
 
 function membersAt(target: Target): Promise<Watched[]> {
   return withTarget(target, async (wire) => {

@@ -30,7 +30,11 @@ interface Membership {
   readonly map: ShardMap
 }
 
-async function request<Result>(wire: Wire, word: string, argument?: object): Promise<Result | undefined> {
+export async function request<Result>(
+  wire: Wire,
+  word: string,
+  argument?: object | number
+): Promise<Result | undefined> {
   try {
     const text = textIn(await wire.call('VARVE.SHARDS', word, ...(argument ? [JSON.stringify(argument)] : [])))
     return text === undefined ? undefined : JSON.parse(text)

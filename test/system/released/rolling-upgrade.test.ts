@@ -46,6 +46,7 @@ test.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED
     }
     try {
       await more()
+      expect((await varve(['shards', 'check', '--port', String(first.port)])).stderr).toContain('too old for shards')
       for (const [i, node] of cluster.nodes.entries()) {
         expect(await cluster.end(node, 'SIGTERM')).toBe(0)
         await cluster.restart(node)
