@@ -108,7 +108,9 @@ async function measure(clusters, entries) {
   }
   console.log('While idle:')
   printRows(idle)
-  console.log(`Microseconds of CPU time for a write, in the members of its shard together, with ${connections} connections:`)
+  console.log(
+    `Microseconds of CPU time for a write, in the members of its shard together, with ${connections} connections:`
+  )
   printRows(micros)
   return { limits, figures: { idle, micros } }
 }
