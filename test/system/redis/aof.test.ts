@@ -81,7 +81,7 @@ interface Stream {
   readonly groups?: { 'entries-read': number | null; consumers: { readonly pending: readonly unknown[] }[] }[]
 }
 
-/** Only an RDB base tells the version of the server. Leaves out the two things that the versions load differently. */
+/** Only an RDB base tells the version of the server. Leaves out the three things that the versions load differently. */
 function ofAnyVersion(content: Content): Content {
   for (const stream of Object.values(content.keys).map(({ value }) => value as Stream)) {
     for (const group of stream.groups ?? []) {
@@ -89,6 +89,9 @@ function ofAnyVersion(content: Content): Content {
       group['entries-read'] &&= Math.min(group['entries-read'], stream['entries-added'])
     }
   }
+  // Valkey keeps the score -0 if a long member follows in the same ZADD, and Redis 7.0 does not.
+  for (const { value } of Object.values(content.keys))
+    if (Array.isArray(value)) for (const pair of value) if (Object.is(pair?.[1], -0)) pair[1] = 0
   return content
 }
 
