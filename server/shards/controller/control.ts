@@ -1,5 +1,4 @@
-// Control: ShardControl on any member. It sends changes on to the controller. A group without shards contacts etcd only
-// when it is asked to become one.
+// Control: ShardControl on any member. It sends changes on to the controller.
 import type { Fields } from '../../topology/peer-calls.ts'
 import { type Shard, slotsIn, slotsOfShard } from '../../topology/shards/map.ts'
 import { isActive, type Operation } from '../../topology/shards/operation.ts'
