@@ -156,7 +156,7 @@ const removeSubcommand = (): Command =>
       const verb = flags.dryRun ? 'would be' : 'is'
       if (moves === undefined) {
         const text = `There is no shard ${name}. The cluster has ${others.join(', ') || 'none'}.`
-        // After a success, a script may delete the members of the shard whose name it has misspelt.
+        // A misspelt name must fail, because a script may delete the members after exit code 0.
         if (cluster && (await cluster.status('PROGRESS')).lastOperation?.shard?.name !== name)
           throw exit(exitCodes.failed, text)
         conclude(flags, fields, text)

@@ -59,7 +59,7 @@ class Wait implements LinkedWait {
   isOnLink = false
   /** It puts elements back in another shard, so no link may send it again. */
   isRelayed = false
-  /** The pop whose elements it puts back. The stored reply of that pop shows the leader that they are on their way. */
+  /** For a put-back, the number of its pop. The reply of that pop stays stored meanwhile, which delays the removal of a shard. */
   popNumber: number | undefined
   sentCount = 0
   /** Set when it is cancelled: the reply if it has taken nothing. */
