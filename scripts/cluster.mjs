@@ -129,7 +129,8 @@ function show(node, line) {
   // The hints that each node prints at its start do not fit a shard.
   if (!isSharded || !/^ {2}(data|http|open|try|or|stop) /.test(line)) console.log(`${node.name} | ${line}`)
   node.url ??= /(http:\S+\/)readyz/.exec(line)?.[1]
-  if (node.isReady || !line.includes('listening on')) return
+  // This is the last line of the banner.
+  if (node.isReady || !line.startsWith('  stop ')) return
   node.isReady = true
   if (!nodes.every(({ isReady }) => isReady)) return
   if (isSharded) announceShards()

@@ -14,9 +14,21 @@ import { askNode, needsEtcd } from './support/shards.ts'
 
 const script = join(root, 'scripts', 'cluster.mjs')
 
+/** Makes the first node of shard2 the last to start, and lets each line of its output arrive alone. */
+const slowNode = `if (/shard2.node1/.test(process.argv.at(-1))) {
+  const write = process.stdout.write.bind(process.stdout)
+  let written = Promise.resolve()
+  process.stdout.write = (text, done) => {
+    for (const line of String(text).split(/^/m))
+      written = written.then(() => new Promise((go) => setTimeout(go, line.includes('listening') ? 1000 : 20))).then(() => write(line))
+    written.then(done)
+    return true
+  }
+}`
+
 /** Resolves when the shards serve, with a function that signals all processes as the terminal does. */
-async function start(args: readonly string[]): Promise<(signal?: string) => Promise<unknown>> {
-  const child = spawn(process.execPath, [script, ...args], { detached: true })
+async function start(args: readonly string[], env = process.env): Promise<(signal?: string) => Promise<unknown>> {
+  const child = spawn(process.execPath, [script, ...args], { detached: true, env })
   const closed = once(child, 'close')
   onTestFinished(() => void child.kill())
   let said = ''
@@ -24,7 +36,7 @@ async function start(args: readonly string[]): Promise<(signal?: string) => Prom
   await expect
     .poll(() => said.includes('Ctrl-C stops everything') || child.exitCode !== null, { timeout: 120_000 })
     .toBe(true)
-  expect(said).toMatch(/shard2: 127.0.0.1:\d+, console http/)
+  expect(said.replace(/^.*"level":"(info|warn)".*\n/gm, '')).toMatch(/shard2: 127.0.0.1:\d+, console http/)
   return (signal = 'SIGINT') => {
     process.kill(-Number(child.pid), signal)
     return closed
@@ -50,7 +62,8 @@ describe.runIf(skipUnless(...needsEtcd))('with etcd', () => {
     for (const key of 'abc') await varve('set', key, key)
     expect(await interrupt()).toEqual([0, null])
     for (const port of ports) await expect.poll(() => askNode({ port }, 'PING')).toBeUndefined()
-    const interruptAgain = await start(args)
+    const NODE_OPTIONS = `--import=data:text/javascript,${encodeURIComponent(slowNode)}`
+    const interruptAgain = await start(args, { ...process.env, NODE_OPTIONS })
     for (const key of 'abc') expect(await varve('get', key)).toBe(`${key}\n`)
     expect(await interruptAgain('SIGHUP')).toEqual([0, null])
   })
