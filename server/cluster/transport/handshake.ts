@@ -73,7 +73,7 @@ const refusalCodes = [
   'recipient',
   /** The certificate does not belong to the member. */
   'certificate',
-  /** This node does not belong to a cluster yet. */
+  /** This node does not belong to a cluster yet, or has not read its roster. */
   'bootstrapping',
   /** This node does not accept this lane. */
   'lane'
@@ -114,6 +114,8 @@ function refusalOfMember(peer: Identity, own: Identity, members: readonly Member
       sentence: `${quoted(own)} belongs to cluster ${own.clusterId}, ${quoted(peer)} to ${theirs}.`
     }
   }
+  if (members.length === 0)
+    return { code: 'bootstrapping', sentence: `${quoted(own)} is still opening its data directory.` }
   const byName = members.find(({ name }) => name === peer.name)
   if (byName !== undefined && byName.id === peer.id) return undefined
   if (byName !== undefined) {

@@ -73,6 +73,13 @@ describe('the handshake', () => {
     expect(checkHello(hello({ lane: 'bootstrap' }), before, ownVersions, directory)).toMatchObject({ protocol: 1 })
   })
 
+  test('a member that has not read its roster yet says that it is starting', () => {
+    expect(checkHello(hello(), own, ownVersions, { members: [], expected: [] })).toEqual({
+      code: 'bootstrapping',
+      sentence: 'Node "a" is still opening its data directory.'
+    })
+  })
+
   test('hellos survive encoding and decoding, and damaged ones throw a TransportFault', () => {
     const { below } = drawsOf(randomOf(seedOf('hellos')))
     const { parts } = helloFrame(hello({ features: 5 }))
