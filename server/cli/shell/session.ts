@@ -150,28 +150,33 @@ export class Shell {
   }
 
   /** Prints the messages that follow a request. This uses up the connection, so the next line gets a new one. */
-  async #listen(words: readonly Buffer[]): Promise<Outcome> {
+  async #listen(words: readonly Buffer[], redirects = 0): Promise<Outcome> {
     const listening = new AbortController()
     const isEndless = streaming.test(nameOf(words))
     const countMax = isEndless ? Number.POSITIVE_INFINITY : Math.max(words.length - 1, 1)
     let count = 0
-    let outcome: Outcome = 'done'
+    let refusal: ReplyError | undefined
     const onMessage = (message: ReplyValue): void => {
-      if (message instanceof ReplyError) outcome = 'failed'
-      else if (count === 0 && isEndless && this.#notation === 'terminal')
-        say('Reading messages... (press Ctrl-C to quit)')
-      this.#show(words, message)
-      if (++count === countMax || outcome === 'failed') listening.abort()
+      if (message instanceof ReplyError) refusal = message
+      else {
+        if (count === 0 && isEndless && this.#notation === 'terminal') say('Reading messages... (press Ctrl-C to quit)')
+        this.#show(words, message)
+      }
+      if (++count === countMax || refusal !== undefined) listening.abort()
     }
     this.#listening = listening
     try {
       const wire = await this.connect()
       this.#wire = undefined
       await wire.listen(words, onMessage, listening.signal)
-      return outcome
     } finally {
       this.#listening = undefined
     }
+    if (refusal === undefined) return 'done'
+    if (refusal.code === 'MOVED' && redirects < redirectsMax && (await this.#follow(refusal.message)))
+      return this.#listen(words, redirects + 1)
+    this.#show(words, refusal)
+    return 'failed'
   }
 
   #lose(): void {

@@ -1,12 +1,14 @@
 // The commands for keys, users and functions against any member of a sharded cluster.
+import { spawn } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { createInterface } from 'node:readline'
 import { expect, test } from 'vitest'
 import { Wire } from '../../../server/cli/support/wire.ts'
 import { run as inProcess } from '../../server/cli/support/in-process.ts'
 import { ServedShards, until } from '../../server/shards/support/served-shards.ts'
 import { skipUnless } from '../../support/skip.ts'
-import { temporaryDirectory, varve } from '../../support/varve.ts'
+import { program, temporaryDirectory, tracked, varve } from '../../support/varve.ts'
 import { needsEtcd, ShardProcesses } from './support/shards.ts'
 
 const library = "#!lua name=lib\nredis.register_function('seven', function() return 7 end)\n"
@@ -32,6 +34,17 @@ test('keys, at a follower', async () => {
   expect((await run('bench -c 2 -n 8 -r 8 --json')).trim().split('\n')).toHaveLength(5)
   expect(await run('scan --reverse')).toBe('d\t4\nb\t2\na\t1\n')
   expect(JSON.parse(await run('status --json'))).toMatchObject({ shard: 'a', slots: 8_192 })
+})
+
+test('the shell subscribes to a shard channel at its owner', async () => {
+  const site = await ServedShards.start({ a: 1, b: 1 })
+  await site.move('a', 'b', [[0, 8191]])
+  using shell = tracked(spawn(process.execPath, [program, 'shell', '--json', '--port', String(site.member('a').port)]))
+  const lines = createInterface(shell.stdout)[Symbol.asyncIterator]()
+  shell.stdin.end('SSUBSCRIBE b\n')
+  expect((await lines.next()).value).toBe('["ssubscribe","b",1]')
+  await at(site.member('a'))('shell', 'SPUBLISH b hello\n')
+  expect((await lines.next()).value).toBe('["smessage","b","hello"]')
 })
 
 test('users and functions reach all shards, also after a partial failure', async () => {
