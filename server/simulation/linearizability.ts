@@ -135,42 +135,45 @@ class Search<State, Call, Reply> {
     this.#placed = new Int32Array((operations.length + 31) >>> 5)
   }
 
+  // Searches depth-first over the operations with a reply. A key can have more of them than the call stack has frames.
   run(): 'linearizable' | 'illegal' | 'undecided' {
-    const isFound = this.#search({ state: this.#model.initial, used: new Int32Array((this.#lost.length + 31) >>> 5) })
-    if (isFound) return 'linearizable'
-    return this.steps >= this.#stepsMax ? 'undecided' : 'illegal'
+    const start = { state: this.#model.initial, used: new Int32Array((this.#lost.length + 31) >>> 5) }
+    const stack = [this.#successorsOf(start)]
+    while (this.#head.next !== undefined) {
+      const next = stack.at(-1)?.next()
+      if (next === undefined) return this.steps >= this.#stepsMax ? 'undecided' : 'illegal'
+      if (next.done) stack.pop()
+      else stack.push(this.#successorsOf(next.value))
+    }
+    return 'linearizable'
   }
 
-  // Searches depth-first over the operations with a reply, and between two of them breadth-first over those without.
-  // The recursion is as deep as a key has operations; some thousands are fine.
-  #search(start: SearchState<State>): boolean {
-    if (this.#head.next === undefined) return true
+  // Between two operations with a reply, the search is breadth-first over those without.
+  *#successorsOf(start: SearchState<State>): Generator<SearchState<State>> {
     let frontier = [start]
     while (frontier.length > 0) {
       const next: SearchState<State>[] = []
       for (const searchState of frontier) {
-        if (this.#placeNext(searchState)) return true
+        yield* this.#placeNext(searchState)
         this.#useLost(searchState, next)
-        if (this.steps >= this.#stepsMax) return false
+        if (this.steps >= this.#stepsMax) return
       }
       frontier = next
     }
-    return false
   }
 
-  // Places one more operation with a reply, then all others. Only calls before the next return are candidates: later
-  // calls come after that return.
-  #placeNext({ state, used }: SearchState<State>): boolean {
+  // Yields each way to place one more operation with a reply, and undoes it when it is resumed. Only calls before the
+  // next return are candidates: later calls come after that return.
+  *#placeNext({ state, used }: SearchState<State>): Generator<SearchState<State>> {
     for (let event = this.#head.next; event?.end !== undefined; event = event.next) {
       this.steps++
       const after = this.#step(state, event.operation)
       if (after === undefined) continue
       this.#place(event, event.end)
       const searchState = { state: after, used }
-      if (!this.#isTried(searchState) && this.#search(searchState)) return true
+      if (!this.#isTried(searchState)) yield searchState
       this.#unplace(event, event.end)
     }
-    return false
   }
 
   // Adds to `found` the states that are reached by using one more operation without a reply.

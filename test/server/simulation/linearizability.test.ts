@@ -112,6 +112,12 @@ describe('compare and swap', () => {
   })
 })
 
+test('a key may have more operations than the call stack has frames', () => {
+  const puts = Array.from({ length: 15_000 }, (_, i) => operation(put(i), 2 * i, 2 * i + 1))
+  expect(verdictOf(registerModel, [...puts, operation(get, 30_000, 30_001, 14_999)])).toBe('linearizable')
+  expect(verdictOf(registerModel, [...puts, operation(get, 30_000, 30_001, 14_998)])).toBe('illegal')
+})
+
 test('a search that takes too long is undecided, not legal', () => {
   const history = [operation(put(1), 0, 9), operation(put(2), 0, 9), operation(get, 10, 11, 3)]
   expect(checkHistory(registerModel, history, 3).verdict).toBe('undecided')
