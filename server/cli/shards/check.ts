@@ -106,12 +106,13 @@ async function watch(members: readonly Watched[], ms: number): Promise<number> {
   const [progress, ending] = [new Progress('check'), new AbortController()]
   const end = (): void => ending.abort()
   const follow = async (member: Watched): Promise<void> => {
-    await poll(member)
     while (!ending.signal.aborted) {
+      await poll(member)
       await sleep(pollMs, undefined, { signal: ending.signal }).catch(() => undefined)
       progress.update({ done: Math.min(progress.elapsedMs, ms), total: ms })
-      await poll(member)
     }
+    // Only a poll that begins after the end has all requests.
+    await poll(member)
   }
   const timer = setTimeout(end, ms)
   process.once('SIGINT', end)

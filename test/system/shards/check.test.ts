@@ -1,5 +1,6 @@
 // Tests the counting of requests that shards would refuse, and `varve shards check`.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { Wire } from '../../../server/cli/support/wire.ts'
 import { Client } from '../../../server/client/index.ts'
 import type { Server } from '../../../server/server.ts'
 import type { CrossSlotReport } from '../../../server/topology/shards/cross-slots.ts'
@@ -55,6 +56,25 @@ test('a server counts each such request once, for the time that was asked for', 
     code: 0,
     stdout: expect.stringMatching(/^No request/)
   })
+})
+
+test('a request counts if the command ends while older counts are on their way', async () => {
+  const server = await served({ store: await databaseStore() })
+  const client = await connectTo(server.address)
+  const { call } = Wire.prototype
+  const found = await check([server], async () => {
+    using calls = vi.spyOn(Wire.prototype, 'call')
+    const deliver = await new Promise<() => void>((onHeld) =>
+      calls.mockImplementation(async function (this: Wire, ...words) {
+        const reply = await call.apply(this, words)
+        if (words[1] === 'CHECK') await new Promise<void>(onHeld)
+        return reply
+      })
+    )
+    await client('MGET a b')
+    setImmediate(deliver)
+  })
+  expect(found).toMatchObject({ code: 1, stdout: expect.stringContaining('a and b') })
 })
 
 test('it reports each other cause, but no call that varve/client adapts', async () => {
