@@ -36,7 +36,7 @@ const pollMs = 100
 /** Each inquiry costs a handshake, in addition to those of the bootstrap. */
 const watchMs = 1_000
 /** The members of a cluster inquire twice a second at the address of a member that they miss. */
-const aloneMs = 1_200
+export const aloneMs = 1_200
 /** As many as a cluster has members. */
 const inquirersMax = 64
 const alone = 'This node knows no other member. Name one in peers, or restore a backup if it was the only member.'

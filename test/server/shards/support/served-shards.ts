@@ -4,10 +4,12 @@ import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { aloneMs } from '../../../../server/cluster/member/membership/entering.ts'
 import { keysAsNames } from '../../../../server/embed/listen.ts'
 import { type Config, effectiveOf } from '../../../../server/embed/options.ts'
 import { runServer, type Serving } from '../../../../server/embed/run.ts'
 import { logToLogger } from '../../../../server/logging/log.ts'
+import { systemClock } from '../../../../server/net/clock.ts'
 import { type ShardMap, slotsOfShard } from '../../../../server/topology/shards/map.ts'
 import { type Slots, without } from '../../../../server/topology/shards/slot-set.ts'
 import type { ShardsView } from '../../../../server/topology/shards/view.ts'
@@ -19,6 +21,13 @@ import { directory } from '../../embed/support.ts'
 export async function until(condition: () => unknown): Promise<void> {
   for (const endMs = Date.now() + 60_000; !(await condition()); await sleep(2))
     if (Date.now() > endMs) throw new Error(`This has not become true: ${condition}`)
+}
+
+/** A new node without peers first listens for a cluster that misses it. */
+async function withoutWaitingAlone(work: () => Promise<unknown>): Promise<void> {
+  const { after } = systemClock
+  systemClock.after = (ms, call) => after(ms === aloneMs ? 0 : ms, call)
+  await work().finally(() => (systemClock.after = after))
 }
 
 export class ServedMember {
@@ -92,13 +101,15 @@ export class ServedMember {
     })
   }
 
-  /** Skips the handover and the drain, which can take seconds. */
+  /** Skips what can take seconds: the handover, the drain, and the wait for writes that have lost their majority. */
   async stop(): Promise<void> {
     const serving = this.#serving
     this.#serving = undefined
     if (serving !== undefined) {
       Object.assign(serving.served.store.cluster ?? {}, { transferLeadership: async () => '' })
-      await serving.server.stop(0)
+      const stopped = serving.server.stop(0)
+      serving.served.node?.store.halt()
+      await stopped
     }
     await this.#stop()
   }
@@ -121,7 +132,7 @@ export class ServedShards {
     const site = new ServedShards(configOf)
     for (const [name, size] of Object.entries(sizes))
       for (let id = 1; id <= size; id++) site.members.push(new ServedMember(name, id, await steadyPorts(2)))
-    await Promise.all(site.members.map((member) => site.#start(member)))
+    await withoutWaitingAlone(() => Promise.all(site.members.map((member) => site.#start(member))))
     await until(() => Object.keys(sizes).every((name) => site.group(name).some(({ view }) => leads(view))))
     return site
   }
