@@ -50,6 +50,7 @@ test('the shell subscribes to a shard channel at its owner', async () => {
 test('users and functions reach all shards, also after a partial failure', async () => {
   const site = await ServedShards.start({ a: 2, b: 1 })
   expect(await at(site.member('a', 2))('user add root --role admin', 'secret\n')).toMatch(/^a: done\nb: done\n/)
+  await site.caughtUp('a')
   const run = at(site.member('a', 2), '--user', 'root')
   await site.member('b').stop()
   expect(await run('user add ann', 'hers\n', 3)).toMatch(/^a: done\nb: .*Nothing listens/)

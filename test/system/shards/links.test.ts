@@ -22,7 +22,7 @@ test('calls and maps follow the leader, and a restart needs no other shard', asy
     expect((await call(from, first, 'who')).fields).toEqual({ id: 1, from: from.shardId })
   await expect(call(a, first, 'what')).rejects.toThrow('does not accept the request what')
 
-  await first.view.transferLeadership()
+  await site.handOver('b')
   expect((await call(a, first, 'who')).fields).toMatchObject({ id: 2 })
   const [shardId, leaderId] = [second.shardId, second.view.ownId]
   await until(() => site.members.every(({ map }) => shardOf(map, shardId)?.leaderId === leaderId))
@@ -95,12 +95,12 @@ test('with TLS, a leader that was added meanwhile gets through, and the certific
   const ofMembers = ['1', '2'].map((member) => tlsOf({ member, hosts: [`member-${member}.invalid`] }))
   const site = await ServedShards.start({ a: 1, b: 1 }, ({ id, group }) => ({
     tls: { ...ofMembers[id - 1] },
-    cluster: { election_timeout_ms: group === 'b' ? 2_500 : 500 }
+    cluster: { election_timeout_ms: group === 'b' ? 5_000 : 500 }
   }))
-  const [a, first] = [site.member('a'), site.member('b')]
+  const a = site.member('a')
   await a.stop()
   const added = await site.addMember('b')
-  await until(() => first.view.transferLeadership().catch(() => false))
+  await site.handOver('b')
   await a.start()
   await until(() => shardOf(a.map, added.shardId)?.leaderId === added.view.ownId)
   await until(() => call(added, a).catch(() => false))
@@ -130,7 +130,7 @@ test.each([0, 1])('a subscriber is disconnected if a message is lost after %i ot
 test('a call does not wait for a silent leader once another one is known', async () => {
   const site = await ServedShards.start({ a: 1, b: 2 })
   const [a, b] = [site.member('a'), site.member('b')]
-  b.shards.calls.handle('hang', () => b.view.transferLeadership().then(() => new Promise(() => {})))
+  b.shards.calls.handle('hang', () => site.handOver('b').then(() => new Promise(() => {})))
   // The bytes raise the time limit of the call to 21 s.
   await expect(call(a, b, 'hang', Buffer.alloc(16e6))).rejects.toThrow('It has lost the lead')
 })

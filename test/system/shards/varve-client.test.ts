@@ -316,7 +316,7 @@ test('with TLS, certificates for each shard, logins and cluster ports', async ()
   const feed = client.changes({ prefix: '{b}n' })
   const popped = client.list('{b}list').shift({ waitMs: 60_000 })
   let count = 0
-  const events = site.move('a', 'b', low).then(() => site.leader('b').view.transferLeadership())
+  const events = site.move('a', 'b', low).then(() => site.handOver('b'))
   await during(events, async () => expect(await client.increment('{b}n')).toBe(++count))
   await client.list('{b}list').push('job')
   expect([await popped, (await next(feed, count)).at(-1)]).toEqual(['job', String(count)])

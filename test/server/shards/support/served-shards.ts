@@ -10,10 +10,11 @@ import { type Config, effectiveOf } from '../../../../server/embed/options.ts'
 import { runServer, type Serving } from '../../../../server/embed/run.ts'
 import { logToLogger } from '../../../../server/logging/log.ts'
 import { systemClock } from '../../../../server/net/clock.ts'
-import { type ShardMap, slotsOfShard } from '../../../../server/topology/shards/map.ts'
+import { mergeMaps, type ShardMap, slotsOfShard } from '../../../../server/topology/shards/map.ts'
+import { parseMap } from '../../../../server/topology/shards/map-parser.ts'
 import { type Slots, without } from '../../../../server/topology/shards/slot-set.ts'
 import type { ShardsView } from '../../../../server/topology/shards/view.ts'
-import { type ClusterView, leads } from '../../../../server/topology/view.ts'
+import { type ClusterView, leaderOf, leads } from '../../../../server/topology/view.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 import { steadyPorts } from '../../../system/cluster/support/ports.ts'
 import { directory } from '../../embed/support.ts'
@@ -79,6 +80,12 @@ export class ServedMember {
     return this.shards.map as ShardMap
   }
 
+  /** The map with which it would start again. */
+  get savedMap(): ShardMap | undefined {
+    const record = this.store.shard?.record
+    return record && parseMap(mergeMaps(record.map, { ...record.map, ranges: record.owned }))
+  }
+
   async start(): Promise<void> {
     const stopping = new AbortController()
     const stopped = once(stopping.signal, 'abort')
@@ -134,6 +141,7 @@ export class ServedShards {
       for (let id = 1; id <= size; id++) site.members.push(new ServedMember(name, id, await steadyPorts(2)))
     await withoutWaitingAlone(() => Promise.all(site.members.map((member) => site.#start(member))))
     await until(() => Object.keys(sizes).every((name) => site.group(name).some(({ view }) => leads(view))))
+    await until(() => site.members.every(({ view }) => view.peers.every(({ isConnected }) => isConnected)))
     return site
   }
 
@@ -179,6 +187,7 @@ export class ServedShards {
     this.members.push(member)
     await this.#start(member, token)
     await until(() => view.members.every(({ role }) => role !== 'learner'))
+    await this.caughtUp(name)
     return member
   }
 
@@ -192,12 +201,27 @@ export class ServedShards {
     await this.agreed()
   }
 
-  /** Resolves when the running members of all shards have the same map. */
+  /** Resolves when the running members of all shards have the same map, and have saved it. */
   agreed(): Promise<void> {
     const isShard = (name: string): boolean =>
       this.group(name).some(({ shards, shardId }) => shards.map?.removedIds.includes(shardId) === false)
-    const maps = () => this.running.filter(({ group }) => isShard(group)).map(({ map }) => JSON.stringify(map))
-    return until(() => new Set(maps()).size === 1)
+    const maps = () => this.running.filter(({ group }) => isShard(group)).flatMap((one) => [one.map, one.savedMap])
+    return until(() => new Set(maps().map((map) => JSON.stringify(map))).size === 1)
+  }
+
+  /** Resolves when the members of a group have applied all that is committed. */
+  caughtUp(name: string): Promise<void> {
+    const { commitIndex } = this.leader(name).view
+    return until(() => this.group(name).every(({ view }) => view.appliedIndex >= commitIndex))
+  }
+
+  /** Resolves when another member leads. A leader gives up a transfer if the disk of its successor pauses for 1.5 s. */
+  async handOver(name: string): Promise<void> {
+    const { view } = this.leader(name)
+    await until(async () => {
+      if (leads(view)) await view.transferLeadership().catch(() => undefined)
+      return (leaderOf(view)?.id ?? view.ownId) !== view.ownId
+    })
   }
 
   #start(member: ServedMember, token?: string): Promise<void> {
