@@ -17,6 +17,7 @@ import { withTarget } from '../support/address.ts'
 import { capital, exit, exitCodes, isExit } from '../support/exit.ts'
 import { say } from '../support/output.ts'
 import { textIn } from '../support/replies.ts'
+import { copyUsersAndFunctions } from '../support/shard-settings.ts'
 import { targetOfMember } from '../support/shards.ts'
 import { isReplyError, type Target, type Wire } from '../support/wire.ts'
 
@@ -39,13 +40,18 @@ export async function request<Result>(
     const text = textIn(await wire.call('VARVE.SHARDS', word, ...(argument ? [JSON.stringify(argument)] : [])))
     return text === undefined ? undefined : JSON.parse(text)
   } catch (error) {
-    if (!isReplyError(error)) throw error
-    const message = capital(error.message)
-    if (temporaryErrors.includes(error.word)) throw refusal(message, true)
-    if (message.startsWith('Unknown command'))
-      throw exit(exitCodes.failed, 'The server is too old for shards. Upgrade it.')
-    throw error.word === 'ERR' ? exit(exitCodes.failed, message) : error
+    return rethrow(error)
   }
+}
+
+/** Turns a temporary error reply into a refusal, which `persist` repeats. */
+function rethrow(error: unknown): never {
+  if (!isReplyError(error)) throw error
+  const message = capital(error.message)
+  if (temporaryErrors.includes(error.word)) throw refusal(message, true)
+  if (message.startsWith('Unknown command'))
+    throw exit(exitCodes.failed, 'The server is too old for shards. Upgrade it.')
+  throw error.word === 'ERR' ? exit(exitCodes.failed, message) : error
 }
 
 const isLost = (error: unknown): error is Error => isExit(error) && error.exitCode === exitCodes.connection
@@ -76,6 +82,9 @@ export async function groupAt(target: Target): Promise<Leader> {
 
 export const enter = (group: Leader, entrance: Entrance, waitMs: number): Promise<Entered> =>
   persist(waitMs, () => group.use((wire) => request(wire, 'ENTER', entrance) as Promise<Entered>))
+
+export const copySettings = (source: Leader, group: Leader, waitMs: number): Promise<void> =>
+  persist(waitMs, () => source.use((from) => group.use((to) => copyUsersAndFunctions(from, to).catch(rethrow))))
 
 export class ShardedCluster {
   /** The member that has answered last. */

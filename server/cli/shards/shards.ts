@@ -8,13 +8,12 @@ import { type Entered, refusal, type ShardChange } from '../../topology/shards/s
 import { addClientFlags, type ClientFlags, parseEndpointFlag, targetOf } from '../support/address.ts'
 import { type Address, exit, exitCodes, isExit } from '../support/exit.ts'
 import { examples, print, printJson, say } from '../support/output.ts'
-import { copyUsersAndFunctions } from '../support/shard-settings.ts'
 import { targetOfMember } from '../support/shards.ts'
 import { checkSubcommand } from './check.ts'
 import { detachSubcommand, rejoinSubcommand } from './copies.ts'
 import { follow } from './follow.ts'
 import { moveText, rateText, shardLines, statusLines } from './report.ts'
-import { enter, groupAt, persist, ShardedCluster } from './requests.ts'
+import { copySettings, enter, groupAt, persist, ShardedCluster } from './requests.ts'
 
 interface ChangeFlags extends ClientFlags {
   readonly dryRun?: boolean
@@ -110,8 +109,7 @@ async function add(address: string, flags: ChangeFlags): Promise<Entered> {
     throw isExit(error) ? exit(error.exitCode, `${address} cannot be added. ${error.message}`) : error
   })
   if (flags.dryRun) return planned
-  if (planned.isNew)
-    await (await groupAt(cluster.target)).use((from) => group.use((to) => copyUsersAndFunctions(from, to)))
+  if (planned.isNew) await copySettings(await groupAt(cluster.target), group, waitMs)
   const { name } = await enter(group, { ...entrance, isDryRun: false }, waitMs)
   await persist(waitMs, async () => {
     const shard = (await cluster.status()).shards.find((each) => each.name === name)

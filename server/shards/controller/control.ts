@@ -86,7 +86,9 @@ export class Control implements ShardControl {
   }
 
   async status(hasSizes = true): Promise<ShardsStatus | undefined> {
-    const { shards, config } = this.#context
+    const { shards, store, config } = this.#context
+    // A follower may not have applied the record yet when `varve shards init` returns.
+    if (shards.ownId === undefined && config.etcd.endpoints.length > 0) await store.reads.barrier()?.catch(() => {})
     const { ownId } = shards
     if (ownId === undefined) return undefined
     const survey = await surveyShards(this.#context, hasSizes)

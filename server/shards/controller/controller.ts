@@ -11,7 +11,7 @@ import type { Mirror } from '../etcd/mirror.ts'
 import { Rounds } from '../etcd/rounds.ts'
 import { decideChange } from './changes.ts'
 import { type ControlContext, mapOf, serially } from './context.ts'
-import { controllerKey, folderOf, mapIn, operationIn, shardKey, type Wanted, wantedKey } from './layout.ts'
+import { controllerKey, folderOf, ifGone, mapIn, operationIn, shardKey, type Wanted, wantedKey } from './layout.ts'
 import { endOf, isAtSource, removedBy, startable, statusOfOperation } from './progress.ts'
 import { ask, newestOf, type Report, type Survey, surveyShards } from './survey.ts'
 
@@ -170,9 +170,13 @@ export class Controller {
 
   /** The last shard becomes a cluster without shards, and frees the prefix. Its office has ended by then. */
   async #dissolve(removal: Operation): Promise<Operation> {
+    const [{ shards, config, log }, { etcd, clusterId }] = [this.#context, this.office]
     await this.#store(this.#operation, true)
-    await this.#context.shards.leave()
-    await this.office.etcd.transact([], [{ deletePrefix: folderOf(this.office.clusterId) }])
+    await shards.leave()
+    await etcd.transact([], [{ deletePrefix: folderOf(clusterId) }]).catch(({ message }: Error) => {
+      const advice = ifGone(config.etcd.prefix, clusterId)
+      log.warn({ why: message, advice }, 'the keys of the former sharded cluster may remain in etcd')
+    })
     return { ...removal, state: 'done' }
   }
 

@@ -27,7 +27,8 @@ export async function enter(context: ControlContext, etcd: Etcd, entrance: Entra
     const entered = await become()
     const shard = shardOf(mapOf(context), shards.ownId)
     const key = shardKey(mapOf(context).id, shards.ownId ?? '')
-    await etcd.transact([{ key, revision: 0 }], [{ put: key, value: shard }])
+    // The group is a shard by now, and Presence repeats this write.
+    await etcd.transact([{ key, revision: 0 }], [{ put: key, value: shard }]).catch(() => {})
     return entered
   } finally {
     await etcd.revoke(lease)

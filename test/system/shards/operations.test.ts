@@ -1,9 +1,13 @@
 // Operations of whole servers: parallel moves, a controller that is cut off, and an etcd as it runs in production.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { systemClock } from '../../../server/net/clock.ts'
+import { etcdError } from '../../../server/shards/etcd/errors.ts'
+import { Etcd } from '../../../server/shards/etcd/etcd.ts'
 import { Gateway } from '../../../server/shards/etcd/gateway.ts'
 import { callNames } from '../../../server/shards/moves/messages.ts'
+import type { MemberShard } from '../../../server/store/shard-state.ts'
+import { StoreError } from '../../../server/store/store.ts'
 import { fieldsOf } from '../../../server/topology/peer-calls.ts'
 import { directory } from '../../server/embed/support.ts'
 import { ServedShards, until } from '../../server/shards/support/served-shards.ts'
@@ -13,17 +17,28 @@ import { isLong } from '../../support/campaign.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { needsEtcd } from './support/shards.ts'
-import { addAt, balance, changeAt, cheapHashes, etcdOfTest, login, requireLogins } from './support/with-etcd.ts'
+import {
+  addAt,
+  balance,
+  changeAt,
+  cheapHashes,
+  etcdOfTest,
+  login,
+  requireLogins,
+  shardsAt
+} from './support/with-etcd.ts'
 
 const slotCounts = async (site: ServedShards) =>
   (await site.member('b').shards.control.status())?.shards.map(({ slotCount }) => slotCount)
 
+async function started(sizes: Record<string, number>): Promise<ServedShards> {
+  const { endpoints } = await etcdOfTest()
+  return ServedShards.unsharded(sizes, () => ({ shards: { etcd_endpoints: endpoints } }))
+}
+
 describe.runIf(skipUnless(...needsEtcd))('operations', () => {
   test('two moves run at once, and another shard takes the office of a controller that is cut off', async () => {
-    const { endpoints } = await etcdOfTest()
-    const site = await ServedShards.unsharded({ a: 1, b: 1, c: 1, d: 1 }, () => ({
-      shards: { etcd_endpoints: endpoints }
-    }))
+    const site = await started({ a: 1, b: 1, c: 1, d: 1 })
     const [a, b] = [site.member('a'), site.member('b')]
     const asks = await Promise.all(site.members.map(({ port }) => connectTo({ port })))
     const keys = Array.from({ length: 100 }, (_, i) => `key${i}`)
@@ -54,6 +69,40 @@ describe.runIf(skipUnless(...needsEtcd))('operations', () => {
     await expect.poll(() => b.shards.control.change({ kind: 'migrate', transfers })).toBeDefined()
     await expect.poll(() => slotCounts(site)).toEqual([4096, 4095, 4097, 4096])
     await until(() => !a.shards.control.figures.isController)
+  })
+
+  test('add can follow init at a follower that is behind, and outlasts an election in the new group', async () => {
+    const site = await started({ a: 2, b: 1 })
+    const [follower, b] = [site.member('a', 2), site.member('b')]
+    // The follower sees the record only when it waits for the leader's log.
+    const [shard, { reads }] = [follower.store.shard as MemberShard, follower.store]
+    const update = vi.spyOn(shard, 'update').mockReturnValue()
+    await changeAt(follower, 'init')
+    vi.spyOn(reads, 'barrier').mockImplementationOnce(() => {
+      update.mockRestore()
+      shard.update()
+      return reads.barrier()
+    })
+    const replace = vi
+      .spyOn(b.serving.server.view.users, 'replace')
+      .mockRejectedValueOnce(new StoreError('OUTCOME_UNKNOWN', 'The leader was lost.'))
+      .mockRejectedValueOnce(new StoreError('NO_LEADER', 'There is no leader.'))
+    await addAt(follower, b)
+    expect(replace).toHaveResolvedTimes(1)
+  })
+
+  test('init and the removal of the last shard report their change, although etcd answers too late', async () => {
+    const a = (await started({ a: 1 })).member('a')
+    const { transact } = Etcd.prototype
+    const late = vi.spyOn(Etcd.prototype, 'transact').mockImplementation(async function (this: Etcd, ...args) {
+      const result = await transact.apply(this, args)
+      if (args[1].every((write) => 'put' in write && !write.put.includes('/shards/'))) return result
+      throw etcdError('member', 'etcd has not answered.')
+    })
+    onTestFinished(() => late.mockRestore())
+    expect((await shardsAt(a, 'init')).stdout).toContain('is the shard shard1, with all slots')
+    expect((await shardsAt(a, 'remove', 'shard1')).stdout).toContain('is a cluster without shards')
+    expect(a.logged.join()).toContain('etcdctl del')
   })
 
   if (isLong) {
