@@ -17,7 +17,9 @@ const tags = spreadTags(6)
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, i) => i)
 
 function connect({ port }: Node): Cluster {
-  const cluster = new Cluster([{ host: '127.0.0.1', port }], { redisOptions: { maxRetriesPerRequest: null } })
+  // BullMQ reports an error if its first CLUSTER SLOTS exceeds this limit, which is 1 s by default.
+  const options = { slotsRefreshTimeout: 120_000, redisOptions: { maxRetriesPerRequest: null } }
+  const cluster = new Cluster([{ host: '127.0.0.1', port }], options)
   onTestFinished(() => cluster.disconnect())
   return cluster
 }
@@ -54,7 +56,7 @@ function filledValues(redis: Cluster): Promise<unknown[]> {
 }
 
 /** Adds jobs until `end`, which checks that each has run once. */
-function startQueue(connection: Cluster, tag: string) {
+function startQueue(connection: Cluster, tag: string, pauseMs: number) {
   const options = { connection: connection as never }
   const [done, errors] = [[] as number[], [] as string[]]
   const queue = new Queue(tag, options).on('error', (error) => errors.push(String(error)))
@@ -62,7 +64,7 @@ function startQueue(connection: Cluster, tag: string) {
   worker.on('error', (error) => errors.push(String(error)))
   let [added, isEnding] = [0, false]
   const adding = (async () => {
-    for (; !isEnding; await sleep(20)) await queue.add('job', { n: added }, { delay: added++ % 5 === 0 ? 50 : 0 })
+    for (; !isEnding; await sleep(pauseMs)) await queue.add('job', { n: added }, { delay: added++ % 5 === 0 ? 50 : 0 })
   })().catch((error) => errors.push(String(error)))
   return async function end(): Promise<number> {
     isEnding = true
@@ -76,7 +78,10 @@ function startQueue(connection: Cluster, tag: string) {
 }
 
 test.runIf(skipUnless(...needsEtcd))('no write is lost or doubled while shards come and go', async () => {
-  const { size, strings } = campaign(name, { short: { size: 1, strings: 2_000 }, long: { size: 3, strings: 100_000 } })
+  const { size, strings, stepMs, jobMs } = campaign(name, {
+    short: { size: 1, strings: 2_000, stepMs: 25, jobMs: 100 },
+    long: { size: 3, strings: 100_000, stepMs: 0, jobMs: 20 }
+  })
   const groups = { a: size, b: 3, c: size }
   await using shards = await ShardProcesses.start({ groups, optionsOf: () => withoutElections })
   const redis = connect(await shards.group('a').leader())
@@ -88,9 +93,9 @@ test.runIf(skipUnless(...needsEtcd))('no write is lost or doubled while shards c
   onTestFinished(() => void Promise.all(counters.map((counter) => counter.end())))
   for (const [library, open] of libraries.filter(([library]) => !library.includes('Sentinel'))) {
     const step = await open([shards.node().port])
-    counters.push(...tags.map((tag) => new Counter(library, tag + library, step)))
+    counters.push(...tags.map((tag) => new Counter(library, tag + library, (key) => sleep(stepMs, key).then(step))))
   }
-  const queueEnds = tags.map((tag) => startQueue(redis, tag))
+  const queueEnds = tags.map((tag) => startQueue(redis, tag, jobMs))
   await progressOf(counters)
 
   await shards.join()

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { cpSync, rmSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { EtcdMember } from '../../../scripts/support/etcd.mjs'
 import { withTarget } from '../../../server/cli/support/address.ts'
@@ -10,6 +11,7 @@ import { itemsIn, pairsIn, textIn } from '../../../server/cli/support/replies.ts
 import { systemClock } from '../../../server/net/clock.ts'
 import { Etcd } from '../../../server/shards/etcd/etcd.ts'
 import type { ShardsStatus } from '../../../server/topology/shards/status.ts'
+import { run as inProcess } from '../../server/cli/support/in-process.ts'
 import { campaign } from '../../support/campaign.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { program, tracked, varve } from '../../support/varve.ts'
@@ -33,8 +35,8 @@ describe.runIf(skipUnless(...needsEtcd))('varve shards', () => {
     '--url',
     `redis://default@${addressOf(at)}`
   ]
-  const run = async (line: string, at = 'a'): Promise<string> => {
-    const { code, stdout, stderr } = await varve(argsOf(/status|--wait/.test(line) ? line : `${line} --wait 600`, at), {
+  const run = async (line: string, at = 'a', start: typeof varve = inProcess): Promise<string> => {
+    const { code, stdout, stderr } = await start(argsOf(/status|--wait/.test(line) ? line : `${line} --wait 600`, at), {
       env
     })
     if (code !== 0) throw new Error(`exit code ${code}: ${stderr}`)
@@ -46,8 +48,14 @@ describe.runIf(skipUnless(...needsEtcd))('varve shards', () => {
     itemsIn(await call(at, 'CLUSTER', 'GETSLOTMIGRATIONS')).map((each) => Object.fromEntries(pairsIn(each)))
   const addressOf = (name: string) => `127.0.0.1:${shards.node(name).port}`
   /** Repeats a request while it is refused with TRYAGAIN. */
-  const accepted = (at: string, ...words: string[]) =>
-    expect.poll(() => text(at, ...words).catch(String)).not.toContain('TRYAGAIN')
+  const answer = (at: string, ...words: string[]): Promise<string> =>
+    withTarget(targetOf(at), async (wire) => {
+      for (; ; await sleep(50)) {
+        const reply = await wire.call(...words).then(textIn, ({ word, message }) => `${word} ${message}`)
+        if (!reply?.startsWith('TRYAGAIN')) return String(reply)
+      }
+    })
+  const accepted = async (at: string, ...words: string[]) => expect(await answer(at, ...words)).toBe('OK')
 
   async function withEtcdStopped(work: () => unknown): Promise<void> {
     await member.stop()
@@ -80,7 +88,7 @@ describe.runIf(skipUnless(...needsEtcd))('varve shards', () => {
     await call('b', 'SET', 'x', '1')
     await expect(run(`add ${addressOf('b')}`)).rejects.toThrow(`${addressOf('b')} cannot be added. The group has keys`)
     await call('b', 'DEL', 'x')
-    await Promise.all(['b', 'c'].map((name) => run(`add ${addressOf(name)} --name ${name}`)))
+    await Promise.all(['b', 'c'].map((name) => run(`add ${addressOf(name)} --name ${name}`, 'a', varve)))
     expect(await json(`add ${addressOf('b')}`)).toMatchObject({ changed: false, name: 'b' })
     expect(await run('rebalance --dry-run')).toContain('a -> c: 5461 slots (10923-16383)')
     expect((await status()).operation).toBeUndefined()
@@ -129,7 +137,7 @@ describe.runIf(skipUnless(...needsEtcd))('varve shards', () => {
       '50 60 NODE x': 'Unknown node',
       '50 60': 'syntax error'
     }))
-      await expect(call('a', ...migrate(line))).rejects.toThrow(error)
+      expect(await answer('a', ...migrate(line))).toContain(error)
     await expect(call('c', 'CLUSTER', 'CANCELSLOTMIGRATIONS')).rejects.toThrow('No migrations ongoing')
     await accepted('b', ...migrate(`0 9 20 20 NODE ${a}`))
     await accepted('a', 'CLUSTER', 'CANCELSLOTMIGRATIONS')
@@ -189,6 +197,6 @@ describe.runIf(skipUnless(...needsEtcd))('varve shards', () => {
     expect(await counts(last)).toEqual([`${last} 16384`])
     expect(await run(`remove ${last}`, last)).toContain('a cluster without shards')
     expect(await call(last, 'EXISTS', ...Array.from({ length: 300 }, (_, i) => `key${i}`))).toBe(300)
-    expect((await etcd.list('')).count).toBe(0)
+    await expect.poll(async () => (await etcd.list('')).count).toBe(0)
   })
 })

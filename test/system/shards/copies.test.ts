@@ -140,9 +140,9 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
     await ok('restore', `${s3.url}/nightly`, at('nightly'), ...access)
     expect(await linesIn(at('nightly'))).toEqual(expected.split('\n').sort())
 
+    await Promise.all([...shards.groups.values()].map((group) => uploaded(group, /shards-/)))
     const time = String(Date.now())
     const map = await shards.map()
-    await Promise.all([...shards.groups.values()].map((group) => uploaded(group, /shards-/)))
     await ok('restore', `${s3.url}/orders`, at('set'), '--time', time, ...access)
     const started = await Promise.all([startFrom(at('set', 'a')), startFrom(at('set', 'b'))])
     await using a = started[0]

@@ -15,17 +15,24 @@ const faults = ['kill source', 'kill target', 'kill controller', 'isolate source
 /** Longer than a request waits at the fence. */
 const partitionMs = 2_500
 
-/** Calls `act` as soon as a member logs the step. */
-function atStep({ nodes }: ShardProcesses, step: string, act: () => Promise<void>): Promise<void> {
+/** Calls `act` as soon as a member logs the step. The returned function stops listening, and has the result if any. */
+function atStep<Result>({ nodes }: ShardProcesses, step: string, act: () => Result): () => Result | undefined {
   const outputs = nodes.flatMap(({ child }) => [child.stdout, child.stderr])
-  return new Promise((resolve) => {
-    const hear = (text: Buffer): void => {
-      if (!text.includes(`"step":"${step}"`)) return
-      for (const output of outputs) output?.off('data', hear)
-      resolve(act())
-    }
-    for (const output of outputs) output?.on('data', hear)
-  })
+  let result: Result | undefined
+  const hear = (text: Buffer): void => {
+    if (text.includes(`"step":"${step}"`)) result ??= act()
+  }
+  for (const output of outputs) output?.on('data', hear)
+  return () => {
+    for (const output of outputs) output?.off('data', hear)
+    return result
+  }
+}
+
+async function ownerAfterMove(shards: ShardProcesses): Promise<string | undefined> {
+  const status = await shards.status()
+  if (status?.lastOperation?.state !== 'done') return undefined
+  return status.shards.find(({ slots }) => slots[0]?.[0] === 0)?.name
 }
 
 async function migrate(shards: ShardProcesses, source: string, target: string): Promise<string | undefined> {
@@ -58,7 +65,8 @@ test.runIf(skipUnless(...needsEtcd))('moves lose and double nothing through kill
   await using load = await ShardLoad.start(shards)
   let [source = ''] = Object.keys(groups)
   let delayed = 0
-  for (const text of cases) {
+  const planned = [...cases]
+  for (const text of planned) {
     console.log(text)
     const [step = '', kind = '', victim = ''] = text.split(' ')
     const target = source === 'a' ? 'b' : 'a'
@@ -66,16 +74,16 @@ test.runIf(skipUnless(...needsEtcd))('moves lose and double nothing through kill
     while (controller === undefined) controller = (await shards.status())?.controller?.shard
     const shard = { source, target, controller }[victim] ?? ''
     const leader = await shards.group(shard).leader()
-    const fault = atStep(shards, step, async () => {
-      delayed += await inflict(shards, relays, kind, shard, leader)
-    })
-    // The fault may come before the reply.
-    await expect.poll(async () => (await migrate(shards, source, target)) ?? '+OK').toMatch(/^\+OK/)
-    await fault
-    await expect.poll(() => shards.status()).toMatchObject({ lastOperation: { state: 'done' } })
+    const fault = atStep(shards, step, () => inflict(shards, relays, kind, shard, leader))
+    // The fault may come before the reply of the source, or before that of the controller to the source.
     await expect
-      .poll(async () => (await shards.status())?.shards.find(({ slots }) => slots[0]?.[0] === 0)?.name)
-      .toBe(target)
+      .poll(async () => (await migrate(shards, source, target)) ?? '+OK')
+      .toMatch(/^\+OK|are being migrated|are not served by this node/)
+    await expect.poll(() => ownerAfterMove(shards), { interval: 200 }).toBe(target)
+    const delays = await fault()
+    // No member logs a step that an election interrupts, so the fault needs another move.
+    if (delays === undefined) planned.push(text)
+    else delayed += delays
     await load.progress()
     source = target
   }

@@ -9,6 +9,7 @@ import { run } from '../../server/cli/support/in-process.ts'
 import { isLong } from '../../support/campaign.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { root, runNode, temporaryDirectory } from '../../support/varve.ts'
+import { calmElectionMs } from '../cluster/support/nodes.ts'
 import { steadyPorts } from '../cluster/support/ports.ts'
 import { askNode, needsEtcd } from './support/shards.ts'
 
@@ -56,7 +57,8 @@ describe.runIf(skipUnless(...needsEtcd))('with etcd', () => {
     const ports = [...(await steadyPorts(10)), ...(await steadyPorts(10))].slice(0, 6 * count + 2)
     const args = [`--shards=${count}`, `--dir=${directory.path}`, `--ports=${ports}`]
     const varve = async (...words: string[]) => (await run([...words, '--port', String(ports[0])])).stdout
-    const interrupt = await start(args)
+    // An election would leave the outcome of a write unknown.
+    const interrupt = await start(args, { ...process.env, VARVE_CLUSTER_ELECTION_TIMEOUT_MS: String(calmElectionMs) })
     expect(await varve('shards', 'rebalance', '--dry-run')).toBe('The shards are balanced.\n')
     expect(JSON.parse(await varve('shards', 'status', '--json')).shards).toHaveLength(count)
     for (const key of 'abc') await varve('set', key, key)

@@ -209,6 +209,6 @@ function serves(node: Node): Promise<void> {
     }
     child.stdout?.on('data', hear)
     child.stderr?.on('data', hear)
-    child.once('exit', (code, signal) => reject(new Error(`node ${node.id} ended by ${code ?? signal}: ${node.said}`)))
+    child.once('close', (code, signal) => reject(new Error(`node ${node.id} ended by ${code ?? signal}: ${node.said}`)))
   })
 }

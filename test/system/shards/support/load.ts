@@ -5,6 +5,7 @@ import { expect } from 'vitest'
 import { Client } from '../../../../server/client/index.ts'
 import { rangeOf, shardOf } from '../../../../server/topology/shards/map.ts'
 import { slotCount, slotOf } from '../../../../server/topology/slots.ts'
+import { isLong } from '../../../support/campaign.ts'
 import { contentsOf } from '../../cluster/support/contents.ts'
 import { History } from '../../cluster/support/history.ts'
 import type { ShardProcesses } from './shards.ts'
@@ -89,7 +90,7 @@ export class ShardLoad {
       await client.put(`${tag}${value}`, 'once')
       history.acknowledged.push(`${tag}${value}`)
       this.#rounds[worker] = round
-      await sleep(5)
+      await sleep(isLong ? 5 : 25)
     }
   }
 }

@@ -19,7 +19,14 @@ export class Relays {
   async add(member: string, port: number): Promise<number> {
     const server = createServer({ noDelay: true }, (socket) => {
       socket.on('error', () => {})
-      socket.once('data', (hello: Buffer) => this.#relay(socket, hello, member, port))
+      let hello = Buffer.alloc(0)
+      const hear = (chunk: Buffer): void => {
+        hello = Buffer.concat([hello, chunk])
+        // The handshake has the advertised address of the member that dials.
+        const [from] = [...this.#addresses].find(([, address]) => hello.includes(address)) ?? []
+        if (from !== undefined) this.#relay(socket.off('data', hear), hello, { from, to: member, held: [] }, port)
+      }
+      socket.on('data', hear)
     })
     this.#servers.push(server)
     await once(server.listen(0, '127.0.0.1'), 'listening')
@@ -47,11 +54,7 @@ export class Relays {
     for (const server of this.#servers) server.close()
   }
 
-  #relay(inbound: Socket, hello: Buffer, to: string, port: number): void {
-    // The handshake has the advertised address of the member that dials.
-    const [from] = [...this.#addresses].find(([, address]) => hello.includes(address)) ?? []
-    if (from === undefined) throw new Error('A connection does not begin with the handshake of a member.')
-    const relayed: Relayed = { from, to, held: [] }
+  #relay(inbound: Socket, hello: Buffer, relayed: Relayed, port: number): void {
     const outbound = connect({ host: '127.0.0.1', port, noDelay: true }).on('error', () => {})
     const forward = (source: Socket, target: Socket): void => {
       source.on('data', (chunk: Buffer) => this.#pass(relayed, () => target.write(chunk)))
