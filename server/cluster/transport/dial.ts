@@ -44,7 +44,8 @@ export function dial(wiring: Wiring, options: DialOptions): () => void {
     const fault = new TransportFault('UNREACHABLE', `${addressText(address)} did not answer in time.`)
     connection?.bye('own', fault)
   }
-  let cancelDeadline = clock.after(limits.dialMs, giveUp)
+  // After this process was blocked, its timers run before it sees that the connection was made.
+  let cancelDeadline = clock.after(limits.dialMs, () => setImmediate(() => connection?.socket.connecting && giveUp()))
   try {
     const { lookup } = wiring
     const socket = security.connect({ ...address, ...(lookup === undefined ? {} : { lookup }) }, () => {

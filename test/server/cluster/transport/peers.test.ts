@@ -1,8 +1,8 @@
 // Tests the identity of peers, the detection of lost peers, and reconnection.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { connect, type Socket } from 'node:net'
-import { describe, expect, test } from 'vitest'
+import { connect, Socket } from 'node:net'
+import { describe, expect, test, vi } from 'vitest'
 import { parseAddress } from '../../../../server/cluster/transport/address.ts'
 import { backoffMs } from '../../../../server/cluster/transport/backoff.ts'
 import { ByteReader } from '../../../../server/cluster/transport/bytes.ts'
@@ -291,6 +291,23 @@ describe('reconnecting', () => {
     socket.write(Buffer.concat([magic, ...hello.parts]))
     await seen.until(() => attempts === before + 2)
     expect(only([...transport.status().keys()])).toBe(2)
+  })
+
+  test('the time limit of a dial spares a connection that was made while this process was blocked', async () => {
+    const clock = new HandClock()
+    const options = { clock, limits: { dialMs: 1_000 }, insecure: true, lookup: () => {} }
+    const [{ transport, seen, member }, b] = [await transportOf(1, 'a', options), await transportOf(2, 'b')]
+    using dials = vi.spyOn(Socket.prototype, 'connect')
+    // As after a pause, the timers run first, and the sockets are read next.
+    await new Promise(setImmediate)
+    transport.become(identityOf(member), [member, b.member, memberOf(3, 'c', 1, 'unresolved.invalid')])
+    await new Promise(process.nextTick)
+    const sockets = dials.mock.contexts as { _handle: { getpeername(out: object): number } }[]
+    while (sockets.filter(({ _handle }) => _handle.getpeername({}) === 0).length < 2);
+    clock.advance(1_000)
+    const late = () => seen.notices.filter(({ fault }) => fault.message.includes('did not answer in time'))
+    await seen.until(() => late().length >= 2)
+    expect(late().map(({ fault }) => fault.message.split(':')[0])).toEqual(['unresolved.invalid', 'unresolved.invalid'])
   })
 
   test('a busy peer that has accepted the connection may take seconds for its welcome', async () => {
