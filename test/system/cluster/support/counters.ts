@@ -1,5 +1,5 @@
 // Counters: programs that increment a key and read it back without a pause, through client libraries in their default
-// settings. The programs themselves repeat nothing, and note every call that fails.
+// settings. The programs themselves repeat nothing except in `pastLongFences`, and note every call that fails.
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { createClient, createCluster as createCluster6 } from 'redis'
 import { createCluster as createCluster5 } from 'redis5'
 import { Client } from '../../../../server/client/index.ts'
+import { fenceWaitMs } from '../../../../server/commands/base/slots.ts'
 import { clients, type Program } from '../../../server/support/programs.ts'
 import { atEnd } from '../../../server/support/served.ts'
 import { skipUnless } from '../../../support/skip.ts'
@@ -38,11 +39,26 @@ interface NodeRedis extends Pick<Program, 'incr' | 'get'> {
   destroy(): void
 }
 
+/** node-redis leaves TRYAGAIN to the program. It counts as a failure unless a handover has outlasted the wait of a call. */
+function pastLongFences(client: NodeRedis): Step {
+  let hasWaited = false
+  const send = async <Result>(call: () => Promise<Result>): Promise<Result> => {
+    const startMs = performance.now()
+    return call().catch((error: unknown) => {
+      if (!String(error).includes('TRYAGAIN Slots')) throw error
+      hasWaited ||= performance.now() - startMs >= fenceWaitMs
+      if (!hasWaited) throw error
+      return send(call)
+    })
+  }
+  return stepOf({ incr: (key) => send(() => client.incr(key)), get: (key) => send(() => client.get(key)) })
+}
+
 async function nodeRedis(client: NodeRedis): Promise<Step> {
   client.on('error', () => {})
   await client.connect()
   atEnd(() => client.destroy())
-  return stepOf(client)
+  return pastLongFences(client)
 }
 
 async function redisPy(kind: string, ports: readonly number[]): Promise<Step> {
