@@ -102,9 +102,11 @@ if(VARVE_TESTS)
     target_link_libraries(varve_tests PRIVATE varve_core GTest::gtest GTest::gtest_main)
     # It is the core that has to be quick. Under AddressSanitizer, optimizing GoogleTest's macros takes five times as long as
     # compiling them; under ThreadSanitizer it is running the tests that takes longest.
-    set(optimization -O1)
+    set(optimization -Og)
     if(VARVE_SANITIZE MATCHES "address" OR VARVE_COVERAGE)
       set(optimization -O0)
+    elseif(VARVE_SANITIZE)
+      set(optimization -O1)
     endif()
     if(NOT MSVC)
       # The options of a linked target come after those of varve_flags.

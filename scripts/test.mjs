@@ -5,7 +5,10 @@
 //   npm test -- test/lib/batch.test.ts  only the named files, of either kind (any argument of `vitest run`)
 //
 // In CI the run fails if a test is skipped that test/skips.txt does not list.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { constants, setPriority } from 'node:os'
 import { join } from 'node:path'
 import { helpIfAsked } from './support/help.mjs'
 import { ensureScratch, exitNotThere, inCi, inRoot, readList, run, runTool } from './support/project.mjs'
@@ -15,6 +18,7 @@ const failuresShownMax = 10
 const isSystem = process.argv.includes('--system')
 const args = process.argv.slice(2).filter((arg) => arg !== '--system')
 const reports = mkdtempSync(join(ensureScratch(), 'tests-'))
+const nativeTests = inRoot('scripts', 'native-tests.mjs')
 const skipReport = join(reports, 'skips.jsonl')
 
 const environmentOf = (part) => ({ VARVE_SKIP_REPORT: skipReport, VARVE_TEST_SUMMARY: join(reports, `${part}.json`) })
@@ -28,11 +32,16 @@ function resultOf(part, status) {
   return { ...result, failed: 1, failures: [`${part} ended with ${status}; the cause is above`] }
 }
 
-// They do not run beside vitest: a compiler on every core would starve compactions, whose threads have a low priority.
-function runNativeTests() {
+/** Compiles the tests of the core in the time that vitest leaves idle. Their run repeats a failed build, with its errors. */
+async function runVitestAndNativeTests() {
+  const compiler = spawn(process.execPath, [nativeTests, '--no-run'], { stdio: 'ignore' })
+  // A higher priority would starve compactions, whose threads have a low one.
+  setPriority(compiler.pid, constants.priority.PRIORITY_LOW)
+  const compiled = once(compiler, 'exit')
+  const ofVitest = runVitest()
   console.log('Building and running the tests of the core …')
-  const status = run(process.execPath, [inRoot('scripts', 'native-tests.mjs')], { env: environmentOf('GoogleTest') })
-  return resultOf('GoogleTest', status)
+  await compiled
+  return [ofVitest, resultOf('GoogleTest', run(process.execPath, [nativeTests], { env: environmentOf('GoogleTest') }))]
 }
 
 function runVitest() {
@@ -73,8 +82,8 @@ function summarize(results, skips) {
   return counts
 }
 
-const native = isSystem || args.length > 0 ? [] : [runNativeTests()]
-const counts = summarize([...native, runVitest()], readSkips())
+const results = isSystem || args.length > 0 ? [runVitest()] : await runVitestAndNativeTests()
+const counts = summarize(results, readSkips())
 rmSync(reports, { recursive: true })
 if (process.env.VARVE_TEST_SUMMARY) writeFileSync(process.env.VARVE_TEST_SUMMARY, `${JSON.stringify(counts)}\n`)
 process.exit(counts.failed === 0 ? 0 : 1)

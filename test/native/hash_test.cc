@@ -95,12 +95,11 @@ TEST(Hash, SpreadsDecimalKeysEvenly) {
   constexpr size_t kKeys = 1 << 17;
   for (const int width : {7, 8, 10, 12, 16, 17, 20, 24}) {
     for (const uint64_t step : {1, 8, 1000}) {
+      std::vector<uint64_t> hashes(kKeys);
+      for (size_t i = 0; i < kKeys; ++i) hashes[i] = Hash64("\x01" + Decimal(i * step, width));
       for (const int shift : {0, 16, 32, 48}) {
         std::vector<uint32_t> buckets(1 << 12);
-        for (size_t i = 0; i < kKeys; ++i) {
-          const uint64_t hash = Hash64("\x01" + Decimal(i * step, width));
-          ++buckets[hash >> shift & (buckets.size() - 1)];
-        }
+        for (const uint64_t hash : hashes) ++buckets[hash >> shift & (buckets.size() - 1)];
         ASSERT_LT(std::fabs(ChiDeviation(buckets, kKeys)), 6)
             << "width " << width << " step " << step << " shift " << shift;
       }
