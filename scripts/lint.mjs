@@ -30,8 +30,8 @@ const checks = {
     title: 'types of lib/ and server/, then of everything (tsc)',
     skipInFix: true,
     run: () =>
-      runTool('tsc', ['-p', 'tsconfig.json', '--noEmit', '--tsBuildInfoFile', '.setup/lint.tsbuildinfo']) ||
-      runTool('tsc', ['-p', 'tsconfig.test.json'])
+      runTool('tsc-native', ['-p', 'tsconfig.json', '--noEmit', '--tsBuildInfoFile', '.setup/lint.tsbuildinfo']) ||
+      runTool('tsc-native', ['-p', 'tsconfig.test.json'])
   },
   tidy: {
     title: 'layers, banned calls, documents and packaging (test/tidy.test.ts)',

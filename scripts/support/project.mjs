@@ -58,6 +58,7 @@ const toolFiles = {
   'node-gyp': 'node-gyp/bin/node-gyp.js',
   prebuildify: 'prebuildify/bin.js',
   tsc: 'typescript/bin/tsc',
+  'tsc-native': 'typescript-native/bin/tsc',
   vitest: 'vitest/vitest.mjs'
 }
 
