@@ -11,7 +11,16 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { constants, setPriority } from 'node:os'
 import { join } from 'node:path'
 import { helpIfAsked } from './support/help.mjs'
-import { ensureScratch, exitNotThere, inCi, inRoot, readList, run, runTool } from './support/project.mjs'
+import {
+  certificatesOnlyForNpm,
+  ensureScratch,
+  exitNotThere,
+  inCi,
+  inRoot,
+  readList,
+  run,
+  runTool
+} from './support/project.mjs'
 
 helpIfAsked(import.meta.url)
 const failuresShownMax = 10
@@ -46,7 +55,11 @@ async function runVitestAndNativeTests() {
 
 function runVitest() {
   const project = isSystem ? ['--project=system'] : args.length === 0 ? ['--project=isolated', '--project=shared'] : []
-  const env = { ...environmentOf('vitest'), ...(args.length === 0 && { VARVE_ALL_TESTS: '1' }) }
+  const env = {
+    ...certificatesOnlyForNpm,
+    ...environmentOf('vitest'),
+    ...(args.length === 0 && { VARVE_ALL_TESTS: '1' })
+  }
   return resultOf('vitest', runTool('vitest', ['run', ...project, ...args], { env }))
 }
 

@@ -20,10 +20,22 @@ export function ensureScratch() {
   return scratch
 }
 
+/**
+ * Node.js parses the file of NODE_EXTRA_CA_CERTS at each start, and a system's bundle triples that time. With these
+ * variables, only the calls of npm through `run` and `output` get the file, which they may need for their registry.
+ */
+export const certificatesOnlyForNpm = {
+  NODE_EXTRA_CA_CERTS: undefined,
+  VARVE_NPM_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS
+}
+
+const environmentOf = (command) =>
+  command === 'npm' ? { NODE_EXTRA_CA_CERTS: process.env.VARVE_NPM_CA_CERTS, ...process.env } : process.env
+
 /** Runs a command, connected to this terminal. Returns its exit code, or 127 if it cannot be started. */
 export function run(command, args, options = {}) {
-  const { env, ...rest } = options
-  const result = spawnSync(command, args, { cwd: root, stdio: 'inherit', env: { ...process.env, ...env }, ...rest })
+  const env = { ...environmentOf(command), ...options.env }
+  const result = spawnSync(command, args, { cwd: root, stdio: 'inherit', ...options, env })
   if (result.error) {
     console.error(`${command}: ${result.error.message}`)
     return 127
@@ -33,7 +45,8 @@ export function run(command, args, options = {}) {
 
 /** Runs a command. Returns its output as text, or undefined if it fails. */
 export function output(command, args, options = {}) {
-  const result = spawnSync(command, args, { cwd: root, encoding: 'utf8', maxBuffer: 1 << 28, ...options })
+  const env = environmentOf(command)
+  const result = spawnSync(command, args, { cwd: root, encoding: 'utf8', maxBuffer: 1 << 28, env, ...options })
   return result.status === 0 ? result.stdout : undefined
 }
 
