@@ -84,6 +84,7 @@ test.runIf(skipUnless(...needsEtcd))('moves lose and double nothing through kill
     // No member logs a step that an election interrupts, so the fault needs another move.
     if (delays === undefined) planned.push(text)
     else delayed += delays
+    expect(planned.length, `No member logs the step ${step}.`).toBeLessThan(cases.length + 10)
     await load.progress()
     source = target
   }
