@@ -40,7 +40,7 @@ async function increment(key, ports, record, goesOn) {
   const once = () =>
     owner.incr(key).catch((error) => {
       if (error.message.startsWith('MOVED') && owner === connections[0]) owner = connections[1]
-      else if (!error.message.startsWith('TRYAGAIN')) throw error
+      else if (!/^(TRYAGAIN|CLUSTERDOWN)/.test(error.message)) throw error
       return once()
     })
   try {
@@ -101,7 +101,8 @@ function stepsOf(nodes) {
 async function move([source, target]) {
   await ask(source, 'CLUSTER', 'MIGRATESLOTS', 'SLOTSRANGE', 0, lastSlot, 'NODE', await ask(target, 'CLUSTER', 'MYID'))
   await waitFor('the beginning of the move', () => stepsOf(source).copying)
-  while (stepsOf(source).cleaned === undefined) await sleep(100)
+  // The failure of a writer ends the nodes.
+  while (source.ids.length > 0 && stepsOf(source).cleaned === undefined) await sleep(100)
 }
 
 export function run({ directory, entries, valueBytes = 1_000, count: size = sized(3, 1) }) {
