@@ -1,5 +1,5 @@
-// Programs written for 0.1.0 and 0.2.0 work as they did: functions, types, command line, server, every public name, the
-// manuals of that time, and the directories of format 2. Each program prints a line for each check.
+// Programs written for each release work as they did: functions, types, command line, server, every public name, the
+// manuals of that time, and the directories of its format. Each program prints a line for each check.
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { skipUnless } from '../../support/skip.ts'
@@ -14,7 +14,9 @@ const commands = [
   'api/surface.mjs',
   'api/readme.mjs api/README-817610f.md',
   'api/readme.mjs api/manual-07e1ac3.md',
-  'format-2.mjs open'
+  'api/readme.mjs api/manual-c1a56ded.md',
+  'format-2.mjs open',
+  'format-3.mjs open'
 ]
 const sharedModules = ['api/checks.mjs', 'api/serving.mjs']
 /** The time after which a program gives up. Its default of a minute is too short for a busy machine. */
