@@ -7,14 +7,9 @@
 /// <reference types="node" preserve="true" />
 /// <reference lib="esnext.disposable" preserve="true" />
 
-export type { ArchiveMoment, ArchiveSpan, ArchiveState, ArchiveStats } from './archive/types.ts'
-export { type ErrorCode, errorCodes, VarveError } from './base/errors.ts'
-export type { EventListeners, EventName, Events, HealthState, Ownership } from './base/events.ts'
-export type { CallEncodings, Codec, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from './bytes/encodings.ts'
-export type { OrderedKey } from './bytes/ordered.ts'
-export type { Change, CollectionChange } from './changes/change.ts'
-export type { ChangeFeed, ChangesOptions } from './changes/feed.ts'
-export type { Backup, BackupOptions } from './copies/backup.ts'
+export type { ArchiveMoment, ArchiveSpan, ArchiveState, ArchiveStats } from './backup/archive/types.ts'
+export { archiveSpans, backups, pruneBackups, restore, verifyBackup } from './backup/backups.ts'
+export type { Backup, BackupOptions } from './backup/copies/backup.ts'
 export type {
   BackupInfo,
   ListBackupsOptions,
@@ -22,20 +17,61 @@ export type {
   PruneOptions,
   VerifiedBackup,
   VerifyBackupOptions
-} from './copies/backups.ts'
-export type { CopyOptions } from './copies/cancellation.ts'
-export type { Checkpoint } from './copies/checkpoint.ts'
-export { destroy } from './copies/destroy.ts'
-export type { DamagedFile, KeyBound, Lost, LostKeys, LostWrites } from './copies/repair/lost.ts'
-export type { Restored, RestoreOptions } from './copies/restore.ts'
-export { archiveSpans, backups, pruneBackups, restore, verifyBackup } from './database/backups.ts'
-export type { DamagedCollection, VerifiedCollections } from './database/collections/check.ts'
-export type { MemberEncoding } from './database/collections/collections.ts'
-export type { RepairedCollection } from './database/collections/repair.ts'
+} from './backup/copies/backups.ts'
+export type { CopyOptions } from './backup/copies/cancellation.ts'
+export type { Checkpoint } from './backup/copies/checkpoint.ts'
+export { destroy } from './backup/copies/destroy.ts'
+export type { Restored, RestoreOptions } from './backup/copies/restore.ts'
+export { type ErrorCode, errorCodes, VarveError } from './base/errors.ts'
+export type { EventListeners, EventName, Events, HealthState, Ownership } from './base/events.ts'
+export type { CallEncodings, Codec, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from './bytes/encodings.ts'
+export type { OrderedKey } from './bytes/ordered.ts'
+export type { Change, CollectionChange } from './changes/change.ts'
+export type { ChangeFeed, ChangesOptions } from './changes/feed.ts'
+export type {
+  CollectionCallOptions,
+  CollectionReadOptions,
+  CollectionWaitOptions,
+  CollectionWriteOptions,
+  KeyType
+} from './collections/api/backend.ts'
+export type { CollectionIterator, RandomOptions } from './collections/api/handle.ts'
+export type { Hash } from './collections/api/hash.ts'
+export type { List, ListDeleteOptions, MoveOptions } from './collections/api/list.ts'
+export type { MemberSet } from './collections/api/set.ts'
+export type {
+  Between,
+  ScoredMember,
+  SortedSet,
+  SortedSetAddOptions,
+  SortedSetRange,
+  SortedSetSelection
+} from './collections/api/sorted-set.ts'
+export type {
+  ClaimIdleOptions,
+  ClaimOptions,
+  Consumer,
+  ConsumerFollowOptions,
+  ConsumerReadOptions,
+  ReadPendingOptions
+} from './collections/api/streams/consumer.ts'
+export type { FollowOptions } from './collections/api/streams/following.ts'
+export type { ConsumerGroup, GroupCreateOptions, PendingRange } from './collections/api/streams/group.ts'
+export type { IdRange, StreamEntry } from './collections/api/streams/handle.ts'
+export type { ConsumerInfo, GroupInfo, PendingEntry, StreamInfo } from './collections/api/streams/requests.ts'
+export type {
+  Stream,
+  StreamAddOptions,
+  StreamPosition,
+  StreamRange,
+  StreamReadOptions,
+  StreamTrim
+} from './collections/api/streams/stream.ts'
+export type { MemberEncoding } from './collections/calls/collections.ts'
+export { createMemoryBudget } from './components/memory-budget.ts'
+export type { Stats } from './components/stats.ts'
 export type { Database } from './database/database.ts'
-export { createMemoryBudget } from './database/memory-budget.ts'
 export { open } from './database/open.ts'
-export { type Repair, type RepairOptions, repair } from './database/repair.ts'
 export type { Space } from './database/space.ts'
 export type {
   ClearOptions,
@@ -50,9 +86,14 @@ export type {
   SpaceOptions,
   WriteOptions
 } from './database/space-options.ts'
-export type { Stats } from './database/stats.ts'
 export type { Transaction } from './database/transaction.ts'
-export { type Verification, type VerifiedFile, type VerifyOptions, verify } from './database/verify.ts'
+export type { RangeOptions } from './engine/read/bounds.ts'
+export type { Iterator } from './engine/read/items.ts'
+export type { CollectionsOption, IteratorOptions } from './engine/read/iterator.ts'
+export type { Snapshot } from './engine/read/snapshot.ts'
+export type { ExpiryOptions } from './engine/write/expiry.ts'
+export type { AnyOperation, BatchOperation, KeyOperation } from './engine/write/operations.ts'
+export type { TransactionOptions } from './engine/write/transactions/transactions.ts'
 export type { DeclaredIndexes, IndexDeclarations } from './indexes/declarations.ts'
 export type { IndexIterator } from './indexes/index-iterator.ts'
 export type { Index, IndexReads } from './indexes/secondary-index.ts'
@@ -81,49 +122,8 @@ export type {
   MemoryBudgetOptions,
   OpenOptions
 } from './options/options.ts'
-export type { RangeOptions } from './read/bounds.ts'
-export type { Iterator } from './read/items.ts'
-export type { CollectionsOption, IteratorOptions } from './read/iterator.ts'
-export type { Snapshot } from './read/snapshot.ts'
-export type {
-  CollectionCallOptions,
-  CollectionReadOptions,
-  CollectionWaitOptions,
-  CollectionWriteOptions,
-  KeyType
-} from './typed/backend.ts'
-export type { CollectionIterator, RandomOptions } from './typed/handle.ts'
-export type { Hash } from './typed/hash.ts'
-export type { List, ListDeleteOptions, MoveOptions } from './typed/list.ts'
-export type { MemberSet } from './typed/set.ts'
-export type {
-  Between,
-  ScoredMember,
-  SortedSet,
-  SortedSetAddOptions,
-  SortedSetRange,
-  SortedSetSelection
-} from './typed/sorted-set.ts'
-export type {
-  ClaimIdleOptions,
-  ClaimOptions,
-  Consumer,
-  ConsumerFollowOptions,
-  ConsumerReadOptions,
-  ReadPendingOptions
-} from './typed/streams/consumer.ts'
-export type { FollowOptions } from './typed/streams/following.ts'
-export type { ConsumerGroup, GroupCreateOptions, PendingRange } from './typed/streams/group.ts'
-export type { IdRange, StreamEntry } from './typed/streams/handle.ts'
-export type { ConsumerInfo, GroupInfo, PendingEntry, StreamInfo } from './typed/streams/requests.ts'
-export type {
-  Stream,
-  StreamAddOptions,
-  StreamPosition,
-  StreamRange,
-  StreamReadOptions,
-  StreamTrim
-} from './typed/streams/stream.ts'
-export type { ExpiryOptions } from './write/expiry.ts'
-export type { AnyOperation, BatchOperation, KeyOperation } from './write/operations.ts'
-export type { TransactionOptions } from './write/transactions.ts'
+export type { DamagedCollection, VerifiedCollections } from './repair/collections/check.ts'
+export type { RepairedCollection } from './repair/collections/repair.ts'
+export type { DamagedFile, KeyBound, Lost, LostKeys, LostWrites } from './repair/files/lost.ts'
+export { type Repair, type RepairOptions, repair } from './repair/repair.ts'
+export { type Verification, type VerifiedFile, type VerifyOptions, verify } from './repair/verify.ts'

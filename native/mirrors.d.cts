@@ -1,4 +1,4 @@
-// The functions with which a process follows the files of another one (lib/processes/mirror.ts). All of them block.
+// The functions with which a process follows the files of another one (lib/sharing/processes/mirror.ts). All of them block.
 
 import './index.cjs'
 

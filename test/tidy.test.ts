@@ -43,14 +43,16 @@ describe('layers', () => {
 
   test('finds an arrow that points up, in every form of import', () => {
     const forms = [
-      `import { tree } from '../tree/tree.ts'`,
-      `import type { Tree } from '../tree/tree.ts'`,
-      `export * from '../tree/tree.ts'`,
-      `const tree = await import('../tree/tree.ts')`,
-      `let tree: import('../tree/tree.ts').Tree`
+      `import { tree } from '../engine/tree/lsm-tree.ts'`,
+      `import type { Tree } from '../engine/tree/lsm-tree.ts'`,
+      `export * from '../engine/tree/lsm-tree.ts'`,
+      `const tree = await import('../engine/tree/lsm-tree.ts')`,
+      `let tree: import('../engine/tree/lsm-tree.ts').Tree`
     ]
     for (const form of forms) expect(layerFaults([file('lib/bytes/batch.ts', form)])).toHaveLength(1)
-    expect(layerFaults([file('lib/tree/tree.ts', `import { batch } from '../bytes/batch.ts'`)])).toEqual([])
+    expect(layerFaults([file('lib/engine/tree/lsm-tree.ts', `import { batch } from '../../bytes/batch.ts'`)])).toEqual(
+      []
+    )
   })
 
   test('finds the core reaching up, a path that is not from native/, and a file without a group', () => {
@@ -61,7 +63,9 @@ describe('layers', () => {
     expect(layerFaults([file('native/core/wal/wal.cc', '#include "core/wal/wal.h"\n#include <vector>')])).toEqual([])
     expect(layerFaults([file('lib/somewhere/new.ts', '')])).toHaveLength(1)
     expect(
-      layerFaults([file('server/connection/client-connection.ts', `import { Tree } from '../lib/tree/tree.ts'`)])
+      layerFaults([
+        file('server/connection/client-connection.ts', `import { Tree } from '../lib/engine/tree/lsm-tree.ts'`)
+      ])
     ).toHaveLength(1)
   })
 })
@@ -108,9 +112,9 @@ describe('bans', () => {
 
   const bad: readonly (readonly [string, string])[] = [
     ['lib/disk/fs.ts', `import { readFile } from 'node:fs/promises'`],
-    ['lib/log/log.ts', `import net from 'node:net'`],
-    ['lib/tree/tree.ts', 'const now = Date.now()'],
-    ['lib/tree/tree.ts', 'setTimeout(() => {}, 5)'],
+    ['lib/engine/log/log.ts', `import net from 'node:net'`],
+    ['lib/engine/tree/lsm-tree.ts', 'const now = Date.now()'],
+    ['lib/engine/tree/lsm-tree.ts', 'setTimeout(() => {}, 5)'],
     ['server/connection/client-connection.ts', `import { Command } from 'commander'`],
     ['lib/index.ts', '// @ts-ignore'],
     ['lib/index.ts', '// TODO later'],
@@ -128,7 +132,7 @@ describe('bans', () => {
 
   const good: readonly (readonly [string, string])[] = [
     [
-      'lib/tree/tree.ts',
+      'lib/engine/tree/lsm-tree.ts',
       `// Date.now() is not for here\nconst text = 'Math.random()'\n/** setTimeout( */\nconst t = \`Date.now\``
     ],
     ['server/cli/serve/serve.ts', `import { Command } from 'commander'`],

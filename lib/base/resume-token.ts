@@ -1,5 +1,5 @@
 // A resume token is a position of a change feed as text: line · '-' · session · '-' · sequence. The first two parts are
-// hexadecimal ids, which tree/lineage.ts explains. Users treat the text as opaque.
+// hexadecimal ids, which engine/tree/lineage.ts explains. Users treat the text as opaque.
 //
 //   5f0c9a17e2b4d680-9c1f2a77-1042
 

@@ -3,7 +3,7 @@
 import { VarveError } from '../base/errors.ts'
 import { decodeBytes, type Encoding } from '../bytes/codec.ts'
 import type { Encodings } from '../bytes/encodings.ts'
-import type { Bounds } from '../read/bounds.ts'
+import type { Bounds } from '../engine/read/bounds.ts'
 import type { Logged } from './cursor.ts'
 
 /** One change of a space. */

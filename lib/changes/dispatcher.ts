@@ -8,7 +8,7 @@
 // 4. An error ends all subscriptions. Each reader then reads the log itself, and meets the error if it concerns it.
 
 import { sleep, type Timer, timers } from '../base/timers.ts'
-import type { Turn } from '../read/turn.ts'
+import type { Turn } from '../engine/read/turn.ts'
 import { type Logged, sizeOf } from './cursor.ts'
 import { type ChangeSource, type LogReader, type Position, type Slice, waitMs } from './source.ts'
 import { type Subscriber, Subscription, Subscriptions } from './subscriptions.ts'

@@ -6,7 +6,7 @@
 
 import { keyBytesMax } from '../base/keys.ts'
 import { spaceEnd, splitKey, storedKey } from '../bytes/codec.ts'
-import { systemSpace } from '../write/space-records.ts'
+import { systemSpace } from '../engine/write/spaces/space-records.ts'
 import type { Logged } from './cursor.ts'
 
 /** Writes to the system space. */

@@ -1,8 +1,8 @@
 // FeedReader: finds the operations of one feed. While the feed is behind, it reads the log itself. At the end of the log
 // it subscribes to the dispatcher, which reads for all feeds.
 
-import type { Bounds } from '../read/bounds.ts'
-import { checkNotDropped, type KnownSpace } from '../write/spaces.ts'
+import type { Bounds } from '../engine/read/bounds.ts'
+import { checkNotDropped, type KnownSpace } from '../engine/write/spaces/spaces.ts'
 import type { Logged } from './cursor.ts'
 import type { Dispatcher } from './dispatcher.ts'
 import { type FormerSpacesContext, formerIdsOf } from './former-spaces.ts'

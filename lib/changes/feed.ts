@@ -11,9 +11,9 @@ import {
   type KeyEncoding,
   type ValueEncoding
 } from '../bytes/encodings.ts'
-import { boundsOf, type RangeOptions } from '../read/bounds.ts'
-import { sequenceOf, tokenAt } from '../tree/lineage.ts'
-import type { KnownSpace } from '../write/spaces.ts'
+import { boundsOf, type RangeOptions } from '../engine/read/bounds.ts'
+import { sequenceOf, tokenAt } from '../engine/tree/lineage.ts'
+import type { KnownSpace } from '../engine/write/spaces/spaces.ts'
 import { asDelete, type Change, changeOf } from './change.ts'
 import { type FeedContext, FeedReader } from './feed-reader.ts'
 import type { ChangeSource, Position } from './source.ts'

@@ -2,10 +2,10 @@
 // a new id after a drop. A feed that begins before the drop has to return the operations of both ids.
 
 import { VarveError } from '../base/errors.ts'
-import type { EntryReader } from '../read/entry.ts'
-import type { Turn } from '../read/turn.ts'
-import { droppedKey, namePrefix, systemSpace } from '../write/space-records.ts'
-import type { Writer } from '../write/writer.ts'
+import type { EntryReader } from '../engine/read/entry.ts'
+import type { Turn } from '../engine/read/turn.ts'
+import { droppedKey, namePrefix, systemSpace } from '../engine/write/spaces/space-records.ts'
+import type { Writer } from '../engine/write/writer.ts'
 import type { ChangeSource, Position } from './source.ts'
 
 export interface FormerSpacesContext {

@@ -1,5 +1,5 @@
 // History: the write-ahead log as a source of changes. It keeps the records that open cursors have not read yet, as far
-// as log/retention.ts allows, and wakes the readers that wait for a write.
+// as engine/log/retention.ts allows, and wakes the readers that wait for a write.
 
 import native from '#native'
 import { VarveError } from '../base/errors.ts'
@@ -8,12 +8,12 @@ import type { ResumePoint } from '../base/resume-token.ts'
 import { timers } from '../base/timers.ts'
 import { join, parseName } from '../disk/files.ts'
 import { attempt, type Disk, isFull, isNotFound, isWriteDenied } from '../disk/fs.ts'
-import { entriesOf, firstSequenceOf, type LogEntry } from '../log/entry.ts'
-import type { Log } from '../log/log.ts'
-import type { Turn } from '../read/turn.ts'
-import { type Lineage, lineageOf, sequenceOf, tokenAt } from '../tree/lineage.ts'
-import type { Tree } from '../tree/tree.ts'
-import type { Writer } from '../write/writer.ts'
+import { entriesOf, firstSequenceOf, type LogEntry } from '../engine/log/entry.ts'
+import type { Log } from '../engine/log/log.ts'
+import type { Turn } from '../engine/read/turn.ts'
+import { type Lineage, lineageOf, sequenceOf, tokenAt } from '../engine/tree/lineage.ts'
+import type { Tree } from '../engine/tree/lsm-tree.ts'
+import type { Writer } from '../engine/write/writer.ts'
 
 export interface HistoryContext {
   readonly engine: native.Engine

@@ -1,7 +1,7 @@
 // Entries that move between the shards of a cluster are written and deleted without changing for clients. In a record of
 // the log, such operations stand between the deletes of two keys of the system space that never exist.
 import type { LoggedOperation } from '../bytes/batch-reader.ts'
-import { systemSpace } from '../write/space-records.ts'
+import { systemSpace } from '../engine/write/spaces/space-records.ts'
 
 export const movedBrackets: { readonly begin: Buffer; readonly end: Buffer } = {
   begin: Buffer.from('move:begin'),

@@ -3,8 +3,8 @@
 
 import { timers } from '../base/timers.ts'
 import { keyEncodingOf, valueEncodingOf } from '../bytes/encodings.ts'
-import type { Bounds } from '../read/bounds.ts'
-import { systemSpace } from '../write/space-records.ts'
+import type { Bounds } from '../engine/read/bounds.ts'
+import { systemSpace } from '../engine/write/spaces/space-records.ts'
 import { type Change, type CollectionChange, changeOf } from './change.ts'
 import { Cursor, type Logged } from './cursor.ts'
 import type { History } from './history.ts'

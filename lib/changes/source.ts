@@ -1,7 +1,7 @@
 // ChangeSource: the log as change feeds read it. The thread that has the files reads its History (LocalSource). An
-// attached thread asks the owner (threads/remote-source.ts).
+// attached thread asks the owner (sharing/rpc/remote-source.ts).
 
-import { carriedOver, type Lineage } from '../tree/lineage.ts'
+import { carriedOver, type Lineage } from '../engine/tree/lineage.ts'
 import { Cursor, type Logged } from './cursor.ts'
 import type { History } from './history.ts'
 

@@ -2,10 +2,10 @@
 // operation concerns.
 
 import type { LoggedOperation } from '../bytes/batch-reader.ts'
-import type { Bounds } from '../read/bounds.ts'
-import { textOf } from '../write/pending.ts'
-import { firstProvisionalId } from '../write/space-records.ts'
-import type { KnownSpace } from '../write/spaces.ts'
+import type { Bounds } from '../engine/read/bounds.ts'
+import { firstProvisionalId } from '../engine/write/spaces/space-records.ts'
+import type { KnownSpace } from '../engine/write/spaces/spaces.ts'
+import { textOf } from '../engine/write/transactions/pending.ts'
 import type { Logged } from './cursor.ts'
 import { noEnd, RangeTree, type TextRange } from './range-tree.ts'
 import type { Position } from './source.ts'

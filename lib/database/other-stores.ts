@@ -1,6 +1,6 @@
 // Recognises other stores for commands that use a directory before, or without, opening a database in it.
 
-import { withDisk } from '../copies/environment.ts'
+import { withDisk } from '../backup/copies/environment.ts'
 import { type OtherStore, otherStoreAt, refuseOtherStore } from '../disk/other-stores.ts'
 
 export type { OtherStore }

@@ -2,13 +2,13 @@
 
 import type { CallEncodings, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from '../bytes/encodings.ts'
 import type { Input } from '../bytes/input.ts'
+import type { RangeOptions } from '../engine/read/bounds.ts'
+import type { CollectionsOption } from '../engine/read/iterator.ts'
+import type { Snapshot } from '../engine/read/snapshot.ts'
+import type { ExpiryOptions } from '../engine/write/expiry.ts'
+import type { BatchOperation } from '../engine/write/operations.ts'
 import type { Conditions, Query } from '../indexes/types.ts'
 import type { CompressionName } from '../options/options.ts'
-import type { RangeOptions } from '../read/bounds.ts'
-import type { CollectionsOption } from '../read/iterator.ts'
-import type { Snapshot } from '../read/snapshot.ts'
-import type { ExpiryOptions } from '../write/expiry.ts'
-import type { BatchOperation } from '../write/operations.ts'
 
 /** The options of `db.space` besides the encodings. */
 export interface SpaceOptions {

@@ -1,4 +1,4 @@
-// Transaction: reads from a snapshot, sees its own writes, and commits all of them or none (write/attempt.ts).
+// Transaction: reads from a snapshot, sees its own writes, and commits all of them or none (engine/write/transactions/attempt.ts).
 
 import { invalid } from '../base/errors.ts'
 import { encodeKey, encodeValue, keyBytes, nameOf } from '../bytes/codec.ts'
@@ -13,23 +13,29 @@ import {
 } from '../bytes/encodings.ts'
 import { decodeValueAt, holdsCollection } from '../bytes/explained.ts'
 import type { Input } from '../bytes/input.ts'
+import { transactionBackend } from '../collections/calls/backends.ts'
+import { Collections } from '../collections/calls/collections.ts'
+import type { Parts } from '../components/components.ts'
+import { boundsOf, type RangeOptions } from '../engine/read/bounds.ts'
+import type { StoredEntry } from '../engine/read/entry.ts'
+import type { CollectionsOption, IteratorOptions } from '../engine/read/iterator.ts'
+import { type ExpiryOptions, expiresAtOf } from '../engine/write/expiry.ts'
+import type { InSpace } from '../engine/write/operations.ts'
+import type { Access, Accessible } from '../engine/write/transactions/access.ts'
+import type { Attempt } from '../engine/write/transactions/attempt.ts'
+import { TransactionIterator } from '../engine/write/transactions/iterator.ts'
+import {
+  isPendingHead,
+  type Pending,
+  type PendingWrites,
+  textOf,
+  textOfKey
+} from '../engine/write/transactions/pending.ts'
 import { countMatches, hasConditions, queryEntries, queryPage } from '../indexes/query.ts'
 import type { Scope } from '../indexes/reading.ts'
 import { type Index, IndexReads } from '../indexes/secondary-index.ts'
 import type { AnyQuery } from '../indexes/selection.ts'
 import type { AnyIndexes, QueryPage } from '../indexes/types.ts'
-import { boundsOf, type RangeOptions } from '../read/bounds.ts'
-import type { StoredEntry } from '../read/entry.ts'
-import type { CollectionsOption, IteratorOptions } from '../read/iterator.ts'
-import type { Access, Accessible } from '../write/access.ts'
-import type { Attempt } from '../write/attempt.ts'
-import { type ExpiryOptions, expiresAtOf } from '../write/expiry.ts'
-import type { InSpace } from '../write/operations.ts'
-import { isPendingHead, type Pending, type PendingWrites, textOf, textOfKey } from '../write/pending.ts'
-import { TransactionIterator } from '../write/transaction-iterator.ts'
-import { transactionBackend } from './collections/backends.ts'
-import { Collections } from './collections/collections.ts'
-import type { Parts } from './parts.ts'
 import type { Space } from './space.ts'
 import type { CountIn, QueryIn } from './space-options.ts'
 

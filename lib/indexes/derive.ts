@@ -3,8 +3,8 @@
 
 import type { Batch } from '../bytes/batch.ts'
 import type { LoggedOperation } from '../bytes/batch-reader.ts'
-import { never } from '../write/expiry.ts'
-import { bytesOf, textOf } from '../write/pending.ts'
+import { never } from '../engine/write/expiry.ts'
+import { bytesOf, textOf } from '../engine/write/transactions/pending.ts'
 import { duplicateError } from './duplicates.ts'
 import { beyond, contains, everything, prefixed, type Span } from './spans.ts'
 import type { IndexStore } from './store.ts'

@@ -4,7 +4,7 @@
 import { decodeBytes } from '../bytes/codec.ts'
 import type { Encodings } from '../bytes/encodings.ts'
 import { decodeValueAt, fromTextAt } from '../bytes/explained.ts'
-import { bytesOf, isAscii } from '../write/pending.ts'
+import { bytesOf, isAscii } from '../engine/write/transactions/pending.ts'
 import type { Definition } from './definition.ts'
 
 /** The bytes of a value. For a text encoding, ASCII may be a string instead. */

@@ -11,7 +11,7 @@ import {
   type KeyEncoding,
   type ValueEncoding
 } from '../bytes/encodings.ts'
-import { limitOf } from '../read/bounds.ts'
+import { limitOf } from '../engine/read/bounds.ts'
 import { Condition, rangeNames } from './condition.ts'
 import { ReadEntry } from './entry.ts'
 import type { LiveIndex } from './live-index.ts'

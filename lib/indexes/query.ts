@@ -10,8 +10,8 @@
 
 import { unlessAborted } from '../base/abort.ts'
 import { invalid } from '../base/errors.ts'
-import { limitOf, type RangeOptions } from '../read/bounds.ts'
-import type { CollectionsOption } from '../read/iterator.ts'
+import { limitOf, type RangeOptions } from '../engine/read/bounds.ts'
+import type { CollectionsOption } from '../engine/read/iterator.ts'
 import { Plans, type Source } from './plans.ts'
 import { Ranking } from './ranking.ts'
 import { Reading, type Scope, theRead } from './reading.ts'

@@ -9,7 +9,7 @@ import {
   type ValueOf,
   valueEncodingOf
 } from '../bytes/encodings.ts'
-import { diskNeeded, tiers } from '../read/reader.ts'
+import { diskNeeded, tiers } from '../engine/read/reader.ts'
 import { rangeNames } from './condition.ts'
 import { type AnyIndexOptions, IndexIterator } from './index-iterator.ts'
 import type { LiveIndex } from './live-index.ts'

@@ -10,7 +10,7 @@ import {
   type KeyEncoding,
   type ValueEncoding
 } from '../bytes/encodings.ts'
-import { limitOf } from '../read/bounds.ts'
+import { limitOf } from '../engine/read/bounds.ts'
 import { Condition } from './condition.ts'
 import { cursorOf, type Place, placeOf } from './cursor.ts'
 import { ReadEntry, type Stored } from './entry.ts'

@@ -4,8 +4,8 @@ import { types } from 'node:util'
 import { invalid } from '../base/errors.ts'
 import type { Encoding } from '../bytes/codec.ts'
 import { encodeOrdered, encodeOrderedPrefix } from '../bytes/ordered.ts'
-import { boundsOf, type RangeOptions } from '../read/bounds.ts'
-import { textOf } from '../write/pending.ts'
+import { boundsOf, type RangeOptions } from '../engine/read/bounds.ts'
+import { textOf } from '../engine/write/transactions/pending.ts'
 import type { IndexRange } from './types.ts'
 
 export interface Span {

@@ -3,8 +3,8 @@
 
 import native from '#native'
 import type { Batch } from '../bytes/batch.ts'
-import { Snapshot } from '../read/snapshot.ts'
-import { bytesOf, textOf } from '../write/pending.ts'
+import { Snapshot } from '../engine/read/snapshot.ts'
+import { bytesOf, textOf } from '../engine/write/transactions/pending.ts'
 import { putMark } from './records.ts'
 import { everything, type Span } from './spans.ts'
 import { report, Steps } from './steps.ts'

@@ -55,7 +55,7 @@ export interface LimitOptions {
 
 /** @internal */
 export interface Limits {
-  /** undefined: derived from the free disk space and the size of the database (tree/health.ts). */
+  /** undefined: derived from the free disk space and the size of the database (engine/tree/health.ts). */
   readonly diskReserveBytes: number | undefined
   readonly snapshotAgeMaxMs: number
   readonly checkedEntriesMax: number
@@ -181,7 +181,7 @@ export interface Settings extends Encodings {
   readonly memoryBytes: number
   readonly memoryBudget: MemoryBudget | undefined
   readonly memtableBytes: number
-  /** The size to which memtables may grow (tree/memtable-size.ts). */
+  /** The size to which memtables may grow (engine/tree/memtable-size.ts). */
   readonly memtableBytesMax: number
   readonly blockCacheBytes: number
   /** Beside files of more than this size, the block cache leaves memory to the page cache. */

@@ -4,7 +4,7 @@ import { Command } from 'commander'
 import { databaseExit } from './support/exit.ts'
 import { examples, print } from './support/output.ts'
 
-type Inspection = typeof import('../../lib/database/inspect.ts')
+type Inspection = typeof import('../../lib/repair/inspect.ts')
 
 interface Subject {
   readonly name: string
@@ -51,7 +51,7 @@ function subcommand({ name, description, run }: Subject): Command {
   if (name === 'table') command.option('--file <name>', 'only this table, such as 000012.sst')
   return command.action(async (dir: string, flags: { file?: string }) => {
     try {
-      await run(await import('../../lib/database/inspect.ts'), dir, flags)
+      await run(await import('../../lib/repair/inspect.ts'), dir, flags)
     } catch (error) {
       throw databaseExit(error)
     }

@@ -1,6 +1,6 @@
 // `varve repair <dir>`: saves the readable part of a damaged data directory and reports what is lost.
 import { Command } from 'commander'
-import { isPartKey } from '../../lib/collections/parts.ts'
+import { isPartKey } from '../../lib/collections/structures/sub-entries.ts'
 import type { DamagedFile, KeyBound, Lost, RepairedCollection } from '../../lib/index.ts'
 import { copying, entriesOf, type JsonFlag, plural } from './support/copying.ts'
 import { CollectionProgress, collectionJson, collectionText, keyText } from './support/damaged-collections.ts'

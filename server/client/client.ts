@@ -1,11 +1,11 @@
 // Client: the API of varve/client, with the calls of a database over the network.
-import type { Coder, KeyType, Place } from '../../lib/typed/backend.ts'
-import { Handle } from '../../lib/typed/handle.ts'
-import { Hash } from '../../lib/typed/hash.ts'
-import { List } from '../../lib/typed/list.ts'
-import { MemberSet } from '../../lib/typed/set.ts'
-import { SortedSet } from '../../lib/typed/sorted-set.ts'
-import { Stream } from '../../lib/typed/streams/stream.ts'
+import type { Coder, KeyType, Place } from '../../lib/collections/api/backend.ts'
+import { Handle } from '../../lib/collections/api/handle.ts'
+import { Hash } from '../../lib/collections/api/hash.ts'
+import { List } from '../../lib/collections/api/list.ts'
+import { MemberSet } from '../../lib/collections/api/set.ts'
+import { SortedSet } from '../../lib/collections/api/sorted-set.ts'
+import { Stream } from '../../lib/collections/api/streams/stream.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestPart } from '../protocol/resp-requests.ts'
 import {

@@ -1,5 +1,5 @@
-// The commands of Redis for the operations of lib/typed/backend.ts, and their replies as the answers of these operations.
-import type { Answers, Elements, Item, KeyType, Request } from '../../lib/typed/backend.ts'
+// The commands of Redis for the operations of lib/collections/api/backend.ts, and their replies as the answers of these operations.
+import type { Answers, Elements, Item, KeyType, Request } from '../../lib/collections/api/backend.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestPart } from '../protocol/resp-requests.ts'
 import { bytesOrNone, type Command, listOf, numberOf } from './answers.ts'

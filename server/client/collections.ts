@@ -1,4 +1,4 @@
-// ClientBackend: the collections of a client (lib/typed/). Each call is one command, and an iteration one for each page.
+// ClientBackend: the collections of a client (lib/collections/api/). Each call is one command, and an iteration one for each page.
 import { noop } from '../../lib/base/empty.ts'
 import type {
   Answers,
@@ -14,8 +14,8 @@ import type {
   Reads,
   Request,
   Writes
-} from '../../lib/typed/backend.ts'
-import type { Row } from '../../lib/typed/streams/requests.ts'
+} from '../../lib/collections/api/backend.ts'
+import type { Row } from '../../lib/collections/api/streams/requests.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestPart } from '../protocol/resp-requests.ts'
 import { listOf } from './answers.ts'

@@ -13,11 +13,11 @@ export type {
   CollectionWaitOptions,
   CollectionWriteOptions,
   KeyType
-} from '../../lib/typed/backend.ts'
-export type { CollectionIterator, RandomOptions } from '../../lib/typed/handle.ts'
-export type { Hash } from '../../lib/typed/hash.ts'
-export type { List, ListDeleteOptions, MoveOptions } from '../../lib/typed/list.ts'
-export type { MemberSet } from '../../lib/typed/set.ts'
+} from '../../lib/collections/api/backend.ts'
+export type { CollectionIterator, RandomOptions } from '../../lib/collections/api/handle.ts'
+export type { Hash } from '../../lib/collections/api/hash.ts'
+export type { List, ListDeleteOptions, MoveOptions } from '../../lib/collections/api/list.ts'
+export type { MemberSet } from '../../lib/collections/api/set.ts'
 export type {
   Between,
   ScoredMember,
@@ -25,7 +25,7 @@ export type {
   SortedSetAddOptions,
   SortedSetRange,
   SortedSetSelection
-} from '../../lib/typed/sorted-set.ts'
+} from '../../lib/collections/api/sorted-set.ts'
 export type {
   ClaimIdleOptions,
   ClaimOptions,
@@ -33,11 +33,11 @@ export type {
   ConsumerFollowOptions,
   ConsumerReadOptions,
   ReadPendingOptions
-} from '../../lib/typed/streams/consumer.ts'
-export type { FollowOptions } from '../../lib/typed/streams/following.ts'
-export type { ConsumerGroup, GroupCreateOptions, PendingRange } from '../../lib/typed/streams/group.ts'
-export type { IdRange, StreamEntry } from '../../lib/typed/streams/handle.ts'
-export type { ConsumerInfo, GroupInfo, PendingEntry, StreamInfo } from '../../lib/typed/streams/requests.ts'
+} from '../../lib/collections/api/streams/consumer.ts'
+export type { FollowOptions } from '../../lib/collections/api/streams/following.ts'
+export type { ConsumerGroup, GroupCreateOptions, PendingRange } from '../../lib/collections/api/streams/group.ts'
+export type { IdRange, StreamEntry } from '../../lib/collections/api/streams/handle.ts'
+export type { ConsumerInfo, GroupInfo, PendingEntry, StreamInfo } from '../../lib/collections/api/streams/requests.ts'
 export type {
   Stream,
   StreamAddOptions,
@@ -45,7 +45,7 @@ export type {
   StreamRange,
   StreamReadOptions,
   StreamTrim
-} from '../../lib/typed/streams/stream.ts'
+} from '../../lib/collections/api/streams/stream.ts'
 export type { Push, ReplyValue } from '../protocol/resp-replies.ts'
 export { ReplyError } from '../protocol/resp-replies.ts'
 export type { RequestPart } from '../protocol/resp-requests.ts'

@@ -1,5 +1,5 @@
-// The commands of Redis for the operations of lib/typed/streams/requests.ts, their replies as answers, and their refusals.
-import type { Request } from '../../lib/typed/backend.ts'
+// The commands of Redis for the operations of lib/collections/api/streams/requests.ts, their replies as answers, and their refusals.
+import type { Request } from '../../lib/collections/api/backend.ts'
 import {
   lowIdText,
   noGroupText,
@@ -7,7 +7,7 @@ import {
   type StreamArguments,
   type StreamReads,
   type StreamWrites
-} from '../../lib/typed/streams/requests.ts'
+} from '../../lib/collections/api/streams/requests.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestPart } from '../protocol/resp-requests.ts'
 import { bytesOrNone, type Command, listOf, mapOf, numberOf } from './answers.ts'

@@ -10,8 +10,8 @@ import {
   type Steps,
   type Values
 } from '../../lib/base/source.ts'
-import { type CollectionStore, type Thresholds, unitsOfPage } from '../../lib/collections/store.ts'
-import type { Workspace } from '../../lib/write/workspace.ts'
+import { type CollectionStore, type Thresholds, unitsOfPage } from '../../lib/collections/structures/store.ts'
+import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import { type Keyspace, Refusal } from '../commands/base/keyspace.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
 import { type Key, systemDatabase } from '../store/store.ts'

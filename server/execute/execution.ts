@@ -7,9 +7,9 @@
 
 import { slotCount } from '../../lib/base/hash.ts'
 import { Fetch, type Page, type PageLimits, type PageRange } from '../../lib/base/source.ts'
-import { isChunked } from '../../lib/collections/head.ts'
-import type { CollectionStore } from '../../lib/collections/store.ts'
-import type { Workspace } from '../../lib/write/workspace.ts'
+import { isChunked } from '../../lib/collections/structures/head.ts'
+import type { CollectionStore } from '../../lib/collections/structures/store.ts'
+import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import { canAccessKey, canAccessRange, grantedPart, NotGranted, needs } from '../auth/access.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { Request } from '../commands/base/command.ts'

@@ -11,9 +11,9 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { Fetch, type Source } from '../../lib/base/source.ts'
-import { fetchesMax } from '../../lib/write/decisions.ts'
-import { compareKeys } from '../../lib/write/key-index.ts'
-import { Workspace } from '../../lib/write/workspace.ts'
+import { fetchesMax } from '../../lib/engine/write/decisions.ts'
+import { compareKeys } from '../../lib/engine/write/workspace/key-index.ts'
+import { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import { savePostponed } from '../commands/base/collections.ts'
 import { isHeavy, type Request } from '../commands/base/command.ts'

@@ -7,7 +7,7 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { Fetch, type Source } from '../../lib/base/source.ts'
-import { Workspace } from '../../lib/write/workspace.ts'
+import { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import { isHeavy } from '../commands/base/command.ts'
 import type { Steps } from '../commands/base/keyspace.ts'
 import { fenced } from '../commands/base/slots.ts'

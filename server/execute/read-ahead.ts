@@ -1,11 +1,11 @@
 // The script of a job queue pops an id, and reads the key that ends with it. In a backlog that key is on disk, so each job
 // would wait for a read of its own and run twice. When such a script needs the disk, the keys of the next ids are read with it.
 import { Fetch, type Source } from '../../lib/base/source.ts'
-import { idOf, typeOf } from '../../lib/collections/head.ts'
-import { List } from '../../lib/collections/list.ts'
-import { allPartsOf, fewPartsMax } from '../../lib/collections/parts.ts'
-import { SortedSet } from '../../lib/collections/sorted-set.ts'
-import { drain } from '../../lib/collections/store.ts'
+import { idOf, typeOf } from '../../lib/collections/structures/head.ts'
+import { List } from '../../lib/collections/structures/list.ts'
+import { SortedSet } from '../../lib/collections/structures/sorted-set.ts'
+import { drain } from '../../lib/collections/structures/store.ts'
+import { allPartsOf, fewPartsMax } from '../../lib/collections/structures/sub-entries.ts'
 import type { Request } from '../commands/base/command.ts'
 import { argument } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'

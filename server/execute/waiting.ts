@@ -4,8 +4,8 @@
 // A wait that the server cannot continue gets no reply, and its connection closes. Clients then send the request again,
 // whereas they would take an empty reply for a timeout, and log an error reply.
 
-import type { Numbers, Outcome, Waiter, Wait as WaitInLine, Work } from '../../lib/waits/waiters.ts'
-import type { Workspace } from '../../lib/write/workspace.ts'
+import type { Numbers, Outcome, Waiter, Wait as WaitInLine, Work } from '../../lib/collections/waits/waiters.ts'
+import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import { noAccess } from '../auth/access.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
 import { refuse } from '../commands/base/arguments.ts'

@@ -6,8 +6,8 @@
 import { noBytes } from '../../lib/base/empty.ts'
 import { SlabBuffer } from '../../lib/base/slab-buffer.ts'
 import type { Steps } from '../../lib/base/source.ts'
-import { uint32At } from '../../lib/collections/items.ts'
-import { allocateKey, viewOf } from '../../lib/collections/memory.ts'
+import { uint32At } from '../../lib/collections/structures/items.ts'
+import { allocateKey, viewOf } from '../../lib/collections/structures/memory.ts'
 import { malformed, RdbFault } from './fault.ts'
 import { checkCompressed, checkLengths, Decompression } from './lzf.ts'
 

@@ -13,13 +13,18 @@
 // An id is two lengths, a raw id 16 bytes, and a time an int64 LE.
 import { noBytes } from '../../lib/base/empty.ts'
 import type { Steps } from '../../lib/base/source.ts'
-import { uint32At } from '../../lib/collections/items.ts'
-import { addedUpTo } from '../../lib/collections/streams/delivery.ts'
-import type { StreamElement } from '../../lib/collections/streams/elements.ts'
-import { findGroup, type Group } from '../../lib/collections/streams/group.ts'
-import { lowestId, type StreamId, streamIdBytes, streamIdOf } from '../../lib/collections/streams/ids.ts'
-import type { Stream } from '../../lib/collections/streams/stream.ts'
-import { addElement, addToGroup, bytesOfElement, faultAfter } from '../../lib/collections/streams/transfer.ts'
+import { uint32At } from '../../lib/collections/structures/items.ts'
+import { addedUpTo } from '../../lib/collections/structures/streams/delivery.ts'
+import type { StreamElement } from '../../lib/collections/structures/streams/elements.ts'
+import { findGroup, type Group } from '../../lib/collections/structures/streams/group.ts'
+import { lowestId, type StreamId, streamIdBytes, streamIdOf } from '../../lib/collections/structures/streams/ids.ts'
+import type { Stream } from '../../lib/collections/structures/streams/stream.ts'
+import {
+  addElement,
+  addToGroup,
+  bytesOfElement,
+  faultAfter
+} from '../../lib/collections/structures/streams/transfer.ts'
 import { bytesOfItem, type Item, type Items, Listpack } from './compact.ts'
 import { malformed, unsupported } from './fault.ts'
 import type { RdbInput } from './input.ts'

@@ -1,12 +1,12 @@
 // Writes a stream in the format of Redis 7.0 (read-stream.ts). Redis keeps the nodes as they are, so they have about the
 // size that it would give them.
 import type { Steps } from '../../lib/base/source.ts'
-import { damaged } from '../../lib/collections/head.ts'
-import { drain, fetched, type Reader } from '../../lib/collections/store.ts'
-import type { StreamEntry } from '../../lib/collections/streams/entries.ts'
-import { type Group, groupsOf } from '../../lib/collections/streams/group.ts'
-import type { StreamId } from '../../lib/collections/streams/ids.ts'
-import type { Stream } from '../../lib/collections/streams/stream.ts'
+import { damaged } from '../../lib/collections/structures/head.ts'
+import { drain, fetched, type Reader } from '../../lib/collections/structures/store.ts'
+import type { StreamEntry } from '../../lib/collections/structures/streams/entries.ts'
+import { type Group, groupsOf } from '../../lib/collections/structures/streams/group.ts'
+import type { StreamId } from '../../lib/collections/structures/streams/ids.ts'
+import type { Stream } from '../../lib/collections/structures/streams/stream.ts'
 import { Listpack } from './listpack.ts'
 import type { RdbOutput } from './output.ts'
 import { entryFlags } from './read-stream.ts'

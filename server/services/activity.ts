@@ -1,6 +1,6 @@
 // Activity: the parts of a server that observe or delay the requests of all its clients.
 
-import { defaultThresholds, type Thresholds } from '../../lib/collections/store.ts'
+import { defaultThresholds, type Thresholds } from '../../lib/collections/structures/store.ts'
 import type { DatabaseSummary, Store } from '../store/store.ts'
 import type { Deliveries } from '../topology/deliveries.ts'
 import { CrossSlots } from './cross-slots.ts'

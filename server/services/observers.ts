@@ -3,7 +3,7 @@
 //
 // Runs of plain GET and SET take a fast path that creates no requests. An observer has to say how it goes with that:
 // it accounts for a run in `answeredRun`, or it `ignores` the command. Otherwise the fast path is off.
-import type { Write } from '../../lib/write/write-set.ts'
+import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
 import type { CommandDescription, CommandRequest } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { Run } from '../protocol/resp-runs.ts'

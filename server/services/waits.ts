@@ -1,10 +1,10 @@
-// Waits: the clients that wait in a blocking command, and the connection between their lines (lib/waits/) and the store.
+// Waits: the clients that wait in a blocking command, and the connection between their lines (lib/collections/waits/) and the store.
 // It sees the writes in their order, and puts a decision that serves the ready lines before all other decisions.
 import { afterAnyTime } from '../../lib/base/deadline.ts'
 import type { Spans } from '../../lib/base/spans.ts'
-import { type OpenBatch, Waiters } from '../../lib/waits/waiters.ts'
-import { Workspace } from '../../lib/write/workspace.ts'
-import { isHead, type Write } from '../../lib/write/write-set.ts'
+import { type OpenBatch, Waiters } from '../../lib/collections/waits/waiters.ts'
+import { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
+import { isHead, type Write } from '../../lib/engine/write/workspace/write-set.ts'
 import {
   type Decision,
   databaseIndexes,

@@ -7,8 +7,8 @@ import type { Dispatcher } from '../../lib/changes/dispatcher.ts'
 import type { History } from '../../lib/changes/history.ts'
 import { type ChangePage, ChangePages, type PageRequest } from '../../lib/changes/pages.ts'
 import type { WatchedSpace } from '../../lib/changes/subscriptions.ts'
+import { systemSpace } from '../../lib/engine/write/spaces/space-records.ts'
 import { VarveError } from '../../lib/index.ts'
-import { systemSpace } from '../../lib/write/space-records.ts'
 import { moveMarkerKey } from '../topology/shards/moves.ts'
 
 export type { ChangePage }

@@ -8,10 +8,10 @@
 
 import type { Spans } from '../../lib/base/spans.ts'
 import { Batch } from '../../lib/bytes/batch.ts'
-import type { SourceOptions, StoredSource } from '../../lib/database/stored-source.ts'
+import type { SourceOptions, StoredSource } from '../../lib/engine/write/workspace/stored-source.ts'
+import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
+import { addWrite, type Write } from '../../lib/engine/write/workspace/write-set.ts'
 import { type Database, type Space, VarveError } from '../../lib/index.ts'
-import type { Workspace } from '../../lib/write/workspace.ts'
-import { addWrite, type Write } from '../../lib/write/write-set.ts'
 import { eachLogged } from './drafts.ts'
 import { isRecordWrite } from './shard-state.ts'
 import { countedKeysMax, type DatabaseSummary, databaseIndexes, type Key, systemDatabase } from './store.ts'

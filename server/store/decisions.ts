@@ -1,8 +1,8 @@
 // Runs decisions on the workspace of their batch.
 import { Fetch } from '../../lib/base/source.ts'
 import type { Spans } from '../../lib/base/spans.ts'
-import type { Workspace } from '../../lib/write/workspace.ts'
-import { type Write, writeBytes } from '../../lib/write/write-set.ts'
+import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
+import { type Write, writeBytes } from '../../lib/engine/write/workspace/write-set.ts'
 import {
   type Decision,
   type DecisionView,

@@ -1,8 +1,8 @@
 // A draft is the workspace of a long run. A long one is stored in slices, between which other clients are served. The write
 // lock is held meanwhile, and the log gets one batch, so it is as atomic as any decision.
 import { setImmediate } from 'node:timers/promises'
-import type { Workspace } from '../../lib/write/workspace.ts'
-import type { Write } from '../../lib/write/write-set.ts'
+import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
+import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
 import { StoreError } from './store.ts'
 
 /** The limits of a batch of the log, and of the memory for its writes. */

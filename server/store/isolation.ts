@@ -3,7 +3,7 @@
 //
 // In doubt there is a conflict: the ranges of a database count as one that covers them all, and so do its keys above a limit.
 import type { Entry, Page, PageLimits, PageRange, Range, Source } from '../../lib/base/source.ts'
-import { textOf } from '../../lib/write/pending.ts'
+import { textOf } from '../../lib/engine/write/transactions/pending.ts'
 import type { Change } from './changes.ts'
 
 /** The limit for the size of the keys that a footprint lists. */

@@ -5,9 +5,9 @@
 // 3. An index may refuse a write, and with it the whole batch. While there are indexes, each request has its own batch.
 import type { Source } from '../../lib/base/source.ts'
 import type { LoggedOperation } from '../../lib/bytes/batch-reader.ts'
-import { Loan } from '../../lib/database/loan.ts'
-import type { Waiters } from '../../lib/waits/waiters.ts'
-import type { TapListener } from '../../lib/write/tap.ts'
+import type { Waiters } from '../../lib/collections/waits/waiters.ts'
+import { Loan } from '../../lib/database/shared-handle.ts'
+import type { TapListener } from '../../lib/engine/write/observer.ts'
 import { type Change, Changes } from './changes.ts'
 import { spaceNameOf, systemSpace } from './databases.ts'
 import { Isolation } from './isolation.ts'

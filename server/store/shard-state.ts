@@ -7,8 +7,8 @@
 
 import { putFlags, type Source } from '../../lib/base/source.ts'
 import type { Spans } from '../../lib/base/spans.ts'
-import { Workspace } from '../../lib/write/workspace.ts'
-import type { Write } from '../../lib/write/write-set.ts'
+import { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
+import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
 import { type MoveMarker, moveMarkerKey } from '../topology/shards/moves.ts'
 import { Ownership } from '../topology/shards/ownership.ts'
 import { parseRecord, type ShardRecord, shardRecordKey } from '../topology/shards/record.ts'

@@ -10,10 +10,10 @@
 
 import type { Entry, PageLimits, PageRange, Pair, Range, Source } from '../../lib/base/source.ts'
 import type { Spans } from '../../lib/base/spans.ts'
+import type { Waiters } from '../../lib/collections/waits/waiters.ts'
+import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
+import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
 import type { Stats } from '../../lib/index.ts'
-import type { Waiters } from '../../lib/waits/waiters.ts'
-import type { Workspace } from '../../lib/write/workspace.ts'
-import type { Write } from '../../lib/write/write-set.ts'
 import type { Ownership } from '../topology/shards/ownership.ts'
 import type { ShardRecord } from '../topology/shards/record.ts'
 import type { ClusterView } from '../topology/view.ts'

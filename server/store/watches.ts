@@ -9,7 +9,7 @@
 // 3. Memory grows with the watched keys, not with the writes. Puts are examined only while a missing key is watched.
 import { fnv1a } from '../../lib/base/hash.ts'
 import type { Spans } from '../../lib/base/spans.ts'
-import type { Write } from '../../lib/write/write-set.ts'
+import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
 
 type Key = Uint8Array
 

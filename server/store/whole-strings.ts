@@ -1,9 +1,9 @@
-// WholeStrings: gives the readers of a source a chunked string (lib/collections/bitmaps/chunks.ts) as a plain entry. A
+// WholeStrings: gives the readers of a source a chunked string (lib/collections/structures/bitmaps/pages.ts) as a plain entry. A
 // long one is joined by a Fetch, in slices, and is kept for the repeated read.
 import { setImmediate } from 'node:timers/promises'
 import { type Entry, Fetch, type PageRange, type Source } from '../../lib/base/source.ts'
-import { allChunksOf, ChunkCheck, positionOf } from '../../lib/collections/bitmaps/chunks.ts'
-import { isChunked, sizeOf } from '../../lib/collections/head.ts'
+import { allChunksOf, ChunkCheck, positionOf } from '../../lib/collections/structures/bitmaps/pages.ts'
+import { isChunked, sizeOf } from '../../lib/collections/structures/head.ts'
 import { systemDatabase } from './store.ts'
 
 /** A string up to this length is joined within the call. */

@@ -2,12 +2,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, expect, test, vi } from 'vitest'
 import { timers } from '../../lib/base/timers.ts'
-import { Flusher } from '../../lib/compaction/flusher.ts'
-import { LeveledPicker } from '../../lib/compaction/leveled.ts'
+import { Flusher } from '../../lib/engine/compaction/flusher.ts'
+import { LeveledPicker } from '../../lib/engine/compaction/leveled.ts'
+import { Backpressure } from '../../lib/engine/write/backpressure.ts'
+import { newGroup } from '../../lib/engine/write/group.ts'
 import { open } from '../../lib/index.ts'
 import { limits } from '../../lib/options/options.ts'
-import { Backpressure } from '../../lib/write/backpressure.ts'
-import { newGroup } from '../../lib/write/group.ts'
 import { scratch } from './support/databases.ts'
 
 afterEach(() => void vi.restoreAllMocks())

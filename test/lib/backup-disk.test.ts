@@ -1,8 +1,8 @@
 // Backups and checkpoints on an in-memory disk: flipped bits, damaged tables, concurrent compaction, and failing links.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import native from '#native'
-import { backupsIn, pruneBackupsIn, verifyBackupIn } from '../../lib/copies/backups.ts'
-import { restoreIn } from '../../lib/copies/restore.ts'
+import { backupsIn, pruneBackupsIn, verifyBackupIn } from '../../lib/backup/copies/backups.ts'
+import { restoreIn } from '../../lib/backup/copies/restore.ts'
 import { campaign, seedOf } from '../support/campaign.ts'
 import { fileCountOf } from '../support/layouts.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'

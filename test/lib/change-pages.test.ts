@@ -2,7 +2,7 @@
 import { expect, test, vi } from 'vitest'
 import { Cursor } from '../../lib/changes/cursor.ts'
 import { ChangePages } from '../../lib/changes/pages.ts'
-import type { Parts } from '../../lib/database/parts.ts'
+import type { Parts } from '../../lib/components/components.ts'
 import { type Database, open } from '../../lib/index.ts'
 import { scratch } from './support/databases.ts'
 

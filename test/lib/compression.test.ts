@@ -3,8 +3,8 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { inspectLevels, inspectManifest } from '../../lib/database/inspect.ts'
 import { type Database, type OpenOptions, open, repair, restore, verify, verifyBackup } from '../../lib/index.ts'
+import { inspectLevels, inspectManifest } from '../../lib/repair/inspect.ts'
 import { format1 } from '../support/layouts.ts'
 import { scratch } from './support/databases.ts'
 

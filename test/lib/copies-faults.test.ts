@@ -2,11 +2,11 @@
 // database stays usable, and a target opens only with its complete content.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import native from '#native'
-import { backupsIn, verifyBackupIn } from '../../lib/copies/backups.ts'
-import { restoreIn } from '../../lib/copies/restore.ts'
+import { backupsIn, verifyBackupIn } from '../../lib/backup/copies/backups.ts'
+import { restoreIn } from '../../lib/backup/copies/restore.ts'
 import type { Database } from '../../lib/database/database.ts'
-import { repairIn } from '../../lib/database/repair.ts'
 import { parseName } from '../../lib/disk/files.ts'
+import { repairIn } from '../../lib/repair/repair.ts'
 import { campaign, seedOf } from '../support/campaign.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import {

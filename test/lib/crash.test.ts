@@ -1,7 +1,7 @@
 // After a crash, every write that was acknowledged as synced is there.
 import { describe, expect, test } from 'vitest'
 import native from '#native'
-import { checkCollections } from '../../lib/database/collections/check.ts'
+import { checkCollections } from '../../lib/repair/collections/check.ts'
 import { campaign, seedOf } from '../support/campaign.ts'
 import { emptyState, operationsBetween, operationsOf, perform, stateIn } from '../support/collection-workload.mjs'
 import { layoutAt } from '../support/layouts.ts'

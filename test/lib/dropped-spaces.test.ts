@@ -1,12 +1,12 @@
 // Dropping a space removes all of its entries at once and nothing else, also when the disk is full.
 import { describe, expect, test } from 'vitest'
 import native from '#native'
-import { closeParts } from '../../lib/database/closing.ts'
-import { Parts } from '../../lib/database/parts.ts'
-import { recover } from '../../lib/database/recovery.ts'
+import { closeParts } from '../../lib/components/closing.ts'
+import { Parts } from '../../lib/components/components.ts'
+import { recover } from '../../lib/components/recovery.ts'
+import { tiers } from '../../lib/engine/read/reader.ts'
 import { open } from '../../lib/index.ts'
 import { realEnvironment, settingsOf } from '../../lib/options/options.ts'
-import { tiers } from '../../lib/read/reader.ts'
 import { failureOf, idsOf, openMemory, scratch } from './support/databases.ts'
 
 describe('dropping', () => {

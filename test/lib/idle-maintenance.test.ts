@@ -1,8 +1,8 @@
 // Idle maintenance reclaims space while nothing is being written, and does no work when there is nothing to reclaim.
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import native from '#native'
-import { Scheduler } from '../../lib/compaction/scheduler.ts'
 import type { Database } from '../../lib/database/database.ts'
+import { Scheduler } from '../../lib/engine/compaction/scheduler.ts'
 import type { OpenOptions } from '../../lib/index.ts'
 import { filesOf, type Machine, useMachineTime } from './support/machine.ts'
 import { type Running, running } from './support/running.ts'

@@ -2,9 +2,9 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { inspectLevels, inspectManifest, inspectTable, inspectWal } from '../../lib/database/inspect.ts'
-import { verify } from '../../lib/database/verify.ts'
 import { open } from '../../lib/index.ts'
+import { inspectLevels, inspectManifest, inspectTable, inspectWal } from '../../lib/repair/inspect.ts'
+import { verify } from '../../lib/repair/verify.ts'
 import { closedDatabase, failureOf, scratch } from './support/databases.ts'
 
 async function lines(inspect: (write: (line: string) => void) => Promise<void>): Promise<string> {

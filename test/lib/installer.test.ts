@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { toVarveError } from '../../lib/base/errors.ts'
-import { Installer, type InstallerContext } from '../../lib/tree/installer.ts'
+import { Installer, type InstallerContext } from '../../lib/engine/tree/installer.ts'
 
 test.each([
   ['NOT_FOUND', /removed.*restore a backup/],

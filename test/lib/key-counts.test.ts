@@ -1,7 +1,7 @@
 // The counts of keys that DBSIZE uses, compared with a model, and how much they read.
 import { expect, test } from 'vitest'
 import type { Range } from '../../lib/base/source.ts'
-import type { StoredSource } from '../../lib/database/stored-source.ts'
+import type { StoredSource } from '../../lib/engine/write/workspace/stored-source.ts'
 import { type Database, open } from '../../lib/index.ts'
 import { temporaryDirectory } from '../server/support/served.ts'
 import { campaign, seedOf } from '../support/campaign.ts'

@@ -1,8 +1,8 @@
 // Calls with very many keys or items work in slices, between which the event loop continues.
 import { describe, expect, test } from 'vitest'
+import { LongAnswer } from '../../lib/engine/read/long-answer.ts'
+import { Turn } from '../../lib/engine/read/turn.ts'
 import { type Codec, open } from '../../lib/index.ts'
-import { LongAnswer } from '../../lib/read/long-answer.ts'
-import { Turn } from '../../lib/read/turn.ts'
 import { failureOf, scratch } from './support/databases.ts'
 
 const many = Array.from({ length: 5000 }, (_, i) => `k${String(i).padStart(4, '0')}`)

@@ -1,7 +1,7 @@
 // Applying the committed entries of a cluster member's log, and flushing them to tables.
 import { beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
-import { batchesOf } from '../../lib/replica/member.ts'
+import { batchesOf } from '../../lib/member/member.ts'
 import { useMachineTime } from './support/machine.ts'
 import { at, contentOf, enter, noop, put, puts, started } from './support/members.ts'
 

@@ -2,7 +2,7 @@
 import { beforeAll, expect, test } from 'vitest'
 import native from '#native'
 import { outcome } from '../../lib/disk/jobs.ts'
-import type { Member, MemberOptions } from '../../lib/replica/member.ts'
+import type { Member, MemberOptions } from '../../lib/member/member.ts'
 import { layouts } from '../support/layouts.ts'
 import { directory, Machine, useMachineTime } from './support/machine.ts'
 import { at, become, contentOf, enter, put, ship } from './support/members.ts'

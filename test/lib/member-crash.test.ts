@@ -3,7 +3,7 @@
 // applied twice or undone.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import native from '#native'
-import { becomeMember, ownerOf } from '../../lib/replica/member.ts'
+import { becomeMember, ownerOf } from '../../lib/member/member.ts'
 import { campaign, report, seedOf } from '../support/campaign.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import { directory, filesOf, Machine, machineWith, useMachineTime } from './support/machine.ts'

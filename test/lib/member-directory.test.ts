@@ -1,7 +1,7 @@
 // Turning a directory, with or without a database, into the storage of a cluster member.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { open, repair } from '../../lib/index.ts'
-import { becomeMember, type Member, openMember, ownerOf } from '../../lib/replica/member.ts'
+import { becomeMember, type Member, openMember, ownerOf } from '../../lib/member/member.ts'
 import { failureOf, scratch } from './support/databases.ts'
 import { directory, Machine } from './support/machine.ts'
 import { at, memberOptions, newMember, put } from './support/members.ts'

@@ -1,7 +1,7 @@
 // The log of a cluster member: entries are appended, replaced by those of a later leader, and read back.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
-import type { Member } from '../../lib/replica/member.ts'
+import type { Member } from '../../lib/member/member.ts'
 import { failureOf } from './support/databases.ts'
 import { type Machine, useMachineTime } from './support/machine.ts'
 import { at, contentOf, enter, noop, put, puts, started } from './support/members.ts'

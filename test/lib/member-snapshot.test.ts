@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
 import { outcome } from '../../lib/disk/jobs.ts'
-import type { LogEntry, Member } from '../../lib/replica/member.ts'
+import type { LogEntry, Member } from '../../lib/member/member.ts'
 import { directory, type Machine, useMachineTime } from './support/machine.ts'
 import { at, contentOf, enter, entriesOf, filled, put, ship } from './support/members.ts'
 

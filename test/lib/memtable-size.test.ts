@@ -1,10 +1,10 @@
 // Tests how memtables grow while the merges of level 0 do not keep up.
 import { afterEach, expect, test, vi } from 'vitest'
-import { LeveledPicker } from '../../lib/compaction/leveled.ts'
 import { Disk } from '../../lib/disk/fs.ts'
+import { LeveledPicker } from '../../lib/engine/compaction/leveled.ts'
+import { MemtableSize } from '../../lib/engine/tree/memtable-size.ts'
 import { open } from '../../lib/index.ts'
 import { limits, type OpenOptions, settingsOf } from '../../lib/options/options.ts'
-import { MemtableSize } from '../../lib/tree/memtable-size.ts'
 import { scratch } from './support/databases.ts'
 
 afterEach(() => void vi.restoreAllMocks())

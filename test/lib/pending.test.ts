@@ -1,7 +1,7 @@
 // Pending writes of a transaction, whose keys are stored as latin1 text of their bytes.
 import { expect, test } from 'vitest'
+import { PendingWrites, textOf, textOfKey } from '../../lib/engine/write/transactions/pending.ts'
 import { open } from '../../lib/index.ts'
-import { PendingWrites, textOf, textOfKey } from '../../lib/write/pending.ts'
 import { byBytes, failureOf, scratch } from './support/databases.ts'
 
 const texts = ['', 'a', 'é', 'z\u007f', 'z\u0080', '\uffee', '😀', 'x'.repeat(300)]

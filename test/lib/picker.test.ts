@@ -1,11 +1,11 @@
 // The rules for choosing compactions, checked on random versions.
 import { describe, expect, test } from 'vitest'
-import { pickCollection, pickWanted } from '../../lib/compaction/collection.ts'
-import { LeveledPicker, pickManual } from '../../lib/compaction/leveled.ts'
-import { type Compaction, outputBytesOf } from '../../lib/compaction/picker.ts'
+import { LeveledPicker, pickManual } from '../../lib/engine/compaction/leveled.ts'
+import { type Compaction, outputBytesOf } from '../../lib/engine/compaction/picker.ts'
+import { pickCollection, pickWanted } from '../../lib/engine/compaction/value-gc.ts'
+import { garbageBacklogOf, garbageMax } from '../../lib/engine/tree/garbage.ts'
+import { emptyVersion, overlaps, type TableFile, type Version } from '../../lib/engine/tree/version.ts'
 import { limits as levelLimits } from '../../lib/options/options.ts'
-import { garbageBacklogOf, garbageMax } from '../../lib/tree/garbage.ts'
-import { emptyVersion, overlaps, type TableFile, type Version } from '../../lib/tree/version.ts'
 import { seedOf } from '../support/campaign.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 

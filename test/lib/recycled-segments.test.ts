@@ -1,6 +1,6 @@
 // Which files of dropped log segments are kept for reuse.
 import { expect, test } from 'vitest'
-import { RecycledSegments } from '../../lib/log/recycled-segments.ts'
+import { RecycledSegments } from '../../lib/engine/log/recycled-segments.ts'
 
 /** Drops files of these sizes from a log with segments of 100 bytes. */
 async function dropped(sizes: number[], isBurst: boolean) {

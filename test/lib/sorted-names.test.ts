@@ -1,7 +1,7 @@
 // The names of spaces stay sorted while spaces come and go, without work that grows with their number.
 import { expect, test, vi } from 'vitest'
+import { SortedNames } from '../../lib/engine/write/spaces/sorted-names.ts'
 import { open } from '../../lib/index.ts'
-import { SortedNames } from '../../lib/write/sorted-names.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import { byBytes, scratch } from './support/databases.ts'
 

@@ -2,9 +2,9 @@
 import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import type { Parts } from '../../lib/database/parts.ts'
+import type { Parts } from '../../lib/components/components.ts'
 import { type Database, type OpenOptions, open, repair, restore } from '../../lib/index.ts'
-import { becomeMember, openMember } from '../../lib/replica/member.ts'
+import { becomeMember, openMember } from '../../lib/member/member.ts'
 import { scratch } from './support/databases.ts'
 import { read } from './support/feeds.ts'
 

@@ -1,6 +1,6 @@
 // Syncs take the faster way, and change it when the other one becomes faster.
 import { expect, test } from 'vitest'
-import { SyncChoice } from '../../lib/log/sync-choice.ts'
+import { SyncChoice } from '../../lib/engine/log/sync-choice.ts'
 
 /** Simulates syncs with these durations, and returns how many used the kernel's queue. */
 function course() {

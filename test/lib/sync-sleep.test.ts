@@ -1,6 +1,6 @@
 // Tests when the event loop sleeps during a sync, and when it stays awake.
 import { expect, test } from 'vitest'
-import { SyncSleep } from '../../lib/log/sync-sleep.ts'
+import { SyncSleep } from '../../lib/engine/log/sync-sleep.ts'
 
 const turn = () => new Promise((resolve) => setImmediate(resolve))
 

@@ -3,9 +3,9 @@
 import { expect, expectTypeOf, test } from 'vitest'
 import type { EncodingsFor } from '../../lib/bytes/encodings.ts'
 import type { Space } from '../../lib/database/space.ts'
+import type { CheckedOperations } from '../../lib/engine/write/operations.ts'
 import type { BatchOperation, Codec, IteratorOptions, OpenOptions, OrderedKey, ReadOptions } from '../../lib/index.ts'
 import { open } from '../../lib/index.ts'
-import type { CheckedOperations } from '../../lib/write/operations.ts'
 import { scratch } from './support/databases.ts'
 
 interface User {

@@ -1,8 +1,8 @@
 // Damage in value files and in the tables that refer to them: no answer is wrong, and a repair saves what is intact.
 import { beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
-import { repairIn } from '../../lib/database/repair.ts'
 import { type Database, type Repair, VarveError } from '../../lib/index.ts'
+import { repairIn } from '../../lib/repair/repair.ts'
 import { layouts } from '../support/layouts.ts'
 import { contentOf } from './support/copies-world.ts'
 import { failureOf } from './support/databases.ts'

@@ -1,7 +1,7 @@
 // Large values are stored in value files, which compactions do not copy and collections free of garbage.
 import { beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
-import { restoreIn } from '../../lib/copies/restore.ts'
+import { restoreIn } from '../../lib/backup/copies/restore.ts'
 import { fileCountOf, format1, noise } from '../support/layouts.ts'
 import { contentOf } from './support/copies-world.ts'
 import { type Files, filesOf, useMachineTime } from './support/machine.ts'

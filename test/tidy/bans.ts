@@ -19,7 +19,7 @@ interface Ban {
 const shells =
   /^lib\/(options\/options|base\/timers)\.ts$|^server\/cluster\/member\/node\.ts$|^server\/simulation\/production\/time\.ts$/
 // The socket between the processes of a shared directory exists only in the real file system.
-const localSocket = /^lib\/processes\/(channel|socket|socket-file)\.ts$/
+const localSocket = /^lib\/sharing\/processes\/(channel|socket|socket-file)\.ts$/
 const typescript = /\.ts$/
 const cpp = /^native\/.*\.(cc|h)$/
 // The files of tidy contain the banned patterns as text.
@@ -38,7 +38,7 @@ export const bans: readonly Ban[] = [
     what: 'a socket outside the server',
     pattern: /['"](node:)?(net|tls|http|https|dgram)['"]/g,
     files: /^lib\//,
-    except: new RegExp(`${localSocket.source}|^lib/buckets/aws/http\\.ts$`),
+    except: new RegExp(`${localSocket.source}|^lib/backup/buckets/aws/http\\.ts$`),
     instead: 'server/',
     look: 'text'
   },

@@ -11,336 +11,205 @@ export interface Group {
 const core = (...folders: string[]): string[] => folders.map((folder) => `native/core/${folder}`)
 
 const server = (folders: string): string[] => folders.split(' ').map((folder) => `server/${folder}`)
-const commands = (folders: string): string[] => server(folders.replace(/\S+/g, 'commands/$&'))
-
-/** What every definition of a command may use. */
-const forCommands = [
-  'lib',
-  'lib/base',
-  'lib/collections',
-  ...server('protocol store auth topology services commands/base')
-]
+const lib = (folders: string): string[] => folders.split(' ').map((folder) => `lib/${folder}`)
 
 /** For each folder, the other folders that its files may import. */
 const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/base': [],
-  'lib/bytes': ['lib/base'],
-  'lib/collections': ['lib/base', 'lib/bytes'],
-  // The classes of collections that users hold, also in `varve/client`.
-  'lib/typed': ['lib/base', 'lib/bytes', 'lib/collections'],
-  'lib/disk': ['lib/base'],
-  'lib/options': ['lib/base', 'lib/bytes'],
-  'lib/log': ['lib/base', 'lib/bytes', 'lib/disk'],
-  'lib/tree': ['lib/base', 'lib/bytes', 'lib/disk', 'lib/options'],
-  'lib/compaction': ['lib/base', 'lib/disk', 'lib/options', 'lib/log', 'lib/tree'],
-  'lib/read': ['lib/base', 'lib/bytes', 'lib/collections', 'lib/disk', 'lib/tree'],
-  'lib/buckets': ['lib/base', 'lib/disk', 'lib/options'],
-  'lib/copies': ['lib/base', 'lib/buckets', 'lib/disk', 'lib/options', 'lib/log', 'lib/tree'],
-  'lib/write': [
-    'lib/base',
-    'lib/bytes',
-    'lib/collections',
-    'lib/disk',
-    'lib/options',
-    'lib/log',
-    'lib/tree',
-    'lib/compaction',
-    'lib/read'
+  'lib/bytes': lib('base'),
+  'lib/disk': lib('base'),
+  'lib/options': lib('base bytes'),
+  'lib/collections/structures': lib('base bytes'),
+  'lib/collections/api': lib('base bytes collections/structures'),
+  'lib/engine/log': lib('base bytes disk'),
+  'lib/engine/tree': lib('base disk options'),
+  'lib/engine/compaction': lib('base disk options engine/log engine/tree'),
+  'lib/engine/read': lib('base bytes disk collections/structures engine/tree'),
+  'lib/engine/write': lib(
+    'base bytes disk options collections/structures engine/log engine/tree engine/compaction engine/read'
+  ),
+  'lib/indexes': lib('base bytes disk engine/log engine/read engine/write'),
+  'lib/changes': lib('base bytes disk engine/log engine/tree engine/read engine/write indexes'),
+  'lib/collections/waits': lib('base engine/write'),
+  'lib/collections/calls': [
+    ...lib('base bytes options collections/structures collections/api engine/tree engine/read engine/write'),
+    ...lib('collections/waits engine/write/workspace/stored-source.ts')
   ],
-  'lib/waits': ['lib/base', 'lib/write'],
-  'lib/indexes': ['lib/base', 'lib/bytes', 'lib/disk', 'lib/log', 'lib/read', 'lib/write'],
-  'lib/changes': ['lib/base', 'lib/bytes', 'lib/disk', 'lib/log', 'lib/tree', 'lib/read', 'lib/write', 'lib/indexes'],
-  'lib/threads': [
-    'lib/typed',
-    'lib/changes',
-    'lib/base',
-    'lib/bytes',
-    'lib/disk',
-    'lib/options',
-    'lib/log',
-    'lib/tree',
-    'lib/compaction',
-    'lib/read',
-    'lib/write'
+  'lib/backup/buckets': lib('base disk options'),
+  'lib/backup/copies': lib('base disk options engine/tree backup/buckets'),
+  'lib/backup/archive': lib(
+    'base disk options engine/log engine/tree engine/compaction changes backup/buckets backup/copies'
+  ),
+  'lib/repair/files': lib('base disk options engine/log engine/tree backup/copies'),
+  'lib/components': [
+    ...lib('base disk options engine/log engine/tree engine/compaction engine/read engine/write changes'),
+    ...lib('collections/calls backup/archive')
   ],
-  'lib/processes': [
-    'lib/base',
-    'lib/disk',
-    'lib/options',
-    'lib/log',
-    'lib/tree',
-    'lib/read',
-    'lib/indexes',
-    'lib/threads'
+  'lib/collections/calls/read-waits.ts': lib('base collections/api engine/write collections/calls components'),
+  'lib/collections/calls/backends.ts': [
+    ...lib('base collections/api engine/read engine/write collections/calls components'),
+    ...lib('collections/calls/read-waits.ts')
   ],
-  'lib/archive': [
-    'lib/base',
-    'lib/buckets',
-    'lib/changes',
-    'lib/compaction',
-    'lib/copies',
-    'lib/disk',
-    'lib/log',
-    'lib/options',
-    'lib/tree'
+  'lib/backup': lib('base bytes disk options engine/write backup/buckets backup/copies backup/archive components'),
+  'lib/repair/inspect.ts': lib('base bytes disk engine/tree backup/copies'),
+  'lib/sharing/readers': lib('base disk options engine/log engine/tree engine/read indexes changes components'),
+  'lib/sharing/rpc': [
+    ...lib('base bytes disk options collections/api engine/log engine/tree engine/read engine/write changes'),
+    ...lib('collections/calls components sharing/readers')
+  ],
+  'lib/sharing/threads': lib(
+    'base disk options engine/tree engine/compaction engine/read indexes components sharing/rpc'
+  ),
+  'lib/sharing/processes': [
+    ...lib('base disk options engine/log engine/tree engine/read engine/write indexes backup/copies components'),
+    ...lib('backup sharing/rpc')
   ],
   'lib/database': [
-    'lib/archive',
-    'lib/buckets',
-    'lib/processes',
-    'lib/waits',
-    'lib/collections',
-    'lib/typed',
-    'lib/threads',
-    'lib/indexes',
-    'lib/changes',
-    'lib/base',
-    'lib/bytes',
-    'lib/disk',
-    'lib/options',
-    'lib/log',
-    'lib/tree',
-    'lib/compaction',
-    'lib/read',
-    'lib/copies',
-    'lib/write'
+    ...lib('base bytes disk options collections/structures engine/log engine/compaction engine/read engine/write'),
+    ...lib('indexes changes collections/waits collections/calls backup/copies components'),
+    ...lib('collections/calls/backends.ts backup repair/inspect.ts sharing/readers sharing/rpc sharing/threads'),
+    ...lib('sharing/processes engine/write/workspace/stored-source.ts')
   ],
-  // The storage of a cluster member. Its write-ahead log is the log of the Raft group.
-  'lib/replica': [
-    'lib/archive',
-    'lib/base',
-    'lib/bytes',
-    'lib/disk',
-    'lib/options',
-    'lib/log',
-    'lib/tree',
-    'lib/read',
-    'lib/copies',
-    'lib/write',
-    'lib/database'
+  'lib/engine/write/workspace/stored-source.ts': lib(
+    'base bytes collections/structures engine/log engine/tree engine/read engine/write changes'
+  ),
+  'lib/backup/checkpoint-copies.ts': lib('base options backup/copies components backup database'),
+  'lib/sharing/readers/inspector.ts': lib('bytes options engine/tree indexes components sharing/readers database'),
+  'lib/repair': [
+    ...lib('base disk options collections/structures engine/log engine/tree engine/read engine/write'),
+    ...lib('collections/calls backup/copies repair/files components repair/inspect.ts database')
   ],
-  // lib/index.ts, the public API.
+  'lib/member': [
+    ...lib('base bytes disk options engine/log engine/tree engine/read engine/write backup/copies backup/archive'),
+    ...lib('components database')
+  ],
+  'lib/adapters': ['lib', ...lib('base bytes options')],
   lib: [
-    'lib/archive',
-    'lib/typed',
-    'lib/indexes',
-    'lib/changes',
-    'lib/base',
-    'lib/bytes',
-    'lib/options',
-    'lib/read',
-    'lib/copies',
-    'lib/write',
-    'lib/database'
+    ...lib('base bytes options collections/api engine/read engine/write indexes changes collections/calls'),
+    ...lib('backup/copies backup/archive repair/files components backup database repair')
   ],
-  'lib/adapters': ['lib', 'lib/base', 'lib/bytes', 'lib/options'],
-
-  'server/protocol': ['lib/base'],
-  'server/rdb': ['lib/base', 'lib/bytes', 'lib/collections'],
-  'server/net': ['lib/base'],
+  'server/protocol': lib('base'),
+  'server/rdb': lib('base collections/structures'),
+  'server/net': lib('base'),
   'server/topology': [],
   'server/backup': ['lib'],
-  'server/shards/copies': ['lib', 'lib/base', 'lib/buckets', 'lib/database', ...server('store topology')],
+  'server/shards/copies': ['lib', ...lib('base backup/buckets database'), ...server('topology store')],
   'server/shards/moves': [
     'lib',
-    'lib/base',
-    'lib/bytes',
-    'lib/changes',
-    'lib/collections',
-    'lib/write',
-    ...server('cluster/member logging net services store topology')
+    ...lib('base bytes collections/structures engine/write changes'),
+    ...server('net topology store services logging cluster/member')
   ],
-  'server/config': ['lib/base', 'lib/options', 'server/net'],
+  'server/config': [...lib('base options'), ...server('net')],
   'server/store': [
-    'lib/waits',
-    'lib/collections',
     'lib',
-    'lib/base',
-    'lib/bytes',
-    'lib/changes',
-    'lib/database',
-    'lib/write',
-    ...server('net protocol topology')
+    ...lib('base bytes collections/structures engine/write changes collections/waits database'),
+    ...lib('engine/write/workspace/stored-source.ts'),
+    ...server('protocol net topology')
   ],
-  'server/auth': ['lib/base', ...server('net protocol store')],
-  'server/client': ['lib/base', 'lib/typed', 'lib/write', ...server('net protocol store topology')],
+  'server/auth': [...lib('base'), ...server('protocol net store')],
+  'server/client': [...lib('base collections/api engine/write'), ...server('protocol net topology store')],
   'server/lua': server('protocol store'),
   'server/services': [
     'lib',
-    'lib/base',
-    'lib/collections',
-    'lib/waits',
-    'lib/write',
-    ...server('auth protocol store topology')
+    ...lib('base collections/structures engine/write collections/waits'),
+    ...server('protocol topology store auth')
   ],
   'server/commands/base': [
     'lib',
-    'lib/base',
-    'lib/collections',
-    'lib/write',
-    ...server('auth backup lua protocol services store topology')
+    ...lib('base collections/structures engine/write'),
+    ...server('protocol topology backup store auth lua services')
   ],
-  'server/commands/strings': forCommands,
-  'server/commands/bitmaps': forCommands,
-  'server/commands/hashes': forCommands,
-  'server/commands/lists': forCommands,
-  'server/commands/sets': forCommands,
-  'server/commands/sorted-sets': forCommands,
-  'server/commands/streams': forCommands,
-  'server/commands/geo': [...forCommands, ...commands('sorted-sets')],
-  'server/commands/hyperloglog': forCommands,
-  'server/commands/keys': [...forCommands, 'server/net', 'server/rdb'],
-  'server/commands/sessions': forCommands,
-  'server/commands/pubsub': forCommands,
-  'server/commands/cluster': forCommands,
-  'server/commands/transactions': [...forCommands, ...commands('keys')],
-  'server/commands/scripting': [...forCommands, 'server/lua', ...commands('keys')],
-  'server/commands/server': [...forCommands, 'server/backup', ...commands('cluster')],
-  'server/commands/connection': [...forCommands, ...commands('pubsub server')],
-  // The tables of all commands.
+  'server/commands/strings': server('protocol commands/base'),
+  'server/commands/bitmaps': [...lib('collections/structures'), ...server('protocol commands/base')],
+  'server/commands/hashes': [...lib('base'), ...server('protocol commands/base')],
+  'server/commands/lists': [...lib('collections/structures'), ...server('protocol commands/base')],
+  'server/commands/sets': [...lib('collections/structures'), ...server('protocol commands/base')],
+  'server/commands/sorted-sets': [...lib('collections/structures'), ...server('protocol commands/base')],
+  'server/commands/streams': [...lib('collections/structures'), ...server('protocol commands/base')],
+  'server/commands/geo': [...lib('collections/structures'), ...server('protocol commands/base commands/sorted-sets')],
+  'server/commands/hyperloglog': server('protocol auth commands/base'),
+  'server/commands/keys': [
+    ...lib('base collections/structures'),
+    ...server('protocol rdb net topology store auth services commands/base')
+  ],
+  'server/commands/sessions': server('protocol store services commands/base'),
+  'server/commands/pubsub': server('protocol topology store auth services commands/base'),
+  'server/commands/cluster': server('protocol topology auth services commands/base'),
+  'server/commands/transactions': server('protocol store commands/base commands/keys'),
+  'server/commands/scripting': [...lib('base'), ...server('protocol auth lua commands/base commands/keys')],
+  'server/commands/server': [
+    'lib',
+    ...lib('collections/structures'),
+    ...server('protocol topology backup store auth services commands/base commands/cluster')
+  ],
+  'server/commands/connection': server('protocol auth services commands/base commands/pubsub commands/server'),
   'server/commands': [
-    ...forCommands,
-    'server/commands/bitmaps',
-    ...commands(
-      'strings hashes lists sets sorted-sets streams geo hyperloglog keys sessions pubsub cluster transactions scripting server connection'
-    )
+    ...lib('collections/structures'),
+    ...server('protocol store commands/base commands/strings commands/bitmaps commands/hashes commands/lists'),
+    ...server('commands/sets commands/sorted-sets commands/streams commands/geo commands/hyperloglog commands/keys'),
+    ...server('commands/sessions commands/pubsub commands/cluster commands/transactions commands/scripting'),
+    ...server('commands/server commands/connection')
   ],
   'server/execute': [
-    ...forCommands,
-    'lib/waits',
-    'lib/write',
-    ...server('lua commands commands/pubsub commands/sessions commands/connection')
+    ...lib('base collections/structures engine/write collections/waits'),
+    ...server('protocol topology store auth lua services commands/base commands/sessions commands/pubsub'),
+    ...server('commands/connection commands')
   ],
-  'server/connection': ['lib/base', ...server('auth net protocol store services commands commands/base execute')],
+  'server/connection': [...lib('base'), ...server('protocol net store auth services commands/base commands execute')],
   'server/cluster/forwarding': server(
-    'protocol store topology services commands/base commands/cluster commands/pubsub execute connection'
+    'protocol topology store services commands/base commands/pubsub commands/cluster execute connection'
   ),
   'server/logging': server('config lua services'),
   'server/http': [
     'lib',
-    'lib/base',
-    'lib/collections',
-    ...server('auth backup net protocol store topology services commands commands/base commands/cluster execute'),
-    ...commands('keys strings')
+    ...lib('base collections/structures'),
+    ...server('protocol net topology backup store auth services commands/base commands/keys commands/cluster'),
+    ...server('commands execute')
   ],
-  // `varve console`, which reads a directory without a server.
   'server/http/console/directory': [
     'lib',
-    'lib/base',
-    'lib/bytes',
-    'lib/database',
-    ...server('auth http net services store')
+    ...lib('bytes sharing/readers/inspector.ts'),
+    ...server('net store auth services http')
   ],
-  'server/shards/links': server('cluster/transport logging net store topology'),
-  'server/shards': server('cluster/member config logging net shards/controller shards/links shards/moves topology'),
-  'server/shards/etcd': server('config net topology'),
-  'server/shards/controller': server('config logging net shards/etcd store topology'),
+  'server/shards/links': server('net topology store logging cluster/transport'),
+  'server/shards': server('net topology shards/moves config logging shards/links shards/controller cluster/member'),
+  'server/shards/etcd': server('net topology config'),
+  'server/shards/controller': server('net topology config store logging shards/etcd'),
   'server/cluster/raft': [],
-  'server/cluster/transport': ['server/net', 'server/cluster/raft'],
-  'server/cluster/snapshots': [
-    'lib/replica',
-    'server/topology',
-    'server/net',
-    'server/cluster/raft',
-    'server/cluster/transport'
-  ],
+  'server/cluster/transport': server('net cluster/raft'),
+  'server/cluster/snapshots': [...lib('member'), ...server('net topology cluster/raft cluster/transport')],
   'server/cluster/member': [
-    'lib/collections',
     'lib',
-    'lib/base',
-    'lib/changes',
-    'lib/collections',
-    'lib/write',
-    'lib/replica',
-    'server/topology',
-    'server/net',
-    'server/cluster/raft',
-    'server/cluster/snapshots',
-    'server/cluster/transport',
-    'server/store'
+    ...lib('base collections/structures engine/write changes member'),
+    ...server('net topology store cluster/raft cluster/transport cluster/snapshots')
   ],
-  // The simulator replaces the disks, the threads and the time of the engine.
   'server/simulation': [
     'lib',
-    'lib/base',
-    'lib/collections',
-    'lib/database',
-    'lib/disk',
-    'lib/options',
-    'lib/replica',
-    'server/cluster/raft',
-    'server/cluster/member',
-    'server/cluster/transport',
     'server',
-    'server/net',
-    'server/protocol',
-    'server/shards/moves',
-    'server/store',
-    'server/topology'
+    ...lib('base disk options collections/structures repair member'),
+    ...server('protocol net topology shards/moves store cluster/raft cluster/transport cluster/member')
   ],
-  // server/server.ts, which connects the parts.
   server: [
-    ...server(
-      'auth backup config net protocol store topology lua services commands execute connection cluster/forwarding'
-    ),
-    ...commands('base pubsub')
+    ...server('protocol net topology backup config store auth lua services commands/base commands/pubsub commands'),
+    ...server('execute connection cluster/forwarding')
   ],
-  // `varve/server`, which starts and stops all parts of a server, also for `varve serve`.
   'server/embed': [
     'lib',
-    'lib/base',
-    'lib/bytes',
-    'lib/collections',
-    'lib/database',
     'server',
-    'server/auth',
-    'server/backup',
-    'server/shards',
-    'server/shards/copies',
-    'server/client',
-    'server/cluster/member',
-    'server/config',
-    'server/connection',
-    'server/http',
-    'server/logging',
-    'server/net',
-    'server/protocol',
-    'server/store',
-    'server/topology'
+    ...lib('base database'),
+    ...server('protocol net topology backup shards/copies config store auth client connection logging http shards'),
+    ...server('cluster/member')
   ],
   'server/cli': [
-    'server/shards/etcd',
-    'server/embed',
     'lib',
-    'lib/base',
-    'lib/buckets',
-    'lib/bytes',
-    'lib/collections',
-    'lib/database',
     'server',
-    'server/auth',
-    'server/backup',
-    'server/shards/copies',
-    'lib/replica',
-    'server/client',
-    'server/topology',
-    'server/commands',
-    ...commands('base streams'),
-    'server/config',
-    'server/execute',
-    'server/http',
-    'server/http/console/directory',
-    'server/logging',
-    'server/lua',
-    'server/net',
-    'server/protocol',
-    'server/rdb',
-    'server/cluster/member',
-    'server/simulation',
-    'server/store'
+    ...lib('base bytes collections/structures collections/calls backup/buckets backup repair/inspect.ts database'),
+    ...lib('backup/checkpoint-copies.ts member'),
+    ...server('protocol rdb net topology backup shards/copies config store auth client lua commands/base'),
+    ...server('commands/streams commands execute logging http/console/directory shards/etcd cluster/member'),
+    ...server('simulation embed')
   ],
-  // The program `varve`.
-  'server/cli.ts': ['server/cli'],
+  'server/cli.ts': server('cli'),
 
   // The sources of libraries, which the build copies there.
   'native/vendor': [],

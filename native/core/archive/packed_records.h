@@ -1,5 +1,5 @@
 // Packed records: consecutive entries of the write-ahead log, as a chunk of an archive stores them
-// after its header (lib/archive/chunk.ts).
+// after its header (lib/backup/archive/log-object.ts).
 //
 // body      block*
 // block     fixed32 stored bytes · u8 compression (0: none, 1: LZ4) · the contents, or their

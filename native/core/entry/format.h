@@ -38,7 +38,7 @@ enum class Kind : uint8_t {
   kReference = 6,
   kReferenceExpiring = 7,
   kValue = 8,
-  // The head of a collection (lib/collections), only in databases of format version 3. Its value is
+  // The head of a collection (lib/collections/structures), only in databases of format version 3. Its value is
   // no string, and never goes to a value file.
   kPutTyped = 9,
   kPutTypedExpiring = 10,

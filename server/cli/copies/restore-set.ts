@@ -3,7 +3,7 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { mkdir, readdir, rename, rm, rmdir } from 'node:fs/promises'
 import { join, relative } from 'node:path'
-import { restoreSystemRecord } from '../../../lib/database/backups.ts'
+import { restoreSystemRecord } from '../../../lib/backup/backups.ts'
 import {
   archiveSpans,
   type BackupInfo,

@@ -1,5 +1,5 @@
 // Checks whether a bucket can hold an archive, and what can be restored from it.
-import { openBucket } from '../../../lib/buckets/bucket.ts'
+import { openBucket } from '../../../lib/backup/buckets/bucket.ts'
 import { archiveSpans, type BucketOptions } from '../../../lib/index.ts'
 import { spanText } from '../support/bucket.ts'
 import { codeOf, messageOf } from '../support/exit.ts'

@@ -8,7 +8,7 @@ import { bad, type Finding, sizeText, warning, well } from './finding.ts'
 
 export async function databaseFindings(directory: string): Promise<readonly Finding[]> {
   if (!existsSync(join(directory, 'CURRENT'))) return [well('database', `${directory} has no database yet`)]
-  const { inspectManifest, inspectTable, inspectWal } = await import('../../../lib/database/inspect.ts')
+  const { inspectManifest, inspectTable, inspectWal } = await import('../../../lib/repair/inspect.ts')
   const lock = await lockFinding(directory)
   const files = await Promise.all([
     fileFinding('manifest', 'edits', 'edit', (write) => inspectManifest(directory, write)),

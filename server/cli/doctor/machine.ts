@@ -3,7 +3,7 @@
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { type FileHandle, open, rm, statfs } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import type { SyncWay } from '../../../lib/database/inspect.ts'
+import type { SyncWay } from '../../../lib/repair/inspect.ts'
 import { codeOf, messageOf } from '../support/exit.ts'
 import { bad, type Finding, sizeText, warning, well } from './finding.ts'
 
@@ -159,7 +159,7 @@ async function syncFinding(place: string): Promise<Finding> {
       await file.datasync()
       times.push(performance.now() - start)
     }
-    const { inspectSyncs } = await import('../../../lib/database/inspect.ts')
+    const { inspectSyncs } = await import('../../../lib/repair/inspect.ts')
     return judgedSync(
       times.sort((a, b) => a - b),
       await inspectSyncs(place)

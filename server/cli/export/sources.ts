@@ -1,7 +1,7 @@
 // What an export reads: a server, or a closed or shared data directory. All pages show one moment.
 import type { Page, PageRange, Source } from '../../../lib/base/source.ts'
-import type { Collection } from '../../../lib/collections/collection.ts'
-import { fetched } from '../../../lib/collections/store.ts'
+import type { Collection } from '../../../lib/collections/structures/collection.ts'
+import { fetched } from '../../../lib/collections/structures/store.ts'
 import type { Database } from '../../../lib/index.ts'
 import { redisNameOf } from '../../protocol/type-names.ts'
 import type { Framing } from '../../rdb/output.ts'
@@ -51,8 +51,8 @@ const pageLimits = { entriesMax: 256, bytesMax: 2 ** 20 } as const
 export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace): Promise<Pages> {
   const [{ collectionOf }, { portionedCountOf, portionOf }, { Encoding }, { collectionsIn, inTurns }] =
     await Promise.all([
-      import('../../../lib/collections/any.ts'),
-      import('../../../lib/collections/elements.ts'),
+      import('../../../lib/collections/structures/any.ts'),
+      import('../../../lib/collections/structures/elements.ts'),
       import('../../rdb/write-value.ts'),
       import('../../store/snapshot-collections.ts')
     ])

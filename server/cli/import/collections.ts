@@ -1,6 +1,6 @@
 // Reads the records of hashes, lists, sets, sorted sets and streams, as an export writes them (`jsonPart`).
-import type { AnyElement } from '../../../lib/collections/elements.ts'
-import { elementAt, formOf } from '../../../lib/collections/streams/elements.ts'
+import type { AnyElement } from '../../../lib/collections/structures/elements.ts'
+import { elementAt, formOf } from '../../../lib/collections/structures/streams/elements.ts'
 import { isRedisType, type RedisType } from '../../protocol/type-names.ts'
 import { type Part, scoreOf } from '../support/collections.ts'
 import { printable } from '../support/range.ts'

@@ -9,7 +9,7 @@
 // 4. A record that makes the log file grow is checked against the free space of that moment. The leader refuses a long
 //    record for which no majority has room, because all later writes would wait behind it.
 import { VarveError } from '../../../lib/index.ts'
-import type { Member } from '../../../lib/replica/member.ts'
+import type { Member } from '../../../lib/member/member.ts'
 import { fieldsOf } from '../../topology/peer-calls.ts'
 import { decodePeerMessage, encodePeerMessage } from '../../topology/peer-messages.ts'
 import { payloadBytes } from '../raft/entry.ts'

@@ -6,8 +6,8 @@
 // The optional `payload` is the proposer's own data, for example addresses, encoded as base64url.
 
 import { setImmediate } from 'node:timers/promises'
-import { isPartKey } from '../../../lib/collections/parts.ts'
-import { type EntryBody, emptyBody, type LogEntry, partOperationsMax, partsOf } from '../../../lib/replica/member.ts'
+import { isPartKey } from '../../../lib/collections/structures/sub-entries.ts'
+import { type EntryBody, emptyBody, type LogEntry, partOperationsMax, partsOf } from '../../../lib/member/member.ts'
 import type { Entry, MembershipChange, Payload } from '../raft/types.ts'
 
 /** Creates the payload of a normal entry: batches, or an empty entry that carries only its time. */

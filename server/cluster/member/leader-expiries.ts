@@ -11,7 +11,7 @@ import {
   positionKey,
   postpone
 } from '../../../lib/changes/expiry-schedule.ts'
-import type { Member } from '../../../lib/replica/member.ts'
+import type { Member } from '../../../lib/member/member.ts'
 import type { ShardState } from '../../store/shard-state.ts'
 import { type Decision, StoreError, systemDatabase } from '../../store/store.ts'
 import { isInTransit, ownsKey } from '../../topology/shards/move-steps.ts'

@@ -1,8 +1,8 @@
-// LeaderSweeps: the leader deletes the parts of collections that have no head any more (lib/collections/sweep.ts). A
+// LeaderSweeps: the leader deletes the parts of collections that have no head any more (lib/collections/structures/orphans.ts). A
 // decision waits for the write lock, so it never sees a collection that is being built. It leaves out keys that are in
 // transit between shards: their heads may be yet to come, or may not have expired in the other shard.
-import { type PartsStore, type Swept, sweepStep } from '../../../lib/collections/sweep.ts'
-import type { Workspace } from '../../../lib/write/workspace.ts'
+import { type PartsStore, type Swept, sweepStep } from '../../../lib/collections/structures/orphans.ts'
+import type { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
 import type { ShardState } from '../../store/shard-state.ts'
 import { type Decision, type DecisionView, databaseIndexes, systemDatabase } from '../../store/store.ts'
 import { isInTransit } from '../../topology/shards/move-steps.ts'

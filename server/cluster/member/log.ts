@@ -1,5 +1,5 @@
 // MemberLog: the Raft log of a member on disk. It does the storage work of a Ready (`append`, `apply`; see README.md)
-// and is the `LogStorage` of the core. The Raft log is the write-ahead log of the database (`lib/replica/member.ts`).
+// and is the `LogStorage` of the core. The Raft log is the write-ahead log of the database (`lib/member/member.ts`).
 //
 // 1. `append` writes in the order of the calls and resolves once the write is durable. It writes at once unless a
 //    snapshot is being installed, or the directory has to get format 3 for the first head of a collection. Entries come
@@ -9,7 +9,7 @@
 //    hands out later entries again once it knows that they are committed.
 
 import { isDeepStrictEqual } from 'node:util'
-import { type FlushedState, holdsHeads, type IncomingSnapshot, type Member } from '../../../lib/replica/member.ts'
+import { type FlushedState, holdsHeads, type IncomingSnapshot, type Member } from '../../../lib/member/member.ts'
 import { limitEntries } from '../raft/entry.ts'
 import { invariant } from '../raft/invariant.ts'
 import { emptyMembership, membersOf } from '../raft/membership.ts'

@@ -6,7 +6,7 @@
 
 import type { Spans } from '../../../lib/base/spans.ts'
 import type { Stats } from '../../../lib/index.ts'
-import { emptyBody, type IncomingSnapshot, type Member } from '../../../lib/replica/member.ts'
+import { emptyBody, type IncomingSnapshot, type Member } from '../../../lib/member/member.ts'
 import { ChangeLog } from '../../store/change-log.ts'
 import type { Changes } from '../../store/changes.ts'
 import { writeDecision } from '../../store/decisions.ts'

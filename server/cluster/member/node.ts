@@ -6,7 +6,7 @@
 // made up for. After the event loop was blocked, the messages that arrived in the meantime are thus handled before a
 // peer is considered silent.
 import { randomBytes, randomInt, randomUUID } from 'node:crypto'
-import { type Member, openMember } from '../../../lib/replica/member.ts'
+import { type Member, openMember } from '../../../lib/member/member.ts'
 import type { Clock } from '../../net/clock.ts'
 import { turn } from '../../net/turn.ts'
 import { encodePeerMessage } from '../../topology/peer-messages.ts'

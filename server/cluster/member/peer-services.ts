@@ -1,6 +1,6 @@
 // PeerServices: the work that members do for each other outside of the log, over the transport of a node: snapshots,
 // digests and drains.
-import type { Member } from '../../../lib/replica/member.ts'
+import type { Member } from '../../../lib/member/member.ts'
 import { PeerCalls } from '../../topology/peer-calls.ts'
 import { peerMessageKindOf } from '../../topology/peer-messages.ts'
 import type { ClusterView } from '../../topology/view.ts'

@@ -1,8 +1,8 @@
 // ProposedWrites: the writes of the entries that a leader has proposed and not applied. A read finds them with one lookup,
 // however many entries there are. Most entries are applied before a decision reads, and are never indexed.
 import type { Source } from '../../../lib/base/source.ts'
-import { Workspace } from '../../../lib/write/workspace.ts'
-import { type Write, WriteSet } from '../../../lib/write/write-set.ts'
+import { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
+import { type Write, WriteSet } from '../../../lib/engine/write/workspace/write-set.ts'
 import { isPlaced, recordWriteIn, type Writes, writesAt } from '../../store/databases.ts'
 import type { LogIndex } from '../raft/types.ts'
 

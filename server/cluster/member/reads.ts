@@ -5,7 +5,7 @@
 
 import type { Source } from '../../../lib/base/source.ts'
 import type { Spans } from '../../../lib/base/spans.ts'
-import type { Member } from '../../../lib/replica/member.ts'
+import type { Member } from '../../../lib/member/member.ts'
 import { servedEnd } from '../../store/shard-state.ts'
 import type { Framed, Reads, Snapshot } from '../../store/store.ts'
 import { type LogIndex, none } from '../raft/types.ts'

@@ -5,7 +5,7 @@
 //
 // Applying is paused because the tables can only be replaced by ones that are at least as new as the applied state. The
 // log stays, because the member has acknowledged its entries.
-import type { IncomingSnapshot, Member } from '../../../lib/replica/member.ts'
+import type { IncomingSnapshot, Member } from '../../../lib/member/member.ts'
 import { StoreError } from '../../store/store.ts'
 import { type LogIndex, type NodeId, none } from '../raft/types.ts'
 import { rosterOf } from './membership/roster.ts'

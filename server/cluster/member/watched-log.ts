@@ -1,7 +1,7 @@
 // MemberWatchedLog: reports the puts and swaps of log entries to the watches of a member (store/watches.ts). A watch lives
 // on the member of its client and sees what that member applies, so a change of leader does not affect it.
-import { isPartKey } from '../../../lib/collections/parts.ts'
-import { type EntryBody, operationsOf } from '../../../lib/replica/member.ts'
+import { isPartKey } from '../../../lib/collections/structures/sub-entries.ts'
+import { type EntryBody, operationsOf } from '../../../lib/member/member.ts'
 import { slotsKey, swappedDatabaseOf, systemSpace } from '../../store/databases.ts'
 import type { WatchedLog, Watches } from '../../store/watches.ts'
 import type { Entry, LogIndex } from '../raft/types.ts'

@@ -12,9 +12,9 @@
 
 import { Fetch, type Source } from '../../../lib/base/source.ts'
 import type { Spans } from '../../../lib/base/spans.ts'
-import { type Batch, batchesOf, bodyOfBatch, emptyBody, type Member } from '../../../lib/replica/member.ts'
-import type { Workspace } from '../../../lib/write/workspace.ts'
-import { addWrite, type Write } from '../../../lib/write/write-set.ts'
+import type { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
+import { addWrite, type Write } from '../../../lib/engine/write/workspace/write-set.ts'
+import { type Batch, batchesOf, bodyOfBatch, emptyBody, type Member } from '../../../lib/member/member.ts'
 import { type IdOf, systemSpace, type Writes } from '../../store/databases.ts'
 import { bytesOf } from '../../store/decisions.ts'
 import { type DecidedBatch, DecisionQueue, type QueuedDatabase } from '../../store/queue.ts'

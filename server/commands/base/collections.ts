@@ -1,9 +1,15 @@
 // What the commands of all types of collections share: opening a collection, changing it and notifying.
 import { slotOf } from '../../../lib/base/hash.ts'
-import { type AnyCollection, classes, deletePartsAt, putMoved, saveOver } from '../../../lib/collections/any.ts'
-import type { Collection } from '../../../lib/collections/collection.ts'
-import { type CollectionType, typeOf } from '../../../lib/collections/head.ts'
-import { each } from '../../../lib/collections/store.ts'
+import {
+  type AnyCollection,
+  classes,
+  deletePartsAt,
+  putMoved,
+  saveOver
+} from '../../../lib/collections/structures/any.ts'
+import type { Collection } from '../../../lib/collections/structures/collection.ts'
+import { type CollectionType, typeOf } from '../../../lib/collections/structures/head.ts'
+import { each } from '../../../lib/collections/structures/store.ts'
 import { type Arguments, argument, type Flag, type Group, oneKey } from '../../protocol/description.ts'
 import { integerReply, type Reply } from '../../protocol/reply.ts'
 import { redisNameOf } from '../../protocol/type-names.ts'

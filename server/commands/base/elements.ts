@@ -1,8 +1,8 @@
 // Replies with the elements of collections. Long ones are sent in pieces.
-import type { Collection } from '../../../lib/collections/collection.ts'
-import type { Sampled } from '../../../lib/collections/random.ts'
-import { sample } from '../../../lib/collections/random.ts'
-import { announce, drain, each, fetched, type Reader, repeat } from '../../../lib/collections/store.ts'
+import type { Collection } from '../../../lib/collections/structures/collection.ts'
+import type { Sampled } from '../../../lib/collections/structures/random.ts'
+import { sample } from '../../../lib/collections/structures/random.ts'
+import { announce, drain, each, fetched, type Reader, repeat } from '../../../lib/collections/structures/store.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import type { Shape } from '../../protocol/pieces.ts'
 import { arrayReply, missing, type Reply, sizeOf, textValue, valueReply } from '../../protocol/reply.ts'

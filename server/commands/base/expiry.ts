@@ -1,7 +1,7 @@
 // Expiry times in the arguments of SET, GETEX, EXPIRE and similar commands, with the checks and error texts of Redis.
 
 import { putFlags } from '../../../lib/base/source.ts'
-import { deletePartsAt } from '../../../lib/collections/any.ts'
+import { deletePartsAt } from '../../../lib/collections/structures/any.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import type { Entry, Key } from '../../store/store.ts'

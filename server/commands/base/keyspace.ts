@@ -4,9 +4,9 @@
 // A command that may take long is a generator. It yields whenever `isSliceOver`, and the helpers below do that for it.
 
 import { Fetch, type Page, type PageLimits, type PageRange, type Pair, type Steps } from '../../../lib/base/source.ts'
-import type { Collection } from '../../../lib/collections/collection.ts'
-import type { CollectionStore } from '../../../lib/collections/store.ts'
-import type { Workspace } from '../../../lib/write/workspace.ts'
+import type { Collection } from '../../../lib/collections/structures/collection.ts'
+import type { CollectionStore } from '../../../lib/collections/structures/store.ts'
+import type { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
 import type { Invocation } from '../../lua/host.ts'
 import type { Arguments } from '../../protocol/description.ts'
 import type { Shape } from '../../protocol/pieces.ts'

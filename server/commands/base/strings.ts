@@ -1,8 +1,8 @@
-// What the commands share that use a part of a string, which may be chunked (lib/collections/bitmaps/chunks.ts). A command
+// What the commands share that use a part of a string, which may be chunked (lib/collections/structures/bitmaps/pages.ts). A command
 // that needs all of it calls `read` or `get` of the keyspace.
-import { Bitmap, windowBytes } from '../../../lib/collections/bitmaps/bitmap.ts'
-import { bitmapBytesMax, plainBytesMax } from '../../../lib/collections/bitmaps/chunks.ts'
-import { isChunked, sizeOf } from '../../../lib/collections/head.ts'
+import { Bitmap, windowBytes } from '../../../lib/collections/structures/bitmaps/bitmap.ts'
+import { bitmapBytesMax, plainBytesMax } from '../../../lib/collections/structures/bitmaps/pages.ts'
+import { isChunked, sizeOf } from '../../../lib/collections/structures/head.ts'
 import { valueBytesForMemory } from '../../protocol/long-arguments.ts'
 import { errorReply, integerReply, type Reply } from '../../protocol/reply.ts'
 import type { Entry } from '../../store/store.ts'

@@ -1,7 +1,7 @@
 // GEOSEARCH, GEOSEARCHSTORE and the older GEORADIUS commands: the members of a sorted set in a circle or a box, as in Redis.
 // Only a sorted result is held in memory. Any other is sent or stored while it is found.
-import type { SortedSet } from '../../../lib/collections/sorted-set.ts'
-import { drain, type Reader, readerOf } from '../../../lib/collections/store.ts'
+import type { SortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+import { drain, type Reader, readerOf } from '../../../lib/collections/structures/store.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { arrayReply, emptyArray, integerReply, type Reply, valueReply } from '../../protocol/reply.ts'
 import { basicsOf, openerOf, store } from '../base/collections.ts'

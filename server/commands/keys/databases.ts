@@ -1,7 +1,7 @@
 // SELECT, SWAPDB, MOVE and COPY: the commands that name one of the numbered databases, as in Redis.
 
-import { collectionOf, copyChunkedTo, copyTo } from '../../../lib/collections/any.ts'
-import { isChunked } from '../../../lib/collections/head.ts'
+import { collectionOf, copyChunkedTo, copyTo } from '../../../lib/collections/structures/any.ts'
+import { isChunked } from '../../../lib/collections/structures/head.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply } from '../../protocol/reply.ts'
 import { putMovedEntry } from '../base/collections.ts'

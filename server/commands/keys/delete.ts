@@ -1,7 +1,7 @@
 // DEL and UNLINK key … remove keys and return how many existed. FLUSHDB and FLUSHALL [ASYNC | SYNC] remove all keys of
 // the selected database or of all databases, as in Redis.
 
-import { deletePartsAt } from '../../../lib/collections/any.ts'
+import { deletePartsAt } from '../../../lib/collections/structures/any.ts'
 import { allKeys, argument, wordOf } from '../../protocol/description.ts'
 import { integerReply, ok } from '../../protocol/reply.ts'
 import { databaseIndexes } from '../../store/store.ts'

@@ -1,10 +1,10 @@
 // DUMP key and RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME s | FREQ n]: a value in the serialized form of Redis,
 // with which tools copy keys between servers. IDLETIME and FREQ are hints for eviction, so they are only checked.
 
-import { classes, collectionOf, deletePartsAt, saveOver } from '../../../lib/collections/any.ts'
-import type { Collection } from '../../../lib/collections/collection.ts'
-import { deleteAllParts } from '../../../lib/collections/parts.ts'
-import { fetched } from '../../../lib/collections/store.ts'
+import { classes, collectionOf, deletePartsAt, saveOver } from '../../../lib/collections/structures/any.ts'
+import type { Collection } from '../../../lib/collections/structures/collection.ts'
+import { fetched } from '../../../lib/collections/structures/store.ts'
+import { deleteAllParts } from '../../../lib/collections/structures/sub-entries.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, missing, ok, type Reply, valueReply } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'

@@ -3,10 +3,10 @@
 // command is for administrators. It is not forwarded: the address may mean another machine at the leader, and the
 // command may take longer than a follower waits.
 
-import { collectionOf } from '../../../lib/collections/any.ts'
-import { idOf } from '../../../lib/collections/head.ts'
-import { deleteAllParts } from '../../../lib/collections/parts.ts'
-import { fetched } from '../../../lib/collections/store.ts'
+import { collectionOf } from '../../../lib/collections/structures/any.ts'
+import { idOf } from '../../../lib/collections/structures/head.ts'
+import { fetched } from '../../../lib/collections/structures/store.ts'
+import { deleteAllParts } from '../../../lib/collections/structures/sub-entries.ts'
 import { type Arguments, argument, shownText, wordOf } from '../../protocol/description.ts'
 import { errorReply, ok, type Reply } from '../../protocol/reply.ts'
 import { PinnedDatabase } from '../../store/reading.ts'

@@ -1,9 +1,9 @@
 // MEMORY USAGE key [SAMPLES n] and OBJECT ENCODING | REFCOUNT | IDLETIME | FREQ key: properties of one entry in the
 // terms of Redis.
 
-import { collectionOf } from '../../../lib/collections/any.ts'
-import { chunkBytes, chunkCountOf } from '../../../lib/collections/bitmaps/chunks.ts'
-import { isChunked } from '../../../lib/collections/head.ts'
+import { collectionOf } from '../../../lib/collections/structures/any.ts'
+import { chunkBytes, chunkCountOf } from '../../../lib/collections/structures/bitmaps/pages.ts'
+import { isChunked } from '../../../lib/collections/structures/head.ts'
 import { argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, missing, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { embeddedBytesMax } from '../../services/key-usage.ts'

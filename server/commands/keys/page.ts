@@ -19,10 +19,10 @@
 // without it or PINNED, a shard that lacks some slots refuses.
 
 import type { Pair, Steps } from '../../../lib/base/source.ts'
-import { collectionOf } from '../../../lib/collections/any.ts'
-import { type AnyElement, itemsOf, portionedCountOf, portionOf } from '../../../lib/collections/elements.ts'
-import { isChunked } from '../../../lib/collections/head.ts'
-import { fetched } from '../../../lib/collections/store.ts'
+import { collectionOf } from '../../../lib/collections/structures/any.ts'
+import { type AnyElement, itemsOf, portionedCountOf, portionOf } from '../../../lib/collections/structures/elements.ts'
+import { isChunked } from '../../../lib/collections/structures/head.ts'
+import { fetched } from '../../../lib/collections/structures/store.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import {
   arrayReply,

@@ -4,8 +4,8 @@
 
 import type { Pair } from '../../../lib/base/source.ts'
 import { isEmpty } from '../../../lib/base/source.ts'
-import { sizeOf } from '../../../lib/collections/head.ts'
-import { fetched } from '../../../lib/collections/store.ts'
+import { sizeOf } from '../../../lib/collections/structures/head.ts'
+import { fetched } from '../../../lib/collections/structures/store.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, ok, type Reply } from '../../protocol/reply.ts'
 import type { Range } from '../../store/store.ts'

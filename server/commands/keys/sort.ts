@@ -1,14 +1,14 @@
 // SORT and SORT_RO: the elements of a list, set or sorted set, ordered by themselves or by the values of other keys, as in
 // Redis. Sorting needs all elements in memory, so their size is limited.
 
-import { collectionOf } from '../../../lib/collections/any.ts'
-import { Hash } from '../../../lib/collections/hash.ts'
-import type { List } from '../../../lib/collections/list.ts'
-import type { Scored } from '../../../lib/collections/scores.ts'
-import { MemberSet } from '../../../lib/collections/set.ts'
-import type { SortedSet } from '../../../lib/collections/sorted-set.ts'
-import { drain, each, type Reader, readerOf } from '../../../lib/collections/store.ts'
-import { Stream } from '../../../lib/collections/streams/stream.ts'
+import { collectionOf } from '../../../lib/collections/structures/any.ts'
+import { Hash } from '../../../lib/collections/structures/hash.ts'
+import type { List } from '../../../lib/collections/structures/list.ts'
+import type { Scored } from '../../../lib/collections/structures/scores.ts'
+import { MemberSet } from '../../../lib/collections/structures/set.ts'
+import type { SortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+import { drain, each, type Reader, readerOf } from '../../../lib/collections/structures/store.ts'
+import { Stream } from '../../../lib/collections/structures/streams/stream.ts'
 import { canAccessRange } from '../../auth/access.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, type Reply, valueOrMissing } from '../../protocol/reply.ts'

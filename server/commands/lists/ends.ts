@@ -1,5 +1,5 @@
 // The commands that push and pop at the ends of lists, as in Redis.
-import type { List } from '../../../lib/collections/list.ts'
+import type { List } from '../../../lib/collections/structures/list.ts'
 import { type Arguments, allButLast, argument } from '../../protocol/description.ts'
 import {
   arrayReply,

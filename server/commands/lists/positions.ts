@@ -1,6 +1,6 @@
 // The commands that find the values of a list by their indexes or their bytes, as in Redis.
 
-import { fetched } from '../../../lib/collections/store.ts'
+import { fetched } from '../../../lib/collections/structures/store.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, missing, ok, valueOrMissing } from '../../protocol/reply.ts'
 import { atLeast, integerAt, isSecondOf, refuse, signedAt } from '../base/arguments.ts'

@@ -1,7 +1,13 @@
 // Unions, intersections and differences of sets, as in Redis.
-import { type Combination, combine, combineInto, countOf, type Operation } from '../../../lib/collections/algebra.ts'
-import type { Scored } from '../../../lib/collections/scores.ts'
-import { drain } from '../../../lib/collections/store.ts'
+import {
+  type Combination,
+  combine,
+  combineInto,
+  countOf,
+  type Operation
+} from '../../../lib/collections/structures/algebra.ts'
+import type { Scored } from '../../../lib/collections/structures/scores.ts'
+import { drain } from '../../../lib/collections/structures/store.ts'
 import { allKeys, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, valueReply } from '../../protocol/reply.ts'
 import { atLeast, keysAfterCount } from '../base/arguments.ts'

@@ -1,5 +1,5 @@
 // The commands that add, remove and read the members of a set, as in Redis.
-import { announce, drain, each, fetched } from '../../../lib/collections/store.ts'
+import { announce, drain, each, fetched } from '../../../lib/collections/structures/store.ts'
 import { argument } from '../../protocol/description.ts'
 import { integerReply, valueOrMissing, valueReply } from '../../protocol/reply.ts'
 import { countAt } from '../base/arguments.ts'

@@ -7,10 +7,10 @@ import {
   countOf,
   inOrder,
   type Operation
-} from '../../../lib/collections/algebra.ts'
-import { collectionOf } from '../../../lib/collections/any.ts'
-import { MemberSet } from '../../../lib/collections/set.ts'
-import { SortedSet } from '../../../lib/collections/sorted-set.ts'
+} from '../../../lib/collections/structures/algebra.ts'
+import { collectionOf } from '../../../lib/collections/structures/any.ts'
+import { MemberSet } from '../../../lib/collections/structures/set.ts'
+import { SortedSet } from '../../../lib/collections/structures/sorted-set.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { integerReply } from '../../protocol/reply.ts'
 import { atLeast, integerAt, keysAfterCount, refuse } from '../base/arguments.ts'

@@ -1,7 +1,7 @@
 // The commands that read, count, store and remove ranges of a sorted set, by rank, score or member, as in Redis.
-import { limitedRanks, type Ranks } from '../../../lib/collections/sequence.ts'
-import type { SortedSet } from '../../../lib/collections/sorted-set.ts'
-import { announce } from '../../../lib/collections/store.ts'
+import { limitedRanks, type Ranks } from '../../../lib/collections/structures/sequence.ts'
+import type { SortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+import { announce } from '../../../lib/collections/structures/store.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { integerReply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'

@@ -1,5 +1,5 @@
 // The commands that add, read and remove the entries of a stream, as in Redis.
-import { limitedRanks } from '../../../lib/collections/sequence.ts'
+import { limitedRanks } from '../../../lib/collections/structures/sequence.ts'
 import {
   compareIds,
   highestId,
@@ -8,9 +8,9 @@ import {
   isLowest,
   parseId,
   type StreamId
-} from '../../../lib/collections/streams/ids.ts'
-import type { Stream } from '../../../lib/collections/streams/stream.ts'
-import { addAndTrim, excessOf, removeOldest, type Trim } from '../../../lib/collections/streams/trim.ts'
+} from '../../../lib/collections/structures/streams/ids.ts'
+import type { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import { addAndTrim, excessOf, removeOldest, type Trim } from '../../../lib/collections/structures/streams/trim.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { emptyArray, integerReply, missing, missingArray, ok, type Reply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'

@@ -1,6 +1,6 @@
 // XGROUP: creates, changes and deletes consumer groups and their consumers, as in Redis.
-import { addGroup, findGroup } from '../../../lib/collections/streams/group.ts'
-import type { Stream } from '../../../lib/collections/streams/stream.ts'
+import { addGroup, findGroup } from '../../../lib/collections/structures/streams/group.ts'
+import type { Stream } from '../../../lib/collections/structures/streams/stream.ts'
 import { type Arguments, argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, ok } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'

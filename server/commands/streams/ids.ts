@@ -1,5 +1,5 @@
 // Stream ids in arguments, and ids and entries in replies.
-import type { StreamEntry } from '../../../lib/collections/streams/entries.ts'
+import type { StreamEntry } from '../../../lib/collections/structures/streams/entries.ts'
 import {
   highestId,
   lowestId,
@@ -7,7 +7,7 @@ import {
   parseId,
   type StreamId,
   textOfId
-} from '../../../lib/collections/streams/ids.ts'
+} from '../../../lib/collections/structures/streams/ids.ts'
 import { bytesOfText } from '../../protocol/number-text.ts'
 import { arrayReply, type Reply, valueReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'

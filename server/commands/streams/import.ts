@@ -1,8 +1,8 @@
 // XIMPORT key [element …]: adds what ELEMENTS has returned of a stream. The commands of Redis cannot set all of that: the
 // time at which a consumer was seen, or a pending entry that is gone from the stream.
-import { repeat } from '../../../lib/collections/store.ts'
-import { elementAt } from '../../../lib/collections/streams/elements.ts'
-import { addElement } from '../../../lib/collections/streams/transfer.ts'
+import { repeat } from '../../../lib/collections/structures/store.ts'
+import { elementAt } from '../../../lib/collections/structures/streams/elements.ts'
+import { addElement } from '../../../lib/collections/structures/streams/transfer.ts'
 import { argument } from '../../protocol/description.ts'
 import { integerReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'

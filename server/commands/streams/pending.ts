@@ -1,10 +1,16 @@
 // The commands that list, acknowledge and claim the pending entries of a consumer group, as in Redis.
-import { each, visitEach } from '../../../lib/collections/store.ts'
-import { type Claim, claim, claimantOf, claimIdle, visitPending } from '../../../lib/collections/streams/delivery.ts'
-import type { StreamEntry } from '../../../lib/collections/streams/entries.ts'
-import { findGroup, type Group } from '../../../lib/collections/streams/group.ts'
-import type { Pending } from '../../../lib/collections/streams/group-records.ts'
-import { compareIds, lowestId, parseId, type StreamId } from '../../../lib/collections/streams/ids.ts'
+import { each, visitEach } from '../../../lib/collections/structures/store.ts'
+import {
+  type Claim,
+  claim,
+  claimantOf,
+  claimIdle,
+  visitPending
+} from '../../../lib/collections/structures/streams/delivery.ts'
+import type { StreamEntry } from '../../../lib/collections/structures/streams/entries.ts'
+import { findGroup, type Group } from '../../../lib/collections/structures/streams/group.ts'
+import type { Pending } from '../../../lib/collections/structures/streams/group-records.ts'
+import { compareIds, lowestId, parseId, type StreamId } from '../../../lib/collections/structures/streams/ids.ts'
 import { type Arguments, argument, shownText, wordOf } from '../../protocol/description.ts'
 import {
   arrayReply,

@@ -1,7 +1,7 @@
 // What the commands of streams share: opening a stream and finding a group in it.
-import { findGroup, type Group } from '../../../lib/collections/streams/group.ts'
-import type { Consumer } from '../../../lib/collections/streams/group-records.ts'
-import type { Stream } from '../../../lib/collections/streams/stream.ts'
+import { findGroup, type Group } from '../../../lib/collections/structures/streams/group.ts'
+import type { Consumer } from '../../../lib/collections/structures/streams/group-records.ts'
+import type { Stream } from '../../../lib/collections/structures/streams/stream.ts'
 import { shownText } from '../../protocol/description.ts'
 import { errorReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'

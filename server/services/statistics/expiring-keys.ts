@@ -8,7 +8,7 @@
 
 import { fnv1a } from '../../../lib/base/hash.ts'
 import type { Spans } from '../../../lib/base/spans.ts'
-import type { Write } from '../../../lib/write/write-set.ts'
+import type { Write } from '../../../lib/engine/write/workspace/write-set.ts'
 import { spells } from '../../protocol/request.ts'
 import { isPlaced } from '../../store/databases.ts'
 import { databaseIndexes, type Store, type WriteObserver } from '../../store/store.ts'

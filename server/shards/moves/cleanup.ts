@@ -2,7 +2,7 @@
 // again. It goes by spaces, because SWAPDB may give them to other databases meanwhile.
 import { noBytes } from '../../../lib/base/empty.ts'
 import type { Page } from '../../../lib/base/source.ts'
-import { type Swept, type SweptStore, sweepStep } from '../../../lib/collections/sweep.ts'
+import { type Swept, type SweptStore, sweepStep } from '../../../lib/collections/structures/orphans.ts'
 import { partsIn } from '../../cluster/member/leader-sweeps.ts'
 import { hasReplies } from '../../services/sessions/member-session.ts'
 import { fetched } from '../../store/reading.ts'

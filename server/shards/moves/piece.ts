@@ -1,6 +1,6 @@
 // The content of a piece: a batch in the format of the log (lib/bytes/batch.ts) that is valid in any shard.
 //
-// - A space is the number of a database, or `systemDatabase` for parts and owners (lib/collections/parts.ts).
+// - A space is the number of a database, or `systemDatabase` for parts and owners (lib/collections/structures/sub-entries.ts).
 // - Expiry times are those that clients see.
 // - The value of an owner is: database u8 · key. It precedes the parts, so the cleanup finds all of them.
 // - The delete of an owner also deletes its parts.
@@ -8,9 +8,15 @@ import { type Entry, putFlags } from '../../../lib/base/source.ts'
 import { Batch } from '../../../lib/bytes/batch.ts'
 import { type LoggedOperation, operationsOf } from '../../../lib/bytes/batch-reader.ts'
 import { movedBrackets } from '../../../lib/changes/moved.ts'
-import { isOwnerKey, isPartKey, ownerKey, ownerOf, ownerValue } from '../../../lib/collections/parts.ts'
-import { deleteOrphans } from '../../../lib/collections/sweep.ts'
-import type { Workspace } from '../../../lib/write/workspace.ts'
+import { deleteOrphans } from '../../../lib/collections/structures/orphans.ts'
+import {
+  isOwnerKey,
+  isPartKey,
+  ownerKey,
+  ownerOf,
+  ownerValue
+} from '../../../lib/collections/structures/sub-entries.ts'
+import type { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
 import { partsIn } from '../../cluster/member/leader-sweeps.ts'
 import { type Key, type StoredDatabases, systemDatabase } from '../../store/store.ts'
 import { ownsKey } from '../../topology/shards/move-steps.ts'

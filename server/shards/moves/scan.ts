@@ -2,7 +2,14 @@
 // collections in the order of their ids. It finds parts by their owners, so neither a rename nor a missing head hides any.
 import { noBytes } from '../../../lib/base/empty.ts'
 import { keyAfter, type PageLimits, type Source } from '../../../lib/base/source.ts'
-import { allOwners, allPartsOf, idOfPart, type Owner, ownerKey, ownerOf } from '../../../lib/collections/parts.ts'
+import {
+  allOwners,
+  allPartsOf,
+  idOfPart,
+  type Owner,
+  ownerKey,
+  ownerOf
+} from '../../../lib/collections/structures/sub-entries.ts'
 import { fetched } from '../../store/reading.ts'
 import { databaseIndexes, type Key, type StoredDatabases, systemDatabase } from '../../store/store.ts'
 import { slotOf } from '../../topology/slots.ts'

@@ -2,7 +2,7 @@
 // It always continues at the position of the target's last answer.
 
 import { noop } from '../../../lib/base/empty.ts'
-import { allParts } from '../../../lib/collections/parts.ts'
+import { allParts } from '../../../lib/collections/structures/sub-entries.ts'
 import { putMarker } from '../../store/shard-state.ts'
 import type { Fields } from '../../topology/peer-calls.ts'
 import { slotsIn } from '../../topology/shards/map.ts'

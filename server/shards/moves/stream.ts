@@ -9,7 +9,7 @@
 import type { Source } from '../../../lib/base/source.ts'
 import type { LoggedOperation } from '../../../lib/bytes/batch-reader.ts'
 import { Cursor, type Logged } from '../../../lib/changes/cursor.ts'
-import { idOfPart, isOwnerKey, isPartKey, ownerKey, ownerOf } from '../../../lib/collections/parts.ts'
+import { idOfPart, isOwnerKey, isPartKey, ownerKey, ownerOf } from '../../../lib/collections/structures/sub-entries.ts'
 import { VarveError } from '../../../lib/index.ts'
 import { slotsKey, systemSpace } from '../../store/databases.ts'
 import { fetched } from '../../store/reading.ts'

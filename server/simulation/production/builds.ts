@@ -1,6 +1,7 @@
 // Builds: notices that a leader has stored the first batches of a collection, but not its head.
-import { allOwners } from '../../../lib/collections/parts.ts'
-import { sweepStep } from '../../../lib/collections/sweep.ts'
+
+import { sweepStep } from '../../../lib/collections/structures/orphans.ts'
+import { allOwners } from '../../../lib/collections/structures/sub-entries.ts'
 import type { Database } from '../../../lib/index.ts'
 import type { ProductionNode } from './node.ts'
 

@@ -4,8 +4,8 @@
 // A process starts by opening its directory, which takes virtual time, and ends by a power cut, a kill or a disk
 // failure. Events that were scheduled for one process do not reach the next one. A paused process does nothing and
 // handles everything that arrived when it resumes.
-import type { FlushedState } from '../../../lib/replica/member.ts'
-import { becomeMember, type Member, openMember } from '../../../lib/replica/member.ts'
+import type { FlushedState } from '../../../lib/member/member.ts'
+import { becomeMember, type Member, openMember } from '../../../lib/member/member.ts'
 import { ClusterMember } from '../../cluster/member/member.ts'
 import { Excluded } from '../../cluster/member/membership/exclusion.ts'
 import { storedOf } from '../../cluster/member/membership/roster.ts'

@@ -1,6 +1,6 @@
 // Operator: acts as the operator of a run. It adds, removes and replaces members, restores old copies, and recovers the
 // cluster. It does one thing at a time and repeats it until it is done, while other faults continue.
-import { Survivor } from '../../../lib/replica/survivor.ts'
+import { Survivor } from '../../../lib/member/survivor.ts'
 import type { MembershipChanges } from '../../cluster/member/membership/changes.ts'
 import { storedOf } from '../../cluster/member/membership/roster.ts'
 import { isBehind, type Remains, recoveredRoster, remainsOf } from '../../cluster/member/recovery/remains.ts'

@@ -2,7 +2,7 @@
 // (server/cluster/snapshots/), between disks in memory.
 import native from '#native'
 import { Disk } from '../../../lib/disk/fs.ts'
-import type { IncomingSnapshot, IncomingTable, Member, TableFile, Version } from '../../../lib/replica/member.ts'
+import type { IncomingSnapshot, IncomingTable, Member, TableFile, Version } from '../../../lib/member/member.ts'
 import type { Host } from './host.ts'
 
 interface ShippedTable {

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { beforeEach, expect, test, vi } from 'vitest'
-import { Lease } from '../../../lib/copies/vault/lease.ts'
+import { Lease } from '../../../lib/backup/copies/repository/lease.ts'
 import {
   backups,
   type Database,

@@ -1,11 +1,17 @@
 // Random operations on bitmaps against buffers, on a store whose reads often need the disk and whose pages end early.
 import { expect, test } from 'vitest'
-import { copyChunkedTo, deletePartsAt } from '../../../lib/collections/any.ts'
-import { Bitmap } from '../../../lib/collections/bitmaps/bitmap.ts'
-import { countOnes, firstBit, lengthFor, readField, writeField } from '../../../lib/collections/bitmaps/bits.ts'
-import { plainBytesMax } from '../../../lib/collections/bitmaps/chunks.ts'
-import { Combination, type Operator, operators } from '../../../lib/collections/bitmaps/logic.ts'
-import { verifyChunks } from '../../../lib/collections/verify.ts'
+import { copyChunkedTo, deletePartsAt } from '../../../lib/collections/structures/any.ts'
+import { Bitmap } from '../../../lib/collections/structures/bitmaps/bitmap.ts'
+import {
+  countOnes,
+  firstBit,
+  lengthFor,
+  readField,
+  writeField
+} from '../../../lib/collections/structures/bitmaps/bits.ts'
+import { Combination, type Operator, operators } from '../../../lib/collections/structures/bitmaps/logic.ts'
+import { plainBytesMax } from '../../../lib/collections/structures/bitmaps/pages.ts'
+import { verifyChunks } from '../../../lib/collections/structures/verify.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
 import { finish, MemoryStore, retried } from './support/store.ts'
 

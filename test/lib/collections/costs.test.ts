@@ -1,14 +1,14 @@
 // The reads and writes that operations need, the chances of random members, and the operations on whole collections.
 import { describe, expect, it } from 'vitest'
-import { type Combination, combine, combineInto, inOrder } from '../../../lib/collections/algebra.ts'
-import { type AnyCollection, classes, collectionOf, copyTo, putMoved } from '../../../lib/collections/any.ts'
-import { type CollectionType, collectionTypes } from '../../../lib/collections/head.ts'
-import type { List } from '../../../lib/collections/list.ts'
-import type { Scored } from '../../../lib/collections/scores.ts'
-import type { SortedSet } from '../../../lib/collections/sorted-set.ts'
-import { streamIdOf } from '../../../lib/collections/streams/ids.ts'
-import { sweepStep } from '../../../lib/collections/sweep.ts'
-import { verifyCollection } from '../../../lib/collections/verify.ts'
+import { type Combination, combine, combineInto, inOrder } from '../../../lib/collections/structures/algebra.ts'
+import { type AnyCollection, classes, collectionOf, copyTo, putMoved } from '../../../lib/collections/structures/any.ts'
+import { type CollectionType, collectionTypes } from '../../../lib/collections/structures/head.ts'
+import type { List } from '../../../lib/collections/structures/list.ts'
+import { sweepStep } from '../../../lib/collections/structures/orphans.ts'
+import type { Scored } from '../../../lib/collections/structures/scores.ts'
+import type { SortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+import { streamIdOf } from '../../../lib/collections/structures/streams/ids.ts'
+import { verifyCollection } from '../../../lib/collections/structures/verify.ts'
 import { all, finish, MemoryStore } from './support/store.ts'
 
 const bytes = (text: string | number) => Buffer.from(String(text))

@@ -1,7 +1,7 @@
 // The writer of an import, on a shared database.
 import { expect, test, vi } from 'vitest'
-import { LoneWriter } from '../../../lib/database/collections/alone.ts'
 import { Database } from '../../../lib/database/database.ts'
+import { LoneWriter } from '../../../lib/database/exclusive-writes.ts'
 import { open } from '../../../lib/index.ts'
 import { scratch } from '../support/databases.ts'
 

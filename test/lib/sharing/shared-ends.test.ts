@@ -2,7 +2,7 @@
 import { expect, test, vi } from 'vitest'
 import { timers } from '../../../lib/base/timers.ts'
 import { Disk } from '../../../lib/disk/fs.ts'
-import { Channel } from '../../../lib/processes/channel.ts'
+import { Channel } from '../../../lib/sharing/processes/channel.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { archiveWorld } from '../support/archives.ts'
 import { scratch } from '../support/databases.ts'

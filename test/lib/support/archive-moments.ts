@@ -1,7 +1,7 @@
 // Records the states of a database with all kinds of data through restarts and lost disks, and restores random ones.
 import { rmSync } from 'node:fs'
 import { expect } from 'vitest'
-import { gather } from '../../../lib/buckets/pieces.ts'
+import { gather } from '../../../lib/backup/buckets/chunks.ts'
 import {
   archiveSpans,
   type BucketOptions,

@@ -1,4 +1,4 @@
-// Heads and parts of collections, written without the algorithms of lib/collections.
+// Heads and parts of collections, written without the algorithms of lib/collections/structures.
 import { putFlags } from '../../../lib/base/source.ts'
 import type { Database } from '../../../lib/index.ts'
 

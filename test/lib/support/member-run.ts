@@ -5,7 +5,7 @@
 // Applied entries were synced before, so the tables must have exactly the entries up to their recorded position.
 import { expect } from 'vitest'
 import native from '#native'
-import type { HardState, LogEntry, Member } from '../../../lib/replica/member.ts'
+import type { HardState, LogEntry, Member } from '../../../lib/member/member.ts'
 import { layoutAt } from '../../support/layouts.ts'
 import { directory, Machine, Waits } from './machine.ts'
 import { at, become, contentOf, enter, newMember, noop, put, puts } from './members.ts'

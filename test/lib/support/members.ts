@@ -11,7 +11,7 @@ import {
   type Member,
   type MemberOptions,
   openMember
-} from '../../../lib/replica/member.ts'
+} from '../../../lib/member/member.ts'
 import { directory, Machine } from './machine.ts'
 
 export const memberOptions: MemberOptions = {

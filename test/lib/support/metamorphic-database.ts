@@ -2,7 +2,7 @@
 // other, and crashes where the program says so. Its jobs run on threads, or step by step: some of them between
 // operations, and as many as necessary while an operation is waiting.
 import native from '#native'
-import { restoreIn } from '../../../lib/copies/restore.ts'
+import { restoreIn } from '../../../lib/backup/copies/restore.ts'
 import type { Database } from '../../../lib/database/database.ts'
 import { openIn } from '../../../lib/database/open.ts'
 import { settleJobs } from '../../../lib/disk/jobs.ts'

@@ -1,7 +1,7 @@
 // The digest by which `cluster verify` compares members.
 import { beforeAll, expect, test } from 'vitest'
 import { putFlags } from '../../../lib/base/source.ts'
-import { type Batch, batchesOf } from '../../../lib/replica/member.ts'
+import { type Batch, batchesOf } from '../../../lib/member/member.ts'
 import { digestOf } from '../../../server/cluster/member/verification/digest.ts'
 import { useMachineTime } from '../../lib/support/machine.ts'
 import { at, enter, started } from '../../lib/support/members.ts'

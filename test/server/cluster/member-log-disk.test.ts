@@ -1,7 +1,7 @@
 // Tests three nodes with logs in real directories and the executors of production: they elect a leader, replicate, stop
 // at the same time, and have the same state after the restart.
 import { expect, test } from 'vitest'
-import { batchesOf, becomeMember, type Member, openMember } from '../../../lib/replica/member.ts'
+import { batchesOf, becomeMember, type Member, openMember } from '../../../lib/member/member.ts'
 import { payloadOf } from '../../../server/cluster/member/entries.ts'
 import { MemberLog } from '../../../server/cluster/member/log.ts'
 import { RawNode } from '../../../server/cluster/raft/node.ts'

@@ -2,7 +2,7 @@
 import { beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
 import { putFlags } from '../../../lib/base/source.ts'
-import { batchesOf, becomeMember, type Member, openMember } from '../../../lib/replica/member.ts'
+import { batchesOf, becomeMember, type Member, openMember } from '../../../lib/member/member.ts'
 import {
   changePayloadOf,
   decodeChange,

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { batchesOf, becomeMember, type IncomingSnapshot, type Member, openMember } from '../../../lib/replica/member.ts'
+import { batchesOf, becomeMember, type IncomingSnapshot, type Member, openMember } from '../../../lib/member/member.ts'
 import { emptyMembership } from '../../../server/cluster/raft/membership.ts'
 import type { InstallSnapshot, Status } from '../../../server/cluster/raft/types.ts'
 import type { SnapshotStore } from '../../../server/cluster/snapshots/context.ts'

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { becomeMember, type Member, openMember } from '../../../lib/replica/member.ts'
+import { becomeMember, type Member, openMember } from '../../../lib/member/member.ts'
 import { offerOf, Staging } from '../../../server/cluster/snapshots/staging.ts'
 import { Chunks } from '../../../server/cluster/snapshots/stream.ts'
 import { entriesOf, newMember } from '../../lib/support/members.ts'

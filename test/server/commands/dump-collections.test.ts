@@ -1,9 +1,9 @@
 // The payloads of hashes, lists, sets, sorted sets and streams: every encoding, damaged ones, and what RESTORE leaves in the store.
 import { expect, test } from 'vitest'
-import { type AnyCollection, classes, collectionOf } from '../../../lib/collections/any.ts'
-import type { Collection } from '../../../lib/collections/collection.ts'
-import { itemsOf, portionOf } from '../../../lib/collections/elements.ts'
-import { verifyCollection } from '../../../lib/collections/verify.ts'
+import { type AnyCollection, classes, collectionOf } from '../../../lib/collections/structures/any.ts'
+import type { Collection } from '../../../lib/collections/structures/collection.ts'
+import { itemsOf, portionOf } from '../../../lib/collections/structures/elements.ts'
+import { verifyCollection } from '../../../lib/collections/structures/verify.ts'
 import { Wire } from '../../../server/cli/support/wire.ts'
 import { decodeDump, encodeDump } from '../../../server/commands/keys/dump-format.ts'
 import { checksumOf } from '../../../server/rdb/checksum.ts'

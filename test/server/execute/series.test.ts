@@ -1,7 +1,7 @@
 // Consecutive requests with the same command and key share work. Nothing but their speed may show it.
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Fetch } from '../../../lib/base/source.ts'
-import { Collection } from '../../../lib/collections/collection.ts'
+import { Collection } from '../../../lib/collections/structures/collection.ts'
 import { CommandCollections } from '../../../server/execute/collections.ts'
 import { StoreError } from '../../../server/store/store.ts'
 import { type Ask, connectTo } from '../support/ask.ts'

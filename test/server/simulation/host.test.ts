@@ -1,7 +1,7 @@
 // A job that never ends would keep the process of `varve simulate` alive after its last result.
 import { expect, onTestFinished, test } from 'vitest'
 import { openIn } from '../../../lib/database/open.ts'
-import { becomeMember, openMember, type TableFile } from '../../../lib/replica/member.ts'
+import { becomeMember, openMember, type TableFile } from '../../../lib/member/member.ts'
 import { Host } from '../../../server/simulation/production/host.ts'
 import { VirtualTime } from '../../../server/simulation/production/time.ts'
 import { Random } from '../../../server/simulation/random.ts'

@@ -1,7 +1,7 @@
 // Tests requests that need the disk, on a store whose fetches end only when the test lets them.
 import { describe, expect, test, vi } from 'vitest'
 import { Fetch } from '../../../lib/base/source.ts'
-import { StoredSource } from '../../../lib/database/stored-source.ts'
+import { StoredSource } from '../../../lib/engine/write/workspace/stored-source.ts'
 import { Lua } from '../../../server/lua/lua.ts'
 import { WriteLock } from '../../../server/store/write-lock.ts'
 import { seedOf } from '../../support/campaign.ts'

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { Fetch, type Source } from '../../../lib/base/source.ts'
 import type { Spans } from '../../../lib/base/spans.ts'
-import type { Write } from '../../../lib/write/write-set.ts'
+import type { Write } from '../../../lib/engine/write/workspace/write-set.ts'
 import { writeDecision } from '../../../server/store/decisions.ts'
 import { type DecidedBatch, DecisionQueue, type QueuedDatabase } from '../../../server/store/queue.ts'
 import { type Decision, type DecisionView, StoreError } from '../../../server/store/store.ts'

@@ -1,6 +1,6 @@
 // Runs commands on entries in a map with a fixed clock, within the call.
-import { Workspace } from '../../../lib/write/workspace.ts'
-import type { Write } from '../../../lib/write/write-set.ts'
+import { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
+import type { Write } from '../../../lib/engine/write/workspace/write-set.ts'
 import { admit } from '../../../server/execute/admit.ts'
 import { Job } from '../../../server/execute/job.ts'
 import type { Reply } from '../../../server/protocol/reply.ts'

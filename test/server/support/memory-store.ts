@@ -1,5 +1,5 @@
 // A store in a map for tests of connections. It counts its calls, can delay them and can be told to fail.
-import { Workspace } from '../../../lib/write/workspace.ts'
+import { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
 import { type Outcome, runDecision } from '../../../server/store/decisions.ts'
 import type { Decision, Snapshot, StoreStatus } from '../../../server/store/store.ts'
 import { Entries } from './entries.ts'

@@ -5,8 +5,8 @@
 //
 // Calls of this store go to the present leader. member-store.ts makes a store of each member, for servers that share
 // the cluster.
-import { Workspace } from '../../../lib/write/workspace.ts'
-import type { Write } from '../../../lib/write/write-set.ts'
+import { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
+import type { Write } from '../../../lib/engine/write/workspace/write-set.ts'
 import { type Outcome, runDecision } from '../../../server/store/decisions.ts'
 import { type Decision, type Snapshot, StoreError, type StoreStatus } from '../../../server/store/store.ts'
 import { type Batch, Entries } from './entries.ts'

@@ -1,8 +1,8 @@
 // What every store must do, with and without encryption.
 import { createCipheriv } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
-import { type Bucket, openBucket } from '../../../lib/buckets/bucket.ts'
-import { gather } from '../../../lib/buckets/pieces.ts'
+import { type Bucket, openBucket } from '../../../lib/backup/buckets/bucket.ts'
+import { gather } from '../../../lib/backup/buckets/chunks.ts'
 import type { BucketOptions } from '../../../lib/options/bucket.ts'
 import { atEnd } from '../cleanup.ts'
 

@@ -15,9 +15,9 @@
 //
 // The value x*100 is x repeated 100 times. Sizes may end in K: memtableBytes=16K.
 import native from '#native'
+import type { IteratorOptions } from '../../../lib/engine/read/iterator.ts'
 import type { BatchOperation, Snapshot, WriteOptions } from '../../../lib/index.ts'
 import type { OpenOptions } from '../../../lib/options/options.ts'
-import type { IteratorOptions } from '../../../lib/read/iterator.ts'
 import type { World } from './world.ts'
 
 type Output = readonly string[] | undefined

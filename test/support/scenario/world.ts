@@ -5,9 +5,9 @@ import { VarveError } from '../../../lib/base/errors.ts'
 import type { Database } from '../../../lib/database/database.ts'
 import { openIn } from '../../../lib/database/open.ts'
 import { settleJobs } from '../../../lib/disk/jobs.ts'
+import type { Iterator } from '../../../lib/engine/read/items.ts'
+import type { Snapshot } from '../../../lib/engine/read/snapshot.ts'
 import type { OpenOptions } from '../../../lib/options/options.ts'
-import type { Iterator } from '../../../lib/read/items.ts'
-import type { Snapshot } from '../../../lib/read/snapshot.ts'
 import type { Directive } from './directives.ts'
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { open } from '../../../lib/index.ts'
-import { Survivor } from '../../../lib/replica/survivor.ts'
+import { Survivor } from '../../../lib/member/survivor.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { Site } from '../../server/cluster/support/site.ts'
 

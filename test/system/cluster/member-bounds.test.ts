@@ -1,7 +1,7 @@
 // Tests the bounds of a cluster: the size of log entries, the bytes that are not committed, and full disks.
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import native from '#native'
-import type { Member } from '../../../lib/replica/member.ts'
+import type { Member } from '../../../lib/member/member.ts'
 import type { ClusterMember } from '../../../server/cluster/member/member.ts'
 import { writeDecision } from '../../../server/store/decisions.ts'
 import type { Operation } from '../../../server/store/store.ts'

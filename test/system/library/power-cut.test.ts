@@ -5,8 +5,8 @@
 // drives lose all or a part of their write cache.
 import { mkdirSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { verify } from '../../../lib/database/verify.ts'
 import { open } from '../../../lib/index.ts'
+import { verify } from '../../../lib/repair/verify.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { layoutAt } from '../../support/layouts.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'

@@ -1,7 +1,7 @@
 // Entering: makes a node that is not a member into one. It founds a cluster with its peers (bootstrapping.ts), unless it
 // has a join token, has been a member before, or finds that a peer belongs to a cluster already. Then it asks to join.
 import { randomUUID } from 'node:crypto'
-import { becomeMember, type MemberOptions } from '../../../../lib/replica/member.ts'
+import { becomeMember, type MemberOptions } from '../../../../lib/member/member.ts'
 import type { Clock } from '../../../net/clock.ts'
 import { emptyMembership } from '../../raft/membership.ts'
 import { none } from '../../raft/types.ts'

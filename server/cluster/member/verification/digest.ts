@@ -3,9 +3,9 @@
 // collections it equals that of version 0.2.0.
 import { createHash, type Hash } from 'node:crypto'
 import type { Pair } from '../../../../lib/base/source.ts'
-import { allOwners } from '../../../../lib/collections/parts.ts'
+import { allOwners } from '../../../../lib/collections/structures/sub-entries.ts'
 import type { Snapshot, Space } from '../../../../lib/index.ts'
-import type { Member } from '../../../../lib/replica/member.ts'
+import type { Member } from '../../../../lib/member/member.ts'
 
 export interface DigestProgress {
   /** The entries of clients that were read so far. */

@@ -6,7 +6,7 @@
 //    a lower bound.
 
 import { isEmpty, keyAfter, type Pair, type Range, type Steps } from '../../../../lib/base/source.ts'
-import { fetched } from '../../../../lib/collections/store.ts'
+import { fetched } from '../../../../lib/collections/structures/store.ts'
 import { grantedPart } from '../../../auth/access.ts'
 import { rangeOfPrefix } from '../../../commands/keys/scan.ts'
 import type { Glob } from '../../../protocol/glob.ts'

@@ -1,7 +1,7 @@
 // What the reads of the view of keys share: their context, and the summary of a key.
 import type { Entry, Source, Steps } from '../../../../lib/base/source.ts'
-import { sizeOf, typeOf } from '../../../../lib/collections/head.ts'
-import type { CollectionStore } from '../../../../lib/collections/store.ts'
+import { sizeOf, typeOf } from '../../../../lib/collections/structures/head.ts'
+import type { CollectionStore } from '../../../../lib/collections/structures/store.ts'
 import { type Glob, globOf } from '../../../protocol/glob.ts'
 import { type RedisType, redisNameOf } from '../../../protocol/type-names.ts'
 import { Refusal } from '../../answer.ts'

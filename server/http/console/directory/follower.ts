@@ -3,7 +3,7 @@
 import { stat, statfs } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Observation } from '../../../../lib/database/observation.ts'
+import { Observation } from '../../../../lib/sharing/readers/inspector.ts'
 import type { Clock } from '../../../net/server-clock.ts'
 import { History } from '../../../services/statistics/history.ts'
 import { tableBytesOf } from '../../../services/statistics/trends.ts'

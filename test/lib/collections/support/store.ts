@@ -1,6 +1,6 @@
 // A CollectionStore in memory, whose reads can fail at random as if they needed the disk.
 import { contains, type Entry, Fetch, putFlags, rangeAfter, type Steps } from '../../../../lib/base/source.ts'
-import { type CollectionStore, defaultThresholds } from '../../../../lib/collections/store.ts'
+import { type CollectionStore, defaultThresholds } from '../../../../lib/collections/structures/store.ts'
 import { randomOf } from '../../../support/random.mjs'
 
 const textOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1')

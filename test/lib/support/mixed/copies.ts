@@ -1,8 +1,8 @@
 // The steps that copy, replace or repair the directory, with the library or with the command line.
 import { readFileSync, writeFileSync } from 'node:fs'
-import { restoreIn } from '../../../../lib/copies/restore.ts'
-import { repairIn } from '../../../../lib/database/repair.ts'
+import { restoreIn } from '../../../../lib/backup/copies/restore.ts'
 import { repair } from '../../../../lib/index.ts'
+import { repairIn } from '../../../../lib/repair/repair.ts'
 import { run } from '../../../server/cli/support/in-process.ts'
 import { levelIn, stateOf } from '../../../support/other-stores.ts'
 import type { Image } from './host.ts'

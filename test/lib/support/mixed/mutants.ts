@@ -22,7 +22,7 @@ export const mixedMutants: readonly MixedMutant[] = [
   mutant(
     'keeps a log file for each start',
     ['the files follow the data'],
-    'lib/log/replayed-segments.ts',
+    'lib/engine/log/replayed-segments.ts',
     'shortBytes: Math.min(shortBytesMax, ofHistory, segmentBytes >>> 1)',
     'shortBytes: 0'
   ),
@@ -36,21 +36,21 @@ export const mixedMutants: readonly MixedMutant[] = [
   mutant(
     'loses the compression of a space',
     [options],
-    'lib/database/space-compressions.ts',
+    'lib/components/space-compressions.ts',
     'this.#unstored.set(space, compression)',
     ''
   ),
   mutant(
     'skips no sequences after a restore',
     [mirror],
-    'lib/tree/lineage.ts',
+    'lib/engine/tree/lineage.ts',
     'gapMin + Buffer.from(random(5)).readUIntLE(0, 5)',
     '0'
   ),
   mutant(
     'accepts a token after its writes were lost',
     [mirror],
-    'lib/tree/lineage.ts',
+    'lib/engine/tree/lineage.ts',
     '(point.session === session || session === unnamed)',
     'true'
   ),
@@ -120,7 +120,7 @@ export const mixedMutants: readonly MixedMutant[] = [
   mutant(
     'repairs a directory of LevelDB',
     ['another store stays unchanged'],
-    'lib/copies/environment.ts',
+    'lib/backup/copies/environment.ts',
     'await refuseOtherStore(outside, path)',
     ''
   )

@@ -1,8 +1,8 @@
 // World: a database, its model and its mirrors, through restarts and crashes. It keeps each state since the last one
 // that is certainly on disk, because a crash may go back to any of them.
 import native from '#native'
+import type { Parts } from '../../../../lib/components/components.ts'
 import { openIn } from '../../../../lib/database/open.ts'
-import type { Parts } from '../../../../lib/database/parts.ts'
 import type { OpenOptions } from '../../../../lib/index.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import { idsOf } from '../databases.ts'

@@ -3,7 +3,7 @@
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { itemsOf } from '../../../../lib/collections/elements.ts'
+import { itemsOf } from '../../../../lib/collections/structures/elements.ts'
 import { open } from '../../../../lib/index.ts'
 import { isEntry } from '../../../../server/cli/import/read.ts'
 import { openRdb, type RdbOptions } from '../../../../server/cli/import/redis/rdb-file.ts'

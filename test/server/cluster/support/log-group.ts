@@ -2,7 +2,7 @@
 // test can cut. The network is a list of messages.
 import { expect } from 'vitest'
 import native from '#native'
-import { batchesOf, becomeMember, type Member, type MemberOptions, openMember } from '../../../../lib/replica/member.ts'
+import { batchesOf, becomeMember, type Member, type MemberOptions, openMember } from '../../../../lib/member/member.ts'
 import { payloadOf, toLogEntry } from '../../../../server/cluster/member/entries.ts'
 import { MemberLog, type StoredMembership } from '../../../../server/cluster/member/log.ts'
 import { emptyMembership } from '../../../../server/cluster/raft/membership.ts'

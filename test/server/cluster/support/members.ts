@@ -14,7 +14,7 @@ import {
   type MemberOptions,
   openMember,
   type Version
-} from '../../../../lib/replica/member.ts'
+} from '../../../../lib/member/member.ts'
 import type { StoredMembership } from '../../../../server/cluster/member/log.ts'
 import { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { emptyMembership } from '../../../../server/cluster/raft/membership.ts'

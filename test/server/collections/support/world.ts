@@ -1,6 +1,6 @@
 // A server on a real database that holds all samples, and checks of what it stores.
 import { expect } from 'vitest'
-import { idBytes, idOf } from '../../../../lib/collections/head.ts'
+import { idBytes, idOf } from '../../../../lib/collections/structures/head.ts'
 import type { Database } from '../../../../lib/index.ts'
 import type { Server, ServerOptions } from '../../../../server/server.ts'
 import type { DatabaseStore } from '../../../../server/store/stand-alone.ts'

@@ -8,7 +8,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
     seedClass: 'snapshots',
     edits: [
       {
-        file: 'lib/compaction/flusher.ts',
+        file: 'lib/engine/compaction/flusher.ts',
         find: 'await installer.install({ add, remove: [], flushed: newest.upTo }, tables, batch)',
         replace: `await installer.install({ add: [], remove: [], flushed: newest.upTo }, [], [])
     await installer.install({ add, remove: [] }, tables, batch)`
@@ -31,7 +31,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
     seedClass: 'ends',
     edits: [
       {
-        file: 'lib/database/recovery.ts',
+        file: 'lib/components/recovery.ts',
         find: 'const replayed = await replay(engine, directory, walNumbers, state.version, memtable, copyTo, applies)',
         // The mutant treats everything that it can read as synced, because recovery does not sync flushed entries
         // again.
@@ -47,7 +47,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
       },
       // Disables an assertion about the last sequence, which would stop the mutant before the bug has an effect.
       {
-        file: 'lib/write/applier.ts',
+        file: 'lib/engine/write/applier.ts',
         find: 'assert(visible === next.sequence,',
         replace: 'assert(visible >= next.sequence,'
       }
@@ -102,7 +102,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
   {
     name: 'reads by its own clock',
     seedClass: 'clocks',
-    edits: [{ file: 'lib/log/time.ts', find: 'isMember ? () => 1 : clock', replace: 'clock' }]
+    edits: [{ file: 'lib/engine/log/time.ts', find: 'isMember ? () => 1 : clock', replace: 'clock' }]
   },
   {
     name: 'lets a read report an expiry that no record has committed',
@@ -136,7 +136,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
     seedClass: 'snapshots',
     edits: [
       {
-        file: 'lib/tree/installer.ts',
+        file: 'lib/engine/tree/installer.ts',
         find: 'if (tables.length > 0) await',
         replace: 'if (tables.length > 0 && around === undefined) await'
       }
@@ -147,7 +147,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
     seedClass: 'disks',
     edits: [
       {
-        file: 'lib/log/log.ts',
+        file: 'lib/engine/log/log.ts',
         find: '        group.reject(toVarveError(error))\n',
         replace: '        group.resolve()\n'
       }
@@ -216,7 +216,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
   {
     name: 'keeps the writes of a decision that has failed',
     seedClass: 'mixed',
-    edits: [{ file: 'lib/write/workspace.ts', find: 'this.#set.truncate(writes)', replace: '' }]
+    edits: [{ file: 'lib/engine/write/workspace/workspace.ts', find: 'this.#set.truncate(writes)', replace: '' }]
   },
   {
     name: 'hides proposed writes from the next decision',
@@ -227,7 +227,11 @@ export const productionMutants: readonly SimulatedMutant[] = [
     name: 'reads keys of a range whose deletion is not stored yet',
     seedClass: 'transactions',
     edits: [
-      { file: 'lib/write/write-set.ts', find: "if (write.type === 'deleteRange') this.#ranges.push(at)", replace: '' }
+      {
+        file: 'lib/engine/write/workspace/write-set.ts',
+        find: "if (write.type === 'deleteRange') this.#ranges.push(at)",
+        replace: ''
+      }
     ]
   },
   {
@@ -251,13 +255,13 @@ export const productionMutants: readonly SimulatedMutant[] = [
     seedClass: 'collections',
     edits: [
       {
-        file: 'lib/collections/collection.ts',
+        file: 'lib/collections/structures/collection.ts',
         find: '      yield* this.store.flush()\n',
         replace: '      this.save()\n      yield* this.store.flush()\n'
       },
       // Otherwise the build would delete its own parts at its end, and fail without any fault.
       {
-        file: 'lib/collections/any.ts',
+        file: 'lib/collections/structures/any.ts',
         find: 'const existed = yield* fetched(store, () => deletePartsAt(store, key))',
         replace: 'const existed = yield* fetched(store, () => store.get(key, false) !== undefined)'
       }
@@ -268,7 +272,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
     seedClass: 'collections',
     edits: [
       {
-        file: 'lib/collections/any.ts',
+        file: 'lib/collections/structures/any.ts',
         find: '  yield* target.addAll(source.reader())\n',
         replace: '  yield* fetched(store, () => deletePartsAt(store, key))\n  yield* target.addAll(source.reader())\n'
       }

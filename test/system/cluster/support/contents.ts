@@ -2,8 +2,8 @@
 // Its collections have to pass verification.
 import { createHash } from 'node:crypto'
 import { expect } from 'vitest'
-import { checkCollections } from '../../../../lib/database/collections/check.ts'
-import { openMember } from '../../../../lib/replica/member.ts'
+import { openMember } from '../../../../lib/member/member.ts'
+import { checkCollections } from '../../../../lib/repair/collections/check.ts'
 import { MemberLog } from '../../../../server/cluster/member/log.ts'
 
 export interface Contents {

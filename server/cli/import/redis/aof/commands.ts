@@ -1,8 +1,8 @@
 // The commands of the scratch server: those of varve that work on data, and some that only a replay needs.
-import { combineInto } from '../../../../../lib/collections/algebra.ts'
-import { collectionOf } from '../../../../../lib/collections/any.ts'
-import { MemberSet } from '../../../../../lib/collections/set.ts'
-import { SortedSet } from '../../../../../lib/collections/sorted-set.ts'
+import { combineInto } from '../../../../../lib/collections/structures/algebra.ts'
+import { collectionOf } from '../../../../../lib/collections/structures/any.ts'
+import { MemberSet } from '../../../../../lib/collections/structures/set.ts'
+import { SortedSet } from '../../../../../lib/collections/structures/sorted-set.ts'
 import { store } from '../../../../commands/base/collections.ts'
 import type { Command } from '../../../../commands/base/command.ts'
 import { commands } from '../../../../commands/table.ts'

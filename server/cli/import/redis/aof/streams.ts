@@ -3,10 +3,10 @@
 //   KEEPREF   the entry stays pending in its groups, as after XDEL
 //   DELREF    it also leaves the pending entries of all groups
 //   ACKED     it is removed only if all groups have read and acknowledged it
-import { drain, each, fetched, repeat } from '../../../../../lib/collections/store.ts'
-import { findGroup, type Group, groupsOf } from '../../../../../lib/collections/streams/group.ts'
-import { compareIds, type StreamId } from '../../../../../lib/collections/streams/ids.ts'
-import type { Stream } from '../../../../../lib/collections/streams/stream.ts'
+import { drain, each, fetched, repeat } from '../../../../../lib/collections/structures/store.ts'
+import { findGroup, type Group, groupsOf } from '../../../../../lib/collections/structures/streams/group.ts'
+import { compareIds, type StreamId } from '../../../../../lib/collections/structures/streams/ids.ts'
+import type { Stream } from '../../../../../lib/collections/structures/streams/stream.ts'
 import { integerAt, refuse } from '../../../../commands/base/arguments.ts'
 import { save, saveInSlices } from '../../../../commands/base/collections.ts'
 import type { Command } from '../../../../commands/base/command.ts'

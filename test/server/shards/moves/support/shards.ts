@@ -1,7 +1,7 @@
 // Shards: groups of members in memory, each member with its Moves. The test sees every call between the groups.
 import { expect } from 'vitest'
 import type { PageLimits } from '../../../../../lib/base/source.ts'
-import { allOwners, allParts } from '../../../../../lib/collections/parts.ts'
+import { allOwners, allParts } from '../../../../../lib/collections/structures/sub-entries.ts'
 import type { ClusterMember } from '../../../../../server/cluster/member/member.ts'
 import type { Piece } from '../../../../../server/shards/moves/messages.ts'
 import { Moves } from '../../../../../server/shards/moves/moves.ts'

@@ -1,0 +1,36 @@
+// Archive: the two parts of an archive, for the calls that read or prune it.
+
+import { pathToFileURL } from 'node:url'
+import { isUrl } from '../../base/urls.ts'
+import type { Disk } from '../../disk/fs.ts'
+import type { BucketOptions } from '../../options/bucket.ts'
+import { openBucket } from '../buckets/bucket.ts'
+import type { Cancellation } from '../copies/cancellation.ts'
+import { type Vault, withVault } from '../copies/repository/repository.ts'
+import { Chain } from './chain.ts'
+
+export interface Archive {
+  readonly chain: Chain
+  readonly vault: Vault
+}
+
+/** `place` is a URL or an absolute path. Requests that are still running at the end are aborted. */
+export async function withArchive<Result>(
+  disk: Disk,
+  place: string,
+  options: BucketOptions,
+  cancellation: Cancellation,
+  use: (archive: Archive) => Promise<Result>
+): Promise<Result> {
+  const { signal } = cancellation
+  const bucket = openBucket(isUrl(place) ? place : pathToFileURL(place).href, options)
+  try {
+    return await withVault(disk, bucket, 'read', { signal }, (vault) =>
+      use({ chain: new Chain(bucket, signal), vault })
+    )
+  } catch (error) {
+    throw cancellation.reason(error)
+  } finally {
+    bucket.close()
+  }
+}

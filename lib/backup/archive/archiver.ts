@@ -1,0 +1,307 @@
+// Archiver: the background work of a database with an archive. In rounds, it uploads the log (uploader.ts) and starts the
+// base backups that are due (bases.ts). It repeats failed work, and reports its state. No write waits for it, and its
+// pauses do not keep the process alive.
+
+import { noop } from '../../base/empty.ts'
+import { toVarveError, VarveError } from '../../base/errors.ts'
+import type { Emit } from '../../base/events.ts'
+import { timers } from '../../base/timers.ts'
+import { readIdentity } from '../../disk/identity.ts'
+import { RetryPauses } from '../../engine/compaction/retry-pauses.ts'
+import type { ArchiveSettings } from '../../options/archive.ts'
+import type { Bucket } from '../buckets/bucket.ts'
+import type { CopySource } from '../copies/source.ts'
+import { Bases } from './bases.ts'
+import { Chain } from './chain.ts'
+import type { LocalLog } from './local-log.ts'
+import type { ArchiveState, ArchiveStats } from './types.ts'
+import { Uploader } from './uploader.ts'
+
+export interface ArchiverContext {
+  readonly settings: ArchiveSettings
+  readonly bucketAt: (url: string) => Bucket
+  readonly local: LocalLog
+  readonly source: CopySource
+  readonly emit: Emit
+}
+
+/** All that belongs to one URL. */
+interface Place {
+  readonly url: string
+  readonly bucket: Bucket
+  readonly uploader: Uploader
+  readonly bases: Bases
+}
+
+interface Waiter {
+  /** The round that was running at the call. Its failure may have an earlier cause, so it does not count. */
+  readonly round: number
+  readonly isDone: () => boolean
+  readonly end: (error?: Error) => void
+}
+
+const pauseMs = { soon: 10, retryMax: 5000, standby: 10_000 } as const
+/** A lasting failure is reported again after this time. */
+const reportMs = 60_000
+const handoverMs = 300
+
+const isConflict = (error: unknown): boolean => error instanceof VarveError && error.code === 'VARVE_ARCHIVE_CONFLICT'
+
+export class Archiver {
+  readonly #context: ArchiverContext
+  #place: Place
+  #urlOf: (() => Promise<string>) | undefined
+  readonly #pauses = new RetryPauses()
+  readonly #waiters = new Set<Waiter>()
+  readonly #running: Promise<void>
+  /** Aborted when the role changes, and at the end. */
+  #role = new AbortController()
+  #isLeading: boolean
+  /** Is set for a handover. Tells whether closing has to end early. */
+  #isHurried: (() => boolean) | undefined
+  #isClosed = false
+  #isWoken = false
+  #round = 0
+  #failures = 0
+  #failuresInRow = 0
+  /** Why the last round has failed. */
+  #roundError: Error | undefined
+  #reportedMs: number | undefined
+
+  constructor(context: ArchiverContext) {
+    this.#context = context
+    this.#isLeading = !context.local.isMember
+    this.#place = this.#placeAt(context.settings.url)
+    this.#running = this.#run()
+  }
+
+  #placeAt(url: string): Place {
+    const { local, source, emit, bucketAt } = this.#context
+    const uploader = new Uploader({
+      local,
+      clock: source.clock,
+      identity: () => readIdentity(source.disk, source.directory),
+      onLoss: (error) => emit('archive-error', { error })
+    })
+    const onEnd = (error: Error | undefined): void => this.#noteBaseEnd(error)
+    const bases = new Bases({ ...this.#context, uploader, wake: () => this.#wake(), onEnd })
+    return { url, bucket: bucketAt(url), uploader, bases }
+  }
+
+  /** Each later round uploads to the URL that the function gives. An archive that is left stays as it is. */
+  locate(urlOf: () => Promise<string>): void {
+    this.#urlOf = urlOf
+    this.#wake()
+  }
+
+  async #moveTo(url: string): Promise<void> {
+    const { bucket, bases } = this.#place
+    this.#role.abort()
+    this.#role = new AbortController()
+    await bases.ended()
+    this.#context.local.keepFrom(1)
+    this.#place = this.#placeAt(url)
+    this.#roundError = undefined
+    bucket.close()
+  }
+
+  /** Tells a member of a cluster whether it leads. Only the leader uploads. */
+  lead(isLeading: boolean): void {
+    if (this.#isClosed || isLeading === this.#isLeading) return
+    this.#isLeading = isLeading
+    this.#role.abort()
+    this.#role = new AbortController()
+    this.#roundError = undefined
+    this.#reject(notLeading())
+    this.#wake()
+  }
+
+  /** Much was written. An early upload lets the log reuse its files. */
+  readonly noteFlush = (): void => {
+    if (this.#isLeading && this.#roundError === undefined) this.#wake()
+  }
+
+  #wake(): void {
+    this.#isWoken = true
+    this.#pauses.cut()
+  }
+
+  get #error(): Error | undefined {
+    return this.#isLeading ? (this.#roundError ?? this.#place.bases.error) : undefined
+  }
+
+  get #state(): ArchiveState {
+    if (!this.#isLeading) return 'standby'
+    if (this.#error !== undefined) return isConflict(this.#error) ? 'conflict' : 'failing'
+    return this.#place.uploader.tail === undefined ? 'starting' : 'ok'
+  }
+
+  stats(): ArchiveStats {
+    const { counts, tail, restorable } = this.#place.uploader
+    const bases = this.#place.bases
+    return {
+      url: this.#place.bucket.url,
+      state: this.#state,
+      lagMs: this.#isLeading ? this.#place.uploader.measureLagMs() : 0,
+      sequence: restorable?.sequence ?? 0,
+      series: tail?.series ?? 0,
+      ...counts,
+      bases: bases.counts.bases,
+      bytes: counts.bytes + bases.counts.bytes,
+      failures: this.#failures,
+      lastUploadMs: tail?.createdMs,
+      lastBaseMs: bases.newestMs,
+      error: this.#error?.message
+    }
+  }
+
+  async #run(): Promise<void> {
+    const { local } = this.#context
+    while (!this.#isClosed) {
+      const { signal } = this.#role
+      this.#round++
+      this.#isWoken = false
+      const waitMs = await this.#work(new Chain(this.#place.bucket, signal)).catch((error: unknown) =>
+        signal.aborted ? 0 : this.#noteFailure(toVarveError(error))
+      )
+      // The next flush drops these segments, too, and reports a fault of the disk.
+      await local.trim().catch(() => undefined)
+      this.#place.uploader.measureLagMs()
+      // A member may meet the series of its cluster later: the founder begins it.
+      if (isConflict(this.#roundError) && !local.isMember) return
+      if (waitMs > 0 && !this.#isWoken) await this.#pauses.wait(waitMs)
+    }
+  }
+
+  // Returns the pause before the next round.
+  async #work(chain: Chain): Promise<number> {
+    const { uploader, url } = this.#place
+    const beganMs = timers.nowMs()
+    const wanted = this.#urlOf === undefined ? url : await this.#urlOf()
+    if (wanted !== url) return this.#moveTo(wanted).then(() => 0)
+    if (!this.#isLeading) return uploader.follow(chain).then(() => pauseMs.standby)
+    if (!(await uploader.attach(chain))) return pauseMs.soon
+    const isComplete = await uploader.upload(chain)
+    if (!uploader.isAttached) return pauseMs.soon
+    await this.#place.bases.tend(chain, this.#waiters.size > 0)
+    if (!uploader.isAttached) return pauseMs.soon
+    this.#roundError = undefined
+    this.#failuresInRow = 0
+    if (this.#reportedMs !== undefined && this.#error === undefined) {
+      this.#reportedMs = undefined
+      this.#context.emit('archive-recovered', { url: chain.bucket.url })
+    }
+    for (const waiter of this.#waiters) if (waiter.isDone()) waiter.end()
+    return isComplete ? this.#context.settings.intervalMs - (timers.nowMs() - beganMs) : 0
+  }
+
+  #noteFailure(error: Error): number {
+    if (!this.#isLeading) return pauseMs.standby
+    if (isConflict(error) && !isConflict(this.#roundError)) this.#reportedMs = undefined
+    this.#roundError = error
+    this.#report(error)
+    if (!isConflict(error)) {
+      this.#reject(error, this.#round)
+      return Math.min(pauseMs.retryMax, 250 * 2 ** this.#failuresInRow++)
+    }
+    this.#context.local.keepFrom(Number.POSITIVE_INFINITY)
+    this.#role.abort()
+    this.#role = new AbortController()
+    this.#reject(error)
+    return pauseMs.standby
+  }
+
+  #noteBaseEnd(error: Error | undefined): void {
+    if (error !== undefined) this.#report(error)
+    if (error !== undefined && !this.#place.uploader.isCovered) this.#reject(error)
+    this.#wake()
+  }
+
+  #report(error: Error): void {
+    this.#failures++
+    if (this.#reportedMs !== undefined && timers.nowMs() - this.#reportedMs < reportMs) return
+    this.#reportedMs = timers.nowMs()
+    this.#context.emit('archive-error', { error })
+  }
+
+  #reject(error: Error, beforeRound = Number.POSITIVE_INFINITY): void {
+    for (const waiter of this.#waiters) if (waiter.round < beforeRound) waiter.end(error)
+  }
+
+  /** Resolves when a restore has all records that the log has at the call. Rejects if an attempt fails. */
+  flush(alsoBase = false): Promise<void> {
+    if (this.#isClosed) return Promise.reject(closed())
+    if (!this.#isLeading) return Promise.reject(notLeading())
+    if (isConflict(this.#roundError)) return Promise.reject(this.#roundError)
+    const { lastIndex } = this.#context.local
+    return new Promise((resolve, reject) => {
+      const keepingAlive = timers.after(Number.MAX_SAFE_INTEGER, noop, true)
+      const waiter: Waiter = {
+        round: this.#round,
+        isDone: () => this.#isRestorable(lastIndex) && !(alsoBase && this.#place.bases.isBusy),
+        end: (error) => {
+          timers.cancel(keepingAlive)
+          this.#waiters.delete(waiter)
+          if (error === undefined) resolve()
+          else reject(error)
+        }
+      }
+      this.#waiters.add(waiter)
+      this.#wake()
+    })
+  }
+
+  #isRestorable(index: number): boolean {
+    const { isCovered, restorable } = this.#place.uploader
+    return isCovered && restorable !== undefined && restorable.index >= index
+  }
+
+  // Resolves to the reason if it fails. It also waits for a base, because short processes would never complete one.
+  async #finish(): Promise<Error | undefined> {
+    const [{ bucket }, { settings }] = [this.#place, this.#context]
+    const limit = (ms: number, applies: () => boolean) => {
+      const text = `The upload to ${bucket.url} took more than ${ms} ms.`
+      return timers.after(ms, () => applies() && this.#reject(new VarveError('VARVE_BUCKET', text)), true)
+    }
+    const limits = [limit(settings.closeTimeoutMs, () => true), this.#isHurried && limit(handoverMs, this.#isHurried)]
+    try {
+      await this.flush(true)
+      return undefined
+    } catch (error) {
+      return error as Error
+    } finally {
+      for (const timer of limits) timers.cancel(timer)
+    }
+  }
+
+  /**
+   * Other processes cannot write while their owner closes. So it waits for the bucket beforehand, and then only briefly,
+   * unless no process is left to upload the rest.
+   */
+  async prepareHandover(hasSuccessor: () => boolean): Promise<void> {
+    const hasFailed = (await this.#finish()) !== undefined
+    this.#isHurried = () => hasFailed || hasSuccessor()
+  }
+
+  /** Uploads the rest within the time limit, and reports if that fails. REQUIRES: nothing is written any more. */
+  async close(): Promise<void> {
+    const { local, emit } = this.#context
+    // The function may read the database, which is closed for that.
+    this.#urlOf = undefined
+    const cause = await this.#finish()
+    this.#isClosed = true
+    this.#role.abort()
+    this.#reject(closed())
+    this.#wake()
+    await this.#running
+    await this.#place.bases.ended()
+    this.#place.bucket.close()
+    if (!cause || !this.#isLeading || isConflict(cause) || this.#isRestorable(local.lastIndex)) return
+    const text = `The database was closed before its archive had all writes; the next open uploads them. ${cause.message}`
+    emit('archive-error', { error: new VarveError('VARVE_BUCKET', text, { cause }) })
+  }
+}
+
+const closed = (): VarveError => new VarveError('VARVE_CLOSED', 'The database is closed.')
+const notLeading = (): VarveError =>
+  new VarveError('VARVE_READ_ONLY', 'Only the leader of a cluster uploads to the archive.')

@@ -1,0 +1,128 @@
+// Bases: makes the base backups of an archive, and prunes what no kept moment needs. One such task runs at a time, beside
+// the upload of the log.
+
+import { toVarveError } from '../../base/errors.ts'
+import { timers } from '../../base/timers.ts'
+import { bytesOf, type Version } from '../../engine/tree/version.ts'
+import type { ArchiveSettings } from '../../options/archive.ts'
+import { backup } from '../copies/backup.ts'
+import { Cancellation } from '../copies/cancellation.ts'
+import { withVault } from '../copies/repository/repository.ts'
+import type { CopySource } from '../copies/source.ts'
+import type { Chain } from './chain.ts'
+import type { LocalLog } from './local-log.ts'
+import type { Link } from './log-object.ts'
+import { pruneBefore } from './prune.ts'
+import type { Uploader } from './uploader.ts'
+
+export interface BasesContext {
+  readonly settings: ArchiveSettings
+  readonly source: CopySource
+  readonly local: LocalLog
+  readonly uploader: Uploader
+  /** Asks for a round of uploads, after which `tend` is called. */
+  readonly wake: () => void
+  readonly onEnd: (error: Error | undefined) => void
+}
+
+/** A restore needs a request for each chunk since its base. */
+const chunksMax = 10_000
+/** A log that has outgrown the data gets a new base only from this size and age on. */
+const outgrown = { bytesMin: 64 << 20, ageMsMin: 60_000 } as const
+const pruneIntervalMs = 3_600_000
+const retryMsMax = 60_000
+
+export class Bases {
+  readonly #context: BasesContext
+  readonly counts = { bases: 0, bytes: 0 }
+  /** Why the last task has failed. */
+  error: Error | undefined
+  newestMs: number | undefined
+  #task: Promise<void> | undefined
+  /** A base whose catalogue waits for the log. */
+  #waiting: { readonly index: number; readonly resume: () => void } | undefined
+  #failuresInRow = 0
+  #retryAtMs = 0
+  #pruneAtMs = timers.nowMs() + pruneIntervalMs
+
+  constructor(context: BasesContext) {
+    this.#context = context
+  }
+
+  get isBusy(): boolean {
+    return this.#task !== undefined
+  }
+
+  async ended(): Promise<void> {
+    await this.#task
+  }
+
+  /** Starts the task that is due. `isAwaited`: a caller waits for its writes. REQUIRES: the uploader is attached. */
+  async tend(chain: Chain, isAwaited: boolean): Promise<void> {
+    const { uploader } = this.#context
+    const tail = uploader.tail as Link
+    if (uploader.base > 0 && uploader.base === tail.announced) this.newestMs = tail.announcedMs
+    if (this.#waiting !== undefined && tail.last.index >= this.#waiting.index) this.#waiting.resume()
+    const isUrgent = isAwaited && !uploader.isCovered
+    if (this.isBusy || (timers.nowMs() < this.#retryAtMs && !isUrgent)) return
+    if (this.#isDue(tail)) {
+      const id = await uploader.announce(chain)
+      if (id !== undefined) this.#start(chain, this.#make(chain, id))
+    } else if (timers.nowMs() >= this.#pruneAtMs || this.error !== undefined) this.#start(chain, this.#prune(chain))
+  }
+
+  #isDue({ number, announced, announcedMs, logBytes }: Link): boolean {
+    const { uploader, local, source, settings } = this.#context
+    if (!uploader.isCovered || uploader.base < Math.max(1, announced)) return true
+    if (logBytes === 0) return false
+    const ageMs = source.clock() - announcedMs
+    if (ageMs >= settings.baseIntervalMs || number - announced >= chunksMax) return true
+    return ageMs >= outgrown.ageMsMin && logBytes > outgrown.bytesMin && logBytes > bytesOf(local.version.levels.flat())
+  }
+
+  #start({ signal }: Chain, work: Promise<void>): void {
+    const end = (error?: Error): void => {
+      this.#task = this.#waiting = undefined
+      this.error = error
+      this.#failuresInRow = error === undefined ? 0 : this.#failuresInRow + 1
+      this.#retryAtMs = error === undefined ? 0 : timers.nowMs() + Math.min(retryMsMax, 500 * 2 ** this.#failuresInRow)
+      this.#context.onEnd(error)
+    }
+    this.#task = work.then(
+      () => end(),
+      (error: unknown) => end(signal.aborted ? undefined : toVarveError(error))
+    )
+  }
+
+  async #make(chain: Chain, id: number): Promise<void> {
+    const { source, uploader, wake } = this.#context
+    const beforeCatalogue = ({ flushed: { index } }: Version): Promise<void> => {
+      const reached = new Promise<void>((resume) => {
+        this.#waiting = { index, resume }
+      })
+      wake()
+      return new Cancellation('The base backup', chain.signal).race(reached)
+    }
+    const { bytesCopied } = await backup(
+      { ...source, closing: chain.signal },
+      chain.bucket,
+      {},
+      { id, beforeCatalogue }
+    )
+    this.counts.bases++
+    this.counts.bytes += bytesCopied
+    uploader.noteBase(id)
+    wake()
+    await this.#prune(chain)
+  }
+
+  async #prune(chain: Chain): Promise<void> {
+    const { source, settings, uploader } = this.#context
+    // A local clock that has jumped ahead must not remove all earlier moments.
+    const nowMs = Math.min(source.clock(), (await chain.receivedMs(uploader.tail?.number ?? 1)) + pruneIntervalMs)
+    await withVault(source.outside, chain.bucket, 'remove', { signal: chain.signal }, (vault) =>
+      pruneBefore({ chain, vault }, nowMs - settings.keepMs, nowMs)
+    )
+    this.#pruneAtMs = timers.nowMs() + pruneIntervalMs
+  }
+}

@@ -1,0 +1,145 @@
+// The calls that take plain backups or an archive. A place with a log is an archive, also if it is named by a path.
+
+import { invalid } from '../../base/errors.ts'
+import { isUrl } from '../../base/urls.ts'
+import { join } from '../../disk/files.ts'
+import type { Disk } from '../../disk/fs.ts'
+import { bucketOptionNames, parseLocation } from '../../options/bucket.ts'
+import { realEnvironment, settingsOf } from '../../options/options.ts'
+import { gather } from '../buckets/chunks.ts'
+import {
+  type BackupInfo,
+  backupsIn,
+  checkPruneOptions,
+  type ListBackupsOptions,
+  type Pruned,
+  type PruneOptions,
+  pruneBackupsIn,
+  type VerifiedBackup,
+  type VerifyBackupOptions,
+  verifyBackupIn
+} from '../copies/backups.ts'
+import { Cancellation, checkOptions, checkPath } from '../copies/cancellation.ts'
+import { narrowed } from '../copies/catalogue.ts'
+import { withDisk } from '../copies/environment.ts'
+import { type Restored, type RestoreOptions, restoreIn } from '../copies/restore.ts'
+import { Target } from '../copies/target.ts'
+import { type Archive, withArchive } from './archive.ts'
+import { pruneArchive } from './prune.ts'
+import { momentOf, restoreRoute } from './restore.ts'
+import { routeTo, spansOf } from './spans.ts'
+import type { ArchiveSpan } from './types.ts'
+import { verifyArchive } from './verify.ts'
+
+interface Call<Result> {
+  /** Begins the message if the call is aborted. */
+  readonly what: string
+  readonly plain: (place: string) => Promise<Result>
+  readonly archive: (archive: Archive, cancellation: Cancellation) => Promise<Result>
+}
+
+async function dispatch<Result>(
+  disk: Disk,
+  dest: string,
+  options: ListBackupsOptions,
+  call: Call<Result>
+): Promise<Result> {
+  const cancellation = new Cancellation(call.what, options.signal)
+  cancellation.check()
+  const place = isUrl(dest) ? dest : disk.absolute(dest)
+  const location = isUrl(dest) ? parseLocation(dest) : ({ kind: 'file', path: place } as const)
+  const hasLog =
+    location.kind === 's3' || (await disk.stat(join(location.path, 'log')).catch(() => undefined))?.isDirectory
+  if (!hasLog) return call.plain(place)
+  return withArchive(disk, place, options, cancellation, async (archive) =>
+    (await archive.vault.isArchive()) ? call.archive(archive, cancellation) : call.plain(place)
+  )
+}
+
+/** With `onlyKey`, a stored key, the result is valid only for that key. */
+export function restoreAny(
+  dest: string,
+  directory: string,
+  options: RestoreOptions,
+  onlyKey?: Buffer
+): Promise<Restored> {
+  checkPath('restore', dest)
+  checkPath('restore', directory)
+  checkOptions('restore', options, ['backup', 'time', 'sequence', ...bucketOptionNames])
+  const moment = momentOf(options)
+  const { time, sequence, ...ofPlain } = options
+  return withDisk((disk, { random }) => {
+    const path = disk.absolute(directory)
+    return dispatch(disk, dest, options, {
+      what: 'The restore',
+      plain: async (place) => {
+        if (time === undefined && sequence === undefined)
+          return restoreIn(place, path, ofPlain, realEnvironment, onlyKey)
+        await backupsIn(place, realEnvironment, ofPlain)
+        throw invalid(`${place} holds backups without a log, so it cannot restore a time or sequence. Choose a backup.`)
+      },
+      archive: async (archive, cancellation) => {
+        if (options.backup !== undefined)
+          return restoreIn(archive.chain.bucket, path, ofPlain, realEnvironment, onlyKey)
+        const whole = await routeTo(archive, moment)
+        const route = { ...whole, base: narrowed(whole.base, onlyKey) }
+        const target = await Target.make(disk, path, 'restore')
+        return restoreRoute(archive, { route, moment, target, random }, options, cancellation).catch(async (error) => {
+          await target.discard()
+          throw error
+        })
+      }
+    })
+  })
+}
+
+export function listAny(dest: string, options: ListBackupsOptions): Promise<BackupInfo[]> {
+  checkPath('backups', dest)
+  if (isUrl(dest)) checkOptions('backups', options, bucketOptionNames)
+  return withDisk((disk) =>
+    dispatch(disk, dest, options, {
+      what: 'The listing',
+      plain: (place) => backupsIn(place, realEnvironment, options),
+      archive: ({ chain }) => backupsIn(chain.bucket, realEnvironment, options)
+    })
+  )
+}
+
+export function spansOfAny(dest: string, options: ListBackupsOptions): Promise<ArchiveSpan[]> {
+  checkPath('archiveSpans', dest)
+  checkOptions('archiveSpans', options, bucketOptionNames)
+  return withDisk((disk) =>
+    dispatch(disk, dest, options, {
+      what: 'The listing',
+      plain: (place) => backupsIn(place, realEnvironment, options).then(() => []),
+      archive: async (archive) =>
+        (await gather(spansOf(archive))).map(({ series, first, last }) => ({ series, first, last })).reverse()
+    })
+  )
+}
+
+export function verifyAny(dest: string, options: VerifyBackupOptions): Promise<VerifiedBackup> {
+  checkPath('verifyBackup', dest)
+  checkOptions('verifyBackup', options, ['backup', ...bucketOptionNames])
+  return withDisk((disk) =>
+    dispatch(disk, dest, options, {
+      what: 'The verification',
+      plain: (place) => verifyBackupIn(place, options, realEnvironment),
+      archive: (archive, cancellation) =>
+        options.backup === undefined
+          ? verifyArchive(archive, disk.executor, options, cancellation)
+          : verifyBackupIn(archive.chain.bucket, options, realEnvironment)
+    })
+  )
+}
+
+export function pruneAny(dest: string, options: PruneOptions): Promise<Pruned> {
+  checkPruneOptions(dest, options)
+  return withDisk((disk) =>
+    dispatch(disk, dest, options, {
+      what: 'The pruning',
+      plain: (place) => pruneBackupsIn(place, options, realEnvironment),
+      archive: (archive) => pruneArchive(archive, options, settingsOf().clock())
+    })
+  )
+}

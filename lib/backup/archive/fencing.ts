@@ -1,0 +1,72 @@
+// Decides whether a database may write to an archive that it has not written last, and where its series begins.
+//
+// Only a successor takes an archive over: a restored, repaired or recovered form of a database that has written to it.
+// A line of history writes at most one series, so two databases never take the archive from each other in turn.
+
+import { VarveError } from '../../base/errors.ts'
+import { ancestryOf } from '../../engine/tree/lineage.ts'
+import { emptyVersion } from '../../engine/tree/version.ts'
+import type { Chain } from './chain.ts'
+import type { LocalLog } from './local-log.ts'
+import type { ChunkHeader, Link } from './log-object.ts'
+
+const causes = {
+  replaced: 'Another database has taken over the archive',
+  diverged: 'A second writer or a newer copy of this directory has written to the archive',
+  foreign: 'Another database owns the archive'
+} as const
+
+export function conflict({ bucket }: Chain, cause: keyof typeof causes): VarveError {
+  return new VarveError(
+    'VARVE_ARCHIVE_CONFLICT',
+    `${causes[cause]} ${bucket.url}, so this database uploads nothing. ` +
+      'Restore the database from the archive, or give it another URL.'
+  )
+}
+
+/** Rejects with VARVE_ARCHIVE_CONFLICT unless the database may begin a series after this chunk. */
+export async function checkSuccessor(chain: Chain, tail: Link, local: LocalLog, database: string): Promise<void> {
+  const { lineage } = local
+  // Of several containers that have restored the same state, a slower one would discard the writes of the first.
+  if ((lineage.fork?.seal ?? tail.number) !== tail.number) throw conflict(chain, 'replaced')
+  const origins = ancestryOf(local.version.lineage)
+  let isSuccessor = false
+  for await (const { link } of chain.stretches(tail.number)) {
+    if (link.lineage.line === lineage.line) throw conflict(chain, 'replaced')
+    isSuccessor ||= link.database === database || origins.includes(link.lineage.line)
+    // The line did not exist before the series from which it was copied.
+    if (link.lineage.line === lineage.fork?.origin.line) break
+  }
+  if (!isSuccessor) throw conflict(chain, 'foreign')
+}
+
+/**
+ * The first chunk of a series. The series needs no base of its own if the local log begins with the state at which the
+ * archive ends. Its moments then begin at `openedMs`, or at its first write if it has been restarted since.
+ */
+export async function startOf(
+  tail: Link | undefined,
+  local: LocalLog,
+  { database, openedMs, nowMs }: { readonly database: string; readonly openedMs: number; readonly nowMs: number }
+): Promise<ChunkHeader> {
+  const number = (tail?.number ?? 0) + 1
+  const empty = local.isDropped(1) ? undefined : emptyVersion.flushed
+  const joint = tail === undefined ? empty : await local.forkAt(tail)
+  const last = joint ?? local.end
+  const writtenMs = (tail && joint && (await local.timeOf(joint.index + 1))) ?? openedMs
+  await local.sync(last.index)
+  return {
+    number,
+    previous: tail?.checksum ?? 0,
+    kind: 'start',
+    createdMs: nowMs,
+    series: (tail?.series ?? 0) + 1,
+    database,
+    stretch: { number, timeMs: joint === undefined ? nowMs : Math.min(openedMs, writtenMs), sequence: last.sequence },
+    basesFrom: joint === undefined ? number : (tail?.basesFrom ?? 0),
+    announced: tail?.announced ?? 0,
+    announcedMs: tail?.announcedMs ?? 0,
+    logBytes: tail?.logBytes ?? 0,
+    ...local.describe(last.sequence, last)
+  }
+}

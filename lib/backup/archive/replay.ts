@@ -1,0 +1,147 @@
+// Replays chunks onto a restored base. The records go into a memtable, and each full memtable becomes a table of level 0.
+// So a restore has no log of its own, and becomes valid with its manifest like any other copy.
+
+import native from '#native'
+import { toVarveError, VarveError } from '../../base/errors.ts'
+import { outcome } from '../../disk/jobs.ts'
+import { flushFacts } from '../../engine/compaction/flusher.ts'
+import { Layout } from '../../engine/compaction/layout.ts'
+import { type NewFile, writtenTables } from '../../engine/tree/new-files.ts'
+import { applyEdit, isValueFile, type Version, valueLevel } from '../../engine/tree/version.ts'
+import { settingsOf } from '../../options/options.ts'
+import { settingsWith } from '../../options/stored-options.ts'
+import type { Progress } from '../copies/cancellation.ts'
+import { versionOf } from '../copies/catalogue.ts'
+import type { Target } from '../copies/target.ts'
+import type { Chain, ListedChunk } from './chain.ts'
+import type { Chunk, Link, Position } from './log-object.ts'
+import type { Moment, Route } from './spans.ts'
+
+const memtableBytes = 64 << 20
+
+export function checkFollows(chain: Chain, link: Link, before: Link | undefined): void {
+  if (before === undefined || link.previous === before.checksum) return
+  throw chain.damage(link.number, 'does not continue the chunk before it')
+}
+
+/** Applies the records of a chunk after a position and up to a moment. Without a memtable they are only checked. */
+export async function unpack(
+  chain: Chain,
+  executor: native.Executor,
+  { link, body }: Chunk,
+  after: Position,
+  { timeMs = Number.MAX_SAFE_INTEGER, sequence = Number.MAX_SAFE_INTEGER }: Moment = {},
+  memtable?: native.Memtable
+): Promise<native.UnpackedRecords> {
+  const request = { ...after, bodyCrc: link.records?.bodyCrc ?? 0, sequenceMax: sequence, timeMsMax: timeMs, memtable }
+  const unpacked = await outcome(native.unpackRecords(executor, body, request)).catch((cause: unknown) => {
+    const error = toVarveError(cause)
+    const isDamage = error instanceof VarveError && ['VARVE_CORRUPTION', 'VARVE_TOO_LARGE'].includes(error.code)
+    throw isDamage ? chain.damage(link.number, `is damaged: ${error.message}`) : error
+  })
+  if (unpacked.isAtLimit || unpacked.last.index === Math.max(after.index, link.last.index)) return unpacked
+  throw chain.damage(link.number, 'has other records than its header states')
+}
+
+export interface ReplayContext {
+  readonly chain: Chain
+  readonly route: Route
+  readonly moment: Moment
+  readonly target: Pick<Target, 'disk' | 'pathOf' | 'finish'>
+  readonly random: (bytes: number) => Uint8Array
+  readonly progress: Progress
+}
+
+/** Resolves to the version at the moment. Its new tables are in the target. */
+export async function replay(context: ReplayContext, listed: readonly ListedChunk[]): Promise<Version> {
+  const { chain, progress } = context
+  const state = new ReplayedState(context)
+  try {
+    let before: Link | undefined
+    for (const [{ bytes }, read] of chain.readAhead(listed)) {
+      const chunk = await read
+      checkFollows(chain, chunk.link, before)
+      before = chunk.link
+      if (await state.add(chunk)) break
+      progress.add(bytes)
+    }
+    return await state.flush()
+  } finally {
+    state.release()
+  }
+}
+
+class ReplayedState {
+  readonly #context: ReplayContext
+  readonly #engine: native.Engine
+  #memtable: native.Memtable
+  /** Its position includes the memtable. */
+  #version: Version
+  #lastNumber: number
+
+  constructor(context: ReplayContext) {
+    const { disk } = context.target
+    this.#context = context
+    this.#version = versionOf(context.route.base)
+    this.#lastNumber = Math.max(0, ...this.#version.levels.flat().map(({ number }) => number))
+    this.#engine = native.createEngine(disk.executor, disk.fs, 0)
+    this.#memtable = native.createMemtable(this.#engine, memtableBytes)
+  }
+
+  /** Resolves to true if the moment is reached. */
+  async add(chunk: Chunk): Promise<boolean> {
+    const { chain, route, target } = this.#context
+    const { link } = chunk
+    const { flushed } = this.#version
+    // The series before the span are replayed to their ends, whatever their clocks said.
+    const moment = link.number < route.span.firstNumber ? {} : this.#context.moment
+    if (link.kind === 'gap') throw chain.damage(link.number, 'marks a gap that later chunks do not state')
+    // The position of a base may lack the last entries if they have no operations.
+    const moves = link.kind === 'start' || (link.number === route.base.id && link.last.index > flushed.index)
+    const { last, isAtLimit } =
+      link.kind === 'records'
+        ? await unpack(chain, target.disk.executor, chunk, flushed, moment, this.#memtable)
+        : { last: moves ? link.last : flushed, isAtLimit: false }
+    // A catalogue does not name the line of a cluster, and the chunks below a base do not know its session.
+    const isBelowBase = link.last.index < last.index
+    const { line, sessions } = link.lineage
+    const lineage = { line, sessions: isBelowBase ? (route.base.lineage?.sessions ?? []) : sessions }
+    this.#version = {
+      ...this.#version,
+      flushed: last,
+      lineage,
+      ...(link.allowsCollections && { allowsCollections: true })
+    }
+    if (native.memtableStats(this.#memtable).bytes >= memtableBytes) await this.flush()
+    return isAtLimit || last.sequence === moment.sequence
+  }
+
+  async flush(): Promise<Version> {
+    const { entries, rangeTombstones, valueBytesMax } = native.memtableStats(this.#memtable)
+    if (entries + rangeTombstones === 0) return this.#version
+    const { options } = this.#version
+    const layout = new Layout(settingsWith(settingsOf(), options), true, options?.spaces)
+    const [output, table, bytesMin] = [this.#newFile(), layout.lastingOptions(), layout.largeValueBytes]
+    const values = bytesMin > 0 && valueBytesMax >= bytesMin ? { bytesMin, output: this.#newFile(), table } : undefined
+    const request = { memtables: [this.#memtable], output, table, values, facts: flushFacts([]) }
+    const result = await outcome(native.flushJob(this.#engine, request), this.#context.chain.signal)
+    const tables = writtenTables(values === undefined ? [output] : [output, values.output], result)
+    const add = tables.map((file) => ({ level: isValueFile(file) ? valueLevel : 0, table: file }))
+    this.#version = applyEdit(this.#version, { add, remove: [] })
+    const full = this.#memtable
+    this.#memtable = native.createMemtable(this.#engine, memtableBytes)
+    native.release(full)
+    return this.#version
+  }
+
+  #newFile(): NewFile {
+    const { target, random } = this.#context
+    const number = ++this.#lastNumber
+    return { number, path: target.pathOf({ number }), id: random(16) }
+  }
+
+  release(): void {
+    native.release(this.#memtable)
+    native.release(this.#engine)
+  }
+}

@@ -1,0 +1,110 @@
+// Sends one HTTP request. `fetch` does not fit: it cannot tell a slow upload from a stalled one, and frameworks replace
+// it with a version that caches.
+
+import { type ClientRequest, request as httpRequest, type IncomingHttpHeaders } from 'node:http'
+import { request as httpsRequest } from 'node:https'
+import { onAbort } from '../../../base/abort.ts'
+import { timers } from '../../../base/timers.ts'
+import { grouped, sizeOf } from '../chunks.ts'
+
+export interface HttpRequest {
+  readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE'
+  readonly url: URL
+  readonly headers?: Readonly<Record<string, string>>
+  readonly body?: readonly Uint8Array[]
+  /** The longest time without progress. */
+  readonly timeoutMs: number
+  readonly signal: AbortSignal
+  /** Avoids the global agent of Node.js, which may use a proxy. */
+  readonly isDirect?: boolean
+}
+
+export interface HttpReply {
+  readonly status: number
+  readonly headers: IncomingHttpHeaders
+  readonly body: readonly Buffer[]
+}
+
+const replyBytesMax = 16 << 20
+const writeBytes = 128 << 10
+
+export const textOf = ({ body }: HttpReply): string => Buffer.concat(body).toString()
+
+/** Why `send` has rejected. The error of a host with several addresses has only a code. */
+export const reasonOf = (error: unknown): string =>
+  (error as Error).message || String((error as { code?: string }).code)
+
+/** Resolves with the whole reply, whatever its status. Follows no redirect. */
+export function send({
+  method,
+  url,
+  headers,
+  body = [],
+  timeoutMs,
+  signal,
+  isDirect
+}: HttpRequest): Promise<HttpReply> {
+  return new Promise((resolve, reject) => {
+    signal.throwIfAborted()
+    const request = (url.protocol === 'https:' ? httpsRequest : httpRequest)(url, {
+      method,
+      headers: { ...headers, ...((method === 'PUT' || method === 'POST') && { 'content-length': sizeOf(body) }) },
+      ...(isDirect && { agent: false })
+    })
+    const stop = (): void => {
+      watchdog.stop()
+      stopListening()
+    }
+    const fail = (error: unknown): void => {
+      stop()
+      request.destroy()
+      reject(error)
+    }
+    const watchdog = startWatchdog(timeoutMs, () => fail(new Error(`no answer within ${timeoutMs} ms`)))
+    const stopListening = onAbort(signal, () => fail(new Error('aborted')))
+    request.on('error', fail).on('response', (response) => {
+      const pieces: Buffer[] = []
+      let size = 0
+      response.on('error', () => fail(new Error('the connection ended within the reply')))
+      response.on('data', (piece: Buffer) => {
+        watchdog.reset()
+        pieces.push(piece)
+        size += piece.length
+        if (size > replyBytesMax) fail(new Error('the reply is too long'))
+      })
+      response.on('end', () => {
+        stop()
+        resolve({ status: response.statusCode ?? 0, headers: response.headers, body: pieces })
+        // A server may refuse a request before it has read the body.
+        if (!request.writableEnded) request.destroy()
+      })
+    })
+    writeBody(request, body, watchdog.reset).catch(fail)
+  })
+}
+
+async function writeBody(request: ClientRequest, body: readonly Uint8Array[], onProgress: () => void): Promise<void> {
+  for await (const { pieces, isLast } of grouped(body, writeBytes)) {
+    if (request.destroyed) return
+    const written = pieces.map((piece) => new Promise((resolve) => request.write(piece, resolve)))
+    if (isLast) request.end()
+    await Promise.all(written)
+    onProgress()
+  }
+}
+
+function startWatchdog(timeoutMs: number, onTimeout: () => void): { reset(): void; stop(): void } {
+  let progressMs = timers.nowMs()
+  const check = (): void => {
+    const leftMs = progressMs + timeoutMs - timers.nowMs()
+    if (leftMs > 0) timer = timers.after(leftMs, check)
+    else onTimeout()
+  }
+  let timer = timers.after(timeoutMs, check)
+  return {
+    reset: () => {
+      progressMs = timers.nowMs()
+    },
+    stop: () => timers.cancel(timer)
+  }
+}

@@ -1,0 +1,179 @@
+// S3Client: addresses, signs and repeats the requests to one bucket. It learns the region and the time from the server's
+// refusals.
+
+import native from '#native'
+import { unlessAborted } from '../../../base/abort.ts'
+import type { Disk } from '../../../disk/fs.ts'
+import { outcome as outcomeOfJob } from '../../../disk/jobs.ts'
+import { type BucketCredentials, type BucketOptions, isRegion, parseEndpoint } from '../../../options/bucket.ts'
+import { type Environment, systemClock } from '../../../options/options.ts'
+import { pause } from '../pause.ts'
+import { bucketError, type Call } from '../store.ts'
+import { Credentials } from './credentials.ts'
+import { type HttpReply, type HttpRequest, reasonOf, send, textOf } from './http.ts'
+import { mayPass } from './providers.ts'
+import { amazonEndpoint, configuredEndpoint, readSettings } from './settings.ts'
+import { secretsOf, sign } from './signing.ts'
+import { describeError, fieldOf } from './xml.ts'
+
+export interface S3Request<Result> extends Pick<HttpRequest, 'method' | 'headers' | 'body'> {
+  readonly key: string
+  readonly query?: Readonly<Record<string, string>>
+  readonly timeoutMs?: number
+  /** Returns undefined if the reply is an error or malformed. `code` is that of an error reply. */
+  readonly read: (reply: HttpReply, code: string | undefined, isRepeated: boolean) => Result | undefined
+}
+
+export interface Address {
+  readonly bucket: string
+  readonly region: string
+  readonly endpoint?: URL | undefined
+  readonly forcePathStyle?: boolean | undefined
+}
+
+/** 'corrected': the client has changed what the server objected to. 'passing': the same request may succeed later. */
+type Outcome<Result> =
+  | { readonly kind: 'done'; readonly result: Result }
+  | { readonly kind: 'corrected' | 'passing' | 'lasting'; readonly error: unknown }
+
+const firstPauseMs = 200
+const pauseMsMax = 10_000
+/** The region, the time and the credentials may all be wrong. */
+const correctionsMax = 3
+/** S3 tolerates 15 minutes, and STS 5. */
+const skewMsMax = 240_000
+const passingCodes = /^(RequestTimeout|BadDigest|IncompleteBody|OperationAborted|ConditionalRequestConflict)$/
+const credentialCodes = /^(ExpiredToken|InvalidToken|TokenRefreshRequired|InvalidAccessKeyId|SignatureDoesNotMatch)$/
+
+const encode = (text: string): string =>
+  encodeURIComponent(text).replace(/[!'()*]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`)
+
+export function requestUrl(address: Address, key: string, query: Readonly<Record<string, string>> = {}): URL {
+  const { bucket, region, endpoint } = address
+  const url = new URL(endpoint ?? amazonEndpoint('s3', region))
+  // Amazon's certificates do not cover a bucket with a dot in its name.
+  const fitsHost = /^[a-z\d-]+$/.test(bucket) && !/^[\d.]+$|^\[/.test(url.hostname)
+  const isInPath = !fitsHost || (address.forcePathStyle ?? endpoint !== undefined)
+  if (!isInPath) url.hostname = `${bucket}.${url.hostname}`
+  const names = [...(isInPath ? [bucket] : []), ...(key === '' ? [] : key.split('/'))]
+  url.pathname = `${url.pathname.replace(/\/+$/, '')}/${names.map(encode).join('/')}`
+  url.search = Object.entries(query)
+    .map(([name, value]) => `${name}=${encode(value)}`)
+    .join('&')
+  return url
+}
+
+export class S3Client {
+  readonly #bucket: string
+  readonly #options: BucketOptions
+  readonly #disk: Disk
+  readonly #random: Environment['random']
+  readonly #timeoutMs: number
+  readonly #credentials: Credentials
+  readonly #signingKeys = new Map<string, ArrayBuffer>()
+  readonly #clock = (): number => systemClock() + this.#skewMs
+  #address: Address | undefined
+  #skewMs = 0
+
+  constructor(bucket: string, options: BucketOptions, disk: Disk, random: Environment['random'], closing: AbortSignal) {
+    this.#bucket = bucket
+    this.#options = options
+    this.#disk = disk
+    this.#random = random
+    this.#timeoutMs = options.requestTimeoutMs ?? 30_000
+    this.#credentials = new Credentials(options, {
+      disk,
+      timeoutMs: this.#timeoutMs,
+      signal: closing,
+      clock: this.#clock
+    })
+  }
+
+  async request<Result>(given: S3Request<Result>, { signal, attempts }: Call): Promise<Result> {
+    const headers = { ...given.headers, ...(given.body && { 'content-md5': await md5Of(this.#disk, given.body) }) }
+    for (let failures = 0, corrections = 0; ; ) {
+      const outcome = await this.#attempt({ ...given, headers }, signal, failures > 0)
+      if (outcome.kind === 'done') return outcome.result
+      if (outcome.kind === 'corrected' && corrections++ < correctionsMax) continue
+      if (outcome.kind !== 'passing' || ++failures >= attempts) throw outcome.error
+      const [jitter = 0] = this.#random(1)
+      await pause(Math.min(firstPauseMs * 2 ** (failures - 1), pauseMsMax) * (1 - jitter / 512), signal)
+    }
+  }
+
+  async #findAddress(): Promise<Address> {
+    const { endpoint: given, forcePathStyle } = this.#options
+    const settings = await readSettings(this.#disk, this.#options)
+    const endpoint = given === undefined ? configuredEndpoint(settings, 's3') : parseEndpoint('endpoint', given)
+    const style = settings.profile?.get('s3.addressing_style') ?? 'auto'
+    const byProfile = style === 'auto' ? undefined : style === 'path'
+    return { bucket: this.#bucket, region: settings.region, endpoint, forcePathStyle: forcePathStyle ?? byProfile }
+  }
+
+  async #attempt<Result>(
+    request: S3Request<Result>,
+    signal: AbortSignal,
+    isRepeated: boolean
+  ): Promise<Outcome<Result>> {
+    const { method, key, query, body = [], timeoutMs = this.#timeoutMs } = request
+    this.#address ??= await this.#findAddress()
+    const address = this.#address
+    let credentials: BucketCredentials
+    try {
+      signal.throwIfAborted()
+      credentials = await unlessAborted('The request', signal, this.#credentials.get())
+    } catch (error) {
+      return { kind: mayPass(error) ? 'passing' : 'lasting', error }
+    }
+    const url = requestUrl(address, key, query)
+    const signedMs = this.#clock()
+    const unsigned = { method, url, headers: { ...request.headers }, region: address.region, cache: this.#signingKeys }
+    const headers = await sign({ service: 's3', ...unsigned }, credentials, signedMs)
+    const what = `${method} s3://${address.bucket}/${query?.['prefix'] ?? key} failed: ${url.origin}`
+    let reply: HttpReply
+    try {
+      reply = await send({ method, url, headers, body, timeoutMs, signal })
+    } catch (error) {
+      return { kind: 'passing', error: bucketError(`${what} cannot be reached (${reasonOf(error)}).`) }
+    }
+    const { status } = reply
+    // The completion of an upload reports its errors with the status 200.
+    const xml = status >= 300 || method === 'POST' ? textOf(reply) : ''
+    const code = fieldOf(xml, 'Code')
+    const result = request.read(reply, code, isRepeated)
+    if (result !== undefined) return { kind: 'done', result }
+    const said = describeError(status, xml, secretsOf(credentials))
+    const error = bucketError(`${what} answered ${said}.${adviceFor(status, code)}`)
+    if (isPassing(status, code)) return { kind: 'passing', error }
+    const isStale = credentialCodes.test(code ?? '')
+    if (isStale) this.#credentials.discard(credentials)
+    return { kind: this.#learn(reply, xml, address, signedMs) || isStale ? 'corrected' : 'lasting', error }
+  }
+
+  // Returns whether the refused request had another region or time than the server.
+  #learn({ headers }: HttpReply, xml: string, address: Address, signedMs: number): boolean {
+    const region = headers['x-amz-bucket-region'] ?? fieldOf(xml, 'Region')
+    const isElsewhere = isRegion(region) && region !== address.region
+    if (isElsewhere) this.#address = { ...address, region }
+    const serverMs = Date.parse(headers.date ?? '')
+    const isSkewed = Math.abs(serverMs - signedMs) > skewMsMax
+    if (isSkewed) this.#skewMs = serverMs - systemClock()
+    return isElsewhere || isSkewed
+  }
+}
+
+const isPassing = (status: number, code = ''): boolean =>
+  status < 300 || status === 408 || status === 429 || (status >= 500 && status !== 501) || passingCodes.test(code)
+
+function adviceFor(status: number, code: string | undefined): string {
+  if (code === 'NoSuchBucket') return ' Create the bucket, or correct its name.'
+  if (status === 401 || status === 403) return ' Check the credentials and their permissions.'
+  if ((status >= 300 && status < 400) || code?.startsWith('IllegalLocation'))
+    return ' Check the region and the endpoint.'
+  return code === undefined && status < 500 ? ' That is not a reply of S3: check the endpoint.' : ''
+}
+
+// Some servers do not check x-amz-content-sha256, but all that were tried check this.
+async function md5Of({ executor }: Disk, body: readonly Uint8Array[]): Promise<string> {
+  return (await outcomeOfJob(native.md5(executor, body))).toString('base64')
+}

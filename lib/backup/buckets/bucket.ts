@@ -1,0 +1,240 @@
+// Bucket: the objects below a URL, in S3 or in a directory. It adds encryption and cancellation to an ObjectStore, whose
+// invariants (store.ts) hold here too. Secrets are kept in private fields, so printing a Bucket does not show them.
+
+import native from '#native'
+import { abortedError, checkSignal, onAbort } from '../../base/abort.ts'
+import { VarveError } from '../../base/errors.ts'
+import { type Timer, timers } from '../../base/timers.ts'
+import { Disk } from '../../disk/fs.ts'
+import { type BucketOptions, checkBucketOptions, parseKey, parseLocation } from '../../options/bucket.ts'
+import { type Environment, realEnvironment } from '../../options/options.ts'
+import { S3Client } from './aws/s3-client.ts'
+import { S3Store } from './aws/s3-store.ts'
+import { gather, joined, type Pieces, sizeOf } from './chunks.ts'
+import { decrypt, decryptedSize, encrypt, encryptedSize, refuseEncrypted, saltBytes } from './encryption.ts'
+import { FileStore } from './file-store.ts'
+import { bucketError, type Call, type ListedObject, noConditionalWrites, type ObjectStore, type Page } from './store.ts'
+
+export interface CallOptions {
+  readonly signal?: AbortSignal | undefined
+  /** How often each request is sent at most. Default 5. */
+  readonly attempts?: number | undefined
+}
+
+/** What all views of a bucket have in common. */
+interface Root {
+  readonly url: string
+  readonly store: ObjectStore
+  readonly environment: Environment
+  readonly key: Buffer | undefined
+  readonly isConditional: boolean
+  readonly closing: AbortController
+  readonly running: Set<Promise<unknown>>
+  isProbed: boolean
+}
+
+/** An aborted call has this time to remove what it has begun. It then rejects even if its disk hangs. */
+const graceMs = 1000
+/** `get` holds an object in memory. */
+const getBytesMax = 2 ** 31 - 1
+
+/** Makes no request. The bucket has threads of its own, so a slow directory does not delay a database. */
+export function openBucket(
+  url: string,
+  options: BucketOptions = {},
+  environmentOf: () => Environment = realEnvironment
+): Bucket {
+  checkBucketOptions(url, options)
+  const location = parseLocation(url)
+  const key = options.encryptionKey === undefined ? undefined : parseKey(options.encryptionKey)
+  const environment = environmentOf()
+  const { random } = environment
+  const disk = new Disk(environment.fs, environment.executor)
+  const closing = new AbortController()
+  const store =
+    location.kind === 'file'
+      ? new FileStore(disk, location.path, random)
+      : new S3Store(new S3Client(location.bucket, { ...options }, disk, random, closing.signal), location)
+  const isConditional = options.requireConditionalWrites !== false
+  const root = { url: location.url, store, environment, key, isConditional, closing, isProbed: false }
+  return new Bucket({ ...root, running: new Set() }, '')
+}
+
+export class Bucket {
+  /** Contains no secret. */
+  readonly url: string
+  readonly #root: Root
+  /** Empty, or ends with "/". */
+  readonly #prefix: string
+
+  constructor(root: Root, prefix: string) {
+    this.#root = root
+    this.#prefix = prefix
+    this.url = `${root.url}/${prefix}`.slice(0, -1)
+  }
+
+  urlOf(name: string): string {
+    return `${this.url}/${name}`
+  }
+
+  /** A view of a folder. Encrypted objects stay bound to their names below the URL of `openBucket`. */
+  at(folder: string): Bucket {
+    return new Bucket(this.#root, this.#prefixOf(folder))
+  }
+
+  /** A name that no other writer chooses. */
+  randomName(): string {
+    return Buffer.from(this.#root.environment.random(12)).toString('hex')
+  }
+
+  /** Closes all views, and aborts their calls. */
+  close(): void {
+    const { closing, running, environment } = this.#root
+    if (closing.signal.aborted) return
+    closing.abort()
+    void Promise.allSettled(running).then(() => native.release(environment.executor))
+  }
+
+  async get(name: string, options: CallOptions = {}): Promise<Buffer | undefined> {
+    try {
+      return await joined(await gather(this.download(name, options, getBytesMax)))
+    } catch (error) {
+      if (error instanceof VarveError && error.code === 'VARVE_NOT_FOUND') return undefined
+      throw error
+    }
+  }
+
+  /** Throws VARVE_NOT_FOUND if there is no such object. */
+  download(name: string, options: CallOptions = {}, bytesMax = Number.POSITIVE_INFINITY): AsyncIterable<Buffer> {
+    const { key } = this.#root
+    const stored = this.#read(name, options, bytesMax)
+    return key === undefined ? stored : decrypt(key, this.#prefix + name, this.urlOf(name), stored)
+  }
+
+  put(name: string, bytes: Uint8Array, options: CallOptions = {}): Promise<void> {
+    return this.upload(name, bytes.length, [bytes], options)
+  }
+
+  /** Stores nothing if `content` throws. `size` only chooses the size of the parts. */
+  upload(name: string, size: number, content: Pieces, options: CallOptions = {}): Promise<void> {
+    const { store, key } = this.#root
+    const storedSize = key === undefined ? size : encryptedSize(size)
+    return this.#run(options, (call) => store.write(this.#prefix + name, storedSize, this.#encode(name, content), call))
+  }
+
+  /**
+   * Creates an object, or returns false if it exists. If a reply is lost, an object with the same stored bytes counts as
+   * created by this call.
+   */
+  async create(name: string, bytes: Uint8Array, options: CallOptions = {}): Promise<boolean> {
+    const { store, isConditional } = this.#root
+    if (!isConditional) {
+      const isNew = (await this.#run(options, (call) => store.read(this.#prefix + name, 0, call))) === undefined
+      if (isNew) await this.put(name, bytes, options)
+      return isNew
+    }
+    const pieces = await gather(this.#encode(name, [bytes]))
+    const creation = await this.#run(options, (call) => store.create(this.#prefix + name, pieces, call))
+    if (creation !== 'unsure') return creation === 'created'
+    const found = await joined(await gather(this.#read(name, options, getBytesMax)))
+    return found.equals(await joined(pieces))
+  }
+
+  /** Succeeds also if there is no such object. */
+  delete(name: string, options: CallOptions = {}): Promise<void> {
+    return this.#run(options, (call) => this.#root.store.delete(this.#prefix + name, call))
+  }
+
+  /** The objects directly in a folder, in ascending order. Their sizes are those before the encryption. */
+  async *list(
+    folder: string,
+    options: CallOptions & { readonly after?: string | undefined } = {}
+  ): AsyncGenerator<ListedObject> {
+    for await (const { objects } of this.#pages(folder, options.after ?? '', options)) {
+      for (const one of objects) yield this.#root.key === undefined ? one : { ...one, bytes: decryptedSize(one.bytes) }
+    }
+  }
+
+  /** The folders directly in a folder, in ascending order. A store may go on listing a folder that has become empty. */
+  async folders(folder: string, options: CallOptions = {}): Promise<string[]> {
+    const names = new Set<string>()
+    for await (const { folders } of this.#pages(folder, '', options)) for (const name of folders) names.add(name)
+    return [...names].sort()
+  }
+
+  /** Rejects with VARVE_UNSUPPORTED if `create` would replace an object, unless the user has accepted that. */
+  async checkConditionalWrites(options: CallOptions = {}): Promise<void> {
+    const root = this.#root
+    if (root.isProbed || !root.isConditional) return
+    // The object stays. So its name can be fixed, and neither a crash nor a concurrent probe needs any care.
+    const create = (call: Call) => root.store.create('.varve-probe', [Buffer.from('varve\n')], call)
+    const isAccepted = async () => (await this.#run(options, create)) === 'created'
+    if ((await isAccepted()) && (await isAccepted())) throw noConditionalWrites(root.url)
+    root.isProbed = true
+  }
+
+  #prefixOf(folder: string): string {
+    return folder === '' ? this.#prefix : `${this.#prefix}${folder}/`
+  }
+
+  #encode(name: string, content: Pieces): Pieces {
+    const { key, environment } = this.#root
+    return key === undefined ? content : encrypt(key, environment.random(saltBytes), this.#prefix + name, content)
+  }
+
+  async *#read(name: string, options: CallOptions, bytesMax: number): AsyncGenerator<Buffer> {
+    const { store, key } = this.#root
+    const file = this.urlOf(name)
+    const read = (offset: number) => this.#run(options, (call) => store.read(this.#prefix + name, offset, call))
+    let range = await read(0)
+    if (range === undefined) throw new VarveError('VARVE_NOT_FOUND', `There is no object ${file}.`, { file })
+    const { objectBytes, tag } = range
+    if (objectBytes > bytesMax) {
+      throw new VarveError('VARVE_CORRUPTION', `${file} has more bytes than varve wrote: ${objectBytes}.`, { file })
+    }
+    if (key === undefined) refuseEncrypted(file, range.pieces)
+    yield* range.pieces
+    for (let offset = sizeOf(range.pieces); offset < objectBytes; offset += sizeOf(range.pieces)) {
+      range = await read(offset)
+      if (range?.tag !== tag || sizeOf(range.pieces) === 0) {
+        throw bucketError(`${file} was replaced or removed while it was read. Try again.`)
+      }
+      yield* range.pieces
+    }
+  }
+
+  async *#pages(folder: string, after: string, options: CallOptions): AsyncGenerator<Page> {
+    let next: Page['next'] = (call) => this.#root.store.list(this.#prefixOf(folder), after, call)
+    while (next !== undefined) {
+      const page: Page = await this.#run(options, next)
+      yield page
+      next = page.next
+    }
+  }
+
+  // AbortSignal.any would leave a trace of each call in a long-lived signal on Node.js 20.
+  async #run<Result>({ signal, attempts = 5 }: CallOptions, work: (call: Call) => Promise<Result>): Promise<Result> {
+    const { closing, running } = this.#root
+    const what = `A request to ${this.url}`
+    const sources = signal === undefined ? [closing.signal] : [signal, closing.signal]
+    for (const source of sources) checkSignal(what, source)
+    const own = new AbortController()
+    const stops = sources.map((source) => onAbort(source, () => own.abort(source.reason)))
+    const working = work({ signal: own.signal, attempts })
+    running.add(working)
+    let grace: Timer | undefined
+    try {
+      return await new Promise<Result>((resolve, reject) => {
+        void working.then(resolve, reject).then(() => running.delete(working))
+        onAbort(own.signal, () => {
+          grace = timers.after(graceMs, reject)
+        })
+      })
+    } catch (error) {
+      throw own.signal.aborted ? abortedError(what, own.signal) : error
+    } finally {
+      timers.cancel(grace)
+      for (const stop of stops) stop()
+    }
+  }
+}

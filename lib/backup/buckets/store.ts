@@ -1,0 +1,59 @@
+// ObjectStore: what a Bucket needs of S3 or of a directory. Names are relative to the URL, with "/" between folders.
+//
+// Invariants
+//  1. An object appears as a whole or not at all. It is durable, readable and listed when its write resolves.
+//  2. A write that rejects may have taken effect, or may take effect later.
+
+import { VarveError } from '../../base/errors.ts'
+import type { Pieces } from './chunks.ts'
+
+export interface Call {
+  readonly signal: AbortSignal
+  /** How often a request is sent at most, if it fails for a reason that may pass. */
+  readonly attempts: number
+}
+
+export interface ListedObject {
+  /** The name within the listed folder. */
+  readonly name: string
+  readonly bytes: number
+  /** When the object was written, by the clock of the store. */
+  readonly modifiedMs: number
+}
+
+export interface Page {
+  readonly objects: readonly ListedObject[]
+  readonly folders: readonly string[]
+  /** Reads the next page; undefined on the last one. */
+  readonly next: ((call: Call) => Promise<Page>) | undefined
+}
+
+export interface Range {
+  readonly pieces: readonly Buffer[]
+  readonly objectBytes: number
+  /** Changes when the object is replaced. */
+  readonly tag: string
+}
+
+/** 'unsure': the object exists, and an earlier attempt of the same call may have created it. */
+export type Creation = 'created' | 'exists' | 'unsure'
+
+export interface ObjectStore {
+  /** Some megabytes from `offset` on; undefined if there is no such object. */
+  read(name: string, offset: number, call: Call): Promise<Range | undefined>
+  /** Creates or replaces an object. Stores nothing if `pieces` throws. */
+  write(name: string, size: number, pieces: Pieces, call: Call): Promise<void>
+  create(name: string, pieces: readonly Uint8Array[], call: Call): Promise<Creation>
+  /** The direct children whose names follow `after`, in ascending order. `folder` is empty or ends with "/". */
+  list(folder: string, after: string, call: Call): Promise<Page>
+  delete(name: string, call: Call): Promise<void>
+}
+
+export const bucketError = (message: string): VarveError => new VarveError('VARVE_BUCKET', message)
+
+export const noConditionalWrites = (url: string): VarveError =>
+  new VarveError(
+    'VARVE_UNSUPPORTED',
+    `The store of ${url} has no conditional writes (If-None-Match), so two writers could overwrite each other. ` +
+      'Use another store, or set requireConditionalWrites to false if there is never a second writer.'
+  )

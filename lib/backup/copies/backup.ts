@@ -1,0 +1,151 @@
+// Makes a backup: a copy of the database in a directory or a bucket (repository/repository.ts). Tables that an earlier backup has stored
+// there are not copied again.
+//
+// The memtable is flushed first, so only tables have to be copied. Every copied table is verified before the catalogue
+// is written. The backup exists as soon as its catalogue does.
+
+import { invalid, VarveError } from '../../base/errors.ts'
+import { readIdentity } from '../../disk/identity.ts'
+import { bytesOf, type TableFile, type Version } from '../../engine/tree/version.ts'
+import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
+import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
+import { type CataloguedTable, idText } from './catalogue.ts'
+import { checkDestination, type Destination, type Vault, withVault } from './repository/repository.ts'
+import { type CopySource, withPinned } from './source.ts'
+import { versionOfCopy } from './target.ts'
+
+/** Options of `backup`. */
+export interface BackupOptions extends CopyOptions, BucketOptions {
+  /**
+   * false copies all tables again, even those that an earlier backup has stored. This repairs damaged files of earlier
+   * backups. Default true.
+   */
+  readonly incremental?: boolean
+}
+
+/** The result of `backup`. */
+export interface Backup {
+  /** The number of the backup, for the option `backup` of `restore`. */
+  readonly id: number
+  /** The number of table files that the backup consists of, and their total size. */
+  readonly tables: number
+  readonly bytes: number
+  /** How many of these tables had to be copied, and their total size. Earlier backups had stored the others. */
+  readonly tablesCopied: number
+  readonly bytesCopied: number
+  /** The backup contains all writes up to this sequence. */
+  readonly sequence: number
+}
+
+/** The tables of all earlier backups by their identity. */
+type Known = ReadonlyMap<string, CataloguedTable>
+
+/** What an archive decides about a base backup. @internal */
+export interface BaseOptions {
+  /** The backup rejects with VARVE_EXISTS if this id is taken. Default: the next free one. */
+  readonly id?: number
+  /** Called when all tables are stored. */
+  readonly beforeCatalogue?: (version: Version) => Promise<void>
+}
+
+/** @internal */
+export async function backup(
+  source: CopySource,
+  dest: Destination,
+  options: BackupOptions = {},
+  base?: BaseOptions
+): Promise<Backup> {
+  checkDestination('backup', dest)
+  checkOptions('backup', options, ['incremental', ...bucketOptionNames])
+  if (options.incremental !== undefined && typeof options.incremental !== 'boolean') {
+    throw invalid('incremental must be true or false.')
+  }
+  const cancellation = new Cancellation('The backup', source.closing, options.signal)
+  cancellation.check()
+  try {
+    return await withVault(source.outside, dest, 'add', { ...options, signal: cancellation.signal }, async (vault) => {
+      if (base === undefined && (await vault.isArchive())) {
+        throw invalid(`${vault.place} holds an archive, which makes its own backups. Use another prefix or directory.`)
+      }
+      return withPinned(source, cancellation, ({ version }) =>
+        new BackupRun(source, vault, options, cancellation).run(version, base)
+      )
+    })
+  } catch (error) {
+    throw cancellation.reason(error)
+  }
+}
+
+class BackupRun {
+  readonly #source: CopySource
+  readonly #vault: Vault
+  readonly #options: BackupOptions
+  readonly #cancellation: Cancellation
+  /** Tables that this run has stored and that no catalogue names yet. */
+  readonly #made: TableFile[] = []
+  #tablesCopied = 0
+  #bytesCopied = 0
+
+  constructor(source: CopySource, vault: Vault, options: BackupOptions, cancellation: Cancellation) {
+    this.#source = source
+    this.#vault = vault
+    this.#options = options
+    this.#cancellation = cancellation
+  }
+
+  async run(version: Version, base: BaseOptions = {}): Promise<Backup> {
+    await this.#vault.collect()
+    const listed = await this.#vault.list()
+    const known: Known = new Map(
+      listed.flatMap(({ catalogue }) => catalogue?.tables ?? []).map((one) => [idText(one.table.id), one])
+    )
+    let id = base.id ?? 1 + Math.max(0, ...listed.map((one) => one.id))
+    const { clock, disk, directory } = this.#source
+    try {
+      const tables = await this.#copyTables(version, known)
+      await base.beforeCatalogue?.(version)
+      const database = await readIdentity(disk, directory)
+      this.#cancellation.check()
+      const { flushed, options, lineage, allowsCollections } = versionOfCopy(version)
+      const described = { createdMs: clock(), database, flushed, options, lineage, allowsCollections, tables }
+      for (; !(await this.#vault.add({ id, ...described })); id++) {
+        if (base.id !== undefined)
+          throw new VarveError('VARVE_EXISTS', `${this.#vault.place} has a backup ${id} already.`)
+      }
+      const bytes = bytesOf(version.levels.flat())
+      const { sequence } = version.flushed
+      const copied = { tablesCopied: this.#tablesCopied, bytesCopied: this.#bytesCopied }
+      return { id, tables: tables.length, bytes, ...copied, sequence }
+    } catch (error) {
+      // Files that are not removed here are removed by a later backup.
+      await this.#vault.discard(id, this.#made).catch(() => undefined)
+      throw error
+    }
+  }
+
+  async #copyTables(version: Version, known: Known): Promise<CataloguedTable[]> {
+    const progress = new Progress(bytesOf(version.levels.flat()), this.#options)
+    const isStored = await this.#vault.storedTables()
+    const catalogued: CataloguedTable[] = []
+    for (const [level, tables] of version.levels.entries()) {
+      for (const table of tables) {
+        this.#cancellation.check()
+        const checksum = await this.#checksumOf(table, known.get(idText(table.id)), isStored(table))
+        catalogued.push({ level, table, checksum })
+        progress.add(table.fileBytes)
+      }
+    }
+    return catalogued
+  }
+
+  // Makes sure that the table is in the vault, and returns the checksum of its file.
+  async #checksumOf(table: TableFile, known: CataloguedTable | undefined, isStored: boolean): Promise<number> {
+    if (isStored && known?.table.fileBytes === table.fileBytes && this.#options.incremental !== false)
+      return known.checksum
+    const checksum = await this.#vault.addTable(this.#source, table, known?.checksum)
+    if (known === undefined && !isStored) this.#made.push(table)
+    this.#tablesCopied++
+    this.#bytesCopied += table.fileBytes
+    return checksum
+  }
+}

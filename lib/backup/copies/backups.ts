@@ -1,0 +1,225 @@
+// Lists, verifies and removes the backups in a directory or a bucket.
+
+import { invalid, toVarveError, VarveError } from '../../base/errors.ts'
+import { isUrl } from '../../base/urls.ts'
+import { bytesOf } from '../../engine/tree/version.ts'
+import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
+import type { Environment } from '../../options/options.ts'
+import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
+import { type Catalogue, type CataloguedTable, idText } from './catalogue.ts'
+import { withDisk } from './environment.ts'
+import {
+  checkDestination,
+  type Destination,
+  type Listed,
+  storedName,
+  type Vault,
+  withVault
+} from './repository/repository.ts'
+
+/** The description of a backup that `backups` returns. */
+export interface BackupInfo {
+  /** The number of the backup, for the options of `restore`, `verifyBackup` and `pruneBackups`. */
+  readonly id: number
+  /** When the backup was made, in milliseconds since 1970. */
+  readonly createdMs: number
+  /** The id of the database, from its file IDENTITY. */
+  readonly database: string
+  /** The backup contains all writes up to this sequence. */
+  readonly sequence: number
+  readonly tables: number
+  readonly bytes: number
+  /** Why the description of the backup cannot be read. The other fields except `id` are 0 or empty in that case. */
+  readonly error?: string
+}
+
+const infoOf = ({ id, catalogue, error }: Listed): BackupInfo => ({
+  id,
+  createdMs: catalogue?.createdMs ?? 0,
+  database: catalogue?.database ?? '',
+  sequence: catalogue?.flushed.sequence ?? 0,
+  tables: catalogue?.tables.length ?? 0,
+  bytes: bytesOf((catalogue?.tables ?? []).map(({ table }) => table)),
+  ...(error === undefined ? {} : { error: error.message })
+})
+
+/** Options of `backups`. */
+export interface ListBackupsOptions extends BucketOptions, Pick<CopyOptions, 'signal'> {}
+
+/** @internal */
+export async function backupsIn(
+  dest: Destination,
+  environmentOf: () => Environment,
+  options: ListBackupsOptions = {}
+): Promise<BackupInfo[]> {
+  checkDestination('backups', dest)
+  if (typeof dest === 'string' && isUrl(dest)) checkOptions('backups', options, bucketOptionNames)
+  const listed = await withDisk(
+    (disk) => withVault(disk, dest, 'list', options, (vault) => vault.list()),
+    environmentOf
+  )
+  return listed.map(infoOf)
+}
+
+/** Options of `pruneBackups`. Either `keep` or `remove` must be given. */
+export interface PruneOptions extends ListBackupsOptions {
+  /** Keeps this many of the newest backups, and removes all older ones. */
+  readonly keep?: number
+  /** Removes the backups with these numbers. */
+  readonly remove?: readonly number[]
+}
+
+/** The result of `pruneBackups`. */
+export interface Pruned {
+  /** The numbers of the removed backups. */
+  readonly removed: readonly number[]
+  /** The number of removed table files, and their total size. */
+  readonly tables: number
+  readonly bytes: number
+  /** Only for an archive: the number of removed chunks of its log. `bytes` includes them. */
+  readonly chunks?: number
+}
+
+/** @internal */
+export async function pruneBackupsIn(
+  dest: Destination,
+  options: PruneOptions,
+  environmentOf: () => Environment
+): Promise<Pruned> {
+  checkPruneOptions(dest, options)
+  const prune = async (vault: Vault): Promise<Pruned> => {
+    const listed = await vault.list()
+    const gone = toPrune(vault.place, listed, options)
+    for (const one of gone) await vault.remove(one)
+    return { removed: gone.map(({ id }) => id), ...(await vault.collect()) }
+  }
+  return withDisk((disk) => withVault(disk, dest, 'remove', options, prune), environmentOf)
+}
+
+/** @internal */
+export function checkPruneOptions(dest: Destination, options: PruneOptions): void {
+  checkDestination('pruneBackups', dest)
+  const { keep, remove } = options
+  if ((keep === undefined) === (remove === undefined)) throw invalid('pruneBackups takes either keep or remove.')
+  if (keep !== undefined && !(Number.isSafeInteger(keep) && keep >= 0)) {
+    throw invalid(`keep must be a whole number from 0, not ${String(keep)}.`)
+  }
+  if (remove !== undefined && !(Array.isArray(remove) && remove.every((id) => Number.isSafeInteger(id)))) {
+    throw invalid('remove must be an array of the numbers of backups.')
+  }
+  // A misspelt endpoint would select another bucket.
+  if (typeof dest === 'string' && isUrl(dest))
+    checkOptions('pruneBackups', options, ['keep', 'remove', ...bucketOptionNames])
+}
+
+/** @internal */
+export function toPrune(place: string, listed: readonly Listed[], { keep, remove = [] }: PruneOptions): Listed[] {
+  return keep === undefined ? chosen(place, listed, remove) : oldest(listed, keep)
+}
+
+function oldest(listed: readonly Listed[], keep: number): Listed[] {
+  const readable = listed.filter(({ error }) => error === undefined)
+  return readable.slice(0, Math.max(0, readable.length - keep))
+}
+
+const chosen = (dest: string, listed: readonly Listed[], ids: readonly number[]): Listed[] =>
+  [...new Set(ids)].map((id) => pick(dest, listed, id))
+
+/**
+ * Returns the backup with this number, or the newest one. Throws VARVE_NOT_FOUND if there is none.
+ * @internal
+ */
+export function pick(dest: string, listed: readonly Listed[], id?: number): Listed {
+  const found = id === undefined ? listed.at(-1) : listed.find((one) => one.id === id)
+  if (found !== undefined) return found
+  const there = listed.length === 0 ? 'none at all' : `those are ${listed.map((one) => one.id).join(', ')}`
+  const what = id === undefined ? 'no backup' : `no backup ${id}`
+  throw new VarveError('VARVE_NOT_FOUND', `There is ${what} in ${dest}: ${there}.`, { file: dest })
+}
+
+/**
+ * Returns the catalogue of the backup with this number, or of the newest one. Throws the reason if it cannot be read.
+ * @internal
+ */
+export function catalogueOf(dest: string, listed: readonly Listed[], id?: number): Catalogue {
+  const { catalogue, error } = pick(dest, listed, id)
+  if (catalogue === undefined) throw error
+  return catalogue
+}
+
+/** The result of `verifyBackup`. */
+export interface VerifiedBackup {
+  /** Whether all files are intact. */
+  readonly ok: boolean
+  /** All files that were checked. `error` describes the damage. */
+  readonly files: readonly {
+    readonly name: string
+    readonly bytes: number
+    readonly ok: boolean
+    readonly error?: string
+  }[]
+}
+
+/** Options of `verifyBackup`. */
+export interface VerifyBackupOptions extends CopyOptions, BucketOptions {
+  /** The number of the backup to verify. Default: all backups. */
+  readonly backup?: number
+}
+
+/** @internal */
+export async function verifyBackupIn(
+  dest: Destination,
+  options: VerifyBackupOptions,
+  environmentOf: () => Environment
+): Promise<VerifiedBackup> {
+  checkDestination('verifyBackup', dest)
+  checkOptions('verifyBackup', options, ['backup', ...bucketOptionNames])
+  const cancellation = new Cancellation('The verification', options.signal)
+  cancellation.check()
+  const verify = async (vault: Vault): Promise<VerifiedBackup> => {
+    const listed = await vault.list()
+    const looked = options.backup === undefined ? listed : [pick(vault.place, listed, options.backup)]
+    return verifyListed(vault, looked, options, cancellation)
+  }
+  try {
+    return await withDisk((disk) => withVault(disk, dest, 'read', options, verify), environmentOf)
+  } catch (error) {
+    throw cancellation.reason(error)
+  }
+}
+
+/** @internal */
+export async function verifyListed(
+  vault: Vault,
+  listed: readonly Listed[],
+  options: CopyOptions,
+  cancellation: Cancellation
+): Promise<VerifiedBackup> {
+  const files: VerifiedBackup['files'][number][] = []
+  const tables = new Map<string, CataloguedTable>()
+  for (const { name, bytes, catalogue, error } of listed) {
+    files.push({ name, bytes, ok: error === undefined, ...told(error) })
+    for (const one of catalogue?.tables ?? []) tables.set(idText(one.table.id), one)
+  }
+  const progress = new Progress(bytesOf([...tables.values()].map(({ table }) => table)), options)
+  for (const one of tables.values()) {
+    cancellation.check()
+    let found: unknown
+    try {
+      await vault.checkTable(one)
+    } catch (error) {
+      // A bucket that cannot be reached is not damaged.
+      if (error instanceof VarveError && error.code === 'VARVE_BUCKET') throw error
+      found = error
+    }
+    const name = storedName(one.table)
+    files.push({ name, bytes: one.table.fileBytes, ok: found === undefined, ...told(found) })
+    progress.add(one.table.fileBytes)
+  }
+  // A cancelled read of the last table is no damage.
+  cancellation.check()
+  return { ok: files.every((file) => file.ok), files }
+}
+
+const told = (error: unknown): { readonly error?: string } =>
+  error === undefined ? {} : { error: toVarveError(error).message }

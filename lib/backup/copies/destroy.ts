@@ -1,0 +1,56 @@
+// Removes the files of a closed database.
+
+import { VarveError } from '../../base/errors.ts'
+import { lockDirectory, removeLock } from '../../disk/directory.ts'
+import { clusterFileName, isSocketName, join, parseName, positionName } from '../../disk/files.ts'
+import type { Disk } from '../../disk/fs.ts'
+import { refuseOtherStore } from '../../disk/other-stores.ts'
+import { checkPath } from './cancellation.ts'
+import { withDisk } from './environment.ts'
+
+/**
+ * Removes a database, which must be closed, and its directory unless that has other files, such as backups. Does nothing
+ * if the directory is missing.
+ *
+ * @throws VarveError: VARVE_LOCKED, VARVE_MEMBER, VARVE_OTHER_STORE, VARVE_IO_ERROR
+ * @example
+ * import { destroy } from 'varve'
+ * await destroy('./data')
+ */
+export async function destroy(directory: string): Promise<void> {
+  checkPath('destroy', directory)
+  await withDisk(async (disk) => {
+    const path = disk.absolute(directory)
+    await refuseOtherStore(disk, path)
+    if ((await disk.statIfThere(path)) === undefined) return
+    if (filesOf(await disk.list(path)).length > 0) await removeFiles(disk, path)
+    if ((await disk.list(path)).length === 0) await disk.removeDirectory(path).catch(() => undefined)
+  })
+}
+
+// The data goes before CURRENT, and CURRENT before the manifest. So after an interruption `open` reports damage, and
+// does not show a part of the entries.
+const order = ['table', 'wal', 'current']
+
+function filesOf(names: readonly string[]): string[] {
+  const rankOf = (name: string): number => order.indexOf(parseName(name).kind) + 1 || order.length + 1
+  return names
+    .filter(
+      (name) => isSocketName(name) || name === positionName || !['foreign', 'lock'].includes(parseName(name).kind)
+    )
+    .sort((a, b) => rankOf(a) - rankOf(b))
+}
+
+async function removeFiles(disk: Disk, directory: string): Promise<void> {
+  if ((await disk.statIfThere(join(directory, clusterFileName))) !== undefined) {
+    const text = `${directory} belongs to a member of a cluster. Run varve cluster remove, then delete the directory.`
+    throw new VarveError('VARVE_MEMBER', text, { file: directory })
+  }
+  const lock = await lockDirectory(disk, directory, true)
+  try {
+    for (const name of filesOf(await disk.list(directory))) await disk.unlink(join(directory, name))
+    await disk.syncDirectory(directory)
+  } finally {
+    await removeLock(disk, directory, lock)
+  }
+}

@@ -1,0 +1,105 @@
+// Lease: keeps the removal of tables in a bucket apart from the backups that are being made, which may need them.
+//
+// A writer puts the empty object locks/<kind>-<random>, and then lists that folder. So of two writers, at least one sees
+// the other. The holder writes its object again from time to time. Others ignore it once it is old by the store's clock,
+// and the holder stops long before that by its own. Readers take no lease, and need no right to write.
+
+import { onAbort } from '../../../base/abort.ts'
+import { type Timer, timers } from '../../../base/timers.ts'
+import type { Bucket } from '../../buckets/bucket.ts'
+import { gather } from '../../buckets/chunks.ts'
+import { bucketError } from '../../buckets/store.ts'
+
+type Kind = 'add' | 'remove'
+
+const renewalMs = 20_000
+const validMs = 180_000
+export const abandonedMs = 300_000
+/** A cancelled call waits this long for the removal of its lease. */
+const releaseMs = 1000
+const leasePattern = /^(add|remove)-[\da-f]{24}$/
+
+export class Lease {
+  readonly #locks: Bucket
+  readonly #name: string
+  readonly #signal: AbortSignal
+  /** Aborted when the lease has run out or is given up, or the caller's signal is aborted. */
+  readonly #ended = new AbortController()
+  readonly #stopListening: () => void
+  #endMs = timers.nowMs() + validMs
+  #timer: Timer | undefined
+
+  private constructor(vault: Bucket, kind: Kind, signal: AbortSignal) {
+    this.#locks = vault.at('locks')
+    this.#name = `${kind}-${vault.randomName()}`
+    this.#signal = signal
+    this.#stopListening = onAbort(signal, () => this.#ended.abort())
+    if (signal.aborted) this.#ended.abort()
+  }
+
+  static async take(vault: Bucket, kind: Kind, signal?: AbortSignal): Promise<Lease> {
+    const lease = new Lease(vault, kind, signal ?? new AbortController().signal)
+    try {
+      await lease.#renew()
+      return lease
+    } catch (error) {
+      await lease.release()
+      throw error
+    }
+  }
+
+  /** Whether a lease of this kind is held, other than `own`. Removes abandoned leases. */
+  isHeld(kind: Kind, own?: Lease): Promise<boolean> {
+    return this.whileValid(async (options) => {
+      const leases = (await gather(this.#locks.list('', options))).filter(({ name }) => leasePattern.test(name))
+      const nowMs = leases.find(({ name }) => name === this.#name)?.modifiedMs
+      if (nowMs === undefined) throw bucketError(`${this.#locks.url} does not list an object that was just written.`)
+      let isHeld = false
+      for (const { name, modifiedMs } of leases) {
+        if (nowMs - modifiedMs > abandonedMs) await this.#locks.delete(name, options).catch(() => undefined)
+        else isHeld ||= name.startsWith(kind) && (own === undefined || name !== own.#name)
+      }
+      return isHeld
+    })
+  }
+
+  /** Rejects unless the lease is valid from the start of `work` to its end. The signal tells `work` when to stop. */
+  async whileValid<Result>(work: (options: { signal: AbortSignal }) => Promise<Result>): Promise<Result> {
+    this.#check()
+    return work({ signal: this.#ended.signal }).finally(() => this.#check())
+  }
+
+  /** Stops renewing. Others respect the lease until it is abandoned. */
+  leave(): void {
+    timers.cancel(this.#timer)
+    this.#stopListening()
+    this.#ended.abort()
+  }
+
+  /** Never rejects: a lease that cannot be removed runs out. */
+  async release(): Promise<void> {
+    this.leave()
+    const limit = new AbortController()
+    const hurry = (): void => {
+      this.#timer = timers.after(releaseMs, () => limit.abort())
+    }
+    if (this.#signal.aborted) hurry()
+    const stopListening = onAbort(this.#signal, hurry)
+    await this.#locks.delete(this.#name, { signal: limit.signal, attempts: 2 }).catch(() => undefined)
+    stopListening()
+    timers.cancel(this.#timer)
+  }
+
+  #check(): void {
+    if (timers.nowMs() < this.#endMs) return
+    this.leave()
+    throw bucketError(`The lease in ${this.#locks.url} could not be renewed for ${validMs / 1000} s. Try again.`)
+  }
+
+  async #renew(): Promise<void> {
+    const startMs = timers.nowMs()
+    this.#timer = timers.after(renewalMs, () => void this.#renew().catch(() => undefined))
+    await this.whileValid((options) => this.#locks.put(this.#name, new Uint8Array(0), options))
+    this.#endMs = Math.max(this.#endMs, startMs + validMs)
+  }
+}

@@ -1,0 +1,204 @@
+// Vault: backups that share their tables, in a directory or a bucket (vault/). Both have the same files:
+//
+//   tables/<identity>.sst       a table, named by its 128-bit identity
+//   backups/000003.catalogue    one backup (catalogue.ts)
+//
+// Invariants
+//  1. A table and its name are durable before a catalogue refers to it. A table file never changes afterwards.
+//  2. Files that no catalogue refers to are left over from an interrupted call. They are never used, and a later call
+//     that writes removes them. While a catalogue is damaged nothing is removed, because it may refer to any table.
+
+import { pathToFileURL } from 'node:url'
+import { VarveError } from '../../../base/errors.ts'
+import { isUrl } from '../../../base/urls.ts'
+import type { Disk } from '../../../disk/fs.ts'
+import type { TableFile } from '../../../engine/tree/version.ts'
+import { type BucketOptions, parseLocation } from '../../../options/bucket.ts'
+import { Bucket, openBucket } from '../../buckets/bucket.ts'
+import { gather } from '../../buckets/chunks.ts'
+import { type Cancellation, checkPath, type Progress } from '../cancellation.ts'
+import { type Catalogue, type CataloguedTable, decodeCatalogue, encodeCatalogue, idText } from '../catalogue.ts'
+import type { CopySource } from '../source.ts'
+import type { Target } from '../target.ts'
+import { BucketFiles } from './bucket.ts'
+import { DirectoryFiles } from './directory.ts'
+import { type Access, cataloguePattern, noBackups, type StoredFile, type VaultFiles } from './files.ts'
+
+/** A path, a URL, or a bucket that the caller has opened and closes. */
+export type Destination = string | Bucket
+
+/** A catalogue, or the reason why it cannot be read. */
+export type Listed = StoredFile & { readonly id: number } & (
+    | { readonly catalogue: Catalogue; readonly error?: undefined }
+    | { readonly catalogue?: undefined; readonly error: VarveError }
+  )
+
+export const storedName = ({ id }: TableFile): string => `tables/${idText(id)}.sst`
+const catalogueName = (id: number): string => `backups/${String(id).padStart(6, '0')}.catalogue`
+/** Other files may belong to another program that uses the same prefix. */
+const removablePattern = /^tables\/[\da-f]{32}\.sst(\.tmp)?$|^backups\/\d+\.catalogue\.tmp$/
+/** Other errors do not prove that a catalogue is damaged. */
+const unreadableCodes = ['VARVE_CORRUPTION', 'VARVE_UNSUPPORTED', 'VARVE_TOO_LARGE', 'VARVE_ENCRYPTION_KEY']
+
+/** `what` is the name of the call. */
+export function checkDestination(what: string, dest: unknown): void {
+  if (!(dest instanceof Bucket)) checkPath(what, dest)
+}
+
+/** Opens a vault for the duration of `use`. Resolves a relative path within the call. */
+export async function withVault<Result>(
+  outside: Disk,
+  dest: Destination,
+  access: Access,
+  options: BucketOptions & { readonly signal?: AbortSignal | undefined },
+  use: (vault: Vault) => Promise<Result>
+): Promise<Result> {
+  const place = typeof dest === 'string' ? resolve(outside, dest, options) : dest
+  let files: VaultFiles | undefined
+  try {
+    files = await (typeof place === 'string'
+      ? DirectoryFiles.open(outside, place, access, options.signal)
+      : BucketFiles.open(place, access, options.signal))
+    const vault = new Vault(files)
+    // A mistyped prefix must not pass for a vault without damage.
+    const isChecked = place === dest || files.isLocal || access === 'add'
+    if (!isChecked && (await gather(files.list('backups'))).length === 0) throw noBackups(files.place)
+    return await use(vault)
+  } finally {
+    await files?.close()
+    if (place !== dest && typeof place !== 'string') place.close()
+  }
+}
+
+// The path and the URL of a directory lead to the same kind of vault, so that both use the same lock.
+function resolve(outside: Disk, dest: string, options: BucketOptions): Destination {
+  const location = isUrl(dest) ? parseLocation(dest) : undefined
+  if (location?.kind === 's3') return openBucket(dest, options)
+  const path = outside.absolute(location?.path ?? dest)
+  return options.encryptionKey === undefined ? path : openBucket(pathToFileURL(path).href, options)
+}
+
+const damaged = (what: string, file: string, offset = 0): VarveError =>
+  new VarveError('VARVE_CORRUPTION', `${what} (${file} at ${offset}).`, { file, offset })
+
+export class Vault {
+  /** The path or URL. */
+  readonly place: string
+  readonly isLocal: boolean
+  readonly #files: VaultFiles
+
+  constructor(files: VaultFiles) {
+    this.#files = files
+    this.place = files.place
+    this.isLocal = files.isLocal
+  }
+
+  /** All backups, the oldest first. */
+  async list(): Promise<Listed[]> {
+    const listed: Listed[] = []
+    for await (const file of this.#files.list('backups')) {
+      const id = Number(cataloguePattern.exec(file.name)?.[1])
+      if (Number.isNaN(id)) continue
+      try {
+        const bytes = await this.#files.read(file.name)
+        if (bytes !== undefined)
+          listed.push({ ...file, id, catalogue: decodeCatalogue(this.#files.placeOf(file.name), bytes) })
+      } catch (error) {
+        if (!(error instanceof VarveError && unreadableCodes.includes(error.code))) throw error
+        listed.push({ ...file, id, error })
+      }
+    }
+    // If the key fits one catalogue, the others are damaged.
+    const wrongKey = listed.find(({ error }) => error?.code === 'VARVE_ENCRYPTION_KEY')
+    if (wrongKey !== undefined && listed.every(({ error }) => error !== undefined)) throw wrongKey.error
+    return listed.sort((a, b) => a.id - b.id)
+  }
+
+  /** Whether the backups are the bases of an archive, which keeps its log beside them. */
+  async isArchive(): Promise<boolean> {
+    for await (const { name } of this.#files.list('log')) if (/^log\/\d{12,}$/.test(name)) return true
+    return false
+  }
+
+  /** Returns a function that tells whether a table was stored with its full size at the time of this call. */
+  async storedTables(): Promise<(table: TableFile) => boolean> {
+    const sizes = new Map((await gather(this.#files.list('tables'))).map(({ name, bytes }) => [name, bytes]))
+    return (table) => sizes.get(storedName(table)) === table.fileBytes
+  }
+
+  /** Copies a table of the database, and returns its checksum. `known` is the checksum in an earlier catalogue. */
+  addTable(source: CopySource, table: TableFile, known: number | undefined): Promise<number> {
+    const name = storedName(table)
+    return this.#files.addTable(name, source, table, (crc) => {
+      if (crc === (known ?? crc)) return
+      throw damaged('A table is not the one that was backed up before', this.#files.placeOf(name))
+    })
+  }
+
+  /** Adds a backup, and resolves when it is durable. Returns false if another writer has taken its id. */
+  async add(catalogue: Catalogue): Promise<boolean> {
+    // A lease does not stop the lifecycle rules of a bucket, and runs out unnoticed on a suspended machine.
+    const isStored = await this.storedTables()
+    const lost = catalogue.tables.find(({ table }) => !isStored(table))
+    if (lost !== undefined)
+      throw damaged('A table was removed during the backup', this.#files.placeOf(storedName(lost.table)))
+    return this.#files.addCatalogue(catalogueName(catalogue.id), encodeCatalogue(catalogue))
+  }
+
+  /** Removes a backup. `collect` then frees the tables that only this backup needed. */
+  remove({ name }: Listed): Promise<void> {
+    return this.#files.removeCatalogue(name)
+  }
+
+  /** Removes all files that no backup needs. Returns the number and size of the removed tables. */
+  async collect(): Promise<{ tables: number; bytes: number }> {
+    const removed = await this.#files.removeUnused(async () => {
+      const listed = await this.list()
+      if (listed.some(({ error }) => error !== undefined)) return []
+      const needed = new Set(listed.flatMap(({ catalogue }) => catalogue?.tables.map(({ table }) => storedName(table))))
+      const files = [...(await gather(this.#files.list('tables'))), ...(await gather(this.#files.list('backups')))]
+      return files.filter(({ name }) => removablePattern.test(name) && !needed.has(name))
+    })
+    const tables = removed.filter(({ name }) => name.endsWith('.sst')).length
+    return { tables, bytes: removed.reduce((sum, { bytes }) => sum + bytes, 0) }
+  }
+
+  /** Removes the new tables of the failed backup `id`, even while a catalogue is damaged. */
+  async discard(id: number, tables: readonly TableFile[]): Promise<void> {
+    // In a bucket, another backup may have stored the same tables meanwhile.
+    if (!this.isLocal) return
+    // The catalogue may exist even though syncing it failed. Its tables must stay then.
+    if ((await this.list()).some((one) => one.id === id)) return
+    await this.#files.removeUnused(async () =>
+      tables.map((table) => ({ name: storedName(table), bytes: table.fileBytes }))
+    )
+  }
+
+  /** Reads a table, and copies it if there is a target. Throws VARVE_CORRUPTION if it differs from its catalogue. */
+  async checkTable({ table, checksum }: CataloguedTable, target?: Pick<Target, 'disk' | 'pathOf'>): Promise<void> {
+    const name = storedName(table)
+    const file = this.#files.placeOf(name)
+    const sum = await this.#files.checksum(name, target && { disk: target.disk, path: target.pathOf(table) })
+    if (sum === undefined) throw damaged('A table of the backup is missing', file)
+    if (sum.bytes !== table.fileBytes) {
+      const what = `A table of the backup has ${sum.bytes} bytes instead of ${table.fileBytes}`
+      throw damaged(what, file, Math.min(sum.bytes, table.fileBytes))
+    }
+    if (sum.crc !== checksum) throw damaged('A table of the backup does not match its checksum', file)
+  }
+
+  /** Checks and copies all tables of a backup. Without a target, it only checks them. */
+  async restoreTables(
+    { tables }: Catalogue,
+    target: Pick<Target, 'disk' | 'pathOf'> | undefined,
+    progress: Progress,
+    cancellation: Cancellation
+  ): Promise<void> {
+    for (const one of tables) {
+      cancellation.check()
+      await this.checkTable(one, target)
+      progress.add(one.table.fileBytes)
+    }
+    cancellation.check()
+  }
+}

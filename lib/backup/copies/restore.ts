@@ -1,0 +1,73 @@
+// Restores a backup to a database in an empty or missing directory.
+//
+// The copied bytes are compared with the checksums of the catalogue. A backup in a directory is also verified before
+// anything is written; one in a bucket is downloaded only once.
+
+import { bytesOf } from '../../engine/tree/version.ts'
+import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
+import type { Environment } from '../../options/options.ts'
+import { catalogueOf } from './backups.ts'
+import { Cancellation, type CopyOptions, checkOptions, checkPath, Progress } from './cancellation.ts'
+import { narrowed, versionOf } from './catalogue.ts'
+import { withDisk } from './environment.ts'
+import { checkDestination, type Destination, withVault } from './repository/repository.ts'
+import { Target } from './target.ts'
+
+/** Options of `restore`. */
+export interface RestoreOptions extends CopyOptions, BucketOptions {
+  /** The number of the backup. Default: the newest backup. */
+  readonly backup?: number
+  /** Only for an archive: restores the writes up to this time. A text needs its zone, as in `2026-01-31T12:00:00Z`. */
+  readonly time?: Date | number | string | undefined
+  /** Only for an archive: restores the whole records up to this sequence. */
+  readonly sequence?: number | undefined
+}
+
+/** The result of `restore`. */
+export interface Restored {
+  /** The number of the backup. In an archive, 0 stands for the empty database with which its log began. */
+  readonly id: number
+  readonly tables: number
+  readonly bytes: number
+  /** The database contains all writes up to this sequence. */
+  readonly sequence: number
+  /** Only for a moment of an archive: the time of the restored state, and its series. */
+  readonly timeMs?: number
+  readonly series?: number
+}
+
+/**
+ * `restore` with a file system and executor that the caller provides.
+ * @internal
+ */
+export async function restoreIn(
+  dest: Destination,
+  directory: string,
+  options: RestoreOptions,
+  environmentOf: () => Environment,
+  onlyKey?: Buffer
+): Promise<Restored> {
+  checkDestination('restore', dest)
+  checkPath('restore', directory)
+  checkOptions('restore', options, ['backup', ...bucketOptionNames])
+  const cancellation = new Cancellation('The restore', options.signal)
+  cancellation.check()
+  return withDisk(async (disk, environment) => {
+    const path = disk.absolute(directory)
+    return withVault(disk, dest, 'read', options, async (vault) => {
+      const catalogue = narrowed(catalogueOf(vault.place, await vault.list(), options.backup), onlyKey)
+      const bytes = bytesOf(catalogue.tables.map(({ table }) => table))
+      const progress = new Progress(vault.isLocal ? bytes * 2 : bytes, options)
+      if (vault.isLocal) await vault.restoreTables(catalogue, undefined, progress, cancellation)
+      const target = await Target.make(disk, path, 'restore')
+      try {
+        await vault.restoreTables(catalogue, target, progress, cancellation)
+        await target.finish(versionOf(catalogue), environment.random(16))
+      } catch (error) {
+        await target.discard()
+        throw error
+      }
+      return { id: catalogue.id, tables: catalogue.tables.length, bytes, sequence: catalogue.flushed.sequence }
+    })
+  }, environmentOf).catch((error) => Promise.reject(cancellation.reason(error)))
+}

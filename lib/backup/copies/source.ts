@@ -1,0 +1,45 @@
+// CopySource: the parts of an open database that a checkpoint or backup uses.
+
+import type native from '#native'
+import type { Disk } from '../../disk/fs.ts'
+import type { PinnedVersion, Tree } from '../../engine/tree/lsm-tree.ts'
+import type { Cancellation } from './cancellation.ts'
+
+export interface CopySource {
+  readonly directory: string
+  /** The disk that is bound to the database's directory. */
+  readonly disk: Disk
+  /** The disk for all other paths. */
+  readonly outside: Disk
+  readonly engine: native.Engine
+  readonly tree: Pick<Tree, 'pin'>
+  readonly random: (bytes: number) => Uint8Array
+  /** Milliseconds since 1970. */
+  readonly clock: () => number
+  /** Resolves when everything that is visible at the call is in tables. */
+  readonly flush: () => Promise<void>
+  /** Removes table files that are no longer needed. */
+  readonly sweep: () => void
+  /** Aborted when the database is closed. */
+  readonly closing: AbortSignal
+}
+
+/**
+ * Flushes, and runs `use` on a pinned version that contains everything that was visible at the call. The files of the
+ * version are kept until `use` ends. `flushMs` is the duration of the flush.
+ */
+export async function withPinned<Result>(
+  source: CopySource,
+  cancellation: Cancellation,
+  use: (pinned: PinnedVersion, flushMs: number) => Promise<Result>
+): Promise<Result> {
+  const start = source.clock()
+  await cancellation.race(source.flush())
+  const pinned = source.tree.pin()
+  try {
+    return await use(pinned, Math.max(0, source.clock() - start))
+  } finally {
+    pinned.unpin()
+    source.sweep()
+  }
+}

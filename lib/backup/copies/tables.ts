@@ -1,0 +1,88 @@
+// Links or copies table files. Every copied byte is read back and verified.
+
+import native from '#native'
+import { toVarveError, VarveError } from '../../base/errors.ts'
+import { join, tableName } from '../../disk/files.ts'
+import { type Disk, isLinkRefused } from '../../disk/fs.ts'
+import { outcome } from '../../disk/jobs.ts'
+import type { TableFile } from '../../engine/tree/version.ts'
+import type { CopySource } from './source.ts'
+
+interface Cancellable {
+  readonly signal?: AbortSignal | undefined
+}
+
+/**
+ * Creates a hard link on `target`. Returns false if the file system does not support it, or if the paths are on
+ * different file systems.
+ */
+export async function linkFile(disk: Disk, from: string, target: Disk, to: string): Promise<boolean> {
+  try {
+    await disk.link(from, target, to)
+    return true
+  } catch (error) {
+    if (isLinkRefused(error)) return false
+    throw error
+  }
+}
+
+/** Copies a table of the database to `target`, verifies the copy, and returns the checksum of the file. */
+export async function copyTable(
+  source: CopySource,
+  table: TableFile,
+  target: Disk,
+  to: string,
+  cancellation: Cancellable
+): Promise<number> {
+  const { disk, engine } = source
+  const from = join(source.directory, tableName(table.number))
+  const { bytes, crc } = await disk.copyFile(from, target, to, cancellation.signal)
+  checkTableSize(from, table, bytes)
+  try {
+    await verifyTableOn(target, to, table, cancellation)
+  } catch (error) {
+    // If the original is damaged as well, the error names the original.
+    await verifyTableFile(engine, from, table, cancellation)
+    throw error
+  }
+  return crc
+}
+
+export function checkTableSize(file: string, { fileBytes }: TableFile, bytes: number): void {
+  if (bytes === fileBytes) return
+  const offset = Math.min(bytes, fileBytes)
+  const message = `A table has ${bytes} bytes instead of ${fileBytes} (${file} at ${offset}).`
+  throw new VarveError('VARVE_CORRUPTION', message, { file, offset })
+}
+
+/** Verifies every byte of a table file, with an engine of its own. */
+export async function verifyTableOn(disk: Disk, path: string, table: TableFile, options: Cancellable): Promise<void> {
+  const reader = native.createEngine(disk.executor, disk.fs, 0)
+  try {
+    await verifyTableFile(reader, path, table, options)
+  } finally {
+    native.release(reader)
+  }
+}
+
+/** Verifies the parts of a table file without which it cannot be opened: all but its data blocks. */
+export async function checkTableOpens(engine: native.Engine, path: string, { number, id }: TableFile): Promise<void> {
+  native.release((await outcome(native.openTable(engine, path, number, id))).table)
+}
+
+/** Verifies every byte of a table file. */
+export async function verifyTableFile(
+  engine: native.Engine,
+  path: string,
+  { number, id }: TableFile,
+  { signal }: Cancellable
+): Promise<void> {
+  const { table } = await outcome(native.openTable(engine, path, number, id), signal)
+  try {
+    await outcome(native.verifyTable(table), signal)
+  } catch (error) {
+    throw toVarveError(error)
+  } finally {
+    native.release(table)
+  }
+}

@@ -1,0 +1,173 @@
+// KeyCounts: the exact number of keys of a space in a snapshot, for callers that ask again and again. It keeps the counts
+// of small ranges, and learns from the log which of them were written since.
+//
+// 1. Writes do nothing for it, and it keeps no snapshot and no part of the log between two counts.
+// 2. All keys are read again if the log lacks the writes, or if to read them there would take longer.
+// 3. Snapshots may come in any order: each range has the sequence of its last write.
+
+import type { Range } from '../base/source.ts'
+import { type LoggedOperation, operationsOf } from '../bytes/batch-reader.ts'
+import {
+  type CountedRange,
+  holds,
+  type KeyCount,
+  keysIn,
+  markChanged,
+  positionOf,
+  recount,
+  uncounted
+} from '../engine/read/counted-ranges.ts'
+import type { Snapshot } from '../engine/read/snapshot.ts'
+import type { Lineage } from '../engine/tree/lineage.ts'
+import { textOf } from '../engine/write/transactions/pending.ts'
+import type { History, LogEnd, LogRecord } from './history.ts'
+
+export interface CountRequest {
+  readonly space: number
+  /** REQUIRES: it is not empty. */
+  readonly range: Range
+  /** REQUIRES: its writes are applied. */
+  readonly snapshot: Snapshot
+  readonly nowMs: number
+}
+
+interface Known {
+  readonly ranges: readonly CountedRange[]
+  /** All ranges as one, if the last count covered them and none was written since. */
+  readonly whole?: CountedRange | undefined
+  /** The ranges know all writes up to here. */
+  readonly end: LogEnd
+  readonly lineage: Lineage
+}
+
+interface SpaceCounts {
+  known?: Known
+  /** Resolves when the counts without a limit have ended. */
+  queue: Promise<unknown>
+}
+
+/** A write in the log costs about as much as to count this many keys, and so does each further amount of these bytes. */
+const writeCost = { keys: 32, bytes: 1_024 } as const
+const readBytes = 64 << 10
+
+export class KeyCounts {
+  readonly #history: History
+  readonly #spaces = new Map<number, SpaceCounts>()
+
+  constructor(history: History) {
+    this.#history = history
+  }
+
+  /** Counts of the same space wait for each other, so that the later ones have little to read. */
+  count(request: CountRequest): Promise<KeyCount> {
+    const counts = this.#countsOf(request)
+    const count = counts.queue.then(() => this.#count(counts, request, Number.POSITIVE_INFINITY))
+    counts.queue = count.catch(() => undefined)
+    return count as Promise<KeyCount>
+  }
+
+  /** Undefined if about `readMax` keys are not enough to read. The next call goes on from there. */
+  countBriefly(request: CountRequest, readMax: number): Promise<KeyCount | undefined> {
+    return this.#count(this.#countsOf(request), request, readMax)
+  }
+
+  /** The tables were replaced. */
+  clear(): void {
+    this.#spaces.clear()
+  }
+
+  #countsOf({ space, snapshot }: CountRequest): SpaceCounts {
+    const fresh = { queue: Promise.resolve() }
+    // Its tables are no longer those of the database.
+    if (snapshot.engine !== undefined) return fresh
+    if (!this.#spaces.has(space)) this.#spaces.set(space, fresh)
+    return this.#spaces.get(space) as SpaceCounts
+  }
+
+  async #count(counts: SpaceCounts, request: CountRequest, readMax: number): Promise<KeyCount | undefined> {
+    const { space, range, snapshot, nowMs } = request
+    const { context } = this.#history
+    const before = counts.known
+    const { known, isSpare } = await this.#caughtUp(before, request, readMax)
+    const engine = () => {
+      snapshot.check()
+      return snapshot.engine ?? context.engine
+    }
+    const options = { space, sequence: snapshot.sequence, nowMs, turn: context.turn, engine, readMax }
+    const bounds = { gte: range.gte === undefined ? '' : textOf(range.gte), lt: range.lt && textOf(range.lt) }
+    const isWhole = bounds.gte === '' && bounds.lt === undefined
+    const { ranges, count } =
+      isWhole && known.whole !== undefined && holds(known.whole, options)
+        ? { ranges: known.ranges, count: known.whole }
+        : await recount(known.ranges, bounds, options)
+    const isProgress = count !== undefined || (counts.known === before && !isSpare)
+    if (isProgress && known.end.sequence >= snapshot.sequence)
+      counts.known = { ...known, ranges, whole: isWhole ? count : undefined }
+    return count && { keys: count.keys, expiring: count.expiring, expirySumMs: count.expirySumMs }
+  }
+
+  /** `isSpare`: it begins anew only because `readMax` is too small for the log, which a later count may still read. */
+  async #caughtUp(
+    before: Known | undefined,
+    { space, snapshot }: CountRequest,
+    readMax: number
+  ): Promise<{ known: Known; isSpare: boolean }> {
+    const history = this.#history
+    const { writer, log } = history.context
+    const [end, longIndex] = await writer.whenFree(() => {
+      snapshot.check()
+      return [history.end, log.longIndex] as const
+    })
+    const { lineage } = history
+    const fresh = { ranges: [uncounted('', end.sequence)], end, lineage }
+    if (before?.lineage !== lineage || end.sequence < snapshot.sequence || longIndex > before.end.index)
+      return { known: fresh, isSpare: false }
+    const writes = end.sequence - before.end.sequence
+    const writesMax = (before.whole?.keys ?? keysIn(before.ranges)) / writeCost.keys
+    if (writes > Math.min(writesMax, readMax / writeCost.keys)) return { known: fresh, isSpare: writes <= writesMax }
+    const marked = await this.#marked(before, end, space, Math.min(writesMax, readMax / writeCost.keys))
+    return { known: marked ?? fresh, isSpare: false }
+  }
+
+  /** Adds the writes up to `end`; undefined if they cannot be read at the cost of `writesMax`. */
+  async #marked(known: Known, end: LogEnd, space: number, writesMax: number): Promise<Known | undefined> {
+    const { writer, turn } = this.#history.context
+    let ranges: CountedRange[] | undefined
+    let { index, sequence } = known.end
+    for (let bytes = 0; index < end.index; ) {
+      const records = await writer.whenFree(() => this.#recordsAfter(index))
+      if (records === undefined || bytes > writesMax * writeCost.bytes) return undefined
+      for (const { kind, payload } of records.slice(0, end.index - index)) {
+        index++
+        bytes += payload.length
+        for (const operation of kind === 'batches' ? operationsOf(payload) : []) {
+          sequence++
+          if (operation.space === space) {
+            ranges ??= [...known.ranges]
+            mark(ranges, operation, sequence)
+          }
+          const pause = turn.spend(operation.type === 'deleteRange' ? known.ranges.length : 1)
+          if (pause !== undefined) await pause
+        }
+      }
+    }
+    if (sequence !== end.sequence) return undefined
+    return ranges === undefined ? { ...known, end } : { ...known, end, ranges, whole: undefined }
+  }
+
+  #recordsAfter(index: number): LogRecord[] | undefined {
+    try {
+      return this.#history.read(index + 1, readBytes)
+    } catch {
+      // A flush has dropped them, or they are damaged. The tables have the answer either way.
+      return undefined
+    }
+  }
+}
+
+function mark(ranges: CountedRange[], operation: LoggedOperation, sequence: number): void {
+  const { gte, lt } = operation.type === 'deleteRange' ? operation.range : { gte: operation.key, lt: operation.key }
+  const first = positionOf(ranges, textOf(gte))
+  const last = lt === gte ? first : lt === undefined ? ranges.length - 1 : positionOf(ranges, textOf(lt))
+  for (let at = first; at <= last; at++) markChanged(ranges, at, sequence)
+}

@@ -1,0 +1,49 @@
+// The iterations of streams that have no end, and wait for new entries.
+import { onAbort } from '../../../base/abort.ts'
+import type { CollectionIterator } from '../handle.ts'
+import type { StreamEntry, StreamHandle } from './handle.ts'
+import type { Row } from './requests.ts'
+
+/** Options of the iterations that wait for new entries. */
+export interface FollowOptions {
+  /** Ends the iteration with an error, also while it waits. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/**
+ * `pagesOf` has to reject once its signal is aborted. `return` aborts that, because a generator would first wait for the
+ * next entry.
+ * @internal
+ */
+export function following<Fields>(
+  handle: StreamHandle<Fields>,
+  { signal }: FollowOptions,
+  pagesOf: (signal: AbortSignal) => AsyncIterable<readonly Row[]>
+): CollectionIterator<StreamEntry<Fields>> {
+  const ending = new AbortController()
+  let isReturned = false
+  const generator = (async function* () {
+    const abort = (): void => ending.abort(signal?.reason)
+    const stopListening = signal && onAbort(signal, abort)
+    if (signal?.aborted === true) abort()
+    try {
+      for await (const rows of pagesOf(ending.signal))
+        for (const row of rows) if (!ending.signal.aborted) yield handle.entryOf(row)
+    } catch (error) {
+      if (!isReturned) throw error
+    } finally {
+      stopListening?.()
+    }
+  })()
+  return {
+    next: () => generator.next(),
+    return() {
+      isReturned = true
+      ending.abort()
+      return generator.return()
+    },
+    [Symbol.asyncIterator]() {
+      return this
+    }
+  }
+}

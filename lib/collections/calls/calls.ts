@@ -1,0 +1,305 @@
+// CollectionCalls: runs the calls of collections outside of transactions, in the order of all reads and writes.
+//
+// 1. A short call runs at once, and the writes of consecutive calls share a batch.
+// 2. It takes its place in the write lane if earlier writes are not applied yet, if many calls have used up the turn of
+//    the event loop, or if it writes and needs the disk.
+// 3. A long write is parked. It runs on a snapshot, and later writes of its key wait for it, so it rarely has a conflict.
+// 4. A read that is long or needs the disk continues on a snapshot, and delays nothing.
+// 5. The waiters whose keys were written are served before the next call runs.
+import { noBytes, noop } from '../../base/empty.ts'
+import { Fetch } from '../../base/source.ts'
+import { Snapshot } from '../../engine/read/snapshot.ts'
+import { parkedAt } from '../../engine/write/blocked-writes.ts'
+import { fetchesMax } from '../../engine/write/decisions.ts'
+import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
+import { textOf } from '../../engine/write/transactions/pending.ts'
+import { Workspace } from '../../engine/write/workspace/workspace.ts'
+import type { Cursor, Elements, Request } from '../api/backend.ts'
+import type { CollectionsContext } from './context.ts'
+import { cursorOn, type Frozen } from './cursor.ts'
+import { writeLong } from './long-write.ts'
+import { begin, creates, isBounded } from './operations.ts'
+import { runAtOnce, runInSlices, slicesAtOnceMax, tooLong } from './running.ts'
+import { SharedBatch } from './shared-batch.ts'
+import { LocalStore, sourceOf } from './store.ts'
+import { LibraryWaits, type WaitLimits } from './waits.ts'
+
+export interface Call {
+  /** `range`: a read that may resolve to a cursor. `snapshot`: it resolves to a snapshot of its place in the order. */
+  readonly kind: 'read' | 'range' | 'snapshot' | 'write'
+  readonly space: KnownSpace
+  readonly request: Request
+  readonly sync: boolean
+  readonly resolve: (answer: unknown) => void
+  readonly reject: (error: unknown) => void
+  /** Takes the place of its operation, unless the write is long. */
+  readonly begin?: typeof begin | undefined
+  /** For a call of an attached thread that waits. */
+  readonly wait?: WaitLimits
+}
+
+/** The cost of a call in point reads. */
+const callWeight = 4
+/** A call may need several blocks for each of its elements. */
+const fetchesMaxOf = ({ name, items, flags }: Request): number =>
+  fetchesMax * (4 + (name === 'pop' ? (items.at(0) as number) : (flags.stream?.limit ?? items.length)))
+const lateCallsMax = 100
+const settled = Promise.resolve()
+
+export class CollectionCalls {
+  readonly waits: LibraryWaits
+  protected readonly parts: CollectionsContext
+  #batch: SharedBatch | undefined
+  /** The last calls in the lane, while further ones may join them. */
+  #deferred: Call[] | undefined
+  /** The last parked calls, until they begin. */
+  #parked: { readonly calls: Call[]; readonly ended: Promise<void> } | undefined
+  /** The next turn of the event loop, and the number of calls since it was requested. */
+  #pause: Promise<void> | undefined
+  #lateCalls = 0
+
+  constructor(parts: CollectionsContext) {
+    this.parts = parts
+    this.waits = new LibraryWaits(parts, this)
+  }
+
+  read(space: KnownSpace, request: Request, snapshot: Snapshot | undefined): Promise<unknown> {
+    if (snapshot === undefined) return this.#call('read', space, request, false)
+    return this.#readAt(space, request, snapshot)
+  }
+
+  write(space: KnownSpace, request: Request, sync: boolean, more?: Pick<Call, 'begin' | 'wait'>): Promise<unknown> {
+    return this.#call('write', space, request, sync, more)
+  }
+
+  /** Runs a request, and again until it finds something. Resolves to undefined when the time is over. */
+  wait(space: KnownSpace, request: Request, sync: boolean, limits: WaitLimits): Promise<unknown> {
+    return this.waits.run(space, request, sync, limits)
+  }
+
+  /** Ends all waits, also later ones, because the database closes. */
+  endWaits(): void {
+    this.waits.close()
+  }
+
+  /** Serves the ready waiters, before later calls and ahead of parked ones. */
+  serveWaiters(): void {
+    const request: Request = { name: 'size', type: 'list', keys: [noBytes], items: [], flags: {} }
+    const space = this.parts.spaces.default
+    this.start({ kind: 'write', space, request, sync: false, resolve: noop, reject: noop, begin: noop })
+  }
+
+  readRange(space: KnownSpace, request: Request, snapshot: Snapshot | undefined): Promise<Elements | Cursor> {
+    if (snapshot === undefined) return this.#call('range', space, request, false) as Promise<Elements | Cursor>
+    return Promise.resolve(this.iterate(space, request, snapshot))
+  }
+
+  iterate(space: KnownSpace, request: Request, given: Snapshot | undefined): Cursor {
+    if (given !== undefined) return this.#cursorAt(space, request, Promise.resolve(given), false)
+    return this.#cursorAt(space, request, this.#call('snapshot', space, request, false) as Promise<Snapshot>, true)
+  }
+
+  /** Begins a call that no parked write precedes. Returns false, without any effect, for a long write. */
+  protected start(call: Call): boolean {
+    const { parts } = this
+    const isWrite = call.kind === 'write'
+    if (isWrite && !parts.allowsCollections && creates(call.request)) return false
+    const mayBeLong = isWrite && !isBounded(call.request)
+    if (mayBeLong && !Array.isArray(call.request.items)) return false
+    const mayRun = this.#deferred === undefined && (mayBeLong || !this.#isTurnSpent())
+    if (mayRun && ((isWrite && this.#batch !== undefined) || parts.writer.settle() === undefined)) {
+      const obstacle = this.#run(call, mayBeLong ? slicesAtOnceMax : Number.POSITIVE_INFINITY, false)
+      if (obstacle === undefined) return true
+    }
+    if (!mayBeLong) this.#defer(call)
+    return !mayBeLong
+  }
+
+  /** Resolves when the write has its place in the order of the log. */
+  protected async startLong(call: Call): Promise<void> {
+    const { parts } = this
+    if (creates(call.request)) await parts.prepareCollections()
+    await parts.writer.settle()
+    if (this.start(call)) return
+    const snapshot = (): Promise<unknown> =>
+      new Promise((resolve, reject) => this.start({ ...call, kind: 'snapshot', resolve, reject }))
+    const { written } = await writeLong(parts, call, snapshot as () => Promise<Snapshot>)
+    call.resolve(written)
+  }
+
+  async #readAt(space: KnownSpace, request: Request, snapshot: Snapshot): Promise<unknown> {
+    const { turn } = this.parts
+    const store = this.#storeAt(space, snapshot)
+    return turn.answer(await runInSlices(store, turn, () => begin(store, request)), callWeight)
+  }
+
+  /** Answers a read from a snapshot, or with it. */
+  protected answerFromSnapshot({ kind, space, request, resolve }: Call): void {
+    const snapshot = new Snapshot(this.parts.pins, this.parts.now(), this.answerFromSnapshot)
+    if (kind === 'snapshot') resolve(snapshot)
+    else if (kind === 'range') resolve(this.#cursorAt(space, request, Promise.resolve(snapshot), true))
+    else resolve(this.#readAt(space, request, snapshot).finally(() => snapshot.close()))
+  }
+
+  #cursorAt(space: KnownSpace, request: Request, opening: Promise<Snapshot>, closes: boolean): Cursor {
+    const freeze = (snapshot: Snapshot): Frozen => ({
+      store: this.#storeAt(space, snapshot),
+      check: () => snapshot.check(),
+      close: () => closes && snapshot.close()
+    })
+    return cursorOn(opening.then(freeze), request, this.parts.turn)
+  }
+
+  /** Whether so many calls have run since the event loop should have continued that further ones have to wait. */
+  #isTurnSpent(): boolean {
+    const pause = this.parts.turn.spend(callWeight)
+    if (pause !== this.#pause) this.#lateCalls = 0
+    this.#pause = pause
+    return pause !== undefined && ++this.#lateCalls > lateCallsMax
+  }
+
+  #storeAt(space: KnownSpace, snapshot: Snapshot): LocalStore {
+    return new LocalStore(this.parts, space, new Workspace(sourceOf(this.parts, snapshot)))
+  }
+
+  #call(
+    kind: Call['kind'],
+    space: KnownSpace,
+    request: Request,
+    sync: boolean,
+    more?: Partial<Call>
+  ): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      const call: Call = { kind, space, request, sync, resolve, reject }
+      if (more !== undefined) Object.assign(call, more)
+      const { parked } = space
+      const isBehind =
+        parked !== undefined &&
+        ((kind === 'write' && parked.write !== undefined) ||
+          request.keys.some((key) => parkedAt(space, key) !== undefined))
+      if (isBehind || !this.start(call)) this.#park(call)
+    })
+  }
+
+  #park(call: Call): void {
+    const { parked } = this.parts.spaces
+    if (this.#parked === undefined || !parked.isJoinable(this.#parked.ended)) {
+      const calls: Call[] = []
+      this.#parked = { calls, ended: parked.hold(() => this.#startParked(calls)) }
+    }
+    this.#parked.calls.push(call)
+    parked.claim(call.space, call.request.keys.map(textOf))
+    // This has to begin before the database is closed. `startLong` reports its error.
+    if (call.kind === 'write' && creates(call.request)) this.parts.prepareCollections().catch(() => undefined)
+  }
+
+  async #startParked(calls: readonly Call[]): Promise<void> {
+    if (this.#parked?.calls === calls) this.#parked = undefined
+    for (const call of calls) {
+      try {
+        if (!this.start(call)) await this.startLong(call)
+      } catch (error) {
+        call.reject(error)
+      }
+      const pause = this.parts.turn.spend(callWeight)
+      if (pause !== undefined) await pause
+    }
+  }
+
+  /** Returns why a write has not run. REQUIRES: all earlier writes are applied, or are in the shared batch. */
+  #run(call: Call, slicesMax: number, mayBlock: boolean): Fetch | typeof tooLong | undefined {
+    try {
+      checkNotDropped(call.space)
+      if (call.kind === 'write') return this.#write(call, slicesMax, mayBlock)
+      if (this.waits.isReady && !this.#serveBeforeRead(mayBlock)) return tooLong
+      this.#read(call)
+    } catch (error) {
+      call.reject(error)
+    }
+    return undefined
+  }
+
+  /** Returns whether all is served and visible. */
+  #serveBeforeRead(mayBlock: boolean): boolean {
+    const isServed = this.waits.serve(this.#batch ?? this.#openBatch(false, mayBlock))
+    return this.parts.writer.settle() === undefined && isServed
+  }
+
+  #read(call: Call): void {
+    const { parts } = this
+    const { kind, space, request } = call
+    if (kind !== 'snapshot' && Array.isArray(request.items)) {
+      const store = new LocalStore(parts, space, new Workspace(sourceOf(parts, undefined, 'short')))
+      const answer = runAtOnce(store, () => begin(store, request), slicesAtOnceMax)
+      if (answer !== tooLong && !(answer instanceof Fetch)) {
+        const pause = parts.turn.spend(store.units)
+        call.resolve(pause === undefined ? answer : pause.then(() => answer))
+        return
+      }
+    }
+    this.answerFromSnapshot(call)
+  }
+
+  #write(call: Call, slicesMax: number, mayBlock: boolean): Fetch | typeof tooLong | undefined {
+    const { parts } = this
+    const { space, request, sync } = call
+    const isOther = this.#batch !== undefined && (this.#batch.sync !== sync || this.#batch.mayBlock !== mayBlock)
+    if (isOther && parts.writer.settle() !== undefined) return tooLong
+    const batch = this.#batch ?? this.#openBatch(sync, mayBlock)
+    const { waits } = this
+    if (waits.isReady && !waits.serve(batch)) return tooLong
+    const { length } = batch.workspace.writes
+    const store = new LocalStore(parts, space, batch.workspace)
+    const answer = runAtOnce(store, () => (call.begin ?? begin)(store, request), slicesMax, mayBlock)
+    if (answer === tooLong || answer instanceof Fetch) return answer
+    batch.answerLater(call.resolve, call.reject, answer)
+    if (batch.workspace.writes.length > length) batch.spaces.add(space)
+    waits.serveAfter(batch, space, length)
+    // A new space exists from the call on.
+    if (batch.isFull || space.state !== 'stored') parts.writer.interrupt()
+    return undefined
+  }
+
+  #openBatch(sync: boolean, mayBlock: boolean): SharedBatch {
+    const { writer } = this.parts
+    const batch = new SharedBatch(this.parts, sync, mayBlock)
+    this.#batch = batch
+    writer.beforeNext = () => {
+      this.#batch = undefined
+      batch.write()
+    }
+    void settled.then(() => this.#batch === batch && writer.interrupt())
+    return batch
+  }
+
+  #defer(call: Call): void {
+    if (this.#deferred !== undefined) {
+      this.#deferred.push(call)
+      return
+    }
+    const { writer, turn } = this.parts
+    const calls = [call]
+    let [next, fetches] = [0, 0]
+    const run = (isForced: boolean): Promise<unknown> | undefined => {
+      if (this.#deferred === calls) this.#deferred = undefined
+      for (let first = calls[next]; first !== undefined; first = calls[next]) {
+        const obstacle = this.#run(first, Number.POSITIVE_INFINITY, isForced || fetches >= fetchesMaxOf(first.request))
+        fetches = obstacle === undefined ? 0 : fetches + 1
+        // The last attempt blocks, and so reports the error of a fetch.
+        if (obstacle instanceof Fetch && !isForced) return obstacle.fetch().catch(() => undefined)
+        if (obstacle !== undefined) writer.interrupt()
+        else next++
+        const pause = isForced ? undefined : turn.spend(callWeight)
+        if (pause !== undefined) return pause
+      }
+      return undefined
+    }
+    writer.interrupt()
+    this.#deferred = calls
+    writer.defer(run)
+    if (this.#deferred !== calls) return
+    writer.beforeNext = () => {
+      this.#deferred = undefined
+    }
+  }
+}

@@ -1,0 +1,24 @@
+// The parts of an open database that the calls of collections use.
+import type { Emit } from '../../base/events.ts'
+import type { Pins, Point } from '../../engine/read/pins.ts'
+import type { Turn } from '../../engine/read/turn.ts'
+import type { Health } from '../../engine/tree/health.ts'
+import type { Decisions } from '../../engine/write/decisions.ts'
+import type { Spaces } from '../../engine/write/spaces/spaces.ts'
+import type { SourceContext } from '../../engine/write/workspace/stored-source.ts'
+import type { Environment } from '../../options/options.ts'
+
+export interface CollectionsContext extends SourceContext {
+  readonly environment: Environment
+  readonly spaces: Spaces
+  readonly decisions: Decisions
+  readonly health: Health
+  readonly pins: Pins
+  readonly turn: Turn
+  readonly sweeps: Set<Promise<void>>
+  readonly emit: Emit
+  readonly isClosed: boolean
+  readonly allowsCollections: boolean
+  prepareCollections(): Promise<void>
+  now(): Point
+}

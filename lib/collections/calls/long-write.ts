@@ -1,0 +1,72 @@
+// A long write runs in slices on a snapshot, and commits like a transaction that has read its head.
+import { Fetch } from '../../base/source.ts'
+import { Batch } from '../../bytes/batch.ts'
+import type { Snapshot } from '../../engine/read/snapshot.ts'
+import type { KeyCheck } from '../../engine/write/checks.ts'
+import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
+import { Workspace } from '../../engine/write/workspace/workspace.ts'
+import { addWrite } from '../../engine/write/workspace/write-set.ts'
+import type { Request } from '../api/backend.ts'
+import type { CollectionsContext } from './context.ts'
+import { begin } from './operations.ts'
+import { runInSlices } from './running.ts'
+import { checkRoom } from './shared-batch.ts'
+import { LocalStore, sourceOf } from './store.ts'
+
+interface LongWrite {
+  readonly space: KnownSpace
+  readonly request: Request
+  readonly sync: boolean
+}
+
+const sliceWrites = 256
+
+/** Resolves when the batch is submitted. `written` resolves to the answer. REQUIRES: the call is parked. */
+export async function writeLong(
+  parts: CollectionsContext,
+  { space, request, sync }: LongWrite,
+  takeSnapshot: () => Promise<Snapshot>
+): Promise<{ readonly written: Promise<unknown> }> {
+  const { decisions, spaces, turn } = parts
+  const [key] = request.keys
+  for (;;) {
+    const snapshot = await takeSnapshot()
+    try {
+      const source = sourceOf(parts, snapshot)
+      const store = new LocalStore(parts, space, new Workspace(source, { checkRoom: () => checkRoom(parts) }))
+      const check = (await runInSlices(store, turn, (): KeyCheck => {
+        const sequence = source.get(space.id, key, false)?.sequence
+        return { type: 'key', space: space.id, key, expected: sequence === undefined ? 'absent' : { sequence } }
+      })) as KeyCheck
+      const answer = await runInSlices(store, turn, () => begin(store, request))
+      if (store.workspace.writes.length === 0) return { written: Promise.resolve(answer) }
+      const batch = await batchOf(store.workspace, parts)
+      // It names no space, because the parked writes of its space wait for this one.
+      const committed = await decisions.run([], (tier) => {
+        const failed = decisions.firstFailed([check], tier)
+        if (failed !== undefined) return failed instanceof Fetch ? failed : undefined
+        checkNotDropped(space)
+        // No index has anything to derive from a collection, and looking through the batch would take long.
+        const written = spaces.write((_, into) => space.state !== 'stored' && into(space), sync, batch)
+        return { written: written.then(() => answer) }
+      })
+      if (committed !== undefined) return committed
+    } finally {
+      snapshot.close()
+    }
+  }
+}
+
+async function batchOf(workspace: Workspace, { turn }: CollectionsContext): Promise<Batch> {
+  const { length } = workspace.writes
+  // With room for all of it, the batch is never copied.
+  const batch = new Batch(Math.min(workspace.bytes, 2 ** 30) + 1024)
+  batch.beginBatch()
+  for (let start = 0; start < length; start += sliceWrites) {
+    for (const write of workspace.logged(start, Math.min(length, start + sliceWrites), length))
+      addWrite(batch, write.space, write)
+    const pause = turn.spend(sliceWrites)
+    if (pause !== undefined) await pause
+  }
+  return batch
+}

@@ -1,0 +1,323 @@
+// The operations of api/backend.ts on a store. An operation may throw a Fetch until its first step has succeeded, and is
+// then run again. Later it yields its Fetches.
+import { invalid } from '../../base/errors.ts'
+import type { Steps } from '../../base/source.ts'
+import { shownKey } from '../../bytes/explained.ts'
+import type { Answers, Elements, Item, Request } from '../api/backend.ts'
+import type { Row } from '../api/streams/requests.ts'
+import { combine, type Operation } from '../structures/algebra.ts'
+import { classes, deletePartsAt, type PlainCollection } from '../structures/any.ts'
+import { Hash } from '../structures/hash.ts'
+import { typeOf } from '../structures/head.ts'
+import { List } from '../structures/list.ts'
+import type { Scored } from '../structures/scores.ts'
+import { limitedRanks, type Ranks } from '../structures/sequence.ts'
+import { MemberSet } from '../structures/set.ts'
+import { type MemberBound, SortedSet } from '../structures/sorted-set.ts'
+import { type CollectionStore, drain, each, fetched, type Reader } from '../structures/store.ts'
+import { rowsOfRange, streamOperations, type TimedStore } from './stream-operations.ts'
+
+type Outcome<Answer> = Answer | Steps<Answer>
+type Operations = {
+  readonly [Name in keyof Answers]: (store: TimedStore, request: Request) => Outcome<Answers[Name]>
+}
+type Element = Buffer | Scored | Row | readonly [Buffer, Buffer, ...unknown[]]
+type Keyed = Hash | MemberSet | SortedSet
+
+export const isSteps = (outcome: unknown): outcome is Steps<unknown> =>
+  typeof outcome === 'object' && outcome !== null && 'next' in outcome
+
+export const begin = (store: TimedStore, request: Request): unknown => operations[request.name](store, request)
+
+/** The reader of a `range`. */
+export function readerFor(store: CollectionStore, request: Request): () => Steps<Elements | undefined> {
+  const reader = rangeReader(store, request)
+  return function* () {
+    const page: (Item | Row)[] = []
+    const elements = yield* reader()
+    for (const element of elements ?? []) append(page, element)
+    store.spend(page.length)
+    return elements && page
+  }
+}
+
+const fewItemsMax = 128
+const fewBytesMax = 2 ** 20
+
+/** Whether a write takes a short time, however large its collection is. */
+export function isBounded({ name, items, flags }: Request): boolean {
+  if (!Array.isArray(items) || items.length > fewItemsMax) return false
+  if (name === 'pop') return items[0] <= fewItemsMax
+  if (name === 'insert' || name === 'remove' || name === 'trim' || name === 'deleteRange') return false
+  const { keep, limit = 0 } = flags.stream ?? {}
+  if (keep !== undefined || limit > fewItemsMax || name === 'deleteGroup' || name === 'deleteConsumer') return false
+  let bytes = 0
+  for (const item of items as Item[]) bytes += typeof item === 'number' ? 0 : item.length
+  return bytes <= fewBytesMax
+}
+
+/** Whether a write may create a collection. */
+export const creates = ({ name }: Request): boolean =>
+  name === 'add' || name === 'increment' || name === 'addEntry' || name === 'createGroup'
+
+/** How a request waits at its first key. The server has the same names of lines. @see Wait */
+export function lineOf({ type, flags: { stream } }: Request): { line: string; needsKey: boolean; takes: boolean } {
+  if (stream === undefined) return { line: type, needsKey: false, takes: true }
+  if (stream.group === undefined) return { line: `after ${stream.after}`, needsKey: false, takes: false }
+  return { line: `group ${Buffer.from(stream.group).toString('latin1')}`, needsKey: true, takes: true }
+}
+
+function open<Kind extends PlainCollection>(store: CollectionStore, { type, keys }: Request, key = keys[0]): Kind {
+  return new classes[type](store, key, store.get(key, true)) as Kind
+}
+
+const bytesAt = ({ items }: Request, index: number): Buffer => items.at(index) as Buffer
+const numberAt = ({ items }: Request, index: number): number => items.at(index) as number
+
+function append(all: (Item | Row)[], element: Element): void {
+  if (element instanceof Uint8Array) all.push(element)
+  else if ('score' in element) all.push(element.member, element.score)
+  else if (typeof element[0] === 'string') all.push(element as Row)
+  else all.push(element[0], element[1] as Buffer)
+}
+
+function* collect(store: CollectionStore, reader: Reader<Element>): Steps<Elements> {
+  const all: (Item | Row)[] = []
+  yield* drain(reader, (element) => {
+    store.spend(1)
+    append(all, element)
+  })
+  return all
+}
+
+/** The answers of `read` for each item. */
+function lookUp<Found>(store: CollectionStore, request: Request, read: (item: Buffer) => Found): Outcome<Found[]> {
+  if (request.items.length === 1) return [read(bytesAt(request, 0))]
+  return (function* () {
+    const found: Found[] = []
+    yield* each(store, { length: request.items.length }, (_, i) => found.push(read(bytesAt(request, i))))
+    return found
+  })()
+}
+
+/** Makes `count` steps and saves. The answer is the number of steps that returned true, or the size of a list. */
+function change(collection: PlainCollection, count: number, step: (index: number) => boolean): Outcome<number> {
+  const answer = (counted: number): number => (collection instanceof List ? collection.size : counted)
+  if (count === 1) return answer(saved(collection, Number(step(0))))
+  return (function* () {
+    let counted = 0
+    yield* each(collection.store, { length: count }, (_, i) => step(i) && counted++)
+    yield* collection.saveInSlices()
+    return answer(counted)
+  })()
+}
+
+function saved<Answer>(collection: PlainCollection, answer: Answer): Answer {
+  collection.save()
+  return answer
+}
+
+function ranksOf(sequence: List | SortedSet, request: Request): Ranks {
+  const { by = 'rank', isLast, excludesMin = false, excludesMax = false } = request.flags
+  const [min, max] = [request.items.at(0) as Item, request.items.at(1) as Item]
+  if (by === 'rank' || sequence instanceof List) {
+    const { start, end } = sequence.ranksBetween(min as number, max as number)
+    return isLast ? { start: sequence.size - end, end: sequence.size - start } : { start, end }
+  }
+  const { start, end } =
+    by === 'member'
+      ? sequence.ranksByMember(memberBound(min, excludesMin), memberBound(max, excludesMax))
+      : sequence.ranksByScore(
+          { value: min as number, isExclusive: excludesMin },
+          { value: max as number, isExclusive: excludesMax }
+        )
+  return limitedRanks({ start, end }, numberAt(request, 2), numberAt(request, 3), isLast)
+}
+
+const memberBound = (bound: Item, isExclusive: boolean): MemberBound =>
+  typeof bound !== 'number' ? { value: bound, isExclusive } : bound < 0 ? 'start' : 'end'
+
+function rangeReader(store: CollectionStore, request: Request): Reader<Element> {
+  if (request.type === 'stream') return rowsOfRange(store, request)
+  const collection = open(store, request)
+  if (collection instanceof Hash || collection instanceof MemberSet) return collection.reader()
+  return collection.reader(ranksOf(collection, request), request.flags.isLast)
+}
+
+function* indexOf(list: List, value: Buffer, isReverse: boolean): Steps<number | undefined> {
+  let found: number | undefined
+  yield* list.find(value, isReverse, list.size, (index) => {
+    found = index
+    return false
+  })
+  return found
+}
+
+const combined = (operation: Operation) =>
+  function* (store: CollectionStore, request: Request): Steps<Elements> {
+    const operands: { collection: MemberSet; weight: number }[] = []
+    yield* each(store, request.keys, (key) => operands.push({ collection: open(store, request, key), weight: 1 }))
+    const members: Buffer[] = []
+    yield* drain(combine({ operation, operands, aggregate: 'sum' }), ({ member }) => members.push(member))
+    return members
+  }
+
+function add(store: CollectionStore, request: Request): Outcome<number> {
+  const collection = open(store, request)
+  const { items, flags } = request
+  if (collection instanceof Hash) {
+    return change(collection, items.length / 2, (i) => {
+      const field = bytesAt(request, 2 * i)
+      return !(flags.only === 'new' && collection.has(field)) && collection.set(field, bytesAt(request, 2 * i + 1))
+    })
+  }
+  if (collection instanceof SortedSet) {
+    const step = (i: number): boolean =>
+      collection.add(bytesAt(request, 2 * i), numberAt(request, 2 * i + 1), flags).outcome === 'added'
+    return change(collection, items.length / 2, step)
+  }
+  if (collection instanceof MemberSet)
+    return change(collection, items.length, (i) => collection.insert(bytesAt(request, i)))
+  return change(collection, items.length, (i) => {
+    collection.push(bytesAt(request, i), flags.isLast === true)
+    return true
+  })
+}
+
+function increment(store: CollectionStore, request: Request): number {
+  const collection = open<Hash | SortedSet>(store, request)
+  const [name, by] = [bytesAt(request, 0), numberAt(request, 1)]
+  const refusal = (what: string, fault: string): Error =>
+    invalid(`The ${what} ${shownKey(name)} at the key ${shownKey(collection.key)} ${fault}.`)
+  if (collection instanceof SortedSet) {
+    const { outcome, score } = collection.add(name, by, { isIncrement: true })
+    if (outcome === 'invalid') throw refusal('member', 'has the opposite infinite score. Set its score with add')
+    return saved(collection, score)
+  }
+  const text = collection.get(name)?.toString('latin1', 0, 20) ?? '0'
+  if (!/^(0|-?[1-9]\d*)$/.test(text) || !Number.isSafeInteger(Number(text)))
+    throw refusal('field', 'is not a whole number that can be added to. Set one, or delete the field')
+  const sum = Number(text) + by
+  if (!Number.isSafeInteger(sum)) throw refusal('field', `would be ${sum}, which is not a safe integer`)
+  collection.set(name, Buffer.from(String(sum)))
+  return saved(collection, sum)
+}
+
+function pop(store: CollectionStore, request: Request): Outcome<Elements> {
+  const collection = open<List | MemberSet | SortedSet>(store, request)
+  const [count, isLast] = [numberAt(request, 0), request.flags.isLast === true]
+  const all: Item[] = []
+  if (count === 1 && !(collection instanceof MemberSet)) {
+    const element = collection.pop(isLast)
+    if (element !== undefined) append(all, element)
+    return saved(collection, all)
+  }
+  return (function* () {
+    if (collection instanceof MemberSet) {
+      yield* drain(collection.sample(count, true), (member) => all.push(member))
+      yield* each(store, all, (member) => collection.remove(member as Buffer))
+    } else yield* collection.popMany(count, isLast, (element: Element) => append(all, element))
+    yield* collection.saveInSlices()
+    return all
+  })()
+}
+
+/** Removes ranges, which have to be in descending order. Returns the number of removed elements. */
+function* removeRanks(sequence: List | SortedSet, ranges: readonly Ranks[]): Steps<number> {
+  const count = ranges.reduce((sum, { start, end }) => sum + end - start, 0)
+  if (count === sequence.size) yield* fetched(sequence.store, () => sequence.delete())
+  else {
+    for (const ranks of ranges) yield* sequence.removeRanks(ranks)
+    yield* sequence.saveInSlices()
+  }
+  return count
+}
+
+const operations: Operations = {
+  ...streamOperations,
+  type(store, { keys: [key] }) {
+    const entry = store.get(key, false)
+    return entry && typeOf(entry.isTyped ? (store.get(key, true) ?? entry) : entry)
+  },
+  size: (store, request) => open(store, request).size,
+  get(store, request) {
+    const found = open<Hash | SortedSet>(store, request)
+    return lookUp(store, request, (item) => (found instanceof Hash ? found.get(item) : found.scoreOf(item)))
+  },
+  has(store, request) {
+    const table = open<Hash | MemberSet>(store, request)
+    return lookUp(store, request, (item) => table.has(item))
+  },
+  find(store, request) {
+    const sequence = open<List | SortedSet>(store, request)
+    const isLast = request.flags.isLast === true
+    if (sequence instanceof List) return indexOf(sequence, bytesAt(request, 0), isLast)
+    const rank = sequence.rankOf(bytesAt(request, 0))
+    return isLast && rank !== undefined ? sequence.size - 1 - rank : rank
+  },
+  range: (store, request) => collect(store, rangeReader(store, request)),
+  count(store, request) {
+    const { start, end } = ranksOf(open<SortedSet>(store, request), request)
+    return end - start
+  },
+  random: (store, request) =>
+    collect(store, open<Keyed>(store, request).sample(numberAt(request, 0), request.flags.repeats !== true)),
+  union: combined('union'),
+  intersection: combined('intersection'),
+  difference: combined('difference'),
+  clear(store, { keys: [key] }) {
+    if (deletePartsAt(store, key)) store.delHead(key)
+    return undefined
+  },
+  add,
+  delete(store, request) {
+    const collection = open<Keyed>(store, request)
+    return change(collection, request.items.length, (i) => collection.remove(bytesAt(request, i)))
+  },
+  increment,
+  pop,
+  replace(store, request) {
+    const list = open<List>(store, request)
+    return saved(list, list.set(numberAt(request, 0), bytesAt(request, 1)))
+  },
+  *insert(store, request) {
+    const list = open<List>(store, request)
+    const index = yield* indexOf(list, bytesAt(request, 0), false)
+    if (index === undefined) return false
+    yield* fetched(store, () => list.insertAt(request.flags.isLast ? index + 1 : index, bytesAt(request, 1)))
+    return saved(list, true)
+  },
+  *remove(store, request) {
+    const list = open<List>(store, request)
+    const count = yield* list.remove(
+      bytesAt(request, 0),
+      request.flags.isLast === true,
+      numberAt(request, 1) || list.size
+    )
+    yield* list.saveInSlices()
+    return count
+  },
+  *trim(store, request) {
+    const list = open<List>(store, request)
+    const { start, end } = ranksOf(list, request)
+    yield* removeRanks(list, [
+      { start: end, end: list.size },
+      { start: 0, end: start }
+    ])
+    return undefined
+  },
+  deleteRange(store, request) {
+    const set = open<SortedSet>(store, request)
+    return removeRanks(set, [ranksOf(set, request)])
+  },
+  *move(store, request) {
+    const [key, targetKey = key] = request.keys
+    const source = open<List>(store, request)
+    if (source.size === 0) return undefined
+    const target = key.equals(targetKey) ? source : open<List>(store, request, targetKey)
+    const value = yield* fetched(store, () => source.pop(request.flags.isLast === true) as Buffer)
+    yield* fetched(store, () => target.push(value, request.flags.isToLast === true))
+    source.save()
+    return saved(target, value)
+  }
+}

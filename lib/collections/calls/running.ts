@@ -1,0 +1,64 @@
+// Runs an operation: at once if it is short and needs no disk, or else on a snapshot, in slices.
+import { Fetch, type Steps } from '../../base/source.ts'
+import type { Turn } from '../../engine/read/turn.ts'
+import { isSteps } from './operations.ts'
+import type { LocalStore } from './store.ts'
+
+/** The operation is too long for one turn of the event loop. */
+export const tooLong: unique symbol = Symbol('too long')
+
+/** About a millisecond. */
+export const slicesAtOnceMax = 4
+/** A slice in point reads. */
+const sliceWeight = 150
+
+/** Returns the answer, a Fetch or `tooLong`. Unless it returns the answer, it leaves no trace in the workspace. */
+export function runAtOnce(store: LocalStore, begin: () => unknown, slicesMax: number, mayBlock = false): unknown {
+  const savepoint = store.workspace.savepoint()
+  try {
+    const steps = begin()
+    if (!isSteps(steps)) return steps
+    for (let slices = 1, step = steps.next(); ; step = steps.next()) {
+      if (step.done === true) return step.value
+      // Where reads may block, a Fetch only divides the sorting of the workspace.
+      if (step.value instanceof Fetch && !mayBlock) throw step.value
+      if (++slices > slicesMax) throw tooLong
+      store.units = 0
+    }
+  } catch (error) {
+    store.workspace.rollback(savepoint)
+    if (error instanceof Fetch || error === tooLong) return error
+    throw error
+  }
+}
+
+/** An error leaves no trace in the workspace. REQUIRES: it lies on a snapshot. */
+export async function runInSlices(store: LocalStore, turn: Turn, begin: () => unknown): Promise<unknown> {
+  const savepoint = store.workspace.savepoint()
+  for (;;) {
+    try {
+      const outcome = begin()
+      return isSteps(outcome) ? await finish(store, turn, outcome) : outcome
+    } catch (error) {
+      store.workspace.rollback(savepoint)
+      if (!(error instanceof Fetch)) throw error
+      await error.fetch()
+    }
+  }
+}
+
+/** Runs the steps to their end. `latest` is the result of the last step that was taken. */
+export async function finish(
+  store: LocalStore,
+  turn: Turn,
+  steps: Steps<unknown>,
+  latest: ReturnType<Steps<unknown>['next']> = steps.next()
+): Promise<unknown> {
+  for (let step = latest; ; step = steps.next()) {
+    if (step.done === true) return step.value
+    if (step.value instanceof Fetch) await step.value.fetch()
+    store.units = 0
+    const pause = turn.spend(sliceWeight)
+    if (pause !== undefined) await pause
+  }
+}

@@ -1,0 +1,75 @@
+// SharedBatch: the writes of consecutive calls on the latest state, which become one batch of the log. A head or page that
+// several of them change is logged once.
+
+import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
+import { Workspace } from '../../engine/write/workspace/workspace.ts'
+import { addWrite } from '../../engine/write/workspace/write-set.ts'
+import { limits } from '../../options/options.ts'
+import type { CollectionsContext } from './context.ts'
+import { sourceOf } from './store.ts'
+
+export class SharedBatch {
+  readonly workspace: Workspace
+  readonly sync: boolean
+  /** Its reads wait for the disk. */
+  readonly mayBlock: boolean
+  readonly spaces = new Set<KnownSpace>()
+  readonly #parts: CollectionsContext
+  readonly #waiting: { resolve(answer: unknown): void; reject(error: unknown): void; readonly answer: unknown }[] = []
+
+  /** REQUIRES: all earlier writes are applied. */
+  constructor(parts: CollectionsContext, sync: boolean, mayBlock: boolean) {
+    this.#parts = parts
+    this.sync = sync
+    this.mayBlock = mayBlock
+    this.workspace = new Workspace(sourceOf(parts, undefined, mayBlock ? 'blocking' : undefined), {
+      checkRoom: () => checkRoom(parts)
+    })
+  }
+
+  /** A much larger batch would be written on a thread, and later calls would have to wait for that. */
+  get isFull(): boolean {
+    const { writes, bytes } = this.workspace
+    return writes.length + this.#waiting.length > limits.slicedOperations * 0.75 || bytes > limits.slicedBytes / 2
+  }
+
+  /** Settles a call when the batch is written, because its answer may depend on the writes of other calls. */
+  answerLater(resolve: (answer: unknown) => void, reject: (error: unknown) => void, answer: unknown): void {
+    this.#waiting.push({ resolve, reject, answer })
+  }
+
+  write(): void {
+    const waiting = this.#waiting
+    if (waiting.length === 0) return
+    this.#submit().then(
+      () => {
+        this.workspace.written()
+        for (const { resolve, answer } of waiting) resolve(answer)
+      },
+      (error) => {
+        this.workspace.failed(error)
+        for (const { reject } of waiting) reject(error)
+      }
+    )
+  }
+
+  #submit(): Promise<unknown> {
+    const { spaces, turn } = this.#parts
+    if (this.workspace.writes.length === 0) return turn.answer(undefined, 2 * this.#waiting.length)
+    try {
+      return spaces.parked.pass(() =>
+        spaces.write((batch, into) => {
+          for (const space of this.spaces) into(space)
+          for (const write of this.workspace.logged()) addWrite(batch, write.space, write)
+        }, this.sync)
+      )
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+}
+
+/** Throws if puts are refused. */
+export function checkRoom({ health }: CollectionsContext): void {
+  if (health.refusal !== undefined) throw health.refusal
+}

@@ -1,0 +1,135 @@
+// LocalStore: the CollectionStore of one call of the library. Its workspace has the ids of spaces as their numbers.
+import { noBytes } from '../../base/empty.ts'
+import {
+  type Entry,
+  Fetch,
+  type Page,
+  type PageLimits,
+  type PageRange,
+  type Range,
+  type Steps
+} from '../../base/source.ts'
+import type { Snapshot } from '../../engine/read/snapshot.ts'
+import { systemSpace } from '../../engine/write/spaces/space-records.ts'
+import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
+import { type SourceOptions, StoredSource } from '../../engine/write/workspace/stored-source.ts'
+import type { Workspace } from '../../engine/write/workspace/workspace.ts'
+import { type CollectionStore, defaultThresholds, unitsOfPage } from '../structures/store.ts'
+import type { CollectionsContext } from './context.ts'
+
+/** A read counts as about two microseconds. */
+const sliceUnits = 300
+const randomNumberBytes = 6
+
+/** Where the heads are, if not in the workspace. */
+export interface Heads {
+  get(key: Uint8Array, wantsValue: boolean): Entry | undefined
+  put(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void
+  del(key: Uint8Array): void
+}
+
+export class LocalStore implements CollectionStore {
+  readonly thresholds = defaultThresholds
+  readonly workspace: Workspace
+  /** The work of this slice. The driver resets it. */
+  units = 0
+  readonly #parts: CollectionsContext
+  readonly #space: KnownSpace
+  readonly #heads: Heads | undefined
+  #random = noBytes
+  #randomAt = 0
+
+  constructor(parts: CollectionsContext, space: KnownSpace, workspace: Workspace, heads?: Heads) {
+    this.#parts = parts
+    this.#space = space
+    this.workspace = workspace
+    this.#heads = heads
+  }
+
+  get spaceName(): string {
+    return this.#space.name
+  }
+
+  get nowMs(): number {
+    return this.workspace.nowMs
+  }
+
+  get isSliceOver(): boolean {
+    return this.units >= sliceUnits
+  }
+
+  spend(units: number): void {
+    this.units += units
+  }
+
+  random(): number {
+    if (this.#randomAt === this.#random.length) {
+      this.#random = Buffer.from(this.#parts.environment.random(16 * randomNumberBytes))
+      this.#randomAt = 0
+    }
+    this.#randomAt += randomNumberBytes
+    return this.#random.readUIntLE(this.#randomAt - randomNumberBytes, randomNumberBytes) / 256 ** randomNumberBytes
+  }
+
+  randomBytes(count: number): Uint8Array {
+    return this.#parts.environment.random(count)
+  }
+
+  checkCreatable(): void {
+    if (!this.#parts.allowsCollections) throw new Fetch(() => this.#parts.prepareCollections())
+  }
+
+  get(key: Uint8Array, wantsValue = true): Entry | undefined {
+    this.units += 2
+    return this.#heads ? this.#heads.get(key, wantsValue) : this.workspace.get(this.#space.id, key, wantsValue)
+  }
+
+  putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void {
+    if (this.#heads) this.#heads.put(key, value, expiresAt, flags)
+    else this.workspace.put(this.#space.id, key, value, expiresAt, flags)
+  }
+
+  delHead(key: Uint8Array): void {
+    if (this.#heads) this.#heads.del(key)
+    else this.workspace.del(this.#space.id, key)
+  }
+
+  getPart(key: Uint8Array, wantsValue: boolean): Buffer | undefined {
+    const value = this.workspace.get(systemSpace, key, wantsValue)?.value
+    this.units += 2 + ((value?.length ?? 0) >>> 8)
+    return value
+  }
+
+  pageParts(range: PageRange, limits: PageLimits): Page {
+    const page = this.workspace.page(systemSpace, range, limits)
+    this.units += unitsOfPage(page)
+    return page
+  }
+
+  putPart(key: Uint8Array, value: Uint8Array, flags: number): void {
+    this.units += 1 + (value.length >>> 10)
+    this.workspace.put(systemSpace, key, value, undefined, flags)
+  }
+
+  delPart(key: Uint8Array): void {
+    this.units++
+    this.workspace.del(systemSpace, key)
+  }
+
+  deleteParts(range: Range): void {
+    this.workspace.deleteRange(systemSpace, range)
+  }
+
+  forget(): void {
+    this.workspace.forget()
+  }
+
+  /** Each call of the library is one atomic batch. */
+  *flush(): Steps<void> {}
+}
+
+const idOf = (space: number): number => space
+
+/** The stored entries, for a read or for a write that was accepted before `close`. */
+export const sourceOf = (parts: CollectionsContext, snapshot?: Snapshot, mode?: SourceOptions['mode']): StoredSource =>
+  new StoredSource(parts, { idOf, snapshot, mode, outlastsClose: true })

@@ -1,0 +1,236 @@
+// The operations of api/streams/requests.ts on a store. The rules of operations.ts apply.
+import { invalid, VarveError } from '../../base/errors.ts'
+import type { Steps } from '../../base/source.ts'
+import { shownKey } from '../../bytes/explained.ts'
+import type { Request } from '../api/backend.ts'
+import {
+  lowIdText,
+  noGroupText,
+  type PendingEntry,
+  type Row,
+  type StreamArguments,
+  type StreamReads,
+  type StreamWrites
+} from '../api/streams/requests.ts'
+import { limitedRanks, type Ranks } from '../structures/sequence.ts'
+import { type CollectionStore, drain, each, fetched, type Reader, visitEach } from '../structures/store.ts'
+import {
+  claim,
+  claimantOf,
+  deliverAgain,
+  deliverNew,
+  hasNew,
+  lagOf,
+  visitPending
+} from '../structures/streams/delivery.ts'
+import type { StreamEntry } from '../structures/streams/entries.ts'
+import { addGroup, findGroup, type Group, groupsOf, type Listing } from '../structures/streams/group.ts'
+import { compareIds, idAtTime, parseId, type StreamId, textOfId } from '../structures/streams/ids.ts'
+import { Stream } from '../structures/streams/stream.ts'
+import { addAndTrim, excessOf, removeOldest } from '../structures/streams/trim.ts'
+
+/** A store with the time of its call. */
+export interface TimedStore extends CollectionStore {
+  readonly nowMs: number
+}
+
+type Answers = StreamReads & StreamWrites
+type Operations = {
+  readonly [Name in keyof Answers]: (store: TimedStore, request: Request) => Answers[Name] | Steps<Answers[Name]>
+}
+
+const all = Number.POSITIVE_INFINITY
+
+const argumentsOf = ({ flags }: Request): StreamArguments => flags.stream ?? {}
+const idOf = (text: string | undefined): StreamId => parseId(text as string) as StreamId
+const idAt = ({ items }: Request, index: number): StreamId => idOf((items.at(index) as Buffer).toString('latin1'))
+const nameOf = (name: string | undefined): Buffer => Buffer.from(name as string)
+const rowOf = ({ id, fields }: StreamEntry): Row => [textOfId(id), fields]
+
+const open = (store: CollectionStore, { keys: [key] }: Request): Stream => new Stream(store, key, store.get(key, true))
+
+const groupIn = (stream: Stream, request: Request): Group | undefined =>
+  findGroup(stream, nameOf(argumentsOf(request).group))
+
+function openGroup(store: CollectionStore, request: Request): Group {
+  const group = groupIn(open(store, request), request)
+  if (group !== undefined) return group
+  throw new VarveError('VARVE_NO_GROUP', noGroupText(shownKey(request.keys[0]), argumentsOf(request).group as string))
+}
+
+function rowReader(stream: Stream, ranks: Ranks, isReverse = false): Reader<Row> {
+  const reader = stream.reader(ranks, isReverse)
+  return function* () {
+    return (yield* reader())?.map(rowOf)
+  }
+}
+
+/** The reader of a `range`. */
+export function rowsOfRange(store: CollectionStore, request: Request): Reader<Row> {
+  const [stream, { first, last, limit = -1 }, { isLast }] = [open(store, request), argumentsOf(request), request.flags]
+  return rowReader(stream, limitedRanks(stream.ranksOfIds(idOf(first), idOf(last)), 0, limit, isLast), isLast)
+}
+
+function* saved<Answer>(stream: Stream, answer: Answer): Steps<Answer> {
+  yield* stream.saveInSlices()
+  return answer
+}
+
+/** Makes a step for each id of the request, and saves. The answer is the number of steps that returned true. */
+function* changeEach(stream: Stream, request: Request, step: (id: StreamId) => boolean): Steps<number> {
+  let count = 0
+  yield* each(stream.store, { length: request.items.length }, (_, i) => step(idAt(request, i)) && count++)
+  return yield* saved(stream, count)
+}
+
+function* described<Element, Description>(
+  store: CollectionStore,
+  { reader }: Listing<Element>,
+  describe: (element: Element) => Description
+): Steps<Description[]> {
+  const descriptions: Description[] = []
+  yield* visitEach(store, reader, (element) => descriptions.push(describe(element)))
+  return descriptions
+}
+
+function excessFor(stream: Stream, request: Request, added?: StreamId): number {
+  const { keep, isApproximate = false } = argumentsOf(request)
+  if (keep === undefined) return 0
+  return excessOf(stream, { keep: typeof keep === 'number' ? keep : idOf(keep), isApproximate, limit: 0 }, added)
+}
+
+function* addEntry(store: TimedStore, request: Request): Steps<string> {
+  const [stream, asked, { items }] = [open(store, request), argumentsOf(request).id, request]
+  const id = asked === undefined ? idAtTime(stream.lastId, store.nowMs) : idOf(asked)
+  if (id === undefined || compareIds(id, stream.lastId) <= 0) throw invalid(lowIdText(shownKey(stream.key), asked))
+  const excess = excessFor(stream, request, id)
+  const fields: Buffer[] = Array.isArray(items) ? items : []
+  if (!Array.isArray(items)) yield* each(store, { length: items.length }, (_, i) => fields.push(items.at(i) as Buffer))
+  yield* addAndTrim(stream, { id, fields }, excess)
+  return yield* saved(stream, textOfId(id))
+}
+
+function* deliver(store: TimedStore, request: Request): Steps<Row[]> {
+  const group = openGroup(store, request)
+  const { consumer: name, after, limit: countMax = all } = argumentsOf(request)
+  const rows: Row[] = []
+  if (after === undefined && !hasNew(group)) return rows
+  const { consumer } = yield* fetched(store, () => group.meet(nameOf(name), store.nowMs))
+  if (after === undefined) yield* deliverNew(group, { consumer, countMax }, true, (entry) => rows.push(rowOf(entry)))
+  else
+    yield* deliverAgain(group, { consumer, countMax }, idOf(after), (id, entry) =>
+      rows.push(rowOf(entry ?? { id, fields: [] }))
+    )
+  return yield* saved(group.stream, rows)
+}
+
+function* pending(store: TimedStore, request: Request): Steps<PendingEntry[]> {
+  const group = openGroup(store, request)
+  const { consumer: name, first, last, limit: countMax = all, idleMs: minIdleMs = 0 } = argumentsOf(request)
+  const consumer = name === undefined ? undefined : group.consumer(nameOf(name))
+  const entries: PendingEntry[] = []
+  if (name !== undefined && consumer === undefined) return entries
+  const range = { first: idOf(first), last: idOf(last), consumer, countMax, minIdleMs, nowMs: store.nowMs }
+  yield* visitPending(group, range, ({ id, deliveries }, owner, idleMs) =>
+    entries.push({ id: textOfId(id), consumer: owner.toString(), idleMs, deliveries: Number(deliveries) })
+  )
+  return entries
+}
+
+function* claimEach(store: TimedStore, request: Request): Steps<Row[]> {
+  const [group, { consumer: name, idleMs = 0 }, { nowMs }] = [openGroup(store, request), argumentsOf(request), store]
+  const consumer = claimantOf(() => group.meet(nameOf(name), nowMs).consumer)
+  const rows: Row[] = []
+  yield* changeEach(group.stream, request, (id) => {
+    const entry = claim(group, id, { consumer, nowMs, minIdleMs: idleMs, isIdOnly: false })
+    return typeof entry === 'object' && rows.push(rowOf(entry)) > 0
+  })
+  return rows
+}
+
+function positionOf(stream: Stream, request: Request) {
+  const { after } = argumentsOf(request)
+  return { lastId: after === '$' ? stream.lastId : idOf(after), entriesRead: undefined }
+}
+
+export const streamOperations: Operations = {
+  *readAfter(store, request) {
+    const [stream, { after, limit = all }] = [open(store, request), argumentsOf(request)]
+    const rows: Row[] = []
+    yield* drain(rowReader(stream, stream.ranksAfter(idOf(after), limit)), (row) => {
+      store.spend(1)
+      rows.push(row)
+    })
+    return rows
+  },
+  streamInfo(store, request) {
+    const stream = open(store, request)
+    if (!stream.exists) return undefined
+    return {
+      size: stream.size,
+      firstId: stream.size === 0 ? undefined : textOfId(stream.firstId),
+      lastId: textOfId(stream.lastId),
+      entriesAdded: Number(stream.entriesAdded),
+      groups: groupsOf(stream).count
+    }
+  },
+  groups: (store, request) =>
+    described(store, groupsOf(open(store, request)), (group) => {
+      const lag = lagOf(group)
+      return {
+        name: group.name.toString(),
+        consumers: group.consumers().count,
+        pending: group.pending().count,
+        lastDeliveredId: textOfId(group.lastId),
+        lag: lag === undefined ? undefined : Number(lag)
+      }
+    }),
+  consumers(store, request) {
+    const group = openGroup(store, request)
+    return described(store, group.consumers(), (consumer) => ({
+      name: consumer.name.toString(),
+      pending: group.pending({ consumer }).count,
+      idleMs: Math.max(0, store.nowMs - consumer.seenAt)
+    }))
+  },
+  pending,
+  addEntry,
+  deleteEntries(store, request) {
+    const stream = open(store, request)
+    return changeEach(stream, request, (id) => stream.remove(id))
+  },
+  *trimEntries(store, request) {
+    const stream = open(store, request)
+    const excess = excessFor(stream, request)
+    yield* removeOldest(stream, excess)
+    return yield* saved(stream, excess)
+  },
+  createGroup(store, request) {
+    const stream = open(store, request)
+    if (groupIn(stream, request) !== undefined) return false
+    addGroup(stream, nameOf(argumentsOf(request).group), positionOf(stream, request))
+    return saved(stream, true)
+  },
+  moveGroup(store, request) {
+    const group = openGroup(store, request)
+    group.moveTo(positionOf(group.stream, request))
+    return saved(group.stream, undefined)
+  },
+  *deleteGroup(store, request) {
+    const group = groupIn(open(store, request), request)
+    if (group === undefined) return false
+    yield* group.delete()
+    return yield* saved(group.stream, true)
+  },
+  *deleteConsumer(store, request) {
+    const group = openGroup(store, request)
+    const consumer = group.consumer(nameOf(argumentsOf(request).consumer))
+    return consumer === undefined ? 0 : yield* saved(group.stream, yield* group.deleteConsumer(consumer))
+  },
+  deliver,
+  acknowledge(store, request) {
+    const group = groupIn(open(store, request), request)
+    return group === undefined ? 0 : changeEach(group.stream, request, (id) => group.acknowledge(id))
+  },
+  claim: claimEach
+}

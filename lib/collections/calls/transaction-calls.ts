@@ -1,0 +1,145 @@
+// TransactionCalls: the calls of collections in one attempt of a transaction. They run one after the other.
+//
+// Heads are pending writes of their spaces, like those of `put` and `del`, and only heads are checked for conflicts. Parts
+// stay in a workspace until the attempt ends. A call sees a key as it was at the call, even if it has to wait for the disk.
+import { noop } from '../../base/empty.ts'
+import { type Entry, Fetch } from '../../base/source.ts'
+import { never } from '../../engine/write/expiry.ts'
+import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
+import type { Attempt } from '../../engine/write/transactions/attempt.ts'
+import { type Draft, isPendingHead, type Pending, textOf } from '../../engine/write/transactions/pending.ts'
+import type { StoredSource } from '../../engine/write/workspace/stored-source.ts'
+import { unwritten, Workspace } from '../../engine/write/workspace/workspace.ts'
+import type { Cursor, Request } from '../api/backend.ts'
+import type { CollectionsContext } from './context.ts'
+import { cursorOn, type Frozen } from './cursor.ts'
+import { begin } from './operations.ts'
+import { runAtOnce, runInSlices, slicesAtOnceMax, tooLong } from './running.ts'
+import { type Heads, LocalStore, sourceOf } from './store.ts'
+
+const ofAttempts = new WeakMap<Attempt, TransactionCalls>()
+const sliceWrites = 256
+
+export class TransactionCalls {
+  readonly #parts: CollectionsContext
+  readonly #attempt: Attempt
+  readonly #source: StoredSource
+  /** Each lies on the one before it. Only the last one changes. */
+  readonly #layers: Workspace[]
+  /** The open iterations that read the last layer. */
+  #readers = new Set<unknown>()
+  /** Resolves when the calls that had to wait have ended. */
+  #last: Promise<unknown> | undefined
+
+  static of(parts: CollectionsContext, attempt: Attempt): TransactionCalls {
+    const calls = ofAttempts.get(attempt) ?? new TransactionCalls(parts, attempt)
+    ofAttempts.set(attempt, calls)
+    return calls
+  }
+
+  private constructor(parts: CollectionsContext, attempt: Attempt) {
+    this.#parts = parts
+    this.#attempt = attempt
+    this.#source = sourceOf(parts, attempt.snapshot)
+    this.#layers = [new Workspace(this.#source)]
+    attempt.track(this)
+  }
+
+  run(space: KnownSpace, request: Request, isWrite: boolean): Promise<unknown> {
+    const { turn } = this.#parts
+    const drafts = this.#draftsOf(space, request)
+    const attempt = (): [LocalStore, (answer: unknown) => unknown] => {
+      const heads = this.#headsOf(space, drafts)
+      const keep = (answer: unknown): unknown => {
+        for (const [text, write] of heads.written)
+          this.#attempt.pendingOf(space).setDraft(text, drafts.get(text) as Draft, write)
+        return answer
+      }
+      return [new LocalStore(this.#parts, space, this.#top(isWrite), heads), keep]
+    }
+    if (this.#last === undefined && Array.isArray(request.items)) {
+      const [store, keep] = attempt()
+      const answer = runAtOnce(store, () => begin(store, request), slicesAtOnceMax)
+      if (answer !== tooLong && !(answer instanceof Fetch)) return turn.answer(keep(answer), 4 + store.units)
+    }
+    return this.#queue(drafts, async () => {
+      const [store, keep] = attempt()
+      return keep(await runInSlices(store, turn, () => begin(store, request)))
+    })
+  }
+
+  iterate(space: KnownSpace, request: Request): Cursor {
+    const drafts = this.#draftsOf(space, request)
+    const freeze = async (): Promise<Frozen> => {
+      const copies = new Map([...drafts].map(([text, draft]) => [text, { ...draft }]))
+      const store = new LocalStore(this.#parts, space, this.#top(false), this.#headsOf(space, copies))
+      const readers = this.#readers.add(store)
+      return { store, check: () => this.#attempt.check(), close: () => readers.delete(store) }
+    }
+    return cursorOn(this.#last === undefined ? freeze() : this.#queue(drafts, freeze), request, this.#parts.turn)
+  }
+
+  /** Waits for the calls, and adds the parts to the writes of the attempt. */
+  async close(): Promise<void> {
+    await this.#last
+    const { spaces, turn } = this.#parts
+    for (const layer of this.#layers) {
+      const { length } = layer.writes
+      for (let start = 0; start < length; start += sliceWrites) {
+        const pending = this.#attempt.pendingOf(spaces.system)
+        for (const write of layer.logged(start, Math.min(length, start + sliceWrites), length)) pending.append(write)
+        await turn.spend(sliceWrites)
+      }
+    }
+  }
+
+  #queue<Answer>(drafts: ReadonlyMap<string, Draft>, work: () => Promise<Answer>): Promise<Answer> {
+    const answer = (this.#last ?? Promise.resolve()).then(work)
+    const last: Promise<void> = answer.then(noop, noop).then(() => {
+      if (this.#last === last) this.#last = undefined
+      for (const draft of drafts.values()) if (draft.busy === last) draft.busy = undefined
+    })
+    this.#last = last
+    for (const draft of drafts.values()) draft.busy = last
+    return last.then(() => answer)
+  }
+
+  #top(isWrite: boolean): Workspace {
+    if (isWrite && this.#readers.size > 0) {
+      this.#layers.push(new Workspace(this.#layers.at(-1) as Workspace))
+      this.#readers = new Set()
+    }
+    return this.#layers.at(-1) as Workspace
+  }
+
+  #draftsOf(space: KnownSpace, { keys }: Request): Map<string, Draft> {
+    const pending = this.#attempt.pendingOf(space)
+    return new Map(keys.map(textOf).map((text) => [text, pending.draftOf(text)]))
+  }
+
+  #headsOf(space: KnownSpace, drafts: ReadonlyMap<string, Draft>): Heads & { readonly written: Map<string, Pending> } {
+    const { readSet, timeMs } = this.#attempt
+    const written = new Map<string, Pending>()
+    return {
+      written,
+      get: (key, wantsValue) => {
+        const text = textOf(key)
+        const own = drafts.get(text)?.write
+        if (own !== undefined) return entryOf(own, timeMs)
+        const entry = this.#source.get(space.id, key, wantsValue)
+        readSet.noteKey(space.id, text, key, entry?.sequence, entry?.expiresAt !== undefined)
+        return entry
+      },
+      put: (key, value, expiresAtMs = never, flags) =>
+        written.set(textOf(key), { type: 'put', value, expiresAtMs, flags }),
+      del: (key) => written.set(textOf(key), { type: 'del' })
+    }
+  }
+}
+
+function entryOf(write: Pending, nowMs: number): Entry | undefined {
+  if (write.type === 'del' || (write.expiresAtMs !== never && write.expiresAtMs <= nowMs)) return undefined
+  const expiresAt = write.expiresAtMs === never ? undefined : write.expiresAtMs
+  // Only the value of a head is used.
+  return { value: write.value as Buffer, sequence: unwritten, expiresAt, isTyped: isPendingHead(write) || undefined }
+}

@@ -1,0 +1,281 @@
+// Bitmap: a string during one command that uses a part of it. It is plain, and then whole in memory, or chunked
+// (pages.ts). The rules of Collection apply. Positions are in bytes, and all bytes after the end are zeros.
+import { noBytes } from '../../../base/empty.ts'
+import { type Entry, putFlags, type Steps } from '../../../base/source.ts'
+import { idBytes, idOf, isChunked, sizeOf } from '../head.ts'
+import { allocatePage, viewOf } from '../memory.ts'
+import { pageKey } from '../pages.ts'
+import { announce, type CollectionStore, fetched, repeat } from '../store.ts'
+import { deleteAllParts, fewPartsMax, ownerKey, putOwner } from '../sub-entries.ts'
+import { chunkBytes, chunkCountOf, chunkedHead, chunksBetween, positionOf } from './pages.ts'
+
+/** The bytes that one step works on. */
+export const windowBytes: number = 64 * chunkBytes
+/** A build stores its chunks after this many. */
+const batchChunksMax = 1_024
+const pageLimits = { entriesMax: windowBytes / chunkBytes, bytesMax: 2 * windowBytes } as const
+
+export interface Piece {
+  readonly at: number
+  readonly bytes: Buffer
+}
+
+/** All bytes up to `end` that no piece has are zeros. */
+export interface Stretch {
+  readonly pieces: readonly Piece[]
+  readonly end: number
+}
+
+/** A chunk that was read or changed. */
+interface OpenChunk {
+  bytes: Buffer
+  readonly isStored: boolean
+  isChanged: boolean
+}
+
+export class Bitmap {
+  readonly store: CollectionStore
+  readonly key: Uint8Array
+  expiresAt: number | undefined
+  length: number
+  /** Undefined while the string is plain. */
+  id: Uint8Array | undefined
+  isChanged = false
+  #plain: Buffer = noBytes
+  #isPlainOwn = false
+  #chunks = 0
+  #unflushed = 0
+  #hasOwner = false
+  /** By their numbers. */
+  readonly #open = new Map<number, OpenChunk>()
+
+  /** REQUIRES: the entry is a string, and was read with its value. */
+  constructor(
+    store: CollectionStore,
+    key: Uint8Array,
+    entry: Pick<Entry, 'value' | 'expiresAt' | 'isTyped'> | undefined
+  ) {
+    this.store = store
+    this.key = key
+    this.expiresAt = entry?.expiresAt
+    if (entry !== undefined && isChunked(entry)) {
+      this.length = sizeOf(entry.value)
+      this.id = idOf(entry.value)
+      this.#chunks = chunkCountOf(entry.value)
+      this.#hasOwner = true
+    } else {
+      this.#plain = entry?.value ?? noBytes
+      this.length = this.#plain.length
+    }
+  }
+
+  /** The value of a plain string; undefined for a chunked one. */
+  get plain(): Buffer | undefined {
+    return this.id === undefined ? this.#plain : undefined
+  }
+
+  /** An upper bound for the bytes that are stored. */
+  get storedBytes(): number {
+    return this.id === undefined ? this.length : Math.min(this.length, this.#chunks * chunkBytes)
+  }
+
+  /** The next stored bytes from `start` up to `end`, at most a window of them. REQUIRES: no unsaved `write`. */
+  stretch(start: number, end: number, chunksMax: number = pageLimits.entriesMax): Stretch {
+    const { id, store } = this
+    const last = Math.min(end, this.length)
+    if (start >= last) return { pieces: [], end }
+    if (id === undefined) {
+      const to = Math.min(last, start + windowBytes)
+      return { pieces: [{ at: start, bytes: viewOf(this.#plain, start, to) }], end: to === last ? end : to }
+    }
+    const pieces: Piece[] = []
+    const add = (at: number, bytes: Buffer = noBytes): void => {
+      const [from, to] = [Math.max(start, at), Math.min(last, at + Math.min(bytes.length, chunkBytes))]
+      if (from < to) pieces.push({ at: from, bytes: viewOf(bytes, from - at, to - at) })
+    }
+    const number = Math.floor(start / chunkBytes)
+    if (last <= (number + 1) * chunkBytes) {
+      add(number * chunkBytes, store.getPart(pageKey(id, number), true))
+      return { pieces, end }
+    }
+    const { entries, rest } = store.pageParts(chunksBetween(id, start, last), { ...pageLimits, entriesMax: chunksMax })
+    for (const [key, bytes] of entries) add(positionOf(key), bytes)
+    // The rest begins after the key of a chunk, which a page may have left out because it is deleted.
+    return { pieces, end: rest === undefined ? end : Math.min(end, positionOf(rest.gte as Buffer) + chunkBytes) }
+  }
+
+  /** Visits the stored bytes from `start` up to `end` in order, until a visit returns false. */
+  visit(start: number, end: number, visit: (piece: Piece) => unknown): Steps<void> {
+    let at = start
+    return repeat(this.store, () => {
+      const stretch = this.stretch(at, end)
+      for (const piece of stretch.pieces) {
+        this.store.spend(1 + (piece.bytes.length >>> 9))
+        if (visit(piece) === false) return false
+      }
+      at = stretch.end
+      return at < end
+    })
+  }
+
+  /** Fills a buffer of zeros with the bytes from `start` on. Returns whether any of them are stored. */
+  *copyInto(target: Buffer, start: number): Steps<boolean> {
+    let isStored = false
+    yield* this.visit(start, start + target.length, ({ at, bytes }) => {
+      target.set(bytes, at - start)
+      isStored = true
+    })
+    return isStored
+  }
+
+  /** One byte, as `write` has left it. */
+  byteAt(at: number): number {
+    if (at >= this.length) return 0
+    return (
+      (this.id === undefined ? this.#plain[at] : this.#chunk(Math.floor(at / chunkBytes)).bytes[at % chunkBytes]) ?? 0
+    )
+  }
+
+  /** Has to precede `write`. It makes the string at least this long, and with `inChunks` chunked. */
+  *prepare(length: number, inChunks: boolean): Steps<void> {
+    const plain = this.plain
+    this.isChanged ||= length > this.length
+    this.length = Math.max(this.length, length)
+    if (plain === undefined) return
+    if (inChunks) {
+      yield* fetched(this.store, () => this.store.checkCreatable())
+      announce(this.store, plain.length / chunkBytes)
+      this.id = this.store.randomBytes(idBytes)
+      this.isChanged = true
+      this.#plain = noBytes
+      yield* this.fill(0, plain)
+    } else if (!this.#isPlainOwn || plain.length < this.length) {
+      this.#plain = Buffer.alloc(this.length)
+      this.#isPlainOwn = true
+      yield* this.fill(0, plain)
+    }
+  }
+
+  /**
+   * Writes bytes where there are only zeros so far. Chunks are stored in several batches, and are invisible until `save`
+   * writes the head. REQUIRES: `prepare` has made the string, and the bytes share no chunk with earlier ones.
+   */
+  *fill(start: number, bytes: Buffer): Steps<void> {
+    const { store, id } = this
+    const stepBytes = id === undefined ? windowBytes : chunkBytes
+    for (let at = 0; at < bytes.length; at += stepBytes) {
+      const some = viewOf(bytes, at, Math.min(bytes.length, at + stepBytes))
+      store.spend(2 + (some.length >>> 11))
+      if (id === undefined) this.#plain.set(some, start + at)
+      else this.#store((start + at) / chunkBytes, some, false)
+      if (id !== undefined && this.#unflushed >= batchChunksMax) {
+        putOwner(store, id, this.key, putFlags.merged)
+        this.#unflushed = 0
+        yield* store.flush()
+      }
+      if (store.isSliceOver) yield
+    }
+  }
+
+  /** Overwrites a few bytes. REQUIRES: `prepare` has made room for them. */
+  write(start: number, bytes: Uint8Array): void {
+    this.isChanged = true
+    if (this.id === undefined) {
+      this.#plain.set(bytes, start)
+      return
+    }
+    const [first, end] = [Math.floor(start / chunkBytes), start + bytes.length]
+    for (let number = first; number * chunkBytes < end; number++) this.#chunk(number)
+    for (let number = first, at = start; at < end; at = ++number * chunkBytes) {
+      const chunk = this.#chunk(number)
+      if (!chunk.isChanged) {
+        const own = allocatePage(chunkBytes).fill(0)
+        chunk.bytes.copy(own)
+        chunk.bytes = own
+        chunk.isChanged = true
+      }
+      chunk.bytes.set(bytes.subarray(at - start, (number + 1) * chunkBytes - start), at % chunkBytes)
+    }
+  }
+
+  /** `write` for any number of bytes. */
+  writeLong(start: number, bytes: Buffer): Steps<void> {
+    let at = start
+    return repeat(this.store, () => {
+      const end = Math.min(start + bytes.length, at - (at % chunkBytes) + chunkBytes)
+      this.write(at, viewOf(bytes, at - start, end - start))
+      this.#storeOpen()
+      at = end
+      return at < start + bytes.length
+    })
+  }
+
+  /** Writes the changes, if there are any. */
+  *save(): Steps<void> {
+    const { store, key, id, expiresAt } = this
+    if (!this.isChanged) return
+    while (this.#storeOpen()) if (store.isSliceOver) yield
+    if (id === undefined) store.putHead(key, this.#plain, expiresAt, 0)
+    else {
+      if (!this.#hasOwner) putOwner(store, id, key, putFlags.merged)
+      this.#hasOwner = true
+      store.putHead(key, chunkedHead(id, this.length, this.#chunks), expiresAt, putFlags.merged | putFlags.typed)
+    }
+    this.isChanged = this.#isPlainOwn = false
+  }
+
+  /** For a caller that overwrites or deletes the head. Its time does not depend on the length. */
+  deleteParts(): void {
+    const { store, id } = this
+    if (id === undefined) return
+    const range = { ...chunksBetween(id, 0, this.length), values: false }
+    const few = this.#chunks <= fewPartsMax ? store.pageParts(range, pageLimits) : undefined
+    if (few === undefined || few.rest !== undefined) deleteAllParts(store, id)
+    else for (const key of [...few.entries.map(([part]) => part), ownerKey(id)]) store.delPart(key)
+  }
+
+  #chunk(number: number): OpenChunk {
+    let chunk = this.#open.get(number)
+    if (chunk === undefined) {
+      const bytes = this.store.getPart(pageKey(this.id as Uint8Array, number), true)
+      chunk = { bytes: bytes ?? noBytes, isStored: bytes !== undefined, isChanged: false }
+      this.#open.set(number, chunk)
+    }
+    return chunk
+  }
+
+  /** Stores some of the open chunks, and returns whether there are more. */
+  #storeOpen(): boolean {
+    let left: number = pageLimits.entriesMax
+    for (const [number, { bytes, isStored, isChanged }] of this.#open) {
+      if (left-- === 0) return true
+      if (isChanged) this.#store(number, bytes, isStored)
+      this.#open.delete(number)
+    }
+    return false
+  }
+
+  #store(number: number, bytes: Buffer, isStored: boolean): void {
+    let end = bytes.length
+    while (end > 0 && bytes[end - 1] === 0) end--
+    const key = pageKey(this.id as Uint8Array, number)
+    if (end > 0) this.store.putPart(key, viewOf(bytes, 0, end), putFlags.merged)
+    else if (isStored) this.store.delPart(key)
+    this.#chunks += Number(end > 0) - Number(isStored)
+    this.#unflushed += Number(end > 0)
+  }
+}
+
+/** A copy under a new id, with the same expiry time. It is not saved yet. */
+export function* copyOf(source: Bitmap, store: CollectionStore, key: Uint8Array): Steps<Bitmap> {
+  const target = new Bitmap(store, key, undefined)
+  announce(store, source.storedBytes / chunkBytes)
+  yield* target.prepare(source.length, true)
+  for (let at = 0; at < source.length; ) {
+    const { pieces, end } = yield* fetched(source.store, () => source.stretch(at, source.length))
+    for (const piece of pieces) yield* target.fill(piece.at, piece.bytes)
+    at = end
+  }
+  target.expiresAt = source.expiresAt
+  return target
+}

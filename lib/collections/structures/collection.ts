@@ -1,0 +1,293 @@
+// Collection: one collection during one command. It is opened on the entry of its key, read and changed, and then saved.
+//
+// 1. A method that is no generator is one step: if it throws a Fetch, it has changed nothing and can be called again.
+// 2. After a change, the store is consistent only once `save` was called. A host that gives up has to undo the writes.
+// 3. A missing key is an empty collection, and an empty collection is not stored, except a stream.
+// 4. Bytes are not copied: those given must not change until they are stored, and those returned must never change.
+import { noBytes } from '../../base/empty.ts'
+import { VarveError } from '../../base/errors.ts'
+import { type Entry, putFlags, type Steps } from '../../base/source.ts'
+import type { TreeState } from './b-tree.ts'
+import {
+  type CollectionType,
+  collectionTypes,
+  damaged,
+  headFlags,
+  idAt,
+  idBytes,
+  idOf,
+  isLarge,
+  largeHeaderBytes,
+  memberBytesMax,
+  nextPageAt,
+  packedHeaderBytes,
+  sizeAt,
+  sizeMax,
+  typeOf,
+  wrongType
+} from './head.ts'
+import { copy, uint32At, uint48At, writeUint32, writeUint48 } from './items.ts'
+import { Members } from './members.ts'
+import { allocatePage, viewOf } from './memory.ts'
+import { type Pages, pageKey } from './pages.ts'
+import { type CollectionStore, each, fetched, type Reader, readerOf, repeat, type Scanned } from './store.ts'
+import { deleteAllParts, fewPartsMax, ownerKey, putOwner } from './sub-entries.ts'
+
+/** A build stores its parts after this many elements or bytes. */
+const batchMax = { elements: 2_000, bytes: 2 ** 20 } as const
+const pagesPerStep = 256
+const elementsPerRead = 256
+
+export abstract class Collection<Element> {
+  // With more than four subclasses, V8 calls its runtime to define each public field. So they are only assigned.
+  declare readonly store: CollectionStore
+  declare readonly key: Uint8Array
+  declare readonly type: CollectionType
+  declare expiresAt: number | undefined
+  /** @see headFlags.compact */
+  declare isCompact: boolean
+  /** Undefined while the collection is packed. */
+  declare id: Uint8Array | undefined
+  declare isChanged: boolean
+  /** As it was opened. */
+  declare readonly opened: TreeState
+  /** The head from which it was opened, or which `save` has written. */
+  #saved: Buffer | undefined
+  #isPostponed = false
+  #isStored: boolean
+  #hasOwner: boolean
+  #hasGrown = false
+  #members: Members | undefined
+
+  /** @throws VarveError: VARVE_WRONG_TYPE */
+  constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined, type: CollectionType) {
+    if (entry !== undefined && typeOf(entry) !== type) throw wrongType(key, entry, type)
+    const head = entry?.value
+    this.store = store
+    this.key = key
+    this.type = type
+    this.expiresAt = entry?.expiresAt
+    this.isCompact = head === undefined || ((head[1] as number) & headFlags.compact) !== 0
+    this.id = head && idOf(head)
+    this.isChanged = false
+    this.opened = head === undefined ? empty : stateOf(head)
+    this.#saved = head
+    this.#isStored = head !== undefined
+    this.#hasOwner = this.id !== undefined
+  }
+
+  abstract get size(): number
+  /** About `count` elements, beginning with the cursor 0. An element that exists during the whole scan is returned. */
+  abstract scan(cursor: number, count: number): Scanned<Element>
+  /** Adds an element, to a list at its end. */
+  abstract insert(element: Element): unknown
+  /** The number of bytes in an element. */
+  abstract bytesOf(element: Element): number
+  protected abstract get content(): Buffer
+  protected abstract get pages(): Pages | undefined
+
+  /** Whether it has a key once it is saved. */
+  get exists(): boolean {
+    return this.size > 0
+  }
+
+  /** Whether its elements have entries of their own (members.ts) when it is large. */
+  get hasMembers(): boolean {
+    return this.type !== 'list' && this.type !== 'stream'
+  }
+
+  /**
+   * `insert` for many elements, in one step and much faster. Returns false, without an effect, if that is not possible for
+   * their order. REQUIRES: there are some, and no member is among them twice or in the collection. Ids of a stream rise.
+   */
+  insertNew(_elements: readonly Element[]): boolean {
+    return false
+  }
+
+  /** All elements; those of a list, stream or sorted set in their order. The collection must not change meanwhile. */
+  reader(): Reader<Element> {
+    return this.scanner(this.size)
+  }
+
+  /** All elements in the order of `scan`. Replies announce their length, so it fails unless there are `count`. */
+  scanner(count?: number): Reader<Element> {
+    let cursor: number | undefined = 0
+    let found = 0
+    return readerOf(this.store, () => {
+      if (cursor === undefined) return undefined
+      const scanned: Scanned<Element> = this.scan(cursor, elementsPerRead)
+      cursor = scanned.cursor === 0 ? undefined : scanned.cursor
+      found += scanned.elements.length
+      if (count === undefined || (cursor === undefined ? found === count : found <= count)) return scanned.elements
+      throw damaged(this.key, `its head counts ${count} members, but it has ${found > count ? 'more' : found}`)
+    })
+  }
+
+  /** Before the value or score of a member is read: reads it together with those that `following` returns, if any. */
+  readAhead(member: Uint8Array, following: () => readonly Uint8Array[]): this {
+    if (this.id === undefined || this.members.isAhead(member)) return this
+    const others = following()
+    if (others.length > 0) this.members.readAhead([member, ...others])
+    return this
+  }
+
+  /** Writes the changes, if there are any. After more than a few steps, use `saveInSlices`. */
+  save(): void {
+    if (!this.isChanged && !this.#isPostponed) return
+    const { store, key, id, exists } = this
+    this.pages?.write(this.flags)
+    if (exists && id !== undefined && !this.#hasOwner) putOwner(store, id, key, this.flags)
+    if (!exists && id !== undefined && this.#hasOwner) store.delPart(ownerKey(id))
+    this.#saved = exists ? this.#head() : undefined
+    if (this.#saved !== undefined) store.putHead(key, this.#saved, this.expiresAt, this.flags | putFlags.typed)
+    else if (this.#isStored) store.delHead(key)
+    this.#isStored = exists
+    this.#hasOwner = exists && id !== undefined
+    this.isChanged = this.#isPostponed = this.#hasGrown = false
+  }
+
+  /**
+   * Leaves the changes to a later `save`, so that the next command can add its own. Returns false, without an effect, if
+   * they create or delete the key.
+   */
+  postpone(): boolean {
+    if (!this.#isStored || !this.exists) return false
+    this.isChanged = false
+    this.#isPostponed = true
+    return true
+  }
+
+  /** Whether the entry holds just what this object does, so that a later command can go on with it. */
+  isSavedAs(key: Uint8Array, entry: Entry): boolean {
+    if (this.#isPostponed) return false
+    if (entry.value !== this.#saved || this.isChanged || entry.expiresAt !== this.expiresAt) return false
+    if (key === this.key) return true
+    let length = key.length === this.key.length ? key.length : -1
+    while (length > 0 && key[length - 1] === this.key[length - 1]) length--
+    return length === 0
+  }
+
+  *saveInSlices(): Steps<void> {
+    if (this.pages?.isLong === true) yield* this.#writePages()
+    this.save()
+  }
+
+  /** Deletes the collection, in a time that does not depend on its size. REQUIRES: no change before or afterwards. */
+  delete(): void {
+    this.deleteParts()
+    if (this.#isStored) this.store.delHead(this.key)
+  }
+
+  /** Like `delete`, for a caller that overwrites or deletes the head itself. */
+  deleteParts(): void {
+    const { store, id } = this
+    if (id === undefined) return
+    const [size, nextPage] = [this.size, this.pages?.next ?? 0]
+    const isSmall = nextPage <= fewPartsMax && (!this.hasMembers || size <= fewPartsMax)
+    const keys = !isSmall ? undefined : this.hasMembers ? this.members.fewKeys(fewPartsMax) : []
+    if (keys === undefined) {
+      deleteAllParts(store, id)
+      return
+    }
+    for (let number = 0; number < nextPage; number++) keys.push(pageKey(id, number))
+    for (const key of [...keys, ownerKey(id)]) store.delPart(key)
+  }
+
+  /**
+   * Adds all elements of a reader, and stores the parts in several batches. They are invisible until `save` writes the head.
+   * REQUIRES: the collection was opened without an entry.
+   */
+  fill<Given>(reader: Reader<Given>, add: (given: Given) => Element): Steps<void> {
+    return this.build(reader, (given) => this.bytesOf(add(given)))
+  }
+
+  /** `fill` for anything that the collection stores. `add` returns the number of bytes that it has added. */
+  *build<Given>(reader: Reader<Given>, add: (given: Given) => number): Steps<void> {
+    let [count, bytes] = [0, 0]
+    for (let all = yield* reader(); all !== undefined; all = yield* reader()) {
+      yield* each(this.store, all, (given) => {
+        bytes += add(given)
+      })
+      count += all.length
+      if (this.id === undefined || (count < batchMax.elements && bytes < batchMax.bytes)) continue
+      yield* this.#writePages()
+      putOwner(this.store, this.id, this.key, this.flags)
+      yield* this.store.flush()
+      count = bytes = 0
+    }
+  }
+
+  /** `fill` for a result whose encoding Redis chooses at the end. That decides whether a score can be -0. */
+  fillAsWhole<Given>(reader: Reader<Given>, add: (given: Given) => Element): Steps<void> {
+    return this.fill(reader, add)
+  }
+
+  /** `fill` with the elements as they are. */
+  addAll(reader: Reader<Element>): Steps<void> {
+    return this.fill(reader, (element) => {
+      this.insert(element)
+      return element
+    })
+  }
+
+  /** The size of the elements in bytes, estimated from the first of them. */
+  *estimateBytes(): Steps<number> {
+    const { elements } = yield* fetched(this.store, () => this.scan(0, fewPartsMax))
+    const bytes = elements.reduce((sum, element) => sum + this.bytesOf(element), 0)
+    return Math.round((bytes * this.size) / Math.max(1, elements.length))
+  }
+
+  protected get flags(): number {
+    return this.#hasGrown ? putFlags.merged : putFlags.merged | putFlags.shrinking
+  }
+
+  /** REQUIRES: the collection is large. */
+  protected get members(): Members {
+    this.#members ??= new Members(this.store, this.id as Uint8Array)
+    return this.#members
+  }
+
+  /** Has to be called before an element is added or replaced. */
+  protected grow(member?: Uint8Array): void {
+    if (this.size >= sizeMax) throw new VarveError('VARVE_TOO_LARGE', `A collection holds at most ${sizeMax} members.`)
+    if (member !== undefined && member.length > memberBytesMax) {
+      const text = `A field or member is limited to ${memberBytesMax >>> 20} MiB; this one has ${member.length} bytes.`
+      throw new VarveError('VARVE_TOO_LARGE', text)
+    }
+    if (!this.#isStored && !this.#hasGrown) this.store.checkCreatable()
+    this.#hasGrown = true
+  }
+
+  protected becomeLarge(): void {
+    this.id = this.store.randomBytes(idBytes)
+  }
+
+  #writePages(): Steps<void> {
+    return repeat(this.store, () => this.pages?.write(this.flags, pagesPerStep) === true)
+  }
+
+  #head(): Buffer {
+    const { id, content } = this
+    const headerBytes = id === undefined ? packedHeaderBytes : largeHeaderBytes
+    const head = allocatePage(headerBytes + content.length)
+    head[0] = collectionTypes.indexOf(this.type) + 1
+    head[1] = (id === undefined ? 0 : headFlags.large) | (this.isCompact ? headFlags.compact : 0)
+    writeUint32(head, sizeAt, this.size)
+    if (id !== undefined) writeUint48(head, copy(id, 0, idBytes, head, idAt), this.pages?.next ?? 0)
+    copy(content, 0, content.length, head, headerBytes)
+    return head
+  }
+}
+
+const empty: TreeState = { isPacked: true, content: noBytes, size: 0, nextPage: 0 }
+
+function stateOf(head: Buffer): TreeState {
+  const isPacked = !isLarge(head)
+  const headerBytes = isPacked ? packedHeaderBytes : largeHeaderBytes
+  return {
+    isPacked,
+    content: head.length === headerBytes ? noBytes : viewOf(head, headerBytes),
+    size: uint32At(head, sizeAt),
+    nextPage: isPacked ? 0 : uint48At(head, nextPageAt)
+  }
+}

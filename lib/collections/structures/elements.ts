@@ -1,0 +1,50 @@
+// The elements of a collection of any type, in portions, for programs that copy it.
+import type { Pair, Steps } from '../../base/source.ts'
+import type { Collection } from './collection.ts'
+import type { Scored } from './scores.ts'
+import { Sequence } from './sequence.ts'
+import { fetched, type Scanned } from './store.ts'
+import { type StreamElement, wordsOfElement } from './streams/elements.ts'
+import { Stream } from './streams/stream.ts'
+import { elementCountOf, streamPortionOf } from './streams/transfer.ts'
+
+/** A value of a list or a member of a set, a field with its value, or a member with its score. */
+export type PlainElement = Buffer | Pair | Scored
+export type AnyElement = PlainElement | StreamElement
+
+export function itemsOf(element: AnyElement): readonly (Buffer | number)[] {
+  if (element instanceof Uint8Array) return [element]
+  if ('kind' in element) return wordsOfElement(element)
+  return 'score' in element ? [element.member, element.score] : element
+}
+
+/** The number of elements in all portions. It is one step. */
+export const portionedCountOf = (collection: Collection<unknown>): number =>
+  collection instanceof Stream ? elementCountOf(collection) : collection.size
+
+const portionMax = { elements: 1_000, bytes: 2 ** 18 } as const
+const scannedAtOnce = 256
+
+/**
+ * The next elements from a cursor on, which begins with 0. Those of a list, stream or sorted set are in their order. Each comes
+ * once if the collection does not change meanwhile.
+ */
+export function* portionOf(collection: Collection<unknown>, from: number): Steps<Scanned<AnyElement>> {
+  if (collection instanceof Stream) return yield* streamPortionOf(collection, from, portionMax)
+  const { store, size } = collection
+  const reader = collection instanceof Sequence ? collection.reader({ start: from, end: size }) : undefined
+  const elements: unknown[] = []
+  let [cursor, bytes] = [from, 0]
+  do {
+    let some: readonly unknown[]
+    if (reader === undefined)
+      ({ elements: some, cursor } = yield* fetched(store, () => collection.scan(cursor, scannedAtOnce)))
+    else {
+      some = (yield* reader()) ?? []
+      cursor = cursor + some.length < size ? cursor + some.length : 0
+    }
+    for (const element of some) bytes += collection.bytesOf(element)
+    elements.push(...some)
+  } while (cursor !== 0 && elements.length < portionMax.elements && bytes < portionMax.bytes)
+  return { elements: elements as AnyElement[], cursor }
+}

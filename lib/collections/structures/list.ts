@@ -1,0 +1,83 @@
+// List: values in the order in which they were pushed or inserted.
+import type { Entry, Steps } from '../../base/source.ts'
+import { Sequence } from './sequence.ts'
+import { type CollectionStore, drain, repeat } from './store.ts'
+
+export class List extends Sequence<Buffer> {
+  constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined) {
+    super(store, key, entry, 'list')
+  }
+
+  insert(value: Uint8Array): void {
+    this.insertAt(this.size, value)
+  }
+
+  override insertNew(values: readonly Uint8Array[]): boolean {
+    this.grow()
+    this.step(() => this.tree.extend(values, 'back'))
+    return true
+  }
+
+  push(value: Uint8Array, isLast: boolean): void {
+    this.insertAt(isLast ? this.size : 0, value)
+  }
+
+  /** REQUIRES: the index is from 0 to the size. */
+  insertAt(index: number, value: Uint8Array): void {
+    this.grow()
+    this.step(() => this.tree.insert(this.tree.seek(index), value))
+  }
+
+  /** A negative index counts from the end. Returns whether it exists. */
+  set(index: number, value: Uint8Array): boolean {
+    const rank = index < 0 ? this.size + index : index
+    if (rank < 0 || rank >= this.size) return false
+    this.grow()
+    this.step(() => this.tree.replace(this.tree.seek(rank), value))
+    return true
+  }
+
+  /** Visits the indexes of a value among the first or last `countMax` values, until a visit returns false. */
+  find(value: Uint8Array, isReverse: boolean, countMax: number, visit: (index: number) => unknown): Steps<void> {
+    const { size } = this
+    const count = Math.min(size, countMax)
+    let index = isReverse ? size : -1
+    return drain(
+      this.reader(isReverse ? { start: size - count, end: size } : { start: 0, end: count }, isReverse),
+      (item) => {
+        index += isReverse ? -1 : 1
+        return !item.equals(value) || visit(index)
+      }
+    )
+  }
+
+  /** Removes the first or last `countMax` occurrences of a value. Returns their number. */
+  *remove(value: Uint8Array, isReverse: boolean, countMax: number): Steps<number> {
+    const { tree, size } = this
+    let kept = 0
+    yield* repeat(this.store, () => {
+      const left = countMax - (size - this.size)
+      if (left <= 0 || kept >= this.size) return false
+      const first = isReverse ? this.size - 1 - kept : kept
+      // The value is often among the first, as that of a queue's oldest job is.
+      const items = tree.read(first, Math.max(left, 2 * kept, 4), isReverse)
+      const ranks: number[] = []
+      for (let i = 0; i < items.length && ranks.length < left; i++)
+        if (items[i]?.equals(value) === true) ranks.push(isReverse ? first - i : first + i)
+      // The highest rank goes first, so that the others stay valid.
+      if (!isReverse) ranks.reverse()
+      if (ranks.length > 0) this.step(() => ranks.map((rank) => tree.remove(tree.seek(rank), 1)))
+      kept += items.length - ranks.length
+      return true
+    })
+    return size - this.size
+  }
+
+  bytesOf(value: Buffer): number {
+    return value.length
+  }
+
+  protected elementOf(item: Buffer): Buffer {
+    return item
+  }
+}

@@ -1,0 +1,163 @@
+// Members: the fields or members of a large collection, each in an entry of its own, so that a lookup is one read.
+//
+//   even hash u32 · member          →  value
+//   odd hash u32 · SHA-256(member)  →  length of the member u32 · member · value        for a long member
+//
+// The hash depends on the id of the collection. It spreads the members evenly, and is the cursor of a scan, which is
+// therefore valid on every member of a cluster and after a restart.
+import { createHash } from 'node:crypto'
+import { isCorruption } from '../../base/errors.ts'
+import type { PageRange, Pair, Values } from '../../base/source.ts'
+import { copy, uint32At, writeUint32 } from './items.ts'
+import { viewOf } from './memory.ts'
+import type { CollectionStore, Scanned } from './store.ts'
+import { partKey, partKinds, partPrefixBytes, partsOfKind } from './sub-entries.ts'
+
+const inKeyBytesMax = 200
+const memberAt = partPrefixBytes + 4
+const hashes = 2 ** 32
+const pageBytesMax = 256 * 2 ** 10
+/** A random member is chosen in a window of hashes that holds this many on average. */
+const windowMembers = 8
+
+export class Members {
+  readonly #store: CollectionStore
+  readonly #id: Uint8Array
+  /** The members that `readAhead` was given, their keys and what is stored under them, and the position of the next one. */
+  #ahead: { members: readonly Uint8Array[]; keys: Buffer[]; stored: Values | undefined; next: number } | undefined
+
+  constructor(store: CollectionStore, id: Uint8Array) {
+    this.#store = store
+    this.#id = id
+  }
+
+  keyOf(member: Uint8Array): Buffer {
+    const isLong = member.length > inKeyBytesMax
+    const name = isLong ? createHash('sha256').update(member).digest() : member
+    const key = partKey(this.#id, partKinds.member, 4 + name.length)
+    let hash = uint32At(this.#id, 0)
+    for (let i = 0; i < name.length; i++) {
+      hash = Math.imul(hash ^ (name[i] as number), 0x9e3779b1)
+      hash ^= hash >>> 15
+    }
+    hash = Math.imul(hash, 0x85ebca6b)
+    writeUint32(key, partPrefixBytes, ((hash ^ (hash >>> 13)) & ~1) | (isLong ? 1 : 0))
+    copy(name, 0, name.length, key, memberAt)
+    if (isLong) this.#store.spend(member.length >>> 9)
+    return key
+  }
+
+  has(key: Buffer): boolean {
+    return this.#store.getPart(key, false) !== undefined
+  }
+
+  get(key: Buffer): Buffer | undefined {
+    return valueIn(key, this.#store.getPart(key, true))
+  }
+
+  /** Reads members together, for calls of `find` in the same order. REQUIRES: nothing changes until then. */
+  readAhead(members: readonly Uint8Array[]): void {
+    const keys = members.map((member) => this.keyOf(member))
+    this.#ahead = { members, keys, stored: this.#store.getParts?.(keys), next: 0 }
+  }
+
+  isAhead(member: Uint8Array): boolean {
+    return this.#ahead?.members[this.#ahead.next] === member
+  }
+
+  /** The value of a member. */
+  find(member: Uint8Array): Buffer | undefined {
+    const ahead = this.#ahead
+    if (ahead === undefined || !this.isAhead(member)) return this.get(this.keyOf(member))
+    const key = ahead.keys[ahead.next] as Buffer
+    const stored = ahead.stored === undefined ? null : ahead.stored[ahead.next]
+    ahead.next++
+    return stored === null ? this.get(key) : valueIn(key, stored)
+  }
+
+  put(key: Buffer, member: Uint8Array, value: Uint8Array, flags: number): void {
+    if (!isDigest(key)) {
+      this.#store.putPart(key, value, flags)
+      return
+    }
+    const stored = Buffer.concat([Buffer.alloc(4), member, value])
+    writeUint32(stored, 0, member.length)
+    this.#store.putPart(key, stored, flags)
+  }
+
+  /** The keys of all members; undefined if there are more than `countMax`, or if they cannot be read at once. */
+  fewKeys(countMax: number): Buffer[] | undefined {
+    const range = { ...this.#range(0, hashes), values: false }
+    try {
+      const { entries, rest } = this.#store.pageParts(range, { entriesMax: countMax + 1, bytesMax: pageBytesMax })
+      return rest === undefined ? entries.map(([key]) => key) : undefined
+    } catch (error) {
+      // A collection in a damaged table can still be deleted.
+      if (isCorruption(error)) return undefined
+      throw error
+    }
+  }
+
+  /** About `count` members from the cursor on. Members with the same hash come together. */
+  scan(cursor: number, count: number): Scanned<Pair> {
+    if (cursor >= hashes) return { elements: [], cursor: 0 }
+    const limits = { entriesMax: count + 1, bytesMax: pageBytesMax }
+    const { entries, rest } = this.#store.pageParts(this.#range(cursor, hashes), limits)
+    if (rest === undefined) return { elements: pairsOf(entries), cursor: 0 }
+    const last = uint32At(rest.gte as Uint8Array, partPrefixBytes)
+    const before = entries.filter(([key]) => uint32At(key, partPrefixBytes) < last)
+    if (before.length > 0) return { elements: pairsOf(before), cursor: last }
+    return { elements: pairsOf(this.#first(this.#range(last, last + 1), hashes)), cursor: (last + 1) % hashes }
+  }
+
+  /**
+   * One attempt to find a random member, by two numbers from 0 to below 1. It chooses a window and a place in it, and fails
+   * if the window has fewer members. So members with few neighbours are not preferred.
+   */
+  pick(size: number, where: number, which: number): Pair | undefined {
+    const isSmall = size <= 2 * windowMembers
+    const width = (hashes * windowMembers) / size
+    const start = where * (hashes + width) - width
+    const range = isSmall
+      ? this.#range(0, hashes)
+      : this.#range(Math.max(0, Math.ceil(start)), Math.ceil(start + width))
+    const place = Math.floor(which * (isSmall ? size : 2 * windowMembers))
+    const key = this.#first({ ...range, values: false }, place + 1)[place]?.[0]
+    const stored = key && this.#store.getPart(key, true)
+    return key && stored && pairOf(key, stored)
+  }
+
+  #first(range: PageRange, count: number): Pair[] {
+    const found: Pair[] = []
+    for (let rest: PageRange | undefined = range; rest !== undefined && found.length < count; ) {
+      const entriesMax = Math.min(count - found.length, 2 * windowMembers)
+      const page = this.#store.pageParts(rest, { entriesMax, bytesMax: pageBytesMax })
+      found.push(...page.entries)
+      rest = page.rest
+    }
+    return found
+  }
+
+  #range(from: number, to: number): PageRange {
+    const bound = (hash: number): Uint8Array => {
+      if (hash >= hashes) return partsOfKind(this.#id, partKinds.member).lt
+      const key = partKey(this.#id, partKinds.member, 4)
+      writeUint32(key, partPrefixBytes, hash)
+      return key
+    }
+    return { gte: bound(from), lt: bound(to) }
+  }
+}
+
+const isDigest = (key: Buffer): boolean => ((key[memberAt - 1] as number) & 1) === 1
+
+function pairOf(key: Buffer, stored: Buffer): Pair {
+  if (!isDigest(key)) return [viewOf(key, memberAt), stored]
+  const end = 4 + uint32At(stored, 0)
+  return [stored.subarray(4, end), stored.subarray(end)]
+}
+
+const valueIn = (key: Buffer, stored: Buffer | undefined): Buffer | undefined =>
+  stored === undefined || !isDigest(key) ? stored : pairOf(key, stored)[1]
+
+const pairsOf = (entries: readonly Pair[]): Pair[] => entries.map(([key, stored]) => pairOf(key, stored))

@@ -1,0 +1,139 @@
+// Pages: the numbered parts of one opened collection. Changes stay here until `write`, so a page that many
+// steps change is written once. Bytes are never changed in place, so views of them stay valid.
+import { damaged } from './head.ts'
+import { numberBytes, writeUint48 } from './items.ts'
+import type { CollectionStore } from './store.ts'
+import { partKey, partKinds, partPrefixBytes } from './sub-entries.ts'
+
+export interface PageOwner {
+  readonly store: CollectionStore
+  readonly key: Uint8Array
+  /** Undefined only while no page is stored. */
+  readonly id: Uint8Array | undefined
+}
+
+interface Page {
+  readonly number: number
+  /** Undefined: the page is deleted. */
+  readonly bytes: Buffer | undefined
+  /** If it is known from a read or write. */
+  key: Buffer | undefined
+}
+
+const keptSlots = 32
+/** `set` looks among so many changes of the step for an earlier one of its page. */
+const recentMax = 16
+/** Further changed pages are copied, because each could keep a whole slab in memory (memory.ts). */
+const inSlabsMax = 256
+/** Longer pages and items are neither copied nor kept. */
+const shortBytesMax = 4096
+
+export function pageKey(id: Uint8Array, number: number): Buffer {
+  const key = partKey(id, partKinds.page, numberBytes)
+  writeUint48(key, partPrefixBytes, number)
+  return key
+}
+
+export class Pages {
+  /** Numbers are never used twice. */
+  next: number
+  readonly #owner: PageOwner
+  /** The pages from this number on are not stored. */
+  #firstNew: number
+  /** The changes of the last step, in order. Most commands have one step, and so need no map. */
+  #step: Page[] = []
+  #changed: Map<number, Buffer | undefined> | undefined
+  /** Stored pages that were read or written lately, each in the slot of its number. */
+  #kept: (Page | undefined)[] | undefined
+
+  constructor(owner: PageOwner, next: number) {
+    this.#owner = owner
+    this.next = this.#firstNew = next
+  }
+
+  /** Whether more than one step has changed pages. */
+  get isLong(): boolean {
+    return this.#changed !== undefined
+  }
+
+  /** `isKept`: it will probably be read again. */
+  get(number: number, isKept = true): Buffer {
+    const found = find(this.#step, number)?.bytes ?? this.#changed?.get(number) ?? this.#keptOf(number)?.bytes
+    if (found !== undefined) return found
+    const { store, id } = this.#owner
+    const key = id && pageKey(id, number)
+    const bytes = key && store.getPart(key, true)
+    if (bytes === undefined) throw damaged(this.#owner.key, `its page ${number} is missing`)
+    if (isKept) this.#keep({ number, bytes, key })
+    return bytes
+  }
+
+  set(number: number, bytes: Buffer | undefined): void {
+    const step = this.#step
+    let index = Math.max(0, step.length - recentMax)
+    while (index < step.length && (step[index] as Page).number !== number) index++
+    step[index] = { number, bytes, key: this.#keptOf(number)?.key }
+  }
+
+  /** Keeps the changes so far, whatever becomes of the following ones. */
+  beginStep(): void {
+    if (this.#step.length === 0) return
+    this.#owner.store.spend(this.#step.length)
+    this.#changed ??= new Map()
+    const isMany = this.#changed.size > inSlabsMax
+    for (const { number, bytes } of this.#step) {
+      if (bytes === undefined && number >= this.#firstNew) this.#changed.delete(number)
+      else
+        this.#changed.set(
+          number,
+          isMany && bytes !== undefined && bytes.length <= shortBytesMax ? Buffer.from(bytes) : bytes
+        )
+    }
+    this.#step = []
+  }
+
+  undoStep(): void {
+    this.#step = []
+  }
+
+  /** Passes up to `countMax` changes to the store. Returns whether there are more. */
+  write(flags: number, countMax = Number.POSITIVE_INFINITY): boolean {
+    if (this.#changed === undefined) for (const page of this.#step) this.#put(page, flags)
+    else {
+      this.beginStep()
+      let count = 0
+      for (const [number, bytes] of this.#changed) {
+        if (count++ === countMax) return true
+        this.#put({ number, bytes, key: this.#keptOf(number)?.key }, flags)
+        this.#changed.delete(number)
+      }
+    }
+    this.#step = []
+    this.#changed = undefined
+    this.#firstNew = this.next
+    return false
+  }
+
+  #put(page: Page, flags: number): void {
+    const { store, id } = this.#owner
+    page.key ??= pageKey(id as Uint8Array, page.number)
+    if (page.bytes === undefined) store.delPart(page.key)
+    else store.putPart(page.key, page.bytes, flags)
+    this.#keep(page)
+  }
+
+  #keptOf(number: number): Page | undefined {
+    const page = this.#kept?.[number % keptSlots]
+    return page?.number === number ? page : undefined
+  }
+
+  #keep(page: Page): void {
+    this.#kept ??= new Array(keptSlots)
+    this.#kept[page.number % keptSlots] = (page.bytes?.length ?? 0) > shortBytesMax ? undefined : page
+  }
+}
+
+function find(pages: readonly Page[], number: number): Page | undefined {
+  for (let i = pages.length - 1; i >= 0; i--) if ((pages[i] as Page).number === number) return pages[i]
+  return undefined
+}

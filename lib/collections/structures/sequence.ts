@@ -1,0 +1,142 @@
+// Sequence: what lists, sorted sets and streams share: elements in a tree, which are read and removed by their ranks.
+import type { Entry, Steps } from '../../base/source.ts'
+import { Tree, type TreeState } from './b-tree.ts'
+import { Collection } from './collection.ts'
+import { keyBytesOf } from './nodes.ts'
+import type { Pages } from './pages.ts'
+import { announce, type CollectionStore, type Reader, readerOf, repeat, type Scanned } from './store.ts'
+
+/** The ranks from `start` up to, but not including, `end`. */
+export interface Ranks {
+  readonly start: number
+  readonly end: number
+}
+
+/** Skips `offset` ranks at the start, or in reverse at the end, and keeps `limit`; all if that is negative. */
+export function limitedRanks({ start, end }: Ranks, offset: number, limit: number, isReverse = false): Ranks {
+  const skipped = Math.min(offset, end - start)
+  const count = Math.min(end - start - skipped, limit < 0 ? end : limit)
+  const first = isReverse ? end - skipped - count : start + skipped
+  return { start: first, end: first + count }
+}
+
+/** The `keyBytes` of the tree of each type. */
+export const orders = { list: keyBytesOf.none, sortedSet: keyBytesOf.item, stream: keyBytesOf.id } as const
+
+export abstract class Sequence<Element> extends Collection<Element> {
+  protected readonly tree: Tree
+
+  /** `treeIn` finds the tree in a head that has more than that. */
+  constructor(
+    store: CollectionStore,
+    key: Uint8Array,
+    entry: Entry | undefined,
+    type: keyof typeof orders,
+    treeIn?: (opened: TreeState) => TreeState
+  ) {
+    super(store, key, entry, type)
+    this.tree = new Tree(this, treeIn?.(this.opened) ?? this.opened, orders[type])
+  }
+
+  get size(): number {
+    return this.tree.size
+  }
+
+  /** The ranks from `first` to `last`, which count from the end if they are negative. */
+  ranksBetween(first: number, last: number): Ranks {
+    const { size } = this
+    const start = Math.min(size, Math.max(0, first < 0 ? size + first : first))
+    return { start, end: Math.max(start, Math.min(size, (last < 0 ? size + last : last) + 1)) }
+  }
+
+  /** A negative rank counts from the end. */
+  at(rank: number): Element | undefined {
+    const index = rank < 0 ? this.size + rank : rank
+    return index >= 0 && index < this.size ? this.elementOf(this.tree.itemAt(this.tree.seek(index))) : undefined
+  }
+
+  /** REQUIRES: the ranks exist. */
+  override reader({ start, end }: Ranks = { start: 0, end: this.size }, isReverse = false): Reader<Element> {
+    let count = 0
+    return readerOf(this.store, () => {
+      if (count >= end - start) return undefined
+      const items = this.tree.read(isReverse ? end - 1 - count : start + count, end - start - count, isReverse)
+      count += items.length
+      return items.map((item) => this.elementOf(item))
+    })
+  }
+
+  /** The cursor is a rank. */
+  scan(cursor: number, count: number): Scanned<Element> {
+    const elements = cursor < this.size ? this.tree.read(cursor, count).map((item) => this.elementOf(item)) : []
+    return { elements, cursor: cursor + elements.length < this.size ? cursor + elements.length : 0 }
+  }
+
+  /** Removes and returns the first or last element. */
+  pop(isLast: boolean): Element | undefined {
+    const { tree } = this
+    if (tree.size === 0) return undefined
+    const place = tree.seek(isLast ? tree.size - 1 : 0)
+    const element = this.elementOf(tree.itemAt(place))
+    this.step(() => tree.remove(place, 1))
+    this.removed(element)
+    return element
+  }
+
+  /** Removes up to `count` elements at one end, and visits them from that end on. */
+  popMany(count: number, isLast: boolean, visit: (element: Element) => void): Steps<void> {
+    let left = Math.min(count, this.size)
+    announce(this.store, left)
+    return repeat(this.store, () => {
+      const elements = left === 0 ? [] : this.#take(isLast ? this.size - 1 : 0, left, isLast)
+      for (const element of elements) visit(element)
+      left -= elements.length
+      return left > 0
+    })
+  }
+
+  /** REQUIRES: the ranks exist. To remove all elements, `delete` is faster. */
+  removeRanks({ start, end }: Ranks): Steps<void> {
+    let left = end - start
+    announce(this.store, left)
+    return repeat(this.store, () => {
+      if (left > 0) left -= this.removeSome(start, left)
+      return left > 0
+    })
+  }
+
+  protected abstract elementOf(item: Buffer): Element
+
+  /** The element has left the tree. */
+  protected removed(_: Element): void {}
+
+  /** Long items are read only if `removed` needs them. @see Tree.remove */
+  protected removeSome(rank: number, countMax: number): number {
+    if (this.hasMembers) return this.#take(rank, countMax, false).length
+    return this.step(() => this.tree.remove(this.tree.seek(rank), countMax))
+  }
+
+  protected get content(): Buffer {
+    return this.tree.content
+  }
+
+  protected get pages(): Pages {
+    return this.tree.pages
+  }
+
+  /** @see Tree.step */
+  protected step<Result>(change: () => Result): Result {
+    const result = this.tree.step(change)
+    this.isChanged = true
+    if (this.id === undefined && !this.tree.isPacked) this.becomeLarge()
+    return result
+  }
+
+  #take(rank: number, countMax: number, isReverse: boolean): Element[] {
+    const items = this.tree.read(rank, countMax, isReverse)
+    this.step(() => this.tree.remove(this.tree.seek(isReverse ? rank - items.length + 1 : rank), items.length))
+    const elements = items.map((item) => this.elementOf(item))
+    for (const element of elements) this.removed(element)
+    return elements
+  }
+}

@@ -1,0 +1,68 @@
+// MemberSet: distinct members. While it is compact, they are 64-bit integers, and a packed one keeps them in their order.
+import { noBytes } from '../../base/empty.ts'
+import type { Entry, Pair } from '../../base/source.ts'
+import { endOf, startOf } from './items.ts'
+import type { CollectionStore } from './store.ts'
+import { Table } from './table.ts'
+
+const [minus, zero] = [0x2d, 0x30]
+const integerBytesMax = 20
+
+export class MemberSet extends Table<Buffer> {
+  constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined) {
+    super(store, key, entry, 'set')
+  }
+
+  /** Returns whether the member is new. */
+  insert(member: Uint8Array): boolean {
+    return this.put(member, noBytes)
+  }
+
+  memberOf(member: Buffer): Buffer {
+    return member
+  }
+
+  bytesOf(member: Buffer): number {
+    return member.length
+  }
+
+  protected valueIn(): Buffer {
+    return noBytes
+  }
+
+  protected elementOf([member]: Pair): Buffer {
+    return member
+  }
+
+  protected staysCompact(member: Uint8Array, _: Uint8Array, size: number): boolean {
+    if (size > this.store.thresholds.setEntries || member.length > integerBytesMax) return false
+    const start = member[0] === minus ? 1 : 0
+    if (member.length === start || (member[start] === zero && member.length > 1)) return false
+    for (let i = start; i < member.length; i++) if (((member[i] as number) - zero) >>> 0 > 9) return false
+    if (member.length < integerBytesMax - 1) return true
+    const number = BigInt(String.fromCharCode(...member))
+    return BigInt.asIntN(64, number) === number
+  }
+
+  protected override isInOrder(members: readonly Buffer[]): boolean {
+    return members.every((member, i) => i === 0 || !isBelow(member, 0, member.length, members[i - 1] as Buffer))
+  }
+
+  protected override placeOf(member: Uint8Array): number {
+    const { content } = this
+    if (!this.isCompact) return content.length
+    let at = 0
+    while (at < content.length && isBelow(content, startOf(content, at), endOf(content, at), member))
+      at = endOf(content, at)
+    return at
+  }
+}
+
+/** Compares two different integers in their decimal form. */
+function isBelow(bytes: Buffer, start: number, end: number, other: Uint8Array): boolean {
+  const isNegative = bytes[start] === minus
+  if (isNegative !== (other[0] === minus)) return isNegative
+  let order = end - start - other.length
+  for (let i = 0; order === 0 && i < other.length; i++) order = (bytes[start + i] as number) - (other[i] as number)
+  return order < 0 !== isNegative
+}

@@ -1,0 +1,227 @@
+// SortedSet: members with scores, in the order of the scores and then of the members' bytes. A large one has a tree for
+// the order, and an entry for each member with its score.
+import { noBytes } from '../../base/empty.ts'
+import type { Entry, Pair, Steps } from '../../base/source.ts'
+import type { Place } from './b-tree.ts'
+import { damaged } from './head.ts'
+import { endOf, startOf } from './items.ts'
+import { viewOf } from './memory.ts'
+import { sample } from './random.ts'
+import { itemOf, Position, type Scored, scoreAt, scoreBytes, scoredOf } from './scores.ts'
+import { type Ranks, Sequence } from './sequence.ts'
+import { type CollectionStore, drain, each, fetched, type Reader, type Scanned } from './store.ts'
+
+export interface Bound<Value> {
+  readonly value: Value
+  readonly isExclusive: boolean
+}
+
+/** A bound of members; the words are the ends of the set. */
+export type MemberBound = Bound<Uint8Array> | 'start' | 'end'
+
+export interface AddOptions {
+  readonly only?: 'new' | 'existing' | undefined
+  /** The score of an existing member changes only in this direction. */
+  readonly direction?: 'up' | 'down' | undefined
+  /** The score is added to that of the member. */
+  readonly isIncrement?: boolean | undefined
+  /** 0 in place of -0 counts as a change. */
+  readonly tellsZerosApart?: boolean
+}
+
+export interface Added {
+  /** `skipped`: the options forbid the change. `invalid`: the sum of two infinities is not a number. */
+  readonly outcome: 'added' | 'changed' | 'same' | 'skipped' | 'invalid'
+  readonly score: number
+}
+
+const noOptions: AddOptions = {}
+
+export class SortedSet extends Sequence<Scored> {
+  constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined) {
+    super(store, key, entry, 'sortedSet')
+  }
+
+  scoreOf(member: Uint8Array): number | undefined {
+    if (this.id === undefined) return this.#scoreOf(member, undefined)
+    const stored = this.members.find(member)
+    return stored && scoreAt(stored, 0)
+  }
+
+  rankOf(member: Uint8Array): number | undefined {
+    const score = this.scoreOf(member)
+    return score === undefined ? undefined : this.#placeOf(member, score).rank
+  }
+
+  insert({ member, score }: Scored): void {
+    this.add(member, score)
+  }
+
+  /** They have to be in ascending or descending order, and all below or all above the others. */
+  override insertNew(given: readonly Scored[]): boolean {
+    const elements = isBefore(given.at(-1) as Scored, given[0] as Scored) ? given.toReversed() : given
+    if (elements.some((element, i) => i > 0 && !isBefore(elements[i - 1] as Scored, element))) return false
+    const isAbove = this.size === 0 || isBefore(this.at(-1) as Scored, elements[0] as Scored)
+    if (!isAbove && !isBefore(elements.at(-1) as Scored, this.at(0) as Scored)) return false
+    const longest = elements.reduce((a, b) => (b.member.length > a.member.length ? b : a)).member
+    this.grow(longest)
+    const isCompact = this.isCompact && this.#fitsCompact(this.size + elements.length, longest.length)
+    const items = elements.map(({ member, score }) => itemOf(isCompact ? score + 0 : score, member))
+    const hadPacked = this.id === undefined && this.size > 0
+    this.step(() => this.tree.extend(items, isAbove ? 'back' : 'front'))
+    this.isCompact = isCompact
+    if (this.id === undefined) return true
+    if (hadPacked) this.#putAllMembers()
+    else for (const [i, { member }] of elements.entries()) this.#putMember(member, items[i] as Buffer)
+    return true
+  }
+
+  /** REQUIRES: the score is not NaN. */
+  add(member: Uint8Array, given: number, options: AddOptions = noOptions): Added {
+    const { only, direction, isIncrement, tellsZerosApart } = options
+    const key = this.id && this.members.keyOf(member)
+    const before = this.#scoreOf(member, key)
+    if (only === (before === undefined ? 'existing' : 'new')) return { outcome: 'skipped', score: given }
+    const score = isIncrement === true && before !== undefined ? before + given : given
+    if (Number.isNaN(score)) return { outcome: 'invalid', score }
+    if (before !== undefined && direction !== undefined && (direction === 'up' ? score <= before : score >= before))
+      return { outcome: 'skipped', score }
+    if (tellsZerosApart === true ? Object.is(score, before) : score === before) return { outcome: 'same', score }
+    this.grow(member)
+    const isCompact = this.isCompact && (before !== undefined || this.#fitsCompact(this.size + 1, member.length))
+    // The compact encoding of Redis stores -0 as 0.
+    const item = itemOf(isCompact ? score + 0 : score, member)
+    const { tree } = this
+    this.step(() => {
+      if (before !== undefined) tree.remove(this.#placeOf(member, before), 1)
+      tree.insert(tree.search(new Position(item, 'both', false)), item)
+    })
+    if (key !== undefined) this.members.put(key, member, viewOf(item, 0, scoreBytes), this.flags)
+    else if (this.id !== undefined) this.#putAllMembers()
+    this.isCompact = isCompact
+    return { outcome: before === undefined ? 'added' : 'changed', score }
+  }
+
+  override *fillAsWhole<Given>(reader: Reader<Given>, add: (given: Given) => Scored): Steps<void> {
+    let longest = 0
+    this.isCompact = false
+    yield* this.fill(reader, (given) => {
+      const element = add(given)
+      longest = Math.max(longest, element.member.length)
+      return element
+    })
+    if (!this.#fitsCompact(this.size, longest)) return
+    this.isCompact = true
+    const zero = { value: 0, isExclusive: false }
+    const zeros: Scored[] = []
+    const ranks = yield* fetched(this.store, () => this.ranksByScore(zero, zero))
+    yield* drain(this.reader(ranks), (element) => !Object.is(element.score, -0) || zeros.push(element))
+    yield* each(this.store, zeros, ({ member }) => this.add(member, 0, { tellsZerosApart: true }))
+  }
+
+  #fitsCompact(size: number, memberBytes: number): boolean {
+    const { sortedSetEntries, sortedSetValueBytes } = this.store.thresholds
+    return size <= sortedSetEntries && memberBytes <= sortedSetValueBytes
+  }
+
+  /** Returns whether the member existed. */
+  remove(member: Uint8Array): boolean {
+    const key = this.id && this.members.keyOf(member)
+    const score = this.#scoreOf(member, key)
+    if (score === undefined) return false
+    this.step(() => this.tree.remove(this.#placeOf(member, score), 1))
+    if (key !== undefined) this.store.delPart(key)
+    return true
+  }
+
+  ranksByScore(min: Bound<number>, max: Bound<number>): Ranks {
+    if (this.size === 0) return { start: 0, end: 0 }
+    const rankAt = ({ value }: Bound<number>, isAfterEqual: boolean): number =>
+      this.tree.search(new Position(itemOf(value, noBytes), 'score', isAfterEqual)).rank
+    const start = rankAt(min, min.isExclusive)
+    return { start, end: Math.max(start, rankAt(max, !max.isExclusive)) }
+  }
+
+  /** The result has a meaning only if all members have the same score. */
+  ranksByMember(min: MemberBound, max: MemberBound): Ranks {
+    const rankAt = (bound: MemberBound, isMax: boolean): number => {
+      if (typeof bound === 'string') return bound === 'start' ? 0 : this.size
+      return this.tree.search(new Position(itemOf(0, bound.value), 'member', bound.isExclusive !== isMax)).rank
+    }
+    const start = rankAt(min, false)
+    return { start, end: Math.max(start, rankAt(max, true)) }
+  }
+
+  override scan(cursor: number, count: number): Scanned<Scored> {
+    if (this.id === undefined)
+      return { elements: this.size === 0 ? [] : this.tree.read(0, this.size).map(scoredOf), cursor: 0 }
+    const scanned = this.members.scan(cursor, count)
+    return { elements: scanned.elements.map(scoredOfPair), cursor: scanned.cursor }
+  }
+
+  /** @see sample */
+  sample(count: number, isDistinct: boolean): Reader<Scored> {
+    return sample(this, count, isDistinct)
+  }
+
+  /** @see Sampled */
+  pick(where: number): Scored | undefined {
+    return this.at(Math.floor(where * this.size))
+  }
+
+  memberOf({ member }: Scored): Buffer {
+    return member
+  }
+
+  bytesOf({ member }: Scored): number {
+    return member.length + scoreBytes
+  }
+
+  protected elementOf(item: Buffer): Scored {
+    if (item.length < scoreBytes) throw damaged(this.key, 'a member has no score')
+    return scoredOf(item)
+  }
+
+  protected override removed({ member }: Scored): void {
+    if (this.id !== undefined) this.store.delPart(this.members.keyOf(member))
+  }
+
+  #scoreOf(member: Uint8Array, key: Buffer | undefined): number | undefined {
+    if (key !== undefined) {
+      const stored = this.members.get(key)
+      return stored && scoreAt(stored, 0)
+    }
+    const { content } = this
+    for (let at = 0, end = 0; at < content.length; at = end) {
+      end = endOf(content, at)
+      const start = startOf(content, at) + scoreBytes
+      let i = end - start === member.length ? member.length : -1
+      while (i > 0 && content[start + i - 1] === member[i - 1]) i--
+      if (i === 0) return scoreAt(content, start - scoreBytes)
+    }
+    return undefined
+  }
+
+  #placeOf(member: Uint8Array, score: number): Place {
+    return this.tree.search(new Position(itemOf(score, member), 'both', true), true)
+  }
+
+  /** All pages of a tree that has just become large are in memory. */
+  #putAllMembers(): void {
+    for (let rank = 0; rank < this.size; ) {
+      for (const item of this.tree.read(rank, this.size)) {
+        this.#putMember(viewOf(item, scoreBytes), item)
+        rank++
+      }
+    }
+  }
+
+  #putMember(member: Buffer, item: Buffer): void {
+    this.members.put(this.members.keyOf(member), member, viewOf(item, 0, scoreBytes), this.flags)
+  }
+}
+
+const isBefore = (one: Scored, other: Scored): boolean =>
+  one.score < other.score || (one.score === other.score && one.member.compare(other.member) < 0)
+
+const scoredOfPair = ([member, score]: Pair): Scored => ({ member, score: scoreAt(score, 0) })

@@ -1,0 +1,161 @@
+// CollectionStore: what collections need of their host, which is a command of the server or a call of the library. All of
+// it is synchronous. A read that would have to wait throws a Fetch.
+import {
+  type Entry,
+  Fetch,
+  type Page,
+  type PageLimits,
+  type PageRange,
+  type Range,
+  type Steps,
+  type Values
+} from '../../base/source.ts'
+
+/** The sizes up to which Redis keeps a collection in a compact encoding. */
+export interface Thresholds {
+  readonly hashEntries: number
+  readonly hashValueBytes: number
+  readonly setEntries: number
+  readonly sortedSetEntries: number
+  readonly sortedSetValueBytes: number
+  /** The number of entries that an approximate trim of a stream removes at once. */
+  readonly streamNodeEntries: number
+}
+
+export const defaultThresholds: Thresholds = {
+  hashEntries: 512,
+  hashValueBytes: 64,
+  setEntries: 512,
+  sortedSetEntries: 128,
+  sortedSetValueBytes: 64,
+  streamNodeEntries: 100
+}
+
+/** One key space for the heads, and the system space for the parts. `flags` are `putFlags`. */
+export interface CollectionStore {
+  /** The name of the key space; '' for the default space. */
+  readonly spaceName: string
+  readonly thresholds: Thresholds
+  /** About a millisecond of work is done since the last yield. */
+  readonly isSliceOver: boolean
+  /** Counts work other than reads and writes, in units of about a microsecond. */
+  spend(units: number): void
+  /** A number from 0 to below 1. */
+  random(): number
+  /** Bytes that no other call returns, in any database. */
+  randomBytes(count: number): Uint8Array
+  /** Is called before a collection is created. It throws a Fetch until the directory has the format for that. */
+  checkCreatable(): void
+  get(key: Uint8Array, wantsValue?: boolean): Entry | undefined
+  putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void
+  delHead(key: Uint8Array): void
+  getPart(key: Uint8Array, wantsValue: boolean): Buffer | undefined
+  /** @see Source.getMany */
+  getParts?(keys: readonly Uint8Array[]): Values | undefined
+  pageParts(range: PageRange, limits: PageLimits): Page
+  putPart(key: Uint8Array, value: Uint8Array, flags: number): void
+  delPart(key: Uint8Array): void
+  deleteParts(range: Range): void
+  /** Frees what fetches have kept for the reads that have succeeded since. */
+  forget(): void
+  /** May store the writes so far. No other write comes between them and the following ones. */
+  flush(): Steps<void>
+}
+
+/** The work of reading a page of parts. Its bytes count too, because they bound the memory of a slice. @see spend */
+export function unitsOfPage({ entries }: Page): number {
+  let bytes = 0
+  for (const entry of entries) bytes += entry[1].length
+  return 10 + entries.length + (bytes >>> 10)
+}
+
+/** A host tries a few slices at once before it begins again in slices. Work on many elements spares it that attempt. */
+export function announce(store: CollectionStore, elements: number): void {
+  if (elements > 4_000) store.spend(5_000)
+}
+
+/** Calls `step` until it returns false. A step is repeated after a Fetch, so it has to read before it has any effect. */
+export function* repeat(store: CollectionStore, step: () => boolean): Steps<void> {
+  for (let goesOn = true; goesOn; ) {
+    try {
+      goesOn = step()
+      store.forget()
+    } catch (error) {
+      if (!(error instanceof Fetch)) throw error
+      yield error
+    }
+    if (goesOn && store.isSliceOver) yield
+  }
+}
+
+/** Visits the items in order. @see repeat */
+export function each<Item>(
+  store: CollectionStore,
+  items: ArrayLike<Item>,
+  visit: (item: Item, index: number) => unknown
+): Steps<void> {
+  let index = 0
+  return repeat(store, () => {
+    if (index < items.length) visit(items[index] as Item, index)
+    store.spend(1)
+    return ++index < items.length
+  })
+}
+
+/** Resolves the Fetches of one read. */
+export function* fetched<Result>(store: CollectionStore, read: () => Result): Steps<Result> {
+  for (;;) {
+    try {
+      const result = read()
+      store.forget()
+      return result
+    } catch (error) {
+      if (!(error instanceof Fetch)) throw error
+      yield error
+    }
+    if (store.isSliceOver) yield
+  }
+}
+
+export interface Scanned<Element> {
+  readonly elements: readonly Element[]
+  /** Where the scan goes on; 0 at its end. */
+  readonly cursor: number
+}
+
+/** Each call returns the next elements, which may be none; undefined at the end. It waits for the disk by itself. */
+export type Reader<Element> = () => Steps<readonly Element[] | undefined>
+
+/** `read` returns the next elements. It may throw a Fetch before it has moved on. */
+export const readerOf =
+  <Element>(store: CollectionStore, read: () => readonly Element[] | undefined): Reader<Element> =>
+  () =>
+    fetchedInSlice(store, read)
+
+/** It is no closure, because V8 makes a prototype and a hidden class for each one of a generator function. */
+function* fetchedInSlice<Result>(store: CollectionStore, read: () => Result): Steps<Result> {
+  if (store.isSliceOver) yield
+  return yield* fetched(store, read)
+}
+
+/** Like `drain`, for visits that read the store. Each is a step of `repeat`. */
+export function* visitEach<Element>(
+  store: CollectionStore,
+  reader: Reader<Element>,
+  visit: (element: Element) => unknown
+): Steps<void> {
+  let goesOn = true
+  while (goesOn) {
+    const elements = yield* reader()
+    if (elements === undefined) return
+    yield* each(store, elements, (element) => {
+      goesOn &&= visit(element) !== false
+    })
+  }
+}
+
+/** Visits all elements of a reader, until a visit returns false. A visit must not read the store. */
+export function* drain<Element>(reader: Reader<Element>, visit: (element: Element) => unknown): Steps<void> {
+  for (let elements = yield* reader(); elements !== undefined; elements = yield* reader())
+    for (const element of elements) if (visit(element) === false) return
+}

@@ -1,0 +1,49 @@
+// The entries of a stream, as items of its tree: id (ids.ts) · an item (items.ts) for each field and each value.
+
+import type { Probe } from '../b-tree.ts'
+import { bytesAt, copy, endOf, sizeOfItem, writeItem } from '../items.ts'
+import { allocatePage, viewOf } from '../memory.ts'
+import { compareIds, type StreamId, streamIdBytes } from './ids.ts'
+
+export interface StreamEntry {
+  readonly id: StreamId
+  /** Fields and their values in turn. */
+  readonly fields: readonly Buffer[]
+}
+
+export function itemOfEntry(id: StreamId, fields: readonly Uint8Array[]): Buffer {
+  let size = streamIdBytes
+  for (const field of fields) size += sizeOfItem(field.length)
+  const item = allocatePage(size)
+  let at = copy(id, 0, streamIdBytes, item, 0)
+  for (const field of fields) at = writeItem(item, at, field)
+  return item
+}
+
+/** Undefined if the item is malformed. */
+export function entryOfItem(item: Buffer): StreamEntry | undefined {
+  const fields: Buffer[] = []
+  let at = streamIdBytes
+  for (let end = endOf(item, at); at < end && end <= item.length; at = end, end = endOf(item, at))
+    fields.push(bytesAt(item, at))
+  return at === item.length && fields.length % 2 === 0 ? { id: viewOf(item, 0, streamIdBytes), fields } : undefined
+}
+
+/** The position before or after an id. */
+export class IdPosition implements Probe {
+  readonly #id: StreamId
+  readonly #orderOfEqual: number
+
+  constructor(id: StreamId, isAfterEqual: boolean) {
+    this.#id = id
+    this.#orderOfEqual = isAfterEqual ? -1 : 1
+  }
+
+  compareStart(bytes: Buffer, start: number): number {
+    return compareIds(bytes, this.#id, start) || this.#orderOfEqual
+  }
+
+  isAfter(bytes: Buffer, start: number): boolean {
+    return this.compareStart(bytes, start) < 0
+  }
+}

@@ -1,0 +1,258 @@
+// Group: a consumer group of a stream, with its consumers and pending entries. The rules of collection.ts apply, and the
+// stream saves the changes. Only a new group or `addConsumer` counts as added data, so a full disk lets consumers go on.
+import { noBytes } from '../../../base/empty.ts'
+import type { Steps } from '../../../base/source.ts'
+import { damaged } from '../head.ts'
+import type { Ranks } from '../sequence.ts'
+import { announce, fetched, type Reader, readerOf, repeat } from '../store.ts'
+import {
+  type Consumer,
+  consumerKey,
+  consumerKinds,
+  consumerOf,
+  consumerValue,
+  type GroupPosition,
+  type GroupRecord,
+  groupOf,
+  groupValue,
+  type Pending,
+  pendingOf,
+  pendingValue,
+  type RecordShape,
+  recordKey,
+  recordKinds,
+  restOf,
+  shapeOf
+} from './group-records.ts'
+import { compareIds, highestId, lowestId, type StreamId } from './ids.ts'
+import type { Records, StoredRecord } from './records.ts'
+import type { Stream } from './stream.ts'
+
+const groupKey = (name: Uint8Array): Buffer => recordKey(0, recordKinds.group, name)
+
+const ranksOfKind = ({ records }: Stream, group: number, kind: number): Ranks =>
+  records.ranksOf(recordKey(group, kind), recordKey(group, kind + 1))
+
+/** At least one record. A damaged tree can have records of another shape at these ranks. */
+function readRecords({ records, key }: Stream, shape: RecordShape, rank: number, countMax: number): StoredRecord[] {
+  const found = records.read(rank, countMax)
+  if (found.every((record) => shapeOf(record) === shape)) return found
+  throw damaged(key, 'the records of its groups are not where its pages count them')
+}
+
+/** Some records that follow each other. They may be changed while they are read, but not added or removed. */
+export interface Listing<Element> {
+  readonly count: number
+  readonly reader: Reader<Element>
+  /** A reader of up to `countMax` of them, after the first `skipped`. */
+  from(skipped: number, countMax?: number): Reader<Element>
+}
+
+function listingOf<Element>(
+  stream: Stream,
+  shape: RecordShape,
+  { start, end }: Ranks,
+  elementOf: (record: StoredRecord) => Element
+): Listing<Element> {
+  const from = (skipped: number, countMax = end): Reader<Element> => {
+    let rank = start + skipped
+    const last = Math.min(end, rank + countMax)
+    return readerOf(stream.store, () => {
+      if (rank >= last) return undefined
+      const elements = readRecords(stream, shape, rank, last - rank).map(elementOf)
+      rank += elements.length
+      return elements
+    })
+  }
+  return { count: end - start, reader: from(0), from }
+}
+
+/** In the order of their names. */
+export const groupsOf = (stream: Stream): Listing<Group> =>
+  listingOf(stream, 'group', ranksOfKind(stream, 0, recordKinds.group), (record) => new Group(stream, groupOf(record)))
+
+export function findGroup(stream: Stream, name: Uint8Array): Group | undefined {
+  const key = groupKey(name)
+  const value = stream.records.get(key)
+  return value && new Group(stream, groupOf({ key, value }))
+}
+
+/** It creates a missing stream. REQUIRES: no group has this name. */
+export function addGroup(stream: Stream, name: Buffer, { lastId, entriesRead }: GroupPosition): Group {
+  const group = new Group(stream, { name, number: stream.newNumber(), lastId, entriesRead })
+  stream.create()
+  group.moveTo(group)
+  return group
+}
+
+export interface PendingRange {
+  readonly first?: StreamId | undefined
+  readonly last?: StreamId | undefined
+  /** Only the entries of this consumer. */
+  readonly consumer?: Consumer | undefined
+  readonly countMax?: number | undefined
+}
+
+export class Group implements GroupRecord {
+  readonly stream: Stream
+  readonly name: Buffer
+  readonly number: number
+  lastId: StreamId
+  entriesRead: bigint | undefined
+  readonly #records: Records
+
+  constructor(stream: Stream, { name, number, lastId, entriesRead }: GroupRecord) {
+    this.stream = stream
+    this.name = name
+    this.number = number
+    this.lastId = lastId
+    this.entriesRead = entriesRead
+    this.#records = stream.records
+  }
+
+  moveTo(position: GroupPosition): void {
+    this.stream.changeRecords(() => this.#records.set(groupKey(this.name), groupValue(this.number, position)))
+    this.lastId = position.lastId
+    this.entriesRead = position.entriesRead
+  }
+
+  *delete(): Steps<void> {
+    const { stream, number } = this
+    yield* this.#removeRange(recordKey(number, 0), recordKey(number + 1, 0))
+    yield* fetched(stream.store, () => stream.changeRecords(() => this.#records.delete(groupKey(this.name))))
+  }
+
+  /** In the order of their names. */
+  consumers(): Listing<Consumer> {
+    const ranks = ranksOfKind(this.stream, this.number, recordKinds.consumer)
+    return listingOf(this.stream, 'consumer', ranks, consumerOf)
+  }
+
+  consumer(name: Uint8Array): Consumer | undefined {
+    const key = recordKey(this.number, recordKinds.consumer, name)
+    const value = this.#records.get(key)
+    return value && consumerOf({ key, value })
+  }
+
+  /** Notes a call of a consumer, and creates that if it is missing. */
+  meet(name: Buffer, seenAt: number): { readonly consumer: Consumer; readonly isNew: boolean } {
+    const { stream, number } = this
+    const known = this.consumer(name)
+    const consumer = { name, number: known?.number ?? stream.newNumber(), seenAt }
+    if (known?.seenAt !== seenAt)
+      stream.changeRecords(() => {
+        this.#records.set(recordKey(number, recordKinds.consumer, name), consumerValue(consumer))
+        if (known === undefined)
+          this.#records.set(consumerKey(number, consumer.number, consumerKinds.name, name), noBytes)
+      })
+    return { consumer, isNew: known === undefined }
+  }
+
+  /** REQUIRES: no consumer has this name. */
+  addConsumer(name: Buffer, seenAt: number): Consumer {
+    this.stream.create()
+    return this.meet(name, seenAt).consumer
+  }
+
+  /** Its pending entries are never delivered again. Returns their number. */
+  *deleteConsumer(consumer: Consumer): Steps<number> {
+    const { stream, number } = this
+    const { count } = yield* fetched(stream.store, () => this.pending({ consumer }))
+    announce(stream.store, 10 * count)
+    yield* repeat(stream.store, () => {
+      const { start, end } = this.#ranksOf({ consumer })
+      const [record] = start < end ? readRecords(stream, 'owned', start, 1) : []
+      if (record !== undefined && !this.acknowledge(restOf(record.key))) throw this.#mismatch()
+      return record !== undefined
+    })
+    yield* fetched(stream.store, () =>
+      stream.changeRecords(() => {
+        this.#records.delete(recordKey(number, recordKinds.consumer, consumer.name))
+        this.#records.delete(consumerKey(number, consumer.number, consumerKinds.name, consumer.name))
+      })
+    )
+    return count
+  }
+
+  /** The name of the consumer that has a pending entry. */
+  ownerOf({ consumer }: Pending): Buffer {
+    const keyOf = (kind: number): Buffer => consumerKey(this.number, consumer, kind)
+    const { start, end } = this.#records.ranksOf(keyOf(consumerKinds.name), keyOf(consumerKinds.pending))
+    if (start === end) throw this.#mismatch()
+    return restOf((readRecords(this.stream, 'name', start, 1)[0] as StoredRecord).key)
+  }
+
+  pendingAt(id: StreamId): Pending | undefined {
+    const value = this.#records.get(recordKey(this.number, recordKinds.pending, id))
+    return value && pendingOf(id, value)
+  }
+
+  /** In the order of their ids. */
+  pending(range: PendingRange = {}): Listing<Pending> {
+    const { consumer, countMax = Number.POSITIVE_INFINITY } = range
+    const { start, end } = this.#ranksOf(range)
+    const ranks = { start, end: Math.min(end, start + countMax) }
+    return listingOf(this.stream, consumer === undefined ? 'pending' : 'owned', ranks, ({ key, value }) => {
+      const pending = consumer === undefined ? pendingOf(restOf(key), value) : this.pendingAt(restOf(key))
+      if (pending === undefined) throw this.#mismatch()
+      return pending
+    })
+  }
+
+  /** The first or last pending entry from an id on. */
+  outerPending(first: StreamId, isLast = false): Pending | undefined {
+    const { start, end } = this.#ranksOf({ first })
+    const [record] = start < end ? readRecords(this.stream, 'pending', isLast ? end - 1 : start, 1) : []
+    if (record !== undefined && compareIds(restOf(record.key), first) < 0) throw this.#mismatch()
+    return record && pendingOf(restOf(record.key), record.value)
+  }
+
+  /** Adds or replaces a pending entry. */
+  setPending(pending: Pending): void {
+    const { id, consumer } = pending
+    this.stream.store.spend(10)
+    this.stream.changeRecords(() => {
+      const old = this.#records.set(recordKey(this.number, recordKinds.pending, id), pendingValue(pending))
+      const former = old && pendingOf(id, old).consumer
+      if (former === consumer) return
+      if (former !== undefined) this.#records.delete(consumerKey(this.number, former, consumerKinds.pending, id))
+      this.#records.set(consumerKey(this.number, consumer, consumerKinds.pending, id), noBytes)
+    })
+  }
+
+  /** Returns whether the entry was pending. */
+  acknowledge(id: StreamId): boolean {
+    const pending = this.pendingAt(id)
+    this.stream.store.spend(10)
+    if (pending === undefined) return false
+    this.stream.changeRecords(() => {
+      this.#records.delete(recordKey(this.number, recordKinds.pending, id))
+      this.#records.delete(consumerKey(this.number, pending.consumer, consumerKinds.pending, id))
+    })
+    return true
+  }
+
+  #ranksOf({ first = lowestId, last = highestId, consumer }: PendingRange): Ranks {
+    const keyOf = (id: StreamId): Buffer =>
+      consumer === undefined
+        ? recordKey(this.number, recordKinds.pending, id)
+        : consumerKey(this.number, consumer.number, consumerKinds.pending, id)
+    return this.#records.ranksOf(keyOf(first), keyOf(last), true)
+  }
+
+  *#removeRange(from: Buffer, to: Buffer): Steps<void> {
+    const { stream } = this
+    const { tree } = this.#records
+    const { start, end } = yield* fetched(stream.store, () => this.#records.ranksOf(from, to))
+    let left = end - start
+    announce(stream.store, left)
+    yield* repeat(stream.store, () => {
+      if (left > 0) left -= stream.changeRecords(() => tree.remove(tree.seek(start), left))
+      return left > 0
+    })
+  }
+
+  #mismatch(): Error {
+    return damaged(this.stream.key, 'the pending entries of a group do not match those of its consumers')
+  }
+}

@@ -1,0 +1,516 @@
+// Parts: creates the components of an open database and connects them. All spaces of the database share them.
+
+import { EventEmitter } from 'node:events'
+import native from '#native'
+import type { Archiver } from '../backup/archive/archiver.ts'
+import { invalid, VarveError } from '../base/errors.ts'
+import { type Emit, type HealthState, logEvent } from '../base/events.ts'
+import { Dispatcher } from '../changes/dispatcher.ts'
+import { History } from '../changes/history.ts'
+import { KeyCounts } from '../changes/key-counts.ts'
+import { type ChangeSource, LocalSource } from '../changes/source.ts'
+import { CollectionCalls } from '../collections/calls/calls.ts'
+import { CollectionSweeper } from '../collections/calls/orphan-gc.ts'
+import { IdleMaintenance } from '../engine/compaction/idle-maintenance.ts'
+import { Layout } from '../engine/compaction/layout.ts'
+import { LeveledPicker } from '../engine/compaction/leveled.ts'
+import { compactSpan } from '../engine/compaction/manual.ts'
+import type { Picker } from '../engine/compaction/picker.ts'
+import { Scheduler } from '../engine/compaction/scheduler.ts'
+import { Log } from '../engine/log/log.ts'
+import { Time } from '../engine/log/time.ts'
+import { EntryReader } from '../engine/read/entry.ts'
+import { Pins } from '../engine/read/pins.ts'
+import { Slabs } from '../engine/read/slabs.ts'
+import { Snapshot } from '../engine/read/snapshot.ts'
+import { Turn } from '../engine/read/turn.ts'
+import { CacheSize, type CacheSizing } from '../engine/tree/cache-size.ts'
+import { Sweeper } from '../engine/tree/file-gc.ts'
+import { Health } from '../engine/tree/health.ts'
+import { Installer } from '../engine/tree/installer.ts'
+import { Tree } from '../engine/tree/lsm-tree.ts'
+import type { Manifest } from '../engine/tree/manifest.ts'
+import { MemtableSize } from '../engine/tree/memtable-size.ts'
+import { type FlushedState, withoutMembership } from '../engine/tree/version.ts'
+import { Applier } from '../engine/write/applier.ts'
+import { Checker } from '../engine/write/checks.ts'
+import { Conditional } from '../engine/write/conditional.ts'
+import { Decisions } from '../engine/write/decisions.ts'
+import { type KnownSpace, Spaces, type SpacesContext } from '../engine/write/spaces/spaces.ts'
+import { Transactions, type TransactionsContext } from '../engine/write/transactions/transactions.ts'
+import { Writer, type WriterContext } from '../engine/write/writer.ts'
+import { type CompressionName, type Environment, limits, type Settings } from '../options/options.ts'
+import { settingsWith } from '../options/stored-options.ts'
+import { budgetOf } from './memory-budget.ts'
+import type { Recovered } from './recovery.ts'
+import { hasQuickCompactions, shrinkWhileIdle } from './shrinking.ts'
+import { SpaceCompressions } from './space-compressions.ts'
+
+export class Parts {
+  readonly directory: string
+  readonly settings: Settings
+  readonly environment: Environment
+  readonly recovered: Recovered
+  readonly engine: native.Engine
+  readonly tree: Tree
+  readonly cacheSize: CacheSizing
+  readonly layout: Layout
+  readonly spaceCompressions: SpaceCompressions
+  readonly log: Log
+  readonly health: Health
+  readonly installer: Installer
+  readonly scheduler: Scheduler
+  readonly idleMaintenance: IdleMaintenance
+  readonly sweeper: Sweeper
+  readonly writer: Writer
+  /** Only in a cluster member: applies entries that the group has committed. Direct writes are refused there. */
+  readonly applier: Applier | undefined
+  readonly time: Time
+  readonly entries: EntryReader
+  readonly decisions: Decisions
+  readonly conditional: Conditional
+  readonly transactions: Transactions
+  readonly spaces: Spaces
+  readonly collectionSweeper: CollectionSweeper = new CollectionSweeper(this)
+  readonly turn = new Turn()
+  readonly slabs = new Slabs()
+  readonly pins: Pins
+  readonly events = new EventEmitter()
+  /** Running checkpoints, backups and changes of the format. Closing the database aborts or awaits them. */
+  readonly copies = new Set<Promise<unknown>>()
+  /** Running sweeps of indexes and collections. Closing the database waits for them. */
+  readonly sweeps = new Set<Promise<void>>()
+  /** Whether an index that cannot take a write is left to a rebuild, instead of refusing the write. */
+  acceptsAllWrites = false
+  archiver: Archiver | undefined
+  isClosed = false
+  closed: Promise<void> | undefined
+  /** Ends the work for or with other threads and processes, when the database closes. */
+  endSharing: (() => Promise<void>) | undefined
+  readonly #picker: Picker
+  #nextNumber: number
+  #dispatcher: Dispatcher | undefined
+  // These are created at their first use, which loads their code.
+  #collections: CollectionCalls | undefined
+  #history: History | undefined
+  #keyCounts: KeyCounts | undefined
+  #closing: AbortController | undefined
+
+  constructor(directory: string, asked: Settings, environment: Environment, recovered: Recovered) {
+    const { options } = recovered.version
+    const settings = settingsWith(asked, options)
+    this.directory = directory
+    this.settings = settings
+    this.environment = environment
+    this.recovered = recovered
+    this.engine = recovered.engine
+    this.#nextNumber = recovered.nextNumber
+    for (const [name, listener] of Object.entries(settings.events)) this.events.on(name, listener)
+    const { memtableBytes, tableBytes } = settings
+    // The memory of an attached thread belongs to the owner.
+    this.cacheSize =
+      (settings.attach && !settings.shared ? undefined : budgetOf(settings)?.join(this)) ??
+      new CacheSize(this.engine, settings)
+    const memtableSize = new MemtableSize(settings, () => this.health.freeBytes)
+    this.tree = new Tree(
+      { engine: this.engine, directory, memtableBytes, tableBytes, memtableSize, cacheSize: this.cacheSize },
+      recovered.version,
+      recovered.tables,
+      recovered.memtable,
+      recovered.damaged
+    )
+    this.#picker = new LeveledPicker({ memtableBytes, tableBytes })
+    // It is not known yet whether the other members of a cluster read format 2.
+    this.layout = new Layout(settings, recovered.role === 'standalone', options?.spaces)
+    this.health = this.#makeHealth()
+    this.log = this.#makeLog()
+    const { timeMs } = this.#isMember ? recovered.version.flushed : this.log.state()
+    this.time = new Time(settings.clock, timeMs, this.#isMember)
+    this.pins = new Pins({
+      clock: this.time.local,
+      ageMsMax: settings.limits.snapshotAgeMaxMs,
+      emit: this.emit,
+      onClosed: () => this.idleMaintenance.noteClosed(),
+      onRefreshed: () => void this.sweeper.sweep()
+    })
+    this.sweeper = new Sweeper(recovered.disk, directory, this.tree)
+    this.installer = this.#makeInstaller()
+    this.spaceCompressions = new SpaceCompressions(this.layout, recovered.manifest && this.installer)
+    this.scheduler = this.#makeScheduler()
+    this.idleMaintenance = this.#makeIdleMaintenance()
+    this.writer = new Writer(this.writerContext())
+    this.applier = this.#makeApplier()
+    this.entries = new EntryReader(this.engine)
+    this.spaces = new Spaces(this.spacesContext())
+    const { engine, writer, spaces, entries, time } = this
+    this.decisions = new Decisions(writer, spaces.parked, new Checker(engine, entries, time))
+    this.conditional = new Conditional({ spaces, decisions: this.decisions, entries, time, turn: this.turn })
+    this.transactions = new Transactions(this.transactionsContext())
+    if (recovered.manifest !== undefined) {
+      if (this.#isMember) void this.log.prepare().catch(() => undefined)
+      if (this.#isMember || this.tree.pressure() > 0 || hasQuickCompactions(this)) this.scheduler.wake()
+      else this.scheduler.wakeSoon()
+      this.idleMaintenance.wake()
+    }
+  }
+
+  #makeLog(): Log {
+    const { engine, directory, settings, environment, recovered } = this
+    return new Log({
+      engine,
+      disk: recovered.disk,
+      directory,
+      segmentBytes: recovered.segmentBytes,
+      isMember: this.#isMember,
+      retention: recovered.retention,
+      syncIntervalMs: settings.syncIntervalMs,
+      nextNumber: this.nextNumber,
+      random: environment.random,
+      onPoison: this.#onPoison,
+      onSegment: () => this.health.check(),
+      isWriting: () => this.writer.isWriting,
+      whenFree: (work) => this.writer.whenFree(work)
+    })
+  }
+
+  #makeHealth(): Health {
+    const { directory, tree, settings, recovered, emit } = this
+    return new Health({
+      disk: recovered.disk,
+      lock: recovered.lock as native.Lock,
+      directory,
+      tree,
+      reserveBytes: settings.limits.diskReserveBytes,
+      reserveBytesMax: limits.diskReserveBytes,
+      segmentBytes: recovered.segmentBytes,
+      resumeAfterFullDisk: async () => {
+        await this.log.resumeAfterFullDisk()
+        await this.installer.resumeAfterFullDisk()
+      },
+      onLost: this.#onPoison,
+      onMeasured: () => this.scheduler.noteSpace(),
+      onStop: (isStopped) => {
+        void this.log.recycleSegments(!isStopped).catch(() => undefined)
+        if (!isStopped) this.scheduler.retryNow()
+      },
+      emit
+    })
+  }
+
+  #makeInstaller(): Installer {
+    const { directory, tree, sweeper, recovered } = this
+    return new Installer({
+      disk: recovered.disk,
+      directory,
+      tree,
+      sweeper,
+      manifest: recovered.manifest as Manifest,
+      nextNumber: this.nextNumber,
+      currentNumber: () => this.#nextNumber,
+      provableIndex: this.provableIndex,
+      onPoison: this.#onPoison,
+      onSwept: () => {
+        this.pins.noteView()
+        this.health.noteFreedSpace()
+        this.idleMaintenance.wake()
+      }
+    })
+  }
+
+  #makeScheduler(): Scheduler {
+    const { engine, directory, tree, log, installer, health, settings, environment, emit } = this
+    return new Scheduler({
+      engine,
+      directory,
+      tree,
+      tableBytes: settings.tableBytes,
+      layout: this.layout,
+      nextNumber: this.nextNumber,
+      random: environment.random,
+      emit,
+      log,
+      installer,
+      health,
+      poison: (error) => this.poison(error),
+      picker: this.#picker,
+      snapshots: () => this.pins.sequences(),
+      expiredMs: () => Math.min(this.position().timeMs, this.pins.oldestTimeMs())
+    })
+  }
+
+  #makeIdleMaintenance(): IdleMaintenance {
+    const { engine, tree, log, health, scheduler, settings, time, pins, emit } = this
+    return new IdleMaintenance({
+      engine,
+      tree,
+      health,
+      scheduler,
+      picker: this.#picker,
+      memtableBytes: settings.memtableBytes,
+      now: time.local,
+      pinned: () => ({
+        sequence: pins.sequences()[0] ?? Number.MAX_SAFE_INTEGER,
+        timeMs: pins.oldestTimeMs()
+      }),
+      position: () => this.position(),
+      advanceTime: (timeMs) => {
+        if (!this.#isMember) return !this.writer.isWriting && log.advanceTime(timeMs)
+        this.emit('time-wanted', { timeMs })
+        return true
+      },
+      written: () => (this.applier ?? this.writer).counts.payloadBytes,
+      rotate: () => this.writer.whenFree(() => this.rotate()),
+      shrinkLog: this.#isMember ? undefined : () => shrinkWhileIdle(this),
+      emit
+    })
+  }
+
+  protected writerContext(): WriterContext {
+    const { engine, tree, log, scheduler, idleMaintenance, health, turn, settings, emit, time } = this
+    const { durability, memtableBytes } = settings
+    const rules = {
+      durability,
+      memtableBytes,
+      budget: budgetOf(settings),
+      refusal: this.#isMember ? memberRefusal() : undefined
+    }
+    return { engine, tree, log, scheduler, idleMaintenance, health, turn, clock: time.now, emit, ...rules }
+  }
+
+  protected spacesContext(): SpacesContext {
+    const { engine, tree, writer, turn, slabs, time } = this
+    const isFollowing = this.recovered.lock === undefined
+    return { engine, tree, writer, turn, slabs, clock: time.now, isReplicated: this.#isMember, isFollowing }
+  }
+
+  protected transactionsContext(): TransactionsContext {
+    const { engine, writer, spaces, decisions, turn, time, settings } = this
+    const snapshot = (): Snapshot => this.snapshot(this.snapshot)
+    const lastSequence = (): number => native.visibleSequence(engine)
+    const entriesMax = settings.limits.checkedEntriesMax
+    return { writer, spaces, decisions, snapshot, lastSequence, now: time.now, turn, entriesMax }
+  }
+
+  get #isMember(): boolean {
+    return this.recovered.version.member !== undefined && this.recovered.manifest !== undefined
+  }
+
+  #makeApplier(): Applier | undefined {
+    if (!this.#isMember) return undefined
+    const { engine, tree, scheduler, idleMaintenance, turn, time, recovered } = this
+    return new Applier(
+      {
+        engine,
+        tree,
+        scheduler,
+        idleMaintenance,
+        turn,
+        time,
+        occupy: (work) => this.writer.occupy(work),
+        failure: () => this.writer.failure,
+        onPoison: this.#onPoison
+      },
+      recovered.version.flushed
+    )
+  }
+
+  get history(): History {
+    this.#history ??= this.makeHistory()
+    return this.#history
+  }
+
+  protected makeHistory(): History {
+    return new History(this)
+  }
+
+  get keyCounts(): KeyCounts {
+    this.#keyCounts ??= new KeyCounts(this.history)
+    return this.#keyCounts
+  }
+
+  /** It is aborted when the database begins to close. */
+  get closing(): AbortController {
+    this.#closing ??= new AbortController()
+    if (this.isClosed) this.#abort()
+    return this.#closing
+  }
+
+  #abort(): void {
+    if (this.#closing?.signal.aborted === false)
+      this.#closing.abort(new VarveError('VARVE_ABORTED', 'The copy was cancelled by closing its database.'))
+  }
+
+  get collections(): CollectionCalls {
+    if (this.#collections !== undefined) return this.#collections
+    this.#collections = this.makeCollections()
+    if (this.isClosed) this.#collections.endWaits()
+    return this.#collections
+  }
+
+  protected makeCollections(): CollectionCalls {
+    return new CollectionCalls(this)
+  }
+
+  /** Refuses further calls, ends those that wait, and cancels the running copies. */
+  beginClosing(): void {
+    this.isClosed = true
+    this.#collections?.endWaits()
+    this.#abort()
+  }
+
+  /** Serves the change feeds. */
+  get dispatcher(): Dispatcher {
+    this.#dispatcher ??= new Dispatcher(this.changeSource(), this)
+    return this.#dispatcher
+  }
+
+  protected changeSource(): ChangeSource {
+    return new LocalSource(this.history)
+  }
+
+  /** Allocates a file number. */
+  readonly nextNumber = (): number => this.#nextNumber++
+
+  readonly #onPoison = (error: Error): void => void this.poison(error)
+
+  /** Refuses all further writes. Returns the error to report to callers. */
+  poison(error: Error): Error {
+    return this.writer.poison(error)
+  }
+
+  /**
+   * The position of the last record that is in memtables or tables. Outside a cluster that is the last record of the
+   * log.
+   */
+  position(): FlushedState {
+    return this.applier?.position ?? withoutMembership(this.log.state())
+  }
+
+  /**
+   * Returns the index up to which the log is certainly on disk. If recovery finds a log that lacks one of these
+   * entries, the log is damaged. In a cluster member, entries that are not applied do not count, because the group may
+   * replace them by fewer entries.
+   */
+  readonly provableIndex = (): number => {
+    const { syncedIndex } = this.log.state()
+    return this.applier === undefined ? syncedIndex : Math.min(syncedIndex, this.applier.position.index)
+  }
+
+  get viewNumber(): number {
+    return this.tree.viewNumber
+  }
+
+  get allowsCollections(): boolean {
+    return this.tree.version.allowsCollections === true
+  }
+
+  async prepareCollections(): Promise<void> {
+    if (this.allowsCollections) return
+    this.checkOwner()
+    if (this.writer.failure !== undefined) throw this.writer.failure
+    // Closing waits for it, so that no manifest is written after the lock is released.
+    const raising = this.installer.requireFormat3()
+    this.copies.add(raising)
+    await raising.finally(() => this.copies.delete(raising))
+    this.collectionSweeper.start()
+  }
+
+  /** Throws if the tables and the log belong to another thread. */
+  checkNotAttached(): void {}
+
+  checkOpen(): void {
+    if (this.isClosed) throw new VarveError('VARVE_CLOSED', 'The database is closed.')
+  }
+
+  checkWritable(): void {
+    this.checkOwner()
+    if (this.applier !== undefined) throw memberRefusal()
+  }
+
+  /** Throws if the files must not be changed. A cluster member passes this check, but not `checkWritable`. */
+  checkOwner(): void {
+    this.checkOpen()
+    if (this.settings.readOnly) throw new VarveError('VARVE_READ_ONLY', 'The database was opened with readOnly.')
+  }
+
+  /** `opened`: the public method that was called. Its caller is recorded for the report of old snapshots. */
+  snapshot(opened: (...options: never[]) => unknown): Snapshot {
+    this.checkOpen()
+    return new Snapshot(this.pins, this.now(), opened)
+  }
+
+  /**
+   * The current point for reads: the sequence of the last write call, and the time. Reads at this point wait until that
+   * write is applied.
+   */
+  now(): { readonly sequence: number; readonly timeMs: number } {
+    return { sequence: this.writer.lastSequence(), timeMs: this.time.now() }
+  }
+
+  /** Writes the memtable to a table. Resolves when the table is on disk. */
+  async flush(): Promise<void> {
+    this.checkOwner()
+    await this.writer.settle()
+    await this.writer.whenFree(() => this.rotate())
+    await this.scheduler.drainFlushes()
+  }
+
+  async drain(): Promise<void> {
+    await this.scheduler.drain()
+    await this.sweeper.sweep()
+  }
+
+  /** Merges the tables of a span of stored keys. */
+  async compact(span: { readonly first: Buffer; readonly last: Buffer }): Promise<void> {
+    await this.log.shrink(this.tree.version.flushed.index)
+    await compactSpan(this, span)
+  }
+
+  resume(): Promise<void> {
+    return this.health.resume()
+  }
+
+  dropSpace(name: unknown, sync: boolean): Promise<void> {
+    return this.spaces.drop(name, sync)
+  }
+
+  setCompression({ id }: KnownSpace, compression: CompressionName): void {
+    this.spaceCompressions.set(id, compression)
+  }
+
+  get healthState(): HealthState {
+    return this.health.state
+  }
+
+  async flushArchive(): Promise<void> {
+    this.checkOwner()
+    const { archiver, writer } = this
+    if (archiver === undefined) throw invalid('flushArchive needs a database that was opened with the option archive.')
+    await writer.settle()
+    await archiver.flush()
+    if (writer.failure !== undefined) throw writer.failure
+  }
+
+  /** Starts a flush of the memtable. Returns false if the database cannot flush. */
+  flushSoon(): boolean {
+    if (this.isClosed || this.settings.readOnly || this.writer.failure !== undefined) return false
+    this.writer.whenFree(() => this.rotate()).catch(this.#onPoison)
+    return true
+  }
+
+  /** Freezes the memtable unless it is empty. */
+  rotate(): void {
+    const { entries, rangeTombstones } = native.memtableStats(this.tree.memtable)
+    if (entries + rangeTombstones === 0) return
+    this.tree.rotate(this.position())
+    this.scheduler.wake()
+  }
+
+  readonly emit: Emit = (event, detail) => {
+    logEvent(this.settings.logger, event, detail)
+    this.events.emit(event, detail)
+  }
+}
+
+const memberRefusal = (): VarveError =>
+  new VarveError('VARVE_READ_ONLY', 'This database belongs to a cluster member. Write to it through the server.')

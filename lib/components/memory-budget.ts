@@ -1,0 +1,121 @@
+// A memory budget: one block cache and one limit of memory for several databases of a thread.
+//
+// The budget is checked when a small share of it has been written, and shortly after the tables of a database have
+// changed. The largest memtables are then flushed until the rest takes half of the budget, and the block cache gets
+// what memtables, indexes and filters leave.
+
+import native from '#native'
+import { checkOptions } from '../base/known-options.ts'
+import type { Disk } from '../disk/fs.ts'
+import { Alarm } from '../engine/tree/alarm.ts'
+import { type CacheSizing, capacityBytesMin } from '../engine/tree/cache-size.ts'
+import type { Tree } from '../engine/tree/lsm-tree.ts'
+import {
+  budgetBrand,
+  limits,
+  type MemoryBudget,
+  type MemoryBudgetOptions,
+  type Settings,
+  settingsOf
+} from '../options/options.ts'
+
+/** A database, as its budget sees it. @internal */
+export interface BudgetUser {
+  readonly engine: native.Engine
+  readonly tree: Tree
+  /** Starts a flush of the memtable. Returns false if the database cannot flush. */
+  flushSoon(): boolean
+}
+
+/** The shares of the budget for the memtables that accept writes, and for the writes between two checks. */
+const share = { memtables: 1 / 2, step: 1 / 64 } as const
+/** About what a memtable takes for an entry besides its key and value. */
+const entryBytes = 64
+const checkMs = 100
+
+const caches = new FinalizationRegistry<native.Cache>((cache) => native.release(cache))
+const usedBytesOf = (memtable: native.Memtable): number => native.memtableStats(memtable).usedBytes
+
+/** @internal */
+export class SharedBudget implements MemoryBudget {
+  readonly [budgetBrand] = true
+  readonly memoryBytes: number
+  readonly blockCacheBytes: number
+  readonly cache: native.Cache
+  readonly #users = new Set<BudgetUser>()
+  readonly #alarm = new Alarm(() => this.#check())
+  #capacityBytes: number
+  #writtenBytes = 0
+
+  constructor({ memoryBytes, blockCacheBytes }: Pick<Settings, 'memoryBytes' | 'blockCacheBytes'>) {
+    this.memoryBytes = memoryBytes
+    this.blockCacheBytes = blockCacheBytes
+    this.#capacityBytes = this.#capacityFor(0)
+    this.cache = native.createCache(this.#capacityBytes)
+    caches.register(this, this.cache)
+  }
+
+  /** Counts a database until `end` of the result is called. */
+  join(user: BudgetUser): CacheSizing {
+    this.#users.add(user)
+    return { update: () => this.#alarm.set(checkMs), end: () => void this.#users.delete(user) }
+  }
+
+  noteWritten(payloadBytes: number, operations: number): void {
+    this.#writtenBytes += payloadBytes + operations * entryBytes
+    if (this.#writtenBytes >= this.memoryBytes * share.step) this.#check()
+  }
+
+  #check(): void {
+    this.#writtenBytes = 0
+    const active = [...this.#users].map((user) => ({ user, bytes: usedBytesOf(user.tree.memtable) }))
+    let activeBytes = active.reduce((sum, { bytes }) => sum + bytes, 0)
+    let takenBytes = activeBytes
+    for (const { tree } of this.#users) {
+      takenBytes += tree.frozen.reduce((sum, { memtable }) => sum + usedBytesOf(memtable), tree.pinnedBytes())
+    }
+    const capacityBytes = this.#capacityFor(takenBytes)
+    const [any] = this.#users
+    if (any !== undefined && capacityBytes !== this.#capacityBytes) {
+      native.setCacheBytes(any.engine, capacityBytes)
+      this.#capacityBytes = capacityBytes
+    }
+    for (const { user, bytes } of active.sort((a, b) => b.bytes - a.bytes)) {
+      if (activeBytes <= this.memoryBytes * share.memtables) return
+      // With so many frozen memtables its writers wait already.
+      if (user.tree.frozen.length < limits.frozenMax && user.flushSoon()) activeBytes -= bytes
+    }
+  }
+
+  // The capacity changes in steps, because at each change the cache forgets which blocks it has evicted lately.
+  #capacityFor(takenBytes: number): number {
+    const stepBytes = Math.ceil(this.memoryBytes * share.step)
+    const roomBytes = this.memoryBytes - Math.ceil(takenBytes / stepBytes) * stepBytes
+    return Math.max(capacityBytesMin, Math.min(this.blockCacheBytes, roomBytes))
+  }
+}
+
+/**
+ * Creates a budget of memory that several databases share, with one block cache for all of them. Pass it to `open` as
+ * the option `memoryBudget`. It belongs to the thread that has created it.
+ *
+ * @throws VarveError: VARVE_INVALID_ARGUMENT
+ * @example
+ * import { createMemoryBudget, open } from 'varve'
+ * const memoryBudget = createMemoryBudget({ memoryBytes: 128 * 2 ** 20 })
+ * await using first = await open('./tenant-1', { memoryBudget })
+ * await using second = await open('./tenant-2', { memoryBudget })
+ */
+export function createMemoryBudget(options: MemoryBudgetOptions = {}): MemoryBudget {
+  checkOptions('createMemoryBudget', options, ['memoryBytes', 'blockCacheBytes'])
+  return new SharedBudget(settingsOf(options))
+}
+
+/** @internal */
+export const budgetOf = ({ memoryBudget }: Settings): SharedBudget | undefined =>
+  memoryBudget as SharedBudget | undefined
+
+/** Creates the engine of a database, with its own block cache or that of its budget. @internal */
+export function createEngine(disk: Disk, settings: Settings): native.Engine {
+  return native.createEngine(disk.executor, disk.fs, settings.blockCacheBytes, budgetOf(settings)?.cache)
+}

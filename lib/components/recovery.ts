@@ -1,0 +1,379 @@
+// Recovery: opens a directory: CURRENT → manifest → tables → log. A new database takes the same path.
+//
+// Leftovers of a crash are cleaned up before the first write: the log continues in a new segment, the manifest in a new
+// file, and files that the manifest does not name are removed. A read-only open writes nothing.
+
+import native from '#native'
+import { restoreMissing } from '../backup/archive/missing.ts'
+import { VarveError } from '../base/errors.ts'
+import { lockDirectory, makeDirectories, noDatabase } from '../disk/directory.ts'
+import {
+  currentName,
+  identityName,
+  isSocketName,
+  join,
+  manifestName,
+  parseName,
+  restoringName,
+  tableName,
+  walName
+} from '../disk/files.ts'
+import { Disk, isNotFound } from '../disk/fs.ts'
+import { checkIdentity, writeIdentity } from '../disk/identity.ts'
+import { outcome } from '../disk/jobs.ts'
+import { firstReservedBytes } from '../engine/log/log.ts'
+import { type Applies, replay } from '../engine/log/replay.ts'
+import { mergingOf, trimReplayed } from '../engine/log/replayed-segments.ts'
+import { Retention } from '../engine/log/retention.ts'
+import { withNewLine, withSession } from '../engine/tree/lineage.ts'
+import { mayClose, type OpenedTable } from '../engine/tree/lsm-tree.ts'
+import { currentManifest, Manifest, readManifest } from '../engine/tree/manifest.ts'
+import { emptyVersion, type TableFile, type Version } from '../engine/tree/version.ts'
+import type { Environment, Settings } from '../options/options.ts'
+import { optionsAtOpen, settingsWith } from '../options/stored-options.ts'
+import { createEngine } from './memory-budget.ts'
+
+export interface Recovered {
+  /** The disk that is bound to the directory until the database is closed. */
+  readonly disk: Disk
+  readonly role: Role
+  readonly engine: native.Engine
+  /** undefined if the database follows another writer. */
+  readonly lock: native.Lock | undefined
+  readonly version: Version
+  readonly tables: ReadonlyMap<number, OpenedTable>
+  /** The tables that could not be opened. There are none unless a cluster member is opened. */
+  readonly damaged: ReadonlyMap<number, VarveError>
+  readonly memtable: native.Memtable
+  /** undefined if the database is read-only. */
+  readonly manifest: Manifest | undefined
+  readonly nextNumber: number
+  readonly segmentBytes: number
+  /** Knows the log segments that earlier processes have written and that are still needed. */
+  readonly retention: Retention
+  /** The torn end that was cut off the log, if there was one. */
+  readonly cut: native.ReplayResult['cut']
+}
+
+/**
+ * Whether the directory is opened as an independent database, as one that is about to join a cluster, as a cluster
+ * member, only to see which of them it is, or by an Observation. A member opens although tables are damaged or missing,
+ * because it can replace them by those of another member.
+ */
+export type Role = 'standalone' | 'joining' | 'member' | 'unknown' | 'observer'
+
+interface State {
+  readonly version: Version
+  readonly nextNumber: number
+}
+
+/** Native handles to release if opening fails. */
+type Held = Set<native.Handle>
+
+interface Locked {
+  readonly role: Role
+  readonly lock: native.Lock
+  readonly engine: native.Engine
+  readonly held: Held
+}
+
+/** Restores the state of the database in a directory. The path must be absolute. */
+export async function recover(
+  directory: string,
+  settings: Settings,
+  environment: Environment,
+  role: Role = 'standalone'
+): Promise<Recovered> {
+  const disk = await enter(new Disk(environment.fs, environment.executor), directory, settings)
+  const held: Held = new Set<native.Handle>([disk.fs])
+  try {
+    const lock = await lockDirectory(disk, directory, !settings.readOnly, settings.lockTimeoutMs)
+    held.add(lock)
+    if (role === 'standalone' && restoresIfMissing(settings))
+      await restoreMissing(disk, directory, settings, environment)
+    const engine = createEngine(disk, settings)
+    held.add(engine)
+    return await recoverLocked(disk, directory, settings, environment, { role, lock, engine, held })
+  } catch (error) {
+    for (const handle of [...held].reverse()) native.release(handle)
+    throw error
+  }
+}
+
+const restoresIfMissing = ({ archive, readOnly }: Settings): boolean => archive?.restoreIfMissing === true && !readOnly
+
+// Opens the directory before it is locked, so that the lock and all files are in the same directory even if it is
+// renamed.
+export async function enter(outside: Disk, directory: string, settings: Settings): Promise<Disk> {
+  const isThere = (await outside.statIfThere(directory)) !== undefined
+  if (!isThere) {
+    if (settings.readOnly || !(settings.createIfMissing || restoresIfMissing(settings))) throw noDatabase(directory)
+    await makeDirectories(outside, directory)
+  }
+  return outside.hold(directory)
+}
+
+async function recoverLocked(
+  disk: Disk,
+  directory: string,
+  asked: Settings,
+  environment: Environment,
+  { role, lock, engine, held }: Locked
+): Promise<Recovered> {
+  const names = await disk.list(directory)
+  const hasIdentity = names.includes(identityName)
+  if (hasIdentity) await checkIdentity(disk, directory)
+  let state = await loadState(disk, directory, names, asked, role)
+  checkRole(role, state.version.member, directory, asked)
+  if (!asked.readOnly) state = await stateForWriting({ disk, directory, names }, state, asked, environment, role)
+  const settings = settingsWith(asked, state.version.options)
+  const walNumbers = numbersOf(names, 'wal')
+  const { tables, damaged } = await openTables(engine, directory, state.version, held, role, (file) =>
+    mayClose(file, settings.tableBytes)
+  )
+  let nextNumber = Math.max(state.nextNumber, ...names.map((name) => parseName(name).number + 1))
+  const memtable = native.createMemtable(engine, settings.memtableBytes)
+  held.add(memtable)
+  const segmentBytes = await segmentBytesFor(disk, directory, settings)
+
+  let copyTo: native.ReplayRequest['copyTo'] = null
+  if (!settings.readOnly) {
+    if (!hasIdentity) await writeIdentity(disk, directory, environment.random(16))
+    const place = { engine, disk, directory, held }
+    copyTo = await newSegment(place, nextNumber++, segmentBytes, state.version, settings, environment)
+  }
+  const applies = appliesOf(state.version, settings)
+  const replayed = await replay(engine, directory, walNumbers, state.version, memtable, copyTo, applies)
+  if (copyTo !== null) {
+    held.delete(copyTo.segment)
+    native.release(copyTo.segment)
+  }
+  let manifest: Manifest | undefined
+  let retention = new Retention([], 0)
+  if (!settings.readOnly) {
+    const number = nextNumber++
+    // The log was copied to a new segment and synced, and a torn end was cut off. So its present end is certain.
+    const syncedIndex = provable(state.version, native.walState(engine))
+    const lineage = withSession(state.version.lineage, native.walState(engine).sequence, environment.random)
+    if (role !== 'member') state = { ...state, version: { ...state.version, lineage } }
+    const version = { ...state.version, syncedIndex }
+    manifest = await Manifest.create(disk, directory, number, version, nextNumber)
+    try {
+      await removeOrphans(disk, directory, names, state.version, replayed.unused)
+      const log = { engine, disk, directory, walNumbers }
+      retention = await trimReplayed(log, droppable(version), settings.historyBytes, settings.archive !== undefined)
+    } catch (error) {
+      await manifest.close()
+      throw error
+    }
+  }
+  return {
+    disk,
+    role,
+    engine,
+    lock,
+    version: state.version,
+    tables,
+    damaged,
+    memtable,
+    manifest,
+    nextNumber,
+    segmentBytes,
+    retention,
+    cut: replayed.cut
+  }
+}
+
+// Creates the segment to which the replay copies the end of the log.
+async function newSegment(
+  {
+    engine,
+    disk,
+    directory,
+    held
+  }: Pick<Locked, 'engine' | 'held'> & { readonly disk: Disk; readonly directory: string },
+  number: number,
+  segmentBytes: number,
+  version: Version,
+  { historyBytes, archive }: Settings,
+  { random }: Environment
+): Promise<NonNullable<native.ReplayRequest['copyTo']>> {
+  const bytes = version.member === undefined ? firstReservedBytes : segmentBytes
+  const segment = await outcome(native.createSegment(engine, join(directory, walName(number)), bytes, segmentBytes))
+  held.add(segment)
+  await disk.syncDirectory(directory)
+  return {
+    segment,
+    number,
+    id: random(16),
+    life: random(8),
+    ...mergingOf(segmentBytes, archive === undefined ? droppable(version) : 0, historyBytes)
+  }
+}
+
+// Adds the given options to the stored ones, and begins a new line of history in a copy or after a repair. The manifest
+// records the new line before the log continues at its sequences. `names` gets the name of that manifest.
+async function stateForWriting(
+  { disk, directory, names }: { readonly disk: Disk; readonly directory: string; readonly names: string[] },
+  state: State,
+  settings: Settings,
+  { random }: Environment,
+  role: Role
+): Promise<State> {
+  const version = { ...state.version, options: optionsAtOpen(state.version.options, settings) }
+  // All members that found a cluster without data must begin at the same position.
+  const staysEmpty = role === 'joining' && version.flushed.index === 0
+  if (version.lineage?.ended === undefined || staysEmpty) return { ...state, version }
+  const number = Math.max(state.nextNumber, ...names.map((name) => parseName(name).number + 1))
+  const next = { version: withNewLine(version, random), nextNumber: number + 1 }
+  await (await Manifest.create(disk, directory, number, next.version, next.nextNumber)).close()
+  names.push(manifestName(number))
+  return next
+}
+
+// A read-only open accepts both kinds of directories.
+function checkRole(role: Role, member: Version['member'], directory: string, { readOnly }: Settings): void {
+  if (role === 'member' && member === undefined) {
+    const text = `${directory} is not the directory of a cluster member yet. Make it one first.`
+    throw new VarveError('VARVE_MEMBER', text, { file: directory })
+  }
+  if (role === 'member' || role === 'unknown' || member === undefined || readOnly) return
+  throw new VarveError(
+    'VARVE_MEMBER',
+    `${directory} belongs to member ${member.memberId} of the cluster ${member.clusterId}: ` +
+      'start it as that member with varve serve, or open it with readOnly to look at it.',
+    { file: directory }
+  )
+}
+
+// A cluster member applies the entries of the log after its group has confirmed that they are committed. A read-only
+// open applies all of them: the commit index in the log lags behind the writes that were acknowledged.
+function appliesOf({ member }: Version, { readOnly }: Settings): Applies {
+  return member === undefined || readOnly ? 'all' : 'none'
+}
+
+// Returns the index up to which the log is certainly on disk. If a later open finds a log that lacks one of these
+// entries, the log is damaged. In a cluster member, entries that are not committed do not count, because the group may
+// replace them by fewer entries.
+function provable({ member, flushed }: Version, { syncedIndex, hardCommit }: native.LogState): number {
+  return member === undefined ? syncedIndex : Math.min(syncedIndex, Math.max(flushed.index, hardCommit))
+}
+
+// Other members may need flushed entries from the log, but not those from before the database joined the group.
+function droppable({ member, flushed }: Version): number {
+  return member === undefined ? flushed.index : Math.min(flushed.index, member.sinceIndex)
+}
+
+// Half the size of a memtable, and less on a small disk.
+async function segmentBytesFor(disk: Disk, directory: string, { memtableBytes, readOnly }: Settings): Promise<number> {
+  const free = readOnly ? undefined : await disk.freeBytes(directory).catch(() => undefined)
+  const most = Math.min(64 << 20, memtableBytes >>> 1, (free ?? Number.POSITIVE_INFINITY) / 32)
+  return Math.max(64 << 10, Math.floor(most))
+}
+
+export async function loadState(
+  disk: Disk,
+  directory: string,
+  names: readonly string[],
+  settings: Settings,
+  role: Role
+): Promise<State> {
+  const name = await currentManifest(disk, directory)
+  if (name === undefined) {
+    if (names.includes(restoringName)) {
+      const text = `The restore into ${directory} is not complete. Open it with archive.restoreIfMissing, or remove it.`
+      throw new VarveError('VARVE_NOT_FOUND', text, { file: directory })
+    }
+    const left = names.filter((one) => ['table', 'manifest'].includes(parseName(one).kind))
+    // If there are no tables, the creation of the database was interrupted before CURRENT existed, and nothing is lost.
+    // Tables contain data, so CURRENT must have existed and was lost.
+    if (left.some((one) => parseName(one).kind === 'table')) {
+      throw new VarveError('VARVE_CORRUPTION', `${directory} holds tables but no CURRENT.`, {
+        file: join(directory, currentName),
+        offset: 0
+      })
+    }
+    if (!settings.createIfMissing || settings.readOnly) throw noDatabase(directory)
+    return { version: emptyVersion, nextNumber: 1 }
+  }
+  if (settings.errorIfExists) {
+    throw new VarveError('VARVE_EXISTS', `There is a database in ${directory} already.`, { file: directory })
+  }
+  const path = join(directory, name)
+  if (!names.includes(name)) {
+    throw new VarveError('VARVE_CORRUPTION', `CURRENT names ${name}, which is missing (${path} at 0).`, {
+      file: path,
+      offset: 0
+    })
+  }
+  const { version, nextNumber } = readManifest(path, await disk.readFile(path))
+  for (const { number } of version.levels.flat()) {
+    if (names.includes(tableName(number)) || (version.member !== undefined && role !== 'standalone')) continue
+    const missing = join(directory, tableName(number))
+    throw new VarveError('VARVE_CORRUPTION', `A table of the manifest is missing (${missing} at 0).`, {
+      file: missing,
+      offset: 0
+    })
+  }
+  return { version, nextNumber }
+}
+
+export async function openTables(
+  engine: native.Engine,
+  directory: string,
+  version: Version,
+  held: Held,
+  role: Role,
+  isClosable: (file: TableFile) => boolean
+): Promise<Pick<Recovered, 'tables' | 'damaged'>> {
+  const damaged = new Map<number, VarveError>()
+  const isMember = version.member !== undefined && role !== 'standalone'
+  const opening = version.levels.flat().map(async (file) => {
+    const path = join(directory, tableName(file.number))
+    try {
+      const { table, pinnedBytes } = await outcome(
+        native.openTable(engine, path, file.number, file.id, isClosable(file))
+      )
+      held.add(table)
+      return [[file.number, { handle: table, pinnedBytes }] as const]
+    } catch (error) {
+      if (!isMember || !isDamage(error)) throw error
+      damaged.set(file.number, error)
+      return []
+    }
+  })
+  // Waits for all tables even if one cannot be opened, so that every handle can be released.
+  await Promise.allSettled(opening)
+  return { tables: new Map((await Promise.all(opening)).flat()), damaged }
+}
+
+const isDamage = (error: unknown): error is VarveError =>
+  error instanceof VarveError && (error.code === 'VARVE_CORRUPTION' || isNotFound(error))
+
+export function numbersOf(names: readonly string[], kind: string): number[] {
+  return names
+    .map(parseName)
+    .filter((name) => name.kind === kind)
+    .map((name) => name.number)
+    .sort((a, b) => a - b)
+}
+
+// Removes files that the manifest does not name. They are left behind by a crash that happens after a file was written
+// and before the manifest names it.
+async function removeOrphans(
+  disk: Disk,
+  directory: string,
+  names: readonly string[],
+  version: Version,
+  unused: readonly string[]
+): Promise<void> {
+  const live = new Set(version.levels.flat().map(({ number }) => tableName(number)))
+  const orphans = names.filter((name) => {
+    const { kind } = parseName(name)
+    return (kind === 'table' && !live.has(name)) || kind === 'manifest' || kind === 'temporary' || isSocketName(name)
+  })
+  for (const name of orphans) await disk.unlink(join(directory, name)).catch(() => undefined)
+  for (const path of unused) await disk.unlink(path).catch(() => undefined)
+}
+
+export { manifestName }

@@ -1,0 +1,185 @@
+// Changes entries and collections that nothing else writes meanwhile, for a repair or an import. The writes
+// go straight into a batch. A workspace holds those that may be read before the batch is stored.
+import native from '#native'
+import { Fetch, type Range, type Source, type Steps } from '../base/source.ts'
+import { Batch } from '../bytes/batch.ts'
+import type { CollectionsContext } from '../collections/calls/context.ts'
+import { finish } from '../collections/calls/running.ts'
+import { LocalStore, sourceOf } from '../collections/calls/store.ts'
+import { isMemberKey } from '../collections/structures/sub-entries.ts'
+import { systemSpace } from '../engine/write/spaces/space-records.ts'
+import type { KnownSpace } from '../engine/write/spaces/spaces.ts'
+import type { StoredSource } from '../engine/write/workspace/stored-source.ts'
+import { Workspace } from '../engine/write/workspace/workspace.ts'
+import { addWrite } from '../engine/write/workspace/write-set.ts'
+import { Database } from './database.ts'
+
+/** Stores its writes at each flush, so that a collection may be larger than the memory. */
+class FlushingStore extends LocalStore {
+  readonly #writer: LoneWriter
+  readonly #space: KnownSpace
+
+  constructor(writer: LoneWriter, parts: CollectionsContext, space: KnownSpace, workspace: Workspace) {
+    super(parts, space, workspace)
+    this.#writer = writer
+    this.#space = space
+  }
+
+  override putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void {
+    const batch = this.#writer.batchFor(this.#space)
+    if (expiresAt !== undefined && expiresAt <= this.nowMs) batch.del(this.#space.id, key)
+    else batch.put(this.#space.id, key, value, expiresAt, flags)
+    if (this.#writer.readsHeads) super.putHead(key, value, expiresAt, flags)
+  }
+
+  override delHead(key: Uint8Array): void {
+    this.#writer.batchFor(this.#space).del(this.#space.id, key)
+    super.delHead(key)
+  }
+
+  override putPart(key: Uint8Array, value: Uint8Array, flags: number): void {
+    this.#writer.batch.put(systemSpace, key, value, 0, flags)
+    if (this.#writer.readsMembers || !isMemberKey(key)) super.putPart(key, value, flags)
+  }
+
+  override delPart(key: Uint8Array): void {
+    this.#writer.batch.del(systemSpace, key)
+    super.delPart(key)
+  }
+
+  override deleteParts(range: Range): void {
+    addWrite(this.#writer.batch, systemSpace, { type: 'deleteRange', space: systemSpace, range })
+    super.deleteParts(range)
+  }
+
+  override *flush(): Steps<void> {
+    yield new Fetch(() => this.#writer.commit())
+  }
+}
+
+/** REQUIRES: all earlier writes have resolved. @internal */
+export class LoneWriter {
+  /** A caller that does not read what it has written saves time with false. */
+  readsHeads = true
+  readsMembers = true
+  /** The writes since the last commit. */
+  batch: Batch = begunBatch(0)
+  readonly #parts: ReturnType<typeof Database.partsOf>
+  readonly #checkGoesOn: (() => void) | undefined
+  readonly #workspace: Workspace
+  readonly #stores = new Map<string, LocalStore>()
+  /** The spaces into which the batch writes. */
+  #spaces: KnownSpace[] = []
+  /** A snapshot of the state after the last commit, taken by the first read. */
+  #stored: StoredSource | undefined
+  /** While a batch is being stored. */
+  #storing: Fetch | undefined
+  #unreturnedBytes = 0
+
+  /** `checkGoesOn` throws to end the work. */
+  constructor(database: Database<unknown, unknown>, checkGoesOn?: () => void) {
+    this.#parts = Database.partsOf(database)
+    this.#checkGoesOn = checkGoesOn
+    const stored = (): StoredSource => {
+      if (this.#storing !== undefined) throw this.#storing
+      this.#stored ??= sourceOf(this.#parts, this.#parts.snapshot(writeAlone))
+      return this.#stored
+    }
+    const latest: Source = {
+      nowMs: stored().nowMs,
+      get: (...asked) => stored().get(...asked),
+      page: (...asked) => stored().page(...asked),
+      prefetch: (...asked) => stored().prefetch(...asked),
+      forget: () => this.#stored?.forget()
+    }
+    this.#workspace = new Workspace(latest)
+    this.close()
+  }
+
+  /** The same object for each call with that name. '' is the default space. */
+  storeOf(spaceName: string): LocalStore {
+    const known = this.#stores.get(spaceName)
+    if (known !== undefined) return known
+    const { spaces } = this.#parts
+    const space = spaceName === '' ? spaces.default : spaces.of(spaceName)
+    const store = new FlushingStore(this, this.#parts, space, this.#workspace)
+    this.#stores.set(spaceName, store)
+    return store
+  }
+
+  batchFor(space: KnownSpace): Batch {
+    if (!this.#spaces.includes(space)) this.#spaces.push(space)
+    return this.batch
+  }
+
+  /** Returns a promise only if the steps have to wait. They must have ended before the next call. */
+  run<Result>(store: LocalStore, steps: Steps<Result>): Result | Promise<Result> {
+    store.units = 0
+    const step = steps.next()
+    return step.done === true ? step.value : (finish(store, this.#parts.turn, steps, step) as Promise<Result>)
+  }
+
+  /** Stores the writes so far as one batch. Further ones may be made meanwhile. REQUIRES: the last commit has resolved. */
+  async commit(): Promise<void> {
+    this.#checkGoesOn?.()
+    const [batch, spaces] = [this.batch, this.#spaces]
+    if (batch.operations === 0) return
+    const bytes = batch.payloadBytes
+    this.batch = begunBatch(bytes)
+    this.#spaces = []
+    this.#workspace.rollback({ writes: 0, calls: 0, bytes: 0, order: undefined })
+    this.close()
+    const written = this.#parts.spaces.write((_, into) => spaces.forEach(into), false, batch)
+    this.#storing = new Fetch(() => written)
+    await written
+    this.#storing = undefined
+    await this.#limitMemory(bytes)
+  }
+
+  /** Releases the snapshot. A later read takes another. */
+  close(): void {
+    this.#stored?.close()
+    this.#stored = undefined
+  }
+
+  /** Writes without a pause fill all memtables, and scatter free memory over the heaps of several threads. */
+  async #limitMemory(writtenBytes: number): Promise<void> {
+    const { tree, scheduler, settings } = this.#parts
+    // Only the owner of a shared database flushes.
+    const [oldest, second] = settings.shared ? [] : tree.frozen
+    // A flush that fails concerns the following writes, which report it.
+    if (oldest !== undefined && second !== undefined) await scheduler.drainFlushes(oldest.upTo.index).catch(() => {})
+    this.#unreturnedBytes += writtenBytes
+    if (this.#unreturnedBytes < returnEveryBytes) return
+    this.#unreturnedBytes = 0
+    native.returnFreeMemory()
+  }
+}
+
+const returnEveryBytes = 16 * 2 ** 20
+
+/** The next batch will be about as large as the last. */
+function begunBatch(lastBytes: number): Batch {
+  const batch = new Batch()
+  batch.beginBatch()
+  batch.reserve(Math.min(lastBytes, 2 ** 21) + 2 ** 18)
+  return batch
+}
+
+/** Runs and commits the steps. @see LoneWriter @internal */
+export async function writeAlone<Result>(
+  database: Database<unknown, unknown>,
+  spaceName: string,
+  begin: (store: LocalStore) => Steps<Result>,
+  checkGoesOn?: () => void
+): Promise<Result> {
+  const writer = new LoneWriter(database, checkGoesOn)
+  try {
+    const store = writer.storeOf(spaceName)
+    const result = await writer.run(store, begin(store))
+    await writer.commit()
+    return result
+  } finally {
+    writer.close()
+  }
+}

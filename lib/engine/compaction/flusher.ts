@@ -1,0 +1,104 @@
+// Flusher: writes all frozen memtables to one table of level 0, and their large values to a value file.
+
+import native from '#native'
+import type { Emit } from '../../base/events.ts'
+import { isFull } from '../../disk/fs.ts'
+import { outcome } from '../../disk/jobs.ts'
+import { tableOptions } from '../../options/options.ts'
+import type { Log } from '../log/log.ts'
+import type { Health } from '../tree/health.ts'
+import type { Installer } from '../tree/installer.ts'
+import type { FrozenMemtable, Tree } from '../tree/lsm-tree.ts'
+import { newFile, writtenTables } from '../tree/new-files.ts'
+import { isValueFile, overlaps, type TableFile, valueLevel } from '../tree/version.ts'
+import type { Layout } from './layout.ts'
+
+export interface FlusherContext {
+  readonly engine: native.Engine
+  readonly directory: string
+  readonly tree: Tree
+  readonly layout: Layout
+  readonly log: Log
+  readonly installer: Installer
+  readonly health: Health
+  readonly nextNumber: () => number
+  readonly random: (bytes: number) => Uint8Array
+  readonly snapshots: () => number[]
+  readonly emit: Emit
+}
+
+const longEntryBytes = 400
+/** The log keeps more files in a burst only if the disk has so many times the size of the memtables free. */
+const roomyMemtables = 32
+
+export class Flusher {
+  readonly #context: FlusherContext
+  readonly counts = { flushes: 0, flushBytes: 0 }
+  #last: TableFile | undefined
+  /**
+   * Whether the last two tables did not overlap. Such tables move to the last level without a merge, so the flush has to
+   * compress them. Other tables of level 0 are replaced too soon for that to pay, unless the disk is the limit.
+   */
+  #isInKeyOrder = false
+
+  constructor(context: FlusherContext) {
+    this.#context = context
+  }
+
+  async run(): Promise<void> {
+    const { tree, health, log } = this.#context
+    const batch: readonly FrozenMemtable[] = [...tree.frozen].reverse()
+    const newest = batch.at(-1)
+    if (newest === undefined) return
+    const synced = log.beforeFlush()
+    if (synced !== undefined) await synced
+    try {
+      await this.#write(batch, newest)
+    } catch (error) {
+      const bytes = batch.reduce((sum, { memtable }) => sum + native.memtableStats(memtable).bytes, 0)
+      if (isFull(error)) health.noteFullDisk(error, bytes)
+      throw error
+    }
+    const isBusy = tree.frozen.length > 0 || tree.memtableSize.isGrown
+    const isBurst = isBusy && health.spaceBytes > roomyMemtables * tree.memtableBytes()
+    await log.dropBelow(newest.upTo.index, isBurst)
+    health.noteFreedSpace()
+  }
+
+  // Memtables that pile up wait for the processor if their entries are short, and for the disk if they are long.
+  #isDiskBound(batch: readonly FrozenMemtable[]): boolean {
+    const last = this.#last
+    return batch.length > 1 && last !== undefined && (last.plainBytes ?? last.fileBytes) > last.entries * longEntryBytes
+  }
+
+  async #write(batch: readonly FrozenMemtable[], newest: FrozenMemtable): Promise<void> {
+    const { engine, installer, layout, snapshots, emit } = this.#context
+    const memtables = batch.map((one) => one.memtable)
+    const lasting = layout.lastingOptions()
+    const table = this.#isInKeyOrder || this.#isDiskBound(batch) ? lasting : tableOptions
+    const bytesMin = layout.largeValueBytes
+    const separates = bytesMin > 0 && memtables.some((one) => native.memtableStats(one).valueBytesMax >= bytesMin)
+    if (separates || table.compression !== undefined) await installer.requireFormat2()
+    const output = newFile(this.#context)
+    const values = separates ? { bytesMin, output: newFile(this.#context), table: lasting } : undefined
+    const facts = flushFacts(snapshots())
+    const result = await outcome(native.flushJob(engine, { memtables, output, table, facts, values }))
+    const tables = writtenTables(values === undefined ? [output] : [output, values.output], result)
+    const add = tables.map((file) => ({ level: isValueFile(file) ? valueLevel : 0, table: file }))
+    await installer.install({ add, remove: [], flushed: newest.upTo }, tables, batch)
+    const [before, written] = [this.#last, tables[0]]
+    this.#last = written
+    this.#isInKeyOrder =
+      before !== undefined && written !== undefined && !overlaps(before, written.keyFirst, written.keyLast)
+    this.counts.flushes++
+    this.counts.flushBytes += result.bytesOut
+    emit('flush', { tables: written === undefined ? 0 : 1, bytes: result.bytesOut })
+  }
+}
+
+// A flush does not look at the tables below, so it must assume that they may contain every key.
+const everything: readonly (readonly Uint8Array[])[] = [[new Uint8Array(0), new Uint8Array(65_600).fill(255)]]
+
+export function flushFacts(snapshots: number[]): native.MergeFacts {
+  return { snapshots, expiredMs: 0, bottommost: false, deeper: everything }
+}

@@ -1,0 +1,332 @@
+// IdleMaintenance: reclaims space while nothing is being written. It compacts tables with garbage, flushes memtables
+// whose entries expire or hide much garbage, advances the time of the log, and lets the log give back its space.
+//
+// Writes, edits and closed snapshots wake it. It then checks once a second, and starts when there have been hardly any
+// writes for a few seconds. When nothing more is worth doing it sleeps, if necessary until more entries will have
+// expired. While the disk is full it does not wait for writes to stop.
+//
+// Each table of level 0 slows down all reads. So it also merges level 0 after a quiet second with many reads.
+
+import native from '#native'
+import { toVarveError, VarveError } from '../../base/errors.ts'
+import type { Emit } from '../../base/events.ts'
+import { outcome } from '../../disk/jobs.ts'
+import { limits } from '../../options/options.ts'
+import { Alarm } from '../tree/alarm.ts'
+import type { Health } from '../tree/health.ts'
+import type { Tree } from '../tree/lsm-tree.ts'
+import { bytesOf, type TableFile, type Version, valueSizesOf, weightOf } from '../tree/version.ts'
+import { type Compaction, outputBytesOf, type Picker } from './picker.ts'
+import type { Scheduler } from './scheduler.ts'
+
+export interface IdleMaintenanceCounts {
+  /** Compactions that only removed garbage. */
+  reclaims: number
+  /** How often the share of garbage was estimated. */
+  estimates: number
+  /** Empty records that advanced the time of the log. */
+  emptyRecords: number
+}
+
+export interface IdleMaintenanceContext {
+  readonly engine: native.Engine
+  readonly tree: Tree
+  readonly health: Health
+  readonly scheduler: Scheduler
+  readonly picker: Picker
+  readonly memtableBytes: number
+  readonly now: () => number
+  /** The lowest sequence and the oldest time of all open snapshots and iterators. */
+  readonly pinned: () => { readonly sequence: number; readonly timeMs: number }
+  /** The position of the last record in memtables or tables. */
+  readonly position: () => { readonly timeMs: number; readonly sequence: number }
+  /** Adds an empty record with this time to the log. Returns false if it could not be written. */
+  readonly advanceTime: (timeMs: number) => boolean
+  /** Total bytes of all writes. */
+  readonly written: () => number
+  /** Freezes the memtable, so that it is flushed. Waits for a thread that writes a large batch. */
+  readonly rotate: () => Promise<void>
+  /** Frees the space that the log does not need, and returns whether that took a flush. undefined: it needs all. */
+  readonly shrinkLog: (() => Promise<boolean>) | undefined
+  readonly emit: Emit
+}
+
+const tickMs = 1_000
+/** Maintenance starts after this many seconds with hardly any writes. */
+const quietTicks = 5
+/** A second counts as quiet if fewer bytes than this share of a memtable are written. */
+const quietShare = 1 / 80
+/** The shortest time between two empty records. */
+const advanceMsMin = 60_000
+/** From this share of garbage in the files on, levels are merged. */
+const worthMerging = 1 / 6
+/** The share of garbage is estimated again when later writes may have raised it by this much. */
+const worthEstimating = 1 / 16
+/** Idle maintenance ignores memtables and databases below this size. The limit is lower if memtables are small. */
+const worthBytes = 1 << 20
+/** Level 0 is merged for reads if they check so many filters, or scan so many entries, in a second. */
+const manyReads = 50_000
+/** A smaller level 0 is not worth rewriting the level below. */
+const level0BytesMin = 4 << 20
+
+export class IdleMaintenance {
+  readonly #context: IdleMaintenanceContext
+  readonly #worthBytes: number
+  readonly #alarm = new Alarm(() => this.#tick())
+  #isAwake = false
+  #quiet = 0
+  #written = 0
+  /** For how many seconds nothing at all has been written. */
+  #still = 0
+  /** The count of reads at the last tick; undefined after a sleep. */
+  #reads: number | undefined
+  /** The version whose level 0 was last merged for reads. A merge that has failed is not repeated. */
+  #mergedForReads: Version | undefined
+  #running: Promise<void> | undefined
+  /** Why the last step did nothing: because of open snapshots or iterators, or of the time between empty records. */
+  #waitsForPins = false
+  #waitsForTime = false
+  #timePassedMs = Number.NEGATIVE_INFINITY
+  /** The state for which the share of garbage was last estimated. */
+  #estimated: { readonly version: Version; readonly sequence: number; readonly ranges: number } | undefined
+  #isOver = false
+  readonly counts: IdleMaintenanceCounts = { reclaims: 0, estimates: 0, emptyRecords: 0 }
+
+  constructor(context: IdleMaintenanceContext) {
+    this.#context = context
+    this.#worthBytes = Math.min(worthBytes, context.memtableBytes / 4)
+  }
+
+  /** Something was written. */
+  noteWrite(): void {
+    if (!this.#isAwake) this.wake()
+  }
+
+  /** A snapshot or iterator was closed. */
+  noteClosed(): void {
+    if (this.#waitsForPins) this.wake()
+  }
+
+  wake(): void {
+    if (this.#isOver || this.#isAwake) return
+    this.#isAwake = true
+    this.#quiet = 0
+    this.#alarm.clear()
+    this.#alarm.set(tickMs)
+  }
+
+  #tick(): void {
+    const { written, memtableBytes, health, tree } = this.#context
+    this.#isAwake = true
+    const bytes = written()
+    if (bytes !== this.#written) health.check()
+    this.#quiet = bytes - this.#written < memtableBytes * quietShare ? this.#quiet + 1 : 0
+    this.#still = bytes === this.#written ? this.#still + 1 : 0
+    this.#written = bytes
+    if (health.state === 'poisoned') return
+    if (
+      this.#hasManyReads() &&
+      this.#quiet > 0 &&
+      tree.version !== this.#mergedForReads &&
+      this.#pickForReads() !== undefined
+    ) {
+      this.#running ??= this.#mergeForReads()
+    } else if (this.#isQuiet) this.#running ??= this.#run()
+    else this.#alarm.set(tickMs)
+  }
+
+  #hasManyReads(): boolean {
+    const { filterChecks, entriesScanned } = native.engineStats(this.#context.engine)
+    const before = this.#reads
+    this.#reads = filterChecks + entriesScanned
+    return before !== undefined && this.#reads - before >= manyReads
+  }
+
+  #pickForReads(): Compaction | undefined {
+    const { tree, picker, health } = this.#context
+    if (health.refusal !== undefined || weightOf(tree.version.levels[0] ?? []) < level0BytesMin) return undefined
+    const picked = picker.deepen(tree.version, tree.busy, health.spaceBytes)
+    return picked && { ...picked, reason: 'level0' }
+  }
+
+  async #mergeForReads(): Promise<void> {
+    this.#mergedForReads = this.#context.tree.version
+    await this.#context.scheduler.runExclusive(() => this.#pickForReads()).catch((error) => this.#report(error))
+    this.#running = undefined
+    this.#alarm.set(tickMs)
+  }
+
+  get #isQuiet(): boolean {
+    return this.#quiet >= quietTicks || this.#context.health.refusal !== undefined
+  }
+
+  async #run(): Promise<void> {
+    try {
+      while (!this.#isOver && (await this.#step()));
+    } catch (error) {
+      this.#report(error)
+    }
+    this.#running = undefined
+    this.#sleep()
+  }
+
+  // A full disk is already reported, and closing is no error.
+  #report(error: unknown): void {
+    const code = error instanceof VarveError ? error.code : undefined
+    if (!this.#isOver && code !== 'VARVE_DISK_FULL' && code !== 'VARVE_CLOSED')
+      this.#context.emit('background-error', { what: 'upkeep', error: toVarveError(error) })
+  }
+
+  // Sleeps until it is woken or more entries will have expired. It continues after a second while the disk is full, and
+  // until the writes have ended so that the log can shrink.
+  #sleep(): void {
+    const { tree, picker, now, health, shrinkLog } = this.#context
+    this.#isAwake = false
+    this.#reads = undefined
+    if (health.refusal !== undefined || (shrinkLog !== undefined && !this.#isStill)) {
+      this.wake()
+      return
+    }
+    const nowMs = now()
+    const soonestMs = this.#timePassedMs + advanceMsMin
+    const nextMs = this.#waitsForTime ? soonestMs : Math.max(soonestMs, picker.nextReclaimMs(tree.version, nowMs))
+    if (nextMs !== Number.POSITIVE_INFINITY) this.#alarm.set(Math.max(nextMs - nowMs, tickMs))
+  }
+
+  // Returns whether something was done, so that there may be more to do.
+  async #step(): Promise<boolean> {
+    const { scheduler, position, pinned } = this.#context
+    this.#waitsForPins = false
+    this.#waitsForTime = false
+    this.#makeRoom()
+    await scheduler.drain()
+    if (this.#isOver) return false
+    const { sequence, timeMs } = pinned()
+    if (await this.#compact(() => this.#reclaimable(Math.min(position().timeMs, timeMs), sequence))) return true
+    if (this.#isMemtableWorth()) return await this.#flush()
+    if (this.#advanceTime()) return true
+    this.#waitsForPins = this.#reclaimable(this.#context.now(), Number.MAX_SAFE_INTEGER) !== undefined
+    return (await this.#mergeDown()) || (await this.#shrinkLog())
+  }
+
+  get #isStill(): boolean {
+    // The first of the quiet seconds may have had the last write.
+    return this.#still >= quietTicks - 1 && this.#written === this.#context.written()
+  }
+
+  async #shrinkLog(): Promise<boolean> {
+    const { shrinkLog, health } = this.#context
+    if (shrinkLog === undefined || this.#isOver || !this.#isStill || health.refusal !== undefined) return false
+    return await shrinkLog()
+  }
+
+  #reclaimable(timeMs: number, oldestSnapshot: number): Compaction | undefined {
+    const { tree, picker, health } = this.#context
+    return picker.reclaim(
+      tree.version,
+      tree.busy,
+      timeMs,
+      oldestSnapshot,
+      health.spaceBytes,
+      health.refusal !== undefined
+    )
+  }
+
+  // Returns false if there is nothing to compact, or not enough space for it.
+  async #compact(pick: () => Compaction | undefined): Promise<boolean> {
+    const { scheduler, health } = this.#context
+    const fitting = (): Compaction | undefined => {
+      const picked = pick()
+      return picked !== undefined && outputBytesOf(picked) <= health.spaceBytes ? picked : undefined
+    }
+    if (fitting() === undefined) return false
+    await scheduler.runExclusive(fitting)
+    this.counts.reclaims++
+    return true
+  }
+
+  async #flush(): Promise<boolean> {
+    const { scheduler, rotate } = this.#context
+    await rotate()
+    await scheduler.drainFlushes()
+    return true
+  }
+
+  // Only tables record when their entries expire, so a memtable with expiring entries has to be flushed first.
+  #isMemtableWorth(): boolean {
+    const { bytes, expiring } = native.memtableStats(this.#context.tree.memtable)
+    return expiring > 0 && bytes >= this.#worthBytes
+  }
+
+  // On a full disk a flush frees log segments, and brings tombstones to the entries that they delete. If a frozen
+  // memtable does not fit on the disk, it may fit together with later deletes, because the result is smaller.
+  #makeRoom(): void {
+    const { tree, health, rotate } = this.#context
+    if (health.refusal !== undefined && this.#quiet > 0 && tree.frozen.length < limits.frozenMax - 1) void rotate()
+  }
+
+  // Compaction uses the time of the log, which does not advance without writes.
+  #advanceTime(): boolean {
+    const { position, advanceTime, now, pinned } = this.#context
+    const { sequence, timeMs } = pinned()
+    const nowMs = now()
+    const untilMs = Math.min(nowMs, timeMs)
+    const { timeMs: logMs } = position()
+    if (untilMs <= logMs || this.#reclaimable(untilMs, sequence) === undefined) return false
+    // This garbage could be removed without advancing the time. It is still there because there is no space for the
+    // compaction.
+    if (this.#reclaimable(Math.min(logMs, timeMs), sequence) !== undefined) return false
+    this.#waitsForTime = nowMs < this.#timePassedMs + advanceMsMin
+    if (this.#waitsForTime || !advanceTime(nowMs)) return false
+    this.#timePassedMs = nowMs
+    this.counts.emptyRecords++
+    return true
+  }
+
+  // Overwritten entries lie on different levels, and no table knows how many of its entries are overwritten. So their
+  // share of the bytes is estimated by sampling.
+  async #mergeDown(): Promise<boolean> {
+    const { engine, tree, picker, position, health, now, pinned } = this.#context
+    const memtable = native.memtableStats(tree.memtable)
+    const inMemory = memtable.entries + memtable.rangeTombstones > 0
+    const deepen = (): Compaction | undefined => picker.deepen(tree.version, tree.busy, health.spaceBytes)
+    const bytes = tree.version.levels.reduce((sum, tables) => sum + bytesOf(tables), 0)
+    if (bytes < this.#worthBytes || this.#isEstimated(bytes, memtable) || (!inMemory && deepen() === undefined))
+      return false
+    if (pinned().sequence < position().sequence) {
+      this.#waitsForPins = true
+      return false
+    }
+    const estimated = { version: tree.version, sequence: position().sequence, ranges: memtable.rangeTombstones }
+    this.counts.estimates++
+    // A merge does not free the garbage that value files are known to hold.
+    const known = valueSizesOf(tree.version).garbageBytes / bytes
+    if ((await outcome(native.sampleGarbage(engine, Math.floor(now())))) - known >= worthMerging) {
+      if (inMemory) return await this.#flush()
+      if (await this.#compact(deepen)) return true
+    }
+    this.#estimated = estimated
+    return false
+  }
+
+  #isEstimated(fileBytes: number, { rangeTombstones }: native.MemtableStats): boolean {
+    const { tree, position } = this.#context
+    const last = this.#estimated
+    if (last?.version !== tree.version || last.ranges !== rangeTombstones) return false
+    // A write hides an average entry. When the writes have ended, the worst case counts: a value that fills its file.
+    const entryBytesOf = (file: TableFile): number => file.fileBytes / (this.#isStill ? 1 : Math.max(1, file.entries))
+    const hiddenBytes = tree.version.levels.flat().reduce((most, file) => Math.max(most, entryBytesOf(file)), 0)
+    return (position().sequence - last.sequence) * hiddenBytes < fileBytes * worthEstimating
+  }
+
+  /** Starts no further work. */
+  end(): void {
+    this.#isOver = true
+    this.#alarm.end()
+  }
+
+  async close(): Promise<void> {
+    this.end()
+    await this.#running
+  }
+}

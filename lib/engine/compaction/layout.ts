@@ -1,0 +1,47 @@
+// Layout: how new files are written: their compression, and from which size on values go to value files.
+
+import type native from '#native'
+import { type CompressionName, compressions, type Settings, tableOptions } from '../../options/options.ts'
+import type { StoredOptions } from '../../options/stored-options.ts'
+
+type LayoutSettings = Pick<Settings, 'compression' | 'largeValueBytes'>
+
+export class Layout {
+  readonly #settings: LayoutSettings
+  /** The spaces that have a compression of their own, by their ids. */
+  readonly #spaces = new Map<number, CompressionName>()
+  /** While this returns false, new files have format 1. A cluster member sends its files to the other members. */
+  allowsFormat2: () => boolean
+
+  constructor(settings: LayoutSettings, allowsFormat2: boolean, spaces: StoredOptions['spaces'] = {}) {
+    this.#settings = settings
+    for (const [id, compression] of Object.entries(spaces)) this.setCompression(Number(id), compression)
+    this.allowsFormat2 = () => allowsFormat2
+  }
+
+  get spaces(): Iterable<number> {
+    return this.#spaces.keys()
+  }
+
+  /** null: the space has the compression of the database. Returns whether that is a change. */
+  setCompression(space: number, compression: CompressionName | null): boolean {
+    if (compression === (this.#spaces.get(space) ?? null)) return false
+    if (compression === null) this.#spaces.delete(space)
+    else this.#spaces.set(space, compression)
+    return true
+  }
+
+  /** 0: all values stay in tables. */
+  get largeValueBytes(): number {
+    return this.allowsFormat2() ? this.#settings.largeValueBytes : 0
+  }
+
+  /** The options for a file that will probably stay for long. They have `compression` only if blocks may be compressed. */
+  lastingOptions(): native.TableOptions {
+    const { compression } = this.#settings
+    const others = [...this.#spaces].filter(([, name]) => name !== compression)
+    if (!this.allowsFormat2() || (compression === 'none' && others.length === 0)) return tableOptions
+    const spaces = others.map(([id, name]) => ({ id, compression: compressions.indexOf(name) }))
+    return { ...tableOptions, compression: compressions.indexOf(compression), spaces }
+  }
+}

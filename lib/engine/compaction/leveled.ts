@@ -1,0 +1,304 @@
+// LeveledPicker: leveled compaction as pure functions. Level 0 is compacted by its number of tables, deeper levels by
+// their size, which includes the values that they refer to.
+//
+// The last level has no limit. Each level above it may hold a tenth of the level below. The base level is the deepest
+// level whose size or limit is at most 16 memtables. Level 0 is merged into the base level. So a small database
+// consists of level 0 and one other level, which minimises rewriting and space.
+
+import { limits } from '../../options/options.ts'
+import { garbageBacklogOf, garbageMax } from '../tree/garbage.ts'
+import {
+  bytesOf,
+  keyLevelsOf,
+  overlaps,
+  referredBytesOf,
+  spanOf,
+  type TableFile,
+  type Version,
+  valueLevel,
+  weightOf
+} from '../tree/version.ts'
+import { type Compaction, outputBytesOf, type Picker, type PickerOptions, valueFileBytesOf } from './picker.ts'
+import { type Garbage, inShortSteps, isLevel0Worth, nextExpiryMs, pickGarbage } from './reclaim.ts'
+import { pickCollection } from './value-gc.ts'
+
+const lastLevel = limits.levels - 1
+/** Tables below this share of `tableBytes` are small. */
+const smallShare = 1 / 128
+const baseMemtables = 16
+/** A merge of level 0 continues to the next level if it would fill its level so many times. */
+const overLimitFactor = 2
+/** The most that this may add from one level, as a multiple of level 0. */
+const furtherFactor = 2
+/** A table is compacted even while the database is busy if at least half of its entries have expired. */
+const alwaysWorth: Garbage = { oneIn: 2, withTombstones: false, withUnknown: false }
+/** So is one whose merge drops two thirds as deleted. Tombstones are small, so they hardly fill their level. */
+const mostlyDeleted: Garbage = { oneIn: 1.5, withTombstones: true, withUnknown: false }
+/** While the database is idle, an eighth of the entries is enough, and every kind of garbage counts. */
+const idlyWorth: Garbage = { oneIn: 8, withTombstones: true, withUnknown: true }
+
+export interface Targets {
+  readonly base: number
+  /** The size limit of each level in bytes; Infinity for the last level and those above the base level. */
+  readonly bytes: readonly number[]
+  /** Smaller tables are merged with their neighbours. */
+  readonly smallBytes: number
+}
+
+export function targetsOf(version: Version, options: PickerOptions): Targets {
+  const baseBytes = options.memtableBytes * baseMemtables
+  const bytes = new Array<number>(limits.levels).fill(Number.POSITIVE_INFINITY)
+  let base = lastLevel
+  let target = Math.max(...keyLevelsOf(version).slice(1).map(weightOf))
+  while (target > baseBytes && base > 1) {
+    target /= limits.levelFactor
+    base--
+    bytes[base] = target
+  }
+  // Tables above the base level remain from a time when the database was larger. They move down first.
+  const highest = keyLevelsOf(version).findIndex((tables, level) => level > 0 && tables.length > 0)
+  for (let level = highest; level > 0 && level < base; level++) bytes[level] = 0
+  return { base: highest > 0 ? Math.min(base, highest) : base, bytes, smallBytes: options.tableBytes * smallShare }
+}
+
+const overlapping = (tables: readonly TableFile[], inputs: readonly TableFile[]): readonly TableFile[] => {
+  const span = spanOf(inputs)
+  return span === undefined ? [] : tables.filter((table) => overlaps(table, span.first, span.last))
+}
+
+/** The tables that overlap the inputs, and the small ones directly before and after them. */
+function withSmallNeighbours(
+  tables: readonly TableFile[],
+  inputs: readonly TableFile[],
+  isSmall: (table: TableFile) => boolean
+): readonly TableFile[] {
+  const span = spanOf(inputs)
+  if (span === undefined) return []
+  const isBefore = (table: TableFile): boolean =>
+    table.keyFirst.compare(span.first) < 0 && !overlaps(table, span.first, span.last)
+  const start = tables.filter(isBefore).length
+  const end = start + overlapping(tables, inputs).length
+  const smallAt = (at: number): number => Number(tables[at] !== undefined && isSmall(tables[at]))
+  return tables.slice(start - smallAt(start - 1), end + smallAt(end))
+}
+
+// If a small level 0 were moved, the number of tables would grow with the number of flushes.
+function pickLevel0(
+  version: Version,
+  busy: ReadonlySet<number>,
+  { base, smallBytes }: Targets
+): Compaction | undefined {
+  const level0 = version.levels[0] ?? []
+  if (level0.some((table) => busy.has(table.number))) return undefined
+  const isSmall = bytesOf(level0) < smallBytes
+  const joins = (table: TableFile): boolean => isSmall && table.fileBytes < smallBytes && !busy.has(table.number)
+  const below = withSmallNeighbours(version.levels[base] ?? [], level0, joins)
+  if (below.some((table) => busy.has(table.number))) return undefined
+  const disjoint = level0.every((one, i) =>
+    level0.every((other, j) => i === j || !overlaps(other, one.keyFirst, one.keyLast))
+  )
+  return {
+    reason: 'level0',
+    inputs: [{ level: 0, tables: level0 }, ...(below.length > 0 ? [{ level: base, tables: below }] : [])],
+    outputLevel: base,
+    isMove: below.length === 0 && disjoint && !isSmall
+  }
+}
+
+/**
+ * After a burst of writes, level 0 may be larger than the limit of the base level, so the output would have to be merged
+ * again at once. This merges it with the following levels in one pass, unless they are much larger than level 0.
+ */
+function mergedFurther(picked: Compaction, version: Version, busy: ReadonlySet<number>, targets: Targets): Compaction {
+  const { inputs, outputLevel, isMove } = picked
+  const tables = inputs.flatMap((input) => input.tables)
+  if (isMove || heldBy(tables) <= overLimitFactor * (targets.bytes[outputLevel] ?? Number.POSITIVE_INFINITY))
+    return picked
+  const below = overlapping(version.levels[outputLevel + 1] ?? [], tables)
+  const isSmall = bytesOf(below) <= furtherFactor * bytesOf(version.levels[0] ?? [])
+  if (below.length === 0 || !isSmall || below.some((table) => busy.has(table.number))) return picked
+  const further = {
+    ...picked,
+    inputs: [...inputs, { level: outputLevel + 1, tables: below }],
+    outputLevel: outputLevel + 1
+  }
+  return mergedFurther(further, version, busy, targets)
+}
+
+/** The most outputs when level 0 is compacted in pieces. */
+const piecesMax = 64
+
+// If there is no room to merge level 0 into the base level, it goes to the level above, in pieces that each overlap
+// little of the base level. They are then merged down one at a time.
+function pickLevel0InPieces(version: Version, busy: ReadonlySet<number>, base: number): Compaction | undefined {
+  const level0 = version.levels[0] ?? []
+  if (base < 2 || level0.some((table) => busy.has(table.number))) return undefined
+  const pieces = Math.min(piecesMax, Math.max(1, version.levels[base]?.length ?? 0))
+  return {
+    reason: 'level0',
+    inputs: [{ level: 0, tables: level0 }],
+    outputLevel: base - 1,
+    isMove: false,
+    outputBytesMax: Math.ceil(level0.reduce((sum, table) => sum + (table.plainBytes ?? table.fileBytes), 0) / pieces)
+  }
+}
+
+const fits = (picked: Compaction | undefined, spaceBytes: number): boolean =>
+  picked !== undefined && outputBytesOf(picked) <= spaceBytes
+
+/** Of the ways to compact level 0, returns the one that writes least in the end and fits into the space. */
+function pickLevel0Within(
+  version: Version,
+  busy: ReadonlySet<number>,
+  targets: Targets,
+  spaceBytes: number
+): Compaction | undefined {
+  const picked = pickLevel0(version, busy, targets)
+  if (picked === undefined) return undefined
+  const ways = [mergedFurther(picked, version, busy, targets), picked, pickLevel0InPieces(version, busy, targets.base)]
+  return ways.find((way) => fits(way, spaceBytes))
+}
+
+function pickTable(version: Version, busy: ReadonlySet<number>, level: number): Compaction | undefined {
+  const next = version.levels[level + 1] ?? []
+  let best: { table: TableFile; below: readonly TableFile[]; ratio: number } | undefined
+  for (const table of version.levels[level] ?? []) {
+    if (busy.has(table.number)) continue
+    const below = overlapping(next, [table])
+    if (below.some((one) => busy.has(one.number))) continue
+    const ratio = bytesOf(below) / Math.max(1, weightOf([table]))
+    if (best === undefined || ratio < best.ratio) best = { table, below, ratio }
+  }
+  if (best === undefined) return undefined
+  const { table, below } = best
+  return {
+    reason: 'size',
+    inputs: [{ level, tables: [table] }, ...(below.length > 0 ? [{ level: level + 1, tables: below }] : [])],
+    outputLevel: level + 1,
+    isMove: below.length === 0
+  }
+}
+
+// References are cheap to merge, and each one that waits may hide a large value below it. So their values count several
+// times towards the limit of their level.
+const heldBy = (tables: readonly TableFile[]): number => bytesOf(tables) + 3 * referredBytesOf(tables)
+
+export class LeveledPicker implements Picker {
+  readonly #options: PickerOptions
+
+  constructor(options: PickerOptions) {
+    this.#options = options
+  }
+
+  pick(
+    version: Version,
+    busy: ReadonlySet<number>,
+    timeMs: number,
+    oldestSnapshot: number,
+    spaceBytes = Number.POSITIVE_INFINITY
+  ): Compaction | undefined {
+    const targets = targetsOf(version, this.#options)
+    const { bytes } = targets
+    const scores: { level: number; score: number }[] = []
+    const level0 = (version.levels[0]?.length ?? 0) / limits.level0Trigger
+    if (level0 >= 1) scores.push({ level: 0, score: level0 })
+    for (let level = 1; level < lastLevel; level++) {
+      const held = heldBy(version.levels[level] ?? [])
+      const score = held / Math.max(1, bytes[level] ?? Number.POSITIVE_INFINITY)
+      if (held > 0 && score > 1) scores.push({ level, score })
+    }
+    // Merges come first, because they reveal garbage, unless the garbage already slows the writers down.
+    scores.push({
+      level: valueLevel,
+      score: garbageBacklogOf(version, this.#options.memtableBytes) / limits.level0Slow
+    })
+    scores.sort((a, b) => b.score - a.score)
+    for (const { level } of scores) {
+      const picked =
+        level === valueLevel
+          ? this.#collect(version, busy, garbageMax.busy, spaceBytes)
+          : level === 0
+            ? pickLevel0Within(version, busy, targets, spaceBytes)
+            : pickTable(version, busy, level)
+      if (fits(picked, spaceBytes)) return picked
+    }
+    const expired = pickGarbage(version, busy, timeMs, oldestSnapshot, alwaysWorth)
+    if (fits(expired, spaceBytes)) return expired
+    const deleted = pickGarbage(version, busy, timeMs, oldestSnapshot, mostlyDeleted)
+    // The tombstones may delete nothing, so there must be room for all inputs. A full disk is left to `reclaim`.
+    const inputs = deleted?.inputs.flatMap(({ tables }) => tables) ?? []
+    return deleted !== undefined && bytesOf(inputs) <= spaceBytes ? inShortSteps(deleted) : undefined
+  }
+
+  #collect(version: Version, busy: ReadonlySet<number>, garbage: number, spaceBytes: number): Compaction | undefined {
+    return pickCollection(version, busy, { garbage, outputBytes: valueFileBytesOf(this.#options), spaceBytes })
+  }
+
+  reclaim(
+    version: Version,
+    busy: ReadonlySet<number>,
+    timeMs: number,
+    oldestSnapshot: number,
+    spaceBytes = Number.POSITIVE_INFINITY,
+    isDiskFull = false
+  ): Compaction | undefined {
+    // Tables come first, because their compaction reveals more garbage in the value files.
+    const picked = this.#reclaimTables(version, busy, timeMs, oldestSnapshot)
+    if (fits(picked, spaceBytes)) return picked
+    return this.#collect(version, busy, isDiskFull ? garbageMax.diskFull : garbageMax.idle, spaceBytes) ?? picked
+  }
+
+  #reclaimTables(
+    version: Version,
+    busy: ReadonlySet<number>,
+    timeMs: number,
+    oldestSnapshot: number
+  ): Compaction | undefined {
+    const picked = pickGarbage(version, busy, timeMs, oldestSnapshot, idlyWorth)
+    if (picked !== undefined || !isLevel0Worth(version, timeMs, oldestSnapshot, idlyWorth)) return picked
+    const level0 = pickLevel0(version, busy, targetsOf(version, this.#options))
+    return level0 === undefined ? undefined : { ...level0, reason: 'garbage' }
+  }
+
+  nextReclaimMs(version: Version, timeMs: number): number {
+    return nextExpiryMs(version, timeMs, idlyWorth)
+  }
+
+  deepen(version: Version, busy: ReadonlySet<number>, spaceBytes: number): Compaction | undefined {
+    const targets = targetsOf(version, this.#options)
+    const highest = keyLevelsOf(version).findIndex((tables) => tables.length > 0)
+    if (highest < 0 || highest === lastLevel) return undefined
+    const choices =
+      highest === 0
+        ? [pickLevel0(version, busy, targets), pickLevel0InPieces(version, busy, targets.base)]
+        : [pickTable(version, busy, highest)]
+    const picked = choices.find((choice) => fits(choice, spaceBytes))
+    return picked === undefined ? undefined : { ...picked, reason: 'garbage' }
+  }
+}
+
+/**
+ * Selects all tables that overlap the span, on all levels, to be merged into the deepest level that has any. Returns
+ * undefined if there are none. The span grows with the selected tables: everything below a table that moves down must
+ * move with it.
+ */
+export function pickManual(version: Version, first: Buffer, last: Buffer): Compaction | undefined {
+  const inputs: { level: number; tables: readonly TableFile[] }[] = []
+  let [low, high, lastIsEnd] = [first, last, true]
+  keyLevelsOf(version).forEach((all, level) => {
+    const touched = all.filter((table) => overlaps(table, low, high, lastIsEnd))
+    if (touched.length === 0) return
+    // Tables of level 0 overlap, so they must move down together.
+    const tables = level === 0 ? all : touched
+    inputs.push({ level, tables })
+    const span = spanOf(tables)
+    if (span !== undefined && span.first.compare(low) < 0) low = span.first
+    if (span === undefined || span.last.compare(high) < 0) return
+    high = span.last
+    lastIsEnd = false
+  })
+  const deepest = inputs.at(-1)
+  if (deepest === undefined) return undefined
+  const outputLevel = deepest.level === 0 ? lastLevel : deepest.level
+  return { reason: 'manual', inputs, outputLevel, isMove: false }
+}

@@ -1,0 +1,180 @@
+// CompactionRunner: carries out a chosen compaction and installs its result: a native merge or collection, or only an
+// edit if tables move to another level. A table that cannot be read is set aside until the next open: it stays in place
+// and is still read, but is not compacted.
+
+import native from '#native'
+import { VarveError } from '../../base/errors.ts'
+import type { Emit } from '../../base/events.ts'
+import { nameOf, tableName } from '../../disk/files.ts'
+import { outcome } from '../../disk/jobs.ts'
+import type { Installer } from '../tree/installer.ts'
+import type { Tree } from '../tree/lsm-tree.ts'
+import { type NewFile, newFile, outputsNeeded, writtenTables } from '../tree/new-files.ts'
+import type { Pacing } from '../tree/pacing.ts'
+import { bytesOf, keyLevelsOf, referredBytesOf, type VersionEdit, valueLevel } from '../tree/version.ts'
+import type { Layout } from './layout.ts'
+import type { Compaction } from './picker.ts'
+import { searchedBy } from './value-gc.ts'
+
+export interface CompactionRunnerContext {
+  readonly engine: native.Engine
+  readonly directory: string
+  readonly tree: Tree
+  readonly tableBytes: number
+  readonly layout: Layout
+  readonly nextNumber: () => number
+  readonly random: (bytes: number) => Uint8Array
+  readonly snapshots: () => number[]
+  readonly expiredMs: () => number
+  readonly installer: Installer
+  readonly emit: Emit
+}
+
+export class CompactionRunner {
+  readonly #context: CompactionRunnerContext
+  readonly #pacing: Pacing
+  #isClosed = false
+  readonly counts = { compactions: 0, collections: 0, moves: 0, compactionBytesRead: 0, compactionBytesWritten: 0 }
+
+  constructor(context: CompactionRunnerContext, pacing: Pacing) {
+    this.#context = context
+    this.#pacing = pacing
+  }
+
+  async run(compaction: Compaction): Promise<void> {
+    const { tree, installer } = this.#context
+    const inputs = compaction.inputs.flatMap(({ tables }) => tables)
+    for (const table of inputs) tree.busy.add(table.number)
+    try {
+      if (compaction.isMove) {
+        await installer.install(moveEdit(compaction), [], [])
+        this.counts.moves += inputs.length
+      } else await this.#merge(compaction)
+    } catch (error) {
+      this.#setAside(error)
+      throw error
+    } finally {
+      this.#pacing.end()
+      for (const { number } of inputs) if (!tree.aside.has(number)) tree.busy.delete(number)
+    }
+  }
+
+  async #merge(compaction: Compaction): Promise<void> {
+    const options = this.#context.layout.lastingOptions()
+    if (options.compression !== undefined) await this.#context.installer.requireFormat2()
+    if (this.#isClosed) throw new VarveError('VARVE_CLOSED', 'The database is closing.')
+    const isCollection = compaction.outputLevel === valueLevel
+    const { job, files } = (isCollection ? startCollection : startMerge)(compaction, options, this.#context)
+    const done = outcome(job)
+    this.#pacing.begin(job)
+    const result = await done
+    const { garbage, bytesIn } = result
+    const tables = writtenTables(files, result)
+    const add = tables.map((table) => ({ level: compaction.outputLevel, table }))
+    const edit = { add, remove: removals(compaction), ...(Object.keys(garbage).length > 0 ? { garbage } : {}) }
+    const bytesRead = isCollection ? bytesIn : bytesOf(compaction.inputs.flatMap((input) => input.tables))
+    const bytesWritten = bytesOf(tables)
+    await this.#context.installer.install(edit, tables, [])
+    this.counts.compactions++
+    if (isCollection) this.counts.collections++
+    this.counts.compactionBytesRead += bytesRead
+    this.counts.compactionBytesWritten += bytesWritten
+    const { reason, outputLevel: level } = compaction
+    this.#context.emit('compaction', { reason, level, bytesRead, bytesWritten })
+  }
+
+  /** Cancels the running job, and starts no other. */
+  close(): void {
+    this.#isClosed = true
+    this.#pacing.close()
+  }
+
+  // Sets aside the table that a read error names.
+  #setAside(error: unknown): void {
+    if (!(error instanceof VarveError) || error.file === undefined) return
+    if (error.code !== 'VARVE_CORRUPTION' && error.code !== 'VARVE_IO_ERROR') return
+    const { file } = error
+    const { tree } = this.#context
+    const damaged = tree.openFiles().find(({ number }) => nameOf(file) === tableName(number))
+    if (damaged === undefined) return
+    tree.aside.set(damaged.number, error)
+    tree.busy.add(damaged.number)
+  }
+
+  /** The error of a table that the compaction has to read and that was set aside; undefined if there is none. */
+  damageIn(compaction: Compaction): VarveError | undefined {
+    const { tree } = this.#context
+    if (tree.aside.size === 0) return undefined
+    const searched = compaction.outputLevel === valueLevel ? searchedBy(compaction, tree) : []
+    const tables = [...compaction.inputs, ...searched].flatMap((input) => input.tables)
+    return tables.map(({ number }) => tree.aside.get(number)).find((error) => error !== undefined)
+  }
+}
+
+const removals = (compaction: Compaction): VersionEdit['remove'] =>
+  compaction.inputs.flatMap(({ level, tables }) => tables.map(({ number }) => ({ level, number })))
+
+function moveEdit(compaction: Compaction): VersionEdit {
+  const moved = compaction.inputs.flatMap(({ tables }) => tables)
+  return { add: moved.map((table) => ({ level: compaction.outputLevel, table })), remove: removals(compaction) }
+}
+
+/** Each table of level 0 is a sorted run of its own. On deeper levels all tables of a level form one run. */
+function runsOf(inputs: Compaction['inputs'], tree: Tree): native.Table[][] {
+  return inputs.flatMap(({ level, tables }) => {
+    const handles = tables.map((table) => tree.table(table.number).handle)
+    return level === 0 ? handles.map((handle) => [handle]) : [handles]
+  })
+}
+
+function factsOf(compaction: Compaction, context: CompactionRunnerContext): native.MergeFacts {
+  const inputs = new Set(compaction.inputs.flatMap(({ tables }) => tables.map(({ number }) => number)))
+  const deeper = keyLevelsOf(context.tree.version)
+    .slice(compaction.outputLevel)
+    .map((tables) => tables.filter(({ number }) => !inputs.has(number)))
+    .filter((tables) => tables.length > 0)
+    .map((tables) => tables.flatMap(({ keyFirst, keyLast }) => [keyFirst, keyLast]))
+  return { snapshots: context.snapshots(), expiredMs: context.expiredMs(), bottommost: deeper.length === 0, deeper }
+}
+
+interface Started {
+  readonly job: native.Job<native.JobResult>
+  readonly files: readonly NewFile[]
+}
+
+function startMerge(compaction: Compaction, table: native.TableOptions, context: CompactionRunnerContext): Started {
+  const { engine, tree, layout } = context
+  const inputs = compaction.inputs.flatMap(({ tables }) => tables)
+  const inlinesValues = compaction.reason === 'manual' && layout.largeValueBytes === 0
+  const outputBytesMax = compaction.outputBytesMax ?? context.tableBytes
+  const most = outputsNeeded(inputs, outputBytesMax, inlinesValues ? referredBytesOf(inputs) : 0)
+  const files = Array.from({ length: most }, () => newFile(context))
+  const below = keyLevelsOf(tree.version)[compaction.outputLevel + 1] ?? []
+  const job = native.compactJob(engine, {
+    runs: runsOf(compaction.inputs, tree),
+    outputs: files,
+    outputBytesMax,
+    cutAfter: below.map(({ keyLast }) => keyLast),
+    table,
+    facts: factsOf(compaction, context),
+    values: tree.valueHandles(),
+    inlinesValues
+  })
+  return { job, files }
+}
+
+function startCollection(
+  collection: Compaction,
+  table: native.TableOptions,
+  context: CompactionRunnerContext
+): Started {
+  const { engine, tree } = context
+  const output = newFile(context)
+  const job = native.collectJob(engine, {
+    files: runsOf(collection.inputs, tree).flat(),
+    runs: runsOf(searchedBy(collection, tree), tree),
+    output,
+    table
+  })
+  return { job, files: [output] }
+}

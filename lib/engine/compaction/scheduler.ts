@@ -1,0 +1,317 @@
+// Scheduler: decides when flushes and compactions run in the background. At most one of each runs at a time.
+//
+// A frozen memtable starts a flush. Each installed flush or compaction asks the picker for the next compaction. Failed
+// work is reported and tried again after growing delays. Writers wait meanwhile if too many memtables are frozen; on a
+// full disk they are refused instead.
+
+import { toVarveError, VarveError } from '../../base/errors.ts'
+import { isFull, isPermanent } from '../../disk/fs.ts'
+import { Alarm } from '../tree/alarm.ts'
+import { Pacing } from '../tree/pacing.ts'
+import { bytesOf } from '../tree/version.ts'
+import { Flusher, type FlusherContext } from './flusher.ts'
+import { type Compaction, outputBytesOf, type Picker } from './picker.ts'
+import { RetryPauses } from './retry-pauses.ts'
+import { CompactionRunner, type CompactionRunnerContext } from './runner.ts'
+import { WriterGate } from './writer-gate.ts'
+
+export interface SchedulerContext extends CompactionRunnerContext, FlusherContext {
+  readonly picker: Picker
+  /** Refuses all further writes. Returns the error to report to callers. */
+  readonly poison: (error: Error) => Error
+}
+
+export interface BackgroundCounts {
+  readonly flushes: number
+  readonly compactions: number
+  readonly collections: number
+  readonly moves: number
+  readonly flushBytes: number
+  readonly compactionBytesRead: number
+  readonly compactionBytesWritten: number
+}
+
+const retryMsFirst = 20
+const retryMsMax = 5_000
+/** After this many failures (more than a second), the calls that wait for a flush reject with the error. */
+const toldTries = 7
+/** A merge of level 0 may be followed by that of another level, and by a collection. */
+const followingMax = 3
+const firstWakeMs = 50
+
+export class Scheduler {
+  readonly #context: SchedulerContext
+  readonly #flusher: Flusher
+  readonly #compactions: CompactionRunner
+  readonly #pacing: Pacing
+  readonly #gate: WriterGate
+  readonly #pauses = new RetryPauses()
+  readonly #firstWake = new Alarm(() => this.wake())
+  #flushing: Promise<void> | undefined
+  #compacting: Promise<void> | undefined
+  #closing = false
+  #ending = false
+  #gaveUp = false
+  /** The error after which neither flush nor compaction can succeed any more. */
+  #permanentFailure: Error | undefined
+  /** Number of calls that keep automatic compactions from starting. */
+  #paused = 0
+  /** A compaction is due, but there is not enough disk space for it. */
+  #isShort = false
+  /** Number of consecutive compactions that failed because the disk was full. */
+  #shortages = 0
+  #flushWaiters: ((error: Error) => void)[] = []
+
+  constructor(context: SchedulerContext) {
+    this.#context = context
+    this.#pacing = new Pacing(context.tree)
+    this.#gate = new WriterGate(context.tree)
+    this.#flusher = new Flusher(context)
+    this.#compactions = new CompactionRunner(context, this.#pacing)
+  }
+
+  get counts(): BackgroundCounts {
+    const { flushes, flushBytes } = this.#flusher.counts
+    const { compactions, collections, moves, compactionBytesRead, compactionBytesWritten } = this.#compactions.counts
+    return { flushes, compactions, collections, moves, flushBytes, compactionBytesRead, compactionBytesWritten }
+  }
+
+  /** How often a compaction was slowed down for syncs. */
+  get yields(): number {
+    return this.#pacing.yields
+  }
+
+  get #failure(): Error | undefined {
+    return this.#context.installer.failure ?? this.#permanentFailure
+  }
+
+  /** Starts the flush and the compaction that are due. */
+  wake(): void {
+    this.#context.health.reportChange()
+    if (this.#closing || this.#gaveUp || this.#failure !== undefined) return
+    if (this.#flushing === undefined && this.#context.tree.frozen.length > 0) {
+      this.#flushing = this.#retrying('flush', () => this.#flusher.run()).finally(() => {
+        this.#flushing = undefined
+        this.#flushWaiters = []
+        this.#gate.update()
+        this.wake()
+      })
+    }
+    this.#wakeCompaction()
+  }
+
+  /** `wake` after a moment. A process that ends before then would only pay for a compaction that it cancels. */
+  wakeSoon(): void {
+    this.#firstWake.set(firstWakeMs)
+  }
+
+  #wakeCompaction(): void {
+    if (this.#closing || this.#paused > 0 || this.#compacting !== undefined || this.#failure !== undefined) return
+    const picked = this.#pick(this.#context.health.spaceBytes)
+    this.#isShort = false
+    if (picked === undefined) {
+      this.#checkShortage()
+      return
+    }
+    this.#compacting = this.#retrying('compaction', () => this.#compactPicked(picked), 1).finally(() => {
+      this.#compacting = undefined
+      this.#gate.update()
+      this.wake()
+    })
+  }
+
+  #pick(spaceBytes: number): Compaction | undefined {
+    const { tree, picker, expiredMs, snapshots } = this.#context
+    const oldest = snapshots()[0] ?? Number.MAX_SAFE_INTEGER
+    return picker.pick(tree.version, tree.busy, expiredMs(), oldest, spaceBytes)
+  }
+
+  // If a compaction is due but does not fit on the disk, writers are refused before they would wait for it in vain.
+  #checkShortage(): void {
+    const { health, tree } = this.#context
+    if (health.spaceBytes === Number.POSITIVE_INFINITY) return
+    const picked = this.#pick(Number.POSITIVE_INFINITY)
+    if (picked === undefined) return
+    this.#isShort = true
+    if (tree.pressure() === 0) return
+    const bytes = Math.ceil(outputBytesOf(picked))
+    const error = new VarveError('VARVE_DISK_FULL', `a compaction that is due needs ${bytes} bytes`)
+    health.noteFullDisk(error, bytes)
+    this.#gate.release()
+  }
+
+  /** The free space was measured. */
+  noteSpace(): void {
+    if (this.#isShort) this.#wakeCompaction()
+  }
+
+  // If the disk is too full for a compaction, puts are refused. Otherwise level 0 would grow until writers have to wait
+  // for ever.
+  async #compactPicked(compaction: Compaction): Promise<void> {
+    try {
+      await this.#compact(compaction)
+    } catch (error) {
+      const bytes = compaction.inputs.reduce((sum, { tables }) => sum + bytesOf(tables), 0)
+      if (isFull(error)) this.#context.health.noteFullDisk(error, bytes)
+      throw error
+    }
+  }
+
+  async #compact(compaction: Compaction): Promise<void> {
+    await this.#compactions.run(compaction)
+    this.#shortages = 0
+  }
+
+  /** The database is being written to, or a writer waits for a sync: slows down a compaction that is not urgent. */
+  yieldTo(whom: 'writes' | 'syncs'): void {
+    this.#pacing.yieldTo(whom)
+  }
+
+  /** Resolves when writers may continue. */
+  relief(): Promise<void> {
+    return this.#gate.pass()
+  }
+
+  /**
+   * Resolves when all frozen memtables up to this index of the log are flushed. Rejects with the reason if that is not
+   * possible soon, for example because the disk is full.
+   */
+  async drainFlushes(upToIndex = Number.MAX_SAFE_INTEGER): Promise<void> {
+    const { tree } = this.#context
+    while (tree.version.flushed.index < upToIndex && (tree.frozen.length > 0 || this.#flushing !== undefined)) {
+      if (this.#closing || this.#gaveUp) throw new VarveError('VARVE_CLOSED', 'The database is closing.')
+      if (this.#failure !== undefined) throw this.#failure
+      this.wake()
+      const failed = new Promise<void>((_, reject) => this.#flushWaiters.push(reject))
+      await Promise.race([this.#flushing, failed])
+    }
+  }
+
+  /** Resolves when no flush or compaction is due. */
+  async drain(): Promise<void> {
+    for (;;) {
+      await this.drainFlushes()
+      this.#wakeCompaction()
+      if (this.#compacting === undefined) return
+      await this.#compacting
+    }
+  }
+
+  /** Resolves when the running compaction, and a few that follow from it, have ended or failed. */
+  async finishCompactions(): Promise<void> {
+    for (let count = 0; count < followingMax && !this.#gaveUp; count++) await this.#compacting
+  }
+
+  /** Runs a requested compaction. `pick` chooses it when no other compaction is running. */
+  runExclusive(pick: () => Compaction | undefined): Promise<void> {
+    return this.exclusively(async () => {
+      const picked = pick()
+      if (picked === undefined || this.#closing) return
+      const damage = this.#compactions.damageIn(picked)
+      if (damage !== undefined) throw damage
+      await this.#compact(picked).catch((error) => {
+        throw this.#poisonIfPermanent(error)
+      })
+    })
+  }
+
+  /** Runs `work` while no compaction is running, and starts none until it ends. */
+  async exclusively(work: () => Promise<void>): Promise<void> {
+    this.#paused++
+    try {
+      while (this.#compacting !== undefined) await this.#compacting
+      const running = work()
+      const over = running
+        .then(
+          () => undefined,
+          () => undefined
+        )
+        .finally(() => {
+          this.#compacting = undefined
+        })
+      this.#compacting = over
+      // Waits for `over` first: the code that runs after `work` must find that no compaction is running.
+      await over
+      await running
+    } finally {
+      this.#paused--
+      this.#gate.update()
+      this.wake()
+    }
+  }
+
+  async #retrying(what: string, work: () => Promise<void>, triesMax = Number.POSITIVE_INFINITY): Promise<void> {
+    let delayMs = retryMsFirst
+    for (let tries = 1; ; tries++) {
+      try {
+        await work()
+        return
+      } catch (error) {
+        if (this.#closing) return
+        this.#context.emit('background-error', { what, error: toVarveError(error) })
+        if (this.#poisonIfPermanent(error) !== error) return
+        if (this.#ending) {
+          this.#gaveUp = true
+          return
+        }
+        if (error instanceof VarveError && error.code === 'VARVE_POISONED') return
+        if (isFull(error)) {
+          // Releases the delayed writers, because the flush or compaction that they wait for will not end soon. Their
+          // writes are already in the log.
+          this.#gate.release()
+          if (triesMax === 1) delayMs = Math.min(retryMsFirst * 2 ** this.#shortages++, retryMsMax)
+        }
+        // The flush may take long, so the calls that wait for it reject.
+        if (tries >= (isFull(error) ? 2 : toldTries))
+          for (const reject of this.#flushWaiters.splice(0)) reject(error as Error)
+        const goesOn = await this.#pauses.wait(delayMs)
+        if (!goesOn || tries >= triesMax) return
+        delayMs = Math.min(delayMs * 2, retryMsMax)
+      }
+    }
+  }
+
+  // After a permanent error nothing is tried again. All further writes are refused, and callers get the returned error.
+  #poisonIfPermanent(error: unknown): unknown {
+    if (!isPermanent(error) || this.#ending) return error
+    this.#permanentFailure ??= this.#context.poison(error as Error)
+    return this.#permanentFailure
+  }
+
+  /** There may be free space again: repeats failed work at once. */
+  retryNow(): void {
+    this.#shortages = 0
+    this.#pauses.cut()
+    this.wake()
+  }
+
+  /**
+   * The database begins to close. Failed flushes are not repeated, because the log has their entries, and no writer is
+   * delayed.
+   */
+  end(): void {
+    this.#ending = true
+    this.#pauses.cut()
+    this.#gate.disable()
+  }
+
+  /** Stops delaying writers, because nothing more will be written. */
+  stopDelayingWriters(): void {
+    this.#gate.disable()
+  }
+
+  /** Whether failed work was abandoned because the database is closing. */
+  get gaveUp(): boolean {
+    return this.#gaveUp
+  }
+
+  async close(): Promise<void> {
+    this.#closing = true
+    this.#firstWake.end()
+    this.#pauses.cut()
+    this.#gate.disable()
+    this.#compactions.close()
+    await this.#flushing
+    await this.#compacting
+  }
+}

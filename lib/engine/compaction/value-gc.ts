@@ -1,0 +1,107 @@
+// Selects value files to be rewritten without their garbage. Such a compaction is called a collection. All functions
+// are pure.
+//
+// A value becomes garbage when a compaction drops its reference, and that compaction adds its size to `garbageBytes` of
+// the file. These sums only choose the files: the collection itself looks for the reference of each value.
+
+import { garbageShareOf, shareOf } from '../tree/garbage.ts'
+import type { Tree } from '../tree/lsm-tree.ts'
+import {
+  keyLevelsOf,
+  liveBytesOf,
+  overlaps,
+  type TableFile,
+  type Version,
+  valueFilesOf,
+  valueLevel
+} from '../tree/version.ts'
+import type { Compaction } from './picker.ts'
+
+/** A file with this share of garbage is so cheap to collect that the other files do not matter. */
+const cheapShare = 0.8
+/** So many small files in a row are merged. A file is small if that many of it fit into an output. */
+const smallFiles = 8
+const filesMax = 64
+
+export interface CollectionLimits {
+  /** One of `garbageMax`. */
+  readonly garbage: number
+  /** Neighbours are merged up to this size. */
+  readonly outputBytes: number
+  /** The output must fit into this space. */
+  readonly spaceBytes: number
+}
+
+/** Decides without reading the table: a reference has the key and the sequence of its value. */
+export const mayReferTo = (table: TableFile, file: TableFile): boolean =>
+  table.referredBytes !== undefined &&
+  table.sequenceFirst <= file.sequenceLast &&
+  file.sequenceFirst <= table.sequenceLast &&
+  overlaps(table, file.keyFirst, file.keyLast)
+
+/** The tables in which a collection searches for references: all but the damaged ones that cannot have any. */
+export function searchedBy({ inputs }: Compaction, { version, aside }: Tree): Compaction['inputs'] {
+  const files = inputs.flatMap(({ tables }) => tables)
+  const isSearched = (table: TableFile): boolean =>
+    !aside.has(table.number) || files.some((file) => mayReferTo(table, file))
+  return keyLevelsOf(version).map((tables, level) => ({ level, tables: tables.filter(isSearched) }))
+}
+
+/** Returns undefined if no collection is due. `busy` has the files that are set aside as damaged. */
+export function pickCollection(
+  version: Version,
+  busy: ReadonlySet<number>,
+  limits: CollectionLimits
+): Compaction | undefined {
+  const files = valueFilesOf(version)
+  if (files.length === 0) return undefined
+  const damaged = keyLevelsOf(version).flatMap((tables) => tables.filter(({ number }) => busy.has(number)))
+  const isCollectable = (file: TableFile): boolean =>
+    !busy.has(file.number) && !damaged.some((table) => mayReferTo(table, file))
+  // Garbage that has to stay does not count, or the other files would be rewritten for the least garbage.
+  const collectable = { ...version, levels: version.levels.with(valueLevel, files.filter(isCollectable)) }
+  const outputBytes = Math.min(limits.outputBytes, limits.spaceBytes)
+  const isFree = (file: TableFile): boolean => isCollectable(file) && liveBytesOf(file) <= limits.spaceBytes
+  const isSmall = (file: TableFile): boolean => isFree(file) && liveBytesOf(file) * smallFiles <= outputBytes
+  const shares = files.map((file) => (isFree(file) ? shareOf(file) : 0))
+  const worst = shares.reduce((most, share) => Math.max(most, share), 0)
+  if (worst >= cheapShare || (worst > 0 && garbageShareOf(collectable) > limits.garbage)) {
+    const joins = (file: TableFile): boolean => isSmall(file) || (isFree(file) && shareOf(file) >= 0.8 * worst)
+    return withNeighbours(files, shares.indexOf(worst), outputBytes, joins)
+  }
+  let inRow = 0
+  for (const [at, file] of files.entries()) {
+    inRow = isSmall(file) ? inRow + 1 : 0
+    if (inRow === smallFiles) return withNeighbours(files, at, outputBytes, isSmall)
+  }
+  return undefined
+}
+
+/** Selects the first of the `wanted` files, with those that follow it and fit into the same output. */
+export function pickWanted(version: Version, wanted: ReadonlySet<number>, outputBytes: number): Compaction | undefined {
+  const files = valueFilesOf(version)
+  const isWanted = ({ number }: TableFile): boolean => wanted.has(number)
+  const at = files.findIndex(isWanted)
+  return at < 0 ? undefined : withNeighbours(files, at, outputBytes, isWanted)
+}
+
+// Only neighbours are merged, so that each sequence belongs to one file.
+function withNeighbours(
+  files: readonly TableFile[],
+  at: number,
+  outputBytes: number,
+  joins: (file: TableFile) => boolean
+): Compaction {
+  let [start, end] = [at, at + 1]
+  let bytes = liveBytesOf(files[at] as TableFile)
+  const takes = (file: TableFile | undefined): boolean => {
+    if (file === undefined || end - start >= filesMax || !joins(file) || bytes + liveBytesOf(file) > outputBytes)
+      return false
+    bytes += liveBytesOf(file)
+    return true
+  }
+  while (takes(files[start - 1])) start--
+  while (takes(files[end])) end++
+  const inputs = [{ level: valueLevel, tables: files.slice(start, end) }]
+  return { reason: 'values', inputs, outputLevel: valueLevel, isMove: false }
+}

@@ -1,0 +1,523 @@
+// Log: manages the write-ahead log: its segment files, syncs, and the removal of old segments. The native code writes
+// the records.
+//
+// The next segment is created before the switch to it, which is then one synchronous call. Until it exists, the active
+// segment grows. Only one sync runs at a time; everything that is appended meanwhile is covered by the next one (group
+// commit).
+//
+// A segment reserves little space at first, and more as it fills. Once much has been written, the log reserves ahead
+// until the database is idle: the next segment is created early and at its full size, and the files of dropped segments
+// are reused. The log of a cluster member always does so, because it has to store votes even on a full disk.
+//
+// When the disk is full, the active segment is sealed after its last complete record, and the header of the next
+// segment records this position. Nothing is appended until there is a next segment.
+
+import native from '#native'
+import { noBytes } from '../../base/empty.ts'
+import { toVarveError, VarveError } from '../../base/errors.ts'
+import { type Timer, timers } from '../../base/timers.ts'
+import { join, walName } from '../../disk/files.ts'
+import { attempt, type Disk, isFull, isOutOfDescriptors, isPermanent } from '../../disk/fs.ts'
+import { outcome } from '../../disk/jobs.ts'
+import type { OpenLogs } from './open-logs.ts'
+import { RecycledSegments } from './recycled-segments.ts'
+import type { LogReader, Retention } from './retention.ts'
+import { SyncChoice } from './sync-choice.ts'
+import { SyncSleep } from './sync-sleep.ts'
+import { WriteBuffering } from './write-buffering.ts'
+
+export interface LogOptions {
+  readonly engine: native.Engine
+  readonly disk: Disk
+  readonly directory: string
+  readonly segmentBytes: number
+  readonly isMember: boolean
+  readonly retention: Retention
+  readonly syncIntervalMs: number
+  readonly nextNumber: () => number
+  readonly random: (bytes: number) => Uint8Array
+  /** A background sync failed, so nothing more may be written. */
+  readonly onPoison: (error: Error) => void
+  /** A segment was created, or could not be: a good moment to check the free disk space. */
+  readonly onSegment: () => void
+  /** Whether a write thread is using the log. Calls that change the log would block until it is done. */
+  readonly isWriting: () => boolean
+  /** Runs `work` while no write thread is using the log. */
+  readonly whenFree: <Result>(work: () => Result) => Promise<Result>
+}
+
+const noop = 2
+const syncMark = 5
+const recordKindRoom = Buffer.alloc(256)
+/** The space of a new segment while the log does not reserve ahead. */
+export const firstReservedBytes: number = 32 << 10
+/** The log reserves ahead when this share of a segment has been written. */
+const busyShare = 1 / 4
+const longRecordBytes = 4 << 20
+/** Room for the header of a segment, which `noteAppend` does not count. */
+const headerBytesMax = 1 << 10
+
+export class Log {
+  readonly #options: LogOptions
+  readonly #recycled: RecycledSegments
+  readonly #buffering: WriteBuffering
+  readonly #syncSleep = new SyncSleep({ sleep: native.pauseForSync, nowMs: timers.nowMs })
+  readonly #choice = new SyncChoice(timers.nowMs)
+  readonly #fullBytes: number
+  #bytes: number
+  #next: { readonly segment: native.Segment; readonly number: number } | undefined
+  #preparing: Promise<void> | undefined
+  #running = false
+  #syncBeganMs = 0
+  #waiting: Waiter | undefined
+  #timer: Timer | undefined
+  #appended = false
+  #longIndex: number | undefined = 0
+  /** Resolves when the sync that has begun last is done. */
+  lastSync: Promise<void> | undefined = undefined
+  #isSealed = false
+  #closed = false
+  #reservesAhead: boolean
+  /** The bytes that were appended since the log has stopped reserving ahead. */
+  #recentBytes = 0
+  #openLogs: OpenLogs | undefined
+  /** Whether `#openLogs` counts the files as closed. */
+  #isResting = false
+  #closingFiles: Promise<void> = Promise.resolve()
+  readonly #retention: Retention
+  #firstIndex: number
+  /** Set while a change feed waits for the next record. */
+  onAppend: (() => void) | undefined = undefined
+  /** Set if the log is archived. */
+  onFlush: (() => void) | undefined = undefined
+  /** Set while other processes read the files. It is called after each record, and no record is held in memory. */
+  publish: (() => void) | undefined = undefined
+
+  constructor(options: LogOptions) {
+    this.#options = options
+    this.#recycled = new RecycledSegments(options.disk, options.segmentBytes)
+    this.#buffering = new WriteBuffering(options.engine)
+    // Switching early leaves room for the group that fills the segment. Longer files are reused only in a burst.
+    this.#fullBytes = options.segmentBytes - (options.segmentBytes >>> 4)
+    this.#bytes = native.walSizes(options.engine).activeUsedBytes
+    this.#firstIndex = this.state().firstIndex
+    this.#retention = options.retention
+    this.#reservesAhead = options.isMember
+  }
+
+  /** The index of the first entry in the log; the index after the last one if the log is empty. */
+  get firstIndex(): number {
+    return this.#firstIndex
+  }
+
+  /** The size of the log on disk, without prepared and recycled segments. */
+  get bytes(): number {
+    return this.#activeBytes + this.#retention.sealedBytes
+  }
+
+  get #activeBytes(): number {
+    return native.walSizes(this.#options.engine).activeBytes
+  }
+
+  /** The size of the records in all segments. */
+  get usedBytes(): number {
+    return native.walSizes(this.#options.engine).usedBytes
+  }
+
+  /** Whether other members, or change feeds after a restart, may ask for flushed entries. */
+  get isKeptForOthers(): boolean {
+    return this.#options.isMember || this.#retention.hasHistory
+  }
+
+  /** The bytes that can be appended to the reserved space. `usesNext`: the prepared segment may be begun afterwards. */
+  roomBytes(usesNext: boolean): number {
+    const activeBytes = Math.max(0, this.#fullBytes - this.#bytes)
+    if (!usesNext || this.#next === undefined) return activeBytes
+    // A record that ends beyond `#fullBytes` causes the switch to the next segment.
+    return Math.max(0, this.#options.segmentBytes - this.#bytes - headerBytesMax)
+  }
+
+  /** The position of the last record, and the synced index. */
+  state(): native.LogState & { firstIndex: number; needsSync: boolean } {
+    return native.walState(this.#options.engine)
+  }
+
+  /** No later record that this process has appended is too long to be read within a turn. REQUIRES: no thread is writing. */
+  get longIndex(): number {
+    this.#longIndex ??= this.state().index
+    return this.#longIndex
+  }
+
+  /** Counts an appended record, and switches to the next segment if the active one is full. */
+  noteAppend(bytes: number): void {
+    this.#bytes += bytes
+    if (bytes > longRecordBytes) this.#longIndex = undefined
+    this.#appended = true
+    this.publish?.()
+    this.onAppend?.()
+    if (this.#isResting) this.#noteUse()
+    if (!this.#reservesAhead) this.#noteRecent(bytes)
+    if (this.#bytes < this.#fullBytes) return
+    try {
+      this.rotate()
+    } catch (error) {
+      // The record is in the log, so a failed switch does not fail its write. On a full disk the active segment grows
+      // until a next one exists.
+      if (isFull(error)) void this.prepare().catch(() => undefined)
+      else this.#options.onPoison(toVarveError(error))
+    }
+  }
+
+  #noteRecent(bytes: number): void {
+    this.#recentBytes += bytes
+    if (this.#recentBytes < this.#options.segmentBytes * busyShare) return
+    this.#reservesAhead = true
+    void this.prepare().catch(() => undefined)
+  }
+
+  /** Creates the next segment in advance. */
+  prepare(): Promise<void> {
+    this.#preparing ??= this.#create().finally(() => {
+      this.#preparing = undefined
+    })
+    return this.#preparing
+  }
+
+  async #create(): Promise<void> {
+    if (this.#next !== undefined || this.#closed) return
+    const { engine, disk, directory, segmentBytes } = this.#options
+    const number = this.#options.nextNumber()
+    const path = join(directory, walName(number))
+    let segment: native.Segment | undefined
+    try {
+      const make = (await this.#recycled.moveTo(path)) ? native.recycleSegment : native.createSegment
+      segment = await outcome(make(engine, path, this.#reservesAhead ? segmentBytes : firstReservedBytes, segmentBytes))
+      await disk.syncDirectory(directory)
+    } catch (error) {
+      await this.#remove(number, segment)
+      if (isPermanent(error) && !this.#closed) this.#options.onPoison(error as Error)
+      throw error
+    } finally {
+      this.#options.onSegment()
+    }
+    this.#next = { segment, number }
+  }
+
+  // A file that cannot be removed here is removed at the next open.
+  async #remove(number: number, segment: native.Segment | undefined): Promise<void> {
+    const { disk, directory } = this.#options
+    if (segment !== undefined) native.release(segment)
+    await disk.unlink(join(directory, walName(number))).catch(() => undefined)
+  }
+
+  /** Switches to the next segment. Returns false, and starts to create one, if it does not exist yet. */
+  rotate(): boolean {
+    const next = this.#next
+    if (next === undefined) {
+      void this.prepare().catch(() => undefined)
+      return false
+    }
+    this.#next = undefined
+    const { engine, random } = this.#options
+    const sealedBytes = this.#activeBytes
+    try {
+      attempt(() => native.activateSegment(engine, next.segment, next.number, random(16), random(8)))
+    } catch (error) {
+      if (isFull(error)) void this.#remove(next.number, next.segment)
+      else native.release(next.segment)
+      throw error
+    }
+    native.release(next.segment)
+    this.#retention.noteSealed(this.state().index, sealedBytes)
+    this.#isSealed = false
+    this.#bytes = 0
+    this.#noteUse()
+    if (this.#reservesAhead) void this.prepare().catch(() => undefined)
+    return true
+  }
+
+  /** Seals the active segment after a full disk. Later records go to the next segment as soon as there is one. */
+  sealActive(): void {
+    this.#isSealed = true
+    try {
+      this.rotate()
+    } catch {
+      // The next write reports the error.
+    }
+  }
+
+  /**
+   * Resolves when records can be appended again after a full disk, and the next segment exists. Rejects while there is
+   * no space.
+   */
+  async resumeAfterFullDisk(): Promise<void> {
+    await this.prepare()
+    if (this.#isSealed) {
+      this.rotate()
+      await this.prepare()
+    }
+    if (this.isHeld) await this.sync()
+  }
+
+  /** Whether files of dropped segments are kept for reuse. Turning it off removes the kept files. */
+  async recycleSegments(keeps: boolean): Promise<void> {
+    this.#recycled.keep(keeps)
+    if (!keeps) await this.#recycled.clear()
+  }
+
+  /**
+   * Called before a record is appended. `waitsForDisk`: all writers of the record wait until it is on disk, so it may
+   * stay in memory until the next sync.
+   */
+  expect(waitsForDisk: boolean): void {
+    this.#buffering.expect(waitsForDisk && this.publish === undefined)
+  }
+
+  /** Whether appended records stay in memory until the next sync. */
+  get isHeld(): boolean {
+    return this.#buffering.isOn
+  }
+
+  /**
+   * Resolves when everything that was appended before the call is on disk. `writes`: the number of new writes that wait
+   * for it, or 0 if the event loop has other work meanwhile.
+   */
+  sync(writes = 0): Promise<void> {
+    this.#syncSleep.join(writes)
+    this.#waiting ??= waiter()
+    const { promise } = this.#waiting
+    if (!this.#running) void this.#runSyncs()
+    return promise
+  }
+
+  /** For how long the running sync has waited for the disk; 0 if none is running. */
+  get syncPendingMs(): number {
+    return this.#running ? timers.nowMs() - this.#syncBeganMs : 0
+  }
+
+  async #runSyncs(): Promise<void> {
+    this.#running = true
+    while (this.#waiting !== undefined) {
+      const group: Waiter = this.#waiting
+      this.#waiting = undefined
+      this.lastSync = group.promise
+      this.#syncBeganMs = timers.nowMs()
+      this.#appended = false
+      try {
+        const isHeld = this.#buffering.isOn
+        const isQueued = isHeld && this.#choice.begin()
+        const job = outcome(native.syncJob(this.#options.engine, isQueued))
+        this.#syncSleep.begin(isQueued)
+        await job
+        if (isHeld) this.#choice.end()
+        this.#syncSleep.end()
+        this.#buffering.noteSync()
+        group.resolve()
+      } catch (error) {
+        group.reject(toVarveError(error))
+      }
+    }
+    this.#running = false
+  }
+
+  /** Starts a sync within the configured interval. If it fails, nothing more may be written. */
+  syncSoon(): void {
+    if (this.#timer !== undefined || this.#closed) return
+    this.#timer = timers.after(this.#options.syncIntervalMs, () => {
+      this.#timer = undefined
+      this.sync().then(
+        () => this.#mark(),
+        (error: Error) => this.#noteFailedSync(error)
+      )
+    })
+  }
+
+  // On a full disk nothing is lost: all unsynced records are still in memory or in the file. The next sync tries again.
+  #noteFailedSync(error: Error): void {
+    if (!isFull(error)) this.#options.onPoison(error)
+  }
+
+  // Appends a mark after a sync if no record follows it. It lets recovery distinguish damage from a torn end.
+  #mark(): void {
+    if (this.#appended || this.#closed || this.#options.isWriting()) return
+    try {
+      native.appendRecord(this.#options.engine, syncMark, 0, 0, 0, 0, recordKindRoom, 0)
+      this.#noteUse()
+    } catch {
+      // The mark is optional. The next append reports the error.
+    }
+  }
+
+  /** Appends an empty record that advances the log's time. Returns false if it could not be written. */
+  advanceTime(timeMs: number): boolean {
+    const { term } = this.state()
+    try {
+      attempt(() => native.appendRecord(this.#options.engine, noop, Math.max(1, term), 0, timeMs, 0, recordKindRoom, 0))
+    } catch (error) {
+      if (isFull(error)) this.sealActive()
+      else if (!isOutOfDescriptors(error)) this.#options.onPoison(toVarveError(error))
+      return false
+    }
+    this.noteAppend(recordKindRoom.length)
+    return true
+  }
+
+  /** Recovery discards a log that ends before the tables do, and with it the history. */
+  beforeFlush(): Promise<void> | undefined {
+    this.onFlush?.()
+    return this.#retention.outlivesProcess
+      ? this.sync().catch((error: Error) => this.#noteFailedSync(error))
+      : undefined
+  }
+
+  /** Keeps the entries from this index on, even if they are flushed, as far as the size of the log allows. */
+  keepFrom(index: number, reader?: LogReader): void {
+    this.#retention.keepFrom(index, reader)
+  }
+
+  /**
+   * Prepares a restart of the log after `position`, which new tables reach. REQUIRES: the returned function is called
+   * in the same event-loop turn in which these tables become visible.
+   */
+  async prepareRestart(position: native.LogPosition): Promise<() => void> {
+    await this.prepare()
+    return () => {
+      native.resetWal(this.#options.engine, position, noBytes)
+      if (!this.rotate()) throw new VarveError('VARVE_CLOSED', 'The log was closed while it was being reset.')
+      this.#firstIndex = this.state().firstIndex
+    }
+  }
+
+  /**
+   * Drops segments whose entries are all flushed, up to `index`, and not kept for other members. Their files are reused
+   * or removed. `isBurst`: writers have filled another memtable during the flush. A log that keeps entries for others
+   * has its own limit, and ignores that.
+   */
+  async dropBelow(index: number, isBurst = false): Promise<void> {
+    if (!this.#retention.isOn) return this.dropAll(index, isBurst)
+    const { disk, directory } = this.#options
+    const free = await disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY)
+    await this.dropAll(Math.min(index, this.#retention.droppable(this.#activeBytes, free)))
+  }
+
+  /** `dropBelow`, if a reader has released a segment since the flush. */
+  async dropReleased(index: number): Promise<void> {
+    if (this.#retention.hasUnneeded(index)) await this.dropBelow(index)
+  }
+
+  /** `dropBelow` without regard to `keepFrom`. */
+  async dropAll(index: number, isBurst = false): Promise<void> {
+    // A segment may only be dropped when a later segment is on disk. With durability 'os' nothing else syncs the log.
+    try {
+      await this.sync()
+    } catch (error) {
+      this.#noteFailedSync(error as Error)
+      return
+    }
+    const paths = await this.#options.whenFree(() => native.dropSegments(this.#options.engine, index))
+    this.#firstIndex = this.state().firstIndex
+    this.#retention.noteFirst(this.#firstIndex)
+    await this.#recycled.add(paths, isBurst)
+    if (!this.#reservesAhead) await this.#recycled.clear()
+  }
+
+  /** Replaces an active segment that has `bytesMin` of records, and drops it if its entries are flushed. */
+  async shrink(index: number, bytesMin: number = this.#fullBytes): Promise<void> {
+    if (this.#closed || native.walSizes(this.#options.engine).activeUsedBytes < bytesMin) return
+    await this.prepare()
+    if (await this.#options.whenFree(() => this.rotate())) await this.dropBelow(index)
+  }
+
+  /** Removes the next segment and the files that wait for reuse, until much is written again. */
+  async stopReserving(): Promise<void> {
+    this.#recentBytes = 0
+    this.#reservesAhead = false
+    await this.#preparing?.catch(() => undefined)
+    if (!this.#reservesAhead) await this.#removePrepared()
+  }
+
+  /** Frees the space that the active segment has reserved, unless it is little and the log may still use it. */
+  async trim(): Promise<void> {
+    const { activeBytes, activeUsedBytes } = native.walSizes(this.#options.engine)
+    if (activeBytes - activeUsedBytes <= (this.#closed ? 0 : 2 * firstReservedBytes)) return
+    try {
+      this.#buffering.expect(false)
+      await outcome(native.trimWal(this.#options.engine))
+    } catch {
+      // The space stays in use until the next open.
+    }
+    this.#noteUse()
+  }
+
+  /** From here on the files are closed while many other logs are in use. */
+  shareDescriptors(openLogs: OpenLogs): void {
+    this.#openLogs = openLogs
+    this.#noteUse()
+  }
+
+  #noteUse(): void {
+    this.#isResting = false
+    this.#openLogs?.noteUse(this)
+  }
+
+  /** Syncs the log and closes its files, unless it is used meanwhile. The next append opens them again. */
+  closeFiles(): void {
+    this.#isResting = true
+    this.#closingFiles = this.#closingFiles.then(async () => {
+      if (!this.#isResting) return
+      try {
+        this.#buffering.expect(false)
+        await this.sync()
+      } catch (error) {
+        return this.#noteFailedSync(error as Error)
+      }
+      if (this.#isResting) native.closeWalFiles(this.#options.engine)
+    })
+  }
+
+  async #removePrepared(): Promise<void> {
+    const next = this.#next
+    this.#next = undefined
+    if (next !== undefined) await this.#remove(next.number, next.segment)
+    await this.#recycled.clear().catch(() => undefined)
+  }
+
+  /** Syncs and marks the end of the log, and removes the prepared segments. */
+  async close(): Promise<void> {
+    timers.cancel(this.#timer)
+    this.#timer = undefined
+    this.#openLogs?.remove(this)
+    this.#openLogs = undefined
+    await this.#closingFiles
+    await this.#preparing?.catch(() => undefined)
+    try {
+      if (native.walState(this.#options.engine).needsSync) await this.sync()
+      this.#buffering.end()
+      this.#mark()
+      if (native.walState(this.#options.engine).needsSync) await this.sync()
+    } catch (error) {
+      // Only records whose writers were told about the full disk remain unsynced.
+      if (!isFull(error)) throw error
+    } finally {
+      this.#closed = true
+      await this.#removePrepared()
+    }
+  }
+}
+
+/** A promise together with the functions that settle it. Node.js 20 lacks Promise.withResolvers. */
+interface Waiter {
+  readonly promise: Promise<void>
+  readonly resolve: () => void
+  readonly reject: (error: Error) => void
+}
+
+function waiter(): Waiter {
+  let resolve: () => void = () => {}
+  let reject: (error: Error) => void = () => {}
+  const promise = new Promise<void>((accept, refuse) => {
+    resolve = accept
+    reject = refuse
+  })
+  return { promise, resolve, reject }
+}

@@ -1,0 +1,89 @@
+// Decides at `open` which of the segments that earlier processes have left are kept, and which are merged into the
+// new one.
+
+import native from '#native'
+import { join, walName } from '../../disk/files.ts'
+import type { Disk } from '../../disk/fs.ts'
+import { Retention, type SealedSegment } from './retention.ts'
+
+/** The offset of the index before the segment in its header (native/core/wal/format.h). */
+const previousIndexAt = 56
+
+/** Each `open` copies the last segment until it has this size. */
+const shortBytesMax = 256 << 10
+const shortBytesMin = 32 << 10
+
+/**
+ * Which segments `open` copies into its new one. `segmentBytes` is small on a disk that is nearly full. The history is
+ * shortened by whole segments, so these must be short compared with it.
+ */
+export function mergingOf(segmentBytes: number, droppable: number, historyBytes: number): SegmentMerging {
+  const ofHistory = historyBytes === 0 ? shortBytesMax : Math.max(shortBytesMin, Math.floor(historyBytes / 4))
+  return {
+    shortBytes: Math.min(shortBytesMax, ofHistory, segmentBytes >>> 1),
+    mergedBytesMax: segmentBytes,
+    droppableIndex: historyBytes === 0 ? droppable : 0
+  }
+}
+
+type SegmentMerging = Pick<
+  NonNullable<native.ReplayRequest['copyTo']>,
+  'shortBytes' | 'mergedBytesMax' | 'droppableIndex'
+>
+
+interface Replayed {
+  readonly engine: native.Engine
+  readonly disk: Disk
+  readonly directory: string
+  readonly walNumbers: readonly number[]
+}
+
+/**
+ * Removes the segments up to the entry `droppable`, except for the history. An archived log is kept until the bucket tells
+ * what it has. REQUIRES: files that are not part of the log were removed.
+ */
+export async function trimReplayed(
+  replayed: Replayed,
+  droppable: number,
+  historyBytes: number,
+  isArchived: boolean
+): Promise<Retention> {
+  const { engine, disk, directory, walNumbers } = replayed
+  const lastIndex = native.walState(engine).index
+  const drop = async (index: number): Promise<void> => {
+    for (const path of native.dropSegments(engine, index)) await disk.unlink(path)
+  }
+  if (historyBytes === 0 && !isArchived) {
+    await drop(droppable)
+    const bytes = await bytesOf(disk, directory, walNumbers)
+    return new Retention(bytes > 0 ? [{ lastIndex, bytes }] : [], 0)
+  }
+  const retention = new Retention(await segmentsOf(replayed, lastIndex), historyBytes)
+  if (isArchived) retention.keepFrom(0, 'archive')
+  const freeBytes = await disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY)
+  await drop(Math.min(droppable, retention.droppable(0, freeBytes)))
+  retention.noteFirst(native.walState(engine).firstIndex)
+  return retention
+}
+
+// The sum of the segments that still exist. One is asked for after the other: if a call fails, the database is not
+// opened, and no other call may be in progress then.
+async function bytesOf(disk: Disk, directory: string, walNumbers: readonly number[]): Promise<number> {
+  let bytes = 0
+  for (const number of walNumbers) bytes += (await disk.statIfThere(join(directory, walName(number))))?.size ?? 0
+  return bytes
+}
+
+// The history is shortened one segment at a time. Only the header of a segment tells where the previous one ends.
+async function segmentsOf({ disk, directory, walNumbers }: Replayed, lastIndex: number): Promise<SealedSegment[]> {
+  const segments: SealedSegment[] = []
+  let end = lastIndex
+  for (const number of walNumbers.toReversed()) {
+    const path = join(directory, walName(number))
+    const bytes = (await disk.statIfThere(path))?.size ?? 0
+    if (bytes < previousIndexAt + 8) continue
+    segments.unshift({ lastIndex: end, bytes })
+    end = Math.min(end, Number((await disk.readRange(path, 0, previousIndexAt + 8)).readBigUInt64LE(previousIndexAt)))
+  }
+  return segments
+}

@@ -1,0 +1,195 @@
+// EntryReader: reads an entry with its sequence and expiry. `getWhole` and `getWholeInSlices` return a chunked string as a
+// plain one, and the other reads return its head.
+
+import native from '#native'
+import { toVarveError } from '../../base/errors.ts'
+import { SlabBuffer } from '../../base/slab-buffer.ts'
+import type { Values } from '../../base/source.ts'
+import { timers } from '../../base/timers.ts'
+import { isChunked } from '../../collections/structures/head.ts'
+import { attempt } from '../../disk/fs.ts'
+import { outcome } from '../../disk/jobs.ts'
+import { ChunkScan } from './chunk-scan.ts'
+import { diskNeeded, missing, type Tier, tiers, wouldBlock } from './reader.ts'
+import { Slabs, slabValueBytesMax } from './slabs.ts'
+
+export interface StoredEntry {
+  /** Empty if the value was not requested. */
+  readonly value: Buffer
+  readonly sequence: number
+  /** Milliseconds since 1970; 0 if the entry does not expire. */
+  readonly expiresAt: number
+  /** The value is a head: of a collection, or of a chunked string. */
+  readonly isTyped?: true | undefined
+}
+
+/** The value is too long for a slab. */
+export const longValue: unique symbol = Symbol('long value')
+
+type Found = StoredEntry | undefined | typeof diskNeeded
+type Request = [space: number, key: string | Uint8Array, sequence: number, nowMs: number, tier: Tier, wants: boolean]
+
+const left = -16
+const none = Buffer.alloc(0)
+const facts = new Float64Array(3)
+const manyMax = 32
+const keyBytes = Buffer.allocUnsafeSlow(256 * manyMax)
+const keySizes = new Uint32Array(manyMax)
+const sizes = new Int32Array(manyMax)
+const chunkPagesPerTurn = 4
+let ownSlabs: Slabs | undefined
+let systemSlabs: Slabs | undefined
+
+/** The system space, whose id is 0, has the pages of collections. Only a few of them would fit into a usual slab. */
+function slabsOf(space: number): Slabs {
+  ownSlabs ??= new Slabs()
+  if (space !== 0) return ownSlabs
+  systemSlabs ??= new Slabs(64 * 2 ** 10)
+  return systemSlabs
+}
+
+export class EntryReader {
+  readonly #engine: native.Engine
+
+  constructor(engine: native.Engine) {
+    this.#engine = engine
+  }
+
+  /**
+   * Returns the entry, undefined if there is none, or `diskNeeded` if the tier does not allow the necessary reads. With
+   * `isShortOnly`, a value that is too long for a slab is `longValue`.
+   */
+  get(...request: Request): Found
+  get(...request: [...Request, isShortOnly: boolean]): Found | typeof longValue
+  get(
+    space: number,
+    key: string | Uint8Array,
+    sequence: number,
+    nowMs: number,
+    tier: Tier,
+    wantsValue: boolean,
+    isShortOnly = false
+  ): Found | typeof longValue {
+    const slabs = slabsOf(space)
+    slabs.reserve(slabValueBytesMax / 4)
+    for (let room = wantsValue ? slabs.slab : none; ; ) {
+      const isInSlab = room === slabs.slab
+      const offset = isInSlab ? slabs.offset : 0
+      let size: number
+      try {
+        size = native.getEntry(this.#engine, space, key, sequence, nowMs, tier, facts, room, offset)
+      } catch (error) {
+        throw toVarveError(error)
+      }
+      if (size === missing) return undefined
+      if (size === wouldBlock) return diskNeeded
+      if (size >= 0) {
+        if (isInSlab) slabs.offset += size
+        const value = isInSlab ? new SlabBuffer(slabs.buffer, offset, size) : wantsValue ? room.subarray(0, size) : none
+        return {
+          value,
+          sequence: facts[0] as number,
+          expiresAt: facts[1] as number,
+          isTyped: facts[2] === 1 || undefined
+        }
+      }
+      const isShort = left - size <= slabValueBytesMax
+      if (!isShort && isShortOnly) return longValue
+      if (isShort) slabs.reserve(left - size)
+      room = isShort ? slabs.slab : Buffer.allocUnsafeSlow(left - size)
+    }
+  }
+
+  /** `get` with the value. */
+  getWhole(space: number, key: string | Uint8Array, sequence: number, nowMs: number, tier: Tier): Found {
+    for (;;) {
+      const entry = this.get(space, key, sequence, nowMs, tier, true)
+      if (entry === undefined || entry === diskNeeded || !isChunked(entry)) return entry
+      const chunks = new ChunkScan(this.#engine, Buffer.from(key), entry.value, sequence)
+      try {
+        // Another thread may have written the string before the scan was opened.
+        const again = this.get(space, key, sequence, nowMs, tier, false)
+        if (again === diskNeeded) return again
+        if (again?.sequence !== entry.sequence) continue
+        while (!chunks.isDone) if (!chunks.read(tier)) return diskNeeded
+        return { value: chunks.value, sequence: entry.sequence, expiresAt: entry.expiresAt }
+      } finally {
+        chunks.close()
+      }
+    }
+  }
+
+  /** `getWhole` that lets the event loop continue. If the head is in memory, it shows the moment of the call. */
+  async getWholeInSlices(
+    space: number,
+    key: string | Uint8Array,
+    sequence: number,
+    clock: () => number
+  ): Promise<StoredEntry | undefined> {
+    const own = Buffer.from(key)
+    const read = (wantsValue: boolean) => {
+      const found = this.get(space, own, sequence, clock(), tiers.noWait, wantsValue)
+      return found === diskNeeded ? this.getFromDisk(space, own, sequence, clock(), wantsValue) : found
+    }
+    for (;;) {
+      const first = read(true)
+      const entry = first instanceof Promise ? await first : first
+      if (entry === undefined || !isChunked(entry)) return entry
+      const chunks = new ChunkScan(this.#engine, own, entry.value, sequence)
+      try {
+        if ((await read(false))?.sequence !== entry.sequence) continue
+        for (let pages = 1; !chunks.isDone; pages++) {
+          if (!chunks.read(tiers.noWait)) await chunks.readOnThread()
+          else if (pages % chunkPagesPerTurn === 0) await new Promise<void>((resolve) => timers.nextTurn(resolve))
+        }
+        return { value: chunks.value, sequence: entry.sequence, expiresAt: entry.expiresAt }
+      } finally {
+        chunks.close()
+      }
+    }
+  }
+
+  /** @see Source.getMany */
+  getMany(space: number, keys: readonly Uint8Array[], sequence: number, nowMs: number): Values | undefined {
+    const count = Math.min(keys.length, manyMax)
+    let end = 0
+    for (let i = 0; i < count; i++) {
+      const key = keys[i] as Uint8Array
+      if (end + key.length > keyBytes.length) return undefined
+      keyBytes.set(key, end)
+      end += key.length
+      keySizes[i] = key.length
+    }
+    const slabs = slabsOf(space)
+    slabs.reserve(slabValueBytesMax)
+    const room = [new SlabBuffer(slabs.buffer, slabs.offset, slabs.slab.length - slabs.offset)]
+    const at = [sequence, nowMs, tiers.noWait] as const
+    let answer: number
+    try {
+      answer = native.getMany(this.#engine, space, keyBytes, keySizes, 0, count, ...at, room, slabValueBytesMax, sizes)
+    } catch {
+      // `get` reports the error for the key that has caused it.
+      return undefined
+    }
+    const answered = answer < 0 ? -answer - 1 : answer
+    return keys.map((_, i) => {
+      const size = i < answered ? (sizes[i] as number) : wouldBlock
+      if (size < 0) return size === missing ? undefined : null
+      slabs.offset += size
+      return new SlabBuffer(slabs.buffer, slabs.offset - size, size)
+    })
+  }
+
+  /** `get` on a read thread, which may wait for the disk. */
+  async getFromDisk(
+    space: number,
+    key: string | Uint8Array,
+    sequence: number,
+    nowMs: number,
+    wantsValue = true
+  ): Promise<StoredEntry | undefined> {
+    const job = attempt(() => native.getEntryJob(this.#engine, space, key, sequence, nowMs, wantsValue))
+    const entry = await outcome(job)
+    return entry === undefined ? undefined : { ...entry, value: entry.value ?? none }
+  }
+}

@@ -1,0 +1,105 @@
+// Decodes a page of a scan into the entries that the caller receives. All keys of a page lie in a buffer that the next
+// page overwrites. The values lie in a slab that never changes.
+
+import { SlabBuffer } from '../../base/slab-buffer.ts'
+import { decodeBytes, decodeText, type Encoding, fromText } from '../../bytes/codec.ts'
+import { withKey } from '../../bytes/explained.ts'
+import { newSlab } from './slabs.ts'
+
+export type Entry = [unknown, unknown]
+
+export interface Page {
+  readonly count: number
+  readonly keys: Buffer
+  readonly slab: Buffer
+  /** Offset of the first value in the slab. */
+  readonly start: number
+  /** The long values that are not in the slab, in their order. No value in the slab has the size of one of them. */
+  readonly own: readonly Buffer[]
+  readonly sizes: Uint32Array
+  readonly keysAreAscii: boolean
+  readonly valuesAreAscii: boolean
+}
+
+/** The encodings of keys and values; undefined for the part that was not read. */
+export interface PageEncodings {
+  readonly key: Encoding | undefined
+  readonly value: Encoding | undefined
+}
+
+/** What the iterator returns: entries, keys or values. */
+export type Shape = 'entry' | 'key' | 'value'
+
+export interface Decoded {
+  readonly items: unknown[]
+  /** The error of the entry after the last item, if it could not be decoded. */
+  readonly failure: { readonly error: unknown } | undefined
+}
+
+export function decodePage(page: Page, encodings: PageEncodings, shape: Shape): Decoded {
+  const { count, slab, own, sizes, valuesAreAscii } = page
+  const { key: keyEncoding, value: valueEncoding } = encodings
+  const keys = keyEncoding === undefined ? page.keys : keysOf(page, keyEncoding)
+  const items: unknown[] = new Array(count)
+  // A value with memory of its own needs no further view. `slab.buffer` is a call into the runtime.
+  const isAlone = count === 1 && sizes[1] === slab.length
+  const buffer = isAlone ? undefined : slab.buffer
+  const { byteOffset } = slab
+  let keyAt = 0
+  let valueAt = page.start
+  let ownAt = 0
+  let i = 0
+  try {
+    for (; i < count; i++) {
+      const keyEnd = keyAt + (sizes[2 * i] as number)
+      let key: unknown
+      if (typeof keys === 'string') key = keys.substring(keyAt, keyEnd)
+      else if (keyEncoding !== undefined) key = decodeKey(keyEncoding, keys, keyAt, keyEnd)
+      keyAt = keyEnd
+      let value: unknown
+      if (valueEncoding !== undefined && ownAt < own.length && own[ownAt]?.length === sizes[2 * i + 1]) {
+        value = decodeBytes(valueEncoding, own[ownAt++] as Buffer)
+      } else if (valueEncoding !== undefined) {
+        const valueEnd = valueAt + (sizes[2 * i + 1] as number)
+        if (valueEncoding.kind === 'buffer')
+          value = buffer === undefined ? slab : new SlabBuffer(buffer, byteOffset + valueAt, valueEnd - valueAt)
+        else value = decodeValue(valueEncoding, slab, valueAt, valueEnd, valuesAreAscii)
+        valueAt = valueEnd
+      }
+      items[i] = shape === 'entry' ? [key, value] : shape === 'key' ? key : value
+    }
+  } catch (error) {
+    items.length = i
+    if (keyEncoding === undefined) return { items, failure: { error } }
+    const key = page.keys.subarray(pageBytes(sizes, i), pageBytes(sizes, i + 1))
+    return { items, failure: { error: withKey(error, key) } }
+  }
+  return { items, failure: undefined }
+}
+
+// ASCII keys are decoded to one string, from which each key is cut. Byte keys are copied to one buffer per page, which
+// stays in memory as long as one of its keys does.
+function keysOf({ keys, keysAreAscii, sizes, count }: Page, { kind }: Encoding): string | Buffer {
+  if (kind === 'utf8') return keysAreAscii ? keys.latin1Slice(0, pageBytes(sizes, count)) : keys
+  const bytes = pageBytes(sizes, count)
+  const own = newSlab(bytes)
+  own.set(keys.subarray(0, bytes))
+  return own
+}
+
+function decodeKey(encoding: Encoding, keys: Buffer, start: number, end: number): unknown {
+  if (encoding.kind === 'utf8') return keys.utf8Slice(start, end)
+  return decodeBytes(encoding, new SlabBuffer(keys.buffer, keys.byteOffset + start, end - start))
+}
+
+function decodeValue(encoding: Encoding, slab: Buffer, start: number, end: number, ascii: boolean): unknown {
+  if (encoding.isText) return fromText(encoding, decodeText(slab, start, end, ascii))
+  if (encoding.kind === 'view') return new Uint8Array(slab.buffer, slab.byteOffset + start, end - start)
+  return encoding.decode(new SlabBuffer(slab.buffer, slab.byteOffset + start, end - start))
+}
+
+function pageBytes(sizes: Uint32Array, count: number): number {
+  let sum = 0
+  for (let i = 0; i < count; i++) sum += sizes[2 * i] as number
+  return sum
+}

@@ -1,0 +1,36 @@
+// Sweeper: removes the files of tables that no version, view or pin uses any more. The edit that removed them is
+// durable by then.
+
+import native from '#native'
+import { join, tableName } from '../../disk/files.ts'
+import type { Disk } from '../../disk/fs.ts'
+import type { Tree } from './lsm-tree.ts'
+
+export class Sweeper {
+  readonly #disk: Disk
+  readonly #directory: string
+  readonly #tree: Tree
+  #running: Promise<void> = Promise.resolve()
+
+  constructor(disk: Disk, directory: string, tree: Tree) {
+    this.#disk = disk
+    this.#directory = directory
+    this.#tree = tree
+  }
+
+  /** Removes the files that are unused. Others remain for a later call. */
+  sweep(): Promise<void> {
+    this.#running = this.#running.then(() => this.#sweepOnce())
+    return this.#running
+  }
+
+  async #sweepOnce(): Promise<void> {
+    for (const [number, { opened }] of [...this.#tree.obsolete]) {
+      if (this.#tree.isPinned(number) || native.tableUses(opened.handle) > 0) continue
+      this.#tree.obsolete.delete(number)
+      native.release(opened.handle)
+      // A file that cannot be removed here is removed at the next open.
+      await this.#disk.unlink(join(this.#directory, tableName(number))).catch(() => undefined)
+    }
+  }
+}

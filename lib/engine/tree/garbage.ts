@@ -1,0 +1,37 @@
+// How much garbage the value files hold, and how much they may hold.
+
+import { limits } from '../../options/options.ts'
+import { bytesOf, type TableFile, type Version, valueFilesOf } from './version.ts'
+
+/**
+ * The garbage that value files may hold, as a share of the rest of the database. Under random overwrites, a smaller
+ * share means that more live values are copied. Values that newer ones in the upper levels hide are not counted yet.
+ */
+export const garbageMax = { busy: 0.32, idle: 0.1, diskFull: 0.01 } as const
+
+/** In a small database, garbage beyond the limit slows writers down from the size of this many memtables on. */
+const slowFromMemtables = 12
+
+export const shareOf = ({ garbageBytes = 0, valueBytes = 1 }: TableFile): number =>
+  Math.min(1, garbageBytes / valueBytes)
+
+function sizesOf(version: Version): { garbage: number; rest: number } {
+  const garbage = valueFilesOf(version).reduce((sum, file) => sum + shareOf(file) * file.fileBytes, 0)
+  return { garbage, rest: Math.max(1, bytesOf(version.levels.flat()) - garbage) }
+}
+
+/** The garbage of the value files, as a share of the rest of the database. */
+export function garbageShareOf(version: Version): number {
+  const { garbage, rest } = sizesOf(version)
+  return garbage / rest
+}
+
+/**
+ * The garbage beyond the limit, as the number of tables on level 0 that would delay writers as much. They are slowed down
+ * from a twentieth of a large database on, but never stopped.
+ */
+export function garbageBacklogOf(version: Version, memtableBytes: number): number {
+  const { garbage, rest } = sizesOf(version)
+  const unit = Math.max(slowFromMemtables * memtableBytes, rest / 20) / limits.level0Slow
+  return Math.min((limits.level0Slow + limits.level0Stop) / 2, Math.max(0, garbage - garbageMax.busy * rest) / unit)
+}

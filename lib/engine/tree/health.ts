@@ -1,0 +1,272 @@
+// Health: decides whether the database accepts writes, and watches the free disk space and the lock of the directory.
+//
+//   ok        all writes are accepted
+//   slowed    flush and compaction do not keep up, so the promises of writers are delayed
+//   stopped   the disk is full or nearly full: puts are refused; deletes, flushes and compactions use the reserve, and
+//             reads work as usual
+//   poisoned  the log or the manifest could not be written. All writes are refused until the database is opened again
+//
+// The lock, which a network file system may lose, and the free space are checked after each new log segment, flush and
+// compaction, and once a second while there are writes. No write waits for a check.
+//
+// Puts are accepted while the free space is at least the sum of
+//   - the reserve,
+//   - the size of the unflushed memtables,
+//   - two log segments: the next one, and the data that may be written until the next check,
+//   - the size of level 0 after these memtables are flushed, so that level 0 can be merged.
+//
+// While puts are refused, the space is checked again after growing delays. Puts are accepted again when there is
+// somewhat more than the required space, and the log and the manifest can be written.
+
+import type native from '#native'
+import { VarveError } from '../../base/errors.ts'
+import type { Emit, HealthState } from '../../base/events.ts'
+import { type Disk, isPermanent } from '../../disk/fs.ts'
+import { Alarm } from './alarm.ts'
+import type { Tree } from './lsm-tree.ts'
+import { bytesOf, liveBytesOf, valueFilesOf } from './version.ts'
+
+export interface HealthContext {
+  readonly disk: Disk
+  /** The lock shows whether the directory still belongs to this database. */
+  readonly lock: native.Lock
+  readonly directory: string
+  readonly tree: Tree
+  /**
+   * Bytes to keep free. undefined: a share of the disk space that is free or used by the database, at most
+   * `reserveBytesMax`.
+   */
+  readonly reserveBytes: number | undefined
+  readonly reserveBytesMax: number
+  readonly segmentBytes: number
+  /** Makes the log and the manifest writable again after a full disk. Rejects if there is still no space. */
+  readonly resumeAfterFullDisk: () => Promise<void>
+  /** The directory was removed, or another process has taken it. */
+  readonly onLost: (error: Error) => void
+  /** The free space was measured. */
+  readonly onMeasured: () => void
+  /** Puts are refused from here on (true), or accepted again (false). */
+  readonly onStop: (isStopped: boolean) => void
+  readonly emit: Emit
+}
+
+interface Stop {
+  readonly error: VarveError
+  /** The space that the failed write needs. */
+  neededBytes: number
+}
+
+const checkMsFirst = 50
+const checkMsMax = 5_000
+/** Share of the disk space that the database uses or that is free. */
+const reserveShare = 1 / 8
+const slackShare = 1 / 8
+
+export class Health {
+  readonly #context: HealthContext
+  readonly #alarm = new Alarm(() => this.check())
+  #reserveBytes: number | undefined
+  #freeBytes: number | undefined
+  #stop: Stop | undefined
+  #poison: Error | undefined
+  #checkDelayMs = checkMsFirst
+  #measuring: Promise<void> | undefined
+  #checkingLock: Promise<void> | undefined
+  #reported: HealthState = 'ok'
+  #isClosed = false
+  readonly counts = { stops: 0 }
+
+  constructor(context: HealthContext) {
+    this.#context = context
+    this.#reserveBytes = context.reserveBytes
+  }
+
+  get state(): HealthState {
+    if (this.#poison !== undefined) return 'poisoned'
+    if (this.#stop !== undefined) return 'stopped'
+    return this.#context.tree.pressure() > 0 ? 'slowed' : 'ok'
+  }
+
+  /** The error for puts while they are refused. */
+  get refusal(): VarveError | undefined {
+    return this.#stop?.error
+  }
+
+  /** The last measured free space; undefined if it is not known. */
+  get freeBytes(): number | undefined {
+    return this.#freeBytes
+  }
+
+  /**
+   * The space that a compaction may use: the free space without what the log and flushes will need. Infinity if the
+   * free space is not known.
+   */
+  get spaceBytes(): number {
+    if (this.#freeBytes === undefined) return Number.POSITIVE_INFINITY
+    return Math.max(0, this.#freeBytes - this.#upcomingBytes())
+  }
+
+  // The space for pending flushes, and for the log until the next check.
+  #upcomingBytes(): number {
+    const { tree, segmentBytes } = this.#context
+    return tree.unflushedBytes() + 2 * segmentBytes
+  }
+
+  // The free space that is required to accept puts. It includes the full size of level 0, however much of it is
+  // garbage. Without that room level 0 could not be merged, and the space of deleted entries would never be reclaimed.
+  #requiredBytes(slack: number): number {
+    if (this.reserveBytes === 0) return 0
+    const { tree } = this.#context
+    const level0 = bytesOf(tree.version.levels[0] ?? []) + tree.unflushedBytes()
+    // Likewise, a value file has to be copied before its garbage is freed. A single value needs no copy.
+    const valueFile = valueFilesOf(tree.version).reduce(
+      (most, file) => Math.max(most, liveBytesOf(file) * (1 - 1 / file.entries)),
+      0
+    )
+    return this.reserveBytes * (1 + slack) + this.#upcomingBytes() + Math.max(level0, valueFile)
+  }
+
+  get reserveBytes(): number {
+    return this.#reserveBytes ?? 0
+  }
+
+  /** Starts a check of the lock and of the free space. Accepts puts again if there is enough. */
+  check(): void {
+    if (this.#isClosed || this.#poison !== undefined) return
+    this.#checkingLock ??= this.#checkLock().finally(() => {
+      this.#checkingLock = undefined
+    })
+    if (this.#reserveBytes === 0 && this.#stop === undefined) return
+    this.#measuring ??= this.#measure(slackShare).finally(() => {
+      this.#measuring = undefined
+    })
+  }
+
+  async #checkLock(): Promise<void> {
+    const { disk, lock, onLost } = this.#context
+    try {
+      await disk.renewLock(lock)
+    } catch (error) {
+      // Temporary errors do not prove that the directory was lost.
+      if (isPermanent(error) && !this.#isClosed) onLost(error as Error)
+    }
+  }
+
+  async #measure(slack: number): Promise<void> {
+    const { disk, directory } = this.#context
+    const free = await disk.freeBytes(directory).catch(() => undefined)
+    if (this.#isClosed) return
+    this.#freeBytes = free
+    if (free !== undefined) this.#reserveBytes ??= this.#reserveOf(free)
+    this.#context.onMeasured()
+    if (this.#stop === undefined) {
+      if (free !== undefined && free < this.#requiredBytes(0)) this.#stopPuts(reserveError(free, this.reserveBytes), 0)
+      return
+    }
+    try {
+      // Deletes need a writable log and manifest, even if puts stay refused.
+      await this.#context.resumeAfterFullDisk()
+      const needed = Math.max(this.#requiredBytes(slack), this.#stop.neededBytes)
+      if (free === undefined || free >= needed) this.#resumePuts()
+    } catch {
+      // There is still no space. Other errors are reported by the next use of the log or manifest.
+    } finally {
+      if (this.#stop !== undefined) this.#alarm.set(this.#checkDelayMs)
+      this.#checkDelayMs = Math.min(this.#checkDelayMs * 2, checkMsMax)
+    }
+  }
+
+  // The basis is the space that is used by the database or free. So the reserve is the same at each open, however full
+  // the database is.
+  #reserveOf(free: number): number {
+    const own = this.#context.tree.version.levels.reduce((sum, tables) => sum + bytesOf(tables), 0)
+    return Math.min(this.#context.reserveBytesMax, Math.floor((free + own) * reserveShare))
+  }
+
+  /** The disk was full for a write of `neededBytes`. Puts are refused until there is enough space. */
+  noteFullDisk(error: VarveError, neededBytes: number): void {
+    if (this.#isClosed || this.#poison !== undefined) return
+    if (this.#stop === undefined) this.#stopPuts(fullError(error), neededBytes)
+    else this.#stop.neededBytes = Math.max(this.#stop.neededBytes, neededBytes)
+  }
+
+  /** A flush or compaction may have freed space, so the next check follows at once. */
+  noteFreedSpace(): void {
+    if (this.#stop !== undefined) {
+      this.#stop.neededBytes = 0
+      this.#checkDelayMs = checkMsFirst
+      this.#alarm.clear()
+    }
+    this.check()
+  }
+
+  #stopPuts(error: VarveError, neededBytes: number): void {
+    this.#stop = { error, neededBytes }
+    this.#checkDelayMs = checkMsFirst
+    this.counts.stops++
+    this.#alarm.set(this.#checkDelayMs)
+    this.#context.onStop(true)
+    this.#context.emit('stall', { reason: 'disk', error, freeBytes: this.#freeBytes, reserveBytes: this.reserveBytes })
+    this.reportChange()
+  }
+
+  #resumePuts(): void {
+    if (this.#stop === undefined || this.#isClosed) return
+    this.#stop = undefined
+    this.#alarm.clear()
+    this.#context.emit('recovered', { reason: 'disk', freeBytes: this.#freeBytes })
+    this.reportChange()
+    this.#context.onStop(false)
+  }
+
+  /** Accepts puts again if there is space, without waiting for the next check. Rejects with the reason otherwise. */
+  async resume(): Promise<void> {
+    while (this.#measuring !== undefined) await this.#measuring
+    if (this.#stop !== undefined) {
+      this.#alarm.clear()
+      this.#stop.neededBytes = 0
+      this.#measuring = this.#measure(0).finally(() => {
+        this.#measuring = undefined
+      })
+      await this.#measuring
+    }
+    const failure = this.#poison ?? this.#stop?.error
+    if (failure !== undefined) throw failure
+  }
+
+  poison(error: Error): void {
+    this.#poison = error
+    this.#alarm.end()
+    this.reportChange()
+  }
+
+  /** Emits an event if the state has changed. */
+  reportChange(): void {
+    const { state } = this
+    if (state === this.#reported) return
+    const before = this.#reported
+    this.#reported = state
+    this.#context.emit('health', { health: state, before })
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#alarm.end()
+    await this.#measuring
+    await this.#checkingLock
+  }
+}
+
+function fullError(cause: VarveError): VarveError {
+  const { file, offset, message } = cause
+  const text = `The disk is full: ${message}. Free some space: writes then resume automatically, or at once with resume().`
+  return new VarveError('VARVE_DISK_FULL', text, { cause, file, offset })
+}
+
+function reserveError(free: number, reserve: number): VarveError {
+  return new VarveError(
+    'VARVE_DISK_FULL',
+    `The disk is nearly full: ${free} bytes are free, too few with a reserve of ${reserve} (limits.diskReserveBytes). ` +
+      'Free some space; deletes still work, and writes resume automatically.'
+  )
+}

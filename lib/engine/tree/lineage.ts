@@ -1,0 +1,114 @@
+// Lineage: tells whether a position of a change feed belongs to the history of this database. A sequence alone does not,
+// because a copy of the database gives out the same sequences for other writes.
+//
+// 1. A *line* of history has a random id. A checkpoint, a restored backup and a repaired database begin a new line when
+//    they are first opened for writing. The line of a cluster is named after the cluster's id, which a recovery changes.
+// 2. A new line skips a wide, random range of sequences. So a bare sequence of another line is almost certainly before
+//    the start of the log or after its end.
+// 3. Each open for writing begins a *session* with a random id. A position names the session that has written its
+//    sequence. That reveals a directory that was copied or rolled back without varve, and writes that a crash has lost.
+//    A cluster has no sessions, because it never takes back a committed write.
+
+import native from '#native'
+import { VarveError } from '../../base/errors.ts'
+import { encodeToken, type ResumePoint, unnamed } from '../../base/resume-token.ts'
+import type { FlushedState, Lineage, Version } from './version.ts'
+
+export type { Lineage }
+
+type Random = (bytes: number) => Uint8Array
+
+/** Bounds the manifest. The sessions of older positions are not checked. */
+const sessionsMax = 256
+const originsMax = 64
+/** Above this sequence no more are skipped, so that they stay safe integers. That takes over 4 000 copies of copies. */
+const skippingSequenceMax = 2 ** 52
+
+/** The fewest sequences that a new line skips. */
+export const gapMin: number = 2 ** 32
+
+const idOf = (random: Random, bytes: number): string => Buffer.from(random(bytes)).toString('hex')
+
+export const newLineage = (random: Random): Lineage => ({ line: idOf(random, 8), sessions: [] })
+
+const ofEarlierVersions: Lineage = { line: unnamed, sessions: [] }
+
+export function lineageOf({ member, lineage = ofEarlierVersions }: Version): Lineage {
+  if (member === undefined) return lineage
+  return { line: `c${(native.crc32c(Buffer.from(member.clusterId)) >>> 0).toString(16)}`, sessions: [] }
+}
+
+/** The line itself, and the known lines that its data has come from. */
+export function ancestryOf({ line, fork, origins = [] }: Lineage = ofEarlierVersions): string[] {
+  return [line, fork?.origin.line ?? unnamed, ...origins].filter((one) => one !== unnamed)
+}
+
+export function withOrigins(lineage: Lineage | undefined, lines: readonly string[]): Lineage {
+  const origins = [...new Set([...lines, ...(lineage?.origins ?? [])])].slice(0, originsMax)
+  return { ...(lineage ?? ofEarlierVersions), origins }
+}
+
+/** A copy of a member does not share the cluster's line, because it may have entries that were never committed. */
+export function lineageOfCopy(version: Version): Lineage {
+  const { member, lineage = ofEarlierVersions } = version
+  const kept =
+    member === undefined ? lineage : withOrigins(undefined, [lineageOf(version).line, ...ancestryOf(lineage)])
+  return { ...kept, ended: lineage.ended ?? 'copied' }
+}
+
+/** The position at which a new line begins. It has the next index, so recovery discards a log that ends before it. */
+export function skipped(flushed: FlushedState, random: Random): FlushedState {
+  const gap = flushed.sequence > skippingSequenceMax ? 0 : gapMin + Buffer.from(random(5)).readUIntLE(0, 5)
+  return { ...flushed, index: flushed.index + 1, term: Math.max(1, flushed.term), sequence: flushed.sequence + gap }
+}
+
+/** REQUIRES: the line of the version has ended, so all of its entries are in tables. */
+export function withNewLine(version: Version, random: Random): Version {
+  const before = lineageOf(version)
+  const flushed = skipped(version.flushed, random)
+  const origin = pointAt(before, version.flushed.sequence)
+  const fork = { origin, sequence: flushed.sequence, ...(before.seal !== undefined && { seal: before.seal }) }
+  const inherited = { ...(before.ended === 'copied' && { fork }), ...(before.origins && { origins: before.origins }) }
+  return { ...version, flushed, lineage: { ...newLineage(random), ...inherited } }
+}
+
+/** Begins a session after this sequence. */
+export function withSession(lineage: Lineage | undefined, sequence: number, random: Random): Lineage {
+  const { ended: _, sessions, ...rest } = lineage ?? newLineage(random)
+  const written = sessions.filter(([, after]) => after < sequence).slice(1 - sessionsMax)
+  return { ...rest, sessions: [...written, [idOf(random, 4), sequence]] }
+}
+
+export function pointAt({ line, sessions }: Lineage, sequence: number): ResumePoint {
+  return { line, session: sessions.findLast(([, after]) => after < sequence)?.[0] ?? unnamed, sequence }
+}
+
+export const tokenAt = (lineage: Lineage, sequence: number): string => encodeToken(pointAt(lineage, sequence))
+
+function names(point: ResumePoint, { line, session, sequence }: ResumePoint): boolean {
+  if (point.sequence !== sequence) return false
+  return point.line === unnamed || (point.line === line && (point.session === session || session === unnamed))
+}
+
+/** Whether the position is a state of this line, which ends at `lastSequence`. */
+export function isInHistory(point: ResumePoint, lineage: Lineage, lastSequence: number): boolean {
+  return point.sequence <= lastSequence && names(point, pointAt(lineage, point.sequence))
+}
+
+/** The sequence after which a feed continues. Throws VARVE_HISTORY_GONE for a position of another history. */
+export function sequenceOf(point: ResumePoint, lineage: Lineage, lastSequence: number): number {
+  const { fork } = lineage
+  if (fork !== undefined && names(point, fork.origin)) return fork.sequence
+  if (isInHistory(point, lineage, lastSequence)) return point.sequence
+  const position = point.line === unnamed ? `Sequence ${point.sequence}` : `The token ${encodeToken(point)}`
+  throw new VarveError(
+    'VARVE_HISTORY_GONE',
+    `${position} is not part of the history of this database, which ends at sequence ${lastSequence}. It belongs to ` +
+      'other data, or the database was restored, repaired or has lost writes since. Copy the entries again, and begin a new feed.'
+  )
+}
+
+/** `sequenceOf` for a position that was reached under an earlier lineage of the same directory. */
+export function carriedOver(sequence: number, before: Lineage, lineage: Lineage, lastSequence: number): number {
+  return before === lineage ? sequence : sequenceOf(pointAt(before, sequence), lineage, lastSequence)
+}

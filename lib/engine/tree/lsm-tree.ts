@@ -1,0 +1,303 @@
+// Tree: the current view of the database: the memtable, the frozen memtables and the version. Each change is one
+// synchronous step that also passes the new view to the native code. Readers hold a view natively and never wait.
+//
+// Invariants
+//  1. `frozen` is sorted from newest to oldest. A flush takes the oldest ones, and its edit names the position that
+//     they reach.
+//  2. Every table of the version is open; `tables` has its handle. Only a cluster member opens with damaged tables that
+//     have none: reads do not see their entries, so the member must not answer reads until the tables are replaced.
+//  3. Edits are installed after the manifest has them, in the same order.
+
+import native from '#native'
+import { assert } from '../../base/assert.ts'
+import type { VarveError } from '../../base/errors.ts'
+import { join, tableName } from '../../disk/files.ts'
+import { outcome } from '../../disk/jobs.ts'
+import { limits } from '../../options/options.ts'
+import type { CacheSizing } from './cache-size.ts'
+import { garbageBacklogOf } from './garbage.ts'
+import type { MemtableSize } from './memtable-size.ts'
+import {
+  applyEdit,
+  bytesOf,
+  type FlushedState,
+  keyLevelsOf,
+  referredBytesOf,
+  type TableFile,
+  type Version,
+  type VersionEdit,
+  valueFilesOf
+} from './version.ts'
+
+export interface FrozenMemtable {
+  readonly memtable: native.Memtable
+  /** The position of the log when the memtable was frozen. Everything up to it is in this memtable or in older data. */
+  readonly upTo: FlushedState
+  /** The size that the memtable was made for. */
+  readonly fullBytes: number
+}
+
+export interface OpenedTable {
+  readonly handle: native.Table
+  readonly pinnedBytes: number
+}
+
+/** A version whose table files are kept, even if newer versions are installed. */
+export interface PinnedVersion {
+  readonly version: Version
+  /** Releases the version. Further calls have no effect. */
+  readonly unpin: () => void
+}
+
+export interface TreeOptions {
+  readonly engine: native.Engine
+  readonly directory: string
+  readonly memtableBytes: number
+  readonly memtableSize: MemtableSize
+  readonly cacheSize: CacheSizing
+  readonly tableBytes: number
+}
+
+/** Whether a table is so small that it keeps its descriptor only while few such files are open in the process. */
+export const mayClose = ({ fileBytes }: TableFile, tableBytes: number): boolean =>
+  fileBytes < Math.min(1 << 20, tableBytes / 8)
+
+export class Tree {
+  readonly #options: TreeOptions
+  readonly #tables = new Map<number, OpenedTable>()
+  /** Tables that are no longer part of the version. The sweeper removes their files when no view uses them. */
+  readonly obsolete = new Map<number, { readonly file: TableFile; readonly opened: OpenedTable }>()
+  /** Inputs of running compactions. No other compaction takes them, so the edit can be applied to any later version. */
+  readonly busy = new Set<number>()
+  /** Tables that a compaction could not read, with the error. They also stay in `busy`. */
+  readonly aside = new Map<number, VarveError>()
+  /** The number of pinned versions that contain each table. */
+  readonly #pins = new Map<number, number>()
+  #version: Version
+  #memtable: native.Memtable
+  #frozen: readonly FrozenMemtable[] = []
+  #viewNumber = 0
+  #garbageBacklog = 0
+  /** Is called after each change of the view. */
+  onView: (() => void) | undefined
+
+  constructor(
+    options: TreeOptions,
+    version: Version,
+    tables: ReadonlyMap<number, OpenedTable>,
+    memtable: native.Memtable,
+    damaged: ReadonlyMap<number, VarveError> = new Map()
+  ) {
+    this.#options = options
+    this.#version = version
+    this.#memtable = memtable
+    for (const [number, table] of tables) this.#tables.set(number, table)
+    for (const [number, error] of damaged) {
+      this.aside.set(number, error)
+      this.busy.add(number)
+    }
+    this.#publish()
+  }
+
+  get version(): Version {
+    return this.#version
+  }
+
+  get frozen(): readonly FrozenMemtable[] {
+    return this.#frozen
+  }
+
+  get memtable(): native.Memtable {
+    return this.#memtable
+  }
+
+  get memtableSize(): MemtableSize {
+    return this.#options.memtableSize
+  }
+
+  /** The number of the current view, which increases with each new one. */
+  get viewNumber(): number {
+    return this.#viewNumber
+  }
+
+  table(number: number): OpenedTable {
+    const table = this.#tables.get(number)
+    assert(table !== undefined, `table ${number} is not open`)
+    return table
+  }
+
+  /** The tables of the version that are open, without the value files. */
+  openTables(): readonly TableFile[] {
+    return this.#openOf(keyLevelsOf(this.#version).flat())
+  }
+
+  valueHandles(): native.Table[] {
+    return this.#openOf(valueFilesOf(this.#version)).map(({ number }) => this.table(number).handle)
+  }
+
+  /** The tables and value files of the version that are open. */
+  openFiles(): readonly TableFile[] {
+    return this.#openOf(this.#version.levels.flat())
+  }
+
+  #openOf(files: readonly TableFile[]): readonly TableFile[] {
+    return this.aside.size === 0 ? files : files.filter(({ number }) => this.#tables.has(number))
+  }
+
+  /** Pins the current version. The files of its tables are kept until it is unpinned. */
+  pin(): PinnedVersion {
+    const version = this.#version
+    const numbers = version.levels.flat().map(({ number }) => number)
+    for (const number of numbers) this.#pins.set(number, (this.#pins.get(number) ?? 0) + 1)
+    let isPinned = true
+    const unpin = (): void => {
+      if (!isPinned) return
+      isPinned = false
+      for (const number of numbers) {
+        const left = (this.#pins.get(number) ?? 1) - 1
+        if (left === 0) this.#pins.delete(number)
+        else this.#pins.set(number, left)
+      }
+    }
+    return { version, unpin }
+  }
+
+  isPinned(number: number): boolean {
+    return this.#pins.has(number)
+  }
+
+  /** Opens a new table in advance, so that `install` is synchronous. */
+  async open(file: TableFile): Promise<void> {
+    const { engine, directory, tableBytes } = this.#options
+    const path = join(directory, tableName(file.number))
+    const job = native.openTable(engine, path, file.number, file.id, mayClose(file, tableBytes))
+    const { table, pinnedBytes } = await outcome(job)
+    this.#tables.set(file.number, { handle: table, pinnedBytes })
+  }
+
+  /** Closes an opened table that will not be installed. */
+  forget(number: number): void {
+    const opened = this.#tables.get(number)
+    if (opened === undefined) return
+    this.#tables.delete(number)
+    native.release(opened.handle)
+  }
+
+  /** Freezes the memtable and replaces it by an empty one. */
+  rotate(upTo: FlushedState): void {
+    const { engine, memtableSize } = this.#options
+    this.#frozen = [{ memtable: this.#memtable, upTo, fullBytes: memtableSize.bytes }, ...this.#frozen]
+    memtableSize.advance(native.memtableStats(this.#memtable).bytes, this.#version.levels[0] ?? [])
+    this.#memtable = native.createMemtable(engine, memtableSize.bytes)
+    this.#publish()
+  }
+
+  /** Applies an edit that is in the manifest. `flushed` are the frozen memtables that its tables contain. */
+  install(edit: VersionEdit, flushed: readonly FrozenMemtable[]): void {
+    const removed = new Map(this.#version.levels.flat().map((file) => [file.number, file]))
+    this.#version = applyEdit(this.#version, edit)
+    for (const file of this.#version.levels.flat()) removed.delete(file.number)
+    const gone = this.#frozen.filter((one) => flushed.includes(one))
+    this.#frozen = this.#frozen.filter((one) => !flushed.includes(one))
+    this.#publish()
+    for (const one of gone) native.release(one.memtable)
+    for (const [number, file] of removed) {
+      const opened = this.#tables.get(number)
+      // The next open removes the file of a damaged table that was never open.
+      if (opened !== undefined) this.obsolete.set(number, { file, opened })
+      else assert(this.aside.has(number), `table ${number} is not open`)
+      this.#tables.delete(number)
+      this.aside.delete(number)
+      this.busy.delete(number)
+    }
+  }
+
+  /**
+   * Takes a version that another process has installed, and the handles of all its tables. Only the `kept` frozen
+   * memtables stay.
+   */
+  follow(version: Version, tables: ReadonlyMap<number, OpenedTable>, kept: readonly FrozenMemtable[]): void {
+    for (const [number, table] of this.#tables) if (tables.get(number) !== table) this.forget(number)
+    for (const [number, table] of tables) this.#tables.set(number, table)
+    for (const one of this.#frozen) if (!kept.includes(one)) native.release(one.memtable)
+    this.#version = version
+    this.#frozen = kept
+    this.#publish()
+  }
+
+  /** Makes the current view visible to the readers of an engine. */
+  showTo(engine: native.Engine): void {
+    const levels = this.#version.levels.map((tables) =>
+      this.#openOf(tables).map((file) => this.table(file.number).handle)
+    )
+    native.setView(
+      engine,
+      this.#memtable,
+      this.#frozen.map((one) => one.memtable),
+      levels
+    )
+  }
+
+  #publish(): void {
+    const { engine, cacheSize, memtableBytes, memtableSize } = this.#options
+    this.#viewNumber++
+    this.#garbageBacklog = garbageBacklogOf(this.#version, memtableBytes)
+    this.showTo(engine)
+    const taken = this.#frozen.reduce((sum, one) => sum + one.fullBytes, this.pinnedBytes() + memtableSize.bytes)
+    cacheSize.update(taken, bytesOf(this.#version.levels.flat()))
+    this.onView?.()
+  }
+
+  /** Memory for the indexes and filters of all tables. */
+  pinnedBytes(): number {
+    let sum = 0
+    for (const table of this.#tables.values()) sum += table.pinnedBytes
+    return sum
+  }
+
+  memtableBytes(): number {
+    let sum = native.memtableStats(this.#memtable).bytes
+    for (const one of this.#frozen) sum += native.memtableStats(one.memtable).bytes
+    return sum
+  }
+
+  /** The approximate size of the tables that flushes would write. */
+  unflushedBytes(): number {
+    // A memtable contains its index from the start, which is not written to tables.
+    const memtables = [{ memtable: this.#memtable, fullBytes: this.memtableSize.bytes }, ...this.#frozen]
+    return memtables.reduce(
+      (sum, one) => sum + Math.max(0, native.memtableStats(one.memtable).bytes - one.fullBytes / 7),
+      0
+    )
+  }
+
+  /** The size of the value files is divided among the levels, in proportion to what they refer to. */
+  levelSizes(): { tables: number; bytes: number }[] {
+    const levels = keyLevelsOf(this.#version)
+    const scale = bytesOf(valueFilesOf(this.#version)) / Math.max(1, referredBytesOf(levels.flat()))
+    return levels.map((tables) => ({
+      tables: tables.length,
+      bytes: bytesOf(tables) + Math.round(referredBytesOf(tables) * scale)
+    }))
+  }
+
+  /** The work that compactions are behind with, in tables of level 0. */
+  get backlog(): number {
+    // A damaged table may keep level 0 from shrinking. Writers that waited for it would wait for ever.
+    return this.aside.size > 0 ? 0 : Math.max(this.#version.levels[0]?.length ?? 0, this.#garbageBacklog)
+  }
+
+  /** The backpressure on writers: 0 none, 1 slow them down, 2 let them wait. */
+  pressure(): 0 | 1 | 2 {
+    const level0 = this.backlog
+    if (this.#frozen.length >= limits.frozenMax || level0 >= limits.level0Stop) return 2
+    return this.#frozen.length >= limits.frozenMax - 1 || level0 >= limits.level0Slow ? 1 : 0
+  }
+
+  close(): void {
+    for (const { opened } of this.obsolete.values()) native.release(opened.handle)
+    for (const { handle } of this.#tables.values()) native.release(handle)
+    for (const { memtable } of this.#frozen) native.release(memtable)
+    native.release(this.#memtable)
+  }
+}

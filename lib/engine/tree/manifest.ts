@@ -1,0 +1,372 @@
+// Manifest: the log of version edits. Each edit is a checked line: crc32c (8 hex digits) · space · JSON · newline. Keys
+// and identities are base64url. In a cluster member, `member` identifies it, and `flushed` includes the `membership` of
+// the group. The first line contains the complete state:
+//
+//   5d3c9f10 {"format":1,"add":[],"flushed":{"index":0,"term":0,"timeMs":0,"sequence":0},"syncedIndex":0,"nextNumber":1}
+//
+// It also has the stored `options` and the `lineage`. Versions up to 0.2.0 ignore both, and leave them out of the
+// manifests that they write.
+//
+// CURRENT names the current manifest. Each open writes a new manifest: create → write → sync → CURRENT.tmp → sync →
+// rename → sync the directory. An invalid last line is a torn append and is ignored; any other invalid line is damage.
+// Edits are appended and installed in the order of one queue. After a full disk nothing more is appended to the file,
+// and `renew` continues in a new file. It also does so if CURRENT or the manifest was removed while the database is
+// open. The file is open only during an append, so that it takes no descriptor.
+
+import { VarveError } from '../../base/errors.ts'
+import { checkedLine, contentOf, contentOfFile } from '../../disk/checked-line.ts'
+import { currentName, join, manifestName, temporaryName } from '../../disk/files.ts'
+import { type Disk, isFull, isOutOfDescriptors } from '../../disk/fs.ts'
+import {
+  applyEdit,
+  emptyVersion,
+  type FlushedState,
+  hasHeads,
+  isValueFile,
+  type MemberIdentity,
+  type TableFile,
+  type Version,
+  type VersionEdit
+} from './version.ts'
+
+export type Format = 1 | 2 | 3
+
+/**
+ * The format of a database with these tables. Format 2 adds compressed blocks and value files, and format 3
+ * collections. Versions that cannot read them refuse the directory by the number.
+ */
+export function formatOf(tables: readonly TableFile[], allowsCollections = false): Format {
+  if (allowsCollections || tables.some(hasHeads)) return 3
+  return tables.some((table) => (table.compressedBlocks ?? table.referredBytes) !== undefined || isValueFile(table))
+    ? 2
+    : 1
+}
+
+export const formatOfVersion = ({ levels, allowsCollections }: Version): Format =>
+  formatOf(levels.flat(), allowsCollections)
+
+export const isKnownFormat = (format: unknown): boolean => format === 1 || format === 2 || format === 3
+
+/** A table as it is written in the JSON. */
+export interface TableLine extends Omit<TableFile, 'id' | 'keyFirst' | 'keyLast'> {
+  readonly level: number
+  readonly id: string
+  readonly keyFirst: string
+  readonly keyLast: string
+}
+
+interface EditLine extends Pick<VersionEdit, 'options' | 'lineage'> {
+  readonly format?: number
+  readonly add?: readonly TableLine[]
+  readonly remove?: readonly { readonly level: number; readonly number: number }[]
+  readonly garbage?: Readonly<Record<number, number>>
+  readonly flushed?: FlushedState
+  readonly syncedIndex?: number
+  readonly nextNumber?: number
+  readonly member?: MemberIdentity
+}
+
+type PlacedTable = VersionEdit['add'][number]
+
+export function lineOfTable({ level, table }: PlacedTable): TableLine {
+  return {
+    ...table,
+    level,
+    id: Buffer.from(table.id).toString('base64url'),
+    keyFirst: table.keyFirst.toString('base64url'),
+    keyLast: table.keyLast.toString('base64url')
+  }
+}
+
+export function tableOfLine({ level, id, keyFirst, keyLast, ...rest }: TableLine): PlacedTable {
+  return {
+    level,
+    table: {
+      ...rest,
+      id: Uint8Array.from(Buffer.from(id, 'base64url')),
+      keyFirst: Buffer.from(keyFirst, 'base64url'),
+      keyLast: Buffer.from(keyLast, 'base64url')
+    }
+  }
+}
+
+function encodeEdit(edit: VersionEdit, format?: number): Buffer {
+  const add = edit.add.map(lineOfTable)
+  const line: EditLine = {
+    ...(format === undefined ? {} : { format }),
+    add,
+    ...(edit.remove.length > 0 ? { remove: edit.remove } : {}),
+    ...(edit.garbage === undefined ? {} : { garbage: edit.garbage }),
+    ...(edit.flushed === undefined ? {} : { flushed: edit.flushed }),
+    ...(edit.syncedIndex === undefined ? {} : { syncedIndex: edit.syncedIndex }),
+    ...(edit.nextNumber === undefined ? {} : { nextNumber: edit.nextNumber }),
+    ...(edit.member === undefined ? {} : { member: edit.member }),
+    options: edit.options,
+    lineage: edit.lineage
+  }
+  return checkedLine(Buffer.from(JSON.stringify(line)))
+}
+
+function decodeLine(line: Buffer): EditLine | undefined {
+  const json = contentOf(line)
+  return json === undefined ? undefined : (JSON.parse(json.toString('utf8')) as EditLine)
+}
+
+function editOf(line: EditLine): VersionEdit {
+  return {
+    add: (line.add ?? []).map(tableOfLine),
+    remove: line.remove ?? [],
+    ...(line.garbage === undefined ? {} : { garbage: line.garbage }),
+    ...(line.flushed === undefined ? {} : { flushed: line.flushed }),
+    ...(line.syncedIndex === undefined ? {} : { syncedIndex: line.syncedIndex }),
+    ...(line.nextNumber === undefined ? {} : { nextNumber: line.nextNumber }),
+    ...(line.member === undefined ? {} : { member: line.member }),
+    options: line.options,
+    lineage: line.lineage,
+    allowsCollections: line.format === 3 || undefined
+  }
+}
+
+export interface ManifestContents {
+  readonly version: Version
+  readonly nextNumber: number
+  /** Length of an ignored, incomplete last line. */
+  readonly tornBytes: number
+  /** Number of valid lines. */
+  readonly edits: number
+}
+
+/** Decodes a manifest. `path` is named in errors. */
+export function readManifest(path: string, bytes: Buffer): ManifestContents {
+  let version = emptyVersion
+  let nextNumber = 1
+  let edits = 0
+  let at = 0
+  while (at < bytes.length) {
+    const end = bytes.indexOf(10, at)
+    const line = end < 0 ? undefined : decodeLine(bytes.subarray(at, end))
+    if (line === undefined) {
+      const last = end < 0 || end === bytes.length - 1
+      if (last && edits > 0) return { version, nextNumber, tornBytes: bytes.length - at, edits }
+      throw new VarveError('VARVE_CORRUPTION', `A line of the manifest is damaged (${path} at ${at}).`, {
+        file: path,
+        offset: at
+      })
+    }
+    if (edits === 0 && !isKnownFormat(line.format)) {
+      throw new VarveError(
+        'VARVE_UNSUPPORTED',
+        `The manifest has format ${line.format}; this varve reads 1 to 3 (${path}).`,
+        { file: path, offset: 0 }
+      )
+    }
+    version = applyEdit(version, editOf(line))
+    nextNumber = line.nextNumber ?? nextNumber
+    edits++
+    at = end + 1
+  }
+  if (edits === 0)
+    throw new VarveError('VARVE_CORRUPTION', `The manifest is empty (${path}).`, { file: path, offset: 0 })
+  return { version, nextNumber, tornBytes: 0, edits }
+}
+
+/** The edits of all readable lines of a damaged manifest, in order. */
+export function readableEdits(bytes: Buffer): VersionEdit[] {
+  const edits: VersionEdit[] = []
+  for (let at = 0; at < bytes.length; ) {
+    const end = bytes.indexOf(10, at)
+    const line = decodeLine(bytes.subarray(at, end < 0 ? bytes.length : end))
+    if (line !== undefined) edits.push(editOf(line))
+    at = end < 0 ? bytes.length : end + 1
+  }
+  return edits
+}
+
+/** The name of the manifest in CURRENT; undefined if CURRENT does not exist. */
+export async function currentManifest(disk: Disk, directory: string): Promise<string | undefined> {
+  const path = join(directory, currentName)
+  if ((await disk.statIfThere(path)) === undefined) return undefined
+  return manifestNameIn(path, await disk.readFile(path, 4096))
+}
+
+/** The name in the bytes of CURRENT. */
+export function manifestNameIn(path: string, bytes: Buffer): string {
+  const name = contentOfFile(bytes)?.toString('latin1')
+  if (name === undefined || !/^MANIFEST-\d{6,15}$/.test(name)) {
+    throw new VarveError('VARVE_CORRUPTION', `CURRENT does not name a manifest (${path} at 0).`, {
+      file: path,
+      offset: 0
+    })
+  }
+  return name
+}
+
+/** The first line of a manifest: the complete state. */
+export function encodeState(version: Version, nextNumber: number, format: Format = formatOfVersion(version)): Buffer {
+  const { levels, flushed, syncedIndex, member, options, lineage } = version
+  const add = levels.flatMap((tables, level) => tables.map((table) => ({ level, table })))
+  const of = member === undefined ? {} : { member }
+  return encodeEdit({ add, remove: [], flushed, syncedIndex, nextNumber, ...of, options, lineage }, format)
+}
+
+interface Location {
+  readonly disk: Disk
+  readonly directory: string
+}
+
+/** Makes this manifest the current one. REQUIRES: its content is on disk. */
+export async function putInForce(disk: Disk, directory: string, manifest: string): Promise<void> {
+  await writeCurrent({ disk, directory }, manifest)
+  await renameCurrent({ disk, directory })
+}
+
+async function writeCurrent({ disk, directory }: Location, manifest: string): Promise<void> {
+  await disk.writeFile(join(directory, temporaryName(currentName)), checkedLine(Buffer.from(manifest)))
+  // The name of the manifest must be durable before CURRENT refers to it.
+  await disk.syncDirectory(directory)
+}
+
+async function renameCurrent({ disk, directory }: Location): Promise<void> {
+  await disk.rename(join(directory, temporaryName(currentName)), join(directory, currentName))
+  await disk.syncDirectory(directory)
+}
+
+// Creates a manifest with its first line, and returns its name. Removes the files again if that fails.
+async function writeFirst(place: Location, number: number, first: Buffer): Promise<string> {
+  const { disk, directory } = place
+  const name = manifestName(number)
+  const path = join(directory, name)
+  const temporary = join(directory, temporaryName(currentName))
+  try {
+    await disk.append(path, false, first)
+    await writeCurrent(place, name)
+    return name
+  } catch (error) {
+    for (const left of [temporary, path]) await disk.unlink(left).catch(() => undefined)
+    throw error
+  }
+}
+
+/** Bounds the size of the file, and the time that the next open takes to read it. */
+const editBytesMax = { open: 2 << 20, closed: 8 << 10 } as const
+
+export class Manifest {
+  readonly #place: Location
+  #name: string
+  #queue: Promise<void> = Promise.resolve()
+  /** The state that the file describes. */
+  #version: Version
+  /** The error of an append. The file may end in a part of a line, so nothing may follow. */
+  #failure: unknown
+  #editBytesMax: number = editBytesMax.open
+  /** The size of the lines after the first. */
+  #editBytes = 0
+
+  /** The format in the first line of the file. */
+  #format: Format
+
+  private constructor(place: Location, name: string, version: Version, format: Format) {
+    this.#format = format
+    this.#place = place
+    this.#name = name
+    this.#version = version
+  }
+
+  /** Creates a manifest with this version, and makes it the current one. */
+  static async create(
+    disk: Disk,
+    directory: string,
+    number: number,
+    version: Version,
+    nextNumber: number
+  ): Promise<Manifest> {
+    const place = { disk, directory }
+    const name = await writeFirst(place, number, encodeState(version, nextNumber))
+    await renameCurrent(place)
+    return new Manifest(place, name, version, formatOfVersion(version))
+  }
+
+  get format(): Format {
+    return this.#format
+  }
+
+  /** Appends the edit that `make` returns, and then calls `install` with it. Both happen in the order of the calls. */
+  append(make: () => VersionEdit, install: (edit: VersionEdit) => void): Promise<void> {
+    return this.#queued(async () => {
+      const edit = make()
+      if (this.#failure !== undefined) throw this.#failure
+      const { disk, directory } = this.#place
+      try {
+        const line = encodeEdit(edit)
+        await disk.append(join(directory, this.#name), true, line)
+        this.#editBytes += line.length
+      } catch (error) {
+        if (!isOutOfDescriptors(error)) this.#failure = error
+        throw error
+      }
+      this.#version = applyEdit(this.#version, edit)
+      install(edit)
+    })
+  }
+
+  /**
+   * Continues in a new file if the present one can no longer be used: after a full disk, if the next open would not read
+   * it, if it is too long, or if the next edit needs a higher `format` than it states. Rejects while there is no space,
+   * without changing anything. Rejects with VARVE_LOCKED if CURRENT names an unknown manifest, which only another
+   * process can have written.
+   */
+  renew(nextNumber: () => number, format: Format = 1): Promise<void> {
+    return this.#queued(async () => {
+      const isLong = this.#editBytes > this.#editBytesMax
+      if (!isFull(this.#failure) && (await this.#isInForce()) && format <= this.#format && !isLong) return
+      const stated = format > this.#format ? format : this.#format
+      const number = nextNumber()
+      const name = await writeFirst(this.#place, number, encodeState(this.#version, number + 1, stated))
+      const { disk, directory } = this.#place
+      const nameBefore = this.#name
+      try {
+        await renameCurrent(this.#place)
+      } catch (error) {
+        // It is unknown which manifest is the current one, so neither may be written. More free space does not help.
+        throw new VarveError('VARVE_IO_ERROR', `CURRENT could not be replaced: ${String((error as Error).message)}`, {
+          cause: error
+        })
+      }
+      this.#name = name
+      this.#failure = undefined
+      this.#format = stated
+      this.#editBytes = 0
+      await disk.unlink(join(directory, nameBefore)).catch(() => undefined)
+    })
+  }
+
+  /** The database is closing: lets `renew` replace a file that has much fewer edits. */
+  preferShort(): void {
+    this.#editBytesMax = editBytesMax.closed
+  }
+
+  async #isInForce(): Promise<boolean> {
+    const { disk, directory } = this.#place
+    let named: string | undefined
+    try {
+      const isThere = (await disk.statIfThere(join(directory, this.#name))) !== undefined
+      named = await currentManifest(disk, directory)
+      if (isThere && named === this.#name) return true
+    } catch (error) {
+      // An I/O error does not prove that the files have changed.
+      return !(error instanceof VarveError && error.code === 'VARVE_CORRUPTION')
+    }
+    if (named === undefined || named === this.#name) return false
+    throw new VarveError('VARVE_LOCKED', `Another process has written ${named} into ${directory}.`, { file: directory })
+  }
+
+  #queued(work: () => Promise<void>): Promise<void> {
+    const turn = this.#queue.then(work)
+    this.#queue = turn.catch(() => undefined)
+    return turn
+  }
+
+  async close(): Promise<void> {
+    await this.#queue
+  }
+}

@@ -1,0 +1,80 @@
+// Pacing: slows down a compaction that is not urgent while the database is being written to, by letting it rest between
+// pieces of its work.
+//
+// If writers wait for syncs, this leaves the disk to them. Otherwise it leaves the processors to the event loop and to
+// flushes, because together with a compaction these can need more processors than there are. The host of a virtual
+// machine, or the CPU quota of a container, would then suspend the whole process for the rest of its period, which
+// blocks the event loop for 10 to 20 ms.
+
+import native from '#native'
+import { limits } from '../../options/options.ts'
+import { Alarm } from './alarm.ts'
+import type { Tree } from './lsm-tree.ts'
+
+/** A compaction stays slow for at least this long after the last write, and for at most twice as long. */
+const paceMs = 20
+
+/** Microseconds of rest after each half millisecond of work. The compaction loses half of its speed, or four fifths. */
+const restUs = { writes: 500, syncs: 2000 } as const
+
+export class Pacing {
+  readonly #tree: Tree
+  readonly #alarm = new Alarm(() => this.#goOn())
+  #job: number | undefined
+  /** The longest rest that was requested since the alarm was set, and the rest that was last applied. */
+  #asked = 0
+  #granted = 0
+  /** The rest that the running job uses. */
+  #restUs = 0
+  /** How often a compaction was slowed down for syncs. */
+  yields = 0
+
+  constructor(tree: Tree) {
+    this.#tree = tree
+  }
+
+  /** The database is being written to, or a writer waits for a sync. */
+  yieldTo(whom: keyof typeof restUs): void {
+    const rest = restUs[whom]
+    if (rest <= this.#asked) return
+    this.#asked = rest
+    if (!this.#alarm.isSet) this.#goOn()
+    else if (rest > this.#granted) this.#pace(rest)
+  }
+
+  #goOn(): void {
+    const rest = this.#asked
+    this.#asked = 0
+    this.#pace(rest)
+    if (rest > 0) this.#alarm.set(paceMs)
+  }
+
+  // A compaction speeds up as the backlog approaches the point at which writers would have to wait for it.
+  #pace(rest: number): void {
+    this.#granted = rest
+    const { frozen } = this.#tree
+    const { level0Trigger } = limits
+    const backlog = this.#tree.backlog / level0Trigger
+    const next = frozen.length > 1 ? 0 : Math.round(rest * Math.min(1, Math.max(0, 2 - backlog)))
+    if (this.#job === undefined || next === this.#restUs) return
+    if (next > restUs.writes && this.#restUs <= restUs.writes) this.yields++
+    this.#restUs = next
+    native.throttle(this.#job, next)
+  }
+
+  /** Controls this compaction until `end`. */
+  begin(job: number): void {
+    this.#job = job
+    this.#restUs = 0
+    this.#pace(this.#granted)
+  }
+
+  end(): void {
+    this.#job = undefined
+  }
+
+  close(): void {
+    this.#alarm.end()
+    if (this.#job !== undefined) native.cancel(this.#job)
+  }
+}

@@ -1,0 +1,111 @@
+// Backpressure: resolves the promises of written groups, and delays them while flushes and compactions do not keep up.
+// It never blocks the event loop.
+
+import type { Emit } from '../../base/events.ts'
+import { sleep, timers } from '../../base/timers.ts'
+import { limits } from '../../options/options.ts'
+import type { Scheduler } from '../compaction/scheduler.ts'
+import type { Turn } from '../read/turn.ts'
+import type { Tree } from '../tree/lsm-tree.ts'
+import type { Group } from './group.ts'
+
+export interface BackpressureContext {
+  readonly tree: Tree
+  readonly scheduler: Scheduler
+  readonly turn: Turn
+  readonly memtableBytes: number
+  readonly emit: Emit
+}
+
+/**
+ * The bytes per millisecond that writers may write while memtables wait for their flush, or while level 0 has too many
+ * tables. The rate falls with each further table, so it settles where compactions keep up, before writers have to stop.
+ */
+const rate = { flush: 400_000, level0: 60_000, perTable: 0.9 } as const
+/** The time for the syncs of a flush, however small the memtable is. */
+const flushMsMin = 8
+const delayMsMax = 1000
+
+/** Most work of a merge is done once for each entry, so the bytes of long entries count less. */
+const mergeCostOf = (bytes: number, operations: number): number => Math.min(bytes, bytes / 6 + 100 * operations)
+
+export class Backpressure {
+  readonly #context: BackpressureContext
+  /** Makes closing wait for a delayed group. */
+  readonly #track: (work: Promise<unknown>) => void
+  #isStalled = false
+  #stalls = 0
+  /** When the bytes that were written under pressure are within the allowed rate. */
+  #paidUntilMs = 0
+
+  constructor(context: BackpressureContext, track: (work: Promise<unknown>) => void) {
+    this.#context = context
+    this.#track = track
+  }
+
+  get isStalled(): boolean {
+    return this.#isStalled
+  }
+
+  /** How often writers had to wait. */
+  get stalls(): number {
+    return this.#stalls
+  }
+
+  /** Must be called for each written group, before `admit`. */
+  noteWritten(bytes: number, operations: number): void {
+    const { tree, memtableBytes } = this.#context
+    if (tree.pressure() !== 1) return
+    const excess = tree.backlog - limits.level0Slow
+    const most = Math.min(excess < 0 ? rate.flush : rate.level0, memtableBytes / flushMsMin)
+    const bytesPerMs = most * rate.perTable ** Math.max(0, excess)
+    const isMergeBehind = excess >= 0 && tree.backlog === tree.version.levels[0]?.length
+    const cost = isMergeBehind ? mergeCostOf(bytes, operations) : bytes
+    const nowMs = timers.nowMs()
+    this.#paidUntilMs = Math.min(Math.max(this.#paidUntilMs, nowMs) + cost / bytesPerMs, nowMs + delayMsMax)
+  }
+
+  /** Resolves the promise of the group's writers, at once or later. */
+  admit(group: Group): void {
+    const delay = this.#delay() ?? this.#context.turn.spend(group.weight)
+    if (delay === undefined) group.resolve()
+    else void delay.then(group.resolve)
+  }
+
+  /** The same for the writers that have waited for a sync. */
+  admitDurable(group: Group): void {
+    const delay = this.#delay()
+    if (delay === undefined) group.resolveDurable()
+    else void delay.then(group.resolveDurable)
+  }
+
+  #delay(): Promise<void> | undefined {
+    const pressure = this.#context.tree.pressure()
+    if (this.#isStalled && pressure < 2) this.#recover()
+    if (pressure === 0) return undefined
+    const delay = pressure === 2 ? this.#stall() : this.#slow()
+    if (delay !== undefined) this.#track(delay)
+    return delay
+  }
+
+  #slow(): Promise<void> | undefined {
+    const ms = Math.floor(this.#paidUntilMs - timers.nowMs())
+    return ms < 1 ? undefined : sleep(ms, true)
+  }
+
+  async #stall(): Promise<void> {
+    const { tree, scheduler, emit } = this.#context
+    if (!this.#isStalled) {
+      this.#isStalled = true
+      this.#stalls++
+      emit('stall', { reason: 'pressure', frozen: tree.frozen.length, level0: tree.version.levels[0]?.length ?? 0 })
+    }
+    await scheduler.relief()
+    if (this.#isStalled && tree.pressure() < 2) this.#recover()
+  }
+
+  #recover(): void {
+    this.#isStalled = false
+    this.#context.emit('recovered', { reason: 'pressure' })
+  }
+}

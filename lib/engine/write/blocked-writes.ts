@@ -1,0 +1,194 @@
+// ParkedWrites: the writes that wait for the build of a unique index, which cannot recognise a duplicate before its end.
+// They wait here and not in the write lane, because the build itself writes, and so that reads and other spaces go on.
+//
+// 1. A write is parked if it puts something and touches a guarded space, or if it touches a space of a parked write.
+//    So the writes of each space keep their order.
+// 2. The write of a decision is never parked: the decision waits before it reads (decisions.ts).
+// 3. Long calls of collections wait and run here, too (`hold`). A write is also parked if it touches one of their keys.
+
+import { noop } from '../../base/empty.ts'
+import { Batch } from '../../bytes/batch.ts'
+import { operationsOf } from '../../bytes/batch-reader.ts'
+import type { Turn } from '../read/turn.ts'
+import { textOf, textOfKey } from './transactions/pending.ts'
+
+/** The parked writes of one space. */
+export interface Parked {
+  /** Resolves when they have been submitted or refused. */
+  last: Promise<void>
+  /** For each key, the last of them that writes it. */
+  readonly keys: Map<string, Promise<void>>
+  /** The last of them that deletes a range. */
+  range: Promise<void> | undefined
+  /** The last of them that is no held work. Only held work lets the writes of other keys pass. */
+  write: Promise<void> | undefined
+}
+
+export interface Parkable {
+  readonly id: number
+  parked: Parked | undefined
+}
+
+/** The keys of one parked write, or of held work. */
+type Claims = Map<Parkable, string[]>
+
+/** The cost of submitting an operation, in point reads. */
+const operationWeight = 8
+
+export class ParkedWrites {
+  readonly #turn: Turn
+  readonly #guards = new Map<Promise<void>, Parkable>()
+  #last: Promise<void> | undefined
+  /** The last held work. */
+  #held: { readonly last: Promise<void>; readonly claims: Claims; isJoinable: boolean } | undefined
+  #isPassing = false
+
+  constructor(turn: Turn) {
+    this.#turn = turn
+  }
+
+  /** Whether a write has to go through `write`. */
+  get isActive(): boolean {
+    return (this.#guards.size > 0 || this.#last !== undefined) && !this.#isPassing
+  }
+
+  /** Parks the puts into a space until `build` has settled. */
+  guard(space: Parkable, build: Promise<unknown>): void {
+    const ended: Promise<void> = build.then(noop, noop).then(() => void this.#guards.delete(ended))
+    this.#guards.set(ended, space)
+  }
+
+  /** Ends all guards. REQUIRES: no write waits for them. */
+  unguard(): void {
+    this.#guards.clear()
+  }
+
+  /** Resolves when a guard of the spaces has ended; undefined if there is none. Default: all spaces. */
+  guardOf(spaces?: readonly Parkable[]): Promise<void> | undefined {
+    if (this.#guards.size === 0) return undefined
+    for (const [ended, space] of this.#guards) if (spaces?.includes(space) ?? true) return ended
+    return undefined
+  }
+
+  /** Resolves when the parked writes of the spaces have been submitted; undefined if there are none. Default: all spaces. */
+  lastOf(spaces?: readonly Parkable[]): Promise<void> | undefined {
+    if (this.#last === undefined) return undefined
+    if (spaces?.some(({ parked }) => parked !== undefined) === false) return undefined
+    if (this.#held !== undefined) this.#held.isJoinable = false
+    return this.#last
+  }
+
+  /** Resolves when the held work has ended; undefined if there is none. */
+  get held(): Promise<void> | undefined {
+    return this.#held && this.lastOf()
+  }
+
+  /** Runs `work` after the parked writes, and resolves when it has ended. Its writes have to `pass`. */
+  hold(work: () => Promise<void>): Promise<void> {
+    const claims: Claims = new Map()
+    const last = this.#add(claims, Promise.resolve(this.#last).then(work))
+    this.#held = { last, claims, isJoinable: true }
+    return last
+  }
+
+  /** Whether this result of `hold` is the last work, and nothing waits for it. */
+  isJoinable(last: Promise<void>): boolean {
+    return last === this.#last && this.#held?.isJoinable === true
+  }
+
+  /** Lets reads and writes of the keys wait for the work of the last `hold`. REQUIRES: it is joinable. */
+  claim(space: Parkable, keys: readonly string[]): void {
+    this.#claim(this.#held?.claims as Claims, space, keys)
+  }
+
+  /** Runs `work`, whose writes are not parked. */
+  pass<Result>(work: () => Result): Result {
+    const wasPassing = this.#isPassing
+    this.#isPassing = true
+    try {
+      return work()
+    } finally {
+      this.#isPassing = wasPassing
+    }
+  }
+
+  /** Lets `fill` write the operations and return their spaces, and passes both to `submit`, at once or later. */
+  write<Space extends Parkable>(
+    fill: (batch: Batch) => readonly Space[],
+    submit: (batch: Batch, spaces: readonly Space[]) => Promise<void>,
+    prepared: Batch | undefined
+  ): Promise<void> {
+    const batch = prepared ?? new Batch(512)
+    if (prepared === undefined) batch.beginBatch()
+    const spaces = fill(batch)
+    const guard = (): Promise<void> | undefined => (batch.puts > 0 ? this.guardOf(spaces) : undefined)
+    const pass = (): Promise<void> => this.pass(() => submit(batch, spaces))
+    if (guard() === undefined && !isBehind(batch, spaces)) return pass()
+    const submitted = Promise.resolve(this.#last).then(async () => {
+      await this.#turn.spend(batch.operations * operationWeight)
+      for (let waiting = guard(); waiting !== undefined; waiting = guard()) await waiting
+      return { written: pass() }
+    })
+    this.#note(batch, spaces, submitted)
+    return submitted.then(({ written }) => written)
+  }
+
+  #add(claims: Claims, submitted: Promise<unknown>): Promise<void> {
+    const end = (): void => {
+      if (this.#last === last) this.#last = undefined
+      if (this.#held?.last === last) this.#held = undefined
+      for (const [space, keys] of claims) release(space, keys, last)
+    }
+    const last: Promise<void> = submitted.then(end, end)
+    this.#last = last
+    return last
+  }
+
+  #claim(claims: Claims, space: Parkable, keys: readonly string[]): Parked {
+    const last = this.#last as Promise<void>
+    space.parked ??= { last, keys: new Map(), range: undefined, write: undefined }
+    space.parked.last = last
+    const claimed = claims.get(space) ?? []
+    claims.set(space, claimed)
+    for (const key of keys) {
+      if (space.parked.keys.get(key) !== last) claimed.push(key)
+      space.parked.keys.set(key, last)
+    }
+    return space.parked
+  }
+
+  #note(batch: Batch, spaces: readonly Parkable[], submitted: Promise<unknown>): void {
+    const claims: Claims = new Map()
+    const last = this.#add(claims, submitted)
+    for (const space of spaces) this.#claim(claims, space, []).write = last
+    for (const operation of operationsOf(batch.openPayload())) {
+      const space = spaces.find(({ id }) => id === operation.space) as Parkable
+      if (operation.type === 'deleteRange') this.#claim(claims, space, []).range = last
+      else this.#claim(claims, space, [textOf(operation.key)])
+    }
+  }
+}
+
+function release(space: Parkable, keys: readonly string[], ended: Promise<void>): void {
+  const parked = space.parked as Parked
+  if (parked.last === ended) space.parked = undefined
+  else for (const key of keys) if (parked.keys.get(key) === ended) parked.keys.delete(key)
+  if (parked.range === ended) parked.range = undefined
+  if (parked.write === ended) parked.write = undefined
+}
+
+function isBehind(batch: Batch, spaces: readonly Parkable[]): boolean {
+  if (spaces.every(({ parked }) => parked === undefined)) return false
+  if (spaces.some(({ parked }) => parked?.write !== undefined)) return true
+  for (const operation of operationsOf(batch.openPayload())) {
+    const space = spaces.find(({ id }) => id === operation.space)
+    if (space?.parked === undefined) continue
+    if (operation.type === 'deleteRange' || parkedAt(space, operation.key) !== undefined) return true
+  }
+  return false
+}
+
+/** For a read of a key: resolves when the parked writes to it have been submitted; undefined if there are none. */
+export function parkedAt({ parked }: Parkable, key: string | Uint8Array): Promise<void> | undefined {
+  return parked?.range === undefined ? parked?.keys.get(textOfKey(key)) : parked.last
+}

@@ -1,0 +1,193 @@
+// Conditional: writes that depend on existing entries: of one key (putIf, delIf, increment, touch, persist) or of
+// several (decide). Each decision and its write are one atomic step. Only the resulting puts and deletes are logged.
+
+import { invalid } from '../../base/errors.ts'
+import { Fetch, putFlags } from '../../base/source.ts'
+import type { Batch } from '../../bytes/batch.ts'
+import { holdsCollection, shownKey } from '../../bytes/explained.ts'
+import { isChunked } from '../../collections/structures/head.ts'
+import type { Time } from '../log/time.ts'
+import type { EntryReader, StoredEntry } from '../read/entry.ts'
+import { diskNeeded, type Tier } from '../read/reader.ts'
+import type { Turn } from '../read/turn.ts'
+import type { Expected } from './checks.ts'
+import type { Decisions } from './decisions.ts'
+import { never } from './expiry.ts'
+import { checkNotDropped, type KnownSpace, type Spaces } from './spaces/spaces.ts'
+
+export interface ConditionalContext {
+  readonly spaces: Spaces
+  readonly decisions: Decisions
+  readonly entries: EntryReader
+  readonly time: Time
+  readonly turn: Turn
+}
+
+/** A key with its space. */
+export interface SpaceKey {
+  readonly space: KnownSpace
+  readonly key: string | Uint8Array
+}
+
+/** The result of a decision: the operations to write, and the value that the caller receives. */
+export interface Outcome<Result> {
+  readonly result: Result
+  /** Writes the operations to a batch; undefined if there is nothing to write. */
+  readonly writeTo: ((batch: Batch, into: (space: KnownSpace) => void) => void) | undefined
+}
+
+interface Decided<Result> {
+  readonly result: Result
+  readonly done?: Promise<void>
+}
+
+export class Conditional {
+  readonly #context: ConditionalContext
+
+  constructor(context: ConditionalContext) {
+    this.#context = context
+  }
+
+  /** Resolves to whether the condition held and the value was put. */
+  putIf(
+    place: SpaceKey,
+    expected: Expected,
+    value: string | Uint8Array,
+    expiresAtMs: number,
+    sync: boolean
+  ): Promise<boolean> {
+    return this.#writeIf(place, expected, () => this.#put(place, value, expiresAtMs, sync))
+  }
+
+  /** Resolves to whether the condition held and the key was removed. */
+  delIf(place: SpaceKey, expected: Expected, sync: boolean): Promise<boolean> {
+    const { space, key } = place
+    return this.#writeIf(place, expected, () =>
+      this.#context.spaces.write((batch, into) => {
+        into(space)
+        batch.del(space.id, key)
+      }, sync)
+    )
+  }
+
+  async #writeIf({ space, key }: SpaceKey, expected: Expected, write: () => Promise<void>): Promise<boolean> {
+    const { decisions } = this.#context
+    const check = { type: 'key', space: space.id, key, expected } as const
+    return this.#settled(
+      await decisions.run([space], (tier): Fetch | Decided<boolean> => {
+        checkNotDropped(space)
+        const failed = decisions.firstFailed([check], tier)
+        if (failed instanceof Fetch) return failed
+        return failed === undefined ? { result: true, done: write() } : { result: false }
+      })
+    )
+  }
+
+  /**
+   * Adds to the whole number at a key and resolves to the sum. A missing key counts as 0. The expiry does not change.
+   */
+  async increment(place: SpaceKey, by: number, sync: boolean): Promise<number> {
+    checkAddend(by)
+    return this.#settled(
+      await this.#onEntry(place, (entry): Decided<number> => {
+        // The head of a chunked string is no number either.
+        if (entry?.isTyped && !isChunked(entry)) throw holdsCollection(place.key)
+        const sum = (entry === undefined ? 0 : wholeNumber(place.key, entry.value)) + by
+        if (!Number.isSafeInteger(sum)) throw invalid(`The sum ${sum} is not a safe integer.`)
+        return { result: sum, done: this.#put(place, String(sum), entry?.expiresAt ?? never, sync) }
+      })
+    )
+  }
+
+  /** Sets the expiry of an entry (`never`: none). Resolves to whether the entry exists. */
+  async expireAt(place: SpaceKey, expiresAtMs: number, sync: boolean): Promise<boolean> {
+    return this.#settled(
+      await this.#onEntry(place, (entry): Decided<boolean> => {
+        if (entry === undefined) return { result: false }
+        if (entry.expiresAt === expiresAtMs) return { result: true }
+        return {
+          result: true,
+          done: this.#put(place, entry.value, expiresAtMs, sync, entry.isTyped ? putFlags.typed : 0)
+        }
+      })
+    )
+  }
+
+  /**
+   * Reads the entries of the keys, calls `decide` once, and writes its operations. No other write happens in between.
+   */
+  async decide<Result>(
+    space: KnownSpace,
+    keys: readonly SpaceKey[],
+    decide: (entries: readonly (StoredEntry | undefined)[], nowMs: number) => Outcome<Result>,
+    sync: boolean
+  ): Promise<Result> {
+    const { spaces, decisions, time } = this.#context
+    return this.#settled(
+      await decisions.run(undefined, (tier): Fetch | Decided<Result> => {
+        checkNotDropped(space)
+        const nowMs = time.now()
+        const entries = this.#entriesOf(keys, nowMs, tier)
+        if (entries instanceof Fetch) return entries
+        const { result, writeTo } = decide(entries, nowMs)
+        return writeTo === undefined ? { result } : { result, done: spaces.write(writeTo, sync) }
+      })
+    )
+  }
+
+  // Writes take their own pauses. A loop of calls that write nothing needs them, too.
+  async #settled<Result>({ result, done }: Decided<Result>): Promise<Result> {
+    await (done ?? this.#context.turn.spend(1))
+    return result
+  }
+
+  #entriesOf(keys: readonly SpaceKey[], nowMs: number, tier: Tier): (StoredEntry | undefined)[] | Fetch {
+    const { entries } = this.#context
+    const found: (StoredEntry | undefined)[] = []
+    const absent: SpaceKey[] = []
+    for (const place of keys) {
+      const entry = entries.getWhole(place.space.id, place.key, -1, nowMs, tier)
+      if (entry === diskNeeded) absent.push(place)
+      else found.push(entry)
+    }
+    if (absent.length === 0) return found
+    const load = ({ space, key }: SpaceKey) => entries.getWholeInSlices(space.id, key, -1, this.#context.time.now)
+    return new Fetch(() => Promise.all(absent.map(load)))
+  }
+
+  #put(
+    { space, key }: SpaceKey,
+    value: string | Uint8Array,
+    expiresAtMs: number,
+    sync: boolean,
+    flags = 0
+  ): Promise<void> {
+    return this.#context.spaces.write((batch, into) => {
+      into(space)
+      batch.put(space.id, key, value, expiresAtMs, flags)
+    }, sync)
+  }
+
+  #onEntry<Result>({ space, key }: SpaceKey, decide: (entry: StoredEntry | undefined) => Result): Promise<Result> {
+    const { decisions, entries, time } = this.#context
+    return decisions.run([space], (tier: Tier): Fetch | Result => {
+      checkNotDropped(space)
+      const entry = entries.get(space.id, key, -1, time.now(), tier, true)
+      if (entry === diskNeeded) return new Fetch(() => entries.getFromDisk(space.id, key, -1, time.now()))
+      return decide(entry)
+    })
+  }
+}
+
+export function checkAddend(by: number): void {
+  if (!Number.isSafeInteger(by)) throw invalid(`increment takes a whole number, not ${String(by)}.`)
+}
+
+function wholeNumber(key: string | Uint8Array, value: Buffer): number {
+  const text = value.latin1Slice(0, Math.min(value.length, 20))
+  const number = /^-?\d{1,16}$/.test(text) ? Number(text) : Number.NaN
+  if (Number.isSafeInteger(number)) return number
+  throw invalid(
+    `The value at the key ${shownKey(key)} is not a whole number that can be added to. Put one, or delete the key.`
+  )
+}

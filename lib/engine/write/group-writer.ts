@@ -1,0 +1,187 @@
+// GroupWriter: writes a submitted group with one native call, which appends it to the write-ahead log, applies it to
+// the memtable and makes it visible. It then answers the callers as soon as the durability that each asked for is
+// reached.
+//
+// After an error of the log nothing more is written: `failure` is the error for all later calls.
+
+import native from '#native'
+import { nativeCode, poisoned, toVarveError } from '../../base/errors.ts'
+import type { Batch } from '../../bytes/batch.ts'
+import { frameEndBytes, frameStartBytes } from '../../bytes/frame.ts'
+import { isFull, isOutOfDescriptors, isPermanent } from '../../disk/fs.ts'
+import { outcome } from '../../disk/jobs.ts'
+import type { Durability } from '../../options/options.ts'
+import type { IdleMaintenance } from '../compaction/idle-maintenance.ts'
+import type { Log } from '../log/log.ts'
+import type { Health } from '../tree/health.ts'
+import { Backpressure, type BackpressureContext } from './backpressure.ts'
+import type { Group } from './group.ts'
+import { WriteTap } from './observer.ts'
+
+export interface GroupWriterContext extends BackpressureContext {
+  readonly engine: native.Engine
+  readonly log: Log
+  readonly idleMaintenance: IdleMaintenance
+  readonly health: Health
+  readonly durability: Durability
+  readonly clock: () => number
+  /** The memory that the database shares with others. */
+  readonly budget: { noteWritten(payloadBytes: number, operations: number): void } | undefined
+}
+
+export class GroupWriter {
+  readonly #context: GroupWriterContext
+  /** Whether a thread is using the log and the memtable. */
+  readonly #isThreadWriting: () => boolean
+  readonly #pending = new Set<Promise<unknown>>()
+  readonly backpressure: Backpressure
+  readonly tap: WriteTap
+  readonly counts = { operations: 0, records: 0, payloadBytes: 0 }
+  /** The error after which nothing more is written. A plain field, because each put reads it. */
+  failure: Error | undefined = undefined
+  /** Whether the process has read since the last group. Reads set it. */
+  hasRead = false
+
+  constructor(context: GroupWriterContext, isThreadWriting: () => boolean) {
+    this.#context = context
+    this.#isThreadWriting = isThreadWriting
+    this.backpressure = new Backpressure(context, (work) => this.track(work))
+    this.tap = new WriteTap(context.turn)
+  }
+
+  /** Writes the group on the event loop, and empties the batch. */
+  write(group: Group, batch: Batch): void {
+    const { engine, log, clock } = this.#context
+    try {
+      const { frame, payloadBytes, operations } = batch
+      log.expect(group.isDurable)
+      let memtableBytes: number
+      try {
+        memtableBytes = native.write(engine, frame, payloadBytes, operations, clock())
+      } catch (error) {
+        this.#sealFullSegment(error)
+        throw error
+      }
+      this.tap.show(batch, group.isOwn)
+      this.#noteWritten(group, batch, memtableBytes)
+    } catch (error) {
+      this.#fail(group, error)
+      return
+    } finally {
+      batch.reset()
+    }
+    this.answer(group)
+  }
+
+  /** Writes the group on a thread. Never rejects. The returned function ends the write on the event loop. */
+  async writeOnThread(group: Group, batch: Batch): Promise<() => void> {
+    const { engine, log, clock } = this.#context
+    const { frame, payloadBytes, operations } = batch
+    try {
+      log.expect(group.isDurable)
+      this.tap.expect(batch, group.isOwn)
+      const memtableBytes = await outcome(native.writeJob(engine, frame, payloadBytes, operations, clock()))
+      if (this.tap.isExpecting) await this.tap.showExpected()
+      this.tap.cancel()
+      batch.free()
+      return () => {
+        this.#noteWritten(group, batch, memtableBytes)
+        this.answer(group)
+      }
+    } catch (error) {
+      this.tap.cancel()
+      return () => {
+        this.#sealFullSegment(error)
+        this.#fail(group, error)
+      }
+    }
+  }
+
+  #sealFullSegment(error: unknown): void {
+    if (nativeCode(error) === 'NO_SPACE') this.#context.log.sealActive()
+  }
+
+  #noteWritten({ durable }: Group, { payloadBytes, operations }: Batch, memtableBytes: number): void {
+    const { log, tree, scheduler, idleMaintenance, durability, budget } = this.#context
+    idleMaintenance.noteWrite()
+    scheduler.yieldTo('writes')
+    this.backpressure.noteWritten(payloadBytes, operations)
+    this.counts.records++
+    this.counts.operations += operations
+    this.counts.payloadBytes += payloadBytes
+    log.noteAppend(frameStartBytes + payloadBytes + frameEndBytes)
+    if (durability === 'interval' && durable === undefined) log.syncSoon()
+    if (memtableBytes >= tree.memtableSize.bytes && !this.#isThreadWriting()) {
+      const { index, term, timeMs, sequence } = log.state()
+      tree.rotate({ index, term, timeMs, sequence })
+      scheduler.wake()
+    }
+    budget?.noteWritten(payloadBytes, operations)
+  }
+
+  /** Resolves the promises of a written group: after a sync for the callers that asked for one, else at once. */
+  answer(group: Group): void {
+    const { log, scheduler, health } = this.#context
+    // While the log holds records in memory, the operating system does not have them yet. So callers with less than
+    // 'sync' durability have to wait for the next sync as well.
+    const isHeld = log.isHeld && !group.isDurable
+    if (group.durable !== undefined || isHeld) {
+      scheduler.yieldTo('syncs')
+      const synced = log.sync(this.#writesAlone(group)).then(
+        () => {
+          this.backpressure.admitDurable(group)
+          if (isHeld) this.backpressure.admit(group)
+        },
+        (error: Error) => {
+          if (isFull(error)) health.noteFullDisk(error, 0)
+          else this.poison(error)
+          const shown = this.failure ?? error
+          group.rejectDurable(shown)
+          if (isHeld) group.reject(shown)
+        }
+      )
+      this.track(synced)
+    }
+    if (!isHeld) this.backpressure.admit(group)
+  }
+
+  // The number of operations that only wait for the sync; 0 if the process has also read since the last group.
+  #writesAlone({ weight }: Group): number {
+    const { hasRead } = this
+    this.hasRead = false
+    return hasRead ? 0 : weight
+  }
+
+  #fail(group: Group, cause: unknown): void {
+    const error = toVarveError(cause)
+    // If the log cannot open its file again, it has written nothing.
+    const isFinal = isPermanent(error) || (nativeCode(error) === 'IO_ERROR' && !isOutOfDescriptors(error))
+    if (isFinal) this.poison(error)
+    if (isFull(error)) this.#context.health.noteFullDisk(error, 0)
+    const shown = isFinal ? (this.failure ?? error) : error
+    group.reject(shown)
+    if (group.durable !== undefined) group.rejectDurable(shown)
+  }
+
+  /** Refuses all further writes. Returns the error to report to callers. */
+  poison(cause: Error): Error {
+    if (this.failure !== undefined) return this.failure
+    const error = poisoned(cause)
+    this.failure = error
+    this.#context.scheduler.stopDelayingWriters()
+    this.#context.health.poison(error)
+    this.#context.emit('poisoned', { error })
+    return error
+  }
+
+  /** Makes `settled` wait for this work. */
+  track(work: Promise<unknown>): void {
+    this.#pending.add(work)
+    void work.catch(() => undefined).then(() => this.#pending.delete(work))
+  }
+
+  /** Resolves when all groups have been written and answered. */
+  async settled(): Promise<void> {
+    while (this.#pending.size > 0) await Promise.allSettled([...this.#pending])
+  }
+}

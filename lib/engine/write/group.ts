@@ -1,0 +1,49 @@
+// Group: the writes of one event-loop turn, which share a record in the log, and the promises of their callers.
+
+import { noop } from '../../base/empty.ts'
+export interface Group {
+  /** The cost in point reads, for read/turn.ts. */
+  weight: number
+  readonly written: Promise<void>
+  readonly resolve: () => void
+  readonly reject: (error: Error) => void
+  /** true if every caller waits until the write is on disk. */
+  isDurable: boolean
+  /** Whether it was written within `Writer.own`. */
+  isOwn: boolean
+  /** The promise of the callers that wait until the write is on disk; undefined if there are none. */
+  durable: Promise<void> | undefined
+  resolveDurable: () => void
+  rejectDurable: (error: Error) => void
+}
+
+export function newGroup(): Group {
+  let resolve: () => void = noop
+  let reject: (error: Error) => void = noop
+  const written = new Promise<void>((accept, refuse) => {
+    resolve = accept
+    reject = refuse
+  })
+  return {
+    weight: 0,
+    isDurable: true,
+    isOwn: false,
+    written,
+    resolve,
+    reject,
+    durable: undefined,
+    resolveDurable: noop,
+    rejectDurable: noop
+  }
+}
+
+export function durablePart(group: Group): Promise<void> {
+  group.durable ??= new Promise<void>((accept, refuse) => {
+    group.resolveDurable = accept
+    group.rejectDurable = refuse
+  })
+  // The callers get the rejection through `durable`. If no caller uses `written`, its rejection must not be reported as
+  // unhandled.
+  group.written.catch(noop)
+  return group.durable
+}

@@ -1,0 +1,101 @@
+// WriteTap: shows every operation that reaches the log to one listener, in order, whichever thread has made the write.
+// An operation is shown once it is visible, and before a decision can run on it. A watcher sees those of some keys.
+
+import type { Batch } from '../../bytes/batch.ts'
+import { type KeyFilter, type LoggedOperation, operationsOf } from '../../bytes/batch-reader.ts'
+import { frameStartBytes } from '../../bytes/frame.ts'
+import type { Turn } from '../read/turn.ts'
+
+export interface TapListener {
+  /** Groups are decoded only while this is true. */
+  readonly isListening: boolean
+  /** `isOwn`: written within `Writer.own`. It must not throw or use the database, and has to copy what it keeps. */
+  written(operations: readonly LoggedOperation[], isOwn: boolean): void
+}
+
+/** It does not see what is written within `Writer.own`. */
+export interface TapWatcher {
+  wants(batch: Batch): boolean
+  readonly mayWant: KeyFilter
+  /** It must not throw or use the database. */
+  written(operations: Iterable<LoggedOperation>): void
+}
+
+interface Rest {
+  readonly operations: Iterator<LoggedOperation, void>
+  readonly isOwn: boolean
+  readonly listener: TapListener | undefined
+  readonly watcher: TapWatcher | undefined
+}
+
+const payloadOf = ({ frame, payloadBytes }: Batch): Uint8Array =>
+  frame.subarray(frameStartBytes, frameStartBytes + payloadBytes)
+
+const sliceOperations = 200
+
+export class WriteTap {
+  listener: TapListener | undefined
+  watcher: TapWatcher | undefined
+  readonly #turn: Turn
+  /** What is left to show of the last group. */
+  #rest: Rest | undefined
+
+  constructor(turn: Turn) {
+    this.#turn = turn
+  }
+
+  /** Shows a group that was written on the event loop. */
+  show(batch: Batch, isOwn: boolean): void {
+    const watcher = this.#watcherOf(batch, isOwn)
+    watcher?.written(operationsOf(payloadOf(batch), false, 0, watcher.mayWant))
+    if (this.listener === undefined) return
+    this.#expect(batch, isOwn, undefined)
+    while (this.#rest !== undefined) this.#showSlice()
+  }
+
+  /** Announces the group that a thread writes. `cancel` has to follow before its batch is freed. */
+  expect(batch: Batch, isOwn: boolean): void {
+    this.#expect(batch, isOwn, this.#watcherOf(batch, isOwn))
+  }
+
+  get isExpecting(): boolean {
+    return this.#rest !== undefined
+  }
+
+  #expect(batch: Batch, isOwn: boolean, watcher: TapWatcher | undefined): void {
+    // A synchronous read writes later groups before the event loop has heard that the thread is done.
+    while (this.#rest !== undefined) this.#showSlice()
+    const listener = this.listener?.isListening === true ? this.listener : undefined
+    if (listener !== undefined || watcher !== undefined)
+      this.#rest = { operations: operationsOf(payloadOf(batch)), isOwn, listener, watcher }
+  }
+
+  #watcherOf(batch: Batch, isOwn: boolean): TapWatcher | undefined {
+    return !isOwn && this.watcher?.wants(batch) === true ? this.watcher : undefined
+  }
+
+  /** Lets the event loop continue between slices. */
+  async showExpected(): Promise<void> {
+    while (this.#rest !== undefined) {
+      this.#showSlice()
+      await this.#turn.spend(sliceOperations)
+    }
+  }
+
+  cancel(): void {
+    this.#rest = undefined
+  }
+
+  #showSlice(): void {
+    const rest = this.#rest
+    if (rest === undefined) return
+    const slice: LoggedOperation[] = []
+    while (this.#rest !== undefined && slice.length < sliceOperations) {
+      const next = rest.operations.next()
+      if (next.done === true) this.#rest = undefined
+      else slice.push(next.value)
+    }
+    if (slice.length > 0 && rest.listener === this.listener) this.listener?.written(slice, rest.isOwn)
+    rest.watcher?.written(slice)
+  }
+}

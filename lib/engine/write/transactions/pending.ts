@@ -1,0 +1,190 @@
+// PendingWrites: the writes of a transaction to one space. The transaction's own reads see them, and the commit writes
+// them to a batch.
+//
+// Keys are stored as latin1 text of their bytes, which compares like the bytes. Deleting a range discards earlier
+// writes in it; later ones are kept in `writes`. So writing the deleted ranges first gives the same result.
+
+import { putFlags } from '../../../base/source.ts'
+import type { Batch } from '../../../bytes/batch.ts'
+import { freshBytes } from '../../../bytes/codec.ts'
+import { KeyMap } from '../workspace/key-map.ts'
+import type { Write } from '../workspace/write-set.ts'
+
+export type Pending =
+  | { readonly type: 'put'; readonly value: string | Uint8Array; readonly expiresAtMs: number; readonly flags?: number }
+  | { readonly type: 'del' }
+
+export const isPendingHead = (write: Pending): boolean =>
+  write.type === 'put' && ((write.flags ?? 0) & putFlags.typed) !== 0
+
+/** A key as the calls of collections see it. A later put or delete replaces it, even if these calls have not ended. */
+export interface Draft {
+  write: Pending | undefined
+  /** Resolves when the calls have ended. */
+  busy: Promise<unknown> | undefined
+}
+
+/**
+ * A write as it is kept: only the value of a put that does not expire. So a million of them need no objects, which the
+ * garbage collector would have to copy.
+ */
+type Kept = string | Uint8Array | Pending
+
+export interface DeletedRange {
+  readonly start: string
+  /** undefined: up to the end of the space. */
+  readonly end: string | undefined
+}
+
+const isIn = (key: string, { start, end }: DeletedRange): boolean => key >= start && (end === undefined || key < end)
+
+export class PendingWrites {
+  readonly #writes = new KeyMap<Kept>()
+  readonly #ranges: DeletedRange[] = []
+  #sorted: string[] | undefined
+  #drafts: Map<string, Draft> | undefined
+
+  get size(): number {
+    return this.#writes.size
+  }
+
+  get isEmpty(): boolean {
+    return this.#writes.size === 0 && this.#ranges.length === 0
+  }
+
+  set(key: string, write: Pending): void {
+    this.#drafts?.delete(key)
+    if (this.#sorted !== undefined && !this.#writes.has(key)) this.#sorted.splice(this.#position(key), 0, key)
+    this.#writes.set(key, write.type === 'put' && write.expiresAtMs === 0 && !write.flags ? write.value : write)
+  }
+
+  /** Takes over a write of a workspace. */
+  append(write: Write): void {
+    if (write.type === 'deleteRange') {
+      const { gte, lt } = write.range
+      this.deleteRange({ start: gte === undefined ? '' : textOf(gte), end: lt && textOf(lt) })
+    } else if (write.type === 'del') this.set(textOf(write.key), deleted)
+    else {
+      const flags = (write.flags ?? 0) & ~putFlags.merged
+      this.set(textOf(write.key), { type: 'put', value: write.value, expiresAtMs: write.expiresAt ?? 0, flags })
+    }
+  }
+
+  draftOf(key: string): Draft {
+    this.#drafts ??= new Map()
+    const draft = this.#drafts.get(key) ?? { write: this.get(key), busy: undefined }
+    this.#drafts.set(key, draft)
+    return draft
+  }
+
+  setDraft(key: string, draft: Draft, write: Pending): void {
+    draft.write = write
+    if (this.#drafts?.get(key) !== draft) return
+    this.set(key, write)
+    this.#drafts.set(key, draft)
+  }
+
+  /** The draft of a key on which calls of collections are running. */
+  busyDraft(key: string): Draft | undefined {
+    const draft = this.#drafts?.get(key)
+    return draft?.busy && draft
+  }
+
+  deleteRange(range: DeletedRange): void {
+    for (const key of this.#writes.keys()) if (isIn(key, range)) this.#writes.delete(key)
+    for (const key of this.#drafts?.keys() ?? []) if (isIn(key, range)) this.#drafts?.delete(key)
+    this.#ranges.push(range)
+    this.#sorted = undefined
+  }
+
+  /** The transaction's own write to the key; undefined if there is none. */
+  get(key: string): Pending | undefined {
+    const kept = this.#writes.get(key)
+    if (kept !== undefined) return pendingOf(kept)
+    return this.#ranges.some((range) => isIn(key, range)) ? deleted : undefined
+  }
+
+  /** The keys and values of the puts that have not expired at this time. */
+  *puts(nowMs: number): Generator<[string, string | Uint8Array]> {
+    for (const [key, kept] of this.#writes.entries()) {
+      const write = pendingOf(kept)
+      if (isPendingHead(write)) continue
+      if (write.type === 'put' && (write.expiresAtMs === 0 || write.expiresAtMs > nowMs)) yield [key, write.value]
+    }
+  }
+
+  /** A copy, which later writes do not change. */
+  copy(): PendingWrites {
+    const copy = new PendingWrites()
+    for (const [key, kept] of this.#writes.entries()) copy.#writes.set(key, kept)
+    for (const range of this.#ranges) copy.#ranges.push(range)
+    return copy
+  }
+
+  /** The first written key at or after `key`, or in reverse the last one at or before it. */
+  seek(key: string, reverse: boolean, inclusive: boolean): string | undefined {
+    const sorted = this.#inOrder()
+    const at = this.#position(key)
+    const isThere = sorted[at] === key
+    if (isThere && inclusive) return key
+    return reverse ? sorted[at - 1] : sorted[isThere ? at + 1 : at]
+  }
+
+  /** The greatest written key. */
+  last(): string | undefined {
+    return this.#inOrder().at(-1)
+  }
+
+  #inOrder(): readonly string[] {
+    this.#sorted ??= [...this.#writes.keys()].sort()
+    return this.#sorted
+  }
+
+  /** Writes the operations to the batch, and yields after each. */
+  *writeTo(batch: Batch, space: number): Generator<void> {
+    for (const { start, end } of this.#ranges) {
+      batch.deleteRange(space, bytesOf(start), end === undefined ? null : bytesOf(end))
+      yield
+    }
+    for (const [text, kept] of this.#writes.entries()) {
+      const key = isAscii(text) ? text : bytesOf(text)
+      const write = pendingOf(kept)
+      if (write.type === 'put') batch.put(space, key, write.value, write.expiresAtMs, write.flags)
+      else batch.del(space, key)
+      yield
+    }
+  }
+
+  // The index of the first key that is not below `key`.
+  #position(key: string): number {
+    const sorted = this.#sorted ?? []
+    let low = 0
+    let high = sorted.length
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((sorted[middle] as string) < key) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+}
+
+const deleted: Pending = { type: 'del' }
+
+const pendingOf = (kept: Kept): Pending =>
+  typeof kept === 'string' || kept instanceof Uint8Array ? { type: 'put', value: kept, expiresAtMs: 0 } : kept
+
+export function isAscii(text: string): boolean {
+  for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) > 127) return false
+  return true
+}
+
+/** `textOf` for a key that an encoding has returned. ASCII text is its own latin1 text. */
+export function textOfKey(key: string | Uint8Array): string {
+  if (typeof key !== 'string') return textOf(key)
+  return isAscii(key) ? key : textOf(freshBytes(key))
+}
+
+export const textOf = (key: Uint8Array): string =>
+  Buffer.from(key.buffer, key.byteOffset, key.length).latin1Slice(0, key.length)
+export const bytesOf = (key: string): Buffer => Buffer.from(key, 'latin1')

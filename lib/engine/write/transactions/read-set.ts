@@ -1,0 +1,59 @@
+// ReadSet: records the keys and ranges that a transaction has read, so that the commit can check that their entries
+// have not changed.
+
+import { VarveError } from '../../../base/errors.ts'
+import type { Check, KeyCheck, RangeCheck } from '../checks.ts'
+
+/** A scan that may still continue. It returns one check for each consumed part of the range. */
+export interface Scanned {
+  checks(): readonly RangeCheck[]
+}
+
+export class ReadSet {
+  readonly #keys = new Map<string, KeyCheck>()
+  readonly #scans: Scanned[] = []
+  readonly #entriesMax: number
+  #entries = 0
+  #hasExpiring = false
+
+  constructor(entriesMax: number) {
+    this.#entriesMax = entriesMax
+  }
+
+  /** Number of entries and absent keys that were read. */
+  get entries(): number {
+    return this.#entries
+  }
+
+  /** Whether the passing of time cannot change any result: nothing with an expiry was read, and no range. */
+  get isTimeless(): boolean {
+    return !this.#hasExpiring && this.#scans.length === 0
+  }
+
+  /** Records the lookup of a key. `sequence` is that of its entry, or undefined if there was none. */
+  noteKey(space: number, text: string, key: Uint8Array, sequence: number | undefined, isExpiring: boolean): void {
+    const name = `${space}:${text}`
+    if (this.#keys.has(name)) return
+    this.noteEntries(1)
+    if (isExpiring) this.#hasExpiring = true
+    this.#keys.set(name, { type: 'key', space, key, expected: sequence === undefined ? 'absent' : { sequence } })
+  }
+
+  noteEntries(count: number): void {
+    this.#entries += count
+    if (this.#entries <= this.#entriesMax) return
+    throw new VarveError(
+      'VARVE_TRANSACTION_TOO_LARGE',
+      `A transaction may read ${this.#entriesMax} entries (limits.checkedEntriesMax). Split it, or read at a snapshot outside of it.`
+    )
+  }
+
+  noteScan(scan: Scanned): void {
+    this.#scans.push(scan)
+  }
+
+  *checks(): Generator<Check> {
+    yield* this.#keys.values()
+    for (const scan of this.#scans) yield* scan.checks()
+  }
+}

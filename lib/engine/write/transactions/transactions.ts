@@ -1,0 +1,156 @@
+// Transactions: runs functions as transactions, and repeats them after conflicts. After three conflicts a transaction
+// runs exclusively (admission.ts).
+
+import { VarveError } from '../../../base/errors.ts'
+import { Fetch } from '../../../base/source.ts'
+import type { Batch } from '../../../bytes/batch.ts'
+import type { Snapshot } from '../../read/snapshot.ts'
+import type { Turn } from '../../read/turn.ts'
+import type { Decisions } from '../decisions.ts'
+import type { KnownSpace, Spaces } from '../spaces/spaces.ts'
+import type { Writer } from '../writer.ts'
+import { Admission } from './admission.ts'
+import { Attempt } from './attempt.ts'
+import { ReadSet } from './read-set.ts'
+
+/** After this many conflicts a transaction runs exclusively. @internal */
+export const conflictsMax = 3
+
+/** Options of `transaction`. */
+export interface TransactionOptions {
+  /**
+   * How often the transaction may be repeated after a conflict, before it rejects with VARVE_CONFLICT. Default: until
+   * it succeeds.
+   */
+  readonly retries?: number
+  /** true: resolves only when the writes are on disk, whatever the durability of the database. */
+  readonly sync?: boolean
+}
+
+/** @internal */
+export interface TransactionsContext {
+  readonly writer: Writer
+  readonly spaces: Spaces
+  readonly decisions: Decisions
+  readonly snapshot: () => Snapshot
+  readonly lastSequence: () => number
+  readonly now: () => number
+  readonly turn: Turn
+  /** The maximum number of entries that a transaction may read. */
+  readonly entriesMax: number
+  /** In an attached thread: lets the owner check and write an attempt. Resolves to false after a conflict. */
+  readonly commit?: (attempt: Attempt, sync: boolean, prepared: Batch | undefined) => Promise<boolean>
+  /** Runs an exclusive attempt while other processes do not commit. */
+  readonly inTurn?: <Result>(attempt: () => Promise<Result>) => Promise<Result>
+}
+
+/** @internal */
+export interface TransactionCounts {
+  committed: number
+  conflicts: number
+  alone: number
+}
+
+/** @internal */
+export class Transactions {
+  readonly #context: TransactionsContext
+  readonly #admission = new Admission()
+  readonly counts: TransactionCounts = { committed: 0, conflicts: 0, alone: 0 }
+
+  constructor(context: TransactionsContext) {
+    this.#context = context
+  }
+
+  async run<Result>(work: (attempt: Attempt) => Promise<Result>, options: TransactionOptions): Promise<Result> {
+    const retriesMax = options.retries ?? Number.POSITIVE_INFINITY
+    for (let conflicts = 0; conflicts < conflictsMax; conflicts++) {
+      const outcome = await this.#once(work, options.sync === true, this.#admission)
+      if (outcome !== undefined) return outcome.result
+      if (conflicts >= retriesMax) throw conflict(conflicts)
+    }
+    this.counts.alone++
+    return this.#admission.alone(async () => {
+      for (let conflicts = conflictsMax; ; conflicts++) {
+        const once = () => this.#once(work, options.sync === true, undefined)
+        const outcome = await (this.#context.inTurn?.(once) ?? once())
+        if (outcome !== undefined) return outcome.result
+        if (conflicts >= retriesMax) throw conflict(conflicts)
+      }
+    })
+  }
+
+  // Returns undefined after a conflict. `admission` is undefined for an exclusive transaction, which does not wait for
+  // others.
+  async #once<Result>(
+    work: (attempt: Attempt) => Promise<Result>,
+    sync: boolean,
+    admission: Admission | undefined
+  ): Promise<{ readonly result: Result } | undefined> {
+    await admission?.wait()
+    const { writer, spaces, now, entriesMax, turn } = this.#context
+    if (spaces.parked.held !== undefined) await spaces.parked.held
+    for (let waiting = writer.settle(); waiting !== undefined; waiting = writer.settle()) {
+      await waiting
+      // The snapshot of an attached thread leaves out the writes that were made meanwhile.
+      if (this.#context.commit !== undefined) break
+      writer.settleDeferred()
+    }
+    const snapshot = this.#context.snapshot()
+    try {
+      const attempt = new Attempt(new ReadSet(entriesMax), snapshot, spaces, now, turn)
+      let result: Result | undefined
+      try {
+        result = await work(attempt)
+      } catch (error) {
+        if (!attempt.isOutdated) throw error
+      } finally {
+        await attempt.end()
+      }
+      if (!attempt.isOutdated) {
+        if (!(await this.#commit(attempt, sync, admission))) return undefined
+        this.counts.committed++
+        return { result: result as Result }
+      }
+    } finally {
+      snapshot.close()
+    }
+    return this.#once(work, sync, admission)
+  }
+
+  async #commit(attempt: Attempt, sync: boolean, admission: Admission | undefined): Promise<boolean> {
+    if (!attempt.hasWrites) return true
+    const { spaces, decisions, lastSequence, commit } = this.#context
+    const prepared = await attempt.writeMany()
+    await admission?.wait()
+    if (commit !== undefined) {
+      const isWritten = await commit(attempt, sync, prepared)
+      if (!isWritten) this.counts.conflicts++
+      return isWritten
+    }
+    const written = await decisions.run(
+      attempt.writtenSpaces(),
+      (tier): Fetch | { readonly done: Promise<void> | undefined } => {
+        const isUntouched = attempt.readSet.isTimeless && lastSequence() === attempt.sequence
+        const failed = isUntouched ? undefined : decisions.firstFailed(attempt.readSet.checks(), tier)
+        if (failed instanceof Fetch) return failed
+        if (failed !== undefined) return { done: undefined }
+        const writeTo = (batch: Batch, into: (space: KnownSpace) => void): void =>
+          attempt.writeTo(batch, into, prepared !== undefined)
+        return { done: spaces.write(writeTo, sync, prepared) }
+      }
+    )
+    if (written.done === undefined) {
+      this.counts.conflicts++
+      return false
+    }
+    await written.done
+    return true
+  }
+}
+
+function conflict(retries: number): VarveError {
+  return new VarveError(
+    'VARVE_CONFLICT',
+    `The transaction conflicted with other writes ${retries + 1} times. Allow more retries.`
+  )
+}

@@ -1,0 +1,304 @@
+// StoredSource: the entries of a database as a Source. It shows either the latest state, and is then valid only until
+// the event loop continues, or a snapshot. A snapshot keeps what its fetches have read, so a repeated read succeeds
+// whatever the caches hold.
+import native from '#native'
+import { isCorruption, type VarveError } from '../../../base/errors.ts'
+import { slotCount, slotOf } from '../../../base/hash.ts'
+import {
+  type Entry,
+  Fetch,
+  isEmpty,
+  type Page,
+  type PageLimits,
+  type PageRange,
+  type Pair,
+  type Range,
+  rangeAfter,
+  type Source,
+  type Values
+} from '../../../base/source.ts'
+import { keyEncodingOf, valueEncodingOf } from '../../../bytes/encodings.ts'
+import type { CountRequest, KeyCounts } from '../../../changes/key-counts.ts'
+import { isChunked } from '../../../collections/structures/head.ts'
+import type { Time } from '../../log/time.ts'
+import { type KeyCount, noKeys } from '../../read/counted-ranges.ts'
+import { EntryReader, longValue, type StoredEntry } from '../../read/entry.ts'
+import { PageReader } from '../../read/page-reader.ts'
+import { diskNeeded, type Tier, tiers } from '../../read/reader.ts'
+import type { Slabs } from '../../read/slabs.ts'
+import type { Snapshot } from '../../read/snapshot.ts'
+import type { Sweeper } from '../../tree/file-gc.ts'
+import type { Tree } from '../../tree/lsm-tree.ts'
+import type { Applier } from '../applier.ts'
+import { never } from '../expiry.ts'
+import { textOf } from '../transactions/pending.ts'
+import type { Writer } from '../writer.ts'
+import { compareKeys } from './key-index.ts'
+
+export interface SourceContext {
+  readonly engine: native.Engine
+  readonly entries: EntryReader
+  readonly slabs: Slabs
+  readonly time: Time
+  readonly tree: Tree
+  readonly sweeper: Sweeper
+  readonly writer: Writer
+  readonly applier: Applier | undefined
+  readonly keyCounts: KeyCounts
+  checkOpen(): void
+}
+
+export interface SourceOptions {
+  /** The id of the space with this number; undefined if nothing was ever written into it. */
+  readonly idOf: (space: number) => number | undefined
+  /** The source closes it. */
+  readonly snapshot?: Snapshot | undefined
+  /** `blocking`: reads wait for the disk instead of throwing a Fetch. `short`: they also throw one for a long value. */
+  readonly mode?: 'blocking' | 'short' | undefined
+  /** Pages leave out the entries that expire up to this time, although `get` returns them. */
+  readonly dueMs?: number | undefined
+  /** It may be read while the database closes, which waits for its user or closes its snapshot. */
+  readonly outlastsClose?: boolean
+}
+
+interface Fetched {
+  readonly entry?: StoredEntry | undefined
+  readonly page?: Page
+  /** The repeated read throws it, so that its caller can do without the page. */
+  readonly damage?: VarveError
+  isTaken: boolean
+}
+
+interface Recent {
+  readonly id: number
+  readonly key: Uint8Array
+  readonly entry: Entry | undefined
+}
+
+const encodings = { key: keyEncodingOf('buffer'), value: valueEncodingOf('buffer') }
+const keysOnly = { key: encodings.key, value: undefined }
+const noBytes = Buffer.alloc(0)
+/** The fetch of such a page is like that of an entry: a few blocks, which the cache keeps. */
+const shortPageEntriesMax = 64
+const lastPage: Page = { entries: [], rest: undefined }
+
+export class StoredSource implements Source {
+  readonly nowMs: number
+  readonly #parts: SourceContext
+  readonly #options: SourceOptions
+  readonly #sequence: number
+  readonly #timeMs: number
+  readonly #tier: Tier
+  /** Earlier writes that a thread has not applied yet. */
+  #unapplied: Promise<unknown> | undefined
+  #fetched: Map<string, Fetched> | undefined
+  /** Heads and missing keys that were read lately. Scripts and pipelines ask for the same few again and again. */
+  #recent: (Recent | undefined)[] | undefined
+
+  constructor(parts: SourceContext, options: SourceOptions) {
+    const { snapshot, mode, dueMs } = options
+    this.#parts = parts
+    this.#options = options
+    this.#checkOpen()
+    this.#unapplied = parts.writer.settle()
+    // A member applies long entries on a thread, also during synchronous reads.
+    this.#sequence = snapshot?.sequence ?? (parts.applier === undefined ? -1 : native.visibleSequence(parts.engine))
+    this.#timeMs = snapshot?.timeMs ?? parts.time.now()
+    this.nowMs = dueMs ?? this.#timeMs
+    this.#tier = mode === 'blocking' ? tiers.mayBlock : tiers.noWait
+  }
+
+  get(space: number, key: Uint8Array, wantsValue: boolean): Entry | undefined {
+    const id = this.#idOf(space)
+    if (id === undefined) return undefined
+    const kept = this.#fetched?.get(nameOf(id, key, wantsValue))
+    if (kept !== undefined) {
+      // The caller may free a value, so it gets each buffer once.
+      const { entry, isTaken } = kept
+      kept.isTaken = true
+      return entry && entryOf(isTaken ? { ...entry, value: Buffer.from(entry.value) } : entry)
+    }
+    const slot = slotOf(key)
+    const recent = this.#recent?.[slot]
+    if (recent?.id === id && (recent.key === key || compareKeys(recent.key, key) === 0)) return recent.entry
+    const isShortOnly = this.#options.mode === 'short'
+    const entry = this.#reader.get(id, key, this.#sequence, this.#timeMs, this.#tier, wantsValue, isShortOnly)
+    if (typeof entry !== 'symbol') {
+      const found = entry && entryOf(entry)
+      if (found === undefined ? this.#options.snapshot === undefined : wantsValue && found.isTyped === true) {
+        this.#recent ??= new Array(slotCount)
+        this.#recent[slot] = { id, key, entry: found }
+      }
+      return found
+    }
+    throw new Fetch(async () => {
+      const fetched = await this.#reader.getFromDisk(id, key, this.#sequence, this.#timeMs, wantsValue)
+      if (this.#options.snapshot === undefined) return
+      this.#fetched ??= new Map()
+      this.#fetched.set(nameOf(id, key, wantsValue), { entry: fetched, isTaken: false })
+    }, entry === longValue)
+  }
+
+  getMany(space: number, keys: readonly Uint8Array[]): Values | undefined {
+    const id = this.#idOf(space)
+    return id === undefined ? undefined : this.#reader.getMany(id, keys, this.#sequence, this.#timeMs)
+  }
+
+  page(space: number, range: PageRange, limits: PageLimits): Page {
+    const id = this.#idOf(space)
+    if (id === undefined || isEmpty(range)) return lastPage
+    const kept = this.#fetched?.get(pageNameOf(id, range, limits))
+    if (kept !== undefined) {
+      kept.isTaken = true
+      if (kept.damage !== undefined) throw kept.damage
+      return kept.page as Page
+    }
+    const reader = this.#pageReader(id, range, limits)
+    try {
+      const page = this.#fill(reader, range, limits)
+      if (page !== undefined) return page
+    } finally {
+      reader.close()
+    }
+    throw new Fetch(() => this.#fetchPage(id, range, limits), limits.entriesMax > shortPageEntriesMax)
+  }
+
+  async count(space: number, range: Range): Promise<number> {
+    const request = await this.#countRequest(space, range)
+    return request === undefined ? 0 : (await this.#parts.keyCounts.count(request)).keys
+  }
+
+  /** @see KeyCounts.countBriefly */
+  async countBriefly(space: number, readMax: number): Promise<KeyCount | undefined> {
+    const request = await this.#countRequest(space, {})
+    return request === undefined ? noKeys : this.#parts.keyCounts.countBriefly(request, readMax)
+  }
+
+  async #countRequest(space: number, range: Range): Promise<CountRequest | undefined> {
+    const { snapshot, idOf } = this.#options
+    if (snapshot === undefined) throw new Error('Only the keys of a snapshot can be counted.')
+    await this.#unapplied
+    const id = idOf(space)
+    return id === undefined || isEmpty(range) ? undefined : { space: id, range, snapshot, nowMs: this.nowMs }
+  }
+
+  async prefetch(space: number, keys: readonly Uint8Array[]): Promise<void> {
+    await this.#unapplied?.catch(() => undefined)
+    const load = (id: number, key: Uint8Array): unknown =>
+      this.#reader.get(id, key, this.#sequence, this.#timeMs, tiers.noWait, false) === diskNeeded &&
+      this.#reader.getFromDisk(id, key, this.#sequence, this.#timeMs, false)
+    await Promise.allSettled(
+      keys.map(async (key) => {
+        this.#parts.checkOpen()
+        const id = this.#options.idOf(space)
+        return id !== undefined && load(id, key)
+      })
+    )
+  }
+
+  forget(): void {
+    if (this.#fetched === undefined) return
+    for (const [name, { isTaken }] of this.#fetched) if (isTaken) this.#fetched.delete(name)
+    if (this.#fetched.size === 0) this.#fetched = undefined
+  }
+
+  close(): void {
+    this.#options.snapshot?.close()
+  }
+
+  #checkOpen(): void {
+    if (this.#options.outlastsClose === true) this.#options.snapshot?.check()
+    else this.#parts.checkOpen()
+  }
+
+  get #reader(): EntryReader {
+    const engine = this.#options.snapshot?.engine
+    return engine === undefined ? this.#parts.entries : new EntryReader(engine)
+  }
+
+  #idOf(space: number): number | undefined {
+    const unapplied = this.#unapplied
+    if (unapplied !== undefined) {
+      throw new Fetch(async () => {
+        await unapplied
+        this.#unapplied = undefined
+      })
+    }
+    this.#options.snapshot?.check()
+    return this.#options.idOf(space)
+  }
+
+  #pageReader(id: number, range: PageRange, { entriesMax }: PageLimits): PageReader<[Buffer, Buffer | undefined]> {
+    const { engine, slabs, time } = this.#parts
+    return new PageReader(
+      { engine: this.#options.snapshot?.engine ?? engine, space: id, slabs, clock: time.local, view: () => 0 },
+      {
+        bounds: { start: range.gte ?? null, end: range.lt ?? null },
+        isReverse: range.reverse === true,
+        fillsCache: true,
+        heads: range.collections === true ? 'marked' : 'chunked',
+        limit: entriesMax,
+        encodings: range.values === false ? keysOnly : encodings,
+        shape: 'entry',
+        at: { sequence: this.#sequence, timeMs: this.nowMs }
+      }
+    )
+  }
+
+  /** Undefined if not even one entry can be read without waiting. */
+  #fill(reader: PageReader<[Buffer, Buffer | undefined]>, range: PageRange, limits: PageLimits): Page | undefined {
+    const entries: Pair[] = []
+    for (let bytes = 0; entries.length < limits.entriesMax && bytes < limits.bytesMax; ) {
+      if (reader.isAtEnd) return { entries, rest: undefined }
+      if (!reader.hasItem && !reader.read(this.#tier)) break
+      const entry = reader.take()
+      if (entry === undefined) continue
+      entry[1] ??= noBytes
+      bytes += entry[0].length + entry[1].length
+      entries.push(entry as [Buffer, Buffer])
+      // The value that a reader makes of it may be long.
+      if (isChunked({ value: entry[1], isTyped: (entry as Pair).isTyped })) break
+    }
+    const last = entries.at(-1)
+    return last && { entries, rest: rangeAfter(range, last[0]) }
+  }
+
+  async #fetchPage(id: number, range: PageRange, limits: PageLimits): Promise<void> {
+    const reader = this.#pageReader(id, range, limits)
+    try {
+      await reader.readOnThread(() => this.#checkOpen())
+      const page = this.#fill(reader, range, limits) ?? lastPage
+      this.#fetched ??= new Map()
+      this.#fetched.set(pageNameOf(id, range, limits), { page, isTaken: false })
+    } catch (error) {
+      if (!isCorruption(error)) throw error
+      this.#fetched ??= new Map()
+      this.#fetched.set(pageNameOf(id, range, limits), { damage: error, isTaken: false })
+    } finally {
+      reader.close()
+      // The scan may have been the last user of files that a compaction has replaced meanwhile.
+      if (this.#parts.tree.obsolete.size > 0) void this.#parts.sweeper.sweep()
+    }
+  }
+}
+
+const nameOf = (id: number, key: Uint8Array, wantsValue: boolean): string => `${id} ${wantsValue} ${textOf(key)}`
+
+const pageNameOf = (id: number, { gte, lt, reverse, values, collections }: PageRange, limits: PageLimits): string =>
+  JSON.stringify([
+    id,
+    gte && textOf(gte),
+    lt && textOf(lt),
+    reverse,
+    values,
+    collections,
+    limits.entriesMax,
+    limits.bytesMax
+  ])
+
+const entryOf = ({ value, sequence, expiresAt, isTyped }: StoredEntry): Entry => ({
+  value,
+  sequence,
+  expiresAt: expiresAt === never ? undefined : expiresAt,
+  isTyped
+})

@@ -1,0 +1,291 @@
+// Workspace: writes that are not stored yet, on top of a source. Its reads see both. It is a source itself, so the
+// workspace of a batch can lie on the writes that a leader has proposed, and those on the stored entries.
+//
+// 1. Writes keep their order, and each of them is logged, because change feeds show every write. Only a merged put
+//    (`putFlags`) is left out if a later write of the same atomic unit replaces it.
+// 2. `rollback` takes back everything since a savepoint: writes, swaps and calls for `afterWrite`, whose `undo` it calls.
+// 3. Keys and values are not copied. They must not change until the writes are stored.
+// 4. Writes carry the number that their space has in the source. A swap only changes `order`.
+import {
+  type Entry,
+  Fetch,
+  type Page,
+  type PageLimits,
+  type PageRange,
+  type Pair,
+  putFlags,
+  type Range,
+  rangeAfter,
+  type Source,
+  type Values
+} from '../../../base/source.ts'
+import { isChunked } from '../../../collections/structures/head.ts'
+import { compareKeys } from './key-index.ts'
+import { isHead, type Put, type Write, WriteSet, writeBytes } from './write-set.ts'
+
+/** The sequence of an entry that is not stored yet. */
+export const unwritten = -1
+
+const never = 2 ** 30 - 1
+
+export interface Savepoint {
+  readonly writes: number
+  readonly calls: number
+  readonly bytes: number
+  readonly order: readonly number[] | undefined
+}
+
+export interface WorkspaceOptions {
+  /** Writes that were made before. */
+  readonly writes?: WriteSet
+  /** Is called before each put that is not shrinking, with the size that all writes have with it. It throws to refuse it. */
+  readonly checkRoom?: (bytes: number) => void
+}
+
+export class Workspace implements Source {
+  readonly #source: Source
+  readonly #set: WriteSet
+  readonly #checkRoom: WorkspaceOptions['checkRoom']
+  readonly #calls: (() => void)[] = []
+  /** With the position of their call. */
+  #undos: (readonly [at: number, undo: (error: unknown) => void])[] | undefined
+  #called = 0
+  #bytes = 0
+  #isRead = false
+  #merges = true
+  /** The position of the first put that is not shrinking. */
+  #growsAt = never
+  #order: readonly number[] | undefined
+
+  constructor(source: Source, options?: WorkspaceOptions) {
+    this.#source = source
+    this.#set = options?.writes ?? new WriteSet()
+    this.#checkRoom = options?.checkRoom
+  }
+
+  get nowMs(): number {
+    return this.#source.nowMs
+  }
+
+  get writes(): readonly Write[] {
+    return this.#set.writes
+  }
+
+  /** Whether the value of a write may be used after it is stored: a read has returned one, or `keepValues` was called. */
+  get isRead(): boolean {
+    return this.#isRead
+  }
+
+  keepValues(): void {
+    this.#isRead = true
+  }
+
+  /** Whether it has a put that a full disk refuses. */
+  get grows(): boolean {
+    return this.#growsAt !== never
+  }
+
+  /** An upper bound for the size of the writes in the log, if they are one atomic unit. */
+  get bytes(): number {
+    return this.#merges ? this.#bytes - this.#set.replacedBytes : this.#bytes
+  }
+
+  /** What the log gets of the writes from `start` up to `end`, if they are stored atomically with those up to `unitEnd`. */
+  logged(start = 0, end: number = this.writes.length, unitEnd: number = end): readonly Write[] {
+    return this.#set.logged(start, end, this.#merges ? unitEnd : 0)
+  }
+
+  /** No merged put is left out, neither an earlier nor a later one. */
+  logEachWrite(): void {
+    this.#merges = false
+  }
+
+  /** After the writes, space `i` gets the content of space `order[i] ?? i`. Undefined if there was no swap. */
+  get order(): readonly number[] | undefined {
+    return this.#order
+  }
+
+  get(space: number, key: Uint8Array, wantsValue = true): Entry | undefined {
+    const own = this.#inSource(space)
+    const write = this.#set.find(own, key)
+    if (write === undefined) return this.#source.get(own, key, wantsValue)
+    if (write.type !== 'put') return undefined
+    this.#isRead = true
+    return {
+      value: bufferOf(write.value),
+      sequence: unwritten,
+      expiresAt: write.expiresAt,
+      isTyped: isHead(write) || undefined
+    }
+  }
+
+  getMany(space: number, keys: readonly Uint8Array[]): Values | undefined {
+    return this.writes.length === 0 ? this.#source.getMany?.(this.#inSource(space), keys) : undefined
+  }
+
+  page(space: number, range: PageRange, limits: PageLimits): Page {
+    const own = this.#inSource(space)
+    if (this.writes.length === 0) return this.#source.page(own, range, limits)
+    if (!this.#set.sort(own)) throw unsorted
+    const stored = this.#source.page(own, range, limits)
+    const merged = stored.entries.filter((entry) => this.#set.find(own, entry[0]) === undefined)
+    const storedCount = merged.length
+    const add = (put: Put): boolean => {
+      const { key, value, expiresAt } = put
+      if (expiresAt !== undefined && expiresAt <= this.nowMs) return true
+      if (isHead(put) && range.collections !== true && !isChunked({ value, isTyped: true })) return true
+      this.#isRead = true
+      const pair: Pair = [bufferOf(key), range.values === false ? noBytes : bufferOf(value)]
+      merged.push(isHead(put) ? Object.assign(pair, { isTyped: true } as const) : pair)
+      return merged.length < storedCount + limits.entriesMax
+    }
+    if (this.#set.hasSorted(own)) this.#set.visitPuts(own, coveredBy(stored, range), add)
+    if (merged.length === storedCount) return { entries: merged, rest: stored.rest }
+    merged.sort(([a], [b]) => (range.reverse === true ? compareKeys(b, a) : compareKeys(a, b)))
+    const entries: Pair[] = []
+    let bytes = 0
+    for (const entry of merged) {
+      bytes += entry[0].length + entry[1].length
+      if (entries.push(entry) >= limits.entriesMax || bytes >= limits.bytesMax)
+        return { entries, rest: rangeAfter(range, entry[0]) }
+    }
+    return { entries, rest: stored.rest }
+  }
+
+  /** The source, which lacks the writes, and the number that a space has there. */
+  beneath(space: number): { readonly source: Source; readonly space: number } {
+    return { source: this.#source, space: this.#inSource(space) }
+  }
+
+  prefetch(space: number, keys: readonly Uint8Array[]): Promise<unknown> {
+    return this.#source.prefetch(this.#inSource(space), keys)
+  }
+
+  forget(): void {
+    this.#source.forget()
+  }
+
+  /** An expiry time that has passed deletes the entry. */
+  put(space: number, key: Uint8Array, value: Uint8Array, expiresAt?: number, flags = 0): void {
+    if (expiresAt !== undefined && expiresAt <= this.nowMs) {
+      this.del(space, key)
+      return
+    }
+    const bytes = key.length + value.length + writeBytes
+    if ((flags & putFlags.shrinking) === 0) {
+      this.#checkRoom?.(this.bytes + bytes)
+      this.#growsAt = Math.min(this.#growsAt, this.writes.length)
+    }
+    this.#bytes += bytes
+    this.#set.add({ type: 'put', space: this.#inSource(space), key, value, expiresAt, flags })
+  }
+
+  del(space: number, key: Uint8Array): void {
+    this.#bytes += key.length + writeBytes
+    this.#set.add({ type: 'del', space: this.#inSource(space), key })
+  }
+
+  /** Logs that an entry has expired at this time. */
+  expire(space: number, key: Uint8Array, expiredAt: number): void {
+    this.#bytes += key.length + writeBytes
+    this.#set.add({ type: 'del', space: this.#inSource(space), key, expiredAt })
+  }
+
+  deleteRange(space: number, range: Range): void {
+    this.#bytes += (range.gte?.length ?? 0) + (range.lt?.length ?? 0) + writeBytes
+    this.#set.add({ type: 'deleteRange', space: this.#inSource(space), range })
+  }
+
+  /** Exchanges all entries of two spaces. */
+  swap(one: number, other: number): void {
+    const order = [...(this.#order ?? [])]
+    ;[order[one], order[other]] = [this.#inSource(other), this.#inSource(one)]
+    this.#order = order
+  }
+
+  /**
+   * Delays a call, such as the delivery of a message, until `written`. `undo` is called in its place by `failed`, or
+   * without an error by `rollback`.
+   */
+  afterWrite(call: () => void, undo?: (error: unknown) => void): void {
+    if (undo !== undefined) {
+      this.#undos ??= []
+      this.#undos.push([this.#calls.length, undo])
+    }
+    this.#calls.push(call)
+  }
+
+  /** Has to be called if the writes could not be stored. */
+  failed(error: unknown): void {
+    this.#undo(this.#called, error)
+  }
+
+  #undo(start: number, error: unknown): void {
+    const undos = this.#undos
+    if (undos === undefined) return
+    for (const [, undo] of undos.splice(undos.findLastIndex(([at]) => at < start) + 1)) undo(error)
+  }
+
+  /** Has to be called once the writes are stored. Makes up to `countMax` calls, and returns whether there are more. */
+  written(countMax: number = never): boolean {
+    const calls = this.#calls
+    for (let left = countMax; left > 0 && this.#called < calls.length; left--) calls[this.#called++]?.()
+    return this.#called < calls.length
+  }
+
+  /** @see WriteSet.compact */
+  compact(start: number): number {
+    const freed = this.#set.compact(start)
+    this.#bytes -= freed
+    return freed
+  }
+
+  savepoint(): Savepoint {
+    return { writes: this.writes.length, calls: this.#calls.length, bytes: this.#bytes, order: this.#order }
+  }
+
+  rollback({ writes, calls, bytes, order }: Savepoint): void {
+    this.#set.truncate(writes)
+    if (this.#growsAt >= writes) this.#growsAt = never
+    if (this.#calls.length > calls) this.#calls.length = calls
+    this.#undo(calls, undefined)
+    this.#bytes = bytes
+    this.#order = order
+  }
+
+  /**
+   * Takes over all that another workspace has done. REQUIRES: its source showed what this workspace shows, and this one has
+   * no swap. `spaceOf` translates the numbers of its spaces.
+   */
+  absorb(other: Workspace, spaceOf?: (space: number) => number): void {
+    if (other.grows) this.#checkRoom?.(this.bytes + other.bytes)
+    if (other.grows) this.#growsAt = Math.min(this.#growsAt, this.writes.length + other.#growsAt)
+    for (const write of other.writes) {
+      const space = spaceOf?.(write.space) ?? write.space
+      this.#set.add(space === write.space ? write : { ...write, space })
+    }
+    for (const call of other.#calls) this.#calls.push(call)
+    this.#bytes += other.#bytes
+    this.#order = other.#order
+    this.#isRead ||= other.#isRead
+    this.#merges &&= other.#merges
+  }
+
+  #inSource(space: number): number {
+    return this.#order === undefined ? space : (this.#order[space] ?? space)
+  }
+}
+
+/** Each repetition of the read sorts further writes. */
+const unsorted = new Fetch(async () => {}, true)
+
+const noBytes = Buffer.alloc(0)
+
+const bufferOf = (bytes: Uint8Array): Buffer =>
+  bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+
+/** The part of the range of which the page has all entries. */
+function coveredBy({ rest }: Page, range: PageRange): PageRange {
+  if (rest === undefined) return range
+  return range.reverse === true ? { ...range, gte: rest.lt ?? noBytes } : { ...range, lt: rest.gte ?? noBytes }
+}

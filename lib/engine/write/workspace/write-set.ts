@@ -1,0 +1,200 @@
+// WriteSet: writes in their order, which can be found by key and taken back from the end. The indexes are brought up to
+// date by the reads that need them, so a few writes that nothing reads cost one element of an array each.
+import { noBytes } from '../../../base/empty.ts'
+import { contains, type PageRange, putFlags, type Range } from '../../../base/source.ts'
+import type { Batch } from '../../../bytes/batch.ts'
+import { KeyIndex, none } from './key-index.ts'
+import { SortedKeys } from './sorted-keys.ts'
+
+export interface Put {
+  readonly type: 'put'
+  readonly space: number
+  readonly key: Uint8Array
+  readonly value: Uint8Array
+  readonly expiresAt: number | undefined
+  /** @see putFlags */
+  readonly flags?: number
+}
+
+export type Write =
+  | Put
+  /** `expiredAt`: the write records that the entry has expired at this time, and changes nothing. */
+  | { readonly type: 'del'; readonly space: number; readonly key: Uint8Array; readonly expiredAt?: number }
+  | { readonly type: 'deleteRange'; readonly space: number; readonly range: Range }
+
+/** The most that the log adds to a write: its kind, lengths, space and expiry. */
+export const writeBytes = 32
+
+export const isHead = ({ flags = 0 }: Put): boolean => (flags & putFlags.typed) !== 0
+
+/** Does nothing without a space. */
+export function addWrite(batch: Batch, space: number | undefined, write: Write): void {
+  if (space === undefined) return
+  if (write.type === 'put') batch.put(space, write.key, write.value, write.expiresAt ?? 0, write.flags)
+  else if (write.type === 'deleteRange') batch.deleteRange(space, write.range.gte ?? noBytes, write.range.lt ?? null)
+  else if (write.expiredAt === undefined) batch.del(space, write.key)
+  else batch.expire(space, write.key, write.expiredAt)
+}
+
+const isMerged = (write: Write): write is Put => write.type === 'put' && ((write.flags ?? 0) & putFlags.merged) !== 0
+
+/** So many writes are indexed in less than a millisecond. */
+const unindexedMax = 4_096
+/** `compact` waits for this many new writes, and copies no longer values than these. */
+const compactedMin = 1_000
+const copiedBytesMax = 8_192
+/** So many keys are sorted, and so many writes are examined for that, in a few milliseconds. */
+const sortedAtOnceMax = { keys: 2_000, writes: 50_000 } as const
+
+/** The keys of the puts of one space below the position `end`. Some may be of puts that were taken back. */
+interface Sorted {
+  readonly keys: SortedKeys
+  end: number
+}
+
+export class WriteSet {
+  readonly writes: Write[] = []
+  /** The writes below this position are not found any more. */
+  first = 0
+  /** The size of the merged puts that later writes have replaced. */
+  replacedBytes = 0
+  #index: KeyIndex | undefined
+  /** `add` updates the index once there are this many writes. */
+  #indexAt = unindexedMax
+  #hasMerged = false
+  /** `compact` has seen the writes below this position. */
+  #compacted = 0
+  /** The positions of the deleted ranges. */
+  #ranges: number[] = []
+  #sorted: Map<number, Sorted> | undefined
+
+  add(write: Write): void {
+    this.#hasMerged ||= isMerged(write)
+    if (this.writes.push(write) >= this.#indexAt || this.#hasMerged) this.#indexed()
+  }
+
+  /** The newest write that covers the key. */
+  find(space: number, key: Uint8Array): Write | undefined {
+    const { writes } = this
+    if (writes.length === 0) return undefined
+    const at = Math.max(this.#indexed().find(space, key), this.first - 1)
+    const ranges = this.#ranges
+    for (let i = ranges.length - 1; i >= 0 && (ranges[i] as number) > at; i--) {
+      const write = writes[ranges[i] as number] as Extract<Write, { type: 'deleteRange' }>
+      if (write.space === space && contains(write.range, key)) return write
+    }
+    return at < this.first ? undefined : writes[at]
+  }
+
+  /** The writes from `start` up to `end`, without the merged puts that a write below `unitEnd` replaces. */
+  logged(start: number, end: number, unitEnd: number): readonly Write[] {
+    const { writes } = this
+    if (this.replacedBytes === 0) return start === 0 && end === writes.length ? writes : writes.slice(start, end)
+    const index = this.#indexed()
+    const logged: Write[] = []
+    for (let at = start; at < end; at++) {
+      const newer = index.newerOf(at)
+      if (newer === none || newer >= unitEnd || !isMerged(writes[at] as Write)) logged.push(writes[at] as Write)
+    }
+    return logged
+  }
+
+  /**
+   * Visits the puts in a range that no later write has replaced, in the direction of the range, until a visit returns
+   * false. REQUIRES: `sort` is complete.
+   */
+  visitPuts(space: number, range: PageRange, visit: (put: Put) => boolean): void {
+    const isReverse = range.reverse === true
+    this.#sorted?.get(space)?.keys.visit(isReverse ? range.lt : range.gte, isReverse, (key) => {
+      if (!contains(range, key)) return false
+      const write = this.find(space, key)
+      return write?.type !== 'put' || visit(write)
+    })
+  }
+
+  /** False if `visitPuts` has nothing to visit in the space. */
+  hasSorted(space: number): boolean {
+    return this.#sorted?.get(space)?.keys.isEmpty === false
+  }
+
+  /** Sorts the next puts of a space. Returns whether all are sorted. */
+  sort(space: number): boolean {
+    const { writes } = this
+    const index = this.#indexed()
+    this.#sorted ??= new Map()
+    if (!this.#sorted.has(space)) this.#sorted.set(space, { keys: new SortedKeys(), end: 0 })
+    const sorted = this.#sorted.get(space) as Sorted
+    const end = Math.min(writes.length, sorted.end + sortedAtOnceMax.writes)
+    for (let left = sortedAtOnceMax.keys; sorted.end < end && left > 0; sorted.end++) {
+      const write = writes[sorted.end] as Write
+      if (write.space !== space || write.type !== 'put') continue
+      const older = index.olderOf(sorted.end)
+      if (older !== none && writes[older]?.type === 'put') continue
+      sorted.keys.add(write.key)
+      left--
+    }
+    return sorted.end === writes.length
+  }
+
+  /**
+   * Frees the values of the merged puts from `start` on that were replaced, and returns their size. The others are copied,
+   * because each may keep many replaced ones in memory. REQUIRES: the writes from `start` on are one atomic unit, and are
+   * taken back all or none.
+   */
+  compact(start: number): number {
+    const { writes } = this
+    if (!this.#hasMerged || writes.length - this.#compacted < compactedMin) return 0
+    const index = this.#indexed()
+    let freed = 0
+    for (let at = Math.max(start, this.#compacted); at < writes.length; at++) {
+      const [write, older] = [writes[at] as Write, index.olderOf(at)]
+      const replaced = older >= start ? writes[older] : undefined
+      if (replaced !== undefined && isMerged(replaced)) {
+        freed += replaced.value.length
+        writes[older] = { ...replaced, value: noBytes }
+      }
+      if (isMerged(write) && index.newerOf(at) === none && write.value.length <= copiedBytesMax)
+        writes[at] = { ...write, value: Buffer.from(write.value) }
+    }
+    this.#compacted = writes.length
+    this.replacedBytes -= freed
+    return freed
+  }
+
+  /** Takes back all writes but the first `count`. */
+  truncate(count: number): void {
+    if (count === this.writes.length) return
+    this.#compacted = Math.min(this.#compacted, count)
+    if (count === 0) {
+      this.#index = this.#sorted = undefined
+      this.#ranges = []
+      this.replacedBytes = 0
+    }
+    for (const index = this.#index; index !== undefined && index.count > count; )
+      this.replacedBytes -= this.#mergedBytesAt(index.pop())
+    while ((this.#ranges.at(-1) ?? none) >= count) this.#ranges.pop()
+    for (const sorted of this.#sorted?.values() ?? []) sorted.end = Math.min(sorted.end, count)
+    this.#indexAt = (this.#index?.count ?? 0) + unindexedMax
+    this.writes.length = count
+  }
+
+  #indexed(): KeyIndex {
+    const { writes } = this
+    this.#index ??= new KeyIndex(writes)
+    const index = this.#index
+    for (let at = index.count; at < writes.length; at++) {
+      const write = writes[at] as Write
+      if (write.type === 'deleteRange') this.#ranges.push(at)
+      const hasKey = write.type === 'put' || (write.type === 'del' && write.expiredAt === undefined)
+      this.replacedBytes += this.#mergedBytesAt(index.push(hasKey ? write : undefined))
+      this.#indexAt = at + unindexedMax
+    }
+    return index
+  }
+
+  #mergedBytesAt(at: number): number {
+    if (at === none) return 0
+    const write = this.writes[at] as Write
+    return isMerged(write) ? write.key.length + write.value.length + writeBytes : 0
+  }
+}

@@ -1,0 +1,60 @@
+// Damage: remembers that a table of a cluster member is damaged, until that table is replaced. Damage is found when the
+// directory is opened, or when a read or a compaction meets a block with a wrong checksum. In the second case the whole
+// table is read again, because a single wrong read does not prove that the file is damaged.
+
+import native from '#native'
+import { onCorruption, VarveError } from '../base/errors.ts'
+import type { Parts } from '../components/components.ts'
+import { join, tableName } from '../disk/files.ts'
+import { outcome } from '../disk/jobs.ts'
+
+export class Damage {
+  readonly #parts: Parts
+  readonly #found: Map<number, VarveError>
+  /** The tables that are being read again. */
+  readonly #checks = new Map<number, Promise<void>>()
+  readonly #stopListening: () => void
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#found = new Map(parts.tree.aside)
+    this.#stopListening = onCorruption((error) => this.#note(error))
+  }
+
+  /** The error of a damaged table that is still in use; undefined if there is none. */
+  get error(): VarveError | undefined {
+    if (this.#found.size === 0) return undefined
+    const numbers = new Set(this.#parts.tree.version.levels.flat().map(({ number }) => number))
+    for (const number of this.#found.keys()) if (!numbers.has(number)) this.#found.delete(number)
+    const [first] = this.#found.values()
+    return first
+  }
+
+  /** Resolves once it is known whether the errors of earlier reads were caused by damage. */
+  async checked(): Promise<void> {
+    await Promise.all(this.#checks.values())
+  }
+
+  // Errors of files that were just received do not count.
+  #note(error: VarveError): void {
+    const { directory, tree } = this.#parts
+    const files = tree.version.levels.flat()
+    const number = files.find((file) => error.file === join(directory, tableName(file.number)))?.number
+    if (number === undefined || this.#found.has(number) || this.#checks.has(number)) return
+    const check = outcome(native.verifyTable(tree.table(number).handle)).then(
+      () => undefined,
+      (failure: unknown) => {
+        if (failure instanceof VarveError && failure.code === 'VARVE_CORRUPTION') this.#found.set(number, failure)
+      }
+    )
+    this.#checks.set(
+      number,
+      check.finally(() => this.#checks.delete(number))
+    )
+  }
+
+  async close(): Promise<void> {
+    this.#stopListening()
+    await this.checked()
+  }
+}

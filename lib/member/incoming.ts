@@ -1,0 +1,122 @@
+// Installs a snapshot of another cluster member: its tables replace all local tables and the local log.
+//
+//   move the tables in → one manifest edit removes all old tables and adds the new ones → restart the log
+//
+// If the process crashes before the edit, recovery finds the old state and removes the new files as orphans. If it
+// crashes later, recovery finds a log that does not continue the tables, and restarts it. The view, the visible
+// sequence and the log change in the same turn of the event loop, so no read combines a sequence of one state with the
+// tables of the other. Open snapshots and iterators keep reading the old view.
+
+import native from '#native'
+import { assert } from '../base/assert.ts'
+import type { Parts } from '../components/components.ts'
+import { join, tableName } from '../disk/files.ts'
+import type { EntryLog } from '../engine/log/entry-log.ts'
+import { KeptView } from '../engine/read/kept-view.ts'
+import { ancestryOf, type Lineage, withOrigins } from '../engine/tree/lineage.ts'
+import type { FlushedState, TableFile } from '../engine/tree/version.ts'
+
+export interface IncomingTable {
+  readonly level: number
+  /** Numbered by the sender. The table gets a new file number here. */
+  readonly table: TableFile
+  /** Path of the verified file on the local disk. */
+  readonly path: string
+}
+
+/** The complete version of another member. */
+export interface IncomingSnapshot {
+  /** Includes the membership of the group. */
+  readonly flushed: FlushedState
+  readonly tables: readonly IncomingTable[]
+  /** The sender has format 3. */
+  readonly allowsCollections?: true | undefined
+  /** That of the sender's directory, which tells where the data of the cluster has come from. */
+  readonly lineage?: Lineage | undefined
+}
+
+/** The size of the parts in which entries are read from the log. */
+const appliedBytes = 1 << 20
+
+/** Replaces all tables and the log by the snapshot. REQUIRES: no entry is applied meanwhile. */
+export async function installSnapshot(parts: Parts, log: EntryLog, incoming: IncomingSnapshot): Promise<void> {
+  const { flushed } = incoming
+  assert(
+    flushed.index > parts.position().index,
+    `a snapshot up to entry ${flushed.index} is older than what is applied`
+  )
+  // The memtable must be empty. Otherwise its old entries would hide those of the new tables, or be flushed later.
+  await parts.flush()
+  await parts.scheduler.exclusively(() => switchTo(parts, log, incoming))
+  await parts.log.dropAll(flushed.index)
+  await parts.spaces.load()
+}
+
+/**
+ * Replaces all tables, some of which are damaged, by those of another member. The log stays as it is. REQUIRES: applying
+ * is paused, and the log contains the last entry of the snapshot, which is not applied yet or the last applied one.
+ */
+export async function replaceTables(parts: Parts, log: EntryLog, incoming: IncomingSnapshot): Promise<void> {
+  const { flushed } = incoming
+  const { applier } = parts
+  assert(applier !== undefined && log.term(flushed.index) === flushed.term, 'the log does not match the snapshot')
+  await log.sync()
+  for (;;) {
+    const next = parts.position().index + 1
+    if (next > flushed.index) break
+    const entries = log.read(next, appliedBytes) ?? []
+    applier.applyPaused(entries.filter(({ index }) => index <= flushed.index))
+  }
+  const { index, sequence } = parts.position()
+  assert(index === flushed.index && sequence === flushed.sequence, `a snapshot up to entry ${flushed.index} is too old`)
+  await parts.flush()
+  await parts.scheduler.exclusively(() => switchTo(parts, log, incoming, true))
+  await parts.spaces.load()
+}
+
+async function switchTo(
+  parts: Parts,
+  log: EntryLog,
+  { flushed, tables, allowsCollections, lineage: ofSender }: IncomingSnapshot,
+  keepsLog = false
+): Promise<void> {
+  const { tree, installer, applier } = parts
+  if (allowsCollections) await parts.prepareCollections()
+  const moved: { level: number; table: TableFile }[] = []
+  for (const { level, table, path } of tables) moved.push({ level, table: await moveIn(parts, table, path) })
+  const restart = keepsLog ? undefined : await parts.log.prepareRestart(flushed)
+  const remove = tree.version.levels.flatMap((files, level) => files.map(({ number }) => ({ level, number })))
+  const added = moved.map(({ table }) => table)
+  const lineage = ofSender && withOrigins(tree.version.lineage, ancestryOf(ofSender))
+  await installer.install({ add: moved, remove, flushed, lineage }, added, [], {
+    before: () => keepForReaders(parts),
+    after: () => {
+      restart?.()
+      parts.keyCounts.clear()
+      if (!keepsLog) log.noteRestart(flushed.index)
+      applier?.moveTo(flushed)
+    }
+  })
+}
+
+/** Lets open snapshots and iterators read the old view, because the new view may lack entries that they see. */
+function keepForReaders(parts: Parts): void {
+  const { engine, recovered, tree, pins, sweeper } = parts
+  const live = pins.live()
+  if (live.length === 0) return
+  const own = native.createEngine(recovered.disk.executor, recovered.disk.fs, 0)
+  const { index, term, timeMs } = parts.position()
+  const sequence = native.visibleSequence(engine)
+  const at = { index, term, timeMs, sequence, hardTerm: term, hardVote: 0, hardCommit: 0, syncedIndex: 0 }
+  native.openWal(own, at, new Uint8Array(0))
+  tree.showTo(own)
+  const view = new KeptView(own, () => void sweeper.sweep())
+  for (const pin of live) pin.keep(view)
+  view.endIfFree()
+}
+
+async function moveIn({ directory, nextNumber, recovered }: Parts, table: TableFile, path: string): Promise<TableFile> {
+  const number = nextNumber()
+  await recovered.disk.rename(path, join(directory, tableName(number)))
+  return { ...table, number }
+}

@@ -1,0 +1,408 @@
+// Member: the storage of a cluster member: a database whose log is the replicated log of the group. The consensus code
+// in server/ stores its entries and state here; this file contains no consensus itself. Only the server uses it; it is
+// not part of the public API.
+//
+//   becomeMember   turns a database, or an empty directory, into the storage of a member
+//   openMember     opens the storage of a member
+//   ownerOf        reads which member a directory belongs to
+//
+// 1. Appending and applying are separate. `log` stores entries and reports when they are on disk. `apply` makes entries
+//    visible that the group has committed. After opening, exactly the entries that are in tables are applied
+//    (`applied`).
+// 2. A flush records in one manifest edit the new tables, the last log entry that they contain, and the membership at
+//    that entry. So every entry is applied exactly once, even after a power failure.
+// 3. The log is truncated only below the flushed entries and below `keepFrom`.
+// 4. `database` reads the applied state, at the time of the last applied entry. Its writes are refused with
+//    VARVE_READ_ONLY.
+
+import native from '#native'
+import type { Archiver } from '../backup/archive/archiver.ts'
+import { checkTableOpens, verifyTableFile } from '../backup/copies/tables.ts'
+import { assert } from '../base/assert.ts'
+import { invalid, VarveError } from '../base/errors.ts'
+import { Batch } from '../bytes/batch.ts'
+import { closeParts } from '../components/closing.ts'
+import type { Parts } from '../components/components.ts'
+import { Database } from '../database/database.ts'
+import { openParts } from '../database/open.ts'
+import { join, tableName } from '../disk/files.ts'
+import { bodyOf, type EntryBody } from '../engine/log/entry.ts'
+import { EntryLog } from '../engine/log/entry-log.ts'
+import type { PinnedVersion } from '../engine/tree/lsm-tree.ts'
+import { encodeState, readManifest } from '../engine/tree/manifest.ts'
+import type { FlushedState, MemberIdentity, TableFile, Version } from '../engine/tree/version.ts'
+import type { Applicable, Applier } from '../engine/write/applier.ts'
+import { type Environment, type OpenOptions, realEnvironment, type Settings } from '../options/options.ts'
+import { Damage } from './damage.ts'
+import { ExpiryBound } from './expiry-bound.ts'
+import { type IncomingSnapshot, installSnapshot, replaceTables } from './incoming.ts'
+
+export type { Batch } from '../bytes/batch.ts'
+export { partOperationsMax, partsOf } from '../bytes/batch-parts.ts'
+export { operationsOf } from '../bytes/batch-reader.ts'
+export { type EntryBody, type EntryKind, emptyBody, type LogEntry } from '../engine/log/entry.ts'
+export type { EntryLog, HardState } from '../engine/log/entry-log.ts'
+export type { PinnedVersion } from '../engine/tree/lsm-tree.ts'
+export { lineOfTable, type TableLine, tableOfLine } from '../engine/tree/manifest.ts'
+export type { FlushedState, MemberIdentity, TableFile, Version } from '../engine/tree/version.ts'
+export type { Applicable } from '../engine/write/applier.ts'
+export { archiveSettingsOf } from '../options/archive.ts'
+export type { IncomingSnapshot, IncomingTable } from './incoming.ts'
+
+/** A log file grows in steps of this size. */
+const growthBytes = 1 << 20
+
+type EnvironmentOf = (settings: Settings) => Environment
+
+/** Options of a member's database. Keys and values are always bytes, and the group decides about durability. */
+export type MemberOptions = Omit<OpenOptions, 'durability' | 'keyEncoding' | 'valueEncoding' | 'readOnly'>
+
+export interface NewMember {
+  readonly clusterId: string
+  /** Must never have been used in this cluster before. */
+  readonly memberId: number
+  /** The members of the group, as JSON in the format of the consensus code. */
+  readonly membership: unknown
+}
+
+/**
+ * Turns a directory into the storage of a member. The directory must contain a closed database, or be empty or missing.
+ * The existing entries become a snapshot at the last index of the log. One manifest edit makes the change, so after a
+ * crash the directory is either unchanged or belongs to the member.
+ *
+ * @throws VarveError: VARVE_MEMBER if it belongs to a member already, and the errors of `open`
+ */
+export async function becomeMember(
+  path: string,
+  member: NewMember,
+  options: MemberOptions = {},
+  environmentOf: EnvironmentOf = realEnvironment
+): Promise<MemberIdentity> {
+  checkNewMember(member)
+  const parts = await openParts(path, options, environmentOf, 'joining')
+  let made: MemberIdentity
+  try {
+    await flushOrFail(parts)
+    made = await turnInto(parts, member)
+  } catch (error) {
+    await closeParts(parts).catch(() => undefined)
+    throw error
+  }
+  await closeParts(parts)
+  return made
+}
+
+// Flushes are retried without end. Here the first failure is reported instead.
+async function flushOrFail(parts: Parts): Promise<void> {
+  const failed = new Promise<never>((_, reject) => {
+    parts.events.once('background-error', ({ error }: { readonly error: Error }) => reject(error))
+  })
+  failed.catch(() => undefined)
+  await Promise.race([parts.flush(), failed])
+}
+
+// REQUIRES: no writes, so that the log ends where the tables end.
+async function turnInto(parts: Parts, { clusterId, memberId, membership }: NewMember): Promise<MemberIdentity> {
+  const flushed = parts.position()
+  const member = { clusterId, memberId, sinceIndex: flushed.index }
+  await parts.installer.install({ add: [], remove: [], flushed: { ...flushed, membership }, member }, [], [])
+  return member
+}
+
+function checkNewMember({ clusterId, memberId, membership }: NewMember): void {
+  if (typeof clusterId !== 'string' || clusterId === '') throw invalid('clusterId must be a string that is not empty.')
+  if (!Number.isSafeInteger(memberId) || memberId < 1) throw invalid('memberId must be a whole number of at least 1.')
+  if (membership === undefined) throw invalid('membership must be given.')
+}
+
+/** The member that a directory belongs to, and whether anything was ever written into it. */
+export interface DirectoryOwner {
+  readonly member: MemberIdentity | undefined
+  readonly holdsData: boolean
+}
+
+/**
+ * Reads which member the directory belongs to, without changing it. Returns undefined if the directory contains no
+ * database. Rejects while the database is open for writing.
+ */
+export async function ownerOf(
+  path: string,
+  environmentOf: EnvironmentOf = realEnvironment
+): Promise<DirectoryOwner | undefined> {
+  let parts: Parts
+  try {
+    parts = await openParts(path, { readOnly: true }, environmentOf, 'unknown')
+  } catch (error) {
+    if (error instanceof VarveError && error.code === 'VARVE_NOT_FOUND') return undefined
+    throw error
+  }
+  const { member } = parts.recovered.version
+  const holdsData = parts.log.state().index > 0
+  await closeParts(parts)
+  return { member, holdsData }
+}
+
+/**
+ * Opens the storage of a member. `allowsFormat2` tells whether all members can read compressed blocks and value files.
+ *
+ * @throws VarveError: VARVE_MEMBER if the directory belongs to no member, and the errors of `open`
+ */
+export async function openMember(
+  path: string,
+  { allowsFormat2 = () => true, ...options }: MemberOptions & { readonly allowsFormat2?: () => boolean } = {},
+  environmentOf: EnvironmentOf = realEnvironment
+): Promise<Member> {
+  const bytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
+  const parts = await openParts(path, { ...options, ...bytes, durability: 'os' }, environmentOf, 'member')
+  parts.layout.allowsFormat2 = allowsFormat2
+  return new Member(parts)
+}
+
+/** The open storage of a member. */
+export class Member {
+  readonly identity: MemberIdentity
+  readonly log: EntryLog
+  /** Reads the applied state. */
+  readonly database: Database<Buffer, Buffer>
+  readonly #parts: Parts
+  readonly #applier: Applier
+  readonly #damage: Damage
+  readonly #expiry: ExpiryBound
+
+  /** @internal */
+  constructor(parts: Parts) {
+    const { applier, recovered, engine, log } = parts
+    const identity = recovered.version.member
+    assert(applier !== undefined && identity !== undefined, 'a standalone database was opened as a cluster member')
+    this.#parts = parts
+    this.#applier = applier
+    this.#damage = new Damage(parts)
+    this.#expiry = new ExpiryBound(parts)
+    this.identity = identity
+    this.database = new Database<Buffer, Buffer>(parts)
+    this.log = new EntryLog({
+      engine,
+      log,
+      sinceIndex: identity.sinceIndex,
+      failure: () => parts.writer.failure,
+      onPoison: (error) => parts.poison(error)
+    })
+  }
+
+  /** Only with the option `archive`. */
+  get archiver(): Pick<Archiver, 'lead' | 'locate'> | undefined {
+    return this.#parts.archiver
+  }
+
+  /** The position of the last applied entry, with the membership at that entry. */
+  get applied(): FlushedState {
+    return this.#applier.position
+  }
+
+  /** The position up to which entries are in tables. A snapshot that is sent to other members ends here. */
+  get flushed(): FlushedState {
+    return this.#parts.tree.version.flushed
+  }
+
+  /** The error after which nothing is written or applied any more; undefined if there was none. */
+  get failure(): Error | undefined {
+    return this.#parts.writer.failure
+  }
+
+  /**
+   * The error of a damaged table. Until the tables are replaced, reads may fail or lack entries. undefined if no damage
+   * is known.
+   */
+  get damage(): VarveError | undefined {
+    return this.#damage.error
+  }
+
+  /** Resolves once `damage` considers the errors of all earlier reads. */
+  damageChecked(): Promise<void> {
+    return this.#damage.checked()
+  }
+
+  /** The reason why the leader should refuse puts before proposing them: the disk is nearly full. */
+  get refusal(): VarveError | undefined {
+    return this.#parts.health.refusal
+  }
+
+  /**
+   * The bytes that may be appended to the log; unlimited unless puts are refused. Without `usesReserve`, half of the
+   * reserve and the next segment are left for later.
+   */
+  logRoomBytes(usesReserve: boolean): number {
+    const { health, log } = this.#parts
+    if (health.refusal === undefined) return Number.POSITIVE_INFINITY
+    const spareBytes = health.spaceBytes - (usesReserve ? 0 : health.reserveBytes / 2)
+    return log.roomBytes(usesReserve) + Math.max(0, spareBytes)
+  }
+
+  /** The space that puts leave free. */
+  get reserveBytes(): number {
+    return this.#parts.health.reserveBytes
+  }
+
+  /** The bytes that can be appended to the log without using free space. */
+  get allocatedLogBytes(): number {
+    return this.#parts.log.roomBytes(true)
+  }
+
+  /** The longest record that the log can take with this much free space. A flush has to store it a second time. */
+  recordBytesMax(freeBytes: number): number {
+    return Math.max(this.allocatedLogBytes, (freeBytes - this.#parts.tree.unflushedBytes() - growthBytes) / 2)
+  }
+
+  /** Starts a measurement of the free space, after which `refusal` is up to date. */
+  checkSpace(): void {
+    this.#parts.health.check()
+  }
+
+  /** Measures the free space of the disk that no pending flush needs. */
+  async spaceBytes(): Promise<number> {
+    const { recovered, directory, tree } = this.#parts
+    const unflushedBytes = tree.unflushedBytes()
+    return (await recovered.disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY)) - unflushedBytes
+  }
+
+  syncDirectory(path: string): Promise<void> {
+    return this.#parts.recovered.disk.syncDirectory(path)
+  }
+
+  /** The time up to which entries have expired for the reads of `database`. */
+  get timeMs(): number {
+    return this.#parts.time.now()
+  }
+
+  /** Whether this member has to log expiries while it leads. */
+  get logsExpiries(): boolean {
+    return this.#parts.settings.logExpiries
+  }
+
+  /** The clock of this machine, which has no effect on reads. */
+  wallMs(): number {
+    return this.#parts.time.local()
+  }
+
+  /** False if no visible entry expires up to this time. */
+  mayExpireBy(timeMs: number): boolean {
+    this.#parts.checkOpen()
+    return this.#expiry.earliestMs <= timeMs
+  }
+
+  /** Runs a synchronous read that does not see the entries which expire up to this time. */
+  readAt<Result>(timeMs: number, read: () => Result): Result {
+    return this.#parts.time.preview(timeMs, read)
+  }
+
+  /** Moves `timeMs` without an entry of the log, until the directory is closed. */
+  expireUntil(timeMs: number): void {
+    this.#parts.time.reach(timeMs)
+  }
+
+  /**
+   * Applies the committed entries that follow the last applied entry. `membership` (JSON) takes effect with the last of
+   * these entries. Calls are processed in order. Each resolves when its entries are visible, which may have to wait for
+   * flushes.
+   */
+  apply(entries: readonly Applicable[], membership?: unknown): Promise<void> {
+    return this.#applier.apply(entries, membership)
+  }
+
+  /**
+   * Keeps the entries from this index on in the log even if they are flushed, because other members need them.
+   * Infinity, the initial value, keeps none.
+   */
+  keepFrom(index: number): void {
+    this.#parts.log.keepFrom(index)
+  }
+
+  /** Flushes everything that is applied at the call, and truncates the log. */
+  async flush(): Promise<void> {
+    const { applied } = this
+    await this.#parts.flush()
+    if (this.flushed.index >= applied.index) return
+    // The last entries stored nothing in the memtable, so only the new position has to be recorded.
+    await this.#parts.installer.install({ add: [], remove: [], flushed: applied }, [], [])
+    await this.#parts.log.dropBelow(applied.index)
+  }
+
+  /**
+   * Pins the current tables, which contain everything up to `version.flushed`. Their files are kept until the caller
+   * unpins them.
+   */
+  pin(): PinnedVersion {
+    return this.#parts.tree.pin()
+  }
+
+  /** Verifies every byte of a received table file. Rejects if it is not the expected table. */
+  verifyTable(path: string, table: TableFile): Promise<void> {
+    return verifyTableFile(this.#parts.engine, path, table, {})
+  }
+
+  /** Rejects if a received table file cannot be opened. It reads no data block. */
+  checkTableOpens(path: string, table: TableFile): Promise<void> {
+    return checkTableOpens(this.#parts.engine, path, table)
+  }
+
+  /** The path of a table of a pinned version. */
+  pathOf(table: TableFile): string {
+    return join(this.#parts.directory, tableName(table.number))
+  }
+
+  /**
+   * Replaces all local tables and the log by the snapshot of another member. Its tables must be verified files on the
+   * same file system; they are moved into the directory. Resolves when the new state is durable and visible. Open
+   * snapshots and iterators keep reading the old state.
+   */
+  install(incoming: IncomingSnapshot): Promise<void> {
+    return this.#applier.alone(() => installSnapshot(this.#parts, this.log, incoming))
+  }
+
+  /**
+   * Delays the entries that are not applied yet. Resolves with a function that ends the pause, once no entry is being
+   * applied.
+   */
+  pauseApplying(): Promise<() => void> {
+    return this.#applier.pause()
+  }
+
+  /**
+   * Replaces all tables by those of another member and keeps the log, which must contain the last entry of the snapshot.
+   * REQUIRES: applying is paused, and the snapshot contains everything that is applied.
+   */
+  replaceTables(incoming: IncomingSnapshot): Promise<void> {
+    return replaceTables(this.#parts, this.log, incoming)
+  }
+
+  /** Syncs the log and releases the directory. Entries that were not applied stay in the log. */
+  async close(): Promise<void> {
+    await this.#damage.close()
+    await this.database.close()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close()
+  }
+}
+
+/** Serializes a version for another member. */
+export const encodeVersion = (version: Version): Buffer => encodeState(version, 1)
+
+/** @throws VarveError VARVE_CORRUPTION or VARVE_UNSUPPORTED if the bytes are not a version */
+export const decodeVersion = (bytes: Buffer): Version => readManifest('a snapshot', bytes).version
+
+/** Whether the entry puts the head of a collection. It may be appended only after `prepareCollections`. */
+export const holdsHeads = ({ kind, payload }: EntryBody): boolean => kind === 'batches' && native.holdsHeads(payload)
+
+/** The body of a log entry with the batches that `each` writes. The entry is atomic if there is one batch. */
+export function batchesOf(each: (batch: Batch) => void, timeMs: number): EntryBody {
+  const batch = new Batch()
+  each(batch)
+  return bodyOfBatch(batch, timeMs)
+}
+
+export function bodyOfBatch(batch: Batch, timeMs: number): EntryBody {
+  batch.finish()
+  return bodyOf(batch.frame, batch.payloadBytes, batch.operations, timeMs)
+}

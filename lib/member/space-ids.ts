@@ -1,0 +1,40 @@
+// SpaceIds: lets the leader of a cluster create named spaces. Each entry that writes into a new space also stores its
+// name, until one of these entries is applied. engine/write/spaces/spaces.ts specifies the records.
+import type { Batch } from '../bytes/batch.ts'
+import type { Database } from '../database/database.ts'
+import { firstNamedId, nextIdOf, putName, rootKey } from '../engine/write/spaces/space-records.ts'
+
+export class SpaceIds {
+  readonly #database: Database<Buffer, Buffer>
+  readonly #proposed = new Map<string, number>()
+
+  constructor(database: Database<Buffer, Buffer>) {
+    this.#database = database
+  }
+
+  isProposed(name: string): boolean {
+    return this.#proposed.has(name)
+  }
+
+  /**
+   * Adds the name of a space to the batch, and returns its id. REQUIRES: all entries of earlier leaders are applied,
+   * and the applied state has no such space.
+   */
+  create(name: string, batch: Batch): number {
+    const id = this.#proposed.get(name) ?? this.#nextId()
+    this.#proposed.set(name, id)
+    putName(batch, name, id, this.#nextId())
+    return id
+  }
+
+  /** Has to be called when the leadership changes, because another leader may give the ids to other names. */
+  clear(): void {
+    this.#proposed.clear()
+  }
+
+  #nextId(): number {
+    const root = this.#database.system.getSync(rootKey)
+    const stored = root === undefined ? firstNamedId : nextIdOf(root)
+    return Math.max(stored, ...[...this.#proposed.values()].map((id) => id + 1))
+  }
+}

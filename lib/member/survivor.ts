@@ -1,0 +1,95 @@
+// Survivor: the storage of a stopped member whose group cannot say which entries are committed. Its whole log counts,
+// because any entry in it may have been acknowledged.
+
+import type { Parts } from '../components/components.ts'
+import { openParts } from '../database/open.ts'
+import { parseName } from '../disk/files.ts'
+import type { LogEntry } from '../engine/log/entry.ts'
+import { lineageOf, skipped, withOrigins } from '../engine/tree/lineage.ts'
+import { realEnvironment } from '../options/options.ts'
+import { Member, type MemberOptions } from './member.ts'
+
+const readBytes = 1 << 20
+
+/** Whether a file with this name holds a part of a database. */
+export const isDatabaseFile = (name: string): boolean => !['foreign', 'lock'].includes(parseName(name).kind)
+
+export const isTableFile = (name: string): boolean => parseName(name).kind === 'table'
+
+export class Survivor {
+  readonly member: Member
+  readonly #parts: Parts
+
+  private constructor(parts: Parts) {
+    this.#parts = parts
+    this.member = new Member(parts)
+  }
+
+  /** @throws VarveError: the errors of `openMember` */
+  static async open(path: string, options: MemberOptions = {}, environmentOf = realEnvironment): Promise<Survivor> {
+    const fixed = { keyEncoding: 'buffer', valueEncoding: 'buffer', durability: 'os', createIfMissing: false } as const
+    return new Survivor(await openParts(path, { ...options, ...fixed }, environmentOf, 'member'))
+  }
+
+  /** The entries that are not applied, in parts of limited size. */
+  *unapplied(): Generator<readonly LogEntry[], void> {
+    const { log, applied } = this.member
+    for (let next = applied.index + 1; ; ) {
+      const entries = log.read(next, readBytes) ?? []
+      if (entries.length === 0) return
+      next += entries.length
+      yield entries
+    }
+  }
+
+  /** Reads every byte of the tables. Rejects if one is damaged or missing. */
+  async verify(onProgress: (done: number, total: number) => void): Promise<void> {
+    const { member } = this
+    if (member.damage !== undefined) throw member.damage
+    const { version, unpin } = member.pin()
+    const tables = version.levels.flat()
+    const total = tables.reduce((sum, { fileBytes }) => sum + fileBytes, 0)
+    let done = 0
+    try {
+      for (const table of tables) {
+        await member.verifyTable(member.pathOf(table), table)
+        done += table.fileBytes
+        onProgress(done, total)
+      }
+    } finally {
+      unpin()
+    }
+  }
+
+  /** Moves the whole log into tables. Afterwards the directory must not return to its group. */
+  async settle(): Promise<void> {
+    // Flushes are retried without end. Here the first failure is reported instead.
+    const failed = new Promise<never>((_, reject) => {
+      this.#parts.events.once('background-error', ({ error }: { readonly error: Error }) => reject(error))
+    })
+    await Promise.race([this.#applyAll(), failed])
+  }
+
+  async #applyAll(): Promise<void> {
+    for (const entries of this.unapplied()) await this.member.apply(entries)
+    await this.member.flush()
+  }
+
+  /**
+   * Makes the directory the first member of another cluster, in one manifest edit. It must be closed afterwards. The new
+   * cluster does not use the sequences of the writes that are lost.
+   */
+  async refound(clusterId: string, membership: unknown): Promise<void> {
+    await this.settle()
+    const { applied, identity } = this.member
+    const flushed = skipped({ ...applied, membership }, this.#parts.environment.random)
+    const member = { clusterId, memberId: identity.memberId, sinceIndex: flushed.index }
+    const { version } = this.#parts.tree
+    const lineage = withOrigins(version.lineage, [lineageOf(version).line])
+    await this.#parts.installer.install({ add: [], remove: [], flushed, member, lineage }, [], [])
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.member.close()
+  }
+}

@@ -1,0 +1,85 @@
+// repair: saves what can be read of a damaged database. It repairs the files (files/repair.ts), and then the collections
+// in them (collections/repair.ts). Each call checks the collections, so it completes an interrupted repair.
+
+import { Cancellation, type CopyOptions, checkOptions, checkPath } from '../backup/copies/cancellation.ts'
+import { invalid } from '../base/errors.ts'
+import { type Environment, realEnvironment } from '../options/options.ts'
+import { type RepairedCollection, repairCollections } from './collections/repair.ts'
+import type { DamagedFile } from './files/lost.ts'
+import { repairFiles } from './files/repair.ts'
+import { openAlone } from './verify.ts'
+
+/** Options of `repair`. */
+export interface RepairOptions extends CopyOptions {
+  /** true: reports the damage and the losses of a repair, but changes nothing. Default false. */
+  readonly dryRun?: boolean
+  /** Called while collections are checked, with the number of entries that were read and an estimate of their total. */
+  readonly onCollectionProgress?: (done: number, total: number) => void
+}
+
+/** The result of `repair`. */
+export interface Repair {
+  /** true if no file and no collection was damaged. In that case no key was changed. */
+  readonly ok: boolean
+  /** The damaged files, each with its lost entries. */
+  readonly files: readonly DamagedFile[]
+  /**
+   * The damaged collections. Left out if the database has never had a collection, and in a dry run that has found a
+   * damaged file.
+   */
+  readonly collections?: readonly RepairedCollection[]
+  /** Whether any entry was lost. */
+  readonly isLossy: boolean
+  /** The directory that contains the original files that were replaced. */
+  readonly keptIn?: string
+}
+
+/**
+ * Repairs a damaged database, which must be closed. Keeps every readable entry, and reports the key ranges in which
+ * entries were lost. A damaged collection is rebuilt from its readable members. The original files that the repair
+ * replaces are kept in the subdirectory `lost/`.
+ *
+ * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED, VARVE_MEMBER, VARVE_UNSUPPORTED, VARVE_IO_ERROR, VARVE_DISK_FULL,
+ * VARVE_ABORTED
+ * @example
+ * import { repair } from 'varve'
+ * const { files, keptIn } = await repair('./data')
+ * for (const { name, error, lost } of files) console.log(name, error, lost)
+ */
+export async function repair(directory: string, options: RepairOptions = {}): Promise<Repair> {
+  return repairIn(directory, options, realEnvironment)
+}
+
+/**
+ * `repair` with a file system and executor that the caller provides.
+ * @internal
+ */
+export async function repairIn(
+  directory: string,
+  options: RepairOptions,
+  environmentOf: () => Environment
+): Promise<Repair> {
+  checkPath('repair', directory)
+  checkOptions('repair', options, ['dryRun', 'onCollectionProgress'])
+  const { dryRun: isDryRun = false, onCollectionProgress: onProgress } = options
+  if (typeof isDryRun !== 'boolean') throw invalid('dryRun must be true or false.')
+  if (onProgress !== undefined && typeof onProgress !== 'function')
+    throw invalid('onCollectionProgress must be a function.')
+  const cancellation = new Cancellation('The repair', options.signal)
+  cancellation.check()
+  const { path, allowsCollections, ...report } = await repairFiles(
+    directory,
+    { ...options, isDryRun, cancellation },
+    environmentOf
+  )
+  if (!allowsCollections || (isDryRun && !report.ok)) return report
+  const collections = await repairCollections({
+    open: (readOnly) => openAlone(path, readOnly, environmentOf),
+    lost: report.files.flatMap((file) => file.lost.flatMap((one) => (one.kind === 'keys' ? one : []))),
+    isDryRun,
+    onProgress,
+    checkGoesOn: () => cancellation.check()
+  })
+  const isWell = collections.length === 0
+  return { ...report, ok: report.ok && isWell, collections, isLossy: report.isLossy || !isWell }
+}

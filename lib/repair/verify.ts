@@ -1,0 +1,224 @@
+// verify: checks every byte of the files of a closed or shared database, and then the collections in them.
+
+import native from '#native'
+import { withDatabase } from '../backup/copies/environment.ts'
+import { isCorruption, toVarveError, VarveError } from '../base/errors.ts'
+import type { Parts } from '../components/components.ts'
+import { Database } from '../database/database.ts'
+import { openParts } from '../database/open.ts'
+import { lockDirectory } from '../disk/directory.ts'
+import { identityName, join, nameOf, parseName, positionName, tableName } from '../disk/files.ts'
+import type { Disk } from '../disk/fs.ts'
+import { checkIdentity } from '../disk/identity.ts'
+import { outcome } from '../disk/jobs.ts'
+import { replay } from '../engine/log/replay.ts'
+import { bytesOf, type Version } from '../engine/tree/version.ts'
+import { type Environment, realEnvironment } from '../options/options.ts'
+import { checkCollections, type VerifiedCollections } from './collections/check.ts'
+import { loadVersion } from './inspect.ts'
+
+/** A file that `verify` has checked. All segments of the log are reported as one file with the name 'wal'. */
+export interface VerifiedFile {
+  readonly name: string
+  readonly bytes: number
+  /** Whether the file is intact. */
+  readonly ok: boolean
+  /** A description of the damage. */
+  readonly error?: string
+}
+
+/** The result of `verify`. */
+export interface Verification {
+  /** Whether all files and collections are intact. */
+  readonly ok: boolean
+  readonly files: readonly VerifiedFile[]
+  /** Left out if the database has never had a collection. */
+  readonly collections?: VerifiedCollections
+}
+
+/** Options of `verify`. */
+export interface VerifyOptions {
+  /** Called after each file with the number of verified bytes and the total number of bytes. */
+  readonly onProgress?: (done: number, total: number) => void
+  /** Called while collections are checked, with the number of entries that were read and an estimate of their total. */
+  readonly onCollectionProgress?: (done: number, total: number) => void
+}
+
+/**
+ * Verifies every byte of a closed or shared database, and every collection in it. If there is damage, the call does not
+ * reject; the result reports the damage.
+ *
+ * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED; VARVE_CORRUPTION if no manifest describes the files
+ * @example
+ * import { verify } from 'varve'
+ * const { ok, files } = await verify('./data')
+ * if (!ok) console.log(files.filter((file) => !file.ok))
+ */
+export function verify(directory: string, options: VerifyOptions = {}): Promise<Verification> {
+  return verifyIn(directory, options, realEnvironment)
+}
+
+/**
+ * `verify` with a file system and executor that the caller provides.
+ * @internal
+ */
+export function verifyIn(
+  directory: string,
+  options: VerifyOptions,
+  environmentOf: () => Environment
+): Promise<Verification> {
+  return withDatabase(
+    directory,
+    async (disk, path) => {
+      // The lock excludes other processes: changes during the verification would look like damage.
+      const lock = await lockUnlessShared(disk, path)
+      if (lock === undefined) return verifyShared(disk, path, options, environmentOf)
+      try {
+        const loaded = await loadVersion(disk, path)
+        const files = await verifyFiles(disk, path, loaded, options)
+        if (loaded.version.allowsCollections !== true) return files
+        return await withCollections(files, options, () => openAlone(path, true, environmentOf))
+      } finally {
+        native.release(lock)
+      }
+    },
+    environmentOf
+  )
+}
+
+async function lockUnlessShared(disk: Disk, directory: string): Promise<native.Lock | undefined> {
+  try {
+    return await lockDirectory(disk, directory, false)
+  } catch (error) {
+    const isLocked = error instanceof VarveError && error.code === 'VARVE_LOCKED'
+    if (isLocked && (await disk.statIfThere(join(directory, positionName))) !== undefined) return undefined
+    throw error
+  }
+}
+
+// A reader checks the manifest and the log when it opens, and keeps its tables open while the owner replaces them.
+async function verifyShared(
+  disk: Disk,
+  directory: string,
+  options: VerifyOptions,
+  environmentOf: () => Environment
+): Promise<Verification> {
+  let parts: Parts
+  try {
+    parts = await openParts(directory, { readOnly: true }, environmentOf, 'standalone')
+  } catch (error) {
+    if (!isCorruption(error) || error.file === undefined) throw error
+    const name = nameOf(error.file)
+    const bytes = (await disk.statIfThere(join(directory, name)))?.size ?? 0
+    return { ok: false, files: [{ name, bytes, ok: false, error: error.message }] }
+  }
+  const database = new Database<unknown, unknown>(parts)
+  try {
+    const { version } = parts.tree
+    const files = await verifyFiles(
+      disk,
+      directory,
+      { ...(await loadVersion(disk, directory)), version },
+      options,
+      parts
+    )
+    return version.allowsCollections === true ? await withCollections(files, options, async () => database) : files
+  } finally {
+    await database.close()
+  }
+}
+
+/** `reader` has opened the tables and replayed the log. */
+async function verifyFiles(
+  disk: Disk,
+  directory: string,
+  { name, version, bytes }: Awaited<ReturnType<typeof loadVersion>>,
+  options: VerifyOptions,
+  reader?: Parts
+): Promise<Verification> {
+  const wals = (await disk.list(directory)).filter((one) => parseName(one).kind === 'wal')
+  const walBytes = await Promise.all(wals.map(async (one) => (await disk.statIfThere(join(directory, one)))?.size ?? 0))
+  const tables = version.levels.flat()
+  const identity = await disk.statIfThere(join(directory, identityName))
+  const total = bytes.length + (identity?.size ?? 0) + bytesOf(tables) + walBytes.reduce((sum, one) => sum + one, 0)
+  const files: VerifiedFile[] = [{ name, bytes: bytes.length, ok: true }]
+  let done = bytes.length
+  const note = async (file: string, size: number, check: () => Promise<unknown>): Promise<void> => {
+    try {
+      await check()
+      files.push({ name: file, bytes: size, ok: true })
+    } catch (error) {
+      files.push({ name: file, bytes: size, ok: false, error: toVarveError(error).message })
+    }
+    done += size
+    options.onProgress?.(done, total)
+  }
+  if (identity !== undefined) await note(identityName, identity.size, () => checkIdentity(disk, directory))
+  const engine = native.createEngine(disk.executor, disk.fs, 0)
+  for (const table of tables) {
+    await note(tableName(table.number), table.fileBytes, async () => {
+      if (reader !== undefined) return outcome(native.verifyTable(reader.tree.table(table.number).handle))
+      const opened = await outcome(
+        native.openTable(engine, join(directory, tableName(table.number)), table.number, table.id)
+      )
+      return outcome(native.verifyTable(opened.table)).finally(() => native.release(opened.table))
+    })
+  }
+  await note(
+    'wal',
+    walBytes.reduce((sum, one) => sum + one, 0),
+    async () => reader ?? replayOnly(engine, directory, wals, version)
+  )
+  native.release(engine)
+  return { ok: files.every((file) => file.ok), files }
+}
+
+async function replayOnly(
+  engine: native.Engine,
+  directory: string,
+  wals: readonly string[],
+  version: Version
+): Promise<void> {
+  const memtable = native.createMemtable(engine, 1 << 20)
+  try {
+    await replay(
+      engine,
+      directory,
+      wals.map((name) => parseName(name).number),
+      version,
+      memtable,
+      null
+    )
+  } finally {
+    native.release(memtable)
+  }
+}
+
+/** Opens an existing database while no other process writes to it. It builds no index. @internal */
+export async function openAlone(
+  path: string,
+  readOnly: boolean,
+  environmentOf: () => Environment
+): Promise<Database<unknown, unknown>> {
+  const options = readOnly ? { readOnly, lock: true } : { createIfMissing: false }
+  return new Database(await openParts(path, options, environmentOf, 'standalone'))
+}
+
+async function withCollections(
+  files: Verification,
+  { onCollectionProgress: onProgress }: VerifyOptions,
+  open: () => Promise<Database<unknown, unknown>>
+): Promise<Verification> {
+  let database: Database<unknown, unknown> | undefined
+  try {
+    database = await open()
+    const collections = await checkCollections(database, { onProgress })
+    // Unreadable names of spaces are an error of the check, but no damage of a file or a collection.
+    return { ...files, ok: files.ok && collections.damaged.length === 0, collections }
+  } catch (error) {
+    if (files.ok) throw error
+    return { ...files, collections: { count: 0, damaged: [], orphans: 0, error: toVarveError(error).message } }
+  } finally {
+    await database?.close()
+  }
+}

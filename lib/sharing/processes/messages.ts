@@ -1,0 +1,76 @@
+// The messages between the processes of a shared database, besides those of rpc/messages.ts. A change needs another
+// `protocolVersion` (socket.ts).
+
+import type { EventName } from '../../base/events.ts'
+import type { IndexFields, IndexOptions } from '../../indexes/types.ts'
+import type { CompressionName, Durability } from '../../options/options.ts'
+import type { Answer, Question, Replies, Requests, SentError } from '../rpc/messages.ts'
+
+/** The declaration of an index, without its function. The name of the default space is empty. */
+export interface SentIndex {
+  readonly space: string
+  readonly name: string
+  readonly fingerprint: string
+  readonly fields: IndexFields | undefined
+  readonly options: Pick<IndexOptions, 'unique' | 'version'>
+}
+
+/**
+ * Each of these may be repeated at the next owner. The keys of `compact` are latin1 text. `pin` flushes, and answers with
+ * a manifest whose tables stay until `unpin`. `build` is answered when the stored index of that declaration is complete,
+ * or if there is none.
+ */
+export type Task =
+  | { readonly type: 'flush' | 'flushArchive' | 'drain' | 'resume' | 'prepareCollections' | 'takeTurn' | 'endTurn' }
+  | { readonly type: 'compact'; readonly first: string; readonly last: string }
+  | { readonly type: 'compress'; readonly space: string; readonly compression: CompressionName }
+  | { readonly type: 'pin' | 'unpin'; readonly copy: number }
+  | { readonly type: 'declare' | 'build'; readonly index: SentIndex }
+  | { readonly type: 'dropIndex'; readonly space: string; readonly name: string }
+
+export interface TaskCall {
+  readonly type: 'task'
+  readonly task: Task
+}
+
+/** How well a process suits as the owner. `unable`: its last attempt to open the directory has failed. */
+export const ranks = { unable: 0, guest: 1, plain: 2, archiving: 3 } as const
+
+/**
+ * `functions`: all indexes by function that the process has declared. `closing`: asks the owner to sync the log, and
+ * then to end the connection.
+ */
+export type NoticeToOwner =
+  | {
+      readonly notice: 'hello'
+      readonly functions: readonly SentIndex[]
+      readonly durability: Durability
+      readonly rank: number
+      readonly isOpening: boolean
+    }
+  | { readonly notice: 'functions'; readonly functions: readonly SentIndex[] }
+  | { readonly notice: 'ping' | 'closing' }
+
+/** `stats` answers a ping, and precedes events and the answers of tasks. */
+export type News =
+  | { readonly notice: 'stats'; readonly stats: unknown }
+  | {
+      readonly notice: 'event'
+      readonly name: EventName
+      readonly detail: object
+      readonly error: SentError | undefined
+    }
+  | { readonly notice: 'progress'; readonly index: SentIndex; readonly done: number; readonly total: number }
+
+export type ToOwner = Requests | Question | Question<TaskCall> | NoticeToOwner
+
+/**
+ * `idle`: whether a wait has certainly taken nothing. `farewell`: the owner executes no request that it has not answered,
+ * and closes the connection when the lock is free. `defers`: another process should take over.
+ */
+export type FromOwner =
+  | Replies
+  | Answer
+  | News
+  | { readonly notice: 'idle'; readonly wait: number; readonly isIdle: boolean }
+  | { readonly notice: 'farewell'; readonly defers: boolean }

@@ -1,0 +1,228 @@
+// Outbox: carries the messages of a link to whichever process owns the database, and keeps them until they are answered.
+//
+// | the owner       | sent requests       | questions           | idle waits      | unsent requests     |
+// | says farewell   | go to the next one  | go to the next one  | begin again     | go to the next one  |
+// | is gone         | outcome unknown     | go to the next one  | begin again     | go to the next one  |
+// | does not answer | outcome unknown     | time out            | outcome unknown | wait, then time out |
+//
+// The connection to a silent owner stays open. So if it continues, it runs the old requests before any later one.
+
+import { noBytes } from '../../base/empty.ts'
+import { timers } from '../../base/timers.ts'
+import { Alarm } from '../../engine/tree/alarm.ts'
+import type { Carrier } from '../rpc/link.ts'
+import type { Answer, Question, Replies, Requests, SentError } from '../rpc/messages.ts'
+import type { FromOwner, News, NoticeToOwner } from './messages.ts'
+import type { Wire } from './wire.ts'
+
+export interface OutboxOptions {
+  readonly directory: string
+  readonly timeoutMs: number
+  readonly onAnswer: (message: Replies | Answer, bytes: Buffer) => void
+  readonly onNews: (news: News) => void
+  /** There is no connection. `defers`: the last owner has chosen another process. */
+  readonly onVacant: (defers: boolean) => void
+  /** Why no owner was found. */
+  readonly obstacle: () => Error | undefined
+}
+
+interface Unanswered {
+  readonly message: Requests | Question<unknown>
+  readonly bytes: Uint8Array
+  /** For how many ticks it has waited for an owner; undefined if it is sent. */
+  ticks: number | undefined
+}
+
+const tickMsMax = 500
+const empty = Buffer.alloc(0)
+const interrupted: SentError = { code: 'VARVE_ABORTED', message: 'The owner has left.' }
+
+const keyOf = (message: { readonly id: number } | { readonly question: number }): number =>
+  'id' in message ? message.id : -1 - message.question
+
+const waitsOf = (message: Unanswered['message']): number[] =>
+  'id' in message
+    ? message.calls.flatMap(([call]) => (call.type === 'collection' && call.wait ? call.wait.question : []))
+    : []
+
+export class Outbox implements Carrier {
+  /** Whether a caller waits for an answer. */
+  isNeeded = false
+  /** The number of messages so far. */
+  posts = 0
+  readonly #options: OutboxOptions
+  readonly #unanswered = new Map<number, Unanswered>()
+  /** The waits that the owner has got, by their questions, and whether they are idle. */
+  readonly #waits = new Map<number, boolean>()
+  // Time is counted in ticks, so that a pause of this process is not taken for one of the owner.
+  readonly #alarm = new Alarm(() => this.#tick())
+  readonly #ticksMax: number
+  #wire: Wire | undefined
+  #state: 'vacant' | 'open' | 'silent' | 'leaving' = 'vacant'
+  #silentTicks = 0
+  #defers = false
+  #hasWritten = false
+  #onClosed: (() => void) | undefined
+
+  constructor(options: OutboxOptions) {
+    this.#options = options
+    this.#ticksMax = Math.max(8, Math.ceil(options.timeoutMs / tickMsMax))
+  }
+
+  get isVacant(): boolean {
+    return this.#state === 'vacant'
+  }
+
+  get isOpen(): boolean {
+    return this.#state === 'open'
+  }
+
+  connect(wire: Wire, hello: NoticeToOwner): void {
+    this.#wire = wire
+    this.#silentTicks = 0
+    this.#defers = this.#hasWritten = false
+    wire.keepAlive(this.isNeeded)
+    wire.start(
+      (text, bytes) => this.#receive(JSON.parse(text), bytes),
+      (isAllRead) => this.#noteClosed(isAllRead)
+    )
+    this.notify(hello)
+    this.#open()
+    this.#setAlarm()
+  }
+
+  post(message: Unanswered['message'], bytes: Uint8Array): void {
+    const unanswered = { message, bytes: Buffer.from(bytes), ticks: 0 }
+    this.posts++
+    this.#unanswered.set(keyOf(message), unanswered)
+    if (this.#state === 'open') this.#send(unanswered)
+  }
+
+  keepAlive(isOn: boolean): void {
+    this.isNeeded = isOn
+    this.#wire?.keepAlive(isOn)
+    if (isOn && this.isVacant) this.#options.onVacant(false)
+  }
+
+  /** Does nothing without a connection. */
+  notify(notice: NoticeToOwner): void {
+    this.#wire?.send(JSON.stringify(notice), noBytes)
+  }
+
+  #open(): void {
+    this.#state = 'open'
+    for (const unanswered of this.#unanswered.values()) this.#send(unanswered)
+  }
+
+  #send(unanswered: Unanswered): void {
+    this.#wire?.send(JSON.stringify(unanswered.message), unanswered.bytes)
+    // The owner was gone already, so the message waits for the next one.
+    if (this.#wire?.isWritable !== true) return
+    unanswered.ticks = undefined
+    this.#hasWritten ||= 'id' in unanswered.message
+    for (const question of waitsOf(unanswered.message)) this.#waits.set(question, false)
+  }
+
+  #receive(message: FromOwner, bytes: Buffer): void {
+    this.#silentTicks = 0
+    if (this.#state === 'silent') this.#open()
+    if (!('notice' in message)) this.#answer(message, bytes)
+    else if (message.notice === 'farewell') this.#noteFarewell(message.defers)
+    else if (message.notice !== 'idle') this.#options.onNews(message)
+    else if (this.#waits.has(message.wait)) this.#waits.set(message.wait, message.isIdle)
+  }
+
+  #answer(message: Replies | Answer, bytes: Buffer = empty): void {
+    if ('question' in message) this.#waits.delete(message.question)
+    this.#unanswered.delete(keyOf(message))
+    this.#options.onAnswer(message, bytes)
+  }
+
+  #fail({ message }: Unanswered, error: SentError): void {
+    if ('question' in message) this.#answer({ question: message.question, error })
+    else {
+      const count = message.calls.reduce((sum, [call]) => sum + (call.type === 'singles' ? call.count : 1), 0)
+      this.#answer({ id: message.id, results: Array(count).fill(error), timeMs: 0 })
+    }
+  }
+
+  #noteFarewell(defers: boolean): void {
+    this.#state = 'leaving'
+    this.#defers = defers
+    for (const unanswered of this.#unanswered.values()) {
+      unanswered.ticks ??= 0
+      for (const question of waitsOf(unanswered.message)) this.#waits.delete(question)
+    }
+    for (const question of this.#waits.keys()) this.#answer({ question, error: interrupted })
+  }
+
+  #noteClosed(isAllRead: boolean): void {
+    const unknown = this.#unknown('has ended before it answered')
+    this.#wire = undefined
+    this.#state = 'vacant'
+    for (const [question, isIdle] of this.#waits)
+      this.#answer({ question, error: isIdle && isAllRead ? interrupted : unknown })
+    for (const unanswered of this.#unanswered.values()) {
+      if (unanswered.ticks === undefined && 'id' in unanswered.message) this.#fail(unanswered, unknown)
+      else unanswered.ticks ??= 0
+    }
+    this.#onClosed?.()
+    this.#options.onVacant(this.#defers)
+  }
+
+  #setAlarm(): void {
+    this.#alarm.set(this.#options.timeoutMs / this.#ticksMax)
+  }
+
+  #tick(): void {
+    this.#setAlarm()
+    if (this.#state !== 'open') {
+      for (const unanswered of this.#unanswered.values()) {
+        unanswered.ticks = (unanswered.ticks ?? 0) + 1
+        if (unanswered.ticks > this.#ticksMax) this.#fail(unanswered, this.#timeout())
+      }
+    } else if (++this.#silentTicks === 1) this.notify({ notice: 'ping' })
+    else if (this.#silentTicks > this.#ticksMax) this.#noteSilence()
+  }
+
+  #noteSilence(): void {
+    this.#state = 'silent'
+    const unknown = this.#unknown(`has not answered for ${this.#options.timeoutMs} ms (ownerTimeoutMs)`)
+    const ends: Requests = { id: Number.MAX_SAFE_INTEGER, calls: [], names: {} }
+    for (const question of this.#waits.keys()) {
+      ends.calls.push([{ type: 'endWait', question }, false, 0, false])
+      this.#answer({ question, error: unknown })
+    }
+    this.#wire?.send(JSON.stringify(ends), noBytes)
+    for (const one of this.#unanswered.values()) this.#fail(one, 'id' in one.message ? unknown : this.#timeout())
+  }
+
+  #unknown(what: string): SentError {
+    const { directory } = this.#options
+    const message = `Process ${this.#wire?.peerPid}, the owner of ${directory}, ${what}, so the outcome of this call is unknown. Repeat it only if a second execution does no harm.`
+    return { code: 'VARVE_OUTCOME_UNKNOWN', message, file: directory }
+  }
+
+  #timeout(): SentError {
+    const { directory, timeoutMs, obstacle } = this.#options
+    const reason = this.isVacant
+      ? (obstacle()?.message ?? 'The next owner is still opening the database.')
+      : `Process ${this.#wire?.peerPid} is stopped, hangs or is still closing. Let it continue, or end it.`
+    const message = `No owner of ${directory} has answered within ${timeoutMs} ms (ownerTimeoutMs), and this call has written nothing. ${reason}`
+    return { code: 'VARVE_OWNER_TIMEOUT', message, file: directory }
+  }
+
+  /** Precedes `close`. Resolves when the owner has synced the writes of this process, has ended, or does not answer. */
+  async finish(): Promise<void> {
+    if (!this.#hasWritten || this.isVacant || this.#state === 'silent') return
+    this.notify({ notice: 'closing' })
+    const timer = timers.after(this.#options.timeoutMs, () => this.#onClosed?.(), true)
+    await new Promise<void>((resolve) => (this.#onClosed = resolve))
+    timers.cancel(timer)
+  }
+
+  close(): void {
+    this.#alarm.end()
+    this.#wire?.destroy()
+  }
+}

@@ -1,0 +1,324 @@
+// Owner: serves an ordinary open database to all processes that share its directory, its own process among them.
+
+import { flushVisible } from '../../backup/copying.ts'
+import { noBytes, noop } from '../../base/empty.ts'
+import { VarveError } from '../../base/errors.ts'
+import { closeParts } from '../../components/closing.ts'
+import type { Parts } from '../../components/components.ts'
+import { statsOf } from '../../components/stats.ts'
+import { currentName, positionName, socketName } from '../../disk/files.ts'
+import { Alarm } from '../../engine/tree/alarm.ts'
+import type { PinnedVersion } from '../../engine/tree/lsm-tree.ts'
+import { encodeState } from '../../engine/tree/manifest.ts'
+import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
+import { bytesOf } from '../../engine/write/transactions/pending.ts'
+import type { Durability } from '../../options/options.ts'
+import { type Question, type Requests, sentError } from '../rpc/messages.ts'
+import { HostedRequests } from '../rpc/owner-requests.ts'
+import { Turns } from './commit-leases.ts'
+import type { DeclaredIndexes } from './declared-indexes.ts'
+import type { FromOwner, News, NoticeToOwner, SentIndex, Task, ToOwner } from './messages.ts'
+import { type Declarer, HostedIndexes } from './owner-indexes.ts'
+import { PositionFile } from './position-file.ts'
+import { type Listener, listen } from './socket.ts'
+import type { Wire } from './wire.ts'
+
+interface Peer extends Declarer {
+  readonly wire: Wire
+  readonly isLocal: boolean
+  /** The versions of its running checkpoints and backups. */
+  readonly pinned: Map<number, Promise<PinnedVersion>>
+  functions: readonly SentIndex[]
+  durability: Durability
+  rank: number
+  /** The size of the requests that it has sent since it was last paused. */
+  receivedBytes: number
+  isClosing: boolean
+  isGone: boolean
+  /** The messages that wait for the declaration of an index. */
+  held: [ToOwner, Buffer][] | undefined
+}
+
+const queuedBytesMax = 1 << 20
+const checkMs = 1_000
+
+export class Owner {
+  readonly parts: Parts
+  readonly #requests: HostedRequests<Peer>
+  readonly #indexes: HostedIndexes
+  readonly #rank: number
+  readonly #turns = new Turns()
+  readonly #peers = new Set<Peer>()
+  /** An unwritten space keeps its id, and so its compression, only while it is referenced. */
+  readonly #compressed = new Map<string, KnownSpace>()
+  readonly #alarm = new Alarm(() => void this.#checkFiles())
+  #wasFileMissing = false
+  #position: PositionFile | undefined
+  #listener: Listener | undefined
+  #left: Promise<void> | undefined
+
+  constructor(parts: Parts, declared: DeclaredIndexes, rank: number) {
+    this.#rank = rank
+    this.parts = parts
+    this.#indexes = new HostedIndexes(parts, declared, (news) => this.announce(news))
+    this.#requests = new HostedRequests(parts, {
+      post: (peer, message, bytes) => {
+        if (peer.durability === 'interval' && parts.settings.durability === 'os') parts.log.syncSoon()
+        send(peer, message, bytes)
+      },
+      dismiss: ({ wire }) => wire.destroy(),
+      beforeCommit: (peer) => this.#turns.wait(peer),
+      watchWait: (peer, wait) => (peer.isLocal ? undefined : (isIdle) => noteIdle(peer, wait, isIdle))
+    })
+  }
+
+  get hasOthers(): boolean {
+    return [...this.#peers].some(({ isLocal, isClosing }) => !isLocal && !isClosing)
+  }
+
+  /** If it rejects, the caller has to `leave`. */
+  async start(): Promise<void> {
+    const { directory, recovered, environment, log, tree } = this.parts
+    const position = new PositionFile(recovered.disk, directory, 'write')
+    this.#position = position
+    const firstStamp = Buffer.from(environment.random(6)).readUIntLE(0, 6)
+    const publish = (): void =>
+      position.write(
+        firstStamp + tree.viewNumber,
+        log.state().index,
+        (tree.frozen[0]?.upTo ?? tree.version.flushed).index
+      )
+    publish()
+    log.publish = tree.onView = () => {
+      try {
+        publish()
+      } catch (error) {
+        this.parts.poison(error as Error)
+      }
+    }
+    this.#listener = await listen(directory, (channel) => this.admit(channel, false))
+    this.#alarm.set(checkMs)
+  }
+
+  // The next owner creates the files again that a cleaner has removed. It takes two checks, because new files would
+  // disturb the removal of the whole directory.
+  async #checkFiles(): Promise<void> {
+    const { directory, recovered } = this.parts
+    const names = await recovered.disk.list(directory).catch((): string[] => [])
+    const isMissing = names.includes(currentName) && !(names.includes(socketName) && names.includes(positionName))
+    if (isMissing && this.#wasFileMissing) this.leaveInBackground()
+    this.#wasFileMissing = isMissing
+    this.#alarm.set(checkMs)
+  }
+
+  admit(wire: Wire, isLocal: boolean): void {
+    const peer: Peer = {
+      wire,
+      isLocal,
+      pinned: new Map(),
+      functions: [],
+      durability: 'os',
+      rank: 0,
+      receivedBytes: 0,
+      isClosing: false,
+      isGone: false,
+      held: undefined,
+      takeOver: () => this.leaveInBackground(peer)
+    }
+    this.#peers.add(peer)
+    wire.start(
+      (text, bytes) => this.#receive(peer, JSON.parse(text), bytes),
+      () => {
+        this.#peers.delete(peer)
+        this.#forget(peer)
+      }
+    )
+  }
+
+  /** A process that does not read its messages misses the news. */
+  announce(news: News): void {
+    for (const peer of this.#peers) {
+      if (peer.wire.queuedBytes > queuedBytesMax || (peer.isLocal && news.notice === 'event')) continue
+      if (news.notice === 'event') this.#sendStats(peer)
+      send(peer, news)
+    }
+  }
+
+  #sendStats(peer: Peer): void {
+    if (!this.parts.isClosed) send(peer, { notice: 'stats', stats: statsOf(this.parts) })
+  }
+
+  #receive(peer: Peer, message: ToOwner, bytes: Buffer): void {
+    if ('notice' in message) this.#note(peer, message)
+    else if (peer.isGone) return
+    else if (peer.held !== undefined) peer.held.push([message, bytes])
+    else if ('question' in message && message.call.type === 'task')
+      void this.#answer(peer, message.question, message.call.task)
+    else this.#accept(peer, message as Requests | Question, bytes)
+  }
+
+  // A burst of requests waits in the memory of its sender.
+  #accept(peer: Peer, message: Requests | Question, bytes: Buffer): void {
+    this.#requests.receive(peer, message, bytes)
+    peer.receivedBytes += bytes.length
+    if (peer.receivedBytes < queuedBytesMax) return
+    peer.receivedBytes = 0
+    peer.wire.pause()
+    void this.#requests.begun.then(() => peer.wire.resume())
+  }
+
+  #note(peer: Peer, message: NoticeToOwner): void {
+    this.#sendStats(peer)
+    if (message.notice === 'closing') this.#release(peer)
+    if (!('functions' in message)) return
+    peer.functions = message.functions
+    if (message.notice === 'hello') this.#greet(peer, message)
+    if (peer.rank > this.#rank && this.#indexes.areMaintainedBy(peer)) peer.takeOver()
+  }
+
+  // An owner that is closing ends the connection after its own last sync. A failed sync poisons the database.
+  #release(peer: Peer): void {
+    const { history, log, isClosed } = this.parts
+    peer.isClosing = true
+    const end = async (): Promise<void> => (this.parts.isClosed ? undefined : peer.wire.end())
+    if (!isClosed) void history.sync(log.state().index).then(end, end)
+  }
+
+  #greet(peer: Peer, message: Extract<NoticeToOwner, { notice: 'hello' }>): void {
+    // An `open` ends the refusal of writes, as it does without `shared`. It also needs POSITION at once.
+    if (message.isOpening && (this.parts.writer.failure !== undefined || !this.#hasPosition())) this.leaveInBackground()
+    peer.rank = message.rank
+    peer.durability = message.durability
+    const declaring = message.functions.map((index) => this.#indexes.declare(index, peer, 'if stored'))
+    this.#hold(peer, Promise.allSettled(declaring))
+  }
+
+  // A write that passed the declaration of an index would leave it incomplete, or break its uniqueness.
+  #hold(peer: Peer, declaring: Promise<unknown>): void {
+    const held: Peer['held'] = []
+    peer.held = held
+    void declaring
+      .catch(noop)
+      .then(() => {
+        peer.held = undefined
+        for (const [message, bytes] of held) this.#receive(peer, message, bytes)
+      })
+      .catch(() => peer.wire.destroy())
+  }
+
+  async #answer(peer: Peer, question: number, task: Task): Promise<void> {
+    const running = this.#requests.begun.then(() => (peer.isGone ? undefined : this.#run(peer, task)))
+    if (task?.type === 'declare') this.#hold(peer, running)
+    const [outcome] = await Promise.allSettled([running])
+    if (peer.isGone) return
+    if (task?.type !== 'takeTurn' && task?.type !== 'endTurn') this.#sendStats(peer)
+    if (outcome.status === 'rejected') send(peer, { question, error: sentError(outcome.reason) })
+    else send(peer, { question }, outcome.value instanceof Buffer ? outcome.value : noBytes)
+  }
+
+  async #run(peer: Peer, task: Task): Promise<unknown> {
+    const { parts } = this
+    switch (task.type) {
+      case 'flush':
+      case 'flushArchive':
+      case 'drain':
+      case 'resume':
+      case 'prepareCollections':
+        return parts[task.type]()
+      case 'takeTurn':
+        return this.#turns.take(peer)
+      case 'endTurn':
+        return this.#turns.end(peer)
+      case 'compact':
+        return parts.compact({ first: bytesOf(task.first), last: bytesOf(task.last) })
+      case 'compress': {
+        const space = parts.spaces.of(task.space)
+        this.#compressed.set(task.space, space)
+        return parts.setCompression(space, task.compression)
+      }
+      case 'pin': {
+        const pinning = flushVisible(parts).then(() => parts.tree.pin())
+        peer.pinned.set(task.copy, pinning)
+        return encodeState((await pinning).version, parts.nextNumber())
+      }
+      case 'unpin':
+        return this.#unpin(peer, task.copy)
+      case 'declare':
+        return this.#indexes.declare(task.index, peer, 'always')
+      case 'build':
+        return (await this.#indexes.declare(task.index, peer, 'if stored'))?.built
+      case 'dropIndex':
+        return this.#indexes.of(task.space).drop(task.name)
+    }
+  }
+
+  async #unpin({ pinned }: Peer, copy: number): Promise<void> {
+    const pinning = pinned.get(copy)
+    pinned.delete(copy)
+    await pinning?.then(({ unpin }) => unpin(), noop)
+    if (!this.parts.isClosed) await this.parts.sweeper.sweep()
+  }
+
+  #forget(peer: Peer): void {
+    peer.isGone = true
+    this.#turns.end(peer)
+    this.#requests.forget(peer)
+    for (const copy of peer.pinned.keys()) void this.#unpin(peer, copy)
+  }
+
+  /** Answers the requests that have begun, and closes the database. The others send the rest to the next owner. */
+  leave(successor?: Declarer): Promise<void> {
+    this.#left ??= this.#leave(successor)
+    return this.#left
+  }
+
+  leaveInBackground(successor?: Declarer): void {
+    this.leave(successor).catch((error: Error) => this.parts.emit('background-error', { what: 'handing over', error }))
+  }
+
+  #hasPosition(): boolean {
+    try {
+      return this.parts.recovered.disk.listNow(this.parts.directory).includes(positionName)
+    } catch {
+      // A lack of descriptors, for example, says nothing about the file.
+      return true
+    }
+  }
+
+  // It runs after the last write, and before another process can take the lock.
+  #endPublishing(): void {
+    const { log, tree } = this.parts
+    if (this.#hasPosition()) return
+    log.publish = tree.onView = undefined
+    this.#position?.markRemoved()
+  }
+
+  async #leave(successor: Declarer | undefined): Promise<void> {
+    if (this.hasOthers && this.parts.archiver !== undefined)
+      await this.parts.archiver.prepareHandover(() => this.hasOthers)
+    this.#alarm.end()
+    const closing = [this.#listener?.close(), this.#requests.close()]
+    for (const peer of this.#peers) this.#forget(peer)
+    await Promise.allSettled(closing)
+    for (const peer of this.#peers) send(peer, { notice: 'farewell', defers: peer !== (successor ?? peer) })
+    this.parts.endSharing = async () => this.#endPublishing()
+    try {
+      await closeParts(this.parts)
+    } finally {
+      this.#position?.close()
+      await Promise.all([...this.#peers].map(({ wire }) => wire.end()))
+    }
+  }
+}
+
+function send({ wire }: Peer, message: FromOwner, bytes: Uint8Array = noBytes): void {
+  wire.send(JSON.stringify(message), bytes)
+}
+
+// A process repeats an idle wait if the owner is killed. So the wait may take something only when the operating system
+// has the notice. Otherwise it ends, and the process begins it again.
+function noteIdle(peer: Peer, wait: number, isIdle: boolean): void {
+  send(peer, { notice: 'idle', wait, isIdle })
+  if (!isIdle && (peer.wire.queuedBytes > 0 || !peer.wire.isWritable))
+    throw new VarveError('VARVE_ABORTED', 'The process is behind.')
+}

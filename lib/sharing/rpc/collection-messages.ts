@@ -1,0 +1,80 @@
+// The write of a collection as a request to the owner. Each of its items is a put of the batch, and each key a delete.
+import { noBytes } from '../../base/empty.ts'
+import type { Batch } from '../../bytes/batch.ts'
+import { operationsOf } from '../../bytes/batch-reader.ts'
+import type { Item, Request } from '../../collections/api/backend.ts'
+import type { Turn } from '../../engine/read/turn.ts'
+import { textOf } from '../../engine/write/transactions/pending.ts'
+
+export type SentRequest = Pick<Request, 'name' | 'type' | 'flags'>
+
+/** The space and the bytes of a request. */
+export interface Operands extends Pick<Request, 'keys' | 'items'> {
+  readonly space: number
+}
+
+const [ofBytes, ofNumber] = [0, 1]
+
+/** JSON has neither infinities nor -0. */
+const textOfNumber = (number: number): string => (Object.is(number, -0) ? '-0' : String(number))
+
+export function addItem(batch: Batch, item: Item): void {
+  if (typeof item === 'number') batch.put(ofNumber, noBytes, textOfNumber(item))
+  else batch.put(ofBytes, noBytes, item)
+}
+
+export function addKeys(batch: Batch, space: number, keys: readonly Buffer[]): void {
+  for (const key of keys) batch.del(space, key)
+}
+
+/** Yields after each item. The bytes are views of the payload. */
+function* operandsOf(payload: Uint8Array): Generator<void, Operands> {
+  const [keys, items]: [Buffer[], Item[]] = [[], []]
+  let space = 0
+  for (const operation of operationsOf(payload, true)) {
+    if (operation.type === 'put') {
+      const bytes = operation.value as Buffer
+      items.push(operation.space === ofNumber ? Number(textOf(bytes)) : bytes)
+      yield
+    } else if (operation.type === 'del') {
+      keys.push(operation.key as Buffer)
+      space = operation.space
+    }
+  }
+  return { space, keys: keys as [Buffer], items }
+}
+
+export async function operandsInSlices(payload: Uint8Array, turn: Turn): Promise<Operands> {
+  for (let steps = operandsOf(payload), step = steps.next(); ; step = steps.next()) {
+    if (step.done === true) return step.value
+    const pause = turn.spend(1)
+    if (pause !== undefined) await pause
+  }
+}
+
+export function operandsAtOnce(payload: Uint8Array): Operands {
+  for (let steps = operandsOf(payload), step = steps.next(); ; step = steps.next())
+    if (step.done === true) return step.value
+}
+
+/** As latin1 text, a byte could take seven characters of the message. */
+const base64Of = ({ buffer, byteOffset, length }: Uint8Array): string =>
+  Buffer.from(buffer, byteOffset, length).toString('base64')
+
+const sent = (answer: unknown): unknown => {
+  if (Array.isArray(answer)) return answer.map(sent)
+  if (typeof answer === 'string') return `s${answer}`
+  if (answer instanceof Uint8Array) return `b${base64Of(answer)}`
+  return typeof answer === 'number' ? `n${textOfNumber(answer)}` : (answer ?? null)
+}
+
+const received = (answer: unknown): unknown => {
+  if (Array.isArray(answer)) return answer.map(received)
+  if (typeof answer !== 'string') return answer ?? undefined
+  if (answer[0] === 's') return answer.slice(1)
+  return answer[0] === 'b' ? Buffer.from(answer.slice(1), 'base64') : Number(answer.slice(1))
+}
+
+export const sentAnswer = (answer: unknown): string => JSON.stringify(sent(answer))
+
+export const receivedAnswer = (text: string): unknown => received(JSON.parse(text))

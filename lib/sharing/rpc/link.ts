@@ -1,0 +1,225 @@
+// Link: the calls of a thread or process to the owner. The requests of one turn of the event loop share a message.
+
+import { noBytes, noop } from '../../base/empty.ts'
+import { VarveError } from '../../base/errors.ts'
+import { Batch } from '../../bytes/batch.ts'
+import { frameStartBytes } from '../../bytes/frame.ts'
+import { limits } from '../../options/options.ts'
+import {
+  type Call,
+  type Question,
+  type Replies,
+  type Requests,
+  type Result,
+  receivedError,
+  type Answer as SourceAnswer,
+  type SourceCall
+} from './messages.ts'
+
+/** Takes the messages of a link to the owner. */
+export interface Carrier {
+  /** The bytes are only valid during the call. */
+  post(message: Requests | Question<unknown>, bytes: Uint8Array): void
+  /** While on, the thread does not end. */
+  keepAlive(isOn: boolean): void
+}
+
+export interface LinkOptions {
+  readonly carrier: Carrier
+  /** true: every write waits for the disk. */
+  readonly isDurable: boolean
+  /** Called with the owner's time, before the callers get their answers. */
+  readonly onReplies: (timeMs: number) => void
+}
+
+interface Waiter {
+  readonly resolve: (result: Result | undefined) => void
+  readonly reject: (error: Error) => void
+}
+
+interface OpenQuestion {
+  readonly resolve: (answer: [result: unknown, bytes: Buffer]) => void
+  readonly reject: (error: Error) => void
+  readonly keepsAlive: boolean
+}
+
+export const ownerClosed = (): VarveError =>
+  new VarveError('VARVE_CLOSED', 'The database is closed: the thread that owns it has closed it, or has ended.')
+
+export class Link {
+  readonly #options: LinkOptions
+  #batch = new Batch()
+  #open: Requests = { id: 0, calls: [], names: {} }
+  #waiters: Waiter[] = []
+  /** The callers of the unanswered messages, by the ids of these. */
+  readonly #sent = new Map<number, Waiter[]>()
+  readonly #asked = new Map<number, OpenQuestion>()
+  readonly #later = new Map<number, OpenQuestion>()
+  #whenNoneLater: (() => void) | undefined
+  #nextQuestion = 0
+  #answered: Promise<unknown> = Promise.resolve()
+  #refusal: Error | undefined
+
+  constructor(options: LinkOptions) {
+    this.#options = options
+  }
+
+  /** Sends a call with the operations that `each` writes. `begun` is a batch that already contains operations. */
+  request<Answer>(call: Call, sync: boolean, each: (batch: Batch) => void = noop, begun?: Batch): Promise<Answer> {
+    if (this.#refusal !== undefined) return Promise.reject(this.#refusal)
+    if (begun === undefined) this.#batch.beginBatch()
+    else this.#send()
+    const batch = begun ?? this.#batch
+    const mark = batch.mark()
+    try {
+      each(batch)
+    } catch (error) {
+      batch.rewind(mark)
+      throw error
+    } finally {
+      batch.endBatch()
+    }
+    this.#batch = batch
+    const isShrinking = batch.puts === (begun === undefined ? mark.puts : 0)
+    this.#open.calls.push([call, sync || this.#options.isDurable, batch.payloadBytes, isShrinking])
+    return this.#join()
+  }
+
+  /** `request` for one put or delete in a stored space. */
+  single(sync: boolean, add: (batch: Batch) => void): Promise<void> {
+    const last = this.#open.calls.at(-1)
+    if (this.#refusal !== undefined || last?.[0].type !== 'singles' || last[1] !== (sync || this.#options.isDurable))
+      return this.request({ type: 'singles', count: 1 }, sync, add)
+    try {
+      add(this.#batch)
+    } finally {
+      this.#batch.endBatch()
+    }
+    last[0].count++
+    last[2] = this.#batch.payloadBytes
+    return this.#join()
+  }
+
+  #join<Answer>(): Promise<Answer> {
+    const count = this.#waiters.length + 1
+    const answer = new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }))
+    if (count >= limits.slicedOperations || this.#batch.payloadBytes >= limits.slicedBytes) this.#send()
+    else if (count === 1) void Promise.resolve().then(() => this.#send())
+    return answer as Promise<Answer>
+  }
+
+  /** Sends a question, after the earlier requests. The thread may end while it only waits for a write. */
+  ask<Answer, Asked extends { readonly type: string } = SourceCall>(
+    call: Asked
+  ): Promise<[result: Answer, bytes: Buffer]> {
+    if (this.#refusal !== undefined) return Promise.reject(this.#refusal)
+    const { carrier } = this.#options
+    this.#send()
+    const message = { question: this.#nextQuestion++, call }
+    const keepsAlive = call.type !== 'wait'
+    if (keepsAlive) carrier.keepAlive(true)
+    carrier.post(message, noBytes)
+    const answer = new Promise((resolve, reject) => this.#asked.set(message.question, { resolve, reject, keepsAlive }))
+    return answer as Promise<[Answer, Buffer]>
+  }
+
+  /**
+   * Lets `send` make a request whose outcome comes later, as the answer to a question. The requests after it do not wait for
+   * that outcome, but `close` does.
+   */
+  later<Answer>(send: (question: number) => Promise<unknown>): Promise<Answer> {
+    const question = this.#nextQuestion++
+    const sent = send(question)
+    const answer = new Promise<[unknown, Buffer]>((resolve, reject) => {
+      this.#later.set(question, { resolve, reject, keepsAlive: true })
+      sent.catch((error: Error) => {
+        this.#later.delete(question)
+        reject(error)
+        if (this.#refusal === undefined) this.#afterAnswers()
+        else if (this.#later.size === 0) this.#whenNoneLater?.()
+      })
+    })
+    return answer.then(([result]) => result as Answer)
+  }
+
+  /** Tells the owner the name behind a provisional id. REQUIRES: called by `each` of a request. */
+  name(id: number, name: string): void {
+    this.#open.names[id] = name
+  }
+
+  #send(): void {
+    const { carrier } = this.#options
+    const [requests, waiters, batch] = [this.#open, this.#waiters, this.#batch]
+    if (waiters.length === 0) return
+    this.#open = { id: requests.id + 1, calls: [], names: {} }
+    this.#waiters = []
+    const answered = new Promise((resolve) => waiters.push({ resolve, reject: resolve }))
+    this.#answered = this.#answered.then(() => answered)
+    if (this.#sent.size === 0) carrier.keepAlive(true)
+    this.#sent.set(requests.id, waiters)
+    const payload = batch.frame.subarray(frameStartBytes, frameStartBytes + batch.payloadBytes)
+    carrier.post(requests, payload)
+    batch.reset()
+  }
+
+  /** Resolves when all earlier requests are answered; undefined if there are none. */
+  settle(): Promise<unknown> | undefined {
+    if (this.#waiters.length > 0) this.#send()
+    return this.#sent.size === 0 ? undefined : this.#answered
+  }
+
+  receive(message: Replies | SourceAnswer, bytes: Buffer): void {
+    if ('question' in message) this.#answerQuestion(message, bytes)
+    else this.#answer(message)
+    this.#afterAnswers()
+  }
+
+  #afterAnswers(): void {
+    if (this.#later.size === 0) this.#whenNoneLater?.()
+    if (this.#sent.size + this.#later.size > 0) return
+    for (const { keepsAlive } of this.#asked.values()) if (keepsAlive) return
+    this.#options.carrier.keepAlive(false)
+  }
+
+  #answerQuestion({ question, result, error }: SourceAnswer, bytes: Buffer): void {
+    const open = this.#asked.get(question) ?? this.#later.get(question)
+    this.#asked.delete(question)
+    this.#later.delete(question)
+    if (error === undefined) open?.resolve([result, bytes])
+    else open?.reject(receivedError(error))
+  }
+
+  #rejectQuestions(error: Error): void {
+    for (const { reject } of this.#asked.values()) reject(error)
+    this.#asked.clear()
+  }
+
+  #answer({ id, results, timeMs }: Replies): void {
+    this.#options.onReplies(timeMs)
+    this.#sent.get(id)?.forEach(({ resolve, reject }, i) => {
+      const result = results[i] ?? undefined
+      if (typeof result === 'object') reject(receivedError(result))
+      else resolve(result)
+    })
+    this.#sent.delete(id)
+  }
+
+  /** Rejects all calls, because the owner has closed. */
+  abandon(): void {
+    this.#refusal = ownerClosed()
+    for (const { reject } of [...this.#sent.values(), this.#waiters.splice(0)].flat()) reject(this.#refusal)
+    this.#sent.clear()
+    for (const { reject } of this.#later.values()) reject(this.#refusal)
+    this.#later.clear()
+    this.#rejectQuestions(this.#refusal)
+    this.#afterAnswers()
+  }
+
+  /** Waits for the answers to earlier requests, and refuses later ones. */
+  async close(): Promise<void> {
+    this.#refusal ??= new VarveError('VARVE_CLOSED', 'The database is closed.')
+    this.#rejectQuestions(this.#refusal)
+    await this.settle()
+    if (this.#later.size > 0) await new Promise<void>((resolve) => (this.#whenNoneLater = resolve))
+  }
+}

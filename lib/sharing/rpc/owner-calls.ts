@@ -1,0 +1,184 @@
+// HostedCalls: runs a request of an attached thread through the owner's write path, which creates spaces and maintains
+// indexes as it does for the owner's own writes.
+
+import { VarveError } from '../../base/errors.ts'
+import { Fetch, putFlags } from '../../base/source.ts'
+import { Batch } from '../../bytes/batch.ts'
+import { type LoggedOperation, operationsOf } from '../../bytes/batch-reader.ts'
+import type { Request as CollectionRequest } from '../../collections/api/backend.ts'
+import type { Time } from '../../engine/log/time.ts'
+import type { Turn } from '../../engine/read/turn.ts'
+import type { Conditional } from '../../engine/write/conditional.ts'
+import type { Decisions } from '../../engine/write/decisions.ts'
+import { never } from '../../engine/write/expiry.ts'
+import { isPlain, type KnownSpace, type Spaces } from '../../engine/write/spaces/spaces.ts'
+import type { Writer } from '../../engine/write/writer.ts'
+import { type Operands, operandsAtOnce, sentAnswer } from './collection-messages.ts'
+import { type Call, type Requests, receivedCheck } from './messages.ts'
+
+interface WaitLimits {
+  readonly waitMs: number
+  readonly signal: AbortSignal
+  readonly onIdle: ((isIdle: boolean) => void) | undefined
+}
+
+export interface HostedCallsContext {
+  readonly writer: Writer
+  readonly spaces: Spaces
+  readonly conditional: Conditional
+  readonly decisions: Decisions
+  readonly time: Time
+  readonly turn: Turn
+  readonly allowsCollections: boolean
+  readonly collections: {
+    write(space: KnownSpace, request: CollectionRequest, sync: boolean): Promise<unknown>
+    wait(space: KnownSpace, request: CollectionRequest, sync: boolean, limits: WaitLimits): Promise<unknown>
+  }
+  checkWritable(): void
+  prepareCollections(): Promise<void>
+}
+
+export interface Request {
+  readonly call: Exclude<Call, { type: 'endWait' | 'singles' }>
+  readonly sync: boolean
+  readonly isShrinking: boolean
+  readonly names: Requests['names']
+  readonly payload: Uint8Array
+}
+
+/** The operations of a request with the owner's ids, and their spaces. */
+interface Copied {
+  readonly batch: Batch
+  readonly spaces: ReadonlySet<KnownSpace>
+}
+
+type Put = Extract<LoggedOperation, { type: 'put' }> & { readonly value: Uint8Array }
+type Del = Extract<LoggedOperation, { type: 'del' }>
+
+export class HostedCalls {
+  readonly #context: HostedCallsContext
+  #spacesById = new Map<number, KnownSpace>()
+
+  constructor(context: HostedCallsContext) {
+    this.#context = context
+  }
+
+  /** May throw instead of rejecting. */
+  run(request: Request, copied: Copied | undefined, operands?: Operands, limits?: WaitLimits): Promise<unknown> {
+    const { writer, spaces, conditional } = this.#context
+    const { call, sync } = request
+    this.#context.checkWritable()
+    if (call.type === 'write') return this.#write(request, copied)
+    if (call.type === 'commit') return this.#commit(request, call, copied)
+    if (call.type === 'collection') {
+      const { space, ...bytes } = operands ?? operandsAtOnce(request.payload)
+      const { collections } = this.#context
+      const given = [this.#spaceOf(space, request), { ...call.request, ...bytes }, sync] as const
+      const written = limits === undefined ? collections.write(...given) : collections.wait(...given, limits)
+      return written.then(sentAnswer)
+    }
+    if (call.type === 'drop') return spaces.drop(call.name, sync)
+    // A write that began before the thread attached does not tell it of new spaces, so it has to end first.
+    if (call.type === 'attach') return Promise.resolve(writer.settle()).then(() => this.#context.allowsCollections)
+    if (call.type === 'prepareCollections') return this.#context.prepareCollections()
+    const [first, second] = [...operationsOf(request.payload, true)] as [Put | Del, Put]
+    const place = { space: this.#spaceOf(first.space, request), key: first.key }
+    if (call.type === 'increment') return conditional.increment(place, call.by, sync)
+    if (call.type === 'expireAt') return conditional.expireAt(place, call.timeMs, sync)
+    const expected = call.expected === 'value' ? { value: second.value } : call.expected
+    if (first.type === 'del') return conditional.delIf(place, expected, sync)
+    return conditional.putIf(place, expected, first.value, first.expiresAt ?? never, sync)
+  }
+
+  /** Writes a put or a delete. Those of one write group share their promise. */
+  single(operation: LoggedOperation, sync: boolean): Promise<void> {
+    const { writer, spaces } = this.#context
+    try {
+      this.#context.checkWritable()
+      const space = this.#storedSpace(operation.space)
+      if (operation.type === 'put' && isPlain(space))
+        return writer.put(space.id, operation.key, operation.value as Uint8Array, sync, operation.expiresAt ?? never)
+      return spaces.write((batch, into) => {
+        into(space)
+        addOperation(batch, space.id, operation)
+      }, sync)
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+
+  /** Prepares a long batch without holding the event loop. */
+  async copy(request: Request): Promise<Copied> {
+    const copied = { batch: new Batch(), spaces: new Set<KnownSpace>() }
+    copied.batch.beginBatch()
+    for (const operation of operationsOf(request.payload, true)) {
+      const space = this.#spaceOf(operation.space, request)
+      copied.spaces.add(space)
+      addOperation(copied.batch, space.id, operation, request.isShrinking)
+      const pause = this.#context.turn.spend(1)
+      if (pause !== undefined) await pause
+    }
+    return copied
+  }
+
+  #write(request: Request, copied: Copied | undefined): Promise<void> {
+    const { spaces } = this.#context
+    if (copied !== undefined) return spaces.write((_, into) => copied.spaces.forEach(into), request.sync, copied.batch)
+    return spaces.write((batch, into) => {
+      for (const operation of operationsOf(request.payload, true)) {
+        const space = this.#spaceOf(operation.space, request)
+        into(space)
+        addOperation(batch, space.id, operation, request.isShrinking)
+      }
+    }, request.sync)
+  }
+
+  // Resolves to false after a conflict.
+  async #commit(
+    request: Request,
+    call: Extract<Call, { type: 'commit' }>,
+    copied: Copied | undefined
+  ): Promise<boolean> {
+    const { decisions, time } = this.#context
+    const written = await decisions.run(undefined, (tier): Fetch | { readonly done: Promise<void> } | undefined => {
+      const checks = call.checks.map((check) => receivedCheck(check, this.#idOf(check[0], request)))
+      // An entry that had expired for the sender is no conflict, even if the clock of the owner is behind.
+      const failed = time.preview(call.timeMs, () => decisions.firstFailed(checks, tier))
+      if (failed instanceof Fetch) return failed
+      return failed === undefined ? { done: this.#write(request, copied) } : undefined
+    })
+    await written?.done
+    return written !== undefined
+  }
+
+  // A check may also concern the space of an index, or the system space.
+  #idOf(id: number, request: Request): number {
+    return id in request.names ? this.#spaceOf(id, request).id : id
+  }
+
+  #spaceOf(id: number, { names }: Request): KnownSpace {
+    const name = names[id]
+    return name === undefined ? this.#storedSpace(id) : this.#context.spaces.of(name)
+  }
+
+  #storedSpace(id: number): KnownSpace {
+    const { spaces } = this.#context
+    if (id === spaces.default.id) return spaces.default
+    if (id === spaces.system.id) return spaces.system
+    if (!this.#spacesById.has(id)) this.#spacesById = new Map(spaces.some(spaces.count).map((one) => [one.id, one]))
+    const space = this.#spacesById.get(id)
+    if (space !== undefined) return space
+    throw new VarveError('VARVE_CLOSED', 'The space was dropped. db.space(name) gives a new one of that name.')
+  }
+}
+
+export function addOperation(batch: Batch, space: number, operation: LoggedOperation, isShrinking = false): void {
+  if (operation.type === 'put') {
+    const flags = (operation.isTyped ? putFlags.typed : 0) | (isShrinking ? putFlags.shrinking : 0)
+    batch.put(space, operation.key, operation.value as Uint8Array, operation.expiresAt, flags)
+  }
+  // Only feeds get an expiry in this way, and they do not read its time.
+  else if (operation.type === 'del' && operation.hasExpired) batch.expire(space, operation.key, 1)
+  else if (operation.type === 'del') batch.del(space, operation.key)
+  else batch.deleteRange(space, operation.range.gte, operation.range.lt ?? null)
+}

@@ -1,0 +1,201 @@
+// HostedRequests: runs the requests of other threads or processes in the order of their arrival, and answers them.
+
+import { noBytes } from '../../base/empty.ts'
+import { operationsOf } from '../../bytes/batch-reader.ts'
+import type { History } from '../../changes/history.ts'
+import { type Operands, operandsInSlices } from './collection-messages.ts'
+import {
+  type Answer,
+  type Question,
+  type Replies,
+  type Requests,
+  type Result,
+  type SentError,
+  type SentWait,
+  sentError
+} from './messages.ts'
+import { HostedCalls, type HostedCallsContext, type Request } from './owner-calls.ts'
+import { HostedSource } from './owner-source.ts'
+
+export interface HostedRequestsContext extends HostedCallsContext {
+  readonly history: History
+}
+
+interface Senders<Sender> {
+  post(to: Sender, message: Replies | Answer, bytes: Uint8Array): void
+  /** Returns a promise if a commit of the sender has to wait. */
+  beforeCommit?(from: Sender): Promise<void> | undefined
+  /** The sender's message is not valid. */
+  dismiss?(from: Sender): void
+  /** Returns `onIdle` for the wait of another process (collections/calls/waits.ts). */
+  watchWait?(from: Sender, question: number): ((isIdle: boolean) => void) | undefined
+}
+
+/** A longer batch is copied in slices, between which the event loop continues. */
+const shortBatchBytesMax = 16 << 10
+
+const tooLong: SentError = {
+  code: 'VARVE_OUTCOME_UNKNOWN',
+  message: 'The owner has executed this call, but its answer is too long for a message. Take fewer elements at once.'
+}
+
+export class HostedRequests<Sender> {
+  readonly #context: HostedRequestsContext
+  readonly #senders: Senders<Sender>
+  readonly #calls: HostedCalls
+  readonly #source: HostedSource<Sender>
+  readonly #attached = new Set<Sender>()
+  readonly #replying = new Set<Promise<void>>()
+  /** The waits of each sender, by their questions. */
+  readonly #waits = new Map<Sender, Map<number, AbortController>>()
+  #starting: Promise<void> = Promise.resolve()
+  #isClosed = false
+
+  constructor(context: HostedRequestsContext, senders: Senders<Sender>) {
+    this.#context = context
+    this.#senders = senders
+    this.#calls = new HostedCalls(context)
+    this.#source = new HostedSource(context.history)
+  }
+
+  get hasSenders(): boolean {
+    return this.#attached.size > 0
+  }
+
+  /** Resolves when all received requests have begun, and before any later one does. */
+  get begun(): Promise<void> {
+    return this.#starting
+  }
+
+  receive(from: Sender, message: Requests | Question, bytes: Buffer): void {
+    this.#attached.add(from)
+    if ('question' in message) void this.#answer(from, message)
+    else
+      this.#starting = this.#starting
+        .then(() => this.#start(from, message, bytes))
+        .catch(() => this.#senders.dismiss?.(from))
+  }
+
+  /** Aborts the waits of a sender, and closes its readers of the log. */
+  forget(from: Sender): void {
+    this.#attached.delete(from)
+    this.#source.forget(from)
+    for (const wait of this.#waits.get(from)?.values() ?? []) wait.abort()
+    this.#waits.delete(from)
+  }
+
+  async #answer(from: Sender, { question, call }: Question): Promise<void> {
+    const run = async () => this.#source.run(from, call)
+    const failed = (error: unknown) => ({ error: sentError(error), bytes: noBytes })
+    const { bytes = noBytes, ...outcome } = await run().catch(failed)
+    const answer: Answer = { question, ...outcome }
+    if (!this.#isClosed) this.#senders.post(from, answer, bytes)
+  }
+
+  // Resolves when all calls of the message have begun.
+  async #start(from: Sender, { id, calls, names }: Requests, bytes: Buffer): Promise<void> {
+    const results = new Results()
+    let start = 0
+    for (const [call, sync, end, isShrinking] of calls) {
+      const payload = bytes.subarray(start, end)
+      start = end
+      if (call.type === 'singles') {
+        for (const operation of operationsOf(payload, true)) {
+          results.add(this.#calls.single(operation, sync))
+          const pause = this.#context.turn.spend(2)
+          if (pause !== undefined) await pause
+        }
+        continue
+      }
+      if (call.type === 'endWait') {
+        this.#waits.get(from)?.get(call.question)?.abort()
+        results.add(Promise.resolve())
+        continue
+      }
+      const request = { call, sync, isShrinking, names, payload }
+      try {
+        const long = payload.length > shortBatchBytesMax ? call.type : undefined
+        const copied = long === 'write' || long === 'commit' ? await this.#calls.copy(request) : undefined
+        const operands = long === 'collection' ? await operandsInSlices(request.payload, this.#context.turn) : undefined
+        const wait = call.type === 'collection' ? call.wait : undefined
+        const turn = call.type === 'commit' ? this.#senders.beforeCommit?.(from) : undefined
+        const run = (): Promise<unknown> =>
+          wait === undefined ? this.#calls.run(request, copied, operands) : this.#wait(from, wait, request, operands)
+        results.add(turn?.then(run) ?? run())
+      } catch (error) {
+        results.add(Promise.reject(error))
+      }
+      const pause = this.#context.turn.spend(2 + (payload.length >>> 6))
+      if (pause !== undefined) await pause
+    }
+    const replying = results.all().then((settled) => {
+      const replies: Replies = { id, results: settled, timeMs: this.#context.time.now() }
+      this.#reply(from, replies)
+      this.#replying.delete(replying)
+    })
+    this.#replying.add(replying)
+  }
+
+  // Only the answers of collections are texts, which together may exceed the longest string.
+  #reply(to: Sender, message: Replies | Answer): void {
+    try {
+      this.#senders.post(to, message, noBytes)
+    } catch {
+      const short =
+        'question' in message
+          ? { question: message.question, error: tooLong }
+          : { ...message, results: message.results.map((one) => (typeof one === 'string' ? tooLong : one)) }
+      this.#senders.post(to, short, noBytes)
+    }
+  }
+
+  /** Resolves when the first run of the call is visible. */
+  async #wait(from: Sender, { question, waitMs }: SentWait, request: Request, operands?: Operands): Promise<void> {
+    if (!this.#attached.has(from)) return
+    const ending = new AbortController()
+    const waits = this.#waits.get(from) ?? new Map<number, AbortController>()
+    const onIdle = this.#senders.watchWait?.(from, question)
+    const limits = { waitMs: waitMs ?? Number.POSITIVE_INFINITY, signal: ending.signal, onIdle }
+    // The wait must not keep the bytes of the whole message.
+    const replying: Promise<void> = this.#calls
+      .run({ ...request, payload: Buffer.from(request.payload) }, undefined, operands, limits)
+      .then(
+        (result) => ({ result: result as string }),
+        (error: unknown) => ({ error: sentError(error) })
+      )
+      .then((outcome) => {
+        waits.delete(question)
+        this.#reply(from, { question, ...outcome })
+        this.#replying.delete(replying)
+      })
+    this.#waits.set(from, waits.set(question, ending))
+    this.#replying.add(replying)
+    await this.#context.writer.settle()?.catch(() => undefined)
+  }
+
+  /** Answers the requests that have begun. So a request without an answer has written nothing. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.#starting
+    await Promise.all(this.#replying)
+  }
+}
+
+/** The results of one message. Consecutive calls with the same promise need only one reaction to it. */
+class Results {
+  readonly #outcomes: Promise<Result | SentError>[] = []
+  /** For each call, the number of its outcome. */
+  readonly #places: number[] = []
+  #last: Promise<unknown> | undefined
+
+  add(running: Promise<unknown>): void {
+    if (running !== this.#last) this.#outcomes.push(running.then((value) => (value ?? null) as Result, sentError))
+    this.#last = running
+    this.#places.push(this.#outcomes.length - 1)
+  }
+
+  async all(): Promise<Replies['results']> {
+    const outcomes = await Promise.all(this.#outcomes)
+    return this.#places.map((place) => outcomes[place] ?? null)
+  }
+}

@@ -1,0 +1,155 @@
+// The writes of an attached thread that depend on existing entries. The owner decides those of one key. The functions
+// of transactions and of `decide` run in the attached thread, and the owner checks what they have read.
+
+import type { Batch } from '../../bytes/batch.ts'
+import type { StoredEntry } from '../../engine/read/entry.ts'
+import type { Expected } from '../../engine/write/checks.ts'
+import {
+  Conditional,
+  type ConditionalContext,
+  checkAddend,
+  type Outcome,
+  type SpaceKey
+} from '../../engine/write/conditional.ts'
+import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
+import type { Attempt } from '../../engine/write/transactions/attempt.ts'
+import { textOfKey } from '../../engine/write/transactions/pending.ts'
+import { conflictsMax } from '../../engine/write/transactions/transactions.ts'
+import type { Writer } from '../../engine/write/writer.ts'
+import { type Call, type SentCheck, sentCheck } from './messages.ts'
+import type { RemoteSpaces } from './remote-writes.ts'
+
+interface RemoteContext extends ConditionalContext {
+  readonly spaces: RemoteSpaces
+  readonly writer: Writer
+  checkOpen(): void
+  inTurn<Result>(attempt: () => Promise<Result>): Promise<Result>
+}
+
+type Into = (space: KnownSpace) => void
+
+/** Resolves to false after a conflict. */
+export function commitRemotely(
+  spaces: RemoteSpaces,
+  attempt: Attempt,
+  sync: boolean,
+  prepared?: Batch
+): Promise<boolean> {
+  const each = (batch: Batch, into: Into): void => {
+    for (const space of attempt.spaces) into(space)
+    attempt.writeTo(batch, into, prepared !== undefined)
+  }
+  return spaces.request(
+    { type: 'commit', checks: Array.from(attempt.readSet.checks(), sentCheck), timeMs: attempt.timeMs },
+    each,
+    sync,
+    prepared
+  )
+}
+
+export class RemoteConditional extends Conditional {
+  readonly #context: RemoteContext
+  #deciding: Promise<unknown> = Promise.resolve()
+
+  constructor(context: RemoteContext) {
+    super(context)
+    this.#context = context
+  }
+
+  override putIf(
+    place: SpaceKey,
+    expected: Expected,
+    value: string | Uint8Array,
+    expiresAtMs: number,
+    sync: boolean
+  ): Promise<boolean> {
+    return this.#writeIf(place, expected, sync, (batch) => batch.put(place.space.id, place.key, value, expiresAtMs))
+  }
+
+  override delIf(place: SpaceKey, expected: Expected, sync: boolean): Promise<boolean> {
+    return this.#writeIf(place, expected, sync, (batch) => batch.del(place.space.id, place.key))
+  }
+
+  #writeIf(
+    { space, key }: SpaceKey,
+    expected: Expected,
+    sync: boolean,
+    write: (batch: Batch) => void
+  ): Promise<boolean> {
+    const isValue = typeof expected === 'object' && 'value' in expected
+    const each = (batch: Batch, into: Into): void => {
+      into(space)
+      write(batch)
+      if (isValue) batch.put(space.id, key, expected.value)
+    }
+    return this.#request(space, { type: 'writeIf', expected: isValue ? 'value' : expected }, each, sync)
+  }
+
+  override increment(place: SpaceKey, by: number, sync: boolean): Promise<number> {
+    checkAddend(by)
+    return this.#onKey({ type: 'increment', by }, place, sync)
+  }
+
+  override expireAt(place: SpaceKey, timeMs: number, sync: boolean): Promise<boolean> {
+    return this.#onKey({ type: 'expireAt', timeMs }, place, sync)
+  }
+
+  #onKey<Answer>(call: Call, { space, key }: SpaceKey, sync: boolean): Promise<Answer> {
+    const each = (batch: Batch, into: Into): void => {
+      into(space)
+      batch.del(space.id, key)
+    }
+    return this.#request(space, call, each, sync)
+  }
+
+  #request<Answer>(
+    space: KnownSpace,
+    call: Call,
+    each: (batch: Batch, into: Into) => void,
+    sync: boolean
+  ): Promise<Answer> {
+    const { spaces } = this.#context
+    const request = (): Promise<Answer> => spaces.request(call, each, sync)
+    return spaces.parked.lastOf([space])?.then(request) ?? request()
+  }
+
+  /** Calls `decide` again if another thread has changed an entry. Decisions of this thread run one after the other. */
+  override decide<Result>(
+    space: KnownSpace,
+    keys: readonly SpaceKey[],
+    decide: (entries: readonly (StoredEntry | undefined)[], nowMs: number) => Outcome<Result>,
+    sync: boolean
+  ): Promise<Result> {
+    const { spaces, writer, time, turn } = this.#context
+    const once = async (): Promise<{ readonly result: Result } | undefined> => {
+      await writer.settle()
+      this.#context.checkOpen()
+      checkNotDropped(space)
+      const nowMs = time.now()
+      const entries = await this.#read(keys, nowMs)
+      const { result, writeTo } = decide(entries, nowMs)
+      if (writeTo === undefined) return turn.answer({ result })
+      const checks = keys.map((one, i): SentCheck => [one.space.id, textOfKey(one.key), entries[i]?.sequence ?? null])
+      const each = (batch: Batch, into: Into): void => {
+        for (const one of keys) into(one.space)
+        writeTo(batch, into)
+      }
+      return (await spaces.request({ type: 'commit', checks, timeMs: nowMs }, each, sync)) ? { result } : undefined
+    }
+    const decided = this.#deciding.then(async () => {
+      await spaces.parked.lastOf()
+      for (let conflicts = 0; ; conflicts++) {
+        const outcome = await (conflicts < conflictsMax ? once() : this.#context.inTurn(once))
+        if (outcome !== undefined) return outcome.result
+      }
+    })
+    this.#deciding = decided.catch(() => undefined)
+    return decided
+  }
+
+  // All reads begin in one step, so they see the same state.
+  #read(keys: readonly SpaceKey[], nowMs: number): Promise<(StoredEntry | undefined)[]> {
+    const { entries } = this.#context
+    return Promise.all(keys.map(({ space, key }) => entries.getWholeInSlices(space.id, key, -1, () => nowMs)))
+  }
+}

@@ -1,0 +1,91 @@
+// RemoteSource: the changes of another thread or process, which the owner reads from its log (owner-source.ts).
+
+import { noop } from '../../base/empty.ts'
+import { operationsOf } from '../../bytes/batch-reader.ts'
+import type { ChangeSource, LogReader, Position, Slice } from '../../changes/source.ts'
+import type { Lineage } from '../../engine/tree/lineage.ts'
+import type { Tree } from '../../engine/tree/lsm-tree.ts'
+import type { Writer } from '../../engine/write/writer.ts'
+import type { Link } from './link.ts'
+import type { SentSlice, SourceCall, SourceGreeting } from './messages.ts'
+
+export interface RemoteSourceContext {
+  readonly writer: Writer
+  /** It is empty in an attached thread. In a shared database it has the lineage of the present owner. */
+  readonly tree: Tree
+  /** Also moves the thread to the latest state of the owner. */
+  checkOpen(): void
+}
+
+export class RemoteSource implements ChangeSource {
+  readonly #link: Link
+  readonly #context: RemoteSourceContext
+  #greeting: SourceGreeting | undefined
+  #nextReader = 0
+
+  constructor(link: Link, context: RemoteSourceContext) {
+    this.#link = link
+    this.#context = context
+  }
+
+  /** Must resolve before any other call. */
+  async greet(): Promise<void> {
+    this.#greeting = (await this.#link.ask<SourceGreeting>({ type: 'greet' }))[0]
+  }
+
+  get lineage(): Lineage {
+    return this.#context.tree.version.lineage ?? (this.#greeting as SourceGreeting).lineage
+  }
+
+  get start(): number {
+    return (this.#greeting as SourceGreeting).start
+  }
+
+  now(): number {
+    return this.#context.writer.lastSequence()
+  }
+
+  open(since: Position | 'start'): LogReader {
+    let reader = this.#nextReader++
+    const close = (): void => void this.#link.ask({ type: 'close', reader }).catch(noop)
+    let position = since === 'start' ? since : since.sequence
+    // If the reader cannot be opened, `next` reports that.
+    this.#link.ask({ type: 'open', reader, since: position }).catch(noop)
+    return {
+      next: async (keptIndex) => {
+        const slice = await this.#next({ type: 'next', reader, since: position, keptIndex }).catch((error: unknown) => {
+          // The reader may have passed a slice that has not arrived.
+          close()
+          reader = this.#nextReader++
+          throw error
+        })
+        position = slice.sequence
+        return slice
+      },
+      close
+    }
+  }
+
+  async #next(call: SourceCall): Promise<Slice> {
+    const [{ places, ...rest }, bytes] = await this.#link.ask<SentSlice>(call)
+    // The operations may have created a space, whose id this thread has to learn.
+    this.checkOpen()
+    const operations = Array.from(operationsOf(bytes, true), (operation, i) => {
+      const [sequence, index, timeMs] = places[i] as SentSlice['places'][number]
+      return { operation, sequence, record: { index, timeMs } }
+    })
+    return { ...rest, operations, lineage: this.lineage }
+  }
+
+  async sync(index: number): Promise<void> {
+    await this.#link.ask({ type: 'sync', index })
+  }
+
+  async wait(sequence: number): Promise<void> {
+    await this.#link.ask({ type: 'wait', sequence })
+  }
+
+  checkOpen(): void {
+    this.#context.checkOpen()
+  }
+}

@@ -1,0 +1,95 @@
+// The writer and the spaces of an attached thread. They send the writes to the owner instead of logging them.
+
+import native from '#native'
+import type { Batch } from '../../bytes/batch.ts'
+import { firstProvisionalId } from '../../engine/write/spaces/space-records.ts'
+import { checkNotDropped, type KnownSpace, Spaces, type SpacesContext } from '../../engine/write/spaces/spaces.ts'
+import { Writer, type WriterContext } from '../../engine/write/writer.ts'
+import type { Link } from './link.ts'
+import type { Call } from './messages.ts'
+
+type Bytes = string | Uint8Array
+type Each = (batch: Batch, into: (space: KnownSpace) => void) => void
+
+const write: Call = { type: 'write' }
+
+export class RemoteWriter extends Writer {
+  readonly #link: Link
+  readonly #engine: native.Engine
+  readonly #checkView: () => void
+
+  /** `checkView` throws if the engine does not show the answered writes. */
+  constructor(context: WriterContext, link: Link, checkView: () => void) {
+    super(context)
+    this.#checkView = checkView
+    this.#link = link
+    this.#engine = context.engine
+  }
+
+  override put(space: number, key: Bytes, value: Bytes, sync: boolean, expiresAtMs: number): Promise<void> {
+    return this.#link.single(sync, (batch) => batch.put(space, key, value, expiresAtMs))
+  }
+
+  override del(space: number, key: Bytes, sync: boolean): Promise<void> {
+    return this.#link.single(sync, (batch) => batch.del(space, key))
+  }
+
+  // `settleSync` does not wait for the owner, which may itself be waiting for this thread.
+  override settle(): Promise<unknown> | undefined {
+    const settled = this.#link.settle()?.then(this.#checkView)
+    // Some callers only ask whether they would have to wait.
+    settled?.catch(() => undefined)
+    return settled
+  }
+
+  // The owner applies writes while this thread runs, so the read may also see later ones. A snapshot needs no
+  // unanswered write, and its state would be lost if the caller closed it during the wait.
+  override async inOrder<Result>(read: () => Result | Promise<Result>, snapshot: object | undefined): Promise<Result> {
+    if (snapshot === undefined) await this.settle()
+    return read()
+  }
+
+  override lastSequence(): number {
+    return native.visibleSequence(this.#engine)
+  }
+
+  override close(): Promise<void> {
+    return this.#link.close()
+  }
+}
+
+export class RemoteSpaces extends Spaces {
+  readonly link: Link
+  /** A transaction may have used the provisional id of a space that has its stored id by the time of the commit. */
+  readonly #provisionalIds = new WeakMap<KnownSpace, number>()
+
+  constructor(context: SpacesContext, link: Link) {
+    super(context)
+    this.link = link
+  }
+
+  override of(name: unknown): KnownSpace {
+    const space = super.of(name)
+    if (space.id >= firstProvisionalId) this.#provisionalIds.set(space, space.id)
+    return space
+  }
+
+  override write(each: Each, sync: boolean, prepared?: Batch): Promise<void> {
+    return this.parked.isActive ? super.write(each, sync, prepared) : this.request(write, each, sync, prepared)
+  }
+
+  /** `write` for any call. `each` also calls `into` for the spaces that the call only reads. */
+  request<Answer>(call: Call, each: Each, sync: boolean, prepared?: Batch): Promise<Answer> {
+    return this.link.request(call, sync, (batch) => each(batch, this.#into), prepared)
+  }
+
+  readonly #into = (space: KnownSpace): void => {
+    checkNotDropped(space)
+    const id = this.#provisionalIds.get(space)
+    if (id !== undefined) this.link.name(id, space.name)
+  }
+
+  override drop(name: unknown, sync: boolean): Promise<void> {
+    return this.link.request({ type: 'drop', name: this.of(name).name }, sync)
+  }
+}
