@@ -7,7 +7,7 @@ import { setImmediate } from 'node:timers/promises'
 import { Redis } from 'ioredis'
 
 const beganMs = performance.now()
-const { serve } = await import('../dist/server/embed/index.js')
+const { serve } = await import('../dist/server/start/index.js')
 const importMs = performance.now() - beganMs
 const answersMs = []
 let firstCpuMs

@@ -44,9 +44,9 @@ function checkTarball({ path, files, size, unpackedSize }) {
     'dist/server/lua/short.wasm',
     'dist/server/lua/long.wasm',
     'dist/server/lua/LICENSE',
-    'dist/server/http/console/page/uplot.js',
-    'dist/server/http/console/page/uplot.css',
-    'dist/server/http/console/page/uplot-LICENSE',
+    'dist/server/console/page/uplot.js',
+    'dist/server/console/page/uplot.css',
+    'dist/server/console/page/uplot-LICENSE',
     'LICENSE',
     'README.md'
   ]

@@ -65,12 +65,12 @@ test('the client and the help of all commands load neither the engine nor the se
 test('the shell and the import into a server do not load the engine, which needs the addon', async () => {
   const { files } = await loadedBy(`const { load } = ${requiring('bundles/loader.cjs')}
     load('cli-shell', 'server/cli/shell/session.ts')
-    load('cli-redis', 'server/cli/import/redis/open-file.ts')`)
+    load('cli-redis', 'server/transfer/import/redis/open-file.ts')`)
   expect(files).not.toContain('database.cjs')
 })
 
 test('a server has loaded all features of the library before it starts', async () => {
-  const { files } = await loadedBy(requiring('server/embed/index.cjs'))
+  const { files } = await loadedBy(requiring('server/start/index.cjs'))
   const features = ['collections', 'copies', 'feeds', 'indexes', 'lua', 'rdb', 'server', 'sharing', 'transactions']
   expect(files).toEqual(expect.arrayContaining(features.map((name) => `${name}.cjs`)))
 })

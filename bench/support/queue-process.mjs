@@ -9,7 +9,7 @@ const { count, ports, path } = JSON.parse(process.argv[2])
 const concurrency = 50
 const text = 'v'.repeat(100)
 
-const embedded = path && (await (await import('../../dist/server/embed/index.js')).serve({ path }))
+const embedded = path && (await (await import('../../dist/server/start/index.js')).serve({ path }))
 const connection = embedded?.connection ?? { host: '127.0.0.1', port: ports[0] }
 // The clients connect again until their servers listen.
 const servers = ports.map((port) => new Redis(port, '127.0.0.1').on('error', () => {}))

@@ -1,7 +1,7 @@
 // A server that tells its parent (watched-server.mjs) its processor time, its memory and the gaps of its event loop.
 
 import { availableMemoryBytes } from '../../dist/lib/base/memory.js'
-import { serve } from '../../dist/server/embed/index.js'
+import { serve } from '../../dist/server/start/index.js'
 import { GapWatch } from './gaps.mjs'
 
 const server = await serve({ path: process.argv[2], port: 0 })

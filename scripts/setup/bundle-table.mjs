@@ -10,17 +10,17 @@ export const entries = [
   'lib/adapters/keyv.ts',
   'lib/adapters/unstorage.ts',
   'server/client/index.ts',
-  'server/embed/index.ts'
+  'server/start/index.ts'
 ]
 
 /** What a process or a thread runs. These belong to no bundle, and nothing imports them. */
-export const programs = ['server/cli.ts', 'server/lua/worker.ts', 'server/cli/import/redis/checksum-thread.ts']
+export const programs = ['server/cli.ts', 'server/lua/worker.ts', 'server/transfer/import/redis/checksum-thread.ts']
 
 /**
  * These load all bundles that they import, directly or not. So a running server never pauses to load code, and does
  * not need a descriptor or its package for that.
  */
-export const completeBundles = ['embed', 'cluster', 'shard-links', 'http', 'cli-server', 'simulation']
+export const completeBundles = ['start', 'cluster', 'shard-links', 'http', 'cli-server', 'simulation']
 
 /** Other packages are loaded with the bundle that imports them. These are slow to load, and are loaded when used. */
 export const lazyPackages = ['aws4fetch', 'commander', 'yaml']
@@ -56,16 +56,15 @@ const rules = [
   ['adapters', /^lib\/adapters\//],
   ['database', /^lib\//],
 
-  ['common', /^server\/(store\/(store|decisions)|embed\/(errors|mode)|config\/version)$/],
+  ['common', /^server\/(store\/(store|decisions)|start\/(errors|mode)|config\/version)$/],
   ['common', /^server\/net\/(addresses|keep-alive|loopback|pem|tls-causes)$/],
-  [
-    'cli',
-    /^server\/cli\/(program|version|support\/(exit|help-flags|leading-flags|output|paths|server-url|databases))$/
-  ],
-  ['slots', /^server\/topology\/(slots|peer-calls|shards\/(map|map-parser|operation|slot-set|status))$/],
+  ['cli', /^server\/cli\/(program|version|terminal\/(exit|help-flags|leading-flags|output|paths))$/],
+  ['cli', /^server\/cli\/connection\/(server-url|databases)$/],
+  ['slots', /^server\/(peers\/calls|topology\/(slots|shards\/(map|map-parser|operation|slot-set|status)))$/],
   ['client-shards', /^server\/client\/shards\//],
   ['cli-server', /^server\/cli\/serve\/(?!serve$|signals$)/],
-  ['cli-support', /^server\/(cli\/(support\/|serve\/|import\/(encoding|entry|report)$))/],
+  ['cli-support', /^server\/cli\/(connection|local|terminal|serve)\//],
+  ['cli-support', /^server\/transfer\/(formulas|import\/(encoding|entry|report))$/],
   ['cli-asn1', /^server\/cli\/certificates\/(?!certs$)/],
   ['cli-commands', /^server\/cli\/shell\/(history|shell)$/],
   ['shard-links', /^server\/shards\/(links\/|sharding$)/],
@@ -73,13 +72,15 @@ const rules = [
   ['shard-copies', /^server\/shards\/copies\//],
   ['cli-copies', /^server\/cli\/copies\//],
   ['shard-moves', /^server\/shards\/moves\//],
-  ['cli-aof', /^server\/cli\/import\/redis\/aof\//],
-  ['cli-redis', /^server\/cli\/import\/redis\//],
-  ['cli-$1', /^server\/cli\/(bench|doctor|export|import|shell)\/.*/],
+  ['cli-aof', /^server\/transfer\/import\/redis\/aof\//],
+  ['cli-redis', /^server\/transfer\/import\/redis\//],
+  ['cli-$1', /^server\/(?:cli|transfer)\/(bench|doctor|export|import|shell)\b/],
   ['cli-commands', /^server\/cli\//],
-  ['$1', /^server\/(auth|backup|client|config|embed|http|logging|lua|protocol|rdb|simulation)\/.*/],
+  ['rdb', /^server\/transfer\/rdb\//],
+  ['http', /^server\/console\//],
+  ['$1', /^server\/(auth|backup|client|config|start|http|logging|lua|protocol|simulation)\/.*/],
   ['raft', /^server\/cluster\/raft\//],
-  ['cluster', /^server\/cluster\/(?!forwarding\/)/],
+  ['cluster', /^server\/cluster\//],
   ['server', /^server\//]
 ]
 

@@ -5,10 +5,10 @@ import { memberSubcommands } from './cluster/members.ts'
 import { recoverSubcommand } from './cluster/recover.ts'
 import { askState, type ClusterState } from './cluster/state.ts'
 import { verifySubcommand } from './cluster/verify.ts'
-import type { ClientFlags } from './support/address.ts'
-import { addClientFlags, withClient } from './support/address.ts'
-import { alignedRows, examples, print, printJson } from './support/output.ts'
-import { textIn } from './support/replies.ts'
+import type { ClientFlags } from './connection/address.ts'
+import { addClientFlags, withClient } from './connection/address.ts'
+import { textIn } from './connection/replies.ts'
+import { alignedRows, examples, print, printJson } from './terminal/output.ts'
 
 export const clusterCommand = (): Command => {
   const cluster = new Command('cluster')

@@ -2,10 +2,10 @@
 // it.
 import { Command } from 'commander'
 import type { Effective } from '../config/load.ts'
-import { peersFault } from '../embed/mode.ts'
-import { exitCodes } from './support/exit.ts'
-import { examples, print, printJson, say } from './support/output.ts'
-import { effectiveConfig, textOf } from './support/server-config.ts'
+import { peersFault } from '../start/mode.ts'
+import { effectiveConfig, textOf } from './local/server-config.ts'
+import { exitCodes } from './terminal/exit.ts'
+import { examples, print, printJson, say } from './terminal/output.ts'
 
 interface CheckFlags {
   readonly json?: boolean

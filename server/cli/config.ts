@@ -3,11 +3,11 @@
 import { Command, InvalidArgumentError } from 'commander'
 import { nearest } from '../../lib/base/nearest.ts'
 import { checkSubcommand, printSubcommand } from './config-check.ts'
-import { addressOf, parsePort } from './support/address.ts'
-import { exit, exitCodes } from './support/exit.ts'
-import { examples, print, printJson } from './support/output.ts'
-import type { Settings } from './support/settings.ts'
-import { readSettings, settingNames, settingsPath, writeSetting } from './support/settings.ts'
+import { addressOf, parsePort } from './connection/address.ts'
+import type { Settings } from './connection/settings.ts'
+import { readSettings, settingNames, settingsPath, writeSetting } from './connection/settings.ts'
+import { exit, exitCodes } from './terminal/exit.ts'
+import { examples, print, printJson } from './terminal/output.ts'
 
 export const configCommand = (): Command =>
   new Command('config')

@@ -2,13 +2,13 @@
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command } from 'commander'
-import type { Follower } from '../http/console/directory/follower.ts'
+import type { Follower } from '../console/directory/follower.ts'
 import { isLoopback } from '../net/loopback.ts'
 import { systemClock } from '../net/server-clock.ts'
+import { parseHost, parsePort } from './connection/address.ts'
 import { untilSignal } from './serve/signals.ts'
-import { parseHost, parsePort } from './support/address.ts'
-import { codeOf, databaseExit, exit, exitCodes, messageOf } from './support/exit.ts'
-import { examples, outliveReaders, print, printJson, say } from './support/output.ts'
+import { codeOf, databaseExit, exit, exitCodes, messageOf } from './terminal/exit.ts'
+import { examples, outliveReaders, print, printJson, say } from './terminal/output.ts'
 
 interface ConsoleFlags {
   readonly host: string
@@ -34,7 +34,7 @@ export const consoleCommand = (): Command =>
     })
 
 async function follow(dir: string): Promise<Follower> {
-  const { Follower } = await import('../http/console/directory/follower.ts')
+  const { Follower } = await import('../console/directory/follower.ts')
   try {
     if (existsSync(dir) && !statSync(dir).isDirectory())
       throw exit(exitCodes.usage, `${dir} is a file. Name a data directory, which has a file CURRENT.`)
@@ -49,10 +49,10 @@ async function follow(dir: string): Promise<Follower> {
 }
 
 async function serve(follower: Follower, { host, port, json }: ConsoleFlags): Promise<void> {
-  const { serveDirectory } = await import('../http/console/directory/serve.ts')
+  const { serveDirectory } = await import('../console/directory/serve.ts')
   const onFault = (error: unknown): void => say(`A request has failed: ${(error as Error).stack}`)
   const { url, http } = await serveDirectory(follower, { host, port, onFault }).catch(async (error: unknown) => {
-    const { listenFault } = await import('../embed/listen.ts')
+    const { listenFault } = await import('../start/listen.ts')
     const fault = listenFault(codeOf(error), { host, port }, { host: '--host', port: '--port' })
     throw exit(exitCodes.connection, fault ?? messageOf(error))
   })

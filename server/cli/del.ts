@@ -1,10 +1,10 @@
 // `varve del <key>`: deletes a key.
 import { Command } from 'commander'
-import type { ClientFlags } from './support/address.ts'
-import { addClientFlags } from './support/address.ts'
-import { writeDirectly } from './support/direct-write.ts'
-import { examples, print, printJson } from './support/output.ts'
-import { withOwner } from './support/shard-routing.ts'
+import type { ClientFlags } from './connection/address.ts'
+import { addClientFlags } from './connection/address.ts'
+import { writeDirectly } from './connection/direct-write.ts'
+import { withOwner } from './connection/shard-routing.ts'
+import { examples, print, printJson } from './terminal/output.ts'
 
 export const delCommand = (): Command =>
   addClientFlags(new Command('del'))

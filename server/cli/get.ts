@@ -1,13 +1,13 @@
 // `varve get <key>`: prints the value of a key.
 import { Command } from 'commander'
 import { nounOf } from '../protocol/type-names.ts'
-import type { ClientFlags } from './support/address.ts'
-import { addClientFlags } from './support/address.ts'
-import { exit, exitCodes } from './support/exit.ts'
-import { examples, print, printJson } from './support/output.ts'
-import { bytesIn } from './support/replies.ts'
-import { withOwner } from './support/shard-routing.ts'
-import { isReplyError, type Wire } from './support/wire.ts'
+import type { ClientFlags } from './connection/address.ts'
+import { addClientFlags } from './connection/address.ts'
+import { bytesIn } from './connection/replies.ts'
+import { withOwner } from './connection/shard-routing.ts'
+import { isReplyError, type Wire } from './connection/wire.ts'
+import { exit, exitCodes } from './terminal/exit.ts'
+import { examples, print, printJson } from './terminal/output.ts'
 
 export const getCommand = (): Command =>
   addClientFlags(new Command('get'))

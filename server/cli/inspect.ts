@@ -1,8 +1,8 @@
 // `varve inspect wal|manifest|table|levels <dir>`: prints the files of a data directory as text. It only reads, and
 // needs no server.
 import { Command } from 'commander'
-import { databaseExit } from './support/exit.ts'
-import { examples, print } from './support/output.ts'
+import { databaseExit } from './terminal/exit.ts'
+import { examples, print } from './terminal/output.ts'
 
 type Inspection = typeof import('../../lib/repair/inspect.ts')
 

@@ -1,8 +1,8 @@
 // `varve ping`: checks that a server answers; with `--file` also that it is ready.
 import { Command, Option } from 'commander'
-import type { ClientFlags } from './support/address.ts'
-import { addClientFlags, targetOf, withTarget } from './support/address.ts'
-import { examples, print, printJson } from './support/output.ts'
+import type { ClientFlags } from './connection/address.ts'
+import { addClientFlags, targetOf, withTarget } from './connection/address.ts'
+import { examples, print, printJson } from './terminal/output.ts'
 
 interface PingFlags extends ClientFlags {
   readonly file?: string
@@ -26,7 +26,7 @@ export const pingCommand = (): Command =>
       )
     )
     .action(async ({ file, ...flags }: PingFlags) => {
-      const { ownServer, targetOfEnvironment } = await import('./support/own-server.ts')
+      const { ownServer, targetOfEnvironment } = await import('./connection/own-server.ts')
       const own = file === undefined ? undefined : await ownServer(file)
       const target = own?.target ?? (await targetOfEnvironment(flags)) ?? (await targetOf(flags))
       await withTarget(target, async (client) => {

@@ -1,10 +1,10 @@
 // The `varve` program: registers all commands, and turns their errors into messages and exit codes.
 import { Command, CommanderError } from 'commander'
-import { exitCodes, isExit } from './support/exit.ts'
-import { withHelpSpeltOut } from './support/help-flags.ts'
-import { withFlagsLast } from './support/leading-flags.ts'
-import { examples, say } from './support/output.ts'
-import { refuseUrls } from './support/paths.ts'
+import { exitCodes, isExit } from './terminal/exit.ts'
+import { withHelpSpeltOut } from './terminal/help-flags.ts'
+import { withFlagsLast } from './terminal/leading-flags.ts'
+import { examples, say } from './terminal/output.ts'
+import { refuseUrls } from './terminal/paths.ts'
 import { version } from './version.ts'
 
 const exitCodesHelp = `
@@ -35,8 +35,8 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
     del: async () => (await import('./del.ts')).delCommand(),
     scan: async () => (await import('./scan.ts')).scanCommand(),
     shell: async () => (await import('./shell/shell.ts')).shellCommand(),
-    import: async () => (await import('./import/import.ts')).importCommand(),
-    export: async () => (await import('./export/export.ts')).exportCommand()
+    import: async () => (await import('./import.ts')).importCommand(),
+    export: async () => (await import('./export.ts')).exportCommand()
   },
   'Backups and copies:': {
     backup: async () => (await import('./backup.ts')).backupCommand(),

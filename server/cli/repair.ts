@@ -2,10 +2,10 @@
 import { Command } from 'commander'
 import { isPartKey } from '../../lib/collections/structures/sub-entries.ts'
 import type { DamagedFile, KeyBound, Lost, RepairedCollection } from '../../lib/index.ts'
-import { copying, entriesOf, type JsonFlag, plural } from './support/copying.ts'
-import { CollectionProgress, collectionJson, collectionText, keyText } from './support/damaged-collections.ts'
-import { exitCodes } from './support/exit.ts'
-import { examples, print, printJson, say } from './support/output.ts'
+import { copying, entriesOf, type JsonFlag, plural } from './local/copying.ts'
+import { CollectionProgress, collectionJson, collectionText, keyText } from './terminal/damaged-collections.ts'
+import { exitCodes } from './terminal/exit.ts'
+import { examples, print, printJson, say } from './terminal/output.ts'
 
 interface RepairFlags extends JsonFlag {
   readonly dryRun?: boolean

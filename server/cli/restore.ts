@@ -5,11 +5,11 @@ import { copyAdvice, recordAt } from '../shards/copies/directory.ts'
 import { parseCount } from './backup.ts'
 import { setAt } from './copies/places.ts'
 import { type RestoredShard, restoreSet, type SetFlags } from './copies/restore-set.ts'
-import { addBucketFlags, type BucketFlags, bucketOptionsOf } from './support/bucket.ts'
-import { copying, type JsonFlag, plural } from './support/copying.ts'
-import { exit, exitCodes } from './support/exit.ts'
-import { parseMoment } from './support/moment.ts'
-import { examples, print, printJson, say } from './support/output.ts'
+import { addBucketFlags, type BucketFlags, bucketOptionsOf } from './local/bucket.ts'
+import { copying, type JsonFlag, plural } from './local/copying.ts'
+import { exit, exitCodes } from './terminal/exit.ts'
+import { parseMoment } from './terminal/moment.ts'
+import { examples, print, printJson, say } from './terminal/output.ts'
 
 interface RestoreFlags extends JsonFlag, BucketFlags, SetFlags {
   readonly backup?: number

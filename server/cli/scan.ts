@@ -1,10 +1,8 @@
 // `varve scan`: prints the entries of a key range in key order.
 import { Command } from 'commander'
-import type { ClientFlags } from './support/address.ts'
-import { addClientFlags } from './support/address.ts'
-import { summaryOf } from './support/collections.ts'
-import { plural } from './support/copying.ts'
-import { examples, print, say, wrote } from './support/output.ts'
+import type { ClientFlags } from './connection/address.ts'
+import { addClientFlags } from './connection/address.ts'
+import { summaryOf } from './connection/collections.ts'
 import {
   jsonEntry,
   type KeyRange,
@@ -14,8 +12,10 @@ import {
   rangeOf,
   rangeOptions,
   stringsIn
-} from './support/range.ts'
-import { withRouter } from './support/shard-routing.ts'
+} from './connection/range.ts'
+import { withRouter } from './connection/shard-routing.ts'
+import { plural } from './local/copying.ts'
+import { examples, print, say, wrote } from './terminal/output.ts'
 
 interface ScanFlags extends ClientFlags, RangeFlags {
   readonly keysOnly?: boolean

@@ -1,11 +1,11 @@
 // `varve set <key> <value>`: stores a value.
 import { Command, InvalidArgumentError } from 'commander'
 import { durationMs } from '../config/readers.ts'
-import type { ClientFlags } from './support/address.ts'
-import { addClientFlags } from './support/address.ts'
-import { writeDirectly } from './support/direct-write.ts'
-import { examples, print, printJson } from './support/output.ts'
-import { withOwner } from './support/shard-routing.ts'
+import type { ClientFlags } from './connection/address.ts'
+import { addClientFlags } from './connection/address.ts'
+import { writeDirectly } from './connection/direct-write.ts'
+import { withOwner } from './connection/shard-routing.ts'
+import { examples, print, printJson } from './terminal/output.ts'
 
 interface SetFlags extends ClientFlags {
   /** In milliseconds. */

@@ -4,8 +4,8 @@ import { Command, InvalidArgumentError } from 'commander'
 import type { Fault } from '../simulation/plan.ts'
 import type { Shrinkable, Shrunk } from '../simulation/shrink.ts'
 import type { TraceListener } from '../simulation/trace.ts'
-import { exit, exitCodes, messageOf } from './support/exit.ts'
-import { examples, print, printJson, say } from './support/output.ts'
+import { exit, exitCodes, messageOf } from './terminal/exit.ts'
+import { examples, print, printJson, say } from './terminal/output.ts'
 
 interface Flags {
   readonly seed: number

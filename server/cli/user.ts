@@ -1,14 +1,14 @@
 // `varve user add|list|del`: manages the users of a server, or of all shards. Passwords come from a prompt or
 // stdin, never from arguments.
 import { Command, InvalidArgumentError, Option } from 'commander'
-import type { ClientFlags } from './support/address.ts'
-import { addClientFlags } from './support/address.ts'
-import { exit, exitCodes } from './support/exit.ts'
-import { examples, print, printJson } from './support/output.ts'
-import { newPassword } from './support/password.ts'
-import { itemsIn } from './support/replies.ts'
-import { changeEverywhere, listEverywhere } from './support/shard-settings.ts'
-import type { Wire } from './support/wire.ts'
+import type { ClientFlags } from './connection/address.ts'
+import { addClientFlags } from './connection/address.ts'
+import { newPassword } from './connection/password.ts'
+import { itemsIn } from './connection/replies.ts'
+import { changeEverywhere, listEverywhere } from './connection/shard-settings.ts'
+import type { Wire } from './connection/wire.ts'
+import { exit, exitCodes } from './terminal/exit.ts'
+import { examples, print, printJson } from './terminal/output.ts'
 
 export const userCommand = (): Command =>
   new Command('user')

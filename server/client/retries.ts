@@ -3,7 +3,7 @@
 // 1. A call that was refused because of the leader was not executed, and is sent to another member.
 // 2. A read whose connection broke is sent again, at most `triesMax` times.
 // 3. A write whose connection broke is *in doubt*. If it has a session, it is sent again until the session answers it.
-// 4. A call that belongs to another shard rejects, and shards/lanes.ts takes it there.
+// 4. A call that belongs to another shard rejects, and shards/slot-queues.ts takes it there.
 import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
 import type { Call } from './call.ts'
 import { targetOf } from './endpoints.ts'

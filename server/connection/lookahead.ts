@@ -11,7 +11,7 @@ import { SlabBuffer } from '../../lib/base/slab-buffer.ts'
 import { framings } from '../execute/fast-path.ts'
 import { copyShort } from '../net/copy-short.ts'
 import { turn } from '../net/turn.ts'
-import type { Run } from '../protocol/resp-runs.ts'
+import type { Run } from '../protocol/resp-bursts.ts'
 import type { Reads } from '../store/store.ts'
 
 /** Limits of one common lookup: bytes of its keys, bytes of its replies, and number of keys. */

@@ -6,7 +6,7 @@ import { accept } from '../execute/accept.ts'
 import { joins, standsAlone } from '../execute/dispatch.ts'
 import { admitRun } from '../execute/fast-path.ts'
 import { type Decoded, ownCopies } from '../protocol/request.ts'
-import { type Run, requestsOf } from '../protocol/resp-runs.ts'
+import { type Run, requestsOf } from '../protocol/resp-bursts.ts'
 
 export interface GroupSizes {
   readonly readsMax: number

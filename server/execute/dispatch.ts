@@ -9,8 +9,8 @@ import type { Reply } from '../protocol/reply.ts'
 import { withUpgradeAdvice } from './collections.ts'
 import { errorReplyTo, repeatable, replaced } from './errors.ts'
 import { Job } from './job.ts'
-import type { Output } from './long-run.ts'
 import { wrapOnce } from './once.ts'
+import type { Output } from './sliced-execution.ts'
 import { mayWait, runWaiting } from './waiting.ts'
 
 /** Whether a request can be in one group with the first one. A `serve` request may change the meaning of the next. */

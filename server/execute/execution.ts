@@ -2,7 +2,7 @@
 // all come here. An Execution is one attempt to run a group of requests, or one long request.
 //
 // An attempt is *short* if it runs within one call: on the latest state, or on the workspace of a batch. It is given up
-// after a few slices of work, and the request is then run as a *long* one (long-run.ts). Work is counted in units of
+// after a few slices of work, and the request is then run as a *long* one (sliced-execution.ts). Work is counted in units of
 // about a microsecond, so the choice does not depend on the speed of the machine.
 
 import { slotCount } from '../../lib/base/hash.ts'
@@ -26,8 +26,8 @@ import {
 } from '../commands/base/keyspace.ts'
 import { checkAllSlots, checkKeys } from '../commands/base/slots.ts'
 import type { Invocation } from '../lua/host.ts'
+import { headOf, type Shape } from '../protocol/chunks.ts'
 import type { Arguments } from '../protocol/description.ts'
-import { headOf, type Shape } from '../protocol/pieces.ts'
 import { arrayReply, errorReply, type Reply, sizeOf, valueReply } from '../protocol/reply.ts'
 import type { UsedSlots } from '../services/cross-slots.ts'
 import type { Executed, ObservedKeyspace } from '../services/observers.ts'

@@ -1,10 +1,10 @@
-// The fast path: answers a run of plain GET or SET requests (protocol/resp-runs.ts) with one call of the store and one
+// The fast path: answers a run of plain GET or SET requests (protocol/resp-bursts.ts) with one call of the store and one
 // buffer of replies. Whether it applies follows from `admit` and the observers, so it knows no single feature.
 
 import type { Caller } from '../commands/base/caller.ts'
 import { missing, ok, type Reply } from '../protocol/reply.ts'
+import { type Run, requestsOf, runItemsMax } from '../protocol/resp-bursts.ts'
 import { encodeResp } from '../protocol/resp-encoder.ts'
-import { type Run, requestsOf, runItemsMax } from '../protocol/resp-runs.ts'
 import { notServed } from '../store/shard-state.ts'
 import type { Reads } from '../store/store.ts'
 import { admit } from './admit.ts'

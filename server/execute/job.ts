@@ -21,12 +21,12 @@ import { isSteps, type Steps, type Wait } from '../commands/base/keyspace.ts'
 import { fenced, pastFence, refusalOfKeys, SlotError } from '../commands/base/slots.ts'
 import { type Arguments, argument, keysOf, oneKey } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
-import { stepOf } from '../services/sessions/ticket.ts'
+import { stepOf } from '../services/sessions/request-id.ts'
 import { type Decision, type DecisionView, type Key, StoreError } from '../store/store.ts'
 import { errorReplyTo } from './errors.ts'
 import { DatabaseView, Execution, execute, tooLong, wantsWrite } from './execution.ts'
-import { checkConnected, type LongJob, type Output, runLong } from './long-run.ts'
 import { runScript } from './scripts.ts'
+import { checkConnected, type LongJob, type Output, runLong } from './sliced-execution.ts'
 
 /** The keys of so many requests are prefetched when the first of them needs the disk. */
 const prefetchedRequests = 32

@@ -6,7 +6,7 @@ import { notNested, varveOnce } from '../commands/sessions/session.ts'
 import { argument, type CommandRequest, wordOf } from '../protocol/description.ts'
 import { errorReply } from '../protocol/reply.ts'
 import { spells } from '../protocol/request.ts'
-import { type Ticket, ticketOf } from '../services/sessions/ticket.ts'
+import { type Ticket, ticketOf } from '../services/sessions/request-id.ts'
 import { admit, kindOf } from './admit.ts'
 
 const notAWrite = errorReply('VARVE.ONCE takes EVAL, EVALSHA, FCALL, or a command that writes keys except MIGRATE')

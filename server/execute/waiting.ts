@@ -21,7 +21,7 @@ import { systemDatabase, writtenNothing } from '../store/store.ts'
 import { noAuth } from './admit.ts'
 import { errorReplyTo } from './errors.ts'
 import { Job } from './job.ts'
-import type { Output } from './long-run.ts'
+import type { Output } from './sliced-execution.ts'
 
 export const unblocked = errorReply('client unblocked via CLIENT UNBLOCK', 'UNBLOCKED')
 

@@ -10,14 +10,14 @@
 // 3. Malformed input gets an error reply and ends the connection, because nothing after it can be decoded reliably.
 
 import { SlabBuffer } from '../../lib/base/slab-buffer.ts'
+import { piecesOf, respPartsOf } from './chunks.ts'
 import { decodeInline, inlineTooBig } from './inline.ts'
 import { LineSplitter } from './lines.ts'
 import { noteOwnBuffer } from './long-arguments.ts'
-import { piecesOf, respPartsOf } from './pieces.ts'
 import type { Reply } from './reply.ts'
 import { type Codec, type Decoded, ownCopies, type RequestLimits, spells } from './request.ts'
+import { runAt } from './resp-bursts.ts'
 import { encodeResp } from './resp-encoder.ts'
-import { runAt } from './resp-runs.ts'
 
 const star = 0x2a
 const dollar = 0x24
@@ -56,7 +56,7 @@ export class RespCodec implements Codec {
 
   readonly #findsRuns: boolean
 
-  /** With `findsRuns`, consecutive plain requests are returned as one run (resp-runs.ts). */
+  /** With `findsRuns`, consecutive plain requests are returned as one run (resp-bursts.ts). */
   constructor(limits: RequestLimits, { findsRuns = false }: { readonly findsRuns?: boolean } = {}) {
     this.limits = limits
     this.#findsRuns = findsRuns

@@ -13,8 +13,9 @@
 // Values are sent verbatim. A value that contains CR or LF cannot be sent: GET replies "-ERR value has line breaks". A
 // value that equals "-NOT_FOUND" or begins with "-ERR " cannot be distinguished from an error reply; RESP has no such
 // ambiguity.
+
+import { consume, piecesOf } from './chunks.ts'
 import { LineSplitter } from './lines.ts'
-import { consume, piecesOf } from './pieces.ts'
 import type { Reply } from './reply.ts'
 import type { Codec, Decoded, RequestLimits } from './request.ts'
 

@@ -1,8 +1,8 @@
 // Activity: the parts of a server that observe or delay the requests of all its clients.
 
 import { defaultThresholds, type Thresholds } from '../../lib/collections/structures/store.ts'
+import type { Deliveries } from '../peers/deliveries.ts'
 import type { DatabaseSummary, Store } from '../store/store.ts'
-import type { Deliveries } from '../topology/deliveries.ts'
 import { CrossSlots } from './cross-slots.ts'
 import { KeyUsage } from './key-usage.ts'
 import { LongStrings } from './long-strings.ts'

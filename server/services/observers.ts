@@ -6,7 +6,7 @@
 import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
 import type { CommandDescription, CommandRequest } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
-import type { Run } from '../protocol/resp-runs.ts'
+import type { Run } from '../protocol/resp-bursts.ts'
 import type { Key } from '../store/store.ts'
 
 export interface ObservedRequest extends CommandRequest {

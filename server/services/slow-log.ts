@@ -4,7 +4,7 @@ import type { Arguments, CommandDescription } from '../protocol/description.ts'
 import { displayNameOf } from '../protocol/description.ts'
 import { excerptOf } from '../protocol/long-arguments.ts'
 import type { Reply } from '../protocol/reply.ts'
-import { requestsOf } from '../protocol/resp-runs.ts'
+import { requestsOf } from '../protocol/resp-bursts.ts'
 import { LatencySpikes } from './latency-spikes.ts'
 import type { AnsweredRun, ObservedClient, ObservedRequest, Observer } from './observers.ts'
 

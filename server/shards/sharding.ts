@@ -8,7 +8,7 @@ import { FenceAge, figuresOf } from '../topology/shards/figures.ts'
 import type { ServedShards } from '../topology/shards/view.ts'
 import { Control } from './controller/control.ts'
 import { LossCheck } from './controller/loss-check.ts'
-import { findsKey } from './links/entrance.ts'
+import { findsKey } from './links/join.ts'
 import { Links } from './links/links.ts'
 import { Moves } from './moves/moves.ts'
 

@@ -12,8 +12,8 @@ import type { SourceOptions, StoredSource } from '../../lib/engine/write/workspa
 import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import { addWrite, type Write } from '../../lib/engine/write/workspace/write-set.ts'
 import { type Database, type Space, VarveError } from '../../lib/index.ts'
-import { eachLogged } from './drafts.ts'
 import { isRecordWrite } from './shard-state.ts'
+import { eachLogged } from './sliced-commit.ts'
 import { countedKeysMax, type DatabaseSummary, databaseIndexes, type Key, systemDatabase } from './store.ts'
 
 export type KeySpace = Space<Buffer, Buffer>

@@ -21,8 +21,8 @@ import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
 import type { Ownership } from '../topology/shards/ownership.ts'
 import { writesAt } from './databases.ts'
 import { bytesOf, type Outcome, runDecision, View, writeDecision } from './decisions.ts'
-import { draftWritten, eachSlice, isLong } from './drafts.ts'
 import { checkServed, ownershipIn } from './shard-state.ts'
+import { draftWritten, eachSlice, isLong } from './sliced-commit.ts'
 import {
   type Decision,
   databaseIndexes,

@@ -11,7 +11,7 @@ import {
 } from '../../lib/base/source.ts'
 import { type Savepoint, Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import { type Write, WriteSet } from '../../lib/engine/write/workspace/write-set.ts'
-import { ProposedWrites } from '../../server/cluster/member/proposed-writes.ts'
+import { ProposedWrites } from '../../server/cluster/member/writes/proposed-writes.ts'
 import { bytesOf as sizeOf } from '../../server/store/decisions.ts'
 import { type Random, randomOf } from '../server/support/random.ts'
 import { seedOf } from '../support/campaign.ts'

@@ -46,7 +46,7 @@ export const bans: readonly Ban[] = [
     what: 'a clock, timer or randomness in the engine',
     pattern:
       /\bDate\.now\b|\bnew Date\(\)|\bMath\.random\b|\bperformance\.now\b|\bset(Timeout|Interval)\(|(?<!store\.)\brandom(Bytes|Int|UUID)\((?!\w+: )/g,
-    files: /^lib\/|^server\/(cluster\/(?!forwarding)|simulation\/)/,
+    files: /^lib\/|^server\/(cluster\/|simulation\/)/,
     except: shells,
     instead: 'the clock or random source that is passed in',
     look: 'code'

@@ -89,15 +89,16 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...lib('backup/copies backup/archive repair/files components backup database repair')
   ],
   'server/protocol': lib('base'),
-  'server/rdb': lib('base collections/structures'),
+  'server/transfer/rdb': lib('base collections/structures'),
   'server/net': lib('base'),
-  'server/topology': [],
+  'server/topology': server('peers'),
+  'server/peers': server('topology'),
   'server/backup': ['lib'],
   'server/shards/copies': ['lib', ...lib('base backup/buckets database'), ...server('topology store')],
   'server/shards/moves': [
     'lib',
     ...lib('base bytes collections/structures engine/write changes'),
-    ...server('net topology store services logging cluster/member')
+    ...server('net topology peers store services logging cluster/member')
   ],
   'server/config': [...lib('base options'), ...server('net')],
   'server/store': [
@@ -112,12 +113,12 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/services': [
     'lib',
     ...lib('base collections/structures engine/write collections/waits'),
-    ...server('protocol topology store auth')
+    ...server('protocol topology peers store auth')
   ],
   'server/commands/base': [
     'lib',
     ...lib('base collections/structures engine/write'),
-    ...server('protocol topology backup store auth lua services')
+    ...server('protocol topology peers backup store auth lua services')
   ],
   'server/commands/strings': server('protocol commands/base'),
   'server/commands/bitmaps': [...lib('collections/structures'), ...server('protocol commands/base')],
@@ -130,11 +131,11 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands/hyperloglog': server('protocol auth commands/base'),
   'server/commands/keys': [
     ...lib('base collections/structures'),
-    ...server('protocol rdb net topology store auth services commands/base')
+    ...server('protocol transfer/rdb net topology store auth services commands/base')
   ],
   'server/commands/sessions': server('protocol store services commands/base'),
   'server/commands/pubsub': server('protocol topology store auth services commands/base'),
-  'server/commands/cluster': server('protocol topology auth services commands/base'),
+  'server/commands/cluster': server('protocol topology peers auth services commands/base'),
   'server/commands/transactions': server('protocol store commands/base commands/keys'),
   'server/commands/scripting': [...lib('base'), ...server('protocol auth lua commands/base commands/keys')],
   'server/commands/server': [
@@ -156,32 +157,34 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...server('commands/connection commands')
   ],
   'server/connection': [...lib('base'), ...server('protocol net store auth services commands/base commands execute')],
-  'server/cluster/forwarding': server(
-    'protocol topology store services commands/base commands/pubsub commands/cluster execute connection'
-  ),
+  'server/forwarding': [
+    ...server('protocol topology peers store services commands/base commands/pubsub commands/cluster execute'),
+    ...server('connection')
+  ],
   'server/logging': server('config lua services'),
-  'server/http': [
+  'server/http': ['lib', ...server('net topology backup services')],
+  'server/console': [
     'lib',
     ...lib('base collections/structures'),
-    ...server('protocol net topology backup store auth services commands/base commands/keys commands/cluster'),
-    ...server('commands execute')
+    ...server('protocol net topology store auth services commands/base commands/keys commands/cluster commands'),
+    ...server('execute http')
   ],
-  'server/http/console/directory': [
+  'server/console/directory': [
     'lib',
     ...lib('bytes sharing/readers/inspector.ts'),
-    ...server('net store auth services http')
+    ...server('net store auth services http console')
   ],
-  'server/shards/links': server('net topology store logging cluster/transport'),
+  'server/shards/links': server('net topology peers store logging cluster/transport'),
   'server/shards': server('net topology shards/moves config logging shards/links shards/controller cluster/member'),
-  'server/shards/etcd': server('net topology config'),
-  'server/shards/controller': server('net topology config store logging shards/etcd'),
+  'server/shards/etcd': server('net peers config'),
+  'server/shards/controller': server('net topology peers config store logging shards/etcd'),
   'server/cluster/raft': [],
   'server/cluster/transport': server('net cluster/raft'),
-  'server/cluster/snapshots': [...lib('member'), ...server('net topology cluster/raft cluster/transport')],
+  'server/cluster/snapshots': [...lib('member'), ...server('net peers cluster/raft cluster/transport')],
   'server/cluster/member': [
     'lib',
     ...lib('base collections/structures engine/write changes member'),
-    ...server('net topology store cluster/raft cluster/transport cluster/snapshots')
+    ...server('net topology peers store cluster/raft cluster/transport cluster/snapshots')
   ],
   'server/simulation': [
     'lib',
@@ -191,25 +194,41 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   server: [
     ...server('protocol net topology backup config store auth lua services commands/base commands/pubsub commands'),
-    ...server('execute connection cluster/forwarding')
+    ...server('execute connection forwarding')
   ],
-  'server/embed': [
+  'server/start': [
     'lib',
     'server',
     ...lib('base database'),
-    ...server('protocol net topology backup shards/copies config store auth client connection logging http shards'),
-    ...server('cluster/member')
+    ...server('protocol net topology backup shards/copies config store auth client connection logging http console'),
+    ...server('shards cluster/member')
+  ],
+  'server/cli/terminal': ['lib', ...lib('base'), ...server('net start cli/local cli/connection')],
+  'server/cli/local': [
+    'lib',
+    ...lib('database backup/checkpoint-copies.ts'),
+    ...server('topology backup shards/copies config store cluster/member start cli/terminal transfer')
+  ],
+  'server/cli/connection': [
+    ...lib('collections/structures'),
+    ...server('protocol transfer/rdb net topology peers config store client cli/terminal cli/local')
+  ],
+  'server/transfer': [
+    'lib',
+    'server',
+    ...lib('base bytes collections/structures collections/calls database'),
+    ...server('protocol transfer/rdb net topology shards/copies config store auth lua commands/base'),
+    ...server('commands/streams commands execute start cli/terminal cli/local cli/connection cli')
   ],
   'server/cli': [
     'lib',
     'server',
-    ...lib('base bytes collections/structures collections/calls backup/buckets backup repair/inspect.ts database'),
-    ...lib('backup/checkpoint-copies.ts member'),
-    ...server('protocol rdb net topology backup shards/copies config store auth client lua commands/base'),
-    ...server('commands/streams commands execute logging http/console/directory shards/etcd cluster/member'),
-    ...server('simulation embed')
+    ...lib('base collections/structures backup/buckets backup repair/inspect.ts member'),
+    ...server('protocol net topology backup shards/copies config store auth client commands logging'),
+    ...server('console/directory shards/etcd cluster/member simulation start cli/terminal cli/local cli/connection'),
+    ...server('transfer')
   ],
-  'server/cli.ts': server('cli'),
+  'server/cli.ts': server('cli/terminal cli'),
 
   // The sources of libraries, which the build copies there.
   'native/vendor': [],

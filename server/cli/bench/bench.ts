@@ -2,13 +2,13 @@
 // `varve-bench:`; it removes them at the end.
 import { Command, InvalidArgumentError } from 'commander'
 import type { RequestPart } from '../../protocol/resp-requests.ts'
-import { addClientFlags, type ClientFlags, targetOf } from '../support/address.ts'
-import { connectionExit } from '../support/exit.ts'
-import { examples, print, printJson, say } from '../support/output.ts'
-import { Progress } from '../support/progress.ts'
-import { prefixEnd } from '../support/range.ts'
-import { ShardRouter } from '../support/shard-routing.ts'
-import { type Target, Wire } from '../support/wire.ts'
+import { addClientFlags, type ClientFlags, targetOf } from '../connection/address.ts'
+import { prefixEnd } from '../connection/range.ts'
+import { ShardRouter } from '../connection/shard-routing.ts'
+import { type Target, Wire } from '../connection/wire.ts'
+import { connectionExit } from '../terminal/exit.ts'
+import { examples, print, printJson, say } from '../terminal/output.ts'
+import { Progress } from '../terminal/progress.ts'
 import { type Outcome, runLoad, withWire } from './load.ts'
 
 interface BenchFlags extends ClientFlags {

@@ -8,7 +8,7 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync
 import { isIP } from 'node:net'
 import { join } from 'node:path'
 import { certificatesIn, explicitCurveFault } from '../../net/pem.ts'
-import { exit, exitCodes, messageOf } from '../support/exit.ts'
+import { exit, exitCodes, messageOf } from '../terminal/exit.ts'
 import { type Authority, hostsOf, issue, newAuthority, newKey } from './issue.ts'
 
 export interface Request {

@@ -2,10 +2,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Command } from 'commander'
 import { parseCount } from '../backup.ts'
-import { addClientFlags, type ClientFlags } from '../support/address.ts'
-import { exit, exitCodes } from '../support/exit.ts'
-import { examples, print, printJson, say } from '../support/output.ts'
-import { isReplyError, type Wire } from '../support/wire.ts'
+import { addClientFlags, type ClientFlags } from '../connection/address.ts'
+import { isReplyError, type Wire } from '../connection/wire.ts'
+import { exit, exitCodes } from '../terminal/exit.ts'
+import { examples, print, printJson, say } from '../terminal/output.ts'
 import { Leader } from './leader.ts'
 
 interface DrainFlags extends ClientFlags {

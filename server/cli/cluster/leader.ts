@@ -2,10 +2,10 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import { type ClientFlags, targetOf, withTarget } from '../support/address.ts'
-import { exit, exitCodes } from '../support/exit.ts'
-import { targetOfMember } from '../support/shards.ts'
-import type { Target, Wire } from '../support/wire.ts'
+import { type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
+import { targetOfMember } from '../connection/shards.ts'
+import type { Target, Wire } from '../connection/wire.ts'
+import { exit, exitCodes } from '../terminal/exit.ts'
 import { askState, type ClusterState } from './state.ts'
 
 const pollMs = 200

@@ -2,11 +2,11 @@
 // so the commands can be interrupted while they show its progress.
 import { Command } from 'commander'
 import { parseCount } from '../backup.ts'
-import { addClientFlags, type ClientFlags } from '../support/address.ts'
-import { exit, exitCodes } from '../support/exit.ts'
-import { examples, print, printJson, say } from '../support/output.ts'
-import { Progress } from '../support/progress.ts'
-import { textIn } from '../support/replies.ts'
+import { addClientFlags, type ClientFlags } from '../connection/address.ts'
+import { textIn } from '../connection/replies.ts'
+import { exit, exitCodes } from '../terminal/exit.ts'
+import { examples, print, printJson, say } from '../terminal/output.ts'
+import { Progress } from '../terminal/progress.ts'
 import { Leader } from './leader.ts'
 import type { ClusterState, MemberState } from './state.ts'
 

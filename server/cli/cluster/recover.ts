@@ -4,10 +4,10 @@ import { hostname } from 'node:os'
 import { Command } from 'commander'
 import type { Recovered } from '../../cluster/member/recovery/recover.ts'
 import { recordAt } from '../../shards/copies/directory.ts'
-import { refuseOtherStore } from '../support/directory.ts'
-import { codeOf, databaseExit, exit, exitCodes, messageOf } from '../support/exit.ts'
-import { examples, print, printJson, say } from '../support/output.ts'
-import { Progress } from '../support/progress.ts'
+import { refuseOtherStore } from '../local/directory.ts'
+import { codeOf, databaseExit, exit, exitCodes, messageOf } from '../terminal/exit.ts'
+import { examples, print, printJson, say } from '../terminal/output.ts'
+import { Progress } from '../terminal/progress.ts'
 
 interface RecoverFlags {
   readonly dryRun?: boolean

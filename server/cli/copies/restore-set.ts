@@ -14,17 +14,17 @@ import {
   restore
 } from '../../../lib/index.ts'
 import { syncDirectory } from '../../cluster/member/sync-directory.ts'
+import { nameOf, type Settled, settleSet } from '../../shards/copies/assign-slots.ts'
 import { recordAt, refuseRestoredSet, stagingName } from '../../shards/copies/directory.ts'
 import { fileNameOf } from '../../shards/copies/folders.ts'
-import { nameOf, type Settled, settleSet } from '../../shards/copies/settle.ts'
 import { mergeMaps, slotsIn } from '../../topology/shards/map.ts'
 import { type ShardRecord, shardRecordKey } from '../../topology/shards/record.ts'
 import { slotsText } from '../../topology/shards/slot-set.ts'
-import { exit, exitCodes } from '../support/exit.ts'
-import { say } from '../support/output.ts'
-import { Progress } from '../support/progress.ts'
+import { exit, exitCodes } from '../terminal/exit.ts'
+import { say } from '../terminal/output.ts'
+import { Progress } from '../terminal/progress.ts'
+import { settleWithProgress } from './assign-slots.ts'
 import { shardPlacesOf, unlessMissing } from './places.ts'
-import { settleWithProgress } from './settling.ts'
 
 export interface SetFlags {
   readonly time?: number

@@ -1,8 +1,8 @@
 // Checks whether a bucket can hold an archive, and what can be restored from it.
 import { openBucket } from '../../../lib/backup/buckets/bucket.ts'
 import { archiveSpans, type BucketOptions } from '../../../lib/index.ts'
-import { spanText } from '../support/bucket.ts'
-import { codeOf, messageOf } from '../support/exit.ts'
+import { spanText } from '../local/bucket.ts'
+import { codeOf, messageOf } from '../terminal/exit.ts'
 import { bad, type Finding, warning, well } from './finding.ts'
 
 /** Rejects if the URL or an option is invalid. */

@@ -2,8 +2,8 @@
 // because they skip the entries of tables; `varve verify` reads every byte.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { codeOf, lockedText, messageOf } from '../support/exit.ts'
-import { isShared } from '../support/sharing.ts'
+import { isShared } from '../local/sharing.ts'
+import { codeOf, lockedText, messageOf } from '../terminal/exit.ts'
 import { bad, type Finding, sizeText, warning, well } from './finding.ts'
 
 export async function databaseFindings(directory: string): Promise<readonly Finding[]> {

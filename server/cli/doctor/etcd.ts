@@ -2,7 +2,7 @@
 import type { EtcdConfig } from '../../config/config.ts'
 import { systemClock } from '../../net/clock.ts'
 import { Etcd } from '../../shards/etcd/etcd.ts'
-import { messageOf } from '../support/exit.ts'
+import { messageOf } from '../terminal/exit.ts'
 import { bad, type Finding, well } from './finding.ts'
 
 export const etcdFindings = (config: EtcdConfig): Promise<Finding[]> =>

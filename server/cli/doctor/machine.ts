@@ -4,7 +4,7 @@ import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { type FileHandle, open, rm, statfs } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { SyncWay } from '../../../lib/repair/inspect.ts'
-import { codeOf, messageOf } from '../support/exit.ts'
+import { codeOf, messageOf } from '../terminal/exit.ts'
 import { bad, type Finding, sizeText, warning, well } from './finding.ts'
 
 /** If `directory` does not exist, the disk of its nearest existing parent is checked. */

@@ -1,7 +1,7 @@
 // The banner that `varve serve` prints when it is listening: its addresses, and example commands to try.
 import { endpointText } from '../../net/addresses.ts'
-import type { Address } from '../support/exit.ts'
-import { print } from '../support/output.ts'
+import type { Address } from '../terminal/exit.ts'
+import { print } from '../terminal/output.ts'
 import { version } from '../version.ts'
 
 export interface Banner {

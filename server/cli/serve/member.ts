@@ -1,7 +1,7 @@
 // Prepares the process of `varve serve` for a member of a cluster.
 import type { ServerConfig } from '../../config/config.ts'
-import { exit, exitCodes } from '../support/exit.ts'
-import { setV8Flag } from '../support/v8-flags.ts'
+import { setV8Flag } from '../local/v8-flags.ts'
+import { exit, exitCodes } from '../terminal/exit.ts'
 
 /**
  * V8 compiles a function at its first call. A follower would compile the whole path of a write when it first leads, while

@@ -4,10 +4,10 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Users } from '../../auth/users.ts'
 import type { KeyName } from '../../config/keys.ts'
 import type { Effective } from '../../config/load.ts'
-import { seedAdmin } from '../../embed/users.ts'
 import type { Log, OpenLog } from '../../logging/log.ts'
 import { CertificateFiles } from '../../net/certificates.ts'
-import { messageOf } from '../support/exit.ts'
+import { seedAdmin } from '../../start/users.ts'
+import { messageOf } from '../terminal/exit.ts'
 
 export interface Reloading {
   /** The configuration with which the server has started. */

@@ -1,9 +1,9 @@
 // Runs the server of `varve serve`, and adds what belongs to a process: signals, the banner and exit codes.
 import { resolve } from 'node:path'
 import type { Users } from '../../auth/users.ts'
-import { runServer } from '../../embed/run.ts'
-import { codeOf, databaseExit, exit, exitCodes, messageOf } from '../support/exit.ts'
-import { print } from '../support/output.ts'
+import { runServer } from '../../start/run.ts'
+import { codeOf, databaseExit, exit, exitCodes, messageOf } from '../terminal/exit.ts'
+import { print } from '../terminal/output.ts'
 import { printBanner } from './banner.ts'
 import { prepareMember } from './member.ts'
 import { type Reloading, reloadAtHangup } from './reload.ts'

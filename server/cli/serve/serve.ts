@@ -3,9 +3,9 @@ import { Command, InvalidArgumentError, Option } from 'commander'
 import { defaultConfig, type LogLevel } from '../../config/config.ts'
 import type { Effective, FlagValues } from '../../config/load.ts'
 import { fileMode } from '../../config/readers.ts'
-import { parseEndpointFlag, parseHost, parsePort } from '../support/address.ts'
-import { examples, outliveReaders } from '../support/output.ts'
-import { effectiveConfig } from '../support/server-config.ts'
+import { parseEndpointFlag, parseHost, parsePort } from '../connection/address.ts'
+import { effectiveConfig } from '../local/server-config.ts'
+import { examples, outliveReaders } from '../terminal/output.ts'
 import { exitAtSignal } from './signals.ts'
 
 interface ServeFlags {
@@ -95,7 +95,7 @@ async function serve(file: string | undefined, flags: FlagValues): Promise<void>
   const stopExitingAtSignal = exitAtSignal(opened)
   const [{ run }, { warnOfReadableSecrets }] = await Promise.all([
     import('./run.ts'),
-    import('../../embed/warnings.ts')
+    import('../../start/warnings.ts')
   ])
   for (const note of effective.notes) opened.log.info(note)
   warnOfReadableSecrets(effective, file, opened.log)

@@ -11,12 +11,12 @@ import {
   type Obstacle
 } from '../../topology/shards/cross-slots.ts'
 import { askState } from '../cluster/state.ts'
-import { addClientFlags, type ClientFlags, targetOf, withTarget } from '../support/address.ts'
-import { exit, exitCodes, messageOf } from '../support/exit.ts'
-import { alignedRows, examples, print, printJson, say } from '../support/output.ts'
-import { Progress } from '../support/progress.ts'
-import { targetOfMember } from '../support/shards.ts'
-import { isReplyError, type Target, type Wire } from '../support/wire.ts'
+import { addClientFlags, type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
+import { targetOfMember } from '../connection/shards.ts'
+import { isReplyError, type Target, type Wire } from '../connection/wire.ts'
+import { exit, exitCodes, messageOf } from '../terminal/exit.ts'
+import { alignedRows, examples, print, printJson, say } from '../terminal/output.ts'
+import { Progress } from '../terminal/progress.ts'
 import { request } from './requests.ts'
 
 interface Watched {

@@ -1,9 +1,9 @@
 // `varve shards rejoin` and `varve shards detach`, which make the copy of a shard usable.
 import { Command } from 'commander'
-import { detach, type RejoinFlags, rejoin } from '../copies/settling.ts'
-import { addClientFlags } from '../support/address.ts'
-import type { JsonFlag } from '../support/copying.ts'
-import { examples } from '../support/output.ts'
+import { addClientFlags } from '../connection/address.ts'
+import { detach, type RejoinFlags, rejoin } from '../copies/assign-slots.ts'
+import type { JsonFlag } from '../local/copying.ts'
+import { examples } from '../terminal/output.ts'
 
 export const rejoinSubcommand = (): Command =>
   addClientFlags(new Command('rejoin'))

@@ -2,9 +2,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isActive, type Operation, titleOf } from '../../topology/shards/operation.ts'
 import type { ShardsStatus } from '../../topology/shards/status.ts'
-import { exit, interruptedExitCode, isExit } from '../support/exit.ts'
-import { say } from '../support/output.ts'
-import { Progress } from '../support/progress.ts'
+import { exit, interruptedExitCode, isExit } from '../terminal/exit.ts'
+import { say } from '../terminal/output.ts'
+import { Progress } from '../terminal/progress.ts'
 import { moveText } from './report.ts'
 import { pollMs, type ShardedCluster } from './requests.ts'
 

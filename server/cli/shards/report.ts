@@ -5,8 +5,8 @@ import { intersectionOf, type Slots, sizeOf, slotsText } from '../../topology/sh
 import type { ShardStatus, ShardsStatus, Transfer } from '../../topology/shards/status.ts'
 import { slotCount } from '../../topology/slots.ts'
 import { sizeText } from '../doctor/finding.ts'
-import { plural } from '../support/copying.ts'
-import { alignedRows } from '../support/output.ts'
+import { plural } from '../local/copying.ts'
+import { alignedRows } from '../terminal/output.ts'
 
 const pictureColumns = 32
 const shownRangesMax = 4

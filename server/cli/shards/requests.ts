@@ -13,13 +13,13 @@ import {
   type ShardsStatus
 } from '../../topology/shards/status.ts'
 import { Leader } from '../cluster/leader.ts'
-import { withTarget } from '../support/address.ts'
-import { capital, exit, exitCodes, isExit } from '../support/exit.ts'
-import { say } from '../support/output.ts'
-import { textIn } from '../support/replies.ts'
-import { copyUsersAndFunctions } from '../support/shard-settings.ts'
-import { targetOfMember } from '../support/shards.ts'
-import { isReplyError, type Target, type Wire } from '../support/wire.ts'
+import { withTarget } from '../connection/address.ts'
+import { textIn } from '../connection/replies.ts'
+import { copyUsersAndFunctions } from '../connection/shard-settings.ts'
+import { targetOfMember } from '../connection/shards.ts'
+import { isReplyError, type Target, type Wire } from '../connection/wire.ts'
+import { capital, exit, exitCodes, isExit } from '../terminal/exit.ts'
+import { say } from '../terminal/output.ts'
 
 export const pollMs = 200
 /** Shorter waits are normal, and are not reported. */

@@ -1,8 +1,8 @@
 // ConnectionState: what the commands of a shell have changed on its connection. The prompt shows it, and a new
 // connection is brought into the same state, except for a transaction.
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import { databaseOf } from '../support/databases.ts'
-import { isReplyError, type Target, Wire } from '../support/wire.ts'
+import { databaseOf } from '../connection/databases.ts'
+import { isReplyError, type Target, Wire } from '../connection/wire.ts'
 
 export class ConnectionState {
   database: number

@@ -2,9 +2,9 @@
 // it runs the lines of stdin.
 import { createInterface, type Interface } from 'node:readline'
 import { Command } from 'commander'
-import { addClientFlags, type ClientFlags, targetOf } from '../support/address.ts'
-import { exitCodes } from '../support/exit.ts'
-import { examples, say } from '../support/output.ts'
+import { addClientFlags, type ClientFlags, targetOf } from '../connection/address.ts'
+import { exitCodes } from '../terminal/exit.ts'
+import { examples, say } from '../terminal/output.ts'
 import { historyPath, keepHistory, readHistory } from './history.ts'
 import type { Shell } from './session.ts'
 

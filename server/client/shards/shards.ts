@@ -11,9 +11,9 @@ import type { Settings } from '../options.ts'
 import type { WaitingParts, WaitOptions } from '../waits.ts'
 import { Directory } from './directory.ts'
 import { firstKeyOf, slotOfKey, startOfApply, touching, wordOf } from './keys.ts'
-import { Lanes, type Outcome, overtaken, type Precedence } from './lanes.ts'
 import { Limits } from './limits.ts'
 import { mergedPage, shareOf } from './merged-page.ts'
+import { Lanes, type Outcome, overtaken, type Precedence } from './slot-queues.ts'
 
 type Parts = readonly RequestPart[]
 

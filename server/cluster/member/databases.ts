@@ -9,7 +9,7 @@ import { databaseIndexes } from '../../store/store.ts'
 import { Ownership } from '../../topology/shards/ownership.ts'
 import { shardRecordKey } from '../../topology/shards/record.ts'
 import type { LogIndex, Entry as RaftEntry } from '../raft/types.ts'
-import { isOfSystem } from './entries.ts'
+import { isOfSystem } from './log/entries.ts'
 import { shiftExpiries } from './time/conversion.ts'
 
 const slotsKeyBytes = Buffer.from(slotsKey)

@@ -10,8 +10,8 @@
 //    record for which no majority has room, because all later writes would wait behind it.
 import { VarveError } from '../../../lib/index.ts'
 import type { Member } from '../../../lib/member/member.ts'
-import { fieldsOf } from '../../topology/peer-calls.ts'
-import { decodePeerMessage, encodePeerMessage } from '../../topology/peer-messages.ts'
+import { fieldsOf } from '../../peers/calls.ts'
+import { decodePeerMessage, encodePeerMessage } from '../../peers/messages.ts'
 import { payloadBytes } from '../raft/entry.ts'
 import { membersOf } from '../raft/membership.ts'
 import { jointIndex } from '../raft/quorum.ts'
@@ -23,7 +23,7 @@ export interface DiskSpaceContext {
   readonly member: Member
   readonly driver: Driver
   readonly leadership: Leadership
-  /** Begins a planned handover (handover.ts). */
+  /** Begins a planned handover (writes/handover.ts). */
   readonly handOver: (to: NodeId) => void
   readonly send: (to: NodeId, message: Buffer) => void
   readonly freeBytes: (() => number) | undefined

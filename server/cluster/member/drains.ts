@@ -7,9 +7,9 @@
 // A member is *healthy* if it has room on its disk and can answer a linearizable read, which shows that it has caught up.
 
 import type { Clock } from '../../net/clock.ts'
+import { fieldsOf, type PeerCalls } from '../../peers/calls.ts'
 import { StoreError } from '../../store/store.ts'
 import { ChangeRefused } from '../../topology/membership.ts'
-import { fieldsOf, type PeerCalls } from '../../topology/peer-calls.ts'
 import { type ClusterMember, type ClusterView, type DrainControl, leaderOf, memberOf } from '../../topology/view.ts'
 import type { ClusterMember as MemberStore } from './member.ts'
 

@@ -28,9 +28,9 @@ import {
   type StorageApply,
   type Term
 } from '../raft/types.ts'
-import { isLong, payloadOf } from './entries.ts'
-import type { MemberLog, StoredMembership } from './log.ts'
-import { storedAfter } from './membership/roster.ts'
+import { isLong, payloadOf } from './log/entries.ts'
+import type { MemberLog, StoredMembership } from './log/log.ts'
+import { storedAfter } from './membership/member-list.ts'
 
 export interface DriverEvents {
   /** Sends the messages at once. The order of the messages to each peer must be kept. */

@@ -6,8 +6,8 @@
 import { mkdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type NodeId, none } from '../raft/types.ts'
-import type { BootstrapRecord } from './bootstrap.ts'
-import { isRoster, ownVersion, type Roster } from './membership/roster.ts'
+import type { BootstrapRecord } from './bootstrap/bootstrap.ts'
+import { isRoster, ownVersion, type Roster } from './membership/member-list.ts'
 import { replaceFile } from './replace-file.ts'
 
 const fileName = 'cluster.json'

@@ -1,8 +1,8 @@
 // PeerServices: the work that members do for each other outside of the log, over the transport of a node: snapshots,
 // digests and drains.
 import type { Member } from '../../../lib/member/member.ts'
-import { PeerCalls } from '../../topology/peer-calls.ts'
-import { peerMessageKindOf } from '../../topology/peer-messages.ts'
+import { PeerCalls } from '../../peers/calls.ts'
+import { peerMessageKindOf } from '../../peers/messages.ts'
 import type { ClusterView } from '../../topology/view.ts'
 import type { NodeId } from '../raft/types.ts'
 import type { SnapshotContext } from '../snapshots/context.ts'

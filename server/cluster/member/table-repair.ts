@@ -8,7 +8,7 @@
 import type { IncomingSnapshot, Member } from '../../../lib/member/member.ts'
 import { StoreError } from '../../store/store.ts'
 import { type LogIndex, type NodeId, none } from '../raft/types.ts'
-import { rosterOf } from './membership/roster.ts'
+import { rosterOf } from './membership/member-list.ts'
 
 export interface TableRepairContext {
   readonly member: Member

@@ -1,9 +1,9 @@
 // MemberView: the state of the cluster as this member sees it, for its server and clients (cluster/view.ts).
 
 import type { Clock } from '../../net/clock.ts'
+import { refusalTo } from '../../peers/messages.ts'
 import { StoreError } from '../../store/store.ts'
 import type { MembershipControl, OpenInvitation, Recovery } from '../../topology/membership.ts'
-import { refusalTo } from '../../topology/peer-messages.ts'
 import type { Verification } from '../../topology/verification.ts'
 import type {
   ClusterMember,
@@ -16,7 +16,7 @@ import type {
 } from '../../topology/view.ts'
 import { isVoter } from '../raft/membership.ts'
 import { type NodeId, none, type Status } from '../raft/types.ts'
-import { ownVersion, type Roster, type RosterMember } from './membership/roster.ts'
+import { ownVersion, type Roster, type RosterMember } from './membership/member-list.ts'
 
 export interface MemberViewContext {
   readonly clusterId: string

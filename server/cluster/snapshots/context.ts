@@ -1,7 +1,7 @@
 // What the parts that send and receive snapshots need of their node.
 import type { IncomingSnapshot, Member } from '../../../lib/member/member.ts'
 import type { Clock } from '../../net/clock.ts'
-import type { PeerCalls } from '../../topology/peer-calls.ts'
+import type { PeerCalls } from '../../peers/calls.ts'
 import type { InstallSnapshot, LogIndex, NodeId, Status } from '../raft/types.ts'
 
 /** The methods are described in ClusterMember. */

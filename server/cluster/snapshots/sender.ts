@@ -1,7 +1,7 @@
 // Sender: sends the tables of this member to another one, by order of the leader, which may be this member. After a
 // failure it keeps the same tables for a while, so that the next attempt has only their rest to send.
 import type { Version } from '../../../lib/member/member.ts'
-import { countOf, type Fields } from '../../topology/peer-calls.ts'
+import { countOf, type Fields } from '../../peers/calls.ts'
 import type { LogIndex, Membership, NodeId, Term } from '../raft/types.ts'
 import { TransportFault } from '../transport/fault.ts'
 import { delay, resumableMs, type SnapshotContext, transfersMax } from './context.ts'

@@ -6,8 +6,8 @@
 //   source ══ the other bytes ═▶ receiver    which installs them as a snapshot of the leader
 //
 // A transfer from a follower continues if the leader fails, and the next leader turns to the same follower.
-import { fieldsOf } from '../../topology/peer-calls.ts'
-import { decodePeerMessage } from '../../topology/peer-messages.ts'
+import { fieldsOf } from '../../peers/calls.ts'
+import { decodePeerMessage } from '../../peers/messages.ts'
 import type { InstallSnapshot, NodeId } from '../raft/types.ts'
 import { delay, resumableMs, type SnapshotContext, transfersMax } from './context.ts'
 import { Receiver } from './receiver.ts'

@@ -6,7 +6,7 @@
 // the preamble gives. Members with varve 0.1.0 neither send nor accept a preamble.
 import { open } from 'node:fs/promises'
 import { decodeVersion, encodeVersion, type Member, type Version } from '../../../lib/member/member.ts'
-import { countOf, fieldsOf } from '../../topology/peer-calls.ts'
+import { countOf, fieldsOf } from '../../peers/calls.ts'
 import type { NodeId } from '../raft/types.ts'
 import { badBytes } from '../transport/fault.ts'
 

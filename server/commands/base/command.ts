@@ -4,7 +4,7 @@ import type { Arguments, CommandDescription, CommandRequest } from '../../protoc
 import { refusalText } from '../../protocol/refusals.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import type { ObstaclesIn } from '../../services/cross-slots.ts'
-import type { Ticket } from '../../services/sessions/ticket.ts'
+import type { Ticket } from '../../services/sessions/request-id.ts'
 import type { Watched } from '../../services/watched-keys.ts'
 import type { Caller } from './caller.ts'
 import type { Keyspace, Outcome } from './keyspace.ts'

@@ -146,7 +146,7 @@ const oneMaster = subcommand('MASTER', {
   summary: 'The state of the master.',
   serve: async (caller, args, isInTransaction) => {
     caller.isSentinelClient = true
-    // cluster/forwarding/settling.ts explains the wait.
+    // forwarding/sentinel-barrier.ts explains the wait.
     if (!isInTransaction) await caller.server.cluster?.settled()
     return describeMaster(caller, args)
   }

@@ -1,9 +1,9 @@
 // The subcommands of VARVE.SHARDS that `varve shards` sends. Arguments and replies are JSON, with the types of
 // topology/shards/status.ts. A request that may succeed later is refused with TRYAGAIN.
 
+import { type Fields, fieldsOf } from '../../peers/calls.ts'
 import { type Arguments, argument } from '../../protocol/description.ts'
 import { errorReply, missing, type Reply, textValue } from '../../protocol/reply.ts'
-import { type Fields, fieldsOf } from '../../topology/peer-calls.ts'
 import { parseMap } from '../../topology/shards/map-parser.ts'
 import { type Entrance, isRefusal, refusal, type ShardChange } from '../../topology/shards/status.ts'
 import type { ShardsView } from '../../topology/shards/view.ts'

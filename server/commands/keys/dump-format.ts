@@ -1,4 +1,4 @@
-// The payload of DUMP and RESTORE, which is one value in the RDB format of Redis (server/rdb/).
+// The payload of DUMP and RESTORE, which is one value in the RDB format of Redis (server/transfer/rdb/).
 //
 //   payload = type · value · RDB version (uint16 LE) · checksum of all bytes before it
 //
@@ -8,13 +8,13 @@
 import type { Collection } from '../../../lib/collections/structures/collection.ts'
 import { valueBytesForMemory } from '../../protocol/long-arguments.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
-import { bytesPerStep, checksumOf } from '../../rdb/checksum.ts'
-import { malformed, RdbFault } from '../../rdb/fault.ts'
-import { bytesOf, RdbInput } from '../../rdb/input.ts'
-import { RdbOutput } from '../../rdb/output.ts'
-import { opcodes } from '../../rdb/read-file.ts'
-import { fillFrom, type RdbCollection, readValue, stringType, typeIn } from '../../rdb/read-value.ts'
-import { writeLibrary, writeValue, writtenVersion } from '../../rdb/write-value.ts'
+import { bytesPerStep, checksumOf } from '../../transfer/rdb/checksum.ts'
+import { malformed, RdbFault } from '../../transfer/rdb/fault.ts'
+import { bytesOf, RdbInput } from '../../transfer/rdb/input.ts'
+import { RdbOutput } from '../../transfer/rdb/output.ts'
+import { opcodes } from '../../transfer/rdb/read-file.ts'
+import { fillFrom, type RdbCollection, readValue, stringType, typeIn } from '../../transfer/rdb/read-value.ts'
+import { writeLibrary, writeValue, writtenVersion } from '../../transfer/rdb/write-value.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Steps } from '../base/keyspace.ts'
 

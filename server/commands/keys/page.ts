@@ -36,12 +36,12 @@ import {
   valueReply
 } from '../../protocol/reply.ts'
 import { redisNameOf } from '../../protocol/type-names.ts'
-import { Encoding } from '../../rdb/write-value.ts'
 import { KeptSnapshot } from '../../services/kept-snapshot.ts'
 import { PinnedDatabase } from '../../store/reading.ts'
 import type { SnapshotStore } from '../../store/snapshot-collections.ts'
 import type { PageLimits } from '../../store/store.ts'
 import { slotOf } from '../../topology/slots.ts'
+import { Encoding } from '../../transfer/rdb/write-value.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { syntaxError } from '../base/expiry.ts'

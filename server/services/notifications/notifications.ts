@@ -5,11 +5,11 @@
 // tells the others every second which classes of events it wants, and the leader sends it these events.
 
 import { canObserveKey } from '../../auth/access.ts'
+import type { Deliveries } from '../../peers/deliveries.ts'
+import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from '../../peers/messages.ts'
 import type { CommandDescription } from '../../protocol/description.ts'
 import type { Change, Changes } from '../../store/changes.ts'
 import type { Key } from '../../store/store.ts'
-import type { Deliveries } from '../../topology/deliveries.ts'
-import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from '../../topology/peer-messages.ts'
 import { type ClusterView, othersOf } from '../../topology/view.ts'
 import type { ObservedClient, ObservedKeyspace, Observer } from '../observers.ts'
 import type { Broker, Subscriber } from '../pubsub/broker.ts'

@@ -2,8 +2,8 @@
 // subscribers. Delivery stays at most once: a member that is unreachable or has a full queue does not get the message.
 // It learns of the loss from `Deliveries`.
 
-import type { Deliveries } from '../../topology/deliveries.ts'
-import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from '../../topology/peer-messages.ts'
+import type { Deliveries } from '../../peers/deliveries.ts'
+import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from '../../peers/messages.ts'
 import { type ClusterView, othersOf } from '../../topology/view.ts'
 import type { Broker, ChannelKind, RelayCounts } from './broker.ts'
 

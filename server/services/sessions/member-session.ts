@@ -11,7 +11,7 @@ import { isNil, type Reply, sizeOf } from '../../protocol/reply.ts'
 import { encodeResp } from '../../protocol/resp-encoder.ts'
 import { type Decision, type Key, type Store, StoreError, systemDatabase } from '../../store/store.ts'
 import { idleMsMax } from './record.ts'
-import { envelope, type Step, type Ticket } from './ticket.ts'
+import { envelope, type Step, type Ticket } from './request-id.ts'
 
 const formatVersion = 1
 const headBytes = 7

@@ -1,5 +1,5 @@
 // Control: ShardControl on any member. It sends changes on to the controller.
-import type { Fields } from '../../topology/peer-calls.ts'
+import type { Fields } from '../../peers/calls.ts'
 import { type Shard, slotsIn, slotsOfShard } from '../../topology/shards/map.ts'
 import { isActive, type Operation } from '../../topology/shards/operation.ts'
 import { sizeOf, without } from '../../topology/shards/slot-set.ts'
@@ -21,12 +21,12 @@ import { blameOf } from '../etcd/errors.ts'
 import { Etcd } from '../etcd/etcd.ts'
 import { Agent } from './agent.ts'
 import { type ControlContext, isLeader, joinedMapOf, mapOf } from './context.ts'
-import { enter } from './entering.ts'
+import { enter } from './join.ts'
 import { controllerKey, holderIn } from './layout.ts'
 import { migrationsIn } from './migrations.ts'
 import { byName } from './plan.ts'
-import { Presence } from './presence.ts'
 import { statusOfOperation } from './progress.ts'
+import { Presence } from './registration.ts'
 import { type Survey, surveyShards } from './survey.ts'
 
 /** How long the release of the office may go on in the background after `close`. */

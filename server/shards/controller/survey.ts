@@ -1,6 +1,6 @@
 // Asks the leaders of all shards for their state.
 import { withinMs } from '../../net/clock.ts'
-import type { Fields } from '../../topology/peer-calls.ts'
+import type { Fields } from '../../peers/calls.ts'
 import { mergeRanges, type ShardMap } from '../../topology/shards/map.ts'
 import type { MoveProgress } from '../../topology/shards/moves.ts'
 import type { Operation } from '../../topology/shards/operation.ts'

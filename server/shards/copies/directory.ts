@@ -14,7 +14,7 @@ import { slotsIn } from '../../topology/shards/map.ts'
 import { parseRecord, type ShardRecord, shardRecordKey } from '../../topology/shards/record.ts'
 import { maskOf, type Slots, without } from '../../topology/shards/slot-set.ts'
 import { slotOf } from '../../topology/slots.ts'
-import { nameOf } from './settle.ts'
+import { nameOf } from './assign-slots.ts'
 
 const markName = 'shard.settled'
 /** Holds restored shards until all are complete, so that a killed restore leaves no part of a cluster to start. */

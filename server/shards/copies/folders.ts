@@ -13,8 +13,8 @@ import type { BucketOptions, Database } from '../../../lib/index.ts'
 import { Databases } from '../../store/databases.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
+import { nameOf } from './assign-slots.ts'
 import { recordIn } from './directory.ts'
-import { nameOf } from './settle.ts'
 
 const short = (id: string): string => id.replace(/\W/g, '').slice(0, 12)
 

@@ -2,7 +2,7 @@
 // The gateway writes bytes as base64 and 64-bit numbers as strings, and leaves out fields that are 0, false or empty.
 import type { EtcdConfig } from '../../config/config.ts'
 import type { Clock } from '../../net/clock.ts'
-import { type Fields, fieldsOf } from '../../topology/peer-calls.ts'
+import { type Fields, fieldsOf } from '../../peers/calls.ts'
 import { Gateway, parsed } from './gateway.ts'
 
 export interface EtcdEntry {

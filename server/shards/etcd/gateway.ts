@@ -6,7 +6,7 @@ import { Agent as TlsAgent } from 'node:https'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import type { EtcdConfig } from '../../config/config.ts'
 import type { Clock } from '../../net/clock.ts'
-import { type Fields, fieldsOf } from '../../topology/peer-calls.ts'
+import { type Fields, fieldsOf } from '../../peers/calls.ts'
 import { answerError, blameOf, connectionError, etcdError } from './errors.ts'
 
 export interface GatewayRequest {

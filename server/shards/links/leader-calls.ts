@@ -6,7 +6,7 @@
 import { faultOf } from '../../cluster/transport/fault.ts'
 import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
 import { withinMs } from '../../net/clock.ts'
-import { fieldsOf } from '../../topology/peer-calls.ts'
+import { fieldsOf } from '../../peers/calls.ts'
 import type { ShardCalls, ShardMessage } from '../../topology/shards/calls.ts'
 import type { Shard, ShardMember } from '../../topology/shards/map.ts'
 import { parseMember } from '../../topology/shards/map-parser.ts'

@@ -1,6 +1,6 @@
 // Links: connects a member with the other shards of its cluster. On an unsharded member it only waits for a record.
 import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
-import { fieldsOf } from '../../topology/peer-calls.ts'
+import { fieldsOf } from '../../peers/calls.ts'
 import type { ShardMap, ShardMember } from '../../topology/shards/map.ts'
 import type { ShardClients, ShardLinks } from '../../topology/shards/view.ts'
 import { leads } from '../../topology/view.ts'
@@ -8,7 +8,7 @@ import { Announcer } from './announcer.ts'
 import { Broadcast } from './broadcast.ts'
 import { Channels } from './channels.ts'
 import type { LinksContext } from './context.ts'
-import { found, join, left } from './entrance.ts'
+import { found, join, left } from './join.ts'
 import { LeaderCalls } from './leader-calls.ts'
 import { LiveMap } from './live-map.ts'
 

@@ -3,14 +3,14 @@
 import { noBytes } from '../../../lib/base/empty.ts'
 import type { Page } from '../../../lib/base/source.ts'
 import { type Swept, type SweptStore, sweepStep } from '../../../lib/collections/structures/orphans.ts'
-import { partsIn } from '../../cluster/member/leader-sweeps.ts'
+import { partsIn } from '../../cluster/member/writes/leader-orphan-gc.ts'
 import { hasReplies } from '../../services/sessions/member-session.ts'
 import { fetched } from '../../store/reading.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import { maskOf } from '../../topology/shards/slot-set.ts'
 import { slotOf } from '../../topology/slots.ts'
-import type { Duty } from './duty.ts'
-import { writeMoved } from './piece.ts'
+import { writeMoved } from './batch.ts'
+import type { Duty } from './task.ts'
 
 /** A delete counts against the rate with this size in addition to its key. */
 const deleteBytes = 64

@@ -5,7 +5,7 @@
 //               │ begin, pieces        │ pieces, fence       ▲ done
 //   target      └─▶ receiving ─────────┴─────────────────▶ owned
 //                       └─▶ aborted, cleaning ─▶ cleaned
-import type { Fields } from '../../topology/peer-calls.ts'
+import type { Fields } from '../../peers/calls.ts'
 import type { ShardMessage } from '../../topology/shards/calls.ts'
 import { slotsIn } from '../../topology/shards/map.ts'
 import type { Move, MoveControl, MoveOrder, MoveProgress } from '../../topology/shards/moves.ts'
@@ -14,10 +14,10 @@ import { maskOf, slotsText, without } from '../../topology/shards/slot-set.ts'
 import { refusal } from '../../topology/shards/status.ts'
 import { Cleanup } from './cleanup.ts'
 import { decideOnRecord, type MovesContext } from './context.ts'
-import { Duty } from './duty.ts'
 import { callNames, isSame, type MoveName, nameOf, parseName, parseOrder, type SourceState } from './messages.ts'
 import { abortFromSource, MoveSource } from './source.ts'
 import { MoveTarget } from './target.ts'
+import { Duty } from './task.ts'
 
 /** During a move, a member checks at this interval whether it leads. */
 const checkEveryMs = 25

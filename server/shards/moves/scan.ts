@@ -13,8 +13,8 @@ import {
 import { fetched } from '../../store/reading.ts'
 import { databaseIndexes, type Key, type StoredDatabases, systemDatabase } from '../../store/store.ts'
 import { slotOf } from '../../topology/slots.ts'
+import type { PieceContent } from './batch.ts'
 import type { Position } from './messages.ts'
-import type { PieceContent } from './piece.ts'
 
 export const isScanned = ({ database }: Pick<Position, 'database'>): boolean => database > systemDatabase
 

@@ -3,15 +3,13 @@
 
 import { noop } from '../../../lib/base/empty.ts'
 import { allParts } from '../../../lib/collections/structures/sub-entries.ts'
+import type { Fields } from '../../peers/calls.ts'
 import { putMarker } from '../../store/shard-state.ts'
-import type { Fields } from '../../topology/peer-calls.ts'
 import { slotsIn } from '../../topology/shards/map.ts'
 import { abortedIn, completedIn } from '../../topology/shards/move-steps.ts'
 import type { Move } from '../../topology/shards/moves.ts'
 import { sizeOf } from '../../topology/shards/slot-set.ts'
-import { Brake } from './brake.ts'
 import { decideOnRecord, type MovesContext, skewMsMax, skewReason } from './context.ts'
-import type { Duty } from './duty.ts'
 import {
   type Answer,
   callNames,
@@ -24,6 +22,8 @@ import {
 } from './messages.ts'
 import { isScanned } from './scan.ts'
 import { BrokenStream, MoveStream, type ReadPiece } from './stream.ts'
+import type { Duty } from './task.ts'
+import { Brake } from './throttle.ts'
 
 const fragmentBytes = 2 ** 20
 /** While the rate allows no page, changes are sent at this interval. */

@@ -16,10 +16,10 @@ import { fetched } from '../../store/reading.ts'
 import { type Key, systemDatabase } from '../../store/store.ts'
 import { maskOf } from '../../topology/shards/slot-set.ts'
 import { slotOf } from '../../topology/slots.ts'
-import type { Duty } from './duty.ts'
+import { PieceContent } from './batch.ts'
 import type { Position } from './messages.ts'
-import { PieceContent } from './piece.ts'
 import { isScanned, Scan } from './scan.ts'
+import type { Duty } from './task.ts'
 
 /** No leader can continue the stream, so the move has to be aborted. */
 export class BrokenStream extends Error {}

@@ -2,17 +2,17 @@
 
 import { noBytes } from '../../../lib/base/empty.ts'
 import { VarveError } from '../../../lib/index.ts'
+import { countOf, type Fields, fieldsOf } from '../../peers/calls.ts'
 import { putMarker } from '../../store/shard-state.ts'
 import { type DecisionView, systemDatabase } from '../../store/store.ts'
-import { countOf, type Fields, fieldsOf } from '../../topology/peer-calls.ts'
 import type { ShardMessage } from '../../topology/shards/calls.ts'
 import { rangeOf, slotsIn } from '../../topology/shards/map.ts'
 import { abortedIn, completedIn } from '../../topology/shards/move-steps.ts'
 import type { Move } from '../../topology/shards/moves.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
 import { intersectionOf } from '../../topology/shards/slot-set.ts'
+import { writePiece } from './batch.ts'
 import { type Decided, decideOnRecord, type MovesContext, skewMsMax, skewReason } from './context.ts'
-import type { Duty } from './duty.ts'
 import {
   type Answer,
   callNames,
@@ -25,8 +25,8 @@ import {
   type Receiving,
   type SourceState
 } from './messages.ts'
-import { writePiece } from './piece.ts'
 import { isScanned } from './scan.ts'
+import type { Duty } from './task.ts'
 
 /** The system record `move:position`, which is written with each piece. */
 interface Received extends Pick<Receiving, 'pieces' | 'position'> {

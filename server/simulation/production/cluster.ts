@@ -1,7 +1,7 @@
 // ProductionCluster: the nodes of a run of production code with their hosts and network, and the events from outside.
 import type { FlushedState } from '../../../lib/member/member.ts'
+import { ownVersion, type Roster, rosterOf, storedOf } from '../../cluster/member/membership/member-list.ts'
 import type { Report } from '../../cluster/member/membership/peers.ts'
-import { ownVersion, type Roster, rosterOf, storedOf } from '../../cluster/member/membership/roster.ts'
 import { emptyMembership } from '../../cluster/raft/membership.ts'
 import type { InstallSnapshot, LogIndex, NodeId, PeerMessage, Status, Term } from '../../cluster/raft/types.ts'
 import { Network } from '../network.ts'

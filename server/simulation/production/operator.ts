@@ -2,8 +2,8 @@
 // cluster. It does one thing at a time and repeats it until it is done, while other faults continue.
 import { Survivor } from '../../../lib/member/survivor.ts'
 import type { MembershipChanges } from '../../cluster/member/membership/changes.ts'
-import { storedOf } from '../../cluster/member/membership/roster.ts'
-import { isBehind, type Remains, recoveredRoster, remainsOf } from '../../cluster/member/recovery/remains.ts'
+import { storedOf } from '../../cluster/member/membership/member-list.ts'
+import { isBehind, type Remains, recoveredRoster, remainsOf } from '../../cluster/member/recovery/surviving-log.ts'
 import { isVoter } from '../../cluster/raft/membership.ts'
 import type { FaultEffect } from '../timetable.ts'
 import { Violation } from '../violation.ts'

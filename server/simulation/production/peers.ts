@@ -1,8 +1,8 @@
 // SimulatedPeers: the surroundings of a member (cluster/member/membership/peers.ts) on the virtual network. Every node
 // knows the newest roster at once, and saved acknowledgements survive every crash.
 
+import { ownVersion, type Roster } from '../../cluster/member/membership/member-list.ts'
 import type { Acknowledgement, Peers, Report } from '../../cluster/member/membership/peers.ts'
-import { ownVersion, type Roster } from '../../cluster/member/membership/roster.ts'
 import type { NodeId } from '../../cluster/raft/types.ts'
 import type { MemberInfo } from '../../cluster/transport/identity.ts'
 

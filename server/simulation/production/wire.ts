@@ -1,6 +1,6 @@
 // Encodes and decodes messages with the codec of the transport, so that nodes do not share objects in memory.
 
-import { entryPayloads } from '../../cluster/member/payloads.ts'
+import { entryPayloads } from '../../cluster/member/log/payloads.ts'
 import type { PeerMessage } from '../../cluster/raft/types.ts'
 import { ByteReader, ByteWriter } from '../../cluster/transport/bytes.ts'
 import { MessageCodec } from '../../cluster/transport/message-codec.ts'

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { backups, open, restore } from '../../../lib/index.ts'
 import { type BackupSource, Backups, type BackupsOptions } from '../../../server/backup/backups.ts'
 import { answerRequests } from '../../../server/backup/checkpoint-requests.ts'
-import { Wire } from '../../../server/cli/support/wire.ts'
+import { Wire } from '../../../server/cli/connection/wire.ts'
 import { run } from '../cli/support/in-process.ts'
 import { type LocalServer, startServer } from '../cli/support/local-server.ts'
 

@@ -1,6 +1,6 @@
 // Tests the encoding of the statements that new nodes exchange.
 import { describe, expect, test } from 'vitest'
-import { decodeStatement, encodeStatement } from '../../../server/cluster/member/bootstrap-codec.ts'
+import { decodeStatement, encodeStatement } from '../../../server/cluster/member/bootstrap/codec.ts'
 import { TransportFault } from '../../../server/cluster/transport/fault.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'

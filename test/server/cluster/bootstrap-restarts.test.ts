@@ -1,6 +1,6 @@
 // Tests that new nodes form one cluster although they stop and restart, lose their disks, and receive late statements.
 import { describe, expect, test } from 'vitest'
-import type { Statement } from '../../../server/cluster/member/bootstrap.ts'
+import type { Statement } from '../../../server/cluster/member/bootstrap/bootstrap.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { formedOf, nameOf, type Setup, World } from './support/bootstrap-world.ts'

@@ -1,6 +1,11 @@
 // Tests how new nodes agree on the members of a cluster, and which nodes they refuse.
 import { describe, expect, test } from 'vitest'
-import { Bootstrap, type BootstrapRecord, type Candidate, type Plan } from '../../../server/cluster/member/bootstrap.ts'
+import {
+  Bootstrap,
+  type BootstrapRecord,
+  type Candidate,
+  type Plan
+} from '../../../server/cluster/member/bootstrap/bootstrap.ts'
 import { formedOf, World } from './support/bootstrap-world.ts'
 
 describe('without faults', () => {

@@ -1,7 +1,7 @@
 // Tests the bootstrap over real sockets: three nodes that start in any order and stop at each of their writes.
 import { describe, expect, test } from 'vitest'
-import type { BootstrapRecord, Candidate, Plan } from '../../../server/cluster/member/bootstrap.ts'
-import { Bootstrapping } from '../../../server/cluster/member/bootstrapping.ts'
+import type { BootstrapRecord, Candidate, Plan } from '../../../server/cluster/member/bootstrap/bootstrap.ts'
+import { Bootstrapping } from '../../../server/cluster/member/bootstrap/bootstrapping.ts'
 import { type Address, addressText } from '../../../server/cluster/transport/address.ts'
 import type { OnStatement } from '../../../server/cluster/transport/exchange.ts'
 import { TransportFault } from '../../../server/cluster/transport/fault.ts'

@@ -2,8 +2,8 @@
 // at the same time, and have the same state after the restart.
 import { expect, test } from 'vitest'
 import { batchesOf, becomeMember, type Member, openMember } from '../../../lib/member/member.ts'
-import { payloadOf } from '../../../server/cluster/member/entries.ts'
-import { MemberLog } from '../../../server/cluster/member/log.ts'
+import { payloadOf } from '../../../server/cluster/member/log/entries.ts'
+import { MemberLog } from '../../../server/cluster/member/log/log.ts'
 import { RawNode } from '../../../server/cluster/raft/node.ts'
 import type { Message, PeerMessage } from '../../../server/cluster/raft/types.ts'
 import { scratch } from '../../lib/support/databases.ts'

@@ -9,8 +9,8 @@ import {
   encodeChange,
   payloadOf,
   toLogEntry
-} from '../../../server/cluster/member/entries.ts'
-import { MemberLog, type StoredMembership } from '../../../server/cluster/member/log.ts'
+} from '../../../server/cluster/member/log/entries.ts'
+import { MemberLog, type StoredMembership } from '../../../server/cluster/member/log/log.ts'
 import { emptyMembership } from '../../../server/cluster/raft/membership.ts'
 import type { Entry, Membership, StorageAppend } from '../../../server/cluster/raft/types.ts'
 import { directory, Machine, useMachineTime } from '../../lib/support/machine.ts'

@@ -1,6 +1,6 @@
 // Tests which changes of the members the leader refuses.
 import { expect, test } from 'vitest'
-import { rosterOf, storedOf } from '../../../server/cluster/member/membership/roster.ts'
+import { rosterOf, storedOf } from '../../../server/cluster/member/membership/member-list.ts'
 import * as rules from '../../../server/cluster/member/membership/rules.ts'
 import { emptyMembership } from '../../../server/cluster/raft/membership.ts'
 

@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { batchesOf } from '../../../lib/member/member.ts'
-import { changePayloadOf, isOfSystem, payloadOf } from '../../../server/cluster/member/entries.ts'
+import { changePayloadOf, isOfSystem, payloadOf } from '../../../server/cluster/member/log/entries.ts'
+import { entryPayloads } from '../../../server/cluster/member/log/payloads.ts'
 import { NodeMetadata } from '../../../server/cluster/member/node-metadata.ts'
-import { entryPayloads } from '../../../server/cluster/member/payloads.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'varve-metadata-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))

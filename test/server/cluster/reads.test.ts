@@ -1,6 +1,6 @@
 // Tests that reads wait for a commit index that was requested after they began, and that they share few requests.
 import { expect, test } from 'vitest'
-import { ReadIndex } from '../../../server/cluster/member/read-index.ts'
+import { ReadIndex } from '../../../server/cluster/member/reads/read-index.ts'
 
 function reads({ leads = true } = {}) {
   const asked: number[] = []

@@ -3,7 +3,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
-import { RecentEntries } from '../../../server/cluster/member/recent-entries.ts'
+import { RecentEntries } from '../../../server/cluster/member/log/recent-entries.ts'
 import type { Entry } from '../../../server/cluster/raft/types.ts'
 
 const entry = (index: number, size = 10): Entry => ({

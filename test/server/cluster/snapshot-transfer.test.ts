@@ -11,7 +11,7 @@ import type { SnapshotStore } from '../../../server/cluster/snapshots/context.ts
 import { Snapshots } from '../../../server/cluster/snapshots/snapshots.ts'
 import { TransportFault } from '../../../server/cluster/transport/fault.ts'
 import type { Clock } from '../../../server/net/clock.ts'
-import { PeerCalls } from '../../../server/topology/peer-calls.ts'
+import { PeerCalls } from '../../../server/peers/calls.ts'
 import { noiseBytes } from '../../support/layouts.ts'
 
 // Without value files, each flush writes one file.

@@ -1,9 +1,9 @@
 // Tests the reply of a member to peer messages while no server listens, and its list of join tokens.
 import { expect, test } from 'vitest'
-import { decodeForwardResponse } from '../../../server/cluster/forwarding/messages.ts'
-import { rosterOf } from '../../../server/cluster/member/membership/roster.ts'
+import { rosterOf } from '../../../server/cluster/member/membership/member-list.ts'
 import { MemberView, type MemberViewContext } from '../../../server/cluster/member/view.ts'
-import { encodePeerMessage } from '../../../server/topology/peer-messages.ts'
+import { decodeForwardResponse } from '../../../server/forwarding/messages.ts'
+import { encodePeerMessage } from '../../../server/peers/messages.ts'
 
 test('without a listener, a forwarded write is refused and other peer messages are lost', () => {
   const said: [number, Buffer][] = []

@@ -1,7 +1,7 @@
 // Payloads of RESTORE that have a correct checksum, but not the content that DUMP writes.
 import { expect, test } from 'vitest'
 import { decodeDump } from '../../../server/commands/keys/dump-format.ts'
-import { checksumOf } from '../../../server/rdb/checksum.ts'
+import { checksumOf } from '../../../server/transfer/rdb/checksum.ts'
 import { runAtOnce } from '../support/steps.ts'
 
 test.each([

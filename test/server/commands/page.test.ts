@@ -1,7 +1,7 @@
 // Tests the snapshot that a connection keeps for PAGE.
 
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Wire } from '../../../server/cli/support/wire.ts'
+import { Wire } from '../../../server/cli/connection/wire.ts'
 import { KeptSnapshot, snapshotIdleMs } from '../../../server/services/kept-snapshot.ts'
 import type { PinnedDatabase } from '../../../server/store/reading.ts'
 import type { Pinned } from '../../../server/store/store.ts'

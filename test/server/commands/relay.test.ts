@@ -1,7 +1,7 @@
 // Tests that messages published at one member reach the subscribers of all members exactly once.
 import { expect, test } from 'vitest'
-import { decodeForwardRequest, decodeForwardResponse } from '../../../server/cluster/forwarding/messages.ts'
-import { decodePeerMessage, encodePeerMessage } from '../../../server/topology/peer-messages.ts'
+import { decodeForwardRequest, decodeForwardResponse } from '../../../server/forwarding/messages.ts'
+import { decodePeerMessage, encodePeerMessage } from '../../../server/peers/messages.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { randomOf } from '../support/random.ts'
 import { RespPeer, requestOf } from '../support/resp-peer.ts'

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import { effectiveConfig } from '../../../server/cli/support/server-config.ts'
+import { effectiveConfig } from '../../../server/cli/local/server-config.ts'
 import { defaultConfig } from '../../../server/config/config.ts'
 import { loadConfig } from '../../../server/config/load.ts'
 import { temporaryDirectory } from '../../support/varve.ts'

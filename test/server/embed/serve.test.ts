@@ -8,8 +8,8 @@ import { Redis as Redis5 } from 'ioredis5'
 import { expect, test } from 'vitest'
 import { Database } from '../../../lib/database/database.ts'
 import { open } from '../../../lib/index.ts'
-import { type ServeOptions, serve } from '../../../server/embed/index.ts'
 import { MemorySocket } from '../../../server/net/memory-socket.ts'
+import { type ServeOptions, serve } from '../../../server/start/index.ts'
 import { directory, messagesOf, opened, redisOf, served } from './support.ts'
 
 test('a temporary server answers in memory, listens nowhere, and removes its directory', async () => {

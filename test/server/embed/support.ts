@@ -1,7 +1,7 @@
 // Servers, databases and clients that end with their test.
 import { Redis, type RedisOptions } from 'ioredis'
 import { type Database, type OpenOptions, open } from '../../../lib/index.ts'
-import { type EmbeddedServer, type ServeOptions, serve } from '../../../server/embed/index.ts'
+import { type EmbeddedServer, type ServeOptions, serve } from '../../../server/start/index.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { temporaryDirectory } from '../../support/varve.ts'
 

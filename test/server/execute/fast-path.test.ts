@@ -1,7 +1,7 @@
 // Tests that runs of plain requests have the same replies as single requests, whatever comes between them.
 import { expect, test } from 'vitest'
 import { NotGranted } from '../../../server/auth/access.ts'
-import { requestsOf, runAt } from '../../../server/protocol/resp-runs.ts'
+import { requestsOf, runAt } from '../../../server/protocol/resp-bursts.ts'
 import type { Store } from '../../../server/store/store.ts'
 import { RespPeer, requestOf } from '../support/resp-peer.ts'
 import { atEnd, clientOf, databaseStore, respOf, served } from '../support/served.ts'

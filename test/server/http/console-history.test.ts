@@ -1,6 +1,6 @@
 // Tests the figures and the history of a server's overview, in virtual time.
 import { expect, onTestFinished, test } from 'vitest'
-import { Wire } from '../../../server/cli/support/wire.ts'
+import { Wire } from '../../../server/cli/connection/wire.ts'
 import { History } from '../../../server/services/statistics/history.ts'
 import { startServer } from '../cli/support/local-server.ts'
 import { serveConsole } from './support/console.ts'

@@ -1,6 +1,6 @@
 // Tests the calls with which the console lists keys and reads values.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { Wire } from '../../../server/cli/support/wire.ts'
+import { Wire } from '../../../server/cli/connection/wire.ts'
 import type { AdminServer } from '../../../server/http/admin-server.ts'
 import { type LocalServer, startServer } from '../cli/support/local-server.ts'
 import { allSteps, bytes, type Call, callerOf, type Sent } from './support/calls.ts'

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { globMatches } from '../../../server/protocol/glob.ts'
 
-const load = (name: string) => import(new URL(`../../../server/http/console/page/${name}`, import.meta.url).href)
+const load = (name: string) => import(new URL(`../../../server/console/page/${name}`, import.meta.url).href)
 const { bytesOf, bytesOfHex, escapedOf, hexOf, patternOf, plainTextOf, unescapedOf } = await load('bytes.js')
 const { indented, tokensOf } = await load('json.js')
 

@@ -1,6 +1,6 @@
 // Tests the edits and the command line of the console, and who may use them.
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { Wire } from '../../../server/cli/support/wire.ts'
+import { Wire } from '../../../server/cli/connection/wire.ts'
 import { Caller } from '../../../server/commands/base/caller.ts'
 import { defaultConfig } from '../../../server/config/config.ts'
 import { accept } from '../../../server/execute/accept.ts'

@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { Progress, progressLine } from '../../../server/cli/support/progress.ts'
+import { Progress, progressLine } from '../../../server/cli/terminal/progress.ts'
 import { LineClient } from '../../support/line-client.ts'
 import { program, ServerProcess, temporaryDirectory, varve } from '../../support/varve.ts'
 

@@ -10,7 +10,7 @@ test('a temporary directory is removed although a file is added after it was lis
       if (String(path).endsWith('first')) fs.writeFileSync(path + '-late', '')
       unlinkSync(path)
     }
-    import('./dist/server/cli/support/temporary-directory.js').then(({ TemporaryDirectory }) => {
+    import('./dist/server/cli/local/temporary-directory.js').then(({ TemporaryDirectory }) => {
       fs.writeFileSync(new TemporaryDirectory(process.argv[1]).path + '/first', '')
     })`
   expect(await runNode(['-e', program, parent.path])).toMatchObject({ code: 0, stderr: '' })

@@ -16,7 +16,7 @@ import {
 } from 'bullmq'
 import express from 'express'
 import { describe, expect, test } from 'vitest'
-import { serve } from '../../../server/embed/index.ts'
+import { serve } from '../../../server/start/index.ts'
 import { eventually } from '../../server/scripts/support.ts'
 import { atEnd, temporaryDirectory } from '../../server/support/served.ts'
 import { runNode, ServerProcess } from '../../support/varve.ts'

@@ -2,7 +2,7 @@
 // RELEASED_VARVE names a checkout of commit 817610f in which `npm run build` has run.
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
-import { Wire } from '../../../server/cli/support/wire.ts'
+import { Wire } from '../../../server/cli/connection/wire.ts'
 import { campaign, isLong, report } from '../../support/campaign.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { configuredLibraries, libraries, plainLibrary, progressOf, startCounters } from './support/counters.ts'

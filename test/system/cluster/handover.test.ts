@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { Wire } from '../../../server/cli/support/wire.ts'
+import { Wire } from '../../../server/cli/connection/wire.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
 

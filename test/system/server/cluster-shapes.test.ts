@@ -1,7 +1,7 @@
 // Compares the structure of varve's cluster replies with that of Redis: the same requests go to a real Redis Cluster
 // and a real Sentinel if redis-server is installed.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { Wire } from '../../../server/cli/support/wire.ts'
+import { Wire } from '../../../server/cli/connection/wire.ts'
 import { ReplyError, ReplyParser, type ReplyValue } from '../../../server/protocol/resp-replies.ts'
 import { slotOf } from '../../../server/topology/slots.ts'
 import { randomOf } from '../../server/support/random.ts'

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { Wire } from '../../../server/cli/support/wire.ts'
+import { Wire } from '../../../server/cli/connection/wire.ts'
 import type { RequestPart } from '../../../server/protocol/resp-requests.ts'
 import { startServer } from '../../server/cli/support/local-server.ts'
 import { serveConsole } from '../../server/http/support/console.ts'

@@ -1,6 +1,6 @@
 // Tests the counting of requests that shards would refuse, and `varve shards check`.
 import { expect, test, vi } from 'vitest'
-import { Wire } from '../../../server/cli/support/wire.ts'
+import { Wire } from '../../../server/cli/connection/wire.ts'
 import { Client } from '../../../server/client/index.ts'
 import type { Server } from '../../../server/server.ts'
 import type { CrossSlotReport } from '../../../server/topology/shards/cross-slots.ts'

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { putFlags } from '../../../lib/base/source.ts'
-import { databasesOf } from '../../../server/http/console/data/key-spaces.ts'
+import { databasesOf } from '../../../server/console/data/key-spaces.ts'
 import { abortedIn } from '../../../server/topology/shards/move-steps.ts'
 import { patient } from '../../server/scripts/support.ts'
 import { crossSlot, moved, oneShard, recordAt, together } from '../../server/shards/ownership/support.ts'

@@ -1,6 +1,6 @@
 // Tests the relay of a put-back over the real links between two shards.
 import { expect, test } from 'vitest'
-import { PutBackRelay } from '../../../server/cluster/forwarding/waits/put-back-relay.ts'
+import { PutBackRelay } from '../../../server/forwarding/waits/put-back-relay.ts'
 import { systemClock } from '../../../server/net/clock.ts'
 import { ServedShards } from '../../server/shards/support/served-shards.ts'
 import { connectTo } from '../../server/support/ask.ts'

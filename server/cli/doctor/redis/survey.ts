@@ -5,12 +5,12 @@ import { memberBytesMax } from '../../../../lib/collections/structures/head.ts'
 import { valueBytesForMemory } from '../../../protocol/long-arguments.ts'
 import { ReplyError, type ReplyValue } from '../../../protocol/resp-replies.ts'
 import { keyBytesMax } from '../../../store/store.ts'
-import { shown } from '../../import/entry.ts'
-import { SourceConnection, withoutControls } from '../../import/redis/live/connection.ts'
-import { keyCountsOf, pagesOfKeys, selectEach } from '../../import/redis/live/keys.ts'
-import { infoIn, type Node, partOf } from '../../import/redis/live/nodes.ts'
-import { exitCodes, isExit } from '../../support/exit.ts'
-import { Progress } from '../../support/progress.ts'
+import { shown } from '../../../transfer/import/entry.ts'
+import { SourceConnection, withoutControls } from '../../../transfer/import/redis/live/connection.ts'
+import { keyCountsOf, pagesOfKeys, selectEach } from '../../../transfer/import/redis/live/keys.ts'
+import { infoIn, type Node, partOf } from '../../../transfer/import/redis/live/nodes.ts'
+import { exitCodes, isExit } from '../../terminal/exit.ts'
+import { Progress } from '../../terminal/progress.ts'
 
 /** Counts keys, and remembers the first of them. */
 export class Tally {

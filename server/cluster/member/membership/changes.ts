@@ -8,10 +8,10 @@ import type { Entry, LogIndex, NodeId } from '../../raft/types.ts'
 import type { MemberInfo } from '../../transport/identity.ts'
 import type { Driver } from '../driver.ts'
 import type { Leadership } from '../leadership.ts'
-import { Proposals } from '../proposals.ts'
-import { Moves } from './moves.ts'
+import { Proposals } from '../writes/proposals.ts'
+import { Moves } from './address-changes.ts'
+import { changeTo, rosterOf, withAddresses } from './member-list.ts'
 import type { Peers } from './peers.ts'
-import { changeTo, rosterOf, withAddresses } from './roster.ts'
 import * as rules from './rules.ts'
 
 export interface ChangesContext {

@@ -2,22 +2,22 @@
 //
 // 1. The roster is the newest one that this node has applied or heard of. A node that was away could not get it from the
 //    log, because it would refuse a leader that it does not know. It inquires while it misses a member or a leader.
-// 2. Each member states its own addresses, so they can change without a leader. The log follows later (moves.ts).
+// 2. Each member states its own addresses, so they can change without a leader. The log follows later (address-changes.ts).
 // 3. A node whose own address has changed dials only its configured peers and the addresses that they confirm. A copy
 //    of a whole cluster thus leaves the original alone.
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../../net/clock.ts'
-import { encodePeerMessage } from '../../../topology/peer-messages.ts'
+import { encodePeerMessage } from '../../../peers/messages.ts'
 import type { NodeId } from '../../raft/types.ts'
 import type { ExpectedPeer, Identity, MemberInfo } from '../../transport/identity.ts'
 import type { Transport } from '../../transport/transport.ts'
 import type { NodeMetadata } from '../node-metadata.ts'
 import { AcknowledgementFile } from './acknowledgement-file.ts'
+import { type Answered, type Finding, inquire } from './discovery.ts'
 import { Excluded } from './exclusion.ts'
-import { type Answered, type Finding, inquire } from './inquiry.ts'
+import { type Roster, type RosterMember, withAddresses } from './member-list.ts'
 import type { Acknowledgement, Peers, Report } from './peers.ts'
 import { advertiseAdvice } from './reachability.ts'
-import { type Roster, type RosterMember, withAddresses } from './roster.ts'
 
 export interface ContactsContext {
   readonly directory: string

@@ -2,7 +2,7 @@
 import type { Entry, PeerMessage as RaftMessage } from '../../raft/types.ts'
 import { Acknowledgements, type AcknowledgementsContext } from './acknowledgements.ts'
 import { type ChangesContext, MembershipChanges } from './changes.ts'
-import { rosterOf } from './roster.ts'
+import { rosterOf } from './member-list.ts'
 
 export class Participation {
   readonly changes: MembershipChanges

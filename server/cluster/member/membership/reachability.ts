@@ -2,7 +2,7 @@
 // reached there would use up its token, or replace a member, and then never catch up.
 import type { MemberInfo } from '../../transport/identity.ts'
 import type { Transport } from '../../transport/transport.ts'
-import { inquire } from './inquiry.ts'
+import { inquire } from './discovery.ts'
 import type { Verdict } from './rules.ts'
 
 interface Attempt {

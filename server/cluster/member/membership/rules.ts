@@ -8,7 +8,7 @@ import { createHash } from 'node:crypto'
 import { ChangeRefused, type InvitationRequest } from '../../../topology/membership.ts'
 import type { NodeId, PeerChange } from '../../raft/types.ts'
 import type { MemberInfo } from '../../transport/identity.ts'
-import { ownVersion, type Roster, type RosterMember } from './roster.ts'
+import { ownVersion, type Roster, type RosterMember } from './member-list.ts'
 
 export interface Situation {
   readonly leader: NodeId

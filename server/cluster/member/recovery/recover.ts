@@ -8,10 +8,10 @@ import { Survivor } from '../../../../lib/member/survivor.ts'
 import { ChangeRefused, type Recovery } from '../../../topology/membership.ts'
 import { parseAddress } from '../../transport/address.ts'
 import { readAcknowledgements } from '../membership/acknowledgement-file.ts'
+import { type Roster, storedOf, withAddresses } from '../membership/member-list.ts'
 import type { Acknowledgement } from '../membership/peers.ts'
-import { type Roster, storedOf, withAddresses } from '../membership/roster.ts'
 import { NodeMetadata } from '../node-metadata.ts'
-import { isBehind, type Remains, recoveredRoster, remainsOf } from './remains.ts'
+import { isBehind, type Remains, recoveredRoster, remainsOf } from './surviving-log.ts'
 
 export interface RecoverOptions {
   /** The directory from which the cluster continues. */

@@ -4,8 +4,8 @@
 //   request  { askedMs, untilMs? }         with `untilMs`, the leader also commits an empty record up to that time
 //   answer   { askedMs, wallMs, logMs? }   the sender's wall clock and, from the leader, its log time
 
+import { decodePeerMessage, encodePeerMessage } from '../../../peers/messages.ts'
 import { StoreError } from '../../../store/store.ts'
-import { decodePeerMessage, encodePeerMessage } from '../../../topology/peer-messages.ts'
 import type { Halves } from '../../raft/quorum.ts'
 import { type NodeId, none } from '../../raft/types.ts'
 import { ClockWatch, type OnClock } from './clock-watch.ts'

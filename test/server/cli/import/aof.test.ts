@@ -1,9 +1,9 @@
 // Tests the readers of manifests and of commands in append-only files, also with random damage.
 import { expect, test } from 'vitest'
-import { LogReader } from '../../../../server/cli/import/redis/aof/log.ts'
-import { namesInManifest } from '../../../../server/cli/import/redis/aof/manifest.ts'
-import { planOf } from '../../../../server/cli/import/redis/aof/plan.ts'
-import { isExit } from '../../../../server/cli/support/exit.ts'
+import { isExit } from '../../../../server/cli/terminal/exit.ts'
+import { LogReader } from '../../../../server/transfer/import/redis/aof/log.ts'
+import { namesInManifest } from '../../../../server/transfer/import/redis/aof/manifest.ts'
+import { planOf } from '../../../../server/transfer/import/redis/aof/plan.ts'
 import { campaign, seedOf } from '../../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import { logOf } from '../support/aof.ts'

@@ -1,6 +1,6 @@
 // Tests which numbers `varve import` takes for a time of expiry.
 import { expect, test } from 'vitest'
-import type { ReadOptions } from '../../../../server/cli/import/read.ts'
+import type { ReadOptions } from '../../../../server/transfer/import/read.ts'
 import { nowMs, read } from './support.ts'
 
 /** The time and the report, or the error. CSV, JSON lines and YAML have to agree; the entry is in line 2 of each. */

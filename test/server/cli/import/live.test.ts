@@ -2,7 +2,7 @@
 import { mkdirSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { Wire } from '../../../../server/cli/support/wire.ts'
+import { Wire } from '../../../../server/cli/connection/wire.ts'
 import { run as varve } from '../support/in-process.ts'
 import { type LocalServer, startServer } from '../support/local-server.ts'
 import * as mock from '../support/mock-redis.ts'

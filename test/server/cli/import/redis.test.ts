@@ -1,10 +1,10 @@
 // Tests how `varve import` reads files of Redis commands: inline commands and RESP.
 import { Readable } from 'node:stream'
 import { describe, expect, test } from 'vitest'
-import { isCommand, readItems } from '../../../../server/cli/import/read.ts'
-import { Report } from '../../../../server/cli/import/report.ts'
 import { splitWords } from '../../../../server/protocol/inline.ts'
 import { encodeRequest } from '../../../../server/protocol/resp-requests.ts'
+import { isCommand, readItems } from '../../../../server/transfer/import/read.ts'
+import { Report } from '../../../../server/transfer/import/report.ts'
 import { nowMs } from './support.ts'
 
 /** The commands as texts of bytes, each after its line; or the message of the error. */

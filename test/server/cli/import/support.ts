@@ -1,9 +1,9 @@
 // Reads entries from texts and bytes as `varve import` does, without a server.
 import { Readable } from 'node:stream'
-import type { FileEntry } from '../../../../server/cli/import/entry.ts'
-import type { TextFormat } from '../../../../server/cli/import/read.ts'
-import { isEntry, type ReadOptions, readItems } from '../../../../server/cli/import/read.ts'
-import { Report } from '../../../../server/cli/import/report.ts'
+import type { FileEntry } from '../../../../server/transfer/import/entry.ts'
+import type { TextFormat } from '../../../../server/transfer/import/read.ts'
+import { isEntry, type ReadOptions, readItems } from '../../../../server/transfer/import/read.ts'
+import { Report } from '../../../../server/transfer/import/report.ts'
 
 export interface Read {
   readonly entries: readonly FileEntry[]

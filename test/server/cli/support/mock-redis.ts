@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import { ReplyParser } from '../../../../server/protocol/resp-replies.ts'
-import { Checksum } from '../../../../server/rdb/checksum.ts'
+import { Checksum } from '../../../../server/transfer/rdb/checksum.ts'
 
 export interface MockKey {
   readonly database?: number

@@ -1,7 +1,7 @@
 // The two client ports of a member with the default settings: one forwards, the other redirects.
 import { describe, expect, test } from 'vitest'
 import { parseConfig } from '../../../../server/config/load.ts'
-import { clusterPortsOf } from '../../../../server/embed/cluster-port.ts'
+import { clusterPortsOf } from '../../../../server/start/cluster-port.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { ask, lead } from '../../support/cluster-clients.ts'
 import { RawClient } from '../../support/raw-client.ts'

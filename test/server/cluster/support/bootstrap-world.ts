@@ -4,7 +4,7 @@ import {
   type BootstrapRecord,
   type Candidate,
   type Plan
-} from '../../../../server/cluster/member/bootstrap.ts'
+} from '../../../../server/cluster/member/bootstrap/bootstrap.ts'
 
 interface Disk {
   id: number

@@ -3,8 +3,8 @@
 import { expect } from 'vitest'
 import native from '#native'
 import { batchesOf, becomeMember, type Member, type MemberOptions, openMember } from '../../../../lib/member/member.ts'
-import { payloadOf, toLogEntry } from '../../../../server/cluster/member/entries.ts'
-import { MemberLog, type StoredMembership } from '../../../../server/cluster/member/log.ts'
+import { payloadOf, toLogEntry } from '../../../../server/cluster/member/log/entries.ts'
+import { MemberLog, type StoredMembership } from '../../../../server/cluster/member/log/log.ts'
 import { emptyMembership } from '../../../../server/cluster/raft/membership.ts'
 import { RawNode } from '../../../../server/cluster/raft/node.ts'
 import type {

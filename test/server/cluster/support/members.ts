@@ -15,7 +15,7 @@ import {
   openMember,
   type Version
 } from '../../../../lib/member/member.ts'
-import type { StoredMembership } from '../../../../server/cluster/member/log.ts'
+import type { StoredMembership } from '../../../../server/cluster/member/log/log.ts'
 import { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { emptyMembership } from '../../../../server/cluster/raft/membership.ts'
 import type { InstallSnapshot, NodeId, PeerMessage } from '../../../../server/cluster/raft/types.ts'

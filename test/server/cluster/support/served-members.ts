@@ -1,11 +1,11 @@
 // ServedMembers: a server with real sockets on each of three members in memory (members.ts). The clocks of the servers
 // follow the ticks of the members.
-import { rosterOf } from '../../../../server/cluster/member/membership/roster.ts'
+import { rosterOf } from '../../../../server/cluster/member/membership/member-list.ts'
 import { MemberView } from '../../../../server/cluster/member/view.ts'
 import type { NodeId } from '../../../../server/cluster/raft/types.ts'
 import type { Clock } from '../../../../server/net/server-clock.ts'
+import { peerMessageKindOf } from '../../../../server/peers/messages.ts'
 import type { Server, ServerOptions } from '../../../../server/server.ts'
-import { peerMessageKindOf } from '../../../../server/topology/peer-messages.ts'
 import { connectTo } from '../../support/ask.ts'
 import { atEnd, served } from '../../support/served.ts'
 import { Members, type MembersOptions } from './members.ts'

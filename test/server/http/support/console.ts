@@ -1,10 +1,10 @@
 // Starts the HTTP port of a server in this process, as `varve serve` does.
 
 import { defaultConfig, type ServerConfig } from '../../../../server/config/config.ts'
-import { listenHttp, openConsole } from '../../../../server/embed/listen.ts'
-import type { ServedStore } from '../../../../server/embed/store.ts'
 import type { AdminServer } from '../../../../server/http/admin-server.ts'
 import { logTo } from '../../../../server/logging/log.ts'
+import { listenHttp, openConsole } from '../../../../server/start/listen.ts'
+import type { ServedStore } from '../../../../server/start/store.ts'
 import type { LocalServer } from '../../cli/support/local-server.ts'
 
 export async function serveConsole(

@@ -1,7 +1,7 @@
 // Serves the console of a directory in this process until the end of the test, as `varve console` does.
 import { onTestFinished } from 'vitest'
-import { Follower } from '../../../../server/http/console/directory/follower.ts'
-import { serveDirectory } from '../../../../server/http/console/directory/serve.ts'
+import { Follower } from '../../../../server/console/directory/follower.ts'
+import { serveDirectory } from '../../../../server/console/directory/serve.ts'
 import { Ticks } from './ticks.ts'
 
 export async function consoleOf(path: string) {

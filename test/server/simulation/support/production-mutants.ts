@@ -20,7 +20,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
     seedClass: 'power',
     edits: [
       {
-        file: 'server/cluster/member/log.ts',
+        file: 'server/cluster/member/log/log.ts',
         find: '    await this.#synced\n',
         replace: '    this.#synced.catch(() => undefined)\n'
       }
@@ -69,7 +69,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
     seedClass: 'leaders',
     edits: [
       {
-        file: 'server/cluster/member/writes.ts',
+        file: 'server/cluster/member/writes/writes.ts',
         find: '      this.#unapplied.release(Number.POSITIVE_INFINITY)\n',
         replace: ''
       }
@@ -80,7 +80,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
     seedClass: 'partitions',
     edits: [
       {
-        file: 'server/cluster/member/read-index.ts',
+        file: 'server/cluster/member/reads/read-index.ts',
         find: 'if (this.#closed !== undefined) return Promise.reject(this.#closed)\n',
         replace: `if (this.#closed !== undefined) return Promise.reject(this.#closed)
     if (this.#applied >= 0) return Promise.resolve(this.#applied)
@@ -120,7 +120,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
     seedClass: 'clocks',
     edits: [
       {
-        file: 'server/cluster/member/writes.ts',
+        file: 'server/cluster/member/writes/writes.ts',
         find: 'hasExpired = true',
         replace: ''
       }
@@ -180,7 +180,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
     seedClass: 'losses',
     edits: [
       {
-        file: 'server/cluster/member/recovery/remains.ts',
+        file: 'server/cluster/member/recovery/surviving-log.ts',
         find: 'one.lastIndex < other.lastIndex',
         replace: 'one.lastIndex > other.lastIndex'
       }
@@ -221,7 +221,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
   {
     name: 'hides proposed writes from the next decision',
     seedClass: 'leaders',
-    edits: [{ file: 'server/cluster/member/writes.ts', find: 'this.#unapplied.add(index, group)', replace: '' }]
+    edits: [{ file: 'server/cluster/member/writes/writes.ts', find: 'this.#unapplied.add(index, group)', replace: '' }]
   },
   {
     name: 'reads keys of a range whose deletion is not stored yet',
@@ -244,7 +244,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
     seedClass: 'clocks',
     edits: [
       {
-        file: 'server/cluster/member/reads.ts',
+        file: 'server/cluster/member/reads/reads.ts',
         find: '() => mayBeDue, onDue: refuseDue',
         replace: '() => mayBeDue, onDue: () => {}'
       }
@@ -294,7 +294,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
     seedClass: 'queues',
     edits: [
       {
-        file: 'server/cluster/forwarding/waits/member-waits.ts',
+        file: 'server/forwarding/waits/member-waits.ts',
         find: 'isWanted ? undefined : putBackOf(wait.request, reply.bytes)',
         replace: 'undefined'
       }
@@ -305,12 +305,12 @@ export const productionMutants: readonly SimulatedMutant[] = [
     seedClass: 'queues',
     edits: [
       {
-        file: 'server/cluster/forwarding/waits/member-link.ts',
+        file: 'server/forwarding/waits/member-link.ts',
         find: 'wait.isOnLink = false',
         replace: "this.#owner.finished({ number: wait.number, reply: { kind: 'missing' } })"
       },
       {
-        file: 'server/cluster/forwarding/waits/member-waits.ts',
+        file: 'server/forwarding/waits/member-waits.ts',
         find: 'wait.ending !== undefined || wait.remainingMs <= 0',
         replace: 'true'
       }

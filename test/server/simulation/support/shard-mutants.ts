@@ -85,7 +85,7 @@ export const shardMutants: readonly ShardMutant[] = [
     breaks: ['each element goes to one client'],
     edits: [
       {
-        file: 'server/cluster/forwarding/waits/member-waits.ts',
+        file: 'server/forwarding/waits/member-waits.ts',
         find: 'void this.#followSlot(wait, reply)',
         replace: 'this.#settle(wait, reply)'
       }
@@ -98,7 +98,7 @@ export const shardMutants: readonly ShardMutant[] = [
     breaks: [...lostWrite, 'each key is in one shard'],
     edits: [
       {
-        file: 'server/cluster/member/writes.ts',
+        file: 'server/cluster/member/writes/writes.ts',
         find: '    return record === undefined ? this.#databases.ownership : ownershipAfter(record)',
         replace: '    return this.#databases.ownership'
       }

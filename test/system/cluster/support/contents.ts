@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { expect } from 'vitest'
 import { openMember } from '../../../../lib/member/member.ts'
 import { checkCollections } from '../../../../lib/repair/collections/check.ts'
-import { MemberLog } from '../../../../server/cluster/member/log.ts'
+import { MemberLog } from '../../../../server/cluster/member/log/log.ts'
 
 export interface Contents {
   /** Hash of all keys and values in key order, including system records and the parts of collections. */

@@ -1,0 +1,141 @@
+// Collections on the command line: their elements in replies, requests and JSON, and their counts by type.
+import { isUtf8 } from 'node:buffer'
+import { type AnyElement, itemsOf } from '../../../lib/collections/structures/elements.ts'
+import {
+  elementAt,
+  formOf,
+  type StreamElement,
+  wordsOfElement
+} from '../../../lib/collections/structures/streams/elements.ts'
+import { textOfId } from '../../../lib/collections/structures/streams/ids.ts'
+import { bytesOfElement } from '../../../lib/collections/structures/streams/transfer.ts'
+import { scoreText } from '../../protocol/printable.ts'
+import type { ReplyValue } from '../../protocol/resp-replies.ts'
+import { nounOf, type RedisType, redisTypes } from '../../protocol/type-names.ts'
+import type { Framing } from '../../transfer/rdb/output.ts'
+import { entriesOf, plural } from '../local/copying.ts'
+import { exit, exitCodes } from '../terminal/exit.ts'
+
+export interface StoredCollection {
+  readonly type: RedisType
+  readonly size: number
+  /** The number of elements in `portions`. That of a stream is more than its size. */
+  readonly elementCount: number
+  /** All elements in portions. It needs pages with expiry times from a snapshot. */
+  portions(): AsyncIterable<readonly AnyElement[]> | Iterable<readonly AnyElement[]>
+  /** The pieces of its type and value in the RDB format. It needs pages of that format from a snapshot. */
+  encoded(framing: Framing): AsyncIterable<Uint8Array> | Iterable<Uint8Array>
+}
+
+/**
+ * The elements of a collection from the position `offset` on, as one line of a file has them. The size may be Infinity
+ * before the last part.
+ */
+export interface Part extends Pick<StoredCollection, 'type' | 'size'> {
+  readonly offset: number
+  readonly elements: readonly AnyElement[]
+}
+
+/** The size of the texts in the elements. */
+export function bytesOfPart({ elements }: Pick<Part, 'elements'>): number {
+  let bytes = 0
+  for (const element of elements) {
+    if (element instanceof Uint8Array) bytes += element.length
+    else if (Array.isArray(element)) bytes += element[0].length + element[1].length
+    else bytes += 'member' in element ? element.member.length : bytesOfElement(element as StreamElement)
+  }
+  return bytes
+}
+
+/** "hash with 3 fields" */
+export const summaryOf = ({ type, size }: Pick<StoredCollection, 'type' | 'size'>): string =>
+  `${nounOf(type)} with ${countOf(type, size)}`
+
+function countOf(type: RedisType, size: number): string {
+  if (type === 'stream') return entriesOf(size)
+  return plural(size, type === 'hash' ? 'field' : type === 'list' ? 'value' : 'member')
+}
+
+/** The elements in a reply of PAGE or ELEMENTS. */
+export function elementsIn(type: RedisType, reply: readonly ReplyValue[]): readonly AnyElement[] {
+  const items = reply as readonly Buffer[]
+  if (type === 'list' || type === 'set') return items
+  if (type === 'stream') return streamElementsIn(items)
+  return Array.from({ length: items.length / 2 }, (_, i) => {
+    const [member, second] = [items[2 * i] as Buffer, items[2 * i + 1] as Buffer]
+    return type === 'hash' ? [member, second] : { member, score: scoreOf(second.toString()) }
+  })
+}
+
+function streamElementsIn(words: readonly Buffer[]): StreamElement[] {
+  const elements: StreamElement[] = []
+  for (let at = 0; at < words.length; ) {
+    const found = elementAt(words, at)
+    if (typeof found === 'string') throw exit(exitCodes.failed, `The reply of the server is no stream: ${found}.`)
+    elements.push(found[0])
+    at = found[1]
+  }
+  return elements
+}
+
+/** NaN if the text is no score. */
+export const scoreOf = (text: string): number =>
+  /^[+-]?(inf(inity)?|[\d.][\d.e+-]*)$/i.test(text) ? Number(text.replace(/inf.*/i, 'Infinity')) : Number.NaN
+
+export { scoreText }
+
+/** Text is a string, other bytes are {"base64": …}, and an element of two parts is an array. */
+export function elementJson(element: AnyElement): string {
+  if ('kind' in element) return streamElementJson(element)
+  const parts = itemsOf(element).map(itemJson)
+  return parts.length === 1 ? (parts[0] as string) : `[${parts.join(',')}]`
+}
+
+function itemJson(item: Buffer | number): string {
+  if (typeof item === 'number') return Number.isFinite(item) ? scoreText(item) : `"${scoreText(item)}"`
+  return isUtf8(item) ? JSON.stringify(item.toString()) : `{"base64":"${item.toString('base64')}"}`
+}
+
+/** An object with the values of its form. Only an entry leaves out its kind. */
+function streamElementJson(element: StreamElement): string {
+  if (element.kind === 'entry') {
+    const fields = element.fields.map((item, i) => (i % 2 === 0 ? `[${itemJson(item)}` : `${itemJson(item)}]`))
+    return `{"id":"${textOfId(element.id)}","fields":[${fields.join(',')}]}`
+  }
+  const words = wordsOfElement(element)
+  const values = (formOf(element.kind) ?? []).map(([name, kind], i) => {
+    const word = words[i + 1] as Buffer
+    if (kind === 'name' || kind === 'id') return `"${name}":${itemJson(word)}`
+    return `"${name}":${kind === 'countOrUnknown' && String(word) === '-1' ? null : word}`
+  })
+  return `{"kind":"${element.kind}",${values.join(',')}}`
+}
+
+/** Counts keys by their type. A report names the types only if there is a collection. */
+export class TypeCounts {
+  readonly #keys = { string: 0, hash: 0, list: 0, set: 0, zset: 0, stream: 0 }
+  /** The number of elements in all collections. */
+  elements = 0
+
+  add(type: RedisType | 'string'): void {
+    this.#keys[type]++
+  }
+
+  get json(): TypeReport {
+    return redisTypes.some((type) => this.#keys[type] > 0) ? { types: this.#keys, elements: this.elements } : {}
+  }
+}
+
+export interface TypeReport {
+  readonly types?: Readonly<Record<RedisType | 'string', number>>
+  readonly elements?: number
+}
+
+/** "2 strings, 1 hash; 3 elements in the collections." */
+export function typeSentences({ types, elements = 0 }: TypeReport): string[] {
+  if (types === undefined) return []
+  const counts = Object.entries(types)
+    .filter(([, count]) => count > 0)
+    .map(([type, count]) => plural(count, nounOf(type)).replace('hashs', 'hashes'))
+  return [`${counts.join(', ')}; ${plural(elements, 'element')} in the collections.`]
+}

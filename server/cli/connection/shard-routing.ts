@@ -1,0 +1,142 @@
+// Takes the requests of the command line to the shards that they are for, through moves and elections.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { mergedPage, shareOf } from '../../client/shards/merged-page.ts'
+import type { ReplyValue } from '../../protocol/resp-replies.ts'
+import type { RequestPart } from '../../protocol/resp-requests.ts'
+import { mergeMaps, rangeOf, type Shard, type ShardMap, shardOf } from '../../topology/shards/map.ts'
+import { slotOf } from '../../topology/slots.ts'
+import { connectionExit, exit, exitCodes } from '../terminal/exit.ts'
+import { type ClientFlags, targetOf, withTarget } from './address.ts'
+import { connectTo, mapAt, type ShardWire } from './shards.ts'
+import { isReplyError, type Target, type Wire } from './wire.ts'
+
+const patienceMs = 15_000
+const pauseMs = 50
+const passingWords = ['MOVED', 'TRYAGAIN', 'REDIRECT', 'READONLY', 'NO_LEADER', 'CLUSTERDOWN']
+
+const isPassing = (error: unknown): boolean => isReplyError(error) && passingWords.includes(error.word)
+
+export class ShardRouter {
+  readonly #server: Target
+  readonly #wires = new Map<string, Promise<ShardWire>>()
+  #map: ShardMap
+
+  constructor(server: Target, map: ShardMap) {
+    this.#server = server
+    this.#map = map
+  }
+
+  /** Undefined if the server is no shard. */
+  static async at(wire: Wire, server: Target): Promise<ShardRouter | undefined> {
+    const map = (await mapAt(wire))?.map
+    return map && new ShardRouter(server, map)
+  }
+
+  /** In the order of their names. */
+  get shards(): Shard[] {
+    return this.#map.shards.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  /** The shards that have slots. */
+  get owners(): Shard[] {
+    return this.shards.filter(({ id }) => this.#map.ranges.some(({ shardId }) => shardId === id))
+  }
+
+  ownerIdOf(key: string): string | undefined {
+    return rangeOf(this.#map.ranges, slotOf(Buffer.from(key)))?.shardId
+  }
+
+  /** Repeats the work while a member refuses it because it is not the leader, or does not serve the slot. */
+  async use<T>(idOf: () => string | undefined, work: (wire: Wire, target: Target) => Promise<T>): Promise<T> {
+    for (const endMs = performance.now() + patienceMs; ; await sleep(pauseMs)) {
+      const { shard, target, wire } = await this.#connect(idOf())
+      try {
+        return await work(wire, target)
+      } catch (error) {
+        if (!isPassing(error) || performance.now() > endMs) throw connectionExit(error, target)
+      }
+      // The next member may answer, if this one is stopping.
+      await this.#learnFrom(wire).catch(() => undefined)
+      this.#wires.delete(shard.id)
+      await wire.close()
+    }
+  }
+
+  /** Does the work in each shard, also in those that only the others know. A shard that fails does not stop the others. */
+  async inEach<T>(work: (wire: Wire) => Promise<T>): Promise<[Shard, PromiseSettledResult<T>][]> {
+    const outcomes = new Map<string, PromiseSettledResult<T>>()
+    const visit = async ({ id }: Shard): Promise<void> => {
+      const done = this.use(
+        () => id,
+        (wire) => this.#learnFrom(wire).then(() => work(wire))
+      )
+      outcomes.set(id, (await Promise.allSettled([done]))[0])
+    }
+    for (let left = this.shards; left.length > 0; left = this.shards.filter(({ id }) => !outcomes.has(id)))
+      await Promise.all(left.map(visit))
+    return this.shards.map((shard) => [shard, outcomes.get(shard.id) as PromiseSettledResult<T>])
+  }
+
+  /** Like `callPage`, for the keys of all shards. */
+  readonly page = async (...words: readonly RequestPart[]): Promise<readonly ReplyValue[]> => {
+    const parts = ['PAGE', ...words, 'COLLECTIONS']
+    for (const endMs = performance.now() + patienceMs; performance.now() < endMs; await sleep(pauseMs)) {
+      const { owners } = this
+      const atEach = <T>(work: (wire: Wire) => Promise<T>) =>
+        Promise.all(owners.map(({ id }) => this.use(() => id, work)))
+      const page = mergedPage(parts, await atEach((wire) => wire.request(shareOf(parts, owners.length))))
+      if (page !== undefined) return page
+      await atEach((wire) => this.#learnFrom(wire))
+    }
+    throw unserved()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.allSettled([...this.#wires.values()].map(async (opened) => (await opened).wire.close()))
+  }
+
+  #connect(id = ''): Promise<ShardWire> {
+    const [open, shard] = [this.#wires.get(id), shardOf(this.#map, id)]
+    if (open !== undefined) return open
+    if (shard === undefined) throw unserved()
+    const opening = connectTo(shard, this.#server).then((opened) => {
+      // Without it, a former leader closes the connection instead of answering.
+      opened.wire.call('CLIENT', 'CAPA', 'redirect').catch(() => undefined)
+      return opened
+    })
+    this.#wires.set(id, opening)
+    return opening
+  }
+
+  async #learnFrom(wire: Wire): Promise<void> {
+    const map = (await mapAt(wire))?.map
+    if (map?.id === this.#map.id) this.#map = mergeMaps(this.#map, map)
+  }
+}
+
+const unserved = (): Error =>
+  exit(exitCodes.failed, 'No shard serves some of the keys at present. "varve shards status" shows why.')
+
+/** The work gets a router if the server belongs to a sharded cluster. */
+export async function withRouter<T>(
+  flags: ClientFlags,
+  work: (wire: Wire, router: ShardRouter | undefined, target: Target) => Promise<T>
+): Promise<T> {
+  const target = await targetOf(flags)
+  return withTarget(target, async (wire) => {
+    await using router = await ShardRouter.at(wire, target)
+    return await work(wire, router, target)
+  })
+}
+
+/** Runs the work at the server of the flags. If a member of a shard refuses it, it runs at the leader that owns the key. */
+export async function withOwner<T>(flags: ClientFlags, key: string, work: (wire: Wire) => Promise<T>): Promise<T> {
+  const target = await targetOf(flags)
+  return withTarget(target, (wire) =>
+    work(wire).catch(async (error: unknown) => {
+      await using router = isPassing(error) ? await ShardRouter.at(wire, target).catch(() => undefined) : undefined
+      if (router === undefined) throw error
+      return await router.use(() => router.ownerIdOf(key), work)
+    })
+  )
+}

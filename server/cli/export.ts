@@ -1,0 +1,248 @@
+// `varve export <file>`: writes the entries of a server to a file that `varve import` reads, as JSON lines, CSV or RDB.
+import { extname } from 'node:path'
+import { Command, Option } from 'commander'
+import { Counts } from '../transfer/export/counts.ts'
+import { type Dataset, datasetOfDirectory, datasetOfServer } from '../transfer/export/dataset.ts'
+import { formatOf, linesOf, type TextFormat } from '../transfer/export/format.ts'
+import { type Chunks, writeExport } from '../transfer/export/output.ts'
+import type { RdbNotes } from '../transfer/export/rdb.ts'
+import { withDatasetOfShards } from '../transfer/export/shards.ts'
+import { type Pages, pagesOfServer, pagesOfSpace } from '../transfer/export/sources.ts'
+import type { ClientFlags } from './connection/address.ts'
+import { addClientFlags } from './connection/address.ts'
+import { type TypeReport, typeSentences } from './connection/collections.ts'
+import { filledDatabases } from './connection/databases.ts'
+import { type KeyRange, printable, type RangeFlags, rangeOf, rangeOptions, stringsIn } from './connection/range.ts'
+import { withServerOrShards } from './connection/shards.ts'
+import type { Wire } from './connection/wire.ts'
+import { plural } from './local/copying.ts'
+import { filledDatabasesIn, spaceNeedsDirectory, spaceOf, withDirectory } from './local/directory.ts'
+import { exit, exitCodes } from './terminal/exit.ts'
+import { examples, printJson, say } from './terminal/output.ts'
+import { Progress, perSecond } from './terminal/progress.ts'
+
+type ExportFormat = TextFormat | 'rdb'
+
+const formatsByEnding: Readonly<Record<string, ExportFormat>> = {
+  '.jsonl': 'jsonl',
+  '.ndjson': 'jsonl',
+  '.csv': 'csv',
+  '.rdb': 'rdb'
+}
+
+const loaders = ['redis-7.0', 'redis-8.8', 'valkey-9.1'] as const
+
+interface ExportFlags extends ClientFlags, RangeFlags {
+  readonly format?: ExportFormat
+  readonly dir?: string
+  readonly space?: string
+  readonly for?: (typeof loaders)[number]
+  readonly raw?: boolean
+  readonly skipCollections?: boolean
+}
+
+export function exportCommand(): Command {
+  const command = addClientFlags(new Command('export'))
+    .description(
+      'write the entries of a server, as they are at one moment, to a file or to stdout; "varve import" reads it, and Redis loads an RDB file'
+    )
+    .argument('<file>', 'output file, replaced only after the export succeeded; - is stdout')
+    .addOption(
+      new Option('--format <format>', 'format of the file (default: taken from the ending of its name)').choices([
+        ...new Set(Object.values(formatsByEnding))
+      ])
+    )
+    .addOption(
+      new Option('--for <server>', 'server that loads the RDB file; needed only if the export says so').choices(loaders)
+    )
+    .option('--dir <dir>', 'read this data directory, which must be closed or shared, instead of a server')
+    .option('--space <name>', 'with --dir: read this space')
+    .option('--raw', 'in a CSV file, put no apostrophe before cells that a spreadsheet would compute, such as =1+2')
+    .option('--skip-collections', 'leave out hashes, lists, sets, sorted sets and streams, which CSV cannot hold')
+    .addHelpText(
+      'after',
+      examples(
+        'varve export all.jsonl',
+        'varve export dump.rdb',
+        'varve export users.csv --prefix user:',
+        'varve export - --format jsonl | gzip > all.jsonl.gz'
+      )
+    )
+  for (const option of rangeOptions()) command.addOption(option)
+  return command.action(async (file: string, flags: ExportFlags) => {
+    const format = flags.format ?? formatOfName(file)
+    if (flags.space !== undefined && flags.dir === undefined) throw exit(exitCodes.usage, spaceNeedsDirectory)
+    if (format !== 'rdb' && flags.for !== undefined) throw exit(exitCodes.usage, '--for applies only to RDB files.')
+    if (format === 'rdb' && file === '-' && process.stdout.isTTY)
+      throw exit(exitCodes.usage, 'An RDB file is not text: name a file, or redirect the output.')
+    const done =
+      format === 'rdb'
+        ? await withDataset(flags, (dataset) => exportRdb(file, flags, dataset))
+        : await withPages(flags, (pages) => exportText(file, format, flags, pages))
+    if (flags.json && file !== '-') printJson(done)
+    else report(done)
+    if (!flags.json && done.protectedCells) {
+      say(
+        `Protected ${plural(done.protectedCells, 'cell')} with an apostrophe, so that a spreadsheet computes nothing. ` +
+          '"varve import" removes it, and --raw leaves it out.'
+      )
+    }
+  })
+}
+
+function report(done: Done): void {
+  const { databases = [], libraries = 0, skippedCollections = 0 } = done
+  say(`${done.entries} entries in ${done.seconds} s, ${done.entriesPerSecond} a second`)
+  for (const sentence of typeSentences(done)) say(sentence)
+  if (databases.some((database) => database !== 0))
+    say(`The file has the database${databases.length > 1 ? 's' : ''} ${databases.join(', ')}.`)
+  if (libraries > 0) say(`It has ${libraries} ${libraries === 1 ? 'library' : 'libraries'} of functions.`)
+  if (skippedCollections > 0) say(`Skipped ${plural(skippedCollections, 'collection')}.`)
+}
+
+function withDataset(flags: ExportFlags, use: (dataset: Dataset) => Promise<Done>): Promise<Done> {
+  const choice = { database: flags.db, space: flags.space, range: rangeOf(flags) }
+  const pin = (wire: Wire) => datasetOfServer(wire, choice, true)
+  return flags.dir === undefined
+    ? withServerOrShards(
+        flags,
+        async (wire) => use(await datasetOfServer(wire, choice)),
+        (shards) => withDatasetOfShards(shards, choice.range, pin, use)
+      )
+    : withDirectory(flags.dir, true, async (db) => use(await datasetOfDirectory(db, choice)))
+}
+
+async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done>): Promise<Done> {
+  const { dir, space } = flags
+  const range = rangeOf(flags)
+  if (dir === undefined) {
+    return await withServerOrShards(
+      flags,
+      async (wire) => {
+        if (flags.db === undefined) nameOthers(await filledDatabases(wire))
+        return await use(await pagesOfServer(wire, range))
+      },
+      async (shards) => {
+        if (flags.db === undefined)
+          nameOthers((await Promise.all(shards.map(({ wire }) => filledDatabases(wire)))).flat())
+        const pin = async (wire: Wire): Promise<Dataset> => {
+          const pages = await pagesOfServer(wire, range, true)
+          return { databases: [], libraries: [], estimatedKeys: undefined, open: async () => pages }
+        }
+        return await withDatasetOfShards(shards, range, pin, async ({ open }) => use(await open(flags.db ?? 0)))
+      }
+    )
+  }
+  return await withDirectory(dir, true, async (db) => {
+    if (flags.db === undefined && space === undefined) nameOthers(await filledDatabasesIn(db))
+    return await use(await pagesOfSpace(db, await spaceOf(db, space, flags.db)))
+  })
+}
+
+function nameOthers(filled: readonly number[]): void {
+  const others = [...new Set(filled)]
+    .filter((database) => database !== 0)
+    .sort((a, b) => a - b)
+    .join(', ')
+  if (others !== '') say(`Only database 0 is exported. These have entries, too: ${others}. Export each with --db.`)
+}
+
+function formatOfName(file: string): ExportFormat {
+  const format = file === '-' ? 'jsonl' : formatsByEnding[extname(file).toLowerCase()]
+  if (format !== undefined) return format
+  throw exit(exitCodes.usage, `${file} ends in none of .jsonl, .csv and .rdb: choose the format with --format.`)
+}
+
+interface Done extends TypeReport {
+  readonly file: string
+  readonly entries: number
+  /** Number of entries that have an expiry. */
+  readonly expiring: number
+  /** Number of cells that have got an apostrophe; not for RDB. */
+  readonly protectedCells?: number
+  /** Only with --skip-collections. */
+  readonly skippedCollections?: number
+  /** Only for RDB: the numbers of the databases that have entries, the number of libraries, and the size of the file. */
+  readonly databases?: readonly number[]
+  readonly libraries?: number
+  readonly bytes?: number
+  readonly seconds: number
+  readonly entriesPerSecond: number
+}
+
+/** One export, which counts the entries and shows the progress. */
+class Run {
+  readonly counts = new Counts()
+  /** The size of the chunks that were not text. */
+  bytes = 0
+  readonly #progress = new Progress('export')
+  readonly #file: string
+  readonly #skipsCollections: boolean
+  #skippedCollections = 0
+
+  constructor(file: string, flags: ExportFlags) {
+    this.#file = file
+    this.#skipsCollections = flags.skipCollections === true
+  }
+
+  pagesOf(source: Pages, range: KeyRange, isCounted = true): ReturnType<Pages> {
+    const onSkip = () => isCounted && this.#skippedCollections++
+    return this.#skipsCollections ? stringsIn(range, source, onSkip) : source(range)
+  }
+
+  /** `total` is the expected number of entries. */
+  async write(chunks: Chunks, total: number | undefined): Promise<void> {
+    try {
+      await writeExport(this.#file, this.#shown(chunks, total))
+    } finally {
+      this.#progress.end()
+    }
+  }
+
+  done(details: Pick<Done, 'protectedCells' | 'databases' | 'libraries' | 'bytes'>): Done {
+    const { entries, expiring, types } = this.counts
+    const { elapsedMs } = this.#progress
+    const skipped = this.#skipsCollections ? { skippedCollections: this.#skippedCollections } : {}
+    const speed = { seconds: Math.round(elapsedMs) / 1000, entriesPerSecond: perSecond(entries, elapsedMs) }
+    return { file: this.#file, entries, ...types.json, expiring, ...details, ...skipped, ...speed }
+  }
+
+  async *#shown(chunks: Chunks, total: number | undefined): Chunks {
+    for await (const chunk of chunks) {
+      yield chunk
+      const { entries, types } = this.counts
+      if (typeof chunk !== 'string') this.bytes += chunk.length
+      const size = this.bytes > 0 && { bytes: this.bytes }
+      this.#progress.update({ done: entries, total, count: entries, elements: types.elements, ...size })
+    }
+  }
+}
+
+async function exportText(file: string, format: TextFormat, flags: ExportFlags, source: Pages): Promise<Done> {
+  const [run, range] = [new Run(file, flags), rangeOf(flags)]
+  const writer = await formatOf(format, () => run.pagesOf(source, range, false), flags.raw === true || file === '-')
+  await run.write(linesOf(run.pagesOf(source, range), writer, run.counts), flags.limit)
+  return run.done({ protectedCells: writer.protectedCells })
+}
+
+async function exportRdb(file: string, flags: ExportFlags, dataset: Dataset): Promise<Done> {
+  const { rdbOf } = await import('../transfer/export/rdb.ts')
+  const [run, range] = [new Run(file, flags), rangeOf(flags)]
+  async function* pages() {
+    for (const database of dataset.databases) {
+      const rest = { ...range, limit: range.limit - run.counts.entries }
+      for await (const page of run.pagesOf(await dataset.open(database), rest)) yield { database, page }
+    }
+  }
+  const { libraries, estimatedKeys } = dataset
+  const content = { libraries, hasNewFraming: (flags.for ?? loaders[0]) !== loaders[0], pages: pages() }
+  const notes: RdbNotes = { databases: [] }
+  await run.write(rdbOf(content, run.counts, notes), flags.limit ?? estimatedKeys)
+  if (notes.boundKey !== undefined && flags.for === undefined) {
+    say(
+      `The stream ${printable(notes.boundKey)} has a value of a size that Redis 8.8 and Valkey 9.1 store differently ` +
+        'than earlier versions, so they would fail on this file. For them, export with --for redis-8.8 or --for valkey-9.1.'
+    )
+  }
+  return run.done({ databases: notes.databases, libraries: libraries.length, bytes: run.bytes })
+}

@@ -1,0 +1,292 @@
+// `varve import <file>`: streams the entries of a file or another store to a server or into a data directory, shows
+// its progress, and reports at the end what it assumed and skipped.
+import { Command, Option } from 'commander'
+import { refuseShard } from '../shards/copies/directory.ts'
+import { type FileEntry, isLastPart, type Mapping, shown, timeUnits } from '../transfer/import/entry.ts'
+import type { Input } from '../transfer/import/input.ts'
+import { Preview } from '../transfer/import/preview.ts'
+import { type ImportFormat, importFormats, isEntry } from '../transfer/import/read.ts'
+import {
+  type Method,
+  methods,
+  refuseOptions,
+  type SourceFlags,
+  sourceOptions
+} from '../transfer/import/redis/live/source.ts'
+import { Report } from '../transfer/import/report.ts'
+import { type FileOptions, mayBeStore, openFile } from '../transfer/import/source.ts'
+import type { StoreOptions } from '../transfer/import/stores/input.ts'
+import { ServerTarget } from '../transfer/import/targets/server.ts'
+import { ShardsTarget } from '../transfer/import/targets/shards.ts'
+import type { Failure, Target } from '../transfer/import/targets/target.ts'
+import { addClientFlags, type ClientFlags, targetOf } from './connection/address.ts'
+import { TypeCounts, type TypeReport, typeSentences } from './connection/collections.ts'
+import { isServerUrl } from './connection/server-url.ts'
+import { withServerOrShards } from './connection/shards.ts'
+import type { Target as Server } from './connection/wire.ts'
+import { refuseOtherStore, spaceNeedsDirectory, withDirectory } from './local/directory.ts'
+import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from './terminal/exit.ts'
+import { examples, print, printJson, say } from './terminal/output.ts'
+import { Progress, perSecond } from './terminal/progress.ts'
+
+interface ImportFlags extends ClientFlags, SourceFlags, Pick<Mapping, 'value' | 'ttlUnit' | 'timeUnit'> {
+  readonly format?: ImportFormat
+  readonly from?: StoreOptions['from']
+  readonly compressed?: boolean
+  readonly encoding?: string
+  readonly separator?: string
+  readonly keyColumn?: string
+  readonly prefix?: string
+  readonly dryRun?: boolean
+  readonly skipUnsupported?: boolean
+  readonly sourceDb?: number
+  readonly method?: Method
+  readonly dir?: string
+  readonly space?: string
+}
+
+interface Summary extends TypeReport {
+  readonly file: string
+  readonly method?: string | undefined
+  readonly entries: number
+  readonly seconds: number
+  readonly entriesPerSecond: number
+}
+
+export function importCommand(): Command {
+  const command = addClientFlags(new Command('import'))
+  const key = command.options.find(({ long }) => long === '--key')
+  if (key !== undefined) {
+    key.flags = '--key <column>'
+    key.description = 'column or field with the keys (default: key); with --cert, the private key of the certificate'
+  }
+  for (const option of [...importOptions(), ...serverOptions()]) command.addOption(option)
+  return command
+    .description('write the entries of a file, of a running Redis, or of a database of LevelDB or lmdb, to a server')
+    .argument(
+      '<file|url>',
+      'CSV, JSON lines, JSON, YAML, Redis commands, an RDB file, an append-only file or a directory of Redis; ' +
+        '- is stdin; with --from, the path of the database; ' +
+        'or redis[s]://[user@]host[:port][/database], with the password in VARVE_SOURCE_PASSWORD'
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'varve import cities.jsonl',
+        'varve import users.csv --port 9001 --json',
+        'varve import people.csv --key id --value name --prefix user: --dry-run',
+        'varve import commands.redis',
+        'varve import dump.rdb --dir ./data',
+        'varve import redis://cache.internal:6379 --port 9001',
+        'varve import --from level ./old --dir ./data',
+        'zcat cities.jsonl.gz | varve import - --format jsonl'
+      )
+    )
+    .action(run)
+}
+
+const importOptions = (): Option[] => [
+  new Option('--format <format>', 'format of the file (default: taken from the ending of its name)').choices([
+    ...importFormats
+  ]),
+  new Option('--from <store>', 'read a database of this store, with its package; level is LevelDB or RocksDB')
+    .choices(['level', 'lmdb'])
+    .conflicts(['format', 'value', 'keyColumn', 'encoding', 'separator', 'ttlUnit', 'timeUnit']),
+  new Option('--compressed', 'with --from lmdb: the database was written with the option compression'),
+  new Option('--value <column>', 'column or field with the values (default: value, else all columns as JSON)'),
+  new Option('--key-column <column>', 'the same as --key, for use beside --cert'),
+  new Option('--prefix <text>', 'put this text before every key'),
+  new Option('--dry-run', 'write nothing: check the whole file, and print the first entries as they would be stored'),
+  new Option('--encoding <name>', 'encoding of the text, such as windows-1251 (default: recognised)'),
+  new Option(
+    '--separator <character>',
+    'separator of the cells in CSV; "tab" is a tab (default: recognised)'
+  ).argParser(parseSeparator),
+  new Option('--ttl-unit <unit>', 'unit of a column or field called ttl').choices(['seconds', 'milliseconds']),
+  new Option(
+    '--time-unit <unit>',
+    'unit of the times since 1970 in expiresAt, expires or expiry (default: recognised)'
+  ).choices(timeUnits),
+  new Option('--skip-unsupported', 'from Redis: leave out what varve cannot hold, such as the types of modules'),
+  new Option('--source-db <number>', 'from Redis: import only this database (default: all)').argParser(parseSourceDb),
+  new Option('--dir <dir>', 'write into this data directory, which must be closed or shared, instead of to a server'),
+  new Option('--space <name>', 'with --dir: write into this space')
+]
+
+const serverOptions = (): Option[] => [
+  new Option(
+    '--method <method>',
+    'read a running Redis as a replica, or with SCAN and DUMP (default: as a replica if it is allowed)'
+  ).choices(methods),
+  ...sourceOptions()
+]
+
+function parseSeparator(text: string): string {
+  const character = text === 'tab' || text === '\\t' ? '\t' : text
+  if (character.length === 1 && !/["\r\n]/.test(character)) return character
+  throw exit(exitCodes.usage, '--separator must be one character, or "tab".')
+}
+
+function parseSourceDb(text: string): number {
+  if (/^\d{1,9}$/.test(text)) return Number(text)
+  throw exit(exitCodes.usage, '--source-db must be the number of a database.')
+}
+
+async function run(file: string, flags: ImportFlags): Promise<void> {
+  if (flags.space !== undefined && flags.dir === undefined) {
+    throw exit(exitCodes.usage, spaceNeedsDirectory)
+  }
+  if (flags.compressed && flags.from !== 'lmdb') throw exit(exitCodes.usage, '--compressed needs --from lmdb.')
+  // --key has been the private key of a client certificate before it was a column.
+  const key = flags.keyColumn ?? (flags.cert === undefined ? flags.key : undefined)
+  const reading = { ...flags, key, report: new Report(), nowMs: Date.now() }
+  // The target is asked before a download too, and its password is prompted for only once.
+  const target = isServerUrl(file) && !flags.dryRun && flags.dir === undefined ? await targetOf(flags) : undefined
+  const login = target?.password === undefined ? {} : { password: target.password }
+  const input = await openInput(file, flags, reading, target)
+  try {
+    await (flags.dryRun ? check : write)(input, { ...flags, ...login }, reading)
+  } finally {
+    await input.close()
+  }
+}
+
+type Reading = FileOptions
+
+async function openInput(file: string, flags: ImportFlags, reading: Reading, target?: Server): Promise<Input> {
+  const { from, compressed, dir } = flags
+  if (isServerUrl(file)) {
+    if ((from ?? flags.format ?? reading.key ?? flags.value) !== undefined) {
+      throw exit(
+        exitCodes.usage,
+        'A server has no format and no columns: leave out --from, --format, --key and --value.'
+      )
+    }
+    return (await import('../transfer/import/redis/live/input.ts')).openServer(file, reading, target)
+  }
+  refuseOptions(serverOptions(), flags)
+  if (from === undefined) {
+    if (mayBeStore(file)) await refuseOtherStore(file)
+    return openFile(file, flags.format, reading)
+  }
+  if (reading.key !== undefined) throw exit(exitCodes.usage, 'A database has no columns: leave out --key.')
+  const { openStore } = await import('../transfer/import/stores/input.ts')
+  return openStore(file, { ...reading, from, compressed, hasSpaces: dir !== undefined })
+}
+
+async function check(input: Input, { json }: ImportFlags, reading: Reading): Promise<void> {
+  const { report } = reading
+  const preview = new Preview()
+  const summary = await load(input, preview, reading)
+  const { file, method, entries, types, elements } = summary
+  if (json) return printJson({ file, method, entries, types, elements, first: preview.first, ...report.json })
+  for (const line of preview.lines) print(line)
+  for (const sentence of [...report.sentences, ...typeSentences(summary)]) say(sentence)
+  say(`${summary.entries} ${input.noun} would be written.`)
+}
+
+async function write(input: Input, flags: ImportFlags, reading: Reading): Promise<void> {
+  const { report } = reading
+  const summary = await withTarget(input, flags, (target) => load(input, target, reading))
+  if (flags.json) return printJson({ ...summary, ...report.json })
+  print(`${summary.entries} ${input.noun} in ${summary.seconds} s, ${summary.entriesPerSecond} a second`)
+  for (const sentence of [...typeSentences(summary), ...report.sentences]) say(sentence)
+}
+
+async function withTarget(
+  input: Input,
+  flags: ImportFlags,
+  use: (target: Target) => Promise<Summary>
+): Promise<Summary> {
+  const { dir, space } = flags
+  if (dir === undefined)
+    return await withServerOrShards(
+      flags,
+      (wire) => use(new ServerTarget(wire, flags.db)),
+      (shards, map) => use(new ShardsTarget(map, shards))
+    )
+  if (input.noun === 'commands') throw exit(exitCodes.usage, 'Redis commands are sent to a server: leave out --dir.')
+  const { DirectoryTarget } = await import('../transfer/import/targets/directory.ts')
+  return await withDirectory(dir, false, async (db) => {
+    await refuseShard(db)
+    return use(new DirectoryTarget(db, { space, db: flags.db }))
+  })
+}
+
+async function load(input: Input, target: Target, reading: Reading): Promise<Summary> {
+  const { name, method, total } = input
+  const progress = new Progress('import')
+  const showsProgress = !(target instanceof Preview) || process.stderr.isTTY
+  const types = new TypeCounts()
+  // The input is read ahead of the requests, so 100 % is shown only after the last entry is stored.
+  const step = () => ({
+    done: Math.min(input.done(), (total ?? 1) - 1),
+    total,
+    count: target.stored,
+    elements: types.elements
+  })
+  let [expired, sent] = [0, 0]
+  let fault: unknown
+  try {
+    for await (const items of input.items()) {
+      for (const item of items) {
+        const waiting = target.room()
+        if (waiting !== undefined) await waiting
+        if (target.failure !== undefined) break
+        if (isEntry(item) && !counted(item, types, input, reading)) expired++
+        target.send(item)
+        if (showsProgress && (waiting !== undefined || ++sent % 64 === 0)) progress.update(step())
+      }
+      if (target.failure !== undefined) break
+    }
+  } catch (error) {
+    fault = error
+  }
+  await target.settled()
+  const isWhole = target.failure === undefined && fault === undefined
+  if (showsProgress) progress.update(isWhole ? { ...step(), done: total ?? 0 } : step())
+  progress.end()
+  // If the server refused an entry and the file has an error too, the refusal is reported: its line comes first.
+  if (target.failure !== undefined) throw refusal(target.failure, input, target.stored)
+  if (fault !== undefined) throw isExit(fault) ? withStored(fault, target) : fault
+  const seconds = Math.round(progress.elapsedMs) / 1000
+  const entries = target.stored - expired
+  return {
+    file: name,
+    method,
+    entries,
+    ...types.json,
+    seconds,
+    entriesPerSecond: perSecond(entries, progress.elapsedMs)
+  }
+}
+
+/**
+ * Returns false at the end of an entry that has expired. That is written all the same, because it replaces an older entry
+ * of its key.
+ */
+function counted(entry: FileEntry, types: TypeCounts, input: Input, { nowMs, report }: Reading): boolean {
+  const isExpired = entry.expiresAt !== undefined && entry.expiresAt <= nowMs
+  if (!isExpired) types.elements += entry.part?.elements.length ?? 0
+  if (!isLastPart(entry)) return true
+  if (isExpired) report.skip('entries that had expired', input.placeOf === undefined ? entry.line : shown(entry.key))
+  else types.add(entry.part?.type ?? 'string')
+  return !isExpired
+}
+
+function refusal({ item, error }: Failure, input: Input, stored: number): unknown {
+  const place = input.placeOf?.(item) ?? `${input.name}:${item.line}`
+  const bad = (what: string): Exit => storedBefore(exit(exitCodes.failed, `${place}: ${what}.`), stored)
+  if (codeOf(error) === 'VARVE_DUPLICATE_KEY') {
+    const first = input.placeOf === undefined ? 'line' : 'key'
+    return bad(`the entries from this ${first} on are refused. ${messageOf(error).replace(/\.$/, '')}`)
+  }
+  if (codeOf(error) === 'ERR_ELEMENT') return bad(messageOf(error))
+  return codeOf(error) === 'ERR_REPLY' ? bad(`the server answered: ${messageOf(error)}`) : error
+}
+
+const withStored = (fault: Exit, target: Target): Exit =>
+  target instanceof Preview ? fault : storedBefore(fault, target.stored)
+
+const storedBefore = (fault: Exit, stored: number): Exit =>
+  exit(fault.exitCode, `${fault.message} ${stored} entries are stored.`)

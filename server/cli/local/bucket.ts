@@ -1,0 +1,47 @@
+// The flags of the commands that take the URL of a bucket. They override the keys `archive.*`, which these commands read
+// from a file and from variables as a server does. No flag takes a secret, because other accounts can see arguments.
+import type { Command } from 'commander'
+import type { ArchiveSpan, BucketOptions } from '../../../lib/index.ts'
+import { exit, exitCodes } from '../terminal/exit.ts'
+import { isBucketUrl } from '../terminal/paths.ts'
+import { effectiveConfig } from './server-config.ts'
+
+export interface BucketFlags {
+  readonly file?: string
+  readonly endpoint?: string
+  readonly region?: string
+  readonly encryptionKeyFile?: string
+}
+
+export const addBucketFlags = (command: Command): Command =>
+  command
+    .option('-f, --file <config.yaml>', 'with a bucket: take endpoint, credentials and key from archive.* of this file')
+    .option('--endpoint <url>', 'with a bucket: its server (default: that of the AWS tools, else Amazon S3)')
+    .option('--region <region>', 'with a bucket: its region')
+    .option('--encryption-key-file <file>', 'with a bucket: the file of the key that encrypts its objects')
+
+/** Ignoring them could leave a backup unencrypted that the user believes to be encrypted. */
+export function refuseBucketFlags({ file, endpoint, region, encryptionKeyFile }: BucketFlags): void {
+  if ((file ?? endpoint ?? region ?? encryptionKeyFile) === undefined) return
+  throw exit(
+    exitCodes.usage,
+    '--file, --endpoint, --region and --encryption-key-file need s3://bucket/prefix or file:///directory.'
+  )
+}
+
+/** The options of the library for a place, which may also be a directory. */
+export async function bucketOptionsOf(place: string, given: BucketFlags): Promise<BucketOptions> {
+  if (!isBucketUrl(place)) {
+    refuseBucketFlags(given)
+    return {}
+  }
+  const flags = {
+    'archive.endpoint': given.endpoint,
+    'archive.region': given.region,
+    'archive.encryption_key_file': given.encryptionKeyFile
+  }
+  return (await effectiveConfig(given.file, { flags, opensSecrets: true, secretsOf: 'archive' })).config.archive.bucket
+}
+
+export const spanText = ({ first, last }: ArchiveSpan): string =>
+  `${new Date(first.timeMs).toISOString()} to ${new Date(last.timeMs).toISOString()}  sequence ${first.sequence} to ${last.sequence}`

@@ -1,0 +1,103 @@
+// Shared by the commands that copy or rewrite a data directory: opening it, a progress bar in bytes, and Ctrl-C.
+
+import type { Copies } from '../../../lib/backup/checkpoint-copies.ts'
+import type { CopyOptions, Database, OpenOptions } from '../../../lib/index.ts'
+import { RequestError, takesRequests, withRequestedCheckpoint } from '../../backup/checkpoint-requests.ts'
+import { recordAt, recordIn } from '../../shards/copies/directory.ts'
+import type { ShardRecord } from '../../topology/shards/record.ts'
+import { codeOf, databaseExit, exit, exitCodes, interruptedExitCode } from '../terminal/exit.ts'
+import { say } from '../terminal/output.ts'
+import { Progress } from '../terminal/progress.ts'
+import { openBeside } from './sharing.ts'
+
+type Library = typeof import('../../../lib/index.ts')
+
+export interface JsonFlag {
+  readonly json?: boolean
+}
+
+/** Runs a function of the library with a progress bar. Ctrl-C aborts it; the library then removes the partial copy. */
+export async function copying<Result>(
+  title: string,
+  work: (library: Library, options: Required<CopyOptions>, progress: Progress) => Promise<Result>
+): Promise<Result | undefined> {
+  const progress = new Progress(title)
+  const controller = new AbortController()
+  const stop = (): void => controller.abort()
+  process.once('SIGINT', stop)
+  try {
+    const onProgress = (done: number, total: number): void => progress.update({ done, total, isBytes: true })
+    return await work(await import('../../../lib/index.ts'), { onProgress, signal: controller.signal }, progress)
+  } catch (error) {
+    if (!controller.signal.aborted) throw databaseExit(error)
+    process.exitCode = interruptedExitCode
+    return undefined
+  } finally {
+    process.off('SIGINT', stop)
+    progress.end()
+    if (controller.signal.aborted) say('Stopped.')
+  }
+}
+
+/** Like `copying`, with the database of `dir`, which must exist, and be closed or shared. */
+export function copyingFrom<Result>(
+  title: string,
+  dir: string,
+  work: (db: Database, options: Required<CopyOptions>) => Promise<Result>,
+  layout: Pick<OpenOptions, 'compression'> = {}
+): Promise<Result | undefined> {
+  return copying(title, async (_, options) => {
+    await using db = await openBeside<string, string>(dir, { ...layout, createIfMissing: false })
+    return await work(db, options)
+  })
+}
+
+/** Like `copyingFrom`, but `dir` may belong to a cluster member, and a server may have it open. */
+export function copyingFromServed<Result>(
+  title: string,
+  dir: string,
+  work: (copies: Copies, options: Required<CopyOptions>, shard?: ShardRecord) => Promise<Result>
+): Promise<Result | undefined> {
+  return copying(title, async (_, options) => {
+    let isMember = false
+    await using db = await openBeside<string, string>(dir, { createIfMissing: false }).catch((error: unknown) => {
+      isMember = codeOf(error) === 'VARVE_MEMBER'
+      if (isMember || (codeOf(error) === 'VARVE_LOCKED' && takesRequests(dir))) return undefined
+      throw error
+    })
+    if (db !== undefined) return await work(db, options)
+    if (isMember) return await withStoppedMember(dir, async (copy) => work(copy, options, await recordIn(copy)))
+    return await withRunningServer(dir, options.signal, (copies, record) => work(copies, options, record))
+  })
+}
+
+// These two are functions of their own, because tsc does not rewrite the `.ts` of an import() in a block that
+// has a `using` declaration.
+
+async function withStoppedMember<Result>(
+  dir: string,
+  work: (copy: Database<Buffer, Buffer>) => Promise<Result>
+): Promise<Result> {
+  const { withWorkingCopy } = await import('../../cluster/member/recovery/working-copy.ts')
+  return await withWorkingCopy(dir, work)
+}
+
+async function withRunningServer<Result>(
+  dir: string,
+  signal: AbortSignal,
+  work: (copies: Copies, record: ShardRecord | undefined) => Promise<Result>
+): Promise<Result> {
+  const { withCopiesOf } = await import('../../../lib/backup/checkpoint-copies.ts')
+  try {
+    return await withRequestedCheckpoint(dir, signal, async (path) => {
+      const record = await recordAt(path)
+      return withCopiesOf(path, (copies) => work(copies, record))
+    })
+  } catch (error) {
+    throw error instanceof RequestError ? exit(exitCodes.failed, error.message) : error
+  }
+}
+
+export const entriesOf = (count: number): string => (count === 1 ? '1 entry' : `${count} entries`)
+
+export const plural = (count: number, one: string): string => `${count} ${count === 1 ? one : `${one}s`}`

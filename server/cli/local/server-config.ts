@@ -1,0 +1,36 @@
+// Loads the configuration of a server: from the configuration file, the environment and the flags of `varve serve`.
+import type { Effective, FlagValues } from '../../config/load.ts'
+import { exit, exitCodes, messageOf } from '../terminal/exit.ts'
+import { readTextFile } from './text-file.ts'
+
+export interface ConfigUse {
+  readonly flags?: FlagValues
+  /** Left out: the variables of this process. */
+  readonly env?: NodeJS.ProcessEnv
+  /**
+   * Whether to read the files that contain secrets. Commands that only print or check the configuration may lack the
+   * permission.
+   */
+  readonly opensSecrets: boolean
+  /** Limits that to the secrets of one section. */
+  readonly secretsOf?: string
+}
+
+/** Ends the program with a list of all errors if the configuration is not valid. */
+export async function effectiveConfig(file: string | undefined, use: ConfigUse): Promise<Effective> {
+  const { flags = {}, env = process.env, opensSecrets, secretsOf } = use
+  const { loadConfig } = await import('../../config/load.ts')
+  const readSecret = opensSecrets ? readTextFile : undefined
+  const named = file === undefined ? undefined : { name: file, text: textOf(file) }
+  const result = loadConfig({ file: named, env, flags, readSecret, secretsOf })
+  if (!result.ok) throw exit(exitCodes.usage, result.faults.join('\n'))
+  return result
+}
+
+export function textOf(file: string): string {
+  try {
+    return readTextFile(file)
+  } catch (error) {
+    throw exit(exitCodes.usage, `The configuration cannot be read: ${messageOf(error)}.`)
+  }
+}

@@ -1,0 +1,25 @@
+// Opens a data directory alone, or beside the processes that have it open with the option `shared`.
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Database, OpenOptions } from '../../../lib/index.ts'
+import { takesRequests } from '../../backup/checkpoint-requests.ts'
+import { codeOf } from '../../start/errors.ts'
+
+/** Also true after all processes that shared the directory were killed, until it is opened again. */
+export const isShared = (dir: string): boolean => existsSync(join(dir, 'SOCKET'))
+
+/** There is no socket while the owner changes. */
+const changeMs = 2_000
+
+export async function openBeside<Key, Value>(dir: string, options: OpenOptions): Promise<Database<Key, Value>> {
+  const { open, openShared } = await import('../../../lib/database/open.ts')
+  const beside = (lockTimeoutMs = 0) =>
+    options.readOnly ? open(dir, { ...options, lock: false }) : openShared(dir, { ...options, lockTimeoutMs }, true)
+  const alone = () =>
+    open(dir, options).catch((error: unknown) => {
+      if (codeOf(error) === 'VARVE_LOCKED' && existsSync(join(dir, 'POSITION')) && !takesRequests(dir))
+        return beside(changeMs)
+      throw error
+    })
+  return (await (isShared(dir) ? beside() : alone())) as Database<Key, Value>
+}

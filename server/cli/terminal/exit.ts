@@ -1,0 +1,130 @@
+// Exit codes, and errors as messages that tell the user what to do.
+//
+//   0  done
+//   1  not found, or a check or a request failed
+//   2  wrong arguments, options or configuration
+//   3  no connection to a server or a bucket, or the server could not start (port in use, data directory locked)
+//   4  damaged data
+//   130  stopped by Ctrl-C
+import { lockAdvice } from '../../../lib/base/errors.ts'
+import { type Endpoint, endpointText } from '../../net/addresses.ts'
+import { codeOf, messageOf } from '../../start/errors.ts'
+import { isShared } from '../local/sharing.ts'
+
+export const exitCodes = { done: 0, failed: 1, usage: 2, connection: 3, damaged: 4 } as const
+
+export const interruptedExitCode = 130
+
+export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes]
+
+/** An error that ends the program. Its message is printed to stderr without a stack trace. */
+export interface Exit extends Error {
+  readonly exitCode: ExitCode
+}
+
+export function exit(exitCode: ExitCode, sentence: string): Exit {
+  return Object.assign(new Error(sentence), { exitCode })
+}
+
+export function isExit(error: unknown): error is Exit {
+  return error instanceof Error && 'exitCode' in error && typeof error.exitCode === 'number'
+}
+
+export { codeOf, messageOf }
+
+/** The host and port of a server. */
+export interface Address {
+  readonly host: string
+  readonly port: number
+}
+
+interface Dialled extends Endpoint {
+  readonly tls?: { readonly cert?: unknown } | undefined
+}
+
+/** Turns an error of a connection or a reply into a message for the user. */
+export function connectionExit(error: unknown, server: Dialled): Exit {
+  if (isExit(error)) return error
+  const { host, socket } = server
+  const endpoint = endpointText(server)
+  if (socket !== undefined && ['ENOENT', 'ECONNREFUSED'].includes(codeOf(error)))
+    return exit(
+      exitCodes.connection,
+      `Nothing listens at ${socket}. Start the server with: npx varve serve --socket ${socket}`
+    )
+  if (socket !== undefined && codeOf(error) === 'EACCES')
+    return exit(exitCodes.connection, `This user may not open ${socket}. See server.socket_mode in the configuration.`)
+  switch (codeOf(error)) {
+    case 'ERR_REPLY':
+      return exit(exitCodes.failed, `The server at ${endpoint} answered: ${messageOf(error)}${hintOf(error)}`)
+    case 'ERR_AUTH':
+      return exit(exitCodes.connection, `The server at ${endpoint} refuses the login: ${messageOf(error)}`)
+    case 'ERR_PROTOCOL':
+      return exit(
+        exitCodes.connection,
+        `The server at ${endpoint} did not answer like varve: ${messageOf(error)} Check the port, and whether --tls is needed.`
+      )
+    case 'ECONNREFUSED':
+      return exit(
+        exitCodes.connection,
+        `Nothing listens at ${endpoint}. Is the server running? Start it with: npx varve serve`
+      )
+    case 'ENOTFOUND':
+    case 'EAI_AGAIN':
+      return exit(
+        exitCodes.connection,
+        `There is no host called ${host}. Name ${host.includes('/') ? 'a path with --socket' : 'one with --host'}.`
+      )
+    case 'ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED':
+      return exit(
+        exitCodes.connection,
+        `The server at ${endpoint} requires a client certificate: name it with --cert and --key.`
+      )
+    default:
+      if (!codeOf(error).startsWith('E')) throw error
+      return exit(
+        exitCodes.connection,
+        `Lost the server at ${endpoint}: ${messageOf(error).trim()}.${socket === undefined ? tlsHintOf(error, server.tls) : ''}`
+      )
+  }
+}
+
+/** A server closes the connection without a reason if it expects TLS, or does not trust the client's certificate. */
+function tlsHintOf(error: unknown, tls: Dialled['tls']): string {
+  if (!['ERR_CLOSED', 'ECONNRESET', 'EPIPE'].includes(codeOf(error))) return ''
+  if (tls === undefined) return ' If it requires TLS, give --tls or --ca.'
+  return tls.cert === undefined
+    ? ''
+    : ' Check that its tls.ca has signed the certificate of --cert, and that this has not expired.'
+}
+
+function hintOf(error: unknown): string {
+  const word = error instanceof Error && 'word' in error ? error.word : ''
+  return word === 'NOAUTH' ? ' Log in with --user.' : ''
+}
+
+/** Turns an error of the database into a message for the user. */
+export function databaseExit(error: unknown): Exit {
+  if (isExit(error)) return error
+  const code = codeOf(error)
+  if (code === 'VARVE_INVALID_ARGUMENT' || code === 'VARVE_OTHER_STORE') return exit(exitCodes.usage, messageOf(error))
+  if (code === 'VARVE_ENCRYPTION_KEY')
+    return exit(
+      exitCodes.usage,
+      `${messageOf(error)} The key is set by --encryption-key-file or archive.encryption_key.`
+    )
+  if (code === 'VARVE_NOT_FOUND') return exit(exitCodes.failed, messageOf(error))
+  if (code === 'VARVE_LOCKED') return exit(exitCodes.connection, lockedText(error))
+  if (code === 'VARVE_CORRUPTION') return exit(exitCodes.damaged, messageOf(error))
+  if (code.startsWith('VARVE_') || code.startsWith('E')) return exit(exitCodes.connection, messageOf(error))
+  throw error
+}
+
+/** The message of VARVE_LOCKED for users of the command line, which has no options of `open`. */
+export function lockedText(error: unknown): string {
+  const { file } = error as { readonly file?: string }
+  const advice = ' This command needs the directory alone, so stop all processes that share it.'
+  return messageOf(error).replace(lockAdvice, file !== undefined && isShared(file) ? advice : '')
+}
+
+export const capital = (sentence: string): string => sentence.charAt(0).toUpperCase() + sentence.slice(1)

@@ -1,0 +1,201 @@
+// Entering: makes a node that is not a member into one. It founds a cluster with its peers (bootstrap/bootstrapping.ts), unless it
+// has a join token, has been a member before, or finds that a peer belongs to a cluster already. Then it asks to join.
+import { randomUUID } from 'node:crypto'
+import { becomeMember, type MemberOptions } from '../../../../lib/member/member.ts'
+import type { Clock } from '../../../net/clock.ts'
+import { emptyMembership } from '../../raft/membership.ts'
+import { none } from '../../raft/types.ts'
+import type { OnStatement } from '../../transport/exchange.ts'
+import { badBytes } from '../../transport/fault.ts'
+import type { ExpectedPeer, MemberInfo } from '../../transport/identity.ts'
+import type { Transport } from '../../transport/transport.ts'
+import type { Plan } from '../bootstrap/bootstrap.ts'
+import { Bootstrapping } from '../bootstrap/bootstrapping.ts'
+import { type Arrival, setAside } from './arrival.ts'
+import { type Answered, inquire } from './discovery.ts'
+import { ownVersion, type Roster, storedOf } from './member-list.ts'
+
+export interface EnteringOptions {
+  readonly directory: string
+  readonly wantsToLead: boolean
+  readonly peers: readonly ExpectedPeer[]
+  /** The token of `varve cluster add` or `replace`. A member ignores it. */
+  readonly joinToken?: string | undefined
+  readonly engine: MemberOptions
+  /** May put a database into the directory. Only the node that plans a new cluster calls it, if no node holds data. */
+  readonly seed?: (() => Promise<void>) | undefined
+  readonly clock: Clock
+  readonly onWaiting: (sentence: string) => void
+  /** Receives events that an operator should know of. */
+  readonly onWarning?: (sentence: string) => void
+  /** Ends the wait for the other nodes. */
+  readonly signal?: AbortSignal
+}
+
+const pollMs = 100
+/** Each inquiry costs a handshake, in addition to those of the bootstrap. */
+const watchMs = 1_000
+/** The members of a cluster inquire twice a second at the address of a member that they miss. */
+export const aloneMs = 1_200
+/** As many as a cluster has members. */
+const inquirersMax = 64
+const alone = 'This node knows no other member. Name one in peers, or restore a backup if it was the only member.'
+
+/** Ends the entering before any other node has seen a plan. The node has to call `seed`, and start again without it. */
+export const mustSeed: Error = new Error('The new cluster has no data yet.')
+
+export class Entering {
+  readonly #options: EnteringOptions
+  readonly #arrival: Arrival
+  readonly #bootstrapping: Bootstrapping | undefined
+  readonly #addresses: Set<string>
+  #lastReason = ''
+
+  constructor(options: EnteringOptions, arrival: Arrival, self: MemberInfo) {
+    const { peers, clock, wantsToLead, onWaiting, joinToken } = options
+    const { metadata, clusterId, holdsData, loss } = arrival
+    const { bootstrap: record, known } = metadata.state
+    this.#options = options
+    this.#arrival = arrival
+    this.#addresses = new Set(peers.flatMap(({ addresses }) => addresses))
+    const mayFound = clusterId === '' && joinToken === undefined && known === undefined
+    // A founder continues to answer: another node may have stopped before it learned that the cluster was formed.
+    if (loss !== undefined || (record === undefined && !mayFound)) return
+    this.#bootstrapping = new Bootstrapping({
+      self: { ...self, holdsData, wantsToLead, version: ownVersion },
+      peers,
+      record,
+      persist: (next) => {
+        const plansEmpty = !next.isFormed && next.plan.dataHolder === none && next.plan.members[0]?.id === self.id
+        return plansEmpty && options.seed !== undefined ? Promise.reject(mustSeed) : metadata.saveBootstrap(next)
+      },
+      mintClusterId: randomUUID,
+      clock,
+      onWaiting
+    })
+  }
+
+  /** Answers a statement of the bootstrap. */
+  readonly answer: OnStatement = (statement, peer) => {
+    if (this.#bootstrapping === undefined) throw badBytes('this node takes no part in a bootstrap')
+    return this.#bootstrapping.answer(statement, peer)
+  }
+
+  /** Another node has inquired. A node without peers has no other way to learn of a cluster that it belongs to. */
+  inquiredBy({ addresses }: MemberInfo): void {
+    if (this.#options.peers.length > 0 || this.#addresses.size >= inquirersMax) return
+    for (const address of addresses.peer.slice(0, 1)) this.#addresses.add(address)
+  }
+
+  /** Resolves once the directory is that of a member: with the plan if the node has founded the cluster. */
+  async run(transport: Transport): Promise<Plan | undefined> {
+    const plan = this.#bootstrapping && (await this.#found(transport, this.#bootstrapping))
+    if (plan === undefined) await this.#join(transport)
+    else {
+      const { clusterId, members, version = 1 } = plan
+      const voters = members.map(({ id }) => id).sort((a, b) => a - b)
+      await this.#become(clusterId, storedOf({ ...emptyMembership, voters }, { members, version }))
+    }
+    return plan
+  }
+
+  stop(): void {
+    this.#bootstrapping?.stop()
+  }
+
+  /** Resolves with undefined if a peer belongs to a cluster that was founded without this node. */
+  async #found(transport: Transport, bootstrapping: Bootstrapping): Promise<Plan | undefined> {
+    let isOver = false
+    let exists = false
+    const look = async (): Promise<void> => {
+      const answers = await Promise.all([...this.#addresses].map((address) => inquire(transport, address, {})))
+      exists ||= answers.some(
+        (one) => 'peer' in one && one.roster?.founding.voters.includes(this.#arrival.id) === false
+      )
+    }
+    // Without peers, an empty directory may also be that of a founder whose cluster has grown since.
+    if (this.#options.peers.length === 0 && !this.#arrival.holdsData) {
+      await this.#sleep(aloneMs)
+      await look()
+      if (exists) return undefined
+    }
+    const watch = async (): Promise<void> => {
+      for (await this.#sleep(watchMs); !isOver && !exists; await this.#sleep(watchMs)) await look()
+    }
+    const stop = (): void => bootstrapping.stop()
+    watch().then(stop, stop)
+    try {
+      return await bootstrapping.run((...asked) => transport.exchange(...asked))
+    } catch (error) {
+      if (!exists) await look()
+      if (exists) return undefined
+      throw error
+    } finally {
+      isOver = true
+    }
+  }
+
+  async #join(transport: Transport): Promise<void> {
+    const { directory, onWarning } = this.#options
+    const { metadata, holdsData, loss } = this.#arrival
+    if (holdsData) {
+      throw new Error(`${directory} holds a database. A node joins an existing cluster with an empty data directory.`)
+    }
+    if (loss !== undefined) onWarning?.(`${loss} This node asks to join its cluster under a new id.`)
+    const known = await this.#admission(transport)
+    if (loss !== undefined) {
+      const aside = await setAside(directory, this.#arrival)
+      onWarning?.(`The files of the former member are in ${aside}. They can be deleted.`)
+    }
+    await metadata.save({ known, bootstrap: undefined })
+    await this.#become(known.clusterId, storedOf(known.roster.founding, { members: [], version: known.roster.version }))
+  }
+
+  /** Asks all known members until one of them has this node in its roster. */
+  async #admission(transport: Transport): Promise<{ clusterId: string; roster: Roster }> {
+    const { joinToken: token } = this.#options
+    const { metadata, id, loss } = this.#arrival
+    // Without a token, a former member gives up its files only for the cluster that they came from.
+    let joins = token === undefined ? metadata.clusterId : undefined
+    for (; ; await this.#sleep()) {
+      const inquiry = joins === undefined ? {} : { joins, token }
+      const all = await Promise.all([...this.#addresses].map((address) => inquire(transport, address, inquiry)))
+      const answers = all.filter((one): one is Answered => 'peer' in one && one.roster !== undefined)
+      joins ??= answers[0]?.peer.clusterId
+      let isFault = all.length === 0
+      let reason = all.flatMap((one) =>
+        'peer' in one || !['REFUSED', 'IDENTITY', 'INSECURE', 'TLS'].includes(one.code) ? [] : one.message
+      )[0]
+      for (const { peer, roster, verdict, reached = [] } of answers) {
+        if (roster === undefined || peer.clusterId !== joins) {
+          reason ??= `Node "${peer.name}" belongs to another cluster. To join that one, empty the data directory.`
+          continue
+        }
+        if (roster.members.some((member) => member.id === id)) return { clusterId: peer.clusterId, roster }
+        if (verdict?.kind === 'refused') throw new Error(`${loss ?? ''} ${verdict.sentence}`.trim())
+        if (verdict !== undefined) reason = verdict.sentence
+        isFault ||= verdict?.kind === 'unreachable'
+        const online = roster.members.filter((member) => reached.includes(member.id))
+        for (const address of online.flatMap(({ addresses }) => addresses.peer)) this.#addresses.add(address)
+      }
+      if (all.length === 0) reason = alone
+      this.#wait(reason ?? `Waiting for a leader among ${[...this.#addresses].join(', ')} to admit this node.`, isFault)
+    }
+  }
+
+  async #become(clusterId: string, membership: unknown): Promise<void> {
+    const { directory, engine } = this.#options
+    await becomeMember(directory, { clusterId, memberId: this.#arrival.id, membership }, engine)
+  }
+
+  #wait(reason: string, isFault: boolean): void {
+    const { onWaiting, onWarning = onWaiting } = this.#options
+    if (reason !== this.#lastReason) (isFault ? onWarning : onWaiting)(reason)
+    this.#lastReason = reason
+  }
+
+  async #sleep(ms = pollMs): Promise<void> {
+    await new Promise<void>((resolve) => this.#options.clock.after(ms, resolve))
+    this.#options.signal?.throwIfAborted()
+  }
+}

@@ -1,0 +1,104 @@
+// Roster: what a cluster has agreed about itself in addition to Raft's voters and learners: names and addresses, the
+// cluster version, and open invitations. A membership entry carries the whole next roster as JSON, and the roster of
+// the last applied entry is stored with the tables.
+import type { Recovery } from '../../../topology/membership.ts'
+import { invariant } from '../../raft/invariant.ts'
+import { changeMembership, emptyMembership } from '../../raft/membership.ts'
+import type { LogIndex, Membership, MembershipChange, MembershipEntry, PeerChange } from '../../raft/types.ts'
+import type { MemberInfo } from '../../transport/identity.ts'
+import { changePayloadOf } from '../log/entries.ts'
+import type { StoredMembership } from '../log/log.ts'
+
+/**
+ * The highest cluster version that this varve supports. Version 2 adds rosters and files of format 2,
+ * version 3 collections and the user records of version 2, and version 4 the record of a shard.
+ */
+export const ownVersion = 4
+
+export interface RosterMember extends MemberInfo {
+  /** Without it, the member votes, or will vote once it has caught up. */
+  readonly standing?: 'replica' | 'leaving' | undefined
+}
+
+export interface Invitation {
+  readonly name: string
+  /** The SHA-256 hash of the join token. */
+  readonly hash: string
+  readonly expiresMs: number
+  readonly isReplica: boolean
+}
+
+export interface Roster {
+  /** The entry that has set this roster; 0 for the first roster of a cluster. */
+  readonly index: LogIndex
+  readonly version: number
+  readonly members: readonly RosterMember[]
+  /** The membership before the first entry. A new member starts with it, because it may be sent the whole log. */
+  readonly founding: Membership
+  readonly invitations: readonly Invitation[]
+  readonly recoveries: readonly Recovery[]
+}
+
+/** Clusters of version 1 store only `details`. */
+interface StoredRoster extends StoredMembership {
+  readonly details?: readonly RosterMember[]
+  readonly roster?: Partial<Omit<Roster, 'members'>>
+}
+
+/** Returns the roster in the `membership` of an applied or flushed state. */
+export function rosterOf(stored: unknown): Roster {
+  const { membership = emptyMembership, details = [], roster } = (stored ?? {}) as Partial<StoredRoster>
+  return { index: 0, version: 1, founding: membership, invitations: [], recoveries: [], ...roster, members: details }
+}
+
+export function storedOf(
+  membership: Membership,
+  { members, ...roster }: Partial<Roster> & Pick<Roster, 'members'>
+): StoredRoster {
+  return { membership, details: members, roster }
+}
+
+/** Returns the stored membership after an entry. */
+export function storedAfter(stored: StoredMembership, { index, change }: MembershipEntry): StoredMembership {
+  const result = changeMembership(stored.membership, change)
+  invariant(result.fault === undefined, `the membership entry ${index} cannot be applied`)
+  // The entry that leaves a joint membership has no payload.
+  const bytes = change.payload?.ref as Uint8Array | undefined
+  const roster = bytes === undefined ? rosterOf(stored) : (JSON.parse(Buffer.from(bytes).toString()) as Roster)
+  return storedOf(result.membership, { ...roster, index })
+}
+
+/** Makes the change that sets a roster. Changes of roles go through a joint membership. */
+export function changeTo(roster: Roster, changes: readonly PeerChange[]): MembershipChange {
+  const payload = changePayloadOf(Buffer.from(JSON.stringify(roster)))
+  return changes.length === 0
+    ? { version: 2, transition: 'auto', changes: [{ kind: 'update', id: 0 }], payload }
+    : { version: 2, transition: 'implicit', changes, payload }
+}
+
+const isTexts = (value: unknown): boolean => Array.isArray(value) && value.every((item) => typeof item === 'string')
+
+/** Checks a roster that does not come from the log. */
+export function isRoster(value: unknown): value is Roster {
+  const { index, version, members, founding, recoveries } = (value ?? {}) as Partial<Roster>
+  const isMember = (one: Partial<RosterMember> | null): boolean =>
+    Number.isSafeInteger(one?.id) &&
+    isTexts([one?.name]) &&
+    isTexts(one?.addresses?.peer) &&
+    isTexts(one?.addresses?.client)
+  return (
+    [index, version].every(Number.isSafeInteger) &&
+    [founding?.voters, founding?.learners, recoveries].every(Array.isArray) &&
+    Array.isArray(members) &&
+    members.every(isMember)
+  )
+}
+
+/** Returns the roster with the addresses that `present` has for its members. */
+export function withAddresses(roster: Roster, present: readonly MemberInfo[]): Roster {
+  const members = roster.members.map((member) => ({
+    ...member,
+    addresses: (present.find(({ id }) => id === member.id) ?? member).addresses
+  }))
+  return { ...roster, members }
+}

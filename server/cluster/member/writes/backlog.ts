@@ -1,0 +1,109 @@
+// Backlog: bounds the size of log entries, and the bytes that a leader has accepted and not applied yet. Above that
+// bound further writes wait in their order, and the server does not read from their connections. A decision counts
+// with the size of its arguments until it has run. It may write more, so the queue postpones the decisions that follow
+// when the bound is reached.
+
+import type { Writes } from '../../../store/databases.ts'
+import { bytesOf } from '../../../store/decisions.ts'
+import { StoreError } from '../../../store/store.ts'
+import type { LogIndex } from '../../raft/types.ts'
+
+interface Waiting {
+  readonly sinceMs: number
+  readonly start: () => void
+  readonly reject: (error: Error) => void
+}
+
+export interface BacklogQueue {
+  /** The size of the writes that were admitted and are not proposed yet. */
+  readonly bytes: number
+  rejectPostponed(error: Error): void
+}
+
+export const groupBytesMax: number = 8 << 20
+const backlogBytesMax = 64 << 20
+const waitMsMax = 2_000
+
+export class Backlog {
+  readonly #nowMs: () => number
+  readonly #queue: BacklogQueue
+  /** In ascending order of the index. */
+  readonly #entries: { readonly index: LogIndex; readonly bytes: number }[] = []
+  readonly #waiting: Waiting[] = []
+  #bytes = 0
+  /** When the proposed entries have reached the bound; undefined while they are below it. */
+  #fullSinceMs: number | undefined
+
+  constructor(nowMs: () => number, queue: BacklogQueue) {
+    this.#nowMs = nowMs
+    this.#queue = queue
+  }
+
+  /** The bytes that may be proposed until the bound is reached. */
+  get roomBytes(): number {
+    return backlogBytesMax - this.#bytes
+  }
+
+  /** Starts a write of any size once the backlog is below its bound. Rejects with BUSY if that takes too long. */
+  admit<Result>(write: () => Promise<Result>): Promise<Result> {
+    if (this.#waiting.length === 0 && !this.#isFull) return write()
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ sinceMs: this.#nowMs(), start: () => resolve(write()), reject })
+    })
+  }
+
+  proposed(index: LogIndex, bytes: number): void {
+    this.#entries.push({ index, bytes })
+    this.#bytes += bytes
+    if (this.roomBytes <= 0) this.#fullSinceMs ??= this.#nowMs()
+  }
+
+  /** The entries up to `index` are applied, or no concern of this member any more. */
+  release(index: LogIndex): void {
+    for (let first = this.#entries[0]; first !== undefined && first.index <= index; first = this.#entries[0]) {
+      this.#entries.shift()
+      this.#bytes -= first.bytes
+    }
+    if (this.roomBytes > 0) this.#fullSinceMs = undefined
+    this.#startWaiting()
+  }
+
+  tick(): void {
+    this.#startWaiting()
+    const nowMs = this.#nowMs()
+    if (nowMs - (this.#fullSinceMs ?? nowMs) >= waitMsMax) this.#queue.rejectPostponed(new StoreError('BUSY', busy))
+    while (nowMs - (this.#waiting[0]?.sinceMs ?? nowMs) >= waitMsMax)
+      this.#waiting.shift()?.reject(new StoreError('BUSY', busy))
+  }
+
+  close(error: Error): void {
+    for (const { reject } of this.#waiting.splice(0)) reject(error)
+  }
+
+  get #isFull(): boolean {
+    return this.#queue.bytes >= this.roomBytes
+  }
+
+  #startWaiting(): void {
+    while (this.#waiting.length > 0 && !this.#isFull) this.#waiting.shift()?.start()
+  }
+}
+
+/** Splits writes into the groups for one log entry each. A write that exceeds the limit is a group of its own. */
+export function groupsOf(writes: readonly Writes[]): (readonly Writes[])[] {
+  const groups: Writes[][] = []
+  let bytes = Number.POSITIVE_INFINITY
+  for (const write of writes) {
+    const size = bytesOf(write)
+    if (size === 0) continue
+    bytes += size
+    if (bytes <= groupBytesMax) groups.at(-1)?.push(write)
+    else {
+      groups.push([write])
+      bytes = size
+    }
+  }
+  return groups.length > 1 ? groups : [writes]
+}
+
+const busy = 'Writes arrive faster than the cluster commits them. Nothing was written; try again.'

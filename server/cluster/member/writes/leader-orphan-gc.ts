@@ -1,0 +1,95 @@
+// LeaderSweeps: the leader deletes the parts of collections that have no head any more (lib/collections/structures/orphans.ts). A
+// decision waits for the write lock, so it never sees a collection that is being built. It leaves out keys that are in
+// transit between shards: their heads may be yet to come, or may not have expired in the other shard.
+import { type PartsStore, type Swept, sweepStep } from '../../../../lib/collections/structures/orphans.ts'
+import type { Workspace } from '../../../../lib/engine/write/workspace/workspace.ts'
+import type { ShardState } from '../../../store/shard-state.ts'
+import { type Decision, type DecisionView, databaseIndexes, systemDatabase } from '../../../store/store.ts'
+import { isInTransit } from '../../../topology/shards/move-steps.ts'
+import type { MemberDatabases } from '../databases.ts'
+import type { Leadership } from '../leadership.ts'
+import type { LogTime } from '../time/log-time.ts'
+import { tickMs } from '../timing.ts'
+
+export interface LeaderSweepsContext {
+  readonly databases: MemberDatabases
+  readonly leadership: Leadership
+  readonly shard: ShardState
+  readonly time: LogTime
+  decide<Result>(decision: Decision<Result>): Promise<Result>
+}
+
+const passTicks = 10_000 / tickMs
+/** One step in each tick takes a few percent of a core. */
+const ownersPerStep = 128
+
+export const partsIn = (workspace: Workspace): PartsStore => ({
+  pageParts: (range, limits) => workspace.page(systemDatabase, range, limits),
+  deleteParts: (range) => workspace.deleteRange(systemDatabase, range),
+  delPart: (key) => workspace.del(systemDatabase, key)
+})
+
+export class LeaderSweeps {
+  readonly #context: LeaderSweepsContext
+  #ticksLeft = passTicks
+  /** The position of the running pass. */
+  #next: Uint8Array | undefined
+  /** The last applied entry at the beginning of the last pass. */
+  #index = -1
+  /** When the first collection of the last pass expires. */
+  #expiresAt = Number.POSITIVE_INFINITY
+
+  constructor(context: LeaderSweepsContext) {
+    this.#context = context
+  }
+
+  tick(): void {
+    if (--this.#ticksLeft > 0) return
+    const { databases, leadership, time } = this.#context
+    this.#ticksLeft = passTicks
+    if (!databases.allowsCollections || !leadership.isReady || !time.isSet) this.#restart()
+    else if (this.#next !== undefined || databases.lastApplying !== this.#index || time.nowMs() >= this.#expiresAt)
+      void this.#step()
+  }
+
+  async #step(): Promise<void> {
+    const { databases, time } = this.#context
+    this.#ticksLeft = Number.POSITIVE_INFINITY
+    if (this.#next === undefined) {
+      this.#index = databases.lastApplying
+      this.#expiresAt = Number.POSITIVE_INFINITY
+    }
+    try {
+      const decide = (view: DecisionView) => ({ ...this.#decide(view), leadMs: time.nowMs() - view.nowMs })
+      const { next, expiresAt, leadMs } = await this.#context.decide({ keys: [], count: 4 * ownersPerStep, decide })
+      this.#next = next
+      this.#expiresAt = Math.min(this.#expiresAt, expiresAt + leadMs)
+    } catch {
+      // The member reports a lost leadership, a full disk and a damaged table itself.
+      this.#restart()
+    }
+    this.#ticksLeft = this.#next === undefined ? passTicks : 1
+  }
+
+  #decide({ workspace }: DecisionView): Swept {
+    const names = databaseIndexes.map((index) => this.#context.databases.nameOf(workspace.order?.[index] ?? index))
+    const record = this.#context.shard.recordIn(workspace)
+    return sweepStep(
+      {
+        ...partsIn(workspace),
+        // Other spaces date from the time before the cluster, and never change.
+        entryIn: (name, key, wantsValue) =>
+          names.includes(name) && !isInTransit(record, key)
+            ? workspace.get(names.indexOf(name), key, wantsValue)
+            : 'unknown'
+      },
+      this.#next,
+      ownersPerStep
+    )
+  }
+
+  #restart(): void {
+    this.#next = undefined
+    this.#index = -1
+  }
+}

@@ -1,0 +1,59 @@
+// ProposedWrites: the writes of the entries that a leader has proposed and not applied. A read finds them with one lookup,
+// however many entries there are. Most entries are applied before a decision reads, and are never indexed.
+import type { Source } from '../../../../lib/base/source.ts'
+import { Workspace } from '../../../../lib/engine/write/workspace/workspace.ts'
+import { type Write, WriteSet } from '../../../../lib/engine/write/workspace/write-set.ts'
+import { isPlaced, recordWriteIn, type Writes, writesAt } from '../../../store/databases.ts'
+import type { LogIndex } from '../../raft/types.ts'
+
+interface Proposed {
+  readonly index: LogIndex
+  readonly group: readonly Writes[]
+  /** Where its writes end in the set, if it is one of the first `#inSet` entries. */
+  end: number
+}
+
+export class ProposedWrites {
+  /** In log order. */
+  readonly #entries: Proposed[] = []
+  #set: WriteSet | undefined
+  #inSet = 0
+  #recordAt: LogIndex = 0
+  /** The last of their writes of the record `shard`. */
+  record: Write | undefined
+
+  get isEmpty(): boolean {
+    return this.#entries.length === 0
+  }
+
+  add(index: LogIndex, group: readonly Writes[]): void {
+    this.#entries.push({ index, group, end: 0 })
+    const record = recordWriteIn(group)
+    if (record !== undefined) [this.record, this.#recordAt] = [record, index]
+  }
+
+  /** Forgets the entries up to this one. */
+  release(index: LogIndex): void {
+    if (this.#recordAt <= index) this.record = undefined
+    while (this.#entries.length > 0 && (this.#entries[0] as Proposed).index <= index) {
+      const { end } = this.#entries.shift() as Proposed
+      if (this.#set === undefined) continue
+      this.#set.first = end
+      // A set cannot free its first writes, so it is built again once they are the majority.
+      if (--this.#inSet === 0 || 2 * end > this.#set.writes.length) [this.#set, this.#inSet] = [undefined, 0]
+    }
+  }
+
+  /** The entries of the source as they will be once all proposed writes are applied. */
+  over(source: Source): Source {
+    if (this.isEmpty) return source
+    this.#set ??= new WriteSet()
+    const set = this.#set
+    for (; this.#inSet < this.#entries.length; this.#inSet++) {
+      const entry = this.#entries[this.#inSet] as Proposed
+      for (const writes of entry.group) for (const write of isPlaced(writes) ? writesAt(writes) : writes) set.add(write)
+      entry.end = set.writes.length
+    }
+    return new Workspace(source, { writes: set })
+  }
+}

@@ -1,0 +1,266 @@
+// LeaderWrites: proposes writes and decisions to the group's log, and answers them once they are applied on this
+// member.
+//
+//   write, decide ─▶ Backlog ─▶ DecisionQueue ─▶ Driver ─▶ log and peers ─▶ committed ─▶ applied ─▶ answered
+//
+// 1. Only the leader decides, once the first entry of its term is applied. A decision sees the applied entries and, on
+//    top of them, the writes that this leader has proposed itself. These are dropped when leadership is lost.
+// 2. If leadership is lost before a proposed write is applied, the write rejects with OUTCOME_UNKNOWN. Any other error
+//    means that nothing was proposed.
+// 3. A decision that writes nothing is answered once the writes that it saw are committed and a quorum has confirmed
+//    that this member still led when it decided. If it saw an entry as expired, an empty record commits that first.
+
+import { Fetch, type Source } from '../../../../lib/base/source.ts'
+import type { Spans } from '../../../../lib/base/spans.ts'
+import type { Workspace } from '../../../../lib/engine/write/workspace/workspace.ts'
+import { addWrite, type Write } from '../../../../lib/engine/write/workspace/write-set.ts'
+import { type Batch, batchesOf, bodyOfBatch, emptyBody, type Member } from '../../../../lib/member/member.ts'
+import { type IdOf, systemSpace, type Writes } from '../../../store/databases.ts'
+import { bytesOf } from '../../../store/decisions.ts'
+import { type DecidedBatch, DecisionQueue, type QueuedDatabase } from '../../../store/queue.ts'
+import { ownershipAfter } from '../../../store/shard-state.ts'
+import { type Decision, StoreError, type WriteObserver } from '../../../store/store.ts'
+import type { Ownership } from '../../../topology/shards/ownership.ts'
+import type { LogIndex, Entry as RaftEntry, Role } from '../../raft/types.ts'
+import type { MemberDatabases } from '../databases.ts'
+import type { DiskSpace } from '../disk-space.ts'
+import type { Driver } from '../driver.ts'
+import type { Leadership } from '../leadership.ts'
+import type { ReadIndex } from '../reads/read-index.ts'
+import { shiftExpiries } from '../time/conversion.ts'
+import type { LogTime } from '../time/log-time.ts'
+import { TimedSource } from '../time/timed-source.ts'
+import { Backlog, groupBytesMax, groupsOf } from './backlog.ts'
+import { Proposals } from './proposals.ts'
+import { ProposedWrites } from './proposed-writes.ts'
+
+export interface LeaderWritesContext {
+  readonly member: Member
+  readonly databases: MemberDatabases
+  readonly driver: Driver
+  readonly leadership: Leadership
+  readonly reads: ReadIndex
+  readonly time: LogTime
+  readonly disks: DiskSpace
+  readonly observers: Iterable<WriteObserver>
+  readonly nowMs: () => number
+  /** The last applied entry. */
+  readonly applied: LogIndex
+  /** Calls back at the end of this turn of the event loop. */
+  readonly atEnd: (call: () => void) => void
+}
+
+export class LeaderWrites {
+  readonly #member: Member
+  readonly #time: LogTime
+  readonly #disks: DiskSpace
+  readonly #backlog: Backlog
+  readonly #databases: MemberDatabases
+  readonly #driver: Driver
+  readonly #leadership: Leadership
+  readonly #reads: ReadIndex
+  readonly #proposals = new Proposals()
+  readonly #unapplied = new ProposedWrites()
+  readonly #queue: DecisionQueue
+  #applied: LogIndex
+  /** The last entry that this leader has proposed in its term. */
+  #proposed: LogIndex = 0
+  #isClosing = false
+
+  constructor(context: LeaderWritesContext) {
+    const { member, databases, driver, leadership, reads, time, disks, observers, applied, nowMs, atEnd } = context
+    this.#member = member
+    this.#time = time
+    this.#disks = disks
+    this.#databases = databases
+    this.#driver = driver
+    this.#leadership = leadership
+    this.#reads = reads
+    this.#applied = applied
+    const deciding: QueuedDatabase = {
+      putPlaced: (runs) => this.#propose(runs),
+      decide: (run, { mayBlock }) => this.#decide(run, mayBlock),
+      storeDraft: (draft, check) => this.#storeDraft(draft, check),
+      refusalOf: (bytes) => disks.refusal ?? disks.refusalOf(bytes),
+      ownership: this.#ownership,
+      roomBytes: () => this.#backlog.roomBytes
+    }
+    this.#queue = new DecisionQueue(deciding, { atEnd, isAlwaysSynced: true, observers })
+    this.#backlog = new Backlog(nowMs, this.#queue)
+  }
+
+  readonly #ownership = (): Ownership | undefined => {
+    const { record } = this.#unapplied
+    return record === undefined ? this.#databases.ownership : ownershipAfter(record)
+  }
+
+  get isLocked(): boolean {
+    return this.#queue.isLocked
+  }
+
+  putPlaced(puts: Spans): Promise<void> {
+    return this.#whenReady(() => this.#queue.putPlaced(puts))
+  }
+
+  /** Writes to the system space. */
+  writeSystem(write: Write): Promise<void> {
+    return this.#whenReady(async () => {
+      await this.#proposals.wait(this.#append((batch) => addWrite(batch, systemSpace, write)))
+    })
+  }
+
+  decide<Result>(decision: Decision<Result>): Promise<Result> {
+    // The writes that wait for a lock may fill the backlog, and only the owner of the lock can let them go on.
+    if (this.#queue.isLockedBy(decision) && !this.#isClosing && this.#leadership.isReady)
+      return this.#queue.decide(decision, false)
+    return this.#whenReady(() => this.#queue.decide(decision, false))
+  }
+
+  roleChanged(role: Role): void {
+    this.#databases.roleChanged()
+    if (role !== 'leader') {
+      this.#unapplied.release(Number.POSITIVE_INFINITY)
+      this.#proposals.leadershipLost()
+      this.#backlog.release(Number.POSITIVE_INFINITY)
+    } else this.#proposed = 0
+  }
+
+  /** Answers the writes among these applied entries. */
+  entriesApplied(entries: readonly RaftEntry[]): void {
+    this.#proposals.applied(entries)
+  }
+
+  /** The database holds every entry up to `index`, applied one by one or installed with a snapshot. */
+  appliedUpTo(index: LogIndex): void {
+    this.#applied = index
+    this.#unapplied.release(index)
+    this.#backlog.release(index)
+  }
+
+  tick(): void {
+    this.#backlog.tick()
+  }
+
+  /** Resolves once the accepted calls are answered. */
+  async idle(): Promise<void> {
+    await this.#queue.idle()
+    // Writes to the system space do not pass through the queue.
+    if (this.#leadership.isReady && this.#proposed > this.#applied)
+      await this.#proposals.wait(this.#proposed).catch(() => undefined)
+  }
+
+  /** Refuses new calls, and resolves once the accepted ones are answered. */
+  finish(): Promise<void> {
+    this.#isClosing = true
+    this.#backlog.close(new StoreError('NO_LEADER', stopping))
+    return this.#queue.idle()
+  }
+
+  /** Refuses new calls, and rejects the writes that are not applied. */
+  close(): void {
+    this.#isClosing = true
+    this.#backlog.close(new StoreError('NO_LEADER', stopping))
+    this.#proposals.leadershipLost()
+  }
+
+  /**
+   * Resolves once the writes are applied. An entry with the time of its decisions tells all members which of the entries
+   * that they read had expired.
+   */
+  async #propose(writes: readonly Writes[], order?: readonly number[], decidedMs?: number): Promise<void> {
+    const groups = writes.length > 1 ? groupsOf(writes) : [writes]
+    // A refusal after the first group would leave the outcome unknown.
+    if (groups.length > 1) this.#disks.checkFits(writes.reduce((sum, write) => sum + bytesOf(write), 0))
+    let index = 0
+    try {
+      for (const group of groups) {
+        index = this.#append(
+          (batch) => this.#databases.encodeEntry(batch, group, order),
+          index === 0 ? decidedMs : undefined
+        )
+        this.#unapplied.add(index, group)
+      }
+    } catch (error) {
+      throw index === 0 ? error : new StoreError('OUTCOME_UNKNOWN', 'Only some of the writes of a batch were proposed.')
+    }
+    await this.#proposals.wait(index)
+  }
+
+  /** The lock is held until the entry is applied, so no decision needs its writes before that. */
+  async #storeDraft(draft: Workspace, check: () => void): Promise<void> {
+    const { term } = this.#driver.status
+    const { leadMs } = this.#time
+    const idOfIn = (batch: Batch): IdOf => {
+      this.#checkLeads(term)
+      return this.#databases.idOfIn(batch)
+    }
+    const batch = await this.#databases.encodeDraft(draft, idOfIn, (writes) => shiftExpiries(writes, leadMs))
+    this.#checkLeads(term)
+    check()
+    await this.#proposals.wait(this.#append(batch, this.#time.isSet ? this.#time.dueMs() : undefined))
+  }
+
+  /** Returns the index of the new entry. Throws if nothing was proposed. */
+  #append(content: Batch | ((batch: Batch) => void), timeMs = this.#time.nowMs()): LogIndex {
+    if (!this.#leadership.isReady) throw this.#notReady()
+    const body = typeof content === 'function' ? batchesOf(content, timeMs) : bodyOfBatch(content, timeMs)
+    if (this.#driver.isStopped) throw this.#notReady()
+    this.#disks.checkFits(body.payload.length)
+    const result = this.#driver.propose(body.operations > 0 ? body : { ...emptyBody, timeMs: body.timeMs })
+    // The member has failed during the call, so the entry may be in the log.
+    if (this.#driver.isStopped) throw new StoreError('OUTCOME_UNKNOWN', 'This member failed during the write.')
+    if (result?.status !== 'appended') throw this.#notReady()
+    this.#proposed = result.lastIndex
+    this.#backlog.proposed(result.lastIndex, body.payload.length)
+    return result.lastIndex
+  }
+
+  /** Runs `work` once this member may decide. Calls keep their order. */
+  #whenReady<Result>(work: () => Promise<Result>): Promise<Result> {
+    if (this.#isClosing) return Promise.reject(new StoreError('NO_LEADER', stopping))
+    const ready = this.#leadership.whenReady()
+    return ready === undefined ? this.#backlog.admit(work) : ready.then(() => this.#backlog.admit(work))
+  }
+
+  #notReady(): StoreError {
+    if (this.#leadership.leader !== 0 && !this.#leadership.isLeader) return this.#leadership.notLeader()
+    return new StoreError('NO_LEADER', 'The cluster has no leader at the moment. Try again.')
+  }
+
+  async #decide(run: (source: Source) => DecidedBatch, mayBlock: boolean): Promise<void> {
+    const time = this.#time
+    const { term } = this.#driver.status
+    this.#checkLeads(term)
+    const [dueMs, { leadMs }] = [time.dueMs(), time]
+    let hasExpired = false
+    const open = () => this.#unapplied.over(this.#databases.source(false, mayBlock ? 'blocking' : undefined, dueMs))
+    const due = {
+      dueMs,
+      mayBeDue: () => !this.#unapplied.isEmpty || this.#member.mayExpireBy(dueMs),
+      onDue: () => {
+        if (!time.isSet) throw new Fetch(() => time.reach(0))
+        hasExpired = true
+      }
+    }
+    const source = new TimedSource(open, time, due, this.#ownership)
+    const { writes, bytes, byDecision, order, hasResults } = run(source)
+    if (!hasResults) return
+    if (writes.length > 0 || order !== undefined || hasExpired) {
+      // A later entry may be lost, so its writes must not replace the merged puts of an earlier one.
+      const atomic = bytes <= groupBytesMax || order !== undefined ? [writes] : byDecision()
+      const logged = atomic.map((unit) => shiftExpiries(unit, leadMs))
+      return this.#propose(logged, order, time.isSet ? dueMs : undefined)
+    }
+    // Without a write, the result is valid only if the entries read are committed and this member still led.
+    const seen = this.#proposed > this.#applied ? this.#proposals.wait(this.#proposed) : undefined
+    await Promise.all([seen, this.#reads.wait()])
+    this.#checkLeads(term)
+  }
+
+  #checkLeads(term: number): void {
+    if (!this.#leadership.isReady || this.#driver.status.term !== term) throw this.#notReady()
+  }
+}
+
+/** The error message of calls to a member that is closing. */
+export const stopping = 'This member is stopping.'

@@ -1,0 +1,50 @@
+// What the reads of the view of keys share: their context, and the summary of a key.
+import type { Entry, Source, Steps } from '../../../lib/base/source.ts'
+import { sizeOf, typeOf } from '../../../lib/collections/structures/head.ts'
+import type { CollectionStore } from '../../../lib/collections/structures/store.ts'
+import { Refusal } from '../../http/answer.ts'
+import { type Glob, globOf } from '../../protocol/glob.ts'
+import { type RedisType, redisNameOf } from '../../protocol/type-names.ts'
+import type { Fields } from '../request.ts'
+import type { Rights } from './key-spaces.ts'
+
+export interface Reading {
+  readonly source: Source
+  readonly space: number
+  /** The collections of the space. It also counts the work of a slice. */
+  readonly store: CollectionStore
+  readonly rights: Rights
+}
+
+export type Read<Result> = (reading: Reading, fields: Fields) => Steps<Result>
+
+export type KeyType = RedisType | 'string'
+
+export interface Summary {
+  readonly type: KeyType
+  /** The bytes of a string, or the elements of a collection. */
+  readonly size: number | undefined
+  readonly expiresAt: number | undefined
+}
+
+const sizeCommands = { string: 'STRLEN', hash: 'HLEN', list: 'LLEN', set: 'SCARD', zset: 'ZCARD', stream: 'XLEN' }
+
+export const keyTypeOf = (entry: Entry): KeyType => redisNameOf(typeOf(entry))
+
+/** It leaves out what the visitor could not ask for with commands. REQUIRES: the entry was read with its value. */
+export function summaryOf(entry: Entry, rights: Rights): Summary {
+  const type = keyTypeOf(entry)
+  const size = entry.isTyped === true ? sizeOf(entry.value) : entry.value.length
+  return {
+    type,
+    size: rights.mayRun(sizeCommands[type]) ? size : undefined,
+    expiresAt: rights.mayRun('PTTL') ? entry.expiresAt : undefined
+  }
+}
+
+const patternBytesMax = 256
+
+export function patternOf(bytes: Buffer): Glob | undefined {
+  if (bytes.length > patternBytesMax) throw new Refusal(400, `A pattern has at most ${patternBytesMax} bytes.`)
+  return bytes.length === 0 ? undefined : globOf(bytes)
+}

@@ -1,0 +1,63 @@
+// Tokens: the logins of the console. The page keeps its token in the storage of its origin and sends it as a header.
+// There is no cookie, so other web sites cannot act in the name of the user.
+import { randomBytes } from 'node:crypto'
+import type { Identity, Users } from '../auth/users.ts'
+import { Refusal } from '../http/answer.ts'
+
+interface Login {
+  readonly name: string
+  readonly hashes: string | undefined
+  readonly untilMs: number
+}
+
+const lifetimeMs = 8 * 3_600_000
+/** A further login of a user ends its oldest one. */
+const loginsPerUserMax = 32
+
+export class Tokens {
+  readonly #users: Users
+  readonly #logins = new Map<string, Login>()
+
+  constructor(users: Users) {
+    this.#users = users
+  }
+
+  /** Failed attempts count towards the same limit as those on the port for clients. */
+  async logIn(name: string, password: string, address: string): Promise<string> {
+    if (this.#users.isOpen)
+      throw new Refusal(403, 'The server has no users. Set auth.password to create an administrator.')
+    const login = await this.#users.login(name, Buffer.from(password), address)
+    if ('fault' in login) {
+      const client = `addr=${address} name=console`
+      this.#users.denials.add({
+        reason: 'auth',
+        object: 'auth',
+        context: 'toplevel',
+        user: name,
+        client,
+        atMs: Date.now()
+      })
+    }
+    if ('waitMs' in login)
+      throw new Refusal(429, `Too many logins have failed. Try again in ${Math.ceil(login.waitMs / 1_000)} s.`)
+    if ('fault' in login) throw new Refusal(401, 'The user name or the password is wrong.')
+    for (const token of this.#logins.keys()) if (this.identityOf(token) === undefined) this.logOut(token)
+    const own = [...this.#logins].filter(([, each]) => each.name === name)
+    for (const [token] of own.slice(0, 1 - loginsPerUserMax)) this.logOut(token)
+    const token = randomBytes(32).toString('base64url')
+    this.#logins.set(token, { name, hashes: this.#users.get(name)?.hashes.join(), untilMs: Date.now() + lifetimeMs })
+    return token
+  }
+
+  logOut(token: string): void {
+    this.#logins.delete(token)
+  }
+
+  /** The user with its present rights. A login ends when the user is removed or disabled, or its passwords change. */
+  identityOf(token: string): Identity | undefined {
+    const login = this.#logins.get(token)
+    if (login === undefined || Date.now() > login.untilMs) return undefined
+    const user = this.#users.get(login.name)
+    return user?.isOn && user.hashes.join() === login.hashes ? this.#users.identityOf(login.name) : undefined
+  }
+}

@@ -1,0 +1,298 @@
+// Forwarding: a follower sends the writes of its clients to the leader, which executes them as the same user.
+//
+//   request ─▶ dispatch ─▶ message to the leader ─▶ admitted and executed there ─▶ message with the replies
+//
+// 1. No write is executed twice. A request is only sent again if the other member confirmed that it executed nothing.
+//    If that member does not answer in time, the outcome is unknown.
+// 2. The requests of one message run in order, and a connection sends its messages one after the other.
+// 3. A transaction is one decision on the leader. The follower itself makes the replies of commands that concern the
+//    client's connection.
+// 4. Blocking writes take another way (waits/), on which they can be sent again.
+
+import type { Forwarding } from '../commands/base/caller.ts'
+import { Caller } from '../commands/base/caller.ts'
+import type { Request } from '../commands/base/command.ts'
+import { accept } from '../execute/accept.ts'
+import { dispatchAll } from '../execute/dispatch.ts'
+import { isRefused, repeatable, replaced } from '../execute/errors.ts'
+import { aborted, transact } from '../execute/transaction.ts'
+import { encodePeerMessage, peerMessageKindOf } from '../peers/messages.ts'
+import type { CommandRequest } from '../protocol/description.ts'
+import { missingArray, type Reply, unknownOutcome } from '../protocol/reply.ts'
+import { endAll, isTouched, type Watched } from '../services/watched-keys.ts'
+import { LeaderQueue } from '../store/leader-queue.ts'
+import { leaderWaitMs } from '../store/waiting-list.ts'
+import { leaderOf, leads } from '../topology/view.ts'
+import type { ForwarderContext } from './context.ts'
+import {
+  decodeForwardRequest,
+  decodeForwardResponse,
+  encodeForwardRequest,
+  encodeLongArrays,
+  type ForwardPayload,
+  type ForwardRequest,
+  type ForwardResponse,
+  hasLongArray,
+  plain,
+  queuedBytesMax,
+  refused,
+  replyCountOf,
+  tooLarge
+} from './messages.ts'
+import { ClusterWaits } from './waits/cluster-waits.ts'
+
+interface PendingRequest {
+  readonly to: string
+  untilMs: number
+  readonly count: number
+  readonly resolve: (replies: readonly Reply[]) => void
+}
+
+/** After this time without an answer, the outcome is reported as unknown. */
+const answerTimeoutMs = 5_000
+/** The same after a change of leader. A member that has handed over answers at once. */
+const formerLeaderMs = 1_000
+/** The pause before a refused request is sent again. */
+const retryDelayMs = 50
+
+const repeated = (reply: Reply, count: number): readonly Reply[] => Array.from({ length: count }, () => reply)
+
+const senderOf = ({ user, link: { language }, version, database }: Caller) => ({ user, language, version, database })
+
+export class Forwarder implements Forwarding {
+  readonly #context: ForwarderContext
+  readonly #leaderQueue: LeaderQueue
+  readonly #waits: ClusterWaits
+  readonly #pending = new Map<number, PendingRequest>()
+  readonly #stops: (() => void)[]
+  /** Functions that end the current pauses between attempts. */
+  readonly #pauses = new Set<() => void>()
+  #lastId = 0
+  #leads: boolean
+  #isClosed = false
+
+  constructor(context: ForwarderContext) {
+    const { view, nowMs, after } = context
+    this.#context = context
+    this.#leads = leads(view)
+    this.#leaderQueue = new LeaderQueue({ isReady: () => leaderOf(view) !== undefined, nowMs, after })
+    this.#waits = new ClusterWaits(context)
+    const stopMessages = view.peerMessages?.onMessage((from, message) => this.#receive(from, message)) ?? (() => {})
+    this.#stops = [stopMessages, view.onChange(() => this.#leaderChanged())]
+  }
+
+  /** Whether the writes of this connection are forwarded while another member leads. */
+  serves({ link: { language, isOnClusterPort }, knowsRedirect }: Caller): boolean {
+    const { forwards } = this.#context
+    if (isOnClusterPort) return false
+    return forwards === 'auto' ? language === 'resp' && !knowsRedirect : forwards
+  }
+
+  isNeededFor(caller: Caller): boolean {
+    return !this.#leads && this.serves(caller)
+  }
+
+  forward(requests: readonly CommandRequest[], caller: Caller): Promise<readonly Reply[]> {
+    return this.#request({ ...senderOf(caller), requests })
+  }
+
+  wait(request: Request, caller: Caller): Promise<Reply> {
+    return this.#waits.run(request, caller, this.#leads || this.serves(caller))
+  }
+
+  async exec(requests: readonly CommandRequest[], watched: readonly Watched[], caller: Caller): Promise<Reply> {
+    const { store } = this.#context
+    // A leader of varve 0.2.0 checks only sequences, so this member first learns of all writes that came before EXEC.
+    if (watched.some(({ sequence }) => sequence === undefined)) await store.reads.barrier()
+    if (watched.some(isTouched)) return missingArray
+    const upTo = watched.length > 0 ? { watchedUpTo: store.watches.applied } : {}
+    const seen = watched.map(({ database, key, sequence = null, epoch }) => ({
+      database,
+      key: Buffer.from(key),
+      sequence,
+      epoch
+    }))
+    // This member makes the login itself, so the password need not travel.
+    const sent = requests.map((request) =>
+      request.name === 'AUTH' ? { name: 'AUTH', args: [Buffer.alloc(0)] } : request
+    )
+    const [reply] = await this.#request({ ...senderOf(caller), requests: sent, watched: seen, ...upTo })
+    return reply ?? unknownOutcome
+  }
+
+  /** Gives up requests without an answer. The server calls this about once a second. */
+  sweep(): void {
+    const nowMs = this.#context.nowMs()
+    this.#abandon(({ untilMs }) => nowMs >= untilMs)
+    this.#waits.sweep()
+  }
+
+  /** Settles all requests: sent ones with an unknown outcome, others as refused. Nothing is sent afterwards. */
+  close(): void {
+    this.#isClosed = true
+    for (const stop of this.#stops) stop()
+    this.#leaderQueue.close()
+    this.#waits.close()
+    this.#abandon(() => true)
+    for (const end of this.#pauses) end()
+  }
+
+  async #request(payload: ForwardPayload): Promise<readonly Reply[]> {
+    const { view, nowMs } = this.#context
+    const untilMs = nowMs() + leaderWaitMs
+    let { epoch } = view
+    let replies = await this.#send(payload)
+    while (replies.some(isRefused) && nowMs() < untilMs && !this.#isClosed) {
+      const positions = repeatable(replies)
+      if (positions.length === 0) break
+      if (view.epoch === epoch) await this.#pause(retryDelayMs)
+      epoch = view.epoch
+      const { requests, watched } = payload
+      const rest = watched === undefined ? positions.map((at) => requests[at] as CommandRequest) : requests
+      replies = replaced(replies, positions, await this.#send({ ...payload, requests: rest }))
+    }
+    return replies.map((reply) => (isRefused(reply) ? refused : reply))
+  }
+
+  /** If the queue rejects, nothing was sent. If an attempt fails, it is unknown whether the requests were executed. */
+  async #send(payload: ForwardPayload): Promise<readonly Reply[]> {
+    const count = replyCountOf(payload)
+    if (this.#isClosed) return repeated(refused, count)
+    return this.#leaderQueue
+      .run(() => this.#attempt(payload).catch(() => repeated(unknownOutcome, count)))
+      .catch(() => repeated(refused, count))
+  }
+
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const end = () => {
+        cancel()
+        this.#pauses.delete(end)
+        resolve()
+      }
+      const cancel = this.#context.after(ms, end)
+      this.#pauses.add(end)
+    })
+  }
+
+  async #attempt(payload: ForwardPayload): Promise<readonly Reply[]> {
+    const { view, server, nowMs } = this.#context
+    const leader = leaderOf(view)
+    const count = replyCountOf(payload)
+    if (leader === undefined) return repeated(refused, count)
+    if (leader.id === view.ownId) return this.#execute(payload)
+    const id = ++this.#lastId
+    const message = encodeForwardRequest({ ...payload, id, run: server().runId })
+    if (message.length > queuedBytesMax) return repeated(tooLarge, count)
+    return new Promise((resolve) => {
+      if (view.peerMessages?.send(leader.id, message, queuedBytesMax) !== true) resolve(repeated(refused, count))
+      else this.#pending.set(id, { to: leader.id, untilMs: nowMs() + answerTimeoutMs, count, resolve })
+    })
+  }
+
+  #receive(from: string, message: Buffer): void {
+    const kind = peerMessageKindOf(message)
+    if (kind === 'forward') this.#receiveRequest(from, message)
+    else if (kind === 'forwarded') this.#receiveResponse(from, message)
+    else this.#waits.receive(from, message)
+  }
+
+  #receiveRequest(from: string, message: Buffer): void {
+    const request = decodeForwardRequest(message)
+    if (request !== undefined) void this.#respond(from, request).catch(() => undefined)
+  }
+
+  #receiveResponse(from: string, message: Buffer): void {
+    const response = decodeForwardResponse(message)
+    const pending = response && this.#pending.get(response.id)
+    if (pending === undefined || pending.to !== from || response?.run !== this.#context.server().runId) return
+    this.#pending.delete(response.id)
+    const { replies } = response
+    if (replies === 'refused') pending.resolve(repeated(refused, pending.count))
+    else pending.resolve(replies.length === pending.count ? replies : repeated(unknownOutcome, pending.count))
+  }
+
+  /** Only a member that lost the leadership can tell whether it has executed the requests that it received. */
+  #leaderChanged(): void {
+    const { view, nowMs } = this.#context
+    const leader = leaderOf(view)
+    const connected = view.peers.filter(({ isConnected }) => isConnected).map(({ id }) => id)
+    this.#leads = leader?.id === view.ownId
+    this.#abandon(({ to }) => to !== leader?.id && !connected.includes(to))
+    for (const pending of this.#pending.values())
+      if (pending.to !== leader?.id) pending.untilMs = Math.min(pending.untilMs, nowMs() + formerLeaderMs)
+    this.#waits.leaderChanged()
+    this.#leaderQueue.release()
+    for (const end of this.#pauses) end()
+  }
+
+  #abandon(isOver: (pending: PendingRequest) => boolean): void {
+    for (const [id, pending] of this.#pending) {
+      if (!isOver(pending)) continue
+      this.#pending.delete(id)
+      pending.resolve(repeated(unknownOutcome, pending.count))
+    }
+  }
+
+  async #respond(from: string, request: ForwardRequest): Promise<void> {
+    const { id, run } = request
+    // During CLIENT PAUSE the other member gets a refusal, and repeats the request for a while.
+    const isPaused = this.#context.server().activity.pause.mode !== undefined
+    let replies = isPaused ? repeated(refused, replyCountOf(request)) : await this.#execute(request)
+    if (request.language === 'resp' && replies.some(hasLongArray))
+      replies = await encodeLongArrays(replies, request.version, request.watched !== undefined)
+    const encode = (some: readonly Reply[]) =>
+      encodePeerMessage('forwarded', { id, run, replies: some.map(plain) } satisfies ForwardResponse)
+    const message = encode(replies)
+    const isTooLong = message.length > queuedBytesMax
+    // If the answer cannot be sent, the other member runs into its timeout and reports an unknown outcome.
+    this.#context.view.peerMessages?.send(
+      from,
+      isTooLong ? encode(repeated(unknownOutcome, replies.length)) : message,
+      queuedBytesMax
+    )
+  }
+
+  async #execute({
+    user,
+    language,
+    version,
+    database = 0,
+    requests,
+    watched,
+    watchedUpTo
+  }: ForwardPayload): Promise<readonly Reply[]> {
+    const server = this.#context.server()
+    const caller = Caller.detached(server, server.users.identityOf(user), version, database)
+    if (watched !== undefined) caller.transaction = { requests: [], bytes: 0, isBroken: false }
+    const accepted = requests.map(({ name, args, clientName }) =>
+      accept({ kind: 'request', name, args, clientName }, caller, language)
+    )
+    return watched === undefined
+      ? dispatchAll(accepted, caller)
+      : [await executeTransaction(watched, watchedUpTo, caller)]
+  }
+}
+
+/** Executes the transaction that the caller has queued. */
+async function executeTransaction(
+  watched: NonNullable<ForwardRequest['watched']>,
+  watchedUpTo: number | undefined,
+  caller: Caller
+): Promise<Reply> {
+  const { transaction, server } = caller
+  if (transaction?.isBroken !== false) return aborted
+  const { watches } = server.store
+  const seen = watched.map(({ database = 0, key, sequence, epoch }) => ({
+    database,
+    epoch,
+    key,
+    sequence: sequence ?? undefined,
+    watch: watches.begin(database, key)
+  }))
+  try {
+    return await transact(transaction.requests as Request[], seen, caller, watchedUpTo)
+  } finally {
+    endAll(seen, watches)
+  }
+}

@@ -1,0 +1,46 @@
+// Freshness: finds out whether this member is up to date, by a read barrier once a second. That notices every cause
+// alike: a cut in the network, a missing majority, and a disk that hangs or is full. It counts sweeps instead of
+// measuring time, so a jump of the clock has no effect.
+import type { Reads } from '../store/store.ts'
+
+/** Longer than an election with the default timeout takes. */
+const staleSweeps = 4
+
+export class Freshness {
+  readonly #reads: Pick<Reads, 'barrier'>
+  readonly #onChange: (isStale: boolean) => void
+  #sweeps = 0
+  /** The sweep that began the newest barrier that has succeeded. */
+  #confirmed = 0
+  #isStale = false
+
+  constructor(reads: Pick<Reads, 'barrier'>, onChange: (isStale: boolean) => void) {
+    this.#reads = reads
+    this.#onChange = onChange
+  }
+
+  /** Whether this member may lack writes that were acknowledged several seconds ago. */
+  get isStale(): boolean {
+    return this.#isStale
+  }
+
+  /** Has to be called about once a second. */
+  sweep(): void {
+    const barrier = this.#reads.barrier()
+    if (barrier === undefined) return
+    const sweep = ++this.#sweeps
+    const confirm = (): void => {
+      this.#confirmed = Math.max(this.#confirmed, sweep)
+      // A member that is always just at the limit would otherwise change its state twice a second.
+      if (this.#sweeps - sweep < staleSweeps - 1) this.#set(false)
+    }
+    barrier.then(confirm, () => undefined)
+    if (sweep - this.#confirmed >= staleSweeps) this.#set(true)
+  }
+
+  #set(isStale: boolean): void {
+    if (isStale === this.#isStale) return
+    this.#isStale = isStale
+    this.#onChange(isStale)
+  }
+}

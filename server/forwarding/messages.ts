@@ -1,0 +1,171 @@
+// The messages for forwarded writes: the request and its response. The shape of a received message is checked here. A
+// message of another shape is dropped, and the sender reports an unknown outcome after its timeout.
+
+import { setImmediate } from 'node:timers/promises'
+import { decodePeerMessage, encodePeerMessage } from '../peers/messages.ts'
+import { piecesOf, respPartsOf } from '../protocol/chunks.ts'
+import type { CommandRequest } from '../protocol/description.ts'
+import { errorReply, type Reply } from '../protocol/reply.ts'
+import { encodeResp } from '../protocol/resp-encoder.ts'
+import { databaseIndexes } from '../store/store.ts'
+
+/** The limit for bytes queued to a member, and for the length of one message. */
+export const queuedBytesMax = 64 * 2 ** 20
+
+export const refused = errorReply('no leader has taken the write; try again', 'NO_LEADER')
+export const tooLarge = errorReply(
+  `a follower forwards at most ${queuedBytesMax} bytes at once; send the request to the leader`,
+  'TOO_LARGE'
+)
+
+/** The body of a request to the leader. */
+export interface ForwardRequest {
+  readonly id: number
+  /** The run id of the sending process, so that a restarted process ignores answers to the previous one. */
+  readonly run: string
+  readonly user: string
+  readonly language: 'line' | 'resp'
+  readonly version: 2 | 3
+  /** The selected database; 0 if it is missing. */
+  readonly database?: number
+  readonly requests: readonly CommandRequest[]
+  /** Set for a transaction: its watched keys with the sequences of their entries. `null`: there was no entry. */
+  readonly watched?: readonly {
+    readonly database?: number
+    readonly key: Buffer
+    readonly sequence: number | null
+    readonly epoch?: number | undefined
+  }[]
+  /**
+   * The sender has seen no change of the watched keys up to this index of the log. Members of varve 0.2.0 neither send
+   * nor read it.
+   */
+  readonly watchedUpTo?: number | undefined
+}
+
+export type ForwardPayload = Omit<ForwardRequest, 'id' | 'run'>
+
+export interface ForwardResponse extends Pick<ForwardRequest, 'id' | 'run'> {
+  /** One reply for each request. `refused`: nothing was executed. */
+  readonly replies: readonly Reply[] | 'refused'
+}
+
+/** The reply as plain data, which is all that a message can hold. */
+export function plain(reply: Reply): Reply {
+  if (reply.kind === 'bulk-strings') return { kind: 'many', replies: [...respPartsOf([reply])] }
+  return reply.kind === 'array' ? { ...reply, items: reply.items.map(plain) } : reply
+}
+
+const plainItemsMax = 256
+const pieceBytesMax = 128 * 2 ** 10
+const noItems: readonly Reply[] = []
+
+const itemsOf = (reply: Reply): readonly Reply[] =>
+  reply.kind === 'array' ? reply.items : reply.kind === 'many' ? reply.replies : noItems
+
+export const hasLongArray = (reply: Reply): boolean =>
+  itemsOf(reply).length > plainItemsMax || itemsOf(reply).some(hasLongArray)
+
+/**
+ * Encodes the long arrays in the replies as RESP, a piece in each turn. As JSON, each item would take 50 more bytes, and
+ * both members would convert all items at once. The reply of a transaction stays an array, because the follower completes it.
+ */
+export async function encodeLongArrays(
+  replies: readonly Reply[],
+  version: 2 | 3,
+  isTransaction = false
+): Promise<Reply[]> {
+  const all: Reply[] = []
+  for (const reply of replies) {
+    if (!hasLongArray(reply)) all.push(reply)
+    else if (reply.kind === 'array' && (isTransaction || reply.items.length <= plainItemsMax))
+      all.push({ ...reply, items: await encodeLongArrays(reply.items, version) })
+    else {
+      const pieces: Reply[] = []
+      for (const bytes of piecesOf(respPartsOf([reply]), pieceBytesMax, (parts) => encodeResp(parts, version)))
+        pieces.push(await setImmediate<Reply>({ kind: 'encoded', bytes, count: 0 }))
+      all.push({ kind: 'many', replies: pieces })
+    }
+  }
+  return all
+}
+
+/** The number of replies that the request gets. */
+export const replyCountOf = ({ requests, watched }: ForwardPayload): number =>
+  watched === undefined ? requests.length : 1
+
+/**
+ * A leader of a release without numbered databases would write into database 0. A request that uses others is therefore
+ * nested in the field `selected`, a shape that such a leader drops.
+ */
+export function encodeForwardRequest(request: ForwardRequest): Buffer {
+  const { id, run, requests, watched = [] } = request
+  const isNested =
+    [request, ...watched].some(({ database = 0 }) => database !== 0) ||
+    requests.some(({ name, args }) => name === 'SELECT' && String(args[0]) !== '0')
+  return encodePeerMessage('forward', isNested ? { id, run, selected: request } : request)
+}
+
+export function decodeForwardRequest(message: Buffer): ForwardRequest | undefined {
+  const outer = bodyOf(message)
+  const body = isObject(outer.selected) ? outer.selected : outer
+  const { id, run, user, language, version, requests, watched } = body
+  const isRequestBody =
+    typeof id === 'number' &&
+    typeof run === 'string' &&
+    typeof user === 'string' &&
+    (language === 'line' || language === 'resp') &&
+    (version === 2 || version === 3) &&
+    isDatabase(body.database) &&
+    isListOf(requests, isRequest) &&
+    (watched === undefined || isListOf(watched, isWatched)) &&
+    (body.watchedUpTo === undefined || (Number.isSafeInteger(body.watchedUpTo) && (body.watchedUpTo as number) >= 0))
+  return isRequestBody ? (body as unknown as ForwardRequest) : undefined
+}
+
+export function decodeForwardResponse(message: Buffer): ForwardResponse | undefined {
+  const body = bodyOf(message)
+  const { id, run, replies } = body
+  const isResponseBody =
+    typeof id === 'number' && typeof run === 'string' && (replies === 'refused' || isListOf(replies, isReply))
+  return isResponseBody ? (body as unknown as ForwardResponse) : undefined
+}
+
+/** The fields that a received body may have, unchecked. */
+type Fields = {
+  readonly [Name in
+    | keyof ForwardRequest
+    | 'clientName'
+    | keyof ForwardResponse
+    | 'selected'
+    | 'name'
+    | 'args'
+    | 'key'
+    | 'sequence'
+    | 'epoch'
+    | 'kind']?: unknown
+}
+
+export const isObject = (value: unknown): value is Fields => typeof value === 'object' && value !== null
+
+export function bodyOf(message: Buffer): Fields {
+  const body = decodePeerMessage(message)?.body
+  return isObject(body) ? body : {}
+}
+
+export const isListOf = (value: unknown, is: (item: unknown) => boolean): boolean =>
+  Array.isArray(value) && value.every(is)
+export const isDatabase = (value: unknown = 0): boolean => databaseIndexes.includes(value as number)
+const isBytes = (value: unknown): boolean => Buffer.isBuffer(value)
+export const isRequest = (value: unknown): boolean =>
+  isObject(value) &&
+  typeof value.name === 'string' &&
+  isListOf(value.args, isBytes) &&
+  typeof (value.clientName ?? '') === 'string'
+const isWatched = (value: unknown): boolean =>
+  isObject(value) &&
+  isDatabase(value.database) &&
+  isBytes(value.key) &&
+  typeof (value.epoch ?? 0) === 'number' &&
+  (value.sequence === null || typeof value.sequence === 'number')
+export const isReply = (value: unknown): boolean => isObject(value) && typeof value.kind === 'string'

@@ -1,0 +1,84 @@
+// Settling: waits until a former leader has answered the requests that it was serving.
+//
+// After a change of leader, node-redis pauses its calls, asks SENTINEL MASTER, closes its connection to the former leader,
+// and repeats the calls that were unanswered. A write that was being forwarded would run twice. The reply to SENTINEL
+// MASTER therefore waits, on whichever member. The peer messages are { asked: id } and { answered: id }.
+
+import type { ClientConnection } from '../connection/client-connection.ts'
+import { fieldsOf } from '../peers/calls.ts'
+import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from '../peers/messages.ts'
+import { type ClusterView, memberOf } from '../topology/view.ts'
+
+interface SettlingContext {
+  readonly view: ClusterView
+  readonly connections: ReadonlyMap<number, ClientConnection>
+  readonly after: (ms: number, call: () => void) => () => void
+}
+
+/** A connection may be busy for ever, and a message may be lost. */
+const waitMsMax = 500
+const queuedBytesMax = 32 << 20
+
+export class Settling {
+  readonly #context: SettlingContext
+  readonly #waiting = new Map<unknown, () => void>()
+  readonly #stop: (() => void) | undefined
+  #lastId = 0
+
+  constructor(context: SettlingContext) {
+    this.#context = context
+    this.#stop = context.view.peerMessages?.onMessage((from, message) => this.#receive(from, message))
+  }
+
+  wait(formerLeader: string): Promise<void> {
+    const { view, after } = this.#context
+    const id = ++this.#lastId
+    return new Promise((resolve) => {
+      const end = (): void => {
+        cancel()
+        this.#waiting.delete(id)
+        resolve()
+      }
+      const cancel = after(waitMsMax, end)
+      this.#waiting.set(id, end)
+      if (formerLeader === view.ownId) void this.#served().then(end)
+      else if (!this.#canAnswer(formerLeader) || !this.#send(formerLeader, { asked: id })) end()
+    })
+  }
+
+  close(): void {
+    this.#stop?.()
+    for (const end of this.#waiting.values()) end()
+  }
+
+  #canAnswer(id: string): boolean {
+    const { view } = this.#context
+    return memberOf(view, id)?.version !== 1 && view.peers.some((peer) => peer.id === id && peer.isConnected)
+  }
+
+  async #served(): Promise<void> {
+    // A busy connection is not read, so its last requests are only seen in a second round.
+    for (let round = 0; round < 2; round++) {
+      // The first turn reads the requests that have arrived, and the second one sends the replies.
+      await nextTurn()
+      const connections = [...this.#context.connections.values()].filter(
+        ({ caller, isServing }) => isServing && !caller.isSentinelClient
+      )
+      await Promise.all(connections.map((connection) => connection.whenServed()))
+      await nextTurn()
+    }
+  }
+
+  #send(to: string, body: object): boolean {
+    return this.#context.view.peerMessages?.send(to, encodePeerMessage('settling', body), queuedBytesMax) === true
+  }
+
+  #receive(from: string, message: Buffer): void {
+    if (peerMessageKindOf(message) !== 'settling') return
+    const { asked, answered } = fieldsOf(decodePeerMessage(message)?.body)
+    if (asked === undefined) this.#waiting.get(answered)?.()
+    else void this.#served().then(() => this.#send(from, { answered: asked }))
+  }
+}
+
+const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))

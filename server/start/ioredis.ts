@@ -1,0 +1,66 @@
+// The options with which ioredis connects in memory. They need nothing of that package.
+import type { MemorySocket } from '../net/memory-socket.ts'
+import { dialRefuser } from './closed-server-stub.ts'
+
+/** Options for `new Redis()` of ioredis, and for `connection` of BullMQ. */
+export interface ConnectionOptions {
+  /** Only ioredis creates instances. Its own type for them has private members, which no other class can match. */
+  readonly Connector: new (
+    options: unknown
+  ) => never
+  /** That of ioredis, but it gives up once the server is closed, unless a client has `maxRetriesPerRequest: null`. */
+  readonly retryStrategy: (times: number) => number | null
+  /** The server is ready when `serve` resolves. */
+  readonly enableReadyCheck: boolean
+  readonly username?: string
+  readonly password?: string
+}
+
+/** The options of an instance of ioredis. */
+interface Options {
+  readonly maxRetriesPerRequest?: number | null
+  autoResubscribe?: boolean
+}
+
+/** How long a connection may take to end before it is cut off. */
+const disconnectMs = 2_000
+
+/** `dial` throws once the server is closed. @internal */
+export function connectionOptionsOf(dial: () => MemorySocket, isClosed: () => boolean): ConnectionOptions {
+  // Only one of the two connections of a BullMQ worker has this option, so it counts for all clients.
+  let waitsForever = false
+  class Connector {
+    readonly #options: Options
+    #socket: MemorySocket | undefined
+
+    constructor(options: Options) {
+      this.#options = options
+      waitsForever ||= options.maxRetriesPerRequest === null
+    }
+
+    check(): boolean {
+      return true
+    }
+
+    async connect(): Promise<MemorySocket> {
+      const isRefused = isClosed() && waitsForever
+      // Nothing would catch the refusal.
+      if (isRefused) this.#options.autoResubscribe = false
+      this.#socket = isRefused ? dialRefuser() : dial()
+      return this.#socket
+    }
+
+    disconnect(): void {
+      const socket = this.#socket
+      socket?.setTimeout(disconnectMs, () => socket.destroy()).end()
+    }
+  }
+  return {
+    Connector: Connector as unknown as ConnectionOptions['Connector'],
+    enableReadyCheck: false,
+    retryStrategy: (times) => {
+      if (!isClosed()) return Math.min(times * 50, 2_000)
+      return waitsForever ? 0 : null
+    }
+  }
+}

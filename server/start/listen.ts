@@ -1,0 +1,186 @@
+// Opens the ports of a server: those for clients, and the one for HTTP.
+
+import { invalid } from '../../lib/base/errors.ts'
+import type { ServerConfig } from '../config/config.ts'
+import { version } from '../config/version.ts'
+import type { ConsoleApi } from '../console/api.ts'
+import type { AdminServer } from '../http/admin-server.ts'
+import type { MetricSources } from '../http/metrics/all.ts'
+import type { Log } from '../logging/log.ts'
+import { scriptLogger } from '../logging/script-messages.ts'
+import { slowCommandLogger } from '../logging/slow-commands.ts'
+import type { Address } from '../net/connection.ts'
+import type { TlsOptions } from '../net/tls.ts'
+import type { Server, ServerOptions } from '../server.ts'
+import { shardNameOf } from '../topology/shards/figures.ts'
+import { clusterPortsOf } from './cluster-port.ts'
+import { codeOf, failure, messageOf } from './errors.ts'
+import type { ServedStore } from './store.ts'
+
+/** The names under which the user sets these values, for messages. */
+export interface SettingNames {
+  readonly host: string
+  readonly port: string
+  readonly httpPort: string
+}
+
+export const keysAsNames: SettingNames = { host: 'server.host', port: 'the option port', httpPort: 'http.port' }
+
+export async function listen(
+  parts: Pick<ServerOptions, 'store' | 'shards' | 'users' | 'backups' | 'onShutdown' | 'configFile' | 'stalls'>,
+  config: ServerConfig,
+  log: Log,
+  names: SettingNames
+): Promise<Server> {
+  const { Server } = await import('../server.ts')
+  const { host, port, hasTcp, socket, insecure } = config.server
+  const given = Object.entries(config.limits).filter(([, value]) => value !== undefined)
+  const { cert, mode } = config.tls
+  if (cert !== undefined && mode !== 'require') {
+    log.warn(
+      `tls.mode is ${mode}, so connections without TLS are accepted. Remove the key once all members and clients use TLS.`
+    )
+  }
+  try {
+    return await Server.listen({
+      ...parts,
+      host,
+      port: hasTcp ? port : undefined,
+      socket,
+      nodeId: config.node.id,
+      masterName: config.cluster.name,
+      reads: config.cluster.reads,
+      forwardsWrites: config.cluster.writes === 'auto' ? 'auto' : config.cluster.writes === 'forward',
+      clusterPorts:
+        parts.store.cluster === undefined || !hasTcp ? [] : clusterPortsOf(config, parts.store.cluster.members),
+      limits: Object.fromEntries(given),
+      tls: tlsOf(config, log),
+      insecure,
+      dataBytesMax: config.storage.dataBytesMax,
+      keyspaceEvents: config.server.keyspaceEvents,
+      onFault: (error) => log.error({ err: error }, 'a fault of the server; the connection it hit is closed'),
+      onStale: (isStale) => {
+        if (isStale) log.warn({ event: 'stale' }, 'this member is not up to date: check its network and its disk')
+        else log.info({ event: 'fresh' }, 'this member is up to date again')
+      },
+      onSlow: slowCommandLogger(log, Date.now),
+      onScriptLog: scriptLogger(log, Date.now)
+    })
+  } catch (error) {
+    const { clusterPort } = error as { clusterPort?: number }
+    const setting = clusterPort === undefined ? names.port : 'server.cluster_port'
+    throw listenFailure(error, { host, port: clusterPort ?? port }, { ...names, port: setting })
+  }
+}
+
+function tlsOf({ tls: { cert, key, ca, clientAuth, mode } }: ServerConfig, log: Log): TlsOptions | undefined {
+  if (cert === undefined && key === undefined && ca === undefined && !clientAuth) return undefined
+  if (cert === undefined || key === undefined) throw invalid('TLS needs both tls.cert and tls.key.')
+  if (clientAuth && mode !== 'require') {
+    throw invalid(`tls.client_auth needs tls.mode require: with ${mode}, clients connect without a certificate.`)
+  }
+  const onReload = (fault: string | undefined) => {
+    if (fault === undefined) log.info('new certificates are in force')
+    else log.error(fault)
+  }
+  return { cert, key, ca, clientAuth, mode, onReload }
+}
+
+/** `started` is read at each request, because its parts start after this port. */
+export async function listenHttp(
+  started: {
+    readonly server?: Server
+    readonly served?: ServedStore
+    readonly stalls?: MetricSources['stalls']
+    readonly console?: ConsoleApi | undefined
+  },
+  waiting: () => string,
+  config: ServerConfig,
+  log: Log,
+  names = keysAsNames
+): Promise<AdminServer | undefined> {
+  const { host, port } = config.http
+  if (port === undefined) return undefined
+  const { AdminServer } = await import('../http/admin-server.ts')
+  const { checksOf, exposeAll, stopChecksOf } = await import('../http/metrics/all.ts')
+  const { ProcessMetrics } = await import('../http/metrics/process.ts')
+  const { answerConsole } = await import('../console/routes.ts')
+  const process = new ProcessMetrics()
+  const sources = (): MetricSources => ({
+    server: started.server,
+    database: started.served?.database,
+    view: started.served?.store.cluster,
+    shard: shardNameOf(started.served?.store.shard?.record),
+    events: started.served?.events,
+    stalls: started.stalls,
+    backups: started.server?.view.backups?.status,
+    waiting,
+    process,
+    nodeId: config.node.id,
+    version: version()
+  })
+  try {
+    const tls = tlsOf(config, log)
+    return await AdminServer.listen({
+      host,
+      port,
+      checks: () => checksOf(sources()),
+      stopChecks: () => stopChecksOf(sources()),
+      console: config.http.console ? (request) => answerConsole(request, started.console ?? waiting()) : undefined,
+      // The port for clients logs when the files change.
+      tls: tls && { ...tls, onReload: () => {} },
+      metrics: () => exposeAll(sources()),
+      onFault: (error) => log.error({ err: error }, 'a fault of the HTTP port')
+    })
+  } catch (error) {
+    throw listenFailure(error, { host, port }, { ...names, port: names.httpPort })
+  }
+}
+
+export async function openConsole(
+  server: Server,
+  { store, database }: ServedStore,
+  { http, tls }: ServerConfig,
+  log: Log
+): Promise<ConsoleApi | undefined> {
+  if (http.port === undefined || !http.console) return undefined
+  const { ConsoleApi } = await import('../console/api.ts')
+  const { checksOf } = await import('../http/metrics/all.ts')
+  const checks = () => checksOf({ server, database, stalls: server.view.stalls })
+  const onAction = (action: object): void => log.info(action, 'an action was requested in the console')
+  return new ConsoleApi({
+    server: server.view,
+    store,
+    database,
+    needsCertificate: tls.clientAuth,
+    writers: http.consoleWrites,
+    accept: (socket, identity) => (server.isStopping ? socket.destroy() : server.accept(socket, undefined, identity)),
+    checks,
+    onAction
+  })
+}
+
+/** Keeps the code of the system, such as EADDRINUSE. */
+function listenFailure(error: unknown, address: Address, names: SettingNames): Error {
+  const code = codeOf(error)
+  const message = listenFault(code, address, names) ?? messageOf(error)
+  return failure(code.startsWith('E') ? code : 'ERR_LISTEN', message, error)
+}
+
+export function listenFault(
+  code: string,
+  { host, port }: Address,
+  names: Omit<SettingNames, 'httpPort'>
+): string | undefined {
+  switch (code) {
+    case 'EADDRINUSE':
+      return `Port ${port} of ${host} is taken. Is varve running already? Choose another with ${names.port}.`
+    case 'EACCES':
+      return `Port ${port} of ${host} is not allowed to this user. Choose one above 1023 with ${names.port}.`
+    case 'EADDRNOTAVAIL':
+    case 'ENOTFOUND':
+      return `${host} is no address of this machine. Choose another with ${names.host}.`
+    default:
+      return undefined
+  }
+}

@@ -1,0 +1,181 @@
+// The life of a server: starts its parts one after the other, and stops them when its host says so. The HTTP port opens
+// first and closes last, so probes are answered during a long recovery, an election and the shutdown.
+import { resolve } from 'node:path'
+import { isUrl } from '../../lib/base/urls.ts'
+import type { Users } from '../auth/users.ts'
+import { type BackupOutcome, type BackupSource, Backups } from '../backup/backups.ts'
+import { answerRequests } from '../backup/checkpoint-requests.ts'
+import type { ServerConfig } from '../config/config.ts'
+import type { ConsoleApi } from '../console/api.ts'
+import type { AdminServer } from '../http/admin-server.ts'
+import { logEngineEvents } from '../logging/engine-events.ts'
+import type { Log } from '../logging/log.ts'
+import type { Address } from '../net/connection.ts'
+import type { Server, ServerOptions } from '../server.ts'
+import type { Sharding } from '../shards/sharding.ts'
+import { codeOf, failure, rejectable, untilAborted } from './errors.ts'
+import { drainAtRemoval } from './leaving.ts'
+import { listen, listenHttp, openConsole, type SettingNames } from './listen.ts'
+import { type WatchedStalls, watchStalls } from './stalls.ts'
+import { logWaiting, waitingReason } from './starting.ts'
+import { openServedStore, type ServedStore, type StoreContext } from './store.ts'
+import { openUsers } from './users.ts'
+import { protectDataDirectory, watchCertificates } from './warnings.ts'
+
+/** A server that answers clients. */
+export interface Serving {
+  readonly server: Server
+  readonly served: ServedStore
+  readonly dataDir: string
+  readonly address: Address | undefined
+  readonly socket: string | undefined
+  readonly http: Address | undefined
+}
+
+/** The program in which a server runs. */
+export interface Host extends StoreContext, Pick<ServerOptions, 'onShutdown' | 'configFile'> {
+  readonly names: SettingNames
+  /** The data directory is new, or open already, and needs no checks. */
+  readonly trustsDirectory?: boolean
+  /** The ports are open. The server stops when the result resolves. */
+  onListening(users: Users): Promise<unknown>
+  onServing(serving: Serving): void
+  /** All parts stop and start again, because the member has to join its cluster under a new id. */
+  onRejoin(): void
+}
+
+/** The parts that have started. */
+interface Parts {
+  http?: AdminServer | undefined
+  restoredShare?: number
+  served?: ServedStore
+  stalls?: WatchedStalls
+  backups?: Backups
+  sharding?: Sharding | undefined
+  server?: Server
+  console?: ConsoleApi | undefined
+  stopLogging?: () => void
+  stopRequests?: () => Promise<void>
+}
+
+/** Resolves when all parts have stopped. It rejects after that if the server could not start, or its store has failed. */
+export async function runServer(host: Host): Promise<void> {
+  const { effective, log, names, signal, onShutdown, configFile } = host
+  const { config } = effective
+  const dataDir = resolve(config.storage.dataDir)
+  const parts: Parts = {}
+  const waiting = (): string => waitingReason(config.peers, parts.served?.store.cluster, parts.restoredShare)
+  const stopLoggingWaits = logWaiting(waiting, log)
+  const stopWatching = watchCertificates(log)
+  let mustRejoin = false
+  try {
+    parts.http = await listenHttp(parts, waiting, config, log, names)
+    if (host.trustsDirectory !== true) await prepareDirectory(dataDir, log)
+    const served = await openServedStore(dataDir, { ...host, onRestoring: (share) => (parts.restoredShare = share) })
+    parts.served = served
+    const { store, database } = served
+    parts.stopLogging = logEngineEvents(database, log)
+    parts.stalls = watchStalls(database, log)
+    const users = await untilAborted(
+      Promise.race([openUsers(store.records, config.auth, signal), served.failed]),
+      signal
+    )
+    const source: BackupSource = { database, catchUp: async () => store.reads.barrier() }
+    parts.stopRequests = await answerRequests(source, (err) =>
+      log.warn({ err }, 'requests of "varve backup" cannot be answered')
+    )
+    parts.backups = await openBackups(source, served, config, log)
+    const lost = rejectable()
+    parts.sharding = await shardingOf(parts, config, log, lost.reject)
+    if (parts.sharding?.ready) await untilAborted(Promise.race([lost.promise, parts.sharding.ready]), signal)
+    const given = {
+      store,
+      shards: parts.sharding?.shards,
+      users,
+      backups: parts.backups,
+      stalls: parts.stalls,
+      configFile,
+      ...(onShutdown && { onShutdown })
+    }
+    const server = await listen(given, config, log, names)
+    parts.server = server
+    stopLoggingWaits()
+    const stopped = host.onListening(users)
+    parts.console = await openConsole(server, served, config, log)
+    const [address, socket] = [config.server.hasTcp ? server.address : undefined, server.view.socket?.path]
+    const http = parts.http?.address
+    log.info({ dataDir, ...address, socket, clusterPort: server.cluster?.ports.own, http }, 'listening')
+    host.onServing({ server, served, dataDir, address, socket, http })
+    drainAtRemoval(server, log)
+    await Promise.race([stopped, served.failed, lost.promise])
+    await served.handOver()
+    await server.drain()
+  } catch (error) {
+    if (codeOf(error) !== 'MUST_REJOIN') throw error
+    mustRejoin = true
+    host.onRejoin()
+  } finally {
+    stopLoggingWaits()
+    stopWatching()
+    await stop(parts)
+  }
+  if (mustRejoin) return runServer(host)
+  log.info('stopped')
+}
+
+async function stop(parts: Parts): Promise<void> {
+  parts.stalls?.stop()
+  await Promise.all([parts.server?.stop(), parts.backups?.close(), parts.stopRequests?.()])
+  await parts.sharding?.close()
+  await parts.http?.stop()
+  await parts.served?.close().finally(parts.stopLogging)
+}
+
+async function shardingOf(
+  parts: Parts,
+  config: ServerConfig,
+  log: Log,
+  fail: (error: Error) => void
+): Promise<Sharding | undefined> {
+  const node = parts.served?.node
+  if (node === undefined) return undefined
+  const { openSharding } = await import('../shards/sharding.ts')
+  const isOverQuota = (): boolean => parts.server?.view.activity.quota.isExceeded === true
+  const onLoss = (message: string): void => fail(failure('MEMBER_FAILED', message, undefined))
+  return openSharding({ node, config: config.shards, log, isOverQuota, onLoss })
+}
+
+/** The directory of another store must stay as it is. All other errors are left to the code that opens it. */
+async function prepareDirectory(path: string, log: Log): Promise<void> {
+  try {
+    const { checkNoOtherStore } = await import('../../lib/database/other-stores.ts')
+    await checkNoOtherStore(path)
+  } catch (error) {
+    if (codeOf(error) === 'VARVE_OTHER_STORE') throw error
+  }
+  protectDataDirectory(path, log)
+}
+
+function openBackups(
+  source: BackupSource,
+  { placeIn }: ServedStore,
+  { backup: { dir, keep, everyMs }, archive, shards }: ServerConfig,
+  log: Log
+): Promise<Backups> {
+  const path = dir === undefined ? resolve(source.database.path, 'backup') : isUrl(dir) ? dir : resolve(dir)
+  const onEnd = ({ backup, error, durationMs }: BackupOutcome, place: string): void => {
+    if (error === undefined) log.info({ dir: place, ...backup, durationMs }, 'a backup is complete')
+    else log.error({ dir: place, why: error }, 'a backup failed')
+  }
+  const bucket = isUrl(path) ? archive.bucket : {}
+  return Backups.open({
+    source,
+    dir: path,
+    bucket,
+    placeIn,
+    isShared: shards.etcd.endpoints.length > 0,
+    keep,
+    everyMs,
+    onEnd
+  })
+}

@@ -1,0 +1,104 @@
+// What an export reads: a server, or a closed or shared data directory. All pages show one moment.
+import type { Page, PageRange, Source } from '../../../lib/base/source.ts'
+import type { Collection } from '../../../lib/collections/structures/collection.ts'
+import { fetched } from '../../../lib/collections/structures/store.ts'
+import type { Database } from '../../../lib/index.ts'
+import { isUnknownOption, type KeyRange, type PageEntry, pagesOf } from '../../cli/connection/range.ts'
+import type { Wire } from '../../cli/connection/wire.ts'
+import { say } from '../../cli/terminal/output.ts'
+import { redisNameOf } from '../../protocol/type-names.ts'
+import { recordIn } from '../../shards/copies/directory.ts'
+import type { KeySpace } from '../../store/databases.ts'
+import { systemDatabase } from '../../store/store.ts'
+import { slotsIn } from '../../topology/shards/map.ts'
+import { maskOf } from '../../topology/shards/slot-set.ts'
+import { slotOf } from '../../topology/slots.ts'
+import type { Framing } from '../rdb/output.ts'
+
+/** Returns the pages of a range from its beginning, at each call. */
+export type Pages = (range: KeyRange) => AsyncIterable<readonly PageEntry[]>
+
+/** Takes a snapshot on the connection, which keeps it for all pages. */
+export async function pagesOfServer(wire: Wire, range: KeyRange, isShard = false): Promise<Pages> {
+  const hasSnapshot = await pin(wire, range, 'KEYS', isShard)
+  if (!hasSnapshot)
+    say('This server is older than the command and has no snapshots: writes during the export may appear in part.')
+  return (part) => pagesOf(wire, part, 'times', hasSnapshot ? ['PINNED'] : [])
+}
+
+/**
+ * Takes a snapshot, with RDB of all databases. Returns false if the server is too old for that; it then has only strings.
+ * Without `isShard`, a server refuses unless it has all slots.
+ */
+export async function pin(
+  wire: Wire,
+  { from, to }: KeyRange,
+  form: 'KEYS' | 'RDB',
+  isShard: boolean
+): Promise<boolean> {
+  try {
+    await wire.call('PAGE', from, to, form, 'PIN', 'COUNT', 1, ...(isShard ? ['WITHSLOTS'] : []))
+    return true
+  } catch (error) {
+    if (isUnknownOption(error)) return false
+    throw error
+  }
+}
+
+const pageLimits = { entriesMax: 256, bytesMax: 2 ** 20 } as const
+
+/** Of a shard, the pages have only the keys of its slots. The database closes the snapshot. */
+export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace): Promise<Pages> {
+  const [{ collectionOf }, { portionedCountOf, portionOf }, { Encoding }, { collectionsIn, inTurns }] =
+    await Promise.all([
+      import('../../../lib/collections/structures/any.ts'),
+      import('../../../lib/collections/structures/elements.ts'),
+      import('../rdb/write-value.ts'),
+      import('../../store/snapshot-collections.ts')
+    ])
+  const idOf = (number: number) => (number === systemDatabase ? db.systemBytes : space).storedId
+  const source: Source = db.source({ idOf, snapshot: db.snapshot(), mode: 'blocking' })
+  const store = collectionsIn(source, 0)
+  async function* portions(collection: Collection<unknown>) {
+    for (let cursor: number | undefined; cursor !== 0; ) {
+      const portion = await inTurns(portionOf(collection, cursor ?? 0))
+      yield portion.elements
+      cursor = portion.cursor
+    }
+  }
+  async function* encoded(collection: Collection<unknown>, framing: Framing) {
+    for (const encoding = new Encoding(collection, framing); !encoding.isDone; ) yield* await inTurns(encoding.next())
+  }
+  const record = await recordIn(db)
+  const owned = record && maskOf(slotsIn(record.owned))
+  const entryOf = async (key: Buffer): Promise<PageEntry[]> => {
+    if (owned?.[slotOf(key)] === 0) return []
+    const entry = await inTurns(fetched(store, () => store.get(key)))
+    if (entry === undefined) return []
+    const { value, expiresAt } = entry
+    const found = collectionOf(store, key, entry)
+    if (found === undefined) return [{ key, value, expiresAt }]
+    const [type, elementCount] = [redisNameOf(found.type), portionedCountOf(found)]
+    const collection = {
+      type,
+      size: found.size,
+      elementCount,
+      portions: () => portions(found),
+      encoded: (framing: Framing) => encoded(found, framing)
+    }
+    return [{ key, value: undefined, expiresAt, collection }]
+  }
+  return async function* ({ from, to, limit }) {
+    let rest: PageRange | undefined = { gte: from, ...(to.length === 0 ? {} : { lt: to }), collections: true }
+    for (let left = limit; rest !== undefined && left > 0; ) {
+      const part: PageRange = rest
+      const limits = { ...pageLimits, entriesMax: Math.min(left, pageLimits.entriesMax) }
+      const page: Page = await inTurns(fetched(store, () => source.page(0, part, limits)))
+      const entries: PageEntry[] = []
+      for (const [key] of page.entries) entries.push(...(await entryOf(key)))
+      yield entries
+      left -= entries.length
+      rest = page.rest
+    }
+  }
+}

@@ -1,0 +1,90 @@
+// Download: a temporary RDB file, of a server or from a pipe. The source is never kept waiting for the target, and the whole file can
+// be checked before anything is written.
+import { accessSync, closeSync, constants, openSync, statfsSync, writeSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname } from 'node:path'
+import { sizeText } from '../../../cli/doctor/finding.ts'
+import { TemporaryDirectory } from '../../../cli/local/temporary-directory.ts'
+import { codeOf, type Exit, exit, exitCodes, messageOf } from '../../../cli/terminal/exit.ts'
+import { say } from '../../../cli/terminal/output.ts'
+
+/** A download does not take the last bytes of a disk, which the target may use too. */
+const reserveBytes = 64 * 2 ** 20
+/** The numbers by which Linux reports tmpfs and ramfs. */
+const memoryFileSystems = [0x01021994, 0x858458f6]
+const advice = 'TMPDIR names another directory for it.'
+
+/** In TMPDIR, else in the system's temporary directory, or in /var/tmp if that is in memory. */
+export function downloadDirectory(): TemporaryDirectory {
+  const chosen = process.env['TMPDIR']
+  const usual = chosen || tmpdir()
+  const onDisk = (chosen ? [usual] : [usual, '/var/tmp']).find(isWritableDisk)
+  let directory: TemporaryDirectory
+  try {
+    directory = new TemporaryDirectory(onDisk ?? usual)
+  } catch (error) {
+    throw exit(exitCodes.failed, `The download cannot be stored in ${usual}: ${messageOf(error)}. ${advice}`)
+  }
+  if (onDisk === undefined) say(`The download takes memory, because ${usual} is not on a disk. ${advice}`)
+  return directory
+}
+
+function isWritableDisk(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK)
+    return !memoryFileSystems.includes(statfsSync(path).type)
+  } catch {
+    return false
+  }
+}
+
+export class Download {
+  readonly #directory: string
+  readonly #file: number
+  #checkedBytes = 0
+  bytes = 0
+
+  constructor(path: string) {
+    this.#directory = dirname(path)
+    this.#file = this.#onDisk(() => openSync(path, 'wx', 0o600))
+  }
+
+  /** Refuses an announced size at once if the disk has no room for it. */
+  expect(bytes: number): void {
+    if (bytes < reserveBytes) return
+    const { bavail, blocks, bsize } = this.#onDisk(() => statfsSync(this.#directory))
+    if (blocks === 0 || bavail * bsize >= bytes + reserveBytes) return
+    throw this.#noRoom(`it needs ${sizeText(bytes)} more, and ${sizeText(bavail * bsize)} are free`)
+  }
+
+  append(piece: Uint8Array): void {
+    this.writeAt(this.bytes, piece)
+    this.bytes += piece.length
+    if (this.bytes - this.#checkedBytes < reserveBytes) return
+    this.#checkedBytes = this.bytes
+    this.expect(reserveBytes)
+  }
+
+  writeAt(position: number, piece: Uint8Array): void {
+    for (let at = 0; at < piece.length; ) {
+      at += this.#onDisk(() => writeSync(this.#file, piece, at, piece.length - at, position + at))
+    }
+  }
+
+  [Symbol.dispose](): void {
+    closeSync(this.#file)
+  }
+
+  #onDisk<Result>(call: () => Result): Result {
+    try {
+      return call()
+    } catch (error) {
+      const isFull = ['ENOSPC', 'EDQUOT'].includes(codeOf(error))
+      throw this.#noRoom(isFull ? `the disk is full after ${sizeText(this.bytes)}` : messageOf(error))
+    }
+  }
+
+  #noRoom(reason: string): Exit {
+    return exit(exitCodes.failed, `The download cannot be stored in ${dirname(this.#directory)}: ${reason}. ${advice}`)
+  }
+}

@@ -1,0 +1,112 @@
+// The source of `varve import <url>` and `varve doctor <url>`. Its options and variables have names of their own, so
+// that its login and certificates never mix with those of the target.
+import { isIP } from 'node:net'
+import type { ConnectionOptions } from 'node:tls'
+import { InvalidArgumentError, Option } from 'commander'
+import { contentOf } from '../../../../cli/connection/address.ts'
+import { askPassword, passwordOfEnvironment } from '../../../../cli/connection/password.ts'
+import { flagsOfUrl } from '../../../../cli/connection/server-url.ts'
+import type { Target } from '../../../../cli/connection/wire.ts'
+import { exit, exitCodes, messageOf } from '../../../../cli/terminal/exit.ts'
+import { say } from '../../../../cli/terminal/output.ts'
+import { endpointText } from '../../../../net/addresses.ts'
+
+export interface SourceFlags {
+  readonly sourceCa?: string
+  readonly sourceCert?: string
+  readonly sourceKey?: string
+  /** In seconds. */
+  readonly sourceTimeout?: number
+  readonly singleNode?: boolean
+}
+
+export interface Source extends Target {
+  /** The only database to read; undefined means all. */
+  readonly database: number | undefined
+  /** How long the source may be silent. */
+  readonly silenceMs: number
+  /** How long the source may answer without making progress, as while it loads its data or writes a snapshot. */
+  readonly patienceMs: number
+}
+
+/** How an import reads the source. */
+export const methods = ['replica', 'scan'] as const
+export type Method = (typeof methods)[number]
+
+export const passwordVariable = 'VARVE_SOURCE_PASSWORD'
+const defaultTimeoutSeconds = 30
+const timeoutSecondsMax = 86_400
+const timeoutsPerWait = 120
+const databaseCountMax = 2 ** 31
+
+export const sourceOptions = (): Option[] => [
+  new Option('--source-ca <file>', 'with rediss://: CA certificate of the source (default: those that Node.js trusts)'),
+  new Option('--source-cert <file>', 'with rediss://: client certificate for the source'),
+  new Option('--source-key <file>', 'private key of that certificate'),
+  new Option(
+    '--source-timeout <seconds>',
+    `give up if the source is silent for so long (default: ${defaultTimeoutSeconds})`
+  ).argParser(parseTimeout),
+  new Option('--single-node', 'read only the node of Redis Cluster that the URL names, not all masters')
+]
+
+function parseTimeout(text: string): number {
+  const seconds = Number(text)
+  if (seconds >= 0.001 && seconds <= timeoutSecondsMax) return seconds
+  throw new InvalidArgumentError(`It is a number of seconds above 0, and at most ${timeoutSecondsMax}.`)
+}
+
+/** For a command whose argument is not a URL. */
+export function refuseOptions(options: readonly Option[], flags: object): void {
+  const given = options.find((option) => option.attributeName() in flags)
+  if (given !== undefined) throw exit(exitCodes.usage, `${given.long} needs the URL of a server, such as redis://host.`)
+}
+
+export async function sourceOf(url: string, flags: SourceFlags): Promise<Source> {
+  const { host, port, db, user, password, tls } = flagsOfUrl(url, 'the URL', databaseCountMax)
+  const { sourceCa, sourceCert, sourceKey, sourceTimeout = defaultTimeoutSeconds } = flags
+  if (!tls && (sourceCa ?? sourceCert ?? sourceKey) !== undefined) {
+    throw exit(exitCodes.usage, 'Certificates for the source need TLS: begin the URL with rediss://.')
+  }
+  if (password !== undefined) {
+    say(`Other users of this machine can read a password in the URL. ${passwordVariable} keeps it private.`)
+  }
+  // No message names the user, because redis-cli takes redis://secret@host for a password.
+  const ask = () => askPassword(`the source ${endpointText({ host, port })}`, passwordVariable)
+  return {
+    host,
+    port,
+    user,
+    tls: tls && (await tlsOf(host, flags)),
+    password: password ?? (user === undefined ? passwordOfEnvironment(passwordVariable) : await ask()),
+    database: db,
+    silenceMs: Math.round(sourceTimeout * 1000),
+    patienceMs: Math.round(sourceTimeout * 1000) * timeoutsPerWait
+  }
+}
+
+async function tlsOf(host: string, { sourceCa, sourceCert, sourceKey }: SourceFlags): Promise<ConnectionOptions> {
+  if (sourceKey !== undefined && sourceCert === undefined) {
+    throw exit(exitCodes.usage, '--source-key needs --source-cert.')
+  }
+  const options = {
+    // Hosted services find the database by this name.
+    ...(isIP(host) === 0 ? { servername: host } : {}),
+    ...(sourceCa === undefined ? {} : { ca: contentOf(sourceCa) }),
+    ...(sourceCert === undefined ? {} : { cert: contentOf(sourceCert), key: contentOf(sourceKey ?? sourceCert) })
+  }
+  const { createSecureContext } = await import('node:tls')
+  try {
+    createSecureContext(options)
+  } catch (error) {
+    const fault = '--source-cert and --source-key are not a certificate and its private key in PEM format'
+    throw exit(exitCodes.usage, `${fault} (${messageOf(error)}).`)
+  }
+  return options
+}
+
+/** Another node of the same cluster. If it is announced by its address, its certificate must have the name in the URL. */
+export function nodeAt(source: Source, host: string, port: number): Source {
+  const tls = source.tls && { ...source.tls, ...(isIP(host) === 0 ? { servername: host } : {}) }
+  return { ...source, host, port, tls }
+}

@@ -1,0 +1,69 @@
+// The pending entries of one consumer group. The RDB format lists them first, and then says which consumer has each, so
+// they are kept in memory meanwhile, with 32 bytes each: id · time of the delivery (double) · deliveries u64.
+import { viewOf } from '../../../lib/collections/structures/memory.ts'
+import { compareIds, type StreamId, streamIdBytes } from '../../../lib/collections/structures/streams/ids.ts'
+import { malformed, RdbFault } from './fault.ts'
+import type { RdbInput } from './input.ts'
+
+const timeAt = streamIdBytes
+const deliveriesAt = timeAt + 8
+const entryBytes = deliveriesAt + 8
+const storedBytesMin = streamIdBytes + 8 + 1
+const countMax = 2 ** 26
+
+const unmatched = 'the pending entries of a group do not match those of its consumers'
+
+export function timeIn(input: RdbInput): number {
+  const time = input.time()
+  return Number.isSafeInteger(time) ? time : malformed('a time of a group is out of range')
+}
+
+export class PendingEntries {
+  readonly count: number
+  readonly #input: RdbInput
+  readonly #entries: Buffer
+  #read = 0
+  #taken = 0
+
+  /** Reads their number. */
+  constructor(input: RdbInput) {
+    this.count = input.length()
+    input.expect(this.count * storedBytesMin)
+    if (this.count > countMax) throw new RdbFault('tooLarge', `a group has over ${countMax} pending entries`)
+    this.#input = input
+    this.#entries = Buffer.allocUnsafe(this.count * entryBytes)
+  }
+
+  /** Reads the next of them. */
+  read(): void {
+    const [input, entries, at] = [this.#input, this.#entries, this.#read++ * entryBytes]
+    const id = input.take(streamIdBytes)
+    if (at > 0 && compareIds(entries, id, at - entryBytes) >= 0)
+      malformed('the pending entries of a group are not in the order of their ids')
+    entries.set(id, at)
+    entries.writeDoubleLE(timeIn(input), at + timeAt)
+    entries.writeBigUInt64LE(input.uint64(), at + deliveriesAt)
+  }
+
+  /** Each entry can be taken once. */
+  take(id: StreamId): { readonly id: StreamId; readonly deliveredAt: number; readonly deliveries: bigint } {
+    const entries = this.#entries
+    let low = 0
+    for (let high = this.count; low < high; ) {
+      const middle = (low + high) >>> 1
+      if (compareIds(entries, id, middle * entryBytes) < 0) low = middle + 1
+      else high = middle
+    }
+    const at = low * entryBytes
+    if (low === this.count || compareIds(entries, id, at) !== 0) malformed(unmatched)
+    const deliveredAt = entries.readDoubleLE(at + timeAt)
+    if (Number.isNaN(deliveredAt)) malformed(unmatched)
+    entries.writeDoubleLE(Number.NaN, at + timeAt)
+    this.#taken++
+    return { id: viewOf(entries, at, at + timeAt), deliveredAt, deliveries: entries.readBigUInt64LE(at + deliveriesAt) }
+  }
+
+  checkAllTaken(): void {
+    if (this.#taken < this.count) malformed(unmatched)
+  }
+}

@@ -1,0 +1,236 @@
+// Reads a value of the RDB format, in every encoding that Redis has had for strings, hashes, lists, sets, sorted sets and streams.
+// A byte before the value names its type and encoding. New versions add numbers, and leave the old ones as they are.
+//
+//   plain       count · elements, each as one or two strings; the score of a sorted set is a double or a short text
+//   compact     one string with all elements (compact.ts)
+//   quicklist   count · ziplists; from Redis 7.0 on, count · { 1 · one element | 2 · listpack }
+//   stream      see read-stream.ts
+//
+// Hashes whose fields can expire have a time beside each field. They are read as long as no field has one.
+import { noBytes } from '../../../lib/base/empty.ts'
+import type { Steps } from '../../../lib/base/source.ts'
+import type { Collection } from '../../../lib/collections/structures/collection.ts'
+import type { AnyElement, PlainElement } from '../../../lib/collections/structures/elements.ts'
+import type { CollectionType } from '../../../lib/collections/structures/head.ts'
+import type { Reader } from '../../../lib/collections/structures/store.ts'
+import type { StreamElement } from '../../../lib/collections/structures/streams/elements.ts'
+import type { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import { bytesOfItem, Intset, type Item, type Items, Listpack, Ziplist, Zipmap } from './compact.ts'
+import { malformed, unsupported } from './fault.ts'
+import type { RdbInput } from './input.ts'
+import { StreamReader, streamFillerOf, streamTypes } from './read-stream.ts'
+
+/** It has to be read to its end before the input is used again. It does not notice a member that occurs twice. */
+export interface RdbCollection {
+  readonly type: CollectionType
+  /** Whether `read` has returned the last elements. */
+  readonly isRead: boolean
+  /** What varve does not keep of the value as it is, as nouns in the plural. It is complete at the end. */
+  readonly losses?: ReadonlySet<string>
+  /** The next elements, which may be none. @throws RdbFault */
+  read(): Steps<AnyElement[]>
+}
+
+interface Encoding {
+  readonly type: CollectionType
+  /** The encoding of its nodes. Without it, each node is an element. */
+  readonly items?: new (
+    bytes: Buffer
+  ) => Items
+  /** `one`: there is a single node, and no count. `marked`: a number before each node says whether it has items. */
+  readonly nodes?: 'one' | 'marked'
+  readonly hasTextScores?: boolean
+  /** The time of a field is a length before it, an int64 after its value, or a third item. */
+  readonly fieldTime?: 'before' | 'after' | 'item'
+  /** The earliest time of all fields precedes the value. */
+  readonly hasEarliestTime?: boolean
+}
+
+export const stringType = 0
+/** The plain encodings, which every version of Redis from 4.0 on reads. */
+export const plainTypes = { list: 1, set: 2, hash: 4, sortedSet: 5 } as const
+/** Valkey writes its hash with times under the number 22, which has another meaning in Redis. */
+export const valkeyHashType = 256 + 22
+
+/** The number by which this folder knows a type, in data of that version. Valkey's versions begin at 80. */
+export const typeIn = (version: number, byte: number): number => (version >= 80 && byte >= 22 ? 256 + byte : byte)
+
+const encodings = new Map<number, Encoding>([
+  [plainTypes.list, { type: 'list' }],
+  [plainTypes.set, { type: 'set' }],
+  [3, { type: 'sortedSet', hasTextScores: true }],
+  [plainTypes.hash, { type: 'hash' }],
+  [plainTypes.sortedSet, { type: 'sortedSet' }],
+  [9, { type: 'hash', items: Zipmap, nodes: 'one' }],
+  [10, { type: 'list', items: Ziplist, nodes: 'one' }],
+  [11, { type: 'set', items: Intset, nodes: 'one' }],
+  [12, { type: 'sortedSet', items: Ziplist, nodes: 'one' }],
+  [13, { type: 'hash', items: Ziplist, nodes: 'one' }],
+  [14, { type: 'list', items: Ziplist }],
+  [16, { type: 'hash', items: Listpack, nodes: 'one' }],
+  [17, { type: 'sortedSet', items: Listpack, nodes: 'one' }],
+  [18, { type: 'list', items: Listpack, nodes: 'marked' }],
+  [20, { type: 'set', items: Listpack, nodes: 'one' }],
+  [22, { type: 'hash', fieldTime: 'before' }],
+  [23, { type: 'hash', items: Listpack, nodes: 'one', fieldTime: 'item' }],
+  [24, { type: 'hash', fieldTime: 'before', hasEarliestTime: true }],
+  [25, { type: 'hash', items: Listpack, nodes: 'one', fieldTime: 'item', hasEarliestTime: true }],
+  [valkeyHashType, { type: 'hash', fieldTime: 'after' }]
+])
+
+export const moduleTypes = { first: 6, annotated: 7 } as const
+export const arrayType = 28
+
+/**
+ * Returns a string, or the reader of a collection. With `isCheck`, the reader checks the same but is faster: in place of
+ * an element it returns only the member, and the entries of a stream have no fields. @throws RdbFault
+ */
+export function readValue(input: RdbInput, type: number, isCheck = false): Buffer | RdbCollection {
+  if (type === stringType) return input.string()
+  const encoding = encodings.get(type)
+  if (encoding !== undefined) return new ElementReader(input, encoding, isCheck)
+  if (Object.values<number>(streamTypes).includes(type)) return new StreamReader(input, type, isCheck)
+  if (type === arrayType) unsupported('varve has no arrays')
+  if (type !== moduleTypes.first && type !== moduleTypes.annotated) unsupported(`the type ${type % 256} is unknown`)
+  return unsupported(`varve has no types of modules, such as ${moduleNameIn(input)}`)
+}
+
+/** Reads the id of a module's type: nine characters of six bits each, and a version. */
+export function moduleNameIn(input: RdbInput): string {
+  const id = Buffer.alloc(9)
+  id.writeBigUInt64BE(input.uint64())
+  return id.toString('base64url').slice(0, 9)
+}
+
+/** One call of a reader handles about this many nodes and elements, or this many bytes. */
+const readMax = { steps: 256, bytes: 2 ** 18 } as const
+
+/** The lengths 253 to 255 of a score stand for these. */
+const specialScores = [Number.NaN, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY]
+
+class ElementReader implements RdbCollection {
+  readonly type: CollectionType
+  readonly #input: RdbInput
+  readonly #encoding: Encoding
+  readonly #isCheck: boolean
+  #nodesLeft: number
+  /** The rest of the present node. */
+  #items: Items | undefined
+  /** The size of the elements that this call of `read` has found. */
+  #bytes = 0
+
+  constructor(input: RdbInput, encoding: Encoding, isCheck: boolean) {
+    this.#isCheck = isCheck
+    this.type = encoding.type
+    this.#input = input
+    this.#encoding = encoding
+    if (encoding.hasEarliestTime === true) input.skip(8)
+    this.#nodesLeft = encoding.nodes === 'one' ? 1 : input.length()
+    input.expect(this.#nodesLeft)
+  }
+
+  get isRead(): boolean {
+    return this.#items === undefined && this.#nodesLeft === 0
+  }
+
+  *read(): Steps<PlainElement[]> {
+    const [input, { type, items, nodes, fieldTime }] = [this.#input, this.#encoding]
+    const elements: PlainElement[] = []
+    this.#bytes = 0
+    for (let steps = 0; steps < readMax.steps && this.#bytes < readMax.bytes && !this.isRead; steps++) {
+      if (this.#items !== undefined) {
+        steps += this.#takeItems(this.#items, elements, readMax.steps - steps)
+        continue
+      }
+      this.#nodesLeft--
+      const hasItems = items !== undefined && (nodes !== 'marked' || hasItemsByMark(input.length()))
+      if (fieldTime === 'before' && input.length() !== 0) expiringField()
+      const first = input.isCompressed ? yield* input.pacedString() : input.string()
+      if (hasItems) this.#items = new items(first)
+      else if (type === 'hash') {
+        if (this.#isCheck) input.checkString()
+        const value = this.#isCheck ? noBytes : input.isCompressed ? yield* input.pacedString() : input.string()
+        elements.push(this.#elementOf(first, value))
+        if (fieldTime === 'after' && input.time() !== -1) expiringField()
+      } else elements.push(this.#elementOf(first, type === 'sortedSet' ? this.#score() : undefined))
+    }
+    return elements
+  }
+
+  /** Returns the number of elements that it has added. */
+  #takeItems(items: Items, elements: PlainElement[], countMax: number): number {
+    const isPair = this.type === 'hash' || this.type === 'sortedSet'
+    const [passesFirst, passesSecond] = [this.#isCheck && this.type === 'list', this.#isCheck && this.type === 'hash']
+    let count = 0
+    for (; count < countMax && this.#bytes < readMax.bytes; count++) {
+      const first = passesFirst ? items.pass() : items.next()
+      if (first === undefined) {
+        this.#items = undefined
+        break
+      }
+      const second = isPair ? ((passesSecond ? items.pass() : items.next()) ?? malformed(unpaired)) : undefined
+      if (this.#encoding.fieldTime === 'item' && (items.next() ?? malformed(unpaired)) !== 0) expiringField()
+      elements.push(this.#elementOf(bytesOfItem(first), second))
+    }
+    return count
+  }
+
+  #elementOf(first: Buffer, second: Item | undefined): PlainElement {
+    this.#bytes += first.length
+    if (second === undefined) return first
+    const score = this.type === 'sortedSet' ? scoreOf(second) : undefined
+    if (this.#isCheck) return first
+    if (score !== undefined) return { member: first, score }
+    const value = bytesOfItem(second)
+    this.#bytes += value.length
+    return [first, value]
+  }
+
+  #score(): Item {
+    const input = this.#input
+    if (this.#encoding.hasTextScores !== true) return input.double()
+    const length = input.byte()
+    return specialScores[length - 253] ?? input.take(length)
+  }
+}
+
+const unpaired = 'the last member lacks its value'
+
+const expiringField = (): never => unsupported('varve has no expiry of hash fields')
+
+const hasItemsByMark = (mark: number): boolean =>
+  mark === 1 || mark === 2 ? mark === 2 : malformed('a node of a list has an unknown form')
+
+const scoreBytesMax = 255
+
+function scoreOf(item: Item): number {
+  const score =
+    typeof item === 'number' ? item : item.length > scoreBytesMax ? Number.NaN : numberOf(item.toString('latin1'))
+  return Number.isNaN(score) ? malformed('a score is not a number') : score
+}
+
+const numberOf = (text: string): number =>
+  /^[+-]?(inf|[\d.][\d.e+-]*)$/i.test(text) ? Number(text.replace(/inf/i, 'Infinity')) : Number.NaN
+
+export const repeatedMember = 'a member occurs twice'
+
+/**
+ * Adds the elements to a collection that was opened without an entry. The caller saves it, or deletes its parts after an
+ * error. @throws RdbFault, also for a member that occurs twice, and if there is none and it is no stream.
+ */
+export function* fillFrom(target: Collection<unknown>, source: RdbCollection): Steps<void> {
+  const { store } = target
+  const paced: Reader<AnyElement> = function* () {
+    if (store.isSliceOver) yield
+    store.spend(readMax.steps)
+    return source.isRead ? undefined : yield* source.read()
+  }
+  if (source.type === 'stream')
+    return yield* target.build(paced as Reader<StreamElement>, streamFillerOf(target as Stream))
+  yield* target.fillAsWhole(paced, (element) => {
+    const { size } = target
+    target.insert(element)
+    return target.size > size ? element : malformed(repeatedMember)
+  })
+  if (target.size === 0) malformed('the collection is empty')
+}

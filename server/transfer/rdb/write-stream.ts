@@ -1,0 +1,117 @@
+// Writes a stream in the format of Redis 7.0 (read-stream.ts). Redis keeps the nodes as they are, so they have about the
+// size that it would give them.
+import type { Steps } from '../../../lib/base/source.ts'
+import { damaged } from '../../../lib/collections/structures/head.ts'
+import { drain, fetched, type Reader } from '../../../lib/collections/structures/store.ts'
+import type { StreamEntry } from '../../../lib/collections/structures/streams/entries.ts'
+import { type Group, groupsOf } from '../../../lib/collections/structures/streams/group.ts'
+import type { StreamId } from '../../../lib/collections/structures/streams/ids.ts'
+import type { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import { Listpack } from './listpack.ts'
+import type { RdbOutput } from './output.ts'
+import { entryFlags } from './read-stream.ts'
+
+const nodeMax = { entries: 100, bytes: 4_096 } as const
+
+export function* writeStream(output: RdbOutput, stream: Stream): Steps<void> {
+  const { store, size } = stream
+  // The number of nodes comes first, so the entries are read twice.
+  let [nodes, bytes] = [0, 0]
+  yield* eachNode(stream, (entries) => {
+    const nodeBytes = entries.reduce((sum, entry) => sum + stream.bytesOf(entry) - entry.id.length, 0)
+    // A stream over the limit is refused before it is read to its end.
+    output.count(nodeBytes)
+    bytes += nodeBytes
+    nodes++
+  })
+  output.count(-bytes)
+  output.length(nodes)
+  yield* eachNode(stream, (entries) => {
+    writeNode(output, entries)
+    store.spend(entries.reduce((sum, { fields }) => sum + 1 + (fields.length >>> 1), 0))
+  })
+  output.length(size)
+  const [firstId, groups] = yield* fetched(store, () => [stream.firstId, groupsOf(stream)] as const)
+  for (const id of [stream.lastId, firstId, stream.maxDeletedId]) writeId(output, id)
+  output.uint64(stream.entriesAdded)
+  output.length(groups.count)
+  yield* writeEach(groups.reader, (group) => writeGroup(output, group))
+}
+
+/** Visits the entries of each node. An entry that is too large for one has its own. */
+function* eachNode(stream: Stream, visit: (entries: readonly StreamEntry[]) => void): Steps<void> {
+  let entries: StreamEntry[] = []
+  let bytes = 0
+  yield* drain(stream.reader(), (entry) => {
+    const entryBytes = stream.bytesOf(entry) + entry.fields.length
+    if (entries.length === nodeMax.entries || (entries.length > 0 && bytes + entryBytes > nodeMax.bytes)) {
+      visit(entries)
+      entries = []
+      bytes = 0
+    }
+    entries.push(entry)
+    bytes += entryBytes
+    stream.store.spend(entryBytes >>> 10)
+  })
+  if (entries.length > 0) visit(entries)
+}
+
+function writeNode(output: RdbOutput, entries: readonly StreamEntry[]): void {
+  const listpack = new Listpack(output)
+  const { id: baseId, fields: names } = entries[0] as StreamEntry
+  for (const count of [entries.length, 0, names.length / 2]) listpack.integer(count)
+  for (let i = 0; i < names.length; i += 2) listpack.string(names[i] as Buffer)
+  listpack.integer(0)
+  for (const { id, fields } of entries) {
+    const hasBaseFields =
+      names.length === fields.length && fields.every((field, i) => i % 2 === 1 || field.equals(names[i] as Buffer))
+    listpack.integer(hasBaseFields ? entryFlags.hasBaseFields : 0)
+    for (const at of [0, 8]) listpack.integer(BigInt.asIntN(64, id.readBigUInt64BE(at) - baseId.readBigUInt64BE(at)))
+    if (!hasBaseFields) listpack.integer(fields.length / 2)
+    for (const [i, field] of fields.entries()) {
+      if (hasBaseFields && i % 2 === 0) output.count(field.length)
+      else listpack.string(field)
+    }
+    listpack.integer(hasBaseFields ? 3 + fields.length / 2 : 4 + fields.length)
+  }
+  output.string(baseId)
+  listpack.write()
+}
+
+function* writeGroup(output: RdbOutput, group: Group): Steps<void> {
+  const { store, key } = group.stream
+  const [pending, consumers] = yield* fetched(store, () => [group.pending(), group.consumers()] as const)
+  output.string(group.name)
+  writeId(output, group.lastId)
+  output.uint64(BigInt.asUintN(64, group.entriesRead ?? -1n))
+  output.length(pending.count)
+  yield* drain(pending.reader, ({ id, deliveredAt, deliveries }) => {
+    output.raw(id)
+    output.time(deliveredAt)
+    output.uint64(deliveries)
+    store.spend(2)
+  })
+  output.length(consumers.count)
+  let owned = 0
+  yield* writeEach(consumers.reader, function* (consumer) {
+    const { count, reader } = yield* fetched(store, () => group.pending({ consumer }))
+    output.string(consumer.name)
+    output.time(consumer.seenAt)
+    output.length(count)
+    owned += count
+    yield* drain(reader, ({ id }) => {
+      output.raw(id)
+      store.spend(5)
+    })
+  })
+  if (owned !== pending.count) throw damaged(key, 'the pending entries of a group do not match those of its consumers')
+}
+
+function* writeEach<Element>(reader: Reader<Element>, write: (element: Element) => Steps<void>): Steps<void> {
+  for (let some = yield* reader(); some !== undefined; some = yield* reader())
+    for (const element of some) yield* write(element)
+}
+
+function writeId(output: RdbOutput, id: StreamId): void {
+  for (const at of [0, 8]) output.uint64(id.readBigUInt64BE(at))
+}

@@ -1,0 +1,84 @@
+// Writes values of the RDB format, in the plain encodings and without compression. Redis chooses its own encoding when
+// it loads them.
+import type { Steps } from '../../../lib/base/source.ts'
+import type { Collection } from '../../../lib/collections/structures/collection.ts'
+import type { PlainElement } from '../../../lib/collections/structures/elements.ts'
+import { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import { type Framing, RdbOutput } from './output.ts'
+import { opcodes } from './read-file.ts'
+import { streamTypes } from './read-stream.ts'
+import { plainTypes, stringType } from './read-value.ts'
+import { writeStream } from './write-stream.ts'
+
+/** The version of Redis 7.0. */
+export const writtenVersion = 10
+
+export function writeLibrary(output: RdbOutput, code: Uint8Array): void {
+  output.byte(opcodes.library)
+  output.string(code)
+}
+
+/** Writes the type and the value, and flushes the output. */
+export function* writeValue(output: RdbOutput, value: Uint8Array | Collection<unknown>): Steps<void> {
+  if (value instanceof Uint8Array) {
+    output.byte(stringType)
+    output.string(value)
+  } else {
+    output.byte(value.type === 'stream' ? streamTypes.withCounters : plainTypes[value.type])
+    yield* value instanceof Stream ? writeStream(output, value) : writeElements(output, value)
+  }
+  output.flush()
+}
+
+function* writeElements(output: RdbOutput, collection: Collection<unknown>): Steps<void> {
+  output.length(collection.size)
+  const reader = collection.reader()
+  for (let all = yield* reader(); all !== undefined; all = yield* reader()) {
+    let bytes = 0
+    for (const element of all) {
+      writeElement(output, element as PlainElement)
+      bytes += collection.bytesOf(element)
+    }
+    collection.store.spend(all.length + (bytes >>> 10))
+  }
+}
+
+function writeElement(output: RdbOutput, element: PlainElement): void {
+  if (element instanceof Uint8Array) output.string(element)
+  else if ('score' in element) {
+    output.string(element.member)
+    output.double(element.score)
+  } else for (const bytes of element) output.string(bytes)
+}
+
+const portionBytes = 2 ** 18
+
+/** Encoding: what `writeValue` writes for a collection of any size, in portions. The collection must not change. */
+export class Encoding {
+  /** Whether `next` has returned the last portion. */
+  isDone = false
+  readonly framing: Framing
+  readonly #steps: Steps<void>
+  readonly #pieces: Uint8Array[] = []
+  #bytes = 0
+
+  constructor(collection: Collection<unknown>, framing: Framing = { isNew: false, matters: false }) {
+    const output = new RdbOutput((piece) => {
+      this.#pieces.push(piece)
+      this.#bytes += piece.length
+    })
+    this.framing = output.framing = framing
+    this.#steps = writeValue(output, collection)
+  }
+
+  /** Returns the pieces of the next portion, none of which is empty. After an error it must not be called again. */
+  *next(): Steps<Uint8Array[]> {
+    while (!this.isDone && this.#bytes < portionBytes) {
+      const step = this.#steps.next()
+      if (step.done === true) this.isDone = true
+      else yield step.value
+    }
+    this.#bytes = 0
+    return this.#pieces.splice(0)
+  }
+}
