@@ -16,4 +16,4 @@ if (!existsSync(join(testdata, 'interaction'))) {
   process.exit(1)
 }
 const reporter = inRoot('test', 'server', 'cluster', 'conformance', 'reporter.ts')
-process.exit(runTool('vitest', ['run', 'test/server/cluster/conformance.test.ts', `--reporter=${reporter}`]))
+process.exit(runTool('vitest', ['run', 'test/server/cluster/raft/conformance.test.ts', `--reporter=${reporter}`]))

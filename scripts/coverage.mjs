@@ -35,7 +35,7 @@ const countedSystemTests = [
   'test/system/server/like-redis.test.ts',
   'test/system/server/lua-like-redis.test.ts'
 ]
-const quickTests = ['test/adapters/', 'test/lib/', 'test/native-binding/', 'test/scenarios.test.ts', 'test/server/']
+const quickTests = ['test/lib/', 'test/native-binding/', 'test/scenarios.test.ts', 'test/server/']
 
 function runTests() {
   for (const path of filesUnder('build-dev/coverage', (name) => name.endsWith('.gcda'))) rmSync(inRoot(path))

@@ -1,4 +1,4 @@
-// Tests the class of streams with the other features of the library. test/server/embed/streams.test.ts has its methods.
+// Tests the class of streams with the other features of the library. test/server/start/streams.test.ts has its methods.
 import { expect, expectTypeOf, test } from 'vitest'
 import native from '#native'
 import { timers } from '../../../lib/base/timers.ts'

@@ -1,7 +1,7 @@
 // The table of features, fourth part: the library on the files of a server. keys.test.ts has the first part.
 import { expect, test } from 'vitest'
 import { type Database, open } from '../../../lib/index.ts'
-import { opened, served } from '../embed/support.ts'
+import { opened, served } from '../start/support.ts'
 import { callOf } from './support/call.ts'
 import {
   add,

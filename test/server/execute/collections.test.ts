@@ -1,6 +1,6 @@
 // Long requests on large collections: many commands in one transaction or script, and builds beside the library.
 import { expect, test } from 'vitest'
-import { opened, redisOf, served } from '../embed/support.ts'
+import { opened, redisOf, served } from '../start/support.ts'
 
 test('the heads and pages that a script has replaced do not count against its limit', async () => {
   const redis = redisOf(await served({ temporary: true }))

@@ -42,7 +42,7 @@ const commandsOn = (path: string): string[][] => [
   ['export', '-', '--dir', path]
 ]
 
-// test/lib/other-stores.test.ts has the other kinds of stores.
+// test/lib/database/other-stores.test.ts has the other kinds of stores.
 test('every command names the store and changes nothing', async () => {
   const path = await lmdbAt(join(scratch(), 'store'))
   const before = stateOf(path)

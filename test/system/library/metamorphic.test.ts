@@ -2,11 +2,11 @@
 // durability, the order of background work, reopenings and crashes must not change any answer, and all answers must
 // equal those of the model.
 import { expect, test } from 'vitest'
-import { compare, type Difference, explain, hashOf, shrink } from '../../lib/support/metamorphic-compare.ts'
-import { generate } from '../../lib/support/metamorphic-generator.ts'
-import { type Mistake, Model } from '../../lib/support/metamorphic-model.ts'
-import { optionSets } from '../../lib/support/metamorphic-options.ts'
-import type { Operation } from '../../lib/support/metamorphic-program.ts'
+import { compare, type Difference, explain, hashOf, shrink } from '../../lib/support/metamorphic/compare.ts'
+import { generate } from '../../lib/support/metamorphic/generator.ts'
+import { type Mistake, Model } from '../../lib/support/metamorphic/model.ts'
+import { optionSets } from '../../lib/support/metamorphic/options.ts'
+import type { Operation } from '../../lib/support/metamorphic/program.ts'
 import { Tally } from '../../lib/support/tally.ts'
 import { campaign, isInstrumented, isLong, report, seedOf } from '../../support/campaign.ts'
 

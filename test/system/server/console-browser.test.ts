@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test,
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import type { RequestPart } from '../../../server/protocol/resp-requests.ts'
 import { startServer } from '../../server/cli/support/local-server.ts'
-import { serveConsole } from '../../server/http/support/console.ts'
+import { serveConsole } from '../../server/console/support/console.ts'
 import { isLong, report } from '../../support/campaign.ts'
 import { commandPath, hasCommand, skipUnless } from '../../support/skip.ts'
 import { ClusterProcesses } from '../cluster/support/nodes.ts'

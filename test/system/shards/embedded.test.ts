@@ -1,7 +1,7 @@
 // A program whose embedded server is a member of a shard.
 import { expect, test } from 'vitest'
-import { directory, served } from '../../server/embed/support.ts'
 import { ServedShards } from '../../server/shards/support/served-shards.ts'
+import { directory, served } from '../../server/start/support.ts'
 import { makeCertificates } from '../../server/support/certificates.ts'
 
 test('server.client() reaches the other shards, with the certificates and the login of its member', async () => {

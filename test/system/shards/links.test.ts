@@ -6,8 +6,8 @@ import type { ShardLane } from '../../../server/cluster/transport/shards/lane.ts
 import { systemClock } from '../../../server/net/clock.ts'
 import { Announcer } from '../../../server/shards/links/announcer.ts'
 import { shardOf } from '../../../server/topology/shards/map.ts'
-import { directory } from '../../server/embed/support.ts'
 import { type ServedMember, ServedShards, until } from '../../server/shards/support/served-shards.ts'
+import { directory } from '../../server/start/support.ts'
 import { connectTo } from '../../server/support/ask.ts'
 
 const call = (from: ServedMember, to: ServedMember, name = 'map', bytes?: Buffer) =>

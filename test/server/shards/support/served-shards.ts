@@ -17,7 +17,7 @@ import type { ShardsView } from '../../../../server/topology/shards/view.ts'
 import { type ClusterView, leaderOf, leads } from '../../../../server/topology/view.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 import { steadyPorts } from '../../../system/cluster/support/ports.ts'
-import { directory } from '../../embed/support.ts'
+import { directory } from '../../start/support.ts'
 
 export async function until(condition: () => unknown): Promise<void> {
   for (const endMs = Date.now() + 60_000; !(await condition()); await sleep(2))

@@ -5,7 +5,7 @@ import { open } from '../../../../dist/lib/index.js'
 const { path, options, account } = JSON.parse(process.argv[2])
 if (account !== undefined) {
   // The account may have no right to read the code.
-  for (const folder of ['database', 'processes']) {
+  for (const folder of ['database', 'backup', 'sharing/processes', 'sharing/rpc']) {
     const url = new URL(`../../../../dist/lib/${folder}/`, import.meta.url)
     for (const name of readdirSync(url)) if (name.endsWith('.js')) await import(new URL(name, url))
   }

@@ -2,8 +2,8 @@
 import { expect } from 'vitest'
 import { startEtcd } from '../../../../scripts/support/etcd.mjs'
 import { run } from '../../../server/cli/support/in-process.ts'
-import { directory } from '../../../server/embed/support.ts'
 import type { ServedMember, ServedShards } from '../../../server/shards/support/served-shards.ts'
+import { directory } from '../../../server/start/support.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 
 export async function etcdOfTest(options: Parameters<typeof startEtcd>[1] = {}) {

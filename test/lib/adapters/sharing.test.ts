@@ -1,0 +1,93 @@
+// Several users of one adapter or one directory.
+import { createRequire } from 'node:module'
+import { Keyv } from 'keyv'
+import { Keyv as Keyv6 } from 'keyv6'
+import { describe, expect, test, vi } from 'vitest'
+import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
+import { VarveLevel } from '../../../lib/adapters/level/index.ts'
+import { open } from '../../../lib/index.ts'
+import { scratch } from '../support/databases.ts'
+
+test('imported and required adapters share a database', async () => {
+  const require = createRequire(import.meta.url)
+  const path = scratch()
+  const [imported, required] = [new KeyvVarve(path), new (require('varve/keyv').KeyvVarve)(path)]
+  const driver = require('varve/unstorage').varveDriver({ path })
+  await imported.set('a', '1')
+  await driver.setItem('b', '2')
+  await imported.disconnect()
+  expect([await required.get('a'), await driver.getItem('b')]).toEqual(['1', '2'])
+  await Promise.all([required.disconnect(), driver.dispose()])
+  await using db = await open(path)
+  expect(await db.spaces()).toEqual(['keyv', 'unstorage'])
+})
+
+describe.each([
+  [5, (store: KeyvVarve, namespace?: string) => new Keyv(store, namespace ? { namespace } : {})],
+  [6, (store: KeyvVarve, namespace?: string) => new Keyv6(store, namespace ? { namespace } : {})]
+])('Keyv %i', (_, keyvOf) => {
+  test.each(['a', undefined])('a second one with another namespace than %s causes a warning', (first) => {
+    using warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+    const store = new KeyvVarve('unused')
+    keyvOf(store, first)
+    keyvOf(store, 'b')
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('Two instances')]])
+  })
+
+  test('a change of the namespace, and a second one with the same, cause none', () => {
+    using warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+    const store = new KeyvVarve('unused').on('error', () => {})
+    keyvOf(store, 'a').namespace = 'b'
+    keyvOf(store, 'b')
+    expect(warn).not.toHaveBeenCalled()
+  })
+})
+
+describe('Level with multithreading', () => {
+  const shared = (path: string): VarveLevel => new VarveLevel(path, { multithreading: true })
+
+  test('instances that open at once share the database, and keep out one without the option', async () => {
+    const path = scratch()
+    const all = [shared(path), shared(path), shared(path)]
+    await Promise.all(all.map((db, i) => db.put(`${i}`, 'v')))
+    for (const db of all) expect(await db.keys().all()).toEqual(['0', '1', '2'])
+    await expect(new VarveLevel(path).open()).rejects.toMatchObject({ cause: { code: 'LEVEL_LOCKED' } })
+    await Promise.all(all.map((db) => db.close()))
+    await using db = await open(path)
+    expect(await db.count()).toBe(3)
+  })
+
+  test('the others go on when the first one closes, and their writes keep their order', async () => {
+    const path = scratch()
+    const first = shared(path)
+    await first.open()
+    await using second = shared(path)
+    await using third = shared(path)
+    await Promise.all([second.put('a', '1'), third.open()])
+    const unread = third.keys()
+    unread.seek('a')
+    const writes = [first.close()]
+    for (let i = 0; i < 50; i++) {
+      writes.push(second.put('last', `${i}`), third.batch([{ type: 'put', key: `k${i}`, value: '' }]))
+      await new Promise(setImmediate)
+    }
+    await Promise.all(writes)
+    expect([await third.get('last'), await third.hasMany(['k0', 'k49'])]).toEqual(['49', [true, true]])
+    expect(await second.keys().all()).toHaveLength(52)
+    expect(await unread.next()).toBe('a')
+  })
+
+  test('a snapshot and a begun iterator end with the database that they read', async () => {
+    const first = shared(scratch())
+    await first.batch(['a', 'b'].map((key) => ({ type: 'put', key, value: '' })))
+    await using second = shared(first.location)
+    await second.open()
+    const [snapshot, begun] = [second.snapshot(), second.keys()]
+    await begun.next()
+    await first.close()
+    await second.put('c', '')
+    await expect(begun.next()).rejects.toMatchObject({ code: 'LEVEL_DATABASE_NOT_OPEN' })
+    await expect(second.get('a', { snapshot })).rejects.toThrow()
+    expect(second.getSync('c')).toBe('')
+  })
+})

@@ -1,0 +1,397 @@
+// The rules for choosing compactions, checked on random versions.
+import { describe, expect, test } from 'vitest'
+import { LeveledPicker, pickManual } from '../../../../lib/engine/compaction/leveled.ts'
+import { type Compaction, outputBytesOf } from '../../../../lib/engine/compaction/picker.ts'
+import { pickCollection, pickWanted } from '../../../../lib/engine/compaction/value-gc.ts'
+import { garbageBacklogOf, garbageMax } from '../../../../lib/engine/tree/garbage.ts'
+import { emptyVersion, overlaps, type TableFile, type Version } from '../../../../lib/engine/tree/version.ts'
+import { limits as levelLimits } from '../../../../lib/options/options.ts'
+import { seedOf } from '../../../support/campaign.ts'
+import { drawsOf, randomOf } from '../../../support/random.mjs'
+
+const keyOf = (n: number): Buffer => Buffer.from(`\x01${String(n).padStart(3, '0')}`, 'latin1')
+
+function table(number: number, first: number, last: number, facts: Partial<TableFile> = {}): TableFile {
+  return {
+    number,
+    id: new Uint8Array(16),
+    fileBytes: 1000,
+    keyFirst: keyOf(first),
+    keyLast: keyOf(last),
+    boundIsRangeEnd: false,
+    entries: 1,
+    tombstones: 0,
+    rangeTombstones: 0,
+    expiring: 0,
+    expiresFirstMs: 0,
+    expiresLastMs: 0,
+    sequenceFirst: 1,
+    sequenceLast: number,
+    snapshotSequenceLast: 0,
+    ...facts
+  }
+}
+
+const versionOf = (levels: readonly (readonly TableFile[])[]): Version => ({
+  ...emptyVersion,
+  levels: emptyVersion.levels.map((_, level) => levels[level] ?? [])
+})
+
+/**
+ * The tables that are not part of the compaction, although they share keys with tables that move past or beside them.
+ */
+function leftBehind(version: Version, { inputs, outputLevel }: Compaction): string[] {
+  const taken = new Set(inputs.flatMap(({ tables }) => tables))
+  const left: string[] = []
+  for (const { level, tables } of inputs)
+    for (let below = level; below <= outputLevel; below++)
+      for (const other of version.levels[below] ?? [])
+        for (const one of tables)
+          if (!taken.has(other) && overlaps(other, one.keyFirst, one.keyLast))
+            left.push(`${other.number} on level ${below} beside ${one.number} from level ${level}`)
+  return left
+}
+
+test('a manual compaction includes the tables below its inputs', () => {
+  const levels = [[], [], [], [], [], [table(1, 0, 300)], [table(2, 0, 99), table(3, 100, 199), table(4, 200, 400)]]
+  const version = versionOf(levels)
+  const picked = pickManual(version, keyOf(0), keyOf(10))
+  expect(picked?.inputs.map(({ tables }) => tables.map(({ number }) => number))).toEqual([[1], [2, 3, 4]])
+  expect(picked?.outputLevel).toBe(6)
+  expect(pickManual(version, keyOf(500), keyOf(600))).toBeUndefined()
+})
+
+test('a manual compaction leaves out no table that shares keys with its inputs', () => {
+  const random = randomOf(seedOf('manual compactions'))
+  const { below } = drawsOf(random)
+  for (let round = 0; round < 500; round++) {
+    let number = 0
+    const disjoint = (most: number): TableFile[] => {
+      const tables: TableFile[] = []
+      for (let at = below(100); at < 900; at += 1 + below(100)) {
+        const last = at + below(most)
+        tables.push(table(++number, at, last))
+        at = last
+      }
+      return tables
+    }
+    const anywhere = (): TableFile => {
+      const first = below(900)
+      return table(++number, first, first + below(100))
+    }
+    const levels = [Array.from({ length: below(4) }, anywhere), [], [], [], disjoint(300), disjoint(200), disjoint(80)]
+    const version = versionOf(levels)
+    const first = below(900)
+    const picked = pickManual(version, keyOf(first), keyOf(first + below(200)))
+    if (picked !== undefined) expect(leftBehind(version, picked)).toEqual([])
+  }
+})
+
+const picker = new LeveledPicker({ memtableBytes: 16 << 20, tableBytes: 32 << 20 })
+const none: ReadonlySet<number> = new Set()
+const noSnapshot = Number.MAX_SAFE_INTEGER
+const at = (level: number, ...tables: TableFile[]): Version =>
+  versionOf(Array.from({ length: 7 }, (_, i) => (i === level ? tables : [])))
+const summary = (picked: Compaction | undefined) =>
+  picked && {
+    reason: picked.reason,
+    inputs: picked.inputs.map(({ level, tables }) => [level, tables.map(({ number }) => number)]),
+    outputLevel: picked.outputLevel,
+    isMove: picked.isMove
+  }
+
+test('a table with versions for closed snapshots is rewritten on its level when all snapshots are newer', () => {
+  const kept = table(8, 0, 9, { entries: 100, sequenceLast: 80, snapshotSequenceLast: 40 })
+  const rewrite = { reason: 'kept', inputs: [[6, [8]]], outputLevel: 6, isMove: false }
+  expect(summary(picker.reclaim(at(6, kept), none, 0, noSnapshot))).toEqual(rewrite)
+  expect(summary(picker.reclaim(at(6, kept), none, 0, 80))).toEqual(rewrite)
+  // A snapshot between the old and the new version of a key may still need the old one.
+  expect(picker.reclaim(at(6, kept), none, 0, 79)).toBeUndefined()
+  expect(picker.reclaim(at(6, kept), none, 0, 40)).toBeUndefined()
+  expect(picker.reclaim(at(6, kept), new Set([8]), 0, noSnapshot)).toBeUndefined()
+  // While the database is busy, such a table is not compacted.
+  expect(picker.pick(at(6, kept), none, 0, noSnapshot)).toBeUndefined()
+  const above = versionOf([[], [], [], [], [], [kept], [table(1, 0, 99)]])
+  expect(summary(picker.reclaim(above, none, 0, noSnapshot))).toMatchObject({ inputs: [[5, [8]]], outputLevel: 5 })
+  expect(summary(picker.reclaim(at(0, kept), none, 0, noSnapshot))).toMatchObject({ reason: 'garbage', outputLevel: 6 })
+})
+
+test('tables with expired entries are compacted, and fewer expired entries suffice while the database is idle', () => {
+  const facts = { entries: 100, expiring: 100, expiresFirstMs: 1000, expiresLastMs: 2000 }
+  const expiring = at(6, table(8, 0, 9, facts))
+  const due = (timeMs: number): (string | undefined)[] => [
+    picker.pick(expiring, none, timeMs, noSnapshot)?.reason,
+    picker.reclaim(expiring, none, timeMs, noSnapshot)?.reason
+  ]
+  expect(due(999)).toEqual([undefined, undefined])
+  expect(due(1100)).toEqual([undefined, undefined])
+  expect(due(1200)).toEqual([undefined, 'expired'])
+  expect(due(1600)).toEqual(['expired', 'expired'])
+  expect(due(9999)).toEqual(['expired', 'expired'])
+  expect(picker.pick(expiring, none, 9999, 7)).toBeUndefined()
+  expect(picker.nextReclaimMs(expiring, 0)).toBe(1125)
+  expect(picker.nextReclaimMs(expiring, 1125)).toBe(2000)
+  expect(picker.nextReclaimMs(expiring, 2000)).toBe(Number.POSITIVE_INFINITY)
+  const few = at(6, table(8, 0, 9, { ...facts, expiring: 10 }))
+  expect(picker.reclaim(few, none, 9999, noSnapshot)).toBeUndefined()
+  expect(picker.nextReclaimMs(few, 0)).toBe(Number.POSITIVE_INFINITY)
+})
+
+test('tombstones are merged down to the entries that they delete, and dropped if there are none', () => {
+  const tombstones = { entries: 100, tombstones: 50 }
+  const below = [table(1, 0, 49, { entries: 300 }), table(2, 50, 99, { entries: 300 }), table(3, 200, 300)]
+  const above = (facts: Partial<TableFile>): Version =>
+    versionOf([[], [], [], [], [], [table(8, 20, 80, facts)], below])
+  expect(summary(picker.reclaim(above(tombstones), none, 0, noSnapshot))).toEqual({
+    reason: 'tombstones',
+    inputs: [
+      [5, [8]],
+      [6, [1, 2]]
+    ],
+    outputLevel: 6,
+    isMove: false
+  })
+  expect(picker.reclaim(above({ entries: 100, tombstones: 10 }), none, 0, noSnapshot)).toBeUndefined()
+  expect(picker.reclaim(above({ entries: 1, rangeTombstones: 1 }), none, 0, noSnapshot)?.outputLevel).toBe(6)
+  expect(picker.reclaim(above(tombstones), new Set([2]), 0, noSnapshot)).toBeUndefined()
+  expect(summary(picker.reclaim(at(5, table(8, 20, 80, tombstones)), none, 0, noSnapshot))).toMatchObject({
+    inputs: [[5, [8]]],
+    outputLevel: 5
+  })
+  expect(picker.reclaim(at(6, table(8, 20, 80, { entries: 100 })), none, 0, noSnapshot)).toBeUndefined()
+})
+
+test('while the database is busy, many tombstones are merged down, in pieces if they cover many tables', () => {
+  const last = Array.from({ length: 64 }, (_, i) => table(10 + i, i * 10, i * 10 + 9, { entries: 100, fileBytes: 1e8 }))
+  const pick = (lastKey: number, tombstones: number, fileBytes = 1e6, spaceBytes?: number) => {
+    const upper = table(8, 0, lastKey, { entries: tombstones, tombstones, fileBytes })
+    return picker.pick(versionOf([[], [], [], [], [], [upper], last]), none, 0, noSnapshot, spaceBytes)
+  }
+  expect(pick(39, 199)).toBeUndefined()
+  expect(pick(39, 200)).toMatchObject({ reason: 'tombstones', outputLevel: 6 })
+  expect(pick(39, 400, 1e6, 1e8)).toBeUndefined()
+  expect(pick(639, 6400)).toMatchObject({ inputs: [{ level: 5 }], outputLevel: 5, outputBytesMax: 125_000 })
+  expect(pick(639, 6400, 10_000)).toMatchObject({ outputLevel: 6 })
+})
+
+test('if disk space is short, level 0 is compacted in pieces', () => {
+  const level0 = [1, 2, 3, 4].map((number) => table(number, 0, 900, { fileBytes: 100 }))
+  const last = Array.from({ length: 50 }, (_, i) => table(10 + i, i * 10, i * 10 + 9, { fileBytes: 1000 }))
+  const version = versionOf([level0, [], [], [], [], [], last])
+  const whole = picker.pick(version, none, 0, noSnapshot) as Compaction
+  expect(whole).toMatchObject({ outputLevel: 6 })
+  expect(outputBytesOf(whole)).toBe(50_400)
+  const pieces = picker.pick(version, none, 0, noSnapshot, 10_000)
+  expect(pieces).toMatchObject({ outputLevel: 5, outputBytesMax: 8, inputs: [{ level: 0, tables: level0 }] })
+  expect(picker.pick(version, none, 0, noSnapshot, 300)).toBeUndefined()
+  // From there the pieces are merged down one at a time.
+  const cut = Array.from({ length: 50 }, (_, i) => table(100 + i, i * 10, i * 10 + 9, { fileBytes: 8 }))
+  const next = picker.pick(versionOf([[], [], [], [], [], cut, last]), none, 0, noSnapshot, 10_000) as Compaction
+  expect(next).toMatchObject({ outputLevel: 6, reason: 'size' })
+  expect(outputBytesOf(next)).toBe(1008)
+  // Tombstones reduce the expected size of the output.
+  const deleted = level0.map((one) => ({ ...one, entries: 100, tombstones: 100 }))
+  expect(outputBytesOf(picker.pick(versionOf([deleted]), none, 0, noSnapshot, 0) as Compaction)).toBe(0)
+})
+
+describe('a level 0 that is too large for the base level', () => {
+  const MB = 1e6
+  /** The limits of levels 4 and 5 are 40 and 400 MB. Level 0 has tables of `level0Bytes`. */
+  function burst(level0Bytes: number): Version {
+    const level0 = Array.from({ length: 8 }, (_, i) => table(i, 100, 200, { fileBytes: level0Bytes }))
+    const level5 = [table(20, 0, 99), table(21, 100, 299), table(22, 300, 399), table(23, 400, 900)]
+    const [level4, level6] = [table(10, 150, 300, { fileBytes: 30 * MB }), table(30, 0, 900, { fileBytes: 4000 * MB })]
+    return versionOf([level0, [], [], [], [level4], level5.map((one) => ({ ...one, fileBytes: 90 * MB })), [level6]])
+  }
+  const outputLevelOf = (version: Version, busy = none, spaceBytes?: number) =>
+    picker.pick(version, busy, 0, noSnapshot, spaceBytes)?.outputLevel
+
+  test('is merged with the next level too, and with all tables below those that move', () => {
+    expect(summary(picker.pick(burst(100 * MB), none, 0, noSnapshot))).toEqual({
+      reason: 'level0',
+      inputs: [
+        [0, [0, 1, 2, 3, 4, 5, 6, 7]],
+        [4, [10]],
+        [5, [21, 22]]
+      ],
+      outputLevel: 5,
+      isMove: false
+    })
+  })
+
+  test('goes on only while the next level is not much larger', () => {
+    expect([1, 10, 12, 240, 260].map((size) => outputLevelOf(burst(size * MB)))).toEqual([4, 4, 5, 5, 6])
+  })
+
+  test('stops at the base level if a table of the next one is busy, or if disk space is short', () => {
+    expect(outputLevelOf(burst(100 * MB), new Set([22]))).toBe(4)
+    expect(outputLevelOf(burst(100 * MB), none, 900 * MB)).toBe(4)
+  })
+
+  test('leaves out no table that shares keys with its inputs', () => {
+    const { below } = drawsOf(randomOf(seedOf('merges of several levels')))
+    let severalLevels = 0
+    for (let round = 0; round < 500; round++) {
+      let number = 0
+      const level = (fileBytes: number): TableFile[] => {
+        const tables: TableFile[] = []
+        for (let key = below(100); key < 900; key += 1 + below(100)) {
+          const first = key
+          key += below(100)
+          tables.push(table(++number, first, key, { fileBytes }))
+        }
+        return tables
+      }
+      const anywhere = (first: number): TableFile =>
+        table(++number, first, first + below(200), { fileBytes: below(200) * MB })
+      const level0 = Array.from({ length: 12 }, () => anywhere(300 + below(200)))
+      const version = versionOf([level0, [], [], [], level(3 * MB), level(30 * MB), level(500 * MB)])
+      const picked = picker.pick(version, none, 0, noSnapshot) as Compaction
+      if (picked.inputs.length > 2) severalLevels++
+      expect(leftBehind(version, picked)).toEqual([])
+    }
+    expect(severalLevels).toBeGreaterThan(300)
+  })
+})
+
+test('reclaiming garbage always ends: no table is compacted twice for the same garbage', () => {
+  const { below, oneOf } = drawsOf(randomOf(seedOf('reclaims')))
+  let picks = 0
+  for (let round = 0; round < 300; round++) {
+    let number = 0
+    const anyTable = (first: number, last: number): TableFile => {
+      const entries = 1 + below(100)
+      const expiring = oneOf([0, 0, below(entries + 1)])
+      const expiresFirstMs = expiring === 0 ? 0 : 1 + below(100)
+      return table(++number, first, last, {
+        entries,
+        tombstones: oneOf([0, below(entries - expiring + 1)]),
+        rangeTombstones: below(10) === 0 ? 1 : 0,
+        expiring,
+        expiresFirstMs,
+        expiresLastMs: expiring === 0 ? 0 : expiresFirstMs + below(100),
+        snapshotSequenceLast: below(5) === 0 ? 1 : 0
+      })
+    }
+    const level = (most: number): TableFile[] => {
+      const tables: TableFile[] = []
+      for (let key = below(100); key < 900; key += 1 + below(100)) {
+        const last = key + below(most)
+        tables.push(anyTable(key, last))
+        key = last
+      }
+      return tables
+    }
+    let version = versionOf([[], [], [], [], level(100), level(200), level(300)])
+    const timeMs = below(250)
+    for (let steps = 0; ; steps++) {
+      const picked = picker.reclaim(version, none, timeMs, noSnapshot)
+      if (picked === undefined) break
+      picks++
+      expect(steps).toBeLessThan(200)
+      expect(leftBehind(version, picked)).toEqual([])
+      version = afterMerge(version, picked, timeMs, () => ++number)
+    }
+  }
+  expect(picks).toBeGreaterThan(1000)
+})
+
+// Simulates a merge that drops as little as it may.
+function afterMerge(version: Version, picked: Compaction, timeMs: number, next: () => number): Version {
+  const { inputs, outputLevel, isMove } = picked
+  const taken = new Set(inputs.flatMap(({ tables }) => tables))
+  const levels = version.levels.map((tables) => tables.filter((one) => !taken.has(one)))
+  const isLast = levels
+    .slice(outputLevel)
+    .every((tables) => tables.every((other) => [...taken].every((one) => !overlaps(other, one.keyFirst, one.keyLast))))
+  for (const one of taken) {
+    const kept = isMove ? one : { ...one, number: next(), snapshotSequenceLast: 0 }
+    const without = { tombstones: 0, rangeTombstones: 0, ...afterExpiry(one, timeMs) }
+    const left = isMove || !isLast ? kept : { ...kept, ...without }
+    // Inputs of two levels may overlap, but outputs must not.
+    const clashes = levels[outputLevel]?.some((other) => overlaps(other, one.keyFirst, one.keyLast))
+    if (clashes !== true) levels[outputLevel]?.push(left)
+  }
+  return { ...version, levels }
+}
+
+function afterExpiry({ expiresFirstMs, expiresLastMs, expiring }: TableFile, timeMs: number): Partial<TableFile> {
+  if (expiring === 0 || timeMs >= expiresLastMs) return { expiring: 0, expiresFirstMs: 0, expiresLastMs: 0 }
+  return { expiresFirstMs: Math.max(expiresFirstMs, timeMs + 1) }
+}
+
+describe('a collection', () => {
+  const limits = { garbage: garbageMax.busy, outputBytes: 2000, spaceBytes: Number.POSITIVE_INFINITY }
+  const keys = table(99, 0, 999, { fileBytes: 10, referredBytes: 1, sequenceFirst: 0, sequenceLast: 0 })
+  /** Value files with these bytes of garbage, numbered from 0. */
+  function withGarbage(garbage: readonly number[], valueBytes = 1000): Version {
+    const files = garbage.map((garbageBytes, i) =>
+      table(i, 0, 999, { fileBytes: valueBytes, valueBytes, garbageBytes, sequenceFirst: i })
+    )
+    return versionOf([[], [], [], [], [], [], [keys], files])
+  }
+  const filesOf = (picked: Compaction | undefined): number[] | undefined =>
+    picked?.inputs[0]?.tables.map(({ number }) => number)
+
+  test.each([
+    { rule: 'is not due for little garbage', garbage: [500, 100, 0], picked: undefined },
+    { rule: 'takes the file with the most garbage', garbage: [300, 600, 300], picked: [1] },
+    { rule: 'always takes a file that is nearly all garbage', garbage: [0, 0, 0, 800, 0], picked: [3] },
+    { rule: 'merges only neighbours', garbage: [600, 0, 600, 700, 600], picked: [2, 3, 4] },
+    { rule: 'fills one output at most', garbage: [400, 400, 400, 400, 400], picked: [0, 1, 2] },
+    { rule: 'fits into the free space', garbage: [600, 600], spaceBytes: 500, picked: [0] },
+    { rule: 'needs no space for a file without live values', garbage: [900, 1000], spaceBytes: 0, picked: [1] },
+    { rule: 'leaves out a damaged value file', garbage: [900, 1000, 900], busy: [1], picked: [0] },
+    { rule: 'leaves out what a damaged table may refer to', garbage: [1000, 900], busy: [keys.number], picked: [1] },
+    { rule: 'is not due for garbage that has to stay', garbage: [1000, 10], busy: [keys.number], picked: undefined }
+  ])('$rule', ({ garbage, busy, spaceBytes = limits.spaceBytes, picked }) => {
+    expect(filesOf(pickCollection(withGarbage(garbage), new Set(busy), { ...limits, spaceBytes }))).toEqual(picked)
+  })
+
+  test.each([
+    { has: 'no references', damaged: table(99, 0, 999, { sequenceFirst: 0 }) },
+    { has: 'other keys', damaged: { ...keys, keyFirst: Buffer.of(255), keyLast: Buffer.of(255) } },
+    { has: 'later entries', damaged: { ...keys, sequenceFirst: 1, sequenceLast: 1 } }
+  ])('does not wait for a damaged table with $has', ({ damaged }) => {
+    const version = versionOf(withGarbage([1000]).levels.with(6, [damaged]))
+    expect(filesOf(pickCollection(version, new Set([damaged.number]), limits))).toEqual([0])
+  })
+
+  test('merges small files when there are eight in a row', () => {
+    const pick = (files: number) => pickCollection(withGarbage(new Array(files).fill(0), 100), new Set(), limits)
+    expect(pick(7)).toBeUndefined()
+    expect(filesOf(pick(8))).toHaveLength(8)
+  })
+
+  test('on request takes the first wanted file and its wanted neighbours', () => {
+    expect(filesOf(pickWanted(withGarbage([0, 0, 0, 0, 0]), new Set([1, 2, 4]), 9000))).toEqual([1, 2])
+  })
+
+  test('that falls behind slows writers down, but does not stop them or affect a small database', () => {
+    const backlog = (garbage: number, memtableBytes = 1) => garbageBacklogOf(withGarbage([garbage]), memtableBytes)
+    expect(backlog(240)).toBe(0)
+    expect(backlog(300)).toBeGreaterThan(levelLimits.level0Slow)
+    expect(backlog(1000)).toBeLessThan(levelLimits.level0Stop)
+    expect(backlog(1000, 500)).toBeLessThan(levelLimits.level0Slow)
+  })
+
+  const leveled = new LeveledPicker({ memtableBytes: 2000, tableBytes: 2000 })
+
+  test('is due for less garbage in an idle database, and for still less on a full disk', () => {
+    const reasons = (version: Version): unknown[] => [
+      leveled.pick(version, new Set(), 0, 999)?.reason,
+      ...[false, true].map((isFull) => leveled.reclaim(version, new Set(), 0, 999, 1000, isFull)?.reason)
+    ]
+    expect(reasons(withGarbage([200]))).toEqual([undefined, 'values', 'values'])
+    expect(reasons(withGarbage([50]))).toEqual([undefined, undefined, 'values'])
+  })
+
+  test('is prepared by a merge of few tombstones if they delete large values', () => {
+    const tombstones = table(2, 0, 999, { entries: 10, tombstones: 10 })
+    const reason = (referredBytes: number) => {
+      const below = table(1, 0, 999, { entries: 1000, fileBytes: 30_000, referredBytes })
+      return leveled.reclaim(versionOf([[], [], [], [], [], [tombstones], [below]]), new Set(), 0, 999)?.reason
+    }
+    expect([reason(0), reason(16e6)]).toEqual([undefined, 'tombstones'])
+  })
+})

@@ -1,0 +1,97 @@
+// Iterators over values of all lengths: each value is complete, long values have memory of their own, and the event
+// loop is not blocked.
+import { expect, test } from 'vitest'
+import { open } from '../../../../lib/index.ts'
+import { seedOf } from '../../../support/campaign.ts'
+import { drawsOf, randomOf } from '../../../support/random.mjs'
+import { scratch } from '../../support/databases.ts'
+
+const { below, oneOf } = drawsOf(randomOf(seedOf('long values')))
+const lengths = [0, 1, 100, 4_096, 4_097, 8_191, 8_192, 8_193, 16_384, 65_536, 65_537, 200_000, 262_144, 262_145]
+const keyOf = (i: number): string => String(i).padStart(6, '0')
+
+test.each(['buffer', 'utf8', 'json'] as const)("'%s' values of mixed lengths", async (valueEncoding) => {
+  await using db = await open(scratch(), { valueEncoding })
+  const texts = Array.from({ length: 300 }, (_, i) => String.fromCharCode(97 + (i % 26)).repeat(oneOf(lengths)))
+  const stored = (text: string) => (valueEncoding === 'buffer' ? Buffer.from(text) : text)
+  await db.batch(texts.map((text, i) => ({ type: 'put', key: keyOf(i), value: stored(text) as never })))
+  for (const where of ['memtable', 'table']) {
+    if (where === 'table') await db.flush()
+    for (const reverse of [false, true]) {
+      const from = below(texts.length)
+      const limit = oneOf([-1, 1, 10, 100])
+      const wanted = texts.map((text, i) => [keyOf(i), text] as const).slice(from)
+      if (reverse) wanted.reverse()
+      const found = await db.iterator({ gte: keyOf(from), reverse, limit }).all()
+      const shown = found.map(([key, value]) => [key, String(value)])
+      expect(shown).toEqual(limit < 0 ? wanted : wanted.slice(0, limit))
+      for (const [, value] of found) {
+        if (Buffer.isBuffer(value) && value.length > 8_192)
+          expect(value.buffer.byteLength).toBeLessThan(value.length * 2 + 1)
+      }
+    }
+  }
+})
+
+test.each(['buffer', 'view'] as const)("each read gives a '%s' over 4 KiB memory of its own", async (valueEncoding) => {
+  await using db = await open(scratch(), { valueEncoding })
+  const values = [...lengths, ...lengths.toReversed()].map((length, i) => Buffer.alloc(length, `${i}.`))
+  const keys = values.map((_, i) => keyOf(i))
+  await db.batch(values.map((value, i) => ({ type: 'put', key: keyOf(i), value })))
+  for (const where of ['memtable', 'table']) {
+    if (where === 'table') await db.flush()
+    for (const found of [keys.map((key) => db.getSync(key)), await db.getMany(keys), [...db.values()]]) {
+      for (const [i, wanted] of values.entries()) {
+        const value = found[i] as Uint8Array
+        expect([wanted.equals(value), Buffer.isBuffer(value)]).toEqual([true, valueEncoding === 'buffer'])
+        if (wanted.length > 4096) expect(value.buffer.byteLength).toBe(wanted.length)
+      }
+    }
+  }
+})
+
+test.each([
+  ['without a limit', -1, 1],
+  ['with a limit', 3, 3]
+])('the first page of a range %s reads no long value in vain', async (_, limit, read) => {
+  await using db = await open(scratch(), { valueEncoding: 'buffer', compression: 'none' })
+  for (let i = 0; i < 20; i++) await db.put(keyOf(i), Buffer.alloc(16_000))
+  await db.flush()
+  const [first] = db.values({ limit })
+  expect(first).toHaveLength(16_000)
+  expect(Math.floor(db.stats().reads.blockBytesRead / 16_000)).toBe(read)
+})
+
+test('a scan of long values lets the event loop go on', async () => {
+  await using db = await open(scratch(), { valueEncoding: 'buffer', memtableBytes: 128 << 20 })
+  const value = Buffer.alloc(16_384, 'x')
+  const count = 4_000
+  for (let i = 0; i < count; i += 100) {
+    await db.batch(Array.from({ length: 100 }, (_, j) => ({ type: 'put', key: keyOf(i + j), value })))
+  }
+  let turns = 0
+  let goesOn = true
+  const turn = (): void => {
+    turns++
+    if (goesOn) setImmediate(turn)
+  }
+  setImmediate(turn)
+  const before = turns
+  expect(await db.iterator().all()).toHaveLength(count)
+  goesOn = false
+  // Copying 64 MB takes at least ten milliseconds, and the event loop is blocked for about one millisecond at a time.
+  expect(turns - before).toBeGreaterThan(3)
+})
+
+test.each(['utf8', 'json'] as const)('getMany looks a long value in %s up once', async (valueEncoding) => {
+  await using db = await open(scratch(), { valueEncoding, largeValueBytes: 0 })
+  const values = ['a', 'é', '🌊'].map((letter) => letter.repeat(10_000))
+  for (const [i, value] of values.entries()) await db.put(keyOf(i), value)
+  await db.flush()
+  const lookups = () => db.stats().reads.cacheHits + db.stats().reads.cacheMisses
+  const keys = values.map((_, i) => keyOf(i))
+  await db.getMany(keys)
+  const before = lookups()
+  expect(await db.getMany(keys)).toEqual(values)
+  expect(lookups() - before).toBe(values.length)
+})

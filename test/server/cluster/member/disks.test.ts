@@ -1,0 +1,161 @@
+// Tests members with a slow or failing disk, and the removal of expired data.
+import { afterEach, expect, test } from 'vitest'
+import native from '#native'
+import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
+import { type Operation, StoreError } from '../../../../server/store/store.ts'
+import { seedOf } from '../../../support/campaign.ts'
+import { Members, type MembersOptions } from '../support/members.ts'
+
+const seed = seedOf('member disks')
+const open: Members[] = []
+afterEach(async () => {
+  for (const each of open.splice(0)) await each.close()
+})
+
+async function start(options: MembersOptions = {}) {
+  const members = await Members.start(3, seed, options)
+  open.push(members)
+  const leader = await members.elected()
+  return { members, leader, node: members.node(leader.raftStatus.id) }
+}
+
+const put = (key: string, value: string, expiresAt?: number): Operation => ({
+  type: 'put',
+  key: Buffer.from(key),
+  value: Buffer.from(value),
+  ...(expiresAt === undefined ? {} : { expiresAt })
+})
+const read = async (store: ClusterMember, key: string) => (await store.getMany([Buffer.from(key)])).map(String)[0]
+const codeOf = (error: unknown): string => (error instanceof StoreError ? error.code : String(error))
+const syncOperations = 4
+
+/** Returns a leader other than the previous one. */
+const next = async (members: Members, before: ClusterMember): Promise<ClusterMember> => {
+  await members.until(() => members.leader !== undefined && members.leader.store !== before)
+  return members.leader?.store as ClusterMember
+}
+
+test('a leader transfers leadership if its disk takes longer than an election timeout', async () => {
+  const { members, leader, node } = await start()
+  await leader.write([put('k', 'before')])
+  const log = node.member?.log as NonNullable<typeof node.member>['log']
+  const sync = log.sync.bind(log)
+  let letGo = () => {}
+  const stuck = new Promise<void>((resolve) => {
+    letGo = resolve
+  })
+  log.sync = async () => {
+    await stuck
+    await sync()
+  }
+  const begun = members.ticks
+  const { term } = leader.raftStatus
+  // The others have the entry and it is committed; only the caller does not learn that.
+  const asked = leader.write([put('k', 'during')]).then(() => 'done', codeOf)
+  const heir = await next(members, leader)
+  expect(await asked).toBe('OUTCOME_UNKNOWN')
+  expect(heir.raftStatus.term).toBe(term + 1)
+  expect(members.ticks - begun).toBeLessThan(20 + 10)
+  expect(await read(heir, 'k')).toBe('during')
+  await heir.write([put('k', 'after')])
+  letGo()
+  expect(await read(leader, 'k')).toBe('after')
+  expect(members.failures).toEqual([])
+})
+
+test('a leader with a shorter disk delay continues to lead', async () => {
+  const { members, leader, node } = await start()
+  const log = node.member?.log as NonNullable<typeof node.member>['log']
+  const sync = log.sync.bind(log)
+  log.sync = async () => {
+    await members.pass(10)
+    await sync()
+  }
+  for (let i = 0; i < 4; i++) await leader.write([put('k', `${i}`)])
+  expect(members.leader?.store).toBe(leader)
+})
+
+test('a member stops after a failed sync, and the others continue', async () => {
+  const { members, leader, node } = await start()
+  await leader.write([put('k', 'before')])
+  native.memoryFaults(node.fs, { atCall: 1, forever: true, operations: syncOperations })
+  const asked = leader.write([put('k', 'during')]).then(() => 'done', codeOf)
+  const heir = await next(members, leader)
+  expect(await asked).toBe('OUTCOME_UNKNOWN')
+  expect(members.failures).toHaveLength(1)
+  expect(await leader.write([put('k', 'late')]).catch(codeOf)).toBe('NO_LEADER')
+  expect(await read(leader, 'k').catch((error: unknown) => error)).toBe(members.failures[0])
+  expect(['before', 'during']).toContain(await read(heir, 'k'))
+  await heir.write([put('k', 'after')])
+  expect(await read(heir, 'k')).toBe('after')
+  native.memoryFaults(node.fs, null)
+})
+
+test('expired data are removed on all members without further writes', async () => {
+  // Only the compaction that the engine starts itself removes the data; the time of the cluster advances at intervals.
+  const { members, leader } = await start({
+    engine: { memtableBytes: 64 << 10, tableBytes: 64 << 10, compression: 'none' }
+  })
+  const expiresAt = members.wallMs + 20_000
+  const keys = 2_000
+  for (let at = 0; at < keys; at += 100) {
+    const batch = Array.from({ length: 100 }, (_, i) => put(`key ${at + i}`, 'v'.repeat(100), expiresAt))
+    await leader.write(batch)
+  }
+  const tableBytes = () =>
+    members.nodes.map(({ member }) => {
+      const pinned = member?.pin()
+      pinned?.unpin()
+      return pinned?.version.levels.flat().reduce((sum, { fileBytes }) => sum + fileBytes, 0) ?? 0
+    })
+  for (const { member } of members.nodes) await member?.flush()
+  for (const bytes of tableBytes()) expect(bytes).toBeGreaterThan(keys * 100)
+  const { lastIndex } = leader.raftStatus
+  for (let second = 0; second < 200 && tableBytes().some((bytes) => bytes > 10_000); second++) {
+    members.jump(975)
+    await members.pass(1)
+  }
+  for (const bytes of tableBytes()) expect(bytes).toBeLessThan(10_000)
+  expect(leader.raftStatus.lastIndex - lastIndex).toBeGreaterThan(0)
+  expect(leader.raftStatus.lastIndex - lastIndex).toBeLessThanOrEqual(4)
+  expect(members.failures).toEqual([])
+})
+
+test('a follower that is down does not fill the disks of the others, and returns with a snapshot', async () => {
+  const limits = { diskReserveBytes: 64 << 10 }
+  const { members, leader, node } = await start({ engine: { memtableBytes: 64 << 10, tableBytes: 64 << 10, limits } })
+  const capacityBytes = 3 << 20
+  for (const { fs } of members.nodes) native.memoryCapacity(fs, capacityBytes)
+  const follower = members.nodes.find(({ id }) => id !== node.id) as (typeof members.nodes)[number]
+  await members.down(follower)
+  // More than the capacity of the disks, over ten keys.
+  const valueBytes = 3_500
+  const count = Math.ceil((1.5 * capacityBytes) / valueBytes)
+  for (let at = 0; at < count; at++) {
+    const value = `${at}`.padEnd(valueBytes, 'v')
+    await leader.write([put(`k${at % 10}`, value)])
+  }
+  expect(members.failures).toEqual([])
+  for (const { member } of members.nodes)
+    if (member !== follower.member) expect(member?.database.stats().log.bytes).toBeLessThan(capacityBytes / 4)
+  expect(members.installed).toEqual([])
+  const { lastIndex } = (await members.elected()).raftStatus
+  await members.up(follower)
+  await members.until(() => (follower.member?.applied.index ?? 0) >= lastIndex)
+  await members.until(() => members.installed.length === 1)
+  const last = count - 1
+  expect(Number.parseInt((await read(follower.store as ClusterMember, `k${last % 10}`)) as string, 10)).toBe(last)
+})
+
+test('the statistics show for how long a sync has waited for the disk', async () => {
+  const { members, leader, node } = await start()
+  await leader.write([put('k', 'v')])
+  await members.pass(10)
+  const pendingMs = (): number => leader.engineStats().log.syncPendingMs
+  expect(pendingMs()).toBe(0)
+  const synced = node.member?.log.sync()
+  members.jump(7_000)
+  expect(pendingMs()).toBe(7_000)
+  await synced
+  expect(pendingMs()).toBe(0)
+})

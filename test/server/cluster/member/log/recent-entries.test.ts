@@ -1,0 +1,40 @@
+// Tests the cache of recent log entries, which is limited in bytes and in entries.
+import { setImmediate as turn } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { expect, test } from 'vitest'
+import { RecentEntries } from '../../../../../server/cluster/member/log/recent-entries.ts'
+import type { Entry } from '../../../../../server/cluster/raft/types.ts'
+
+const entry = (index: number, size = 10): Entry => ({
+  kind: 'normal',
+  index,
+  term: 1,
+  payload: { size, ref: undefined }
+})
+const indexes = (recent: RecentEntries, first: number) => recent.slice(first, 1_000)?.map(({ index }) => index)
+
+test('the oldest entries are removed first, by number or by bytes', () => {
+  const recent = new RecentEntries({ bytesMax: 10_000, entriesMax: 100 })
+  for (let index = 1; index <= 500; index++) recent.append([entry(index)])
+  expect(indexes(recent, 400)).toBeUndefined()
+  expect(indexes(recent, 401)).toEqual(Array.from({ length: 100 }, (_, i) => 401 + i))
+  recent.append([entry(501, 9_000)])
+  expect(indexes(recent, 401)).toBeUndefined()
+  expect(indexes(recent, 501)).toEqual([501])
+  recent.append([entry(502, 9_000)])
+  expect([indexes(recent, 501), indexes(recent, 502)]).toEqual([undefined, [502]])
+})
+
+test('the memory of a removed entry is free at once', async () => {
+  const recent = new RecentEntries({ bytesMax: 10_000, entriesMax: 100 })
+  const added = [1, 2].map((index) => {
+    const one = entry(index, 9_000)
+    recent.append([one])
+    return new WeakRef(one)
+  })
+  await turn()
+  setFlagsFromString('--expose-gc')
+  runInNewContext('gc')()
+  expect(added.flatMap((one) => one.deref()?.index ?? [])).toEqual(indexes(recent, 2))
+})

@@ -1,0 +1,69 @@
+// Tests which changes of the members the leader refuses.
+import { expect, test } from 'vitest'
+import { rosterOf, storedOf } from '../../../../server/cluster/member/membership/member-list.ts'
+import * as rules from '../../../../server/cluster/member/membership/rules.ts'
+import { emptyMembership } from '../../../../server/cluster/raft/membership.ts'
+
+const nodeOf = (id: number, name = String(id)) => ({ id, name, addresses: { peer: [`node${name}:1`], client: [] } })
+
+function situationOf({ voters = [1, 2, 3], offline = 0, version = 2 } = {}): rules.Situation {
+  const roster = rosterOf(
+    storedOf({ ...emptyMembership, voters }, { version, members: voters.map((id) => nodeOf(id)) })
+  )
+  return { leader: 1, voters, roster, nowMs: 0, isOnline: (id) => id !== offline, versionOf: () => 4 }
+}
+
+const request = { name: '4', as: 'voter', token: 'secret', validMs: 10 } as const
+const invited = { ...situationOf(), ...rules.invite(situationOf(), request) }
+
+test('a token admits its node as a learner', () => {
+  expect(rules.admit({ ...invited, nowMs: 9 }, nodeOf(4), 'secret')).toMatchObject({
+    changes: [{ kind: 'learner', id: 4 }]
+  })
+})
+
+test.each([
+  ['wrong', invited, 4, 'guess'],
+  ['for another name', invited, 5, 'secret'],
+  ['expired', { ...invited, nowMs: 10 }, 4, 'secret'],
+  ['withdrawn', { ...invited, ...rules.beginRemoval(invited, '4') }, 4, 'secret'],
+  ['superseded', { ...invited, ...rules.invite(invited, { ...request, token: 'newer' }) }, 4, 'secret']
+])('a token that is %s is refused', (_, situation, id, token) => {
+  expect(rules.admit(situation, nodeOf(id), token)).toMatchObject({ kind: 'refused' })
+})
+
+test('a running member is not replaced', () => {
+  expect(rules.admit(situationOf(), nodeOf(9, '3'))).toMatchObject({ kind: 'waiting' })
+})
+
+test('a member that is being removed does not come back with an empty directory', () => {
+  const leaving = { ...situationOf({ offline: 3 }), ...rules.beginRemoval(situationOf(), '3') }
+  expect(rules.admit(leaving, nodeOf(9, '3'))).toMatchObject({ kind: 'refused' })
+})
+
+test('a removal must leave a majority online', () => {
+  expect(() => rules.beginRemoval(situationOf({ offline: 3 }), '2')).toThrow('only 1 of 2 voters')
+  expect(() => rules.beginRemoval(situationOf({ voters: [1] }), '1')).toThrow('the only voter')
+})
+
+test('a cluster of version 1 changes no members', () => {
+  const old = situationOf({ version: 1, offline: 3 })
+  for (const change of [
+    () => rules.invite(old, request),
+    () => rules.beginRemoval(old, '3'),
+    () => rules.promote(old, '3')
+  ]) {
+    expect(change).toThrow('upgrade finalize')
+  }
+  expect(rules.admit(old, nodeOf(9, '3'))).toMatchObject({ kind: 'waiting' })
+})
+
+test('finalizing needs the newer varve on all members, except on offline ones if it is forced', () => {
+  const old = situationOf({ version: 1, offline: 3 })
+  expect(() => rules.finalize({ ...old, versionOf: () => 1 }, true)).toThrow('Member 2 runs an older varve')
+  expect(() => rules.finalize(old, false)).toThrow('Member 3 is offline')
+  expect(rules.finalize(old, true).roster.version).toBe(4)
+  const second = situationOf({ version: 2 })
+  expect(() => rules.finalize({ ...second, versionOf: () => 2 }, true)).toThrow('Member 2 runs an older varve')
+  expect(rules.finalize(second, false).roster.version).toBe(4)
+})

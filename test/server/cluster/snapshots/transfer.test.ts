@@ -1,0 +1,284 @@
+// Tests the transfer of snapshots between real directories, with the consensus, the network and the clock replaced.
+import { randomUUID } from 'node:crypto'
+import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import {
+  batchesOf,
+  becomeMember,
+  type IncomingSnapshot,
+  type Member,
+  openMember
+} from '../../../../lib/member/member.ts'
+import { emptyMembership } from '../../../../server/cluster/raft/membership.ts'
+import type { InstallSnapshot, Status } from '../../../../server/cluster/raft/types.ts'
+import type { SnapshotStore } from '../../../../server/cluster/snapshots/context.ts'
+import { Snapshots } from '../../../../server/cluster/snapshots/snapshots.ts'
+import { TransportFault } from '../../../../server/cluster/transport/fault.ts'
+import type { Clock } from '../../../../server/net/clock.ts'
+import { PeerCalls } from '../../../../server/peers/calls.ts'
+import { noiseBytes } from '../../../support/layouts.ts'
+
+// Without value files, each flush writes one file.
+const engine = { memtableBytes: 2 << 20, largeValueBytes: 0 }
+const tableBytes = 600_000
+const bytesPerSecond = 1 << 20
+const [leader, follower, receiver] = [1, 2, 3]
+
+interface Node {
+  readonly member: Member
+  readonly calls: PeerCalls
+  readonly snapshots: Snapshots
+  readonly counts: { sentBytes: number; receivedBytes: number }
+}
+
+let root: string
+const nodes = new Map<number, Node>()
+const node = (id: number) => nodes.get(id) as Node
+const incoming = () => join(root, `${receiver}`, 'incoming')
+const freshWorld = () => ({
+  leader,
+  term: 1,
+  nowMs: 0,
+  isFollowerReady: false,
+  isOutdated: false,
+  installed: [] as InstallSnapshot[],
+  timeouts: new Set<() => void>(),
+  /** Called once, for the chunk that follows the first table and a part of the second. */
+  midway: undefined as ((chunk: Buffer) => void) | undefined
+})
+let world = freshWorld()
+
+/** Short delays pass at once, and timeouts only when a test calls them. */
+const clock: Clock = {
+  nowMs: () => world.nowMs,
+  after: (ms, call) => {
+    if (ms >= 1_000) world.timeouts.add(call)
+    else {
+      world.nowMs += ms
+      setImmediate(call)
+    }
+    return () => void world.timeouts.delete(call)
+  }
+}
+
+async function* carried(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
+  let bytes = 0
+  for await (const chunk of chunks) {
+    const copy = Buffer.from(chunk)
+    const midway = bytes > 1.2 * tableBytes ? world.midway : undefined
+    if (midway !== undefined) world.midway = undefined
+    midway?.(copy)
+    bytes += copy.length
+    yield copy
+  }
+}
+
+async function transfer(message: InstallSnapshot, bytes: AsyncIterable<Uint8Array>): Promise<void> {
+  const chunks = carried(bytes)
+  try {
+    await node(message.to).snapshots.receive(message, chunks)
+  } catch (error) {
+    await chunks.return(undefined)
+    throw new TransportFault('REFUSED', (error as Error).message)
+  }
+}
+
+const storeOf = (id: number, member: Member): SnapshotStore => ({
+  get raftStatus() {
+    const progress = [{ id: follower, state: world.isFollowerReady ? 'replicate' : 'probe', match: 100 }]
+    return { id, leader: world.leader, term: world.term, progress } as unknown as Status
+  },
+  isDamaged: false,
+  isInstalling: false,
+  receiving: () => {},
+  takeTables: async () => false,
+  retainLog: () => () => {},
+  install: (message) => {
+    world.installed.push(message)
+    return member.install(message.snapshot.ref as IncomingSnapshot)
+  }
+})
+
+async function start(id: number): Promise<void> {
+  const directory = join(root, `${id}`)
+  const member = await openMember(directory, engine)
+  member.keepFrom(1)
+  const send = (to: number, message: Buffer) => Boolean(setImmediate(() => nodes.get(to)?.calls.receive(id, message)))
+  const isConnected = () => !world.isOutdated
+  const calls = new PeerCalls({ ownId: id, newId: randomUUID, send, isConnected, after: clock.after })
+  const counts = { sentBytes: 0, receivedBytes: 0 }
+  const snapshots = new Snapshots({
+    ...{ member, directory, calls, clock, counts, bytesPerSecond },
+    store: storeOf(id, member),
+    isOutdated: () => world.isOutdated,
+    onEvent: () => {},
+    send: transfer
+  })
+  nodes.set(id, { member, calls, snapshots, counts })
+}
+
+async function stop(id: number): Promise<void> {
+  node(id).calls.close()
+  node(id).snapshots.close()
+  await node(id).member.close()
+  nodes.delete(id)
+}
+
+/** Applies an entry on the leader and the follower, which each write a table of their own. */
+async function addTable(): Promise<void> {
+  const index = node(leader).member.applied.index + 1
+  const entry = {
+    ...batchesOf((batch) => batch.put(1, `key ${index}`, noiseBytes(index, tableBytes)), 1),
+    index,
+    term: 1
+  }
+  for (const { member } of [node(leader), node(follower)]) {
+    member.log.append([entry])
+    await member.apply([entry])
+    await member.flush()
+  }
+}
+
+function send(to = receiver): Promise<void> {
+  const { member, snapshots } = node(world.leader)
+  const snapshot = { index: member.flushed.index, term: 1, membership: emptyMembership, ref: undefined }
+  return snapshots.send({ kind: 'snapshot', from: world.leader, to, term: world.term, snapshot })
+}
+
+async function interrupt(): Promise<void> {
+  world.midway = () => {
+    throw new Error('cut')
+  }
+  await expect(send()).rejects.toThrow()
+}
+
+async function expectReceived(tables: number): Promise<void> {
+  const valuesOf = async (id: number) => Buffer.concat(await node(id).member.database.values({ limit: tables }).all())
+  expect(node(receiver).member.applied.index).toBe(tables)
+  expect((await valuesOf(receiver)).equals(await valuesOf(leader))).toBe(true)
+}
+
+const receivedTables = (): number => node(receiver).counts.receivedBytes / tableBytes
+
+beforeEach(async () => {
+  root = mkdtempSync(join(tmpdir(), 'varve-snapshots-'))
+  world = freshWorld()
+  for (const memberId of [leader, follower, receiver]) {
+    const membership = { membership: emptyMembership }
+    await becomeMember(join(root, `${memberId}`), { clusterId: 'lakes', memberId, membership }, engine)
+    await start(memberId)
+  }
+  await addTable()
+  await addTable()
+})
+
+afterEach(async () => {
+  for (const id of [...nodes.keys()]) await stop(id)
+  rmSync(root, { recursive: true })
+})
+
+test('a snapshot takes as long as its rate requires', async () => {
+  await send()
+  await expectReceived(2)
+  expect(world.nowMs).toBeGreaterThan(1_000)
+  expect(world.nowMs).toBeLessThan(1_200)
+})
+
+test('a transfer continues at its last byte after a restart of the receiver, although the sender has compacted', async () => {
+  await interrupt()
+  const before = receivedTables()
+  await stop(receiver)
+  await addTable()
+  await node(leader).member.database.compact()
+  await start(receiver)
+  await send()
+  await expectReceived(2)
+  expect(before + receivedTables()).toBeCloseTo(2, 1)
+})
+
+test('a follower sends the snapshot in the name of the leader', async () => {
+  world.isFollowerReady = true
+  await send()
+  await expectReceived(2)
+  expect(node(leader).counts.sentBytes).toBe(0)
+  expect(world.installed).toMatchObject([{ from: leader, term: 1 }])
+})
+
+test('no table is sent again after a change of the leader during the transfer', async () => {
+  world.isFollowerReady = true
+  world.midway = () => Object.assign(world, { leader: follower, term: 2 })
+  await expect(send()).rejects.toThrow()
+  await send()
+  await expectReceived(2)
+  expect(receivedTables()).toBeCloseTo(2, 1)
+  expect(world.installed).toMatchObject([{ from: follower, term: 2 }])
+})
+
+test('a follower refuses the order of a former leader', async () => {
+  world.isFollowerReady = true
+  const sent = send()
+  world.term = 2
+  await expect(sent).rejects.toThrow('The leader has changed.')
+})
+
+test('another source starts again, and the files of the first one are removed', async () => {
+  world.isFollowerReady = true
+  await interrupt()
+  world.isFollowerReady = false
+  await send()
+  await expectReceived(2)
+  expect(readdirSync(incoming())).toEqual([])
+})
+
+test('a table that is damaged on its way is not installed, and is the only one that is sent again', async () => {
+  world.midway = (chunk) => chunk.writeUInt8(chunk.readUInt8(9) ^ 1, 9)
+  await expect(send()).rejects.toThrow()
+  expect(world.installed).toEqual([])
+  await send()
+  await expectReceived(2)
+  expect(receivedTables()).toBeCloseTo(3, 1)
+})
+
+test('files that were damaged between two attempts are not installed', async () => {
+  await interrupt()
+  for (const name of readdirSync(incoming())) writeFileSync(join(incoming(), name), 'damage', { flag: 'r+' })
+  for (const _ of readdirSync(incoming())) await expect(send()).rejects.toThrow()
+  await send()
+  await expectReceived(2)
+})
+
+test('a second snapshot leaves out the tables of the first', async () => {
+  await send()
+  await addTable()
+  await send()
+  await expectReceived(3)
+  expect(receivedTables()).toBeCloseTo(3, 1)
+})
+
+test('a member without room refuses a snapshot before any table is sent', async () => {
+  vi.spyOn(node(receiver).member, 'spaceBytes').mockResolvedValue(tableBytes)
+  await expect(send()).rejects.toThrow('no room')
+  expect(receivedTables()).toBe(0)
+})
+
+test('the files of an abandoned transfer are removed', async () => {
+  await interrupt()
+  expect(readdirSync(incoming())).toHaveLength(2)
+  for (const call of [...world.timeouts]) call()
+  await expect.poll(() => existsSync(incoming()), { timeout: 20_000 }).toBe(false)
+})
+
+test('a third snapshot has to wait for one of the first two', async () => {
+  for (const silent of [4, 5]) send(silent).catch(() => undefined)
+  await expect(send()).rejects.toThrow('Other snapshots')
+})
+
+test('members that cannot resume exchange whole snapshots, without any other request', async () => {
+  Object.assign(world, { isOutdated: true, isFollowerReady: true })
+  await interrupt()
+  await send()
+  await expectReceived(2)
+  expect(receivedTables()).toBeGreaterThan(3)
+})

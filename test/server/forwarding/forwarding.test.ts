@@ -1,0 +1,342 @@
+// Tests writes that a follower forwards to the leader: the replies, the user's access, and that no write runs twice.
+import { describe, expect, test, vi } from 'vitest'
+import type { Users } from '../../../server/auth/users.ts'
+import type { ServerOptions } from '../../../server/server.ts'
+import { seedOf } from '../../support/campaign.ts'
+import { connectTo } from '../support/ask.ts'
+import { randomOf } from '../support/random.ts'
+import type { RawClient } from '../support/raw-client.ts'
+import { clientOf, FakeClock, respOf } from '../support/served.ts'
+import { type ServedGroup, servedGroup } from '../support/served-group.ts'
+import { turns } from '../support/turns.ts'
+import { usersWith } from '../support/users.ts'
+
+const seed = seedOf('forwarding')
+
+async function start(optionsOf: () => Promise<Partial<ServerOptions>> | Partial<ServerOptions> = () => ({})) {
+  const clock = new FakeClock()
+  const group = await servedGroup(seed, async () => ({ clock, forwardsWrites: true, ...(await optionsOf()) }), clock)
+  const leader = group.members.leaderAt as number
+  const [follower, other] = [0, 1, 2].filter((at) => at !== leader) as [number, number]
+  const connect = (at: number) => clientOf(group.serverAt(at))
+  return { clock, group, leader, follower, other, connect }
+}
+
+/** Advances the clock second by second, with some turns of the event loop for each. */
+async function pass(clock: FakeClock, seconds: number): Promise<void> {
+  for (let i = 0; i < seconds; i++) {
+    clock.pass(1)
+    await turns(50)
+  }
+}
+
+const ask = async (client: RawClient, line: string, reply: string): Promise<void> =>
+  expect(await client.ask(respOf(...line.split(' ')).toString('latin1'), reply)).toBe(reply)
+const idOf = (at: number) => `member-${at + 1}`
+const cut = (group: ServedGroup, from: number, to: number) => void group.cutMessages.add(`${idOf(from)} ${idOf(to)}`)
+
+describe('a write on a follower', () => {
+  test('runs in the order of its connection and is visible on all members', async () => {
+    const { group, leader, follower, other, connect } = await start()
+    const client = await connect(follower)
+    const lines = [
+      'SET a 1',
+      'INCR a',
+      'GET a',
+      'APPEND a x',
+      'INCR a',
+      'SETNX a 5',
+      'GETDEL a',
+      'MSET b 1 c 2',
+      'DEL b c d'
+    ]
+    client.send(Buffer.concat(lines.map((line) => respOf(...line.split(' ')))))
+    const replies =
+      '+OK\r\n:2\r\n$1\r\n2\r\n:2\r\n-ERR value is not an integer or out of range\r\n:0\r\n$2\r\n2x\r\n+OK\r\n:2\r\n'
+    expect((await client.bytes(replies.length)).toString()).toBe(replies)
+    await ask(client, 'INCRBYFLOAT f 1.5', '$3\r\n1.5\r\n')
+    await ask(client, 'SET g 1 NX GET', '$-1\r\n')
+    const value = Buffer.alloc(300_000, 'v')
+    client.send(respOf('SET', 'long', value))
+    expect((await client.bytes(5)).toString()).toBe('+OK\r\n')
+    const line = await connect(other)
+    const said = '+OK\n+OK\n-NOT_FOUND\n1.5\n'
+    expect(await line.ask('PUT p 1\nDELETE p\nGET p\nGET f\n', said)).toBe(said)
+    for (const at of [leader, follower, other]) {
+      const [found] = await (group.stores[at]?.getMany([Buffer.from('long')]) ?? [])
+      expect(found?.equals(value)).toBe(true)
+    }
+    await ask(client, 'SET b 1 XX EX', '-ERR syntax error\r\n')
+  })
+
+  test('is refused at once if it is longer than the send queue allows', async () => {
+    const { clock, follower, connect } = await start()
+    const client = await connect(follower)
+    const value = Buffer.alloc(2 ** 20, 'v')
+    const pairs = Array.from({ length: 65 }, (_, i) => [`key${i}`, value]).flat()
+    client.send(Buffer.concat([respOf('MSET', ...pairs), respOf('QUIT')]))
+    const startMs = clock.nowMs()
+    expect(await client.rest()).toBe(
+      '-TOO_LARGE a follower forwards at most 67108864 bytes at once; send the request to the leader\r\n+OK\r\n'
+    )
+    expect(clock.nowMs()).toBe(startMs)
+  })
+
+  test('is refused if forwarding is off', async () => {
+    const { follower, connect } = await start(() => ({ forwardsWrites: false }))
+    const client = await connect(follower)
+    client.send(respOf('SET', 'a', '1'))
+    expect((await client.bytes(9)).toString()).toBe('-READONLY')
+  })
+
+  test.each([
+    ['PING', /^-READONLY/],
+    ['ASKING', /^-MOVED 15495 /],
+    ['CLIENT CAPA REDIRECT', /^-REDIRECT/]
+  ])('is refused if it is MIGRATE, after %s', async (first, refusal) => {
+    const { clock, group, leader, follower } = await start()
+    await pass(clock, 3)
+    const [client, atLeader] = [
+      await connectTo(group.serverAt(follower).address),
+      await connectTo(group.serverAt(leader).address)
+    ]
+    await client(first)
+    const migrate = `MIGRATE 127.0.0.1 ${group.serverAt(leader).address.port} a 1 1000`
+    expect(await client(migrate)).toMatch(refusal)
+    expect(await client('SET b 1')).toBe('+OK')
+    expect(await atLeader(migrate)).toBe('+NOKEY')
+  })
+
+  test('can be a transaction, whose connection commands run on the follower', async () => {
+    const { follower, connect } = await start()
+    const client = await connect(follower)
+    await ask(client, 'SET a 1', '+OK\r\n')
+    await ask(client, 'WATCH a', '+OK\r\n')
+    for (const line of ['MULTI', 'INCR a', 'CLIENT GETNAME', 'GET a'])
+      await ask(client, line, line === 'MULTI' ? '+OK\r\n' : '+QUEUED\r\n')
+    await ask(client, 'EXEC', '*3\r\n:2\r\n$-1\r\n$1\r\n2\r\n')
+    await ask(client, 'CLIENT SETNAME me', '+OK\r\n')
+    await ask(client, 'MULTI', '+OK\r\n')
+    await ask(client, 'CLIENT GETNAME', '+QUEUED\r\n')
+    await ask(client, 'INCR a', '+QUEUED\r\n')
+    await ask(client, 'EXEC', '*2\r\n$2\r\nme\r\n:3\r\n')
+  })
+
+  test('does nothing as a transaction if a watched key was written on the leader', async () => {
+    const { leader, follower, connect } = await start()
+    const [client, rival] = [await connect(follower), await connect(leader)]
+    await ask(client, 'WATCH a none', '+OK\r\n')
+    await ask(rival, 'SET a 7', '+OK\r\n')
+    await ask(client, 'MULTI', '+OK\r\n')
+    await ask(client, 'SET a 8', '+QUEUED\r\n')
+    await ask(client, 'EXEC', '*-1\r\n')
+    await ask(client, 'GET a', '$1\r\n7\r\n')
+  })
+
+  test('does nothing as a transaction if one of its commands was refused', async () => {
+    const { follower, connect } = await start()
+    const client = await connect(follower)
+    await ask(client, 'WATCH none', '+OK\r\n')
+    await ask(client, 'MULTI', '+OK\r\n')
+    await ask(client, 'SET a 9', '+QUEUED\r\n')
+    await ask(client, 'NOSUCH', "-ERR unknown command 'NOSUCH', with args beginning with: \r\n")
+    await ask(client, 'EXEC', '-EXECABORT Transaction discarded because of previous errors.\r\n')
+    await ask(client, 'GET a', '$-1\r\n')
+  })
+
+  test('has the access that the user has on the leader, also after each change', async () => {
+    // Each server has its own users here, so the leader can know other grants than the followers.
+    const all: Users[] = []
+    const { leader, follower, connect } = await start(async () => {
+      const users = await usersWith('ann', '+@all ~*')
+      all.push(users)
+      return { users }
+    })
+    const client = await connect(follower)
+    await ask(client, 'SET a 1', '-NOAUTH Authentication required.\r\n')
+    await ask(client, 'AUTH ann ann', '+OK\r\n')
+    await ask(client, 'SET a 1', '+OK\r\n')
+    const there = all[leader] as Users
+    const noKey = '-NOPERM this user has no permissions to access one of the keys used as arguments\r\n'
+    await there.change(
+      'ann',
+      ['resetkeys', '~b*'].map((rule) => Buffer.from(rule))
+    )
+    await ask(client, 'SET a 2', noKey)
+    await ask(client, 'SET b 2', '+OK\r\n')
+    await ask(client, 'MULTI', '+OK\r\n')
+    await ask(client, 'SET a 3', '+QUEUED\r\n')
+    await ask(client, 'EXEC', '-EXECABORT Transaction discarded because of previous errors.\r\n')
+    await there.change('ann', [Buffer.from('-@write')])
+    await ask(client, 'SET b 3', "-NOPERM this user has no permissions to run the 'set' command\r\n")
+    await there.remove('ann')
+    await ask(client, 'SET b 3', '-NOAUTH Authentication required.\r\n')
+    await ask(client, 'MGET a b', '*2\r\n$1\r\n1\r\n$1\r\n2\r\n')
+  })
+})
+
+describe('if the leader does not answer', () => {
+  test('a sent request has an unknown outcome, gets no RESP reply and runs at most once', async () => {
+    const { clock, group, leader, follower, connect } = await start()
+    const [resp, line] = [await connect(follower), await connect(follower)]
+    // The leader's answers are lost.
+    cut(group, leader, follower)
+    resp.send(Buffer.concat([respOf('INCR', 'n'), respOf('PING')]))
+    line.send('PUT k v\nPING\n')
+    await turns(100)
+    expect([resp.socket.bytesRead, line.socket.bytesRead]).toEqual([0, 0])
+    await pass(clock, 6)
+    expect(await resp.rest()).toBe('')
+    const said = '-TIMEOUT outcome unknown\n+PONG\n'
+    expect((await line.bytes(said.length)).toString()).toBe(said)
+    await ask(await connect(leader), 'GET n', '$1\r\n1\r\n')
+  })
+
+  test('because it lost the leadership, the connection closes after a second', async () => {
+    const { clock, group, leader, follower, other, connect } = await start()
+    const client = await connect(follower)
+    cut(group, leader, follower)
+    client.send(respOf('INCR', 'n'))
+    await turns(100)
+    group.members.transfer(other)
+    await turns(100)
+    await pass(clock, 1)
+    expect(await client.rest()).toBe('')
+    await ask(await connect(other), 'GET n', '$1\r\n1\r\n')
+    // A later connection is forwarded to the new leader.
+    await ask(await connect(follower), 'INCR n', ':2\r\n')
+  })
+
+  test('because it is unreachable, the write fails after two seconds and nothing is written', async () => {
+    const { clock, group, leader, follower, connect } = await start()
+    const client = await connect(follower)
+    cut(group, follower, leader)
+    client.send(respOf('INCR', 'n'))
+    await turns(100)
+    expect(client.socket.bytesRead).toBe(0)
+    await pass(clock, 3)
+    expect((await client.bytes(12)).toString()).toBe('-CLUSTERDOWN')
+    await ask(await connect(leader), 'GET n', '$-1\r\n')
+  })
+
+  test('because there is no leader, the write waits for the next one', async () => {
+    const { group, leader, follower, other, connect } = await start()
+    const clients = [await connect(follower), await connect(leader)]
+    group.members.loseLeader({ keepsNone: true })
+    await turns(50)
+    for (const client of clients) client.send(respOf('INCR', 'n'))
+    await turns(50)
+    group.members.elect(other)
+    const replies = await Promise.all(clients.map(async (client) => (await client.bytes(4)).toString()))
+    expect(replies.sort()).toEqual([':1\r\n', ':2\r\n'])
+  })
+})
+
+describe('without a leader', () => {
+  test('a transaction without commands but with watched keys is refused like any other', async () => {
+    const { clock, group, follower, connect } = await start()
+    const client = await connect(follower)
+    await ask(client, 'WATCH a', '+OK\r\n')
+    await ask(client, 'MULTI', '+OK\r\n')
+    group.members.loseLeader({ keepsNone: true })
+    await turns(50)
+    client.send(respOf('EXEC'))
+    await turns(50)
+    await pass(clock, 3)
+    expect((await client.bytes(12)).toString()).toBe('-CLUSTERDOWN')
+  })
+
+  test('a write that fails after this member becomes the leader has an unknown outcome and is not retried', async () => {
+    const { group, other, connect } = await start()
+    const client = await connect(other)
+    group.members.loseLeader({ keepsNone: true })
+    await turns(50)
+    client.send(respOf('INCR', 'n'))
+    await turns(50)
+    const identityOf = vi.spyOn(group.serverAt(other).view.users, 'identityOf').mockImplementation(() => {
+      throw new Error('lost on the way')
+    })
+    group.members.elect(other)
+    expect(await client.rest()).toBe('')
+    expect(identityOf).toHaveBeenCalledTimes(1)
+  })
+})
+
+describe('a server that stops', () => {
+  test('does not wait for a lost answer', async () => {
+    const { group, leader, follower, connect } = await start()
+    const client = await connect(follower)
+    cut(group, leader, follower)
+    client.send(respOf('INCR', 'n'))
+    await turns(100)
+    await group.serverAt(follower).stop(1)
+    expect(await client.rest()).toBe('')
+    await ask(await connect(leader), 'GET n', '$1\r\n1\r\n')
+  })
+
+  test('does not retry refused writes', async () => {
+    const { clock, group, leader, follower, connect } = await start()
+    const client = await connect(follower)
+    cut(group, follower, leader)
+    client.send(respOf('INCR', 'n'))
+    await turns(100)
+    await group.serverAt(follower).stop(1)
+    expect(await client.rest()).toBe('')
+    group.cutMessages.clear()
+    await pass(clock, 1)
+    await ask(await connect(leader), 'GET n', '$-1\r\n')
+  })
+})
+
+test('acknowledged writes run exactly once while leaders change and answers are lost', async () => {
+  const { clock, group, connect } = await start()
+  const random = randomOf(seed)
+  let acknowledged = 0
+  let unknown = 0
+  let refused = 0
+  let left = 300
+  const writer = async (at: number): Promise<void> => {
+    let client = await connect(at)
+    while (left-- > 0) {
+      client.send(respOf('INCR', 'n'))
+      const first = (await client.bytes(1)).toString()
+      if (first === ':') acknowledged++
+      else if (first === '') unknown++
+      else refused++
+      if (first === '') client = await connect(at)
+      else while (!(await client.bytes(1)).equals(Buffer.from('\n')));
+    }
+  }
+  let isOver = false
+  const trouble = async (): Promise<void> => {
+    while (!isOver) {
+      await turns(5 + random.below(20))
+      const draw = random.below(10)
+      if (draw === 0) group.members.loseLeader()
+      else if (draw <= 3) cut(group, random.below(3), random.below(3))
+      else if (draw <= 6) group.cutMessages.clear()
+      clock.pass(1)
+    }
+  }
+  const troubled = trouble()
+  await Promise.all([0, 1, 2, 0, 1, 2].map(writer))
+  isOver = true
+  await troubled
+  group.cutMessages.clear()
+  group.members.elect()
+  await turns(100)
+  const [value] = await (group.stores[0]?.getMany([Buffer.from('n')]) ?? [])
+  const done = Number(value?.toString() ?? 0)
+  console.log(`${acknowledged} acknowledged, ${unknown} unknown, ${refused} refused, ${done} done`)
+  expect(acknowledged).toBeGreaterThan(100)
+  expect(unknown).toBeGreaterThan(0)
+  expect(done).toBeGreaterThanOrEqual(acknowledged)
+  expect(done).toBeLessThanOrEqual(acknowledged + unknown)
+})
+
+test('a forwarded transaction returns the replies of range reads', async () => {
+  const { group, follower } = await start()
+  const ask = await connectTo(group.serverAt(follower).address)
+  for (const line of ['MULTI', 'MSET a 1 b 2', 'KEYS *', 'KEYS c*', 'RANGE a b', 'DBSIZE']) await ask(line)
+  expect(await ask('EXEC')).toBe('*5 +OK *2 $1 a $1 b *0 *2 $1 a $1 1 :2')
+})

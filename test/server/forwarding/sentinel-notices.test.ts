@@ -1,0 +1,70 @@
+// When the subscribers of a member hear of a change of leader.
+import { expect, test } from 'vitest'
+import { seedOf } from '../../support/campaign.ts'
+import { ask, lead } from '../support/cluster-clients.ts'
+import type { RawClient } from '../support/raw-client.ts'
+import { clientOf, FakeClock, respOf } from '../support/served.ts'
+import { servedGroup } from '../support/served-group.ts'
+import { turns } from '../support/turns.ts'
+
+const seed = seedOf('sentinel notices')
+
+/** Whether an event has arrived since the last call. */
+async function hasEvent(client: RawClient): Promise<boolean> {
+  client.send(respOf('PING', 'end'))
+  let text = ''
+  while (!text.endsWith('end\r\n')) text += await client.bytes(1)
+  return text.includes('pmessage')
+}
+
+async function changeLeader({ isHandingOver = true, forwardsWrites = true } = {}) {
+  const clock = new FakeClock()
+  const group = await servedGroup(seed, () => ({ clock, forwardsWrites }), clock)
+  const former = group.members.leaderAt as number
+  const [follower, next] = [0, 1, 2].filter((at) => at !== former) as [number, number]
+  const subscribe = async (...patterns: string[]) => {
+    const client = await clientOf(group.serverAt(follower))
+    client.send(respOf('PSUBSCRIBE', ...patterns))
+    await hasEvent(client)
+    return client
+  }
+  const [nodeRedis, other] = [await subscribe('switch-master', '+slave'), await subscribe('+slave')]
+  Object.assign(group.stores[former] ?? {}, { isHandingOver })
+  await group.members.quiet()
+  await lead(group, next)
+  const writer = await clientOf(group.serverAt(next))
+  const busySecond = async () => {
+    await ask(writer, ['SET', 'a', '1'], '+OK\r\n')
+    await turns(100)
+    clock.pass(1)
+  }
+  return { clock, group, former, nodeRedis, other, busySecond }
+}
+
+test('subscribers other than node-redis hear of a handover at once', async () => {
+  expect(await hasEvent((await changeLeader()).other)).toBe(true)
+})
+
+test('node-redis hears of a handover when the writes pause', async () => {
+  const { nodeRedis, busySecond, clock } = await changeLeader()
+  for (let i = 0; i < 3; i++) await busySecond()
+  expect(await hasEvent(nodeRedis)).toBe(false)
+  clock.pass(1)
+  expect(await hasEvent(nodeRedis)).toBe(true)
+})
+
+test('node-redis hears of a handover when the former leader is lost', async () => {
+  const { nodeRedis, busySecond, group, former } = await changeLeader()
+  await group.kill(former)
+  await busySecond()
+  expect(await hasEvent(nodeRedis)).toBe(true)
+})
+
+test.each([{ isHandingOver: false }, { forwardsWrites: false }])(
+  'node-redis does not wait for a pause with %j',
+  async (options) => {
+    const { nodeRedis, busySecond } = await changeLeader(options)
+    await busySecond()
+    expect(await hasEvent(nodeRedis)).toBe(true)
+  }
+)
