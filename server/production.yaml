@@ -18,7 +18,7 @@ auth:
 #   ca: "/etc/varve/clients-ca.pem"         # with client_auth: the CA that signs the certificates of clients
 #   client_auth: true
 # archive:
-#   url: "s3://bucket/varve"                # continuous backup: docs/server/archive.md
+#   url: "s3://bucket/varve"                # continuous backup: docs/backup/servers.md
 #   encryption_key_file: "/etc/varve/archive.key"
 limits:
   connections: 10000

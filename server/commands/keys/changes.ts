@@ -1,5 +1,5 @@
 // CHANGES SINCE sequence | token | START | NOW [PREFIX prefix | RANGE from to] [COUNT n] [BLOCK ms] [WITHTOKENS]
-// [WITHCOLLECTIONS] [WITHMOVES]: one page of the changes of the selected database (docs/server/changes-server.md). The
+// [WITHCOLLECTIONS] [WITHMOVES]: one page of the changes of the selected database (docs/server/changes.md). The
 // client asks for each page, so a slow one occupies no memory here.
 
 import { barePoint, type ResumePoint, resumePointOf } from '../../../lib/base/resume-token.ts'

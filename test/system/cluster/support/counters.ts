@@ -95,7 +95,7 @@ export const libraries: readonly Library[] = [
   ...(skipUnless('redis-py', installRedisPy(), 'needs python3 with pip, and PyPI') ? ofPython : [])
 ]
 
-/** node-redis with each of the settings that docs/cluster/cluster-clients.md gives for the loss of the leader. */
+/** node-redis with each of the settings that docs/cluster/clients.md gives for the loss of the leader. */
 export const configuredLibraries: readonly Library[] = [
   [
     'node-redis 6 Cluster, early refresh',
