@@ -2,9 +2,9 @@
 // backup would have to copy although it has their entries already.
 
 import { assert } from '../base/assert.ts'
-import { closeParts } from '../components/closing.ts'
+import { closeComponents } from '../components/closing.ts'
 import type { Database } from '../database/database.ts'
-import { openParts } from '../database/open.ts'
+import { openComponents } from '../database/open.ts'
 import { realEnvironment } from '../options/options.ts'
 import { backup } from './copies/backup.ts'
 import { checkpoint } from './copies/checkpoint.ts'
@@ -15,15 +15,18 @@ export type Copies = Pick<Database, 'backup' | 'checkpoint'>
 
 /** REQUIRES: nothing was written to the checkpoint at `path`, so that all its entries are in tables. */
 export async function withCopiesOf<Result>(path: string, use: (copies: Copies) => Promise<Result>): Promise<Result> {
-  const parts = await openParts(path, { readOnly: true, lock: true }, realEnvironment, 'standalone')
+  const components = await openComponents(path, { readOnly: true, lock: true }, realEnvironment, 'standalone')
   try {
-    assert(parts.now().sequence === parts.tree.version.flushed.sequence, 'a checkpoint has all its entries in tables')
-    const source: CopySource = { ...copySourceOf(parts), flush: async () => {}, sweep: () => {} }
+    assert(
+      components.now().sequence === components.tree.version.flushed.sequence,
+      'a checkpoint has all its entries in tables'
+    )
+    const source: CopySource = { ...copySourceOf(components), flush: async () => {}, sweep: () => {} }
     return await use({
       backup: (dest, options) => backup(source, dest, options),
       checkpoint: (target, options) => checkpoint(source, target, options)
     })
   } finally {
-    await closeParts(parts)
+    await closeComponents(components)
   }
 }

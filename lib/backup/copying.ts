@@ -1,11 +1,11 @@
 // Runs the checkpoints and backups of an open database.
 
-import type { Parts } from '../components/components.ts'
+import type { Components } from '../components/components.ts'
 import { Disk } from '../disk/fs.ts'
 import type { CopySource } from './copies/source.ts'
 
-export function copySourceOf(parts: Parts): CopySource {
-  const { directory, recovered, engine, tree, environment, settings, sweeper, closing } = parts
+export function copySourceOf(components: Components): CopySource {
+  const { directory, recovered, engine, tree, environment, settings, sweeper, closing } = components
   return {
     directory,
     disk: recovered.disk,
@@ -14,24 +14,27 @@ export function copySourceOf(parts: Parts): CopySource {
     tree,
     random: environment.random,
     clock: settings.clock,
-    flush: () => flushVisible(parts),
+    flush: () => flushVisible(components),
     sweep: () => void sweeper.sweep(),
     closing: closing.signal
   }
 }
 
-/** Like `Parts.flush`, but waits only for writes that were made before the call. */
-export async function flushVisible(parts: Parts): Promise<void> {
-  await parts.writer.settle()
-  await parts.writer.whenFree(() => parts.rotate())
-  const [newest] = parts.tree.frozen
-  await parts.spaceCompressions.store()
-  if (newest !== undefined) await parts.scheduler.drainFlushes(newest.upTo.index)
+/** Like `Components.flush`, but waits only for writes that were made before the call. */
+export async function flushVisible(components: Components): Promise<void> {
+  await components.writer.settle()
+  await components.writer.whenFree(() => components.rotate())
+  const [newest] = components.tree.frozen
+  await components.spaceCompressions.store()
+  if (newest !== undefined) await components.scheduler.drainFlushes(newest.upTo.index)
 }
 
-export function runCopy<Result>(parts: Parts, work: (source: CopySource) => Promise<Result>): Promise<Result> {
-  parts.checkOwner()
-  const running = work(copySourceOf(parts)).finally(() => parts.copies.delete(running))
-  parts.copies.add(running)
+export function runCopy<Result>(
+  components: Components,
+  work: (source: CopySource) => Promise<Result>
+): Promise<Result> {
+  components.checkOwner()
+  const running = work(copySourceOf(components)).finally(() => components.copies.delete(running))
+  components.copies.add(running)
   return running
 }

@@ -4,7 +4,7 @@
 import native from '#native'
 import { isFull, isNotFound } from '../disk/fs.ts'
 import type { Manifest } from '../engine/tree/manifest.ts'
-import type { Parts } from './components.ts'
+import type { Components } from './components.ts'
 import { shrinkAtClose } from './shrinking.ts'
 
 /**
@@ -14,37 +14,37 @@ import { shrinkAtClose } from './shrinking.ts'
 const closeFlushBytes = 3 << 20
 
 /**
- * Closes all parts, whatever fails. Rejects afterwards if something could not be written and no earlier error or event
+ * Closes all components, whatever fails. Rejects afterwards if something could not be written and no earlier error or event
  * has reported that.
  */
-export function closeParts(parts: Parts): Promise<void> {
-  parts.closed ??= closeOnce(parts)
-  return parts.closed
+export function closeComponents(components: Components): Promise<void> {
+  components.closed ??= closeOnce(components)
+  return components.closed
 }
 
-async function closeOnce(parts: Parts): Promise<void> {
-  const { recovered, environment, writer, scheduler, idleMaintenance, health, engine } = parts
-  parts.beginClosing()
-  await Promise.allSettled(parts.copies)
-  await parts.spaceCompressions.store()
+async function closeOnce(components: Components): Promise<void> {
+  const { recovered, environment, writer, scheduler, idleMaintenance, health, engine } = components
+  components.beginClosing()
+  await Promise.allSettled(components.copies)
+  await components.spaceCompressions.store()
   // An earlier failure was already reported by an event and by every later write.
   const wasHealthy = writer.failure === undefined
   idleMaintenance.end()
-  parts.collectionSweeper.end()
+  components.collectionSweeper.end()
   await health.close()
-  parts.applier?.end()
+  components.applier?.end()
   scheduler.end()
-  await parts.spaces.parked.lastOf()
-  await Promise.all(parts.sweeps)
+  await components.spaces.parked.lastOf()
+  await Promise.all(components.sweeps)
   await writer.close()
-  let failure = parts.endSharing && (await parts.endSharing().catch((error: unknown) => error))
-  await parts.applier?.close()
-  if (parts.archiver !== undefined) await parts.archiver.close()
-  await Promise.all(parts.pins.live().map((pinned) => pinned.release()))
-  parts.pins.close()
-  if (recovered.manifest !== undefined) failure = await closeFiles(parts, recovered.manifest)
-  parts.cacheSize.end()
-  parts.tree.close()
+  let failure = components.endSharing && (await components.endSharing().catch((error: unknown) => error))
+  await components.applier?.close()
+  if (components.archiver !== undefined) await components.archiver.close()
+  await Promise.all(components.pins.live().map((pinned) => pinned.release()))
+  components.pins.close()
+  if (recovered.manifest !== undefined) failure = await closeFiles(components, recovered.manifest)
+  components.cacheSize.end()
+  components.tree.close()
   native.release(engine)
   if (recovered.lock !== undefined) native.release(recovered.lock)
   recovered.disk.release()
@@ -54,8 +54,8 @@ async function closeOnce(parts: Parts): Promise<void> {
 }
 
 // Returns the first error.
-async function closeFiles(parts: Parts, manifest: Manifest): Promise<unknown> {
-  const { writer, scheduler, idleMaintenance, tree, log, sweeper, recovered } = parts
+async function closeFiles(components: Components, manifest: Manifest): Promise<unknown> {
+  const { writer, scheduler, idleMaintenance, tree, log, sweeper, recovered } = components
   const isOwner = await recovered.disk.renewLock(recovered.lock as native.Lock).then(
     () => true,
     () => false
@@ -65,9 +65,9 @@ async function closeFiles(parts: Parts, manifest: Manifest): Promise<unknown> {
     // If the files of the log were removed, its records are lost on disk but still in memory, so they are flushed.
     const isLogLost = isNotFound(writer.failure?.cause)
     if (isOwner && (isLogLost || writer.failure === undefined)) {
-      if (isLogLost || native.memtableStats(tree.memtable).bytes > closeFlushBytes) parts.rotate()
+      if (isLogLost || native.memtableStats(tree.memtable).bytes > closeFlushBytes) components.rotate()
       if (tree.frozen.length > 0) await scheduler.drainFlushes()
-      if (!isLogLost) await shrinkAtClose(parts)
+      if (!isLogLost) await shrinkAtClose(components)
     }
   } catch (error) {
     if (!scheduler.gaveUp) failure = error
@@ -79,7 +79,7 @@ async function closeFiles(parts: Parts, manifest: Manifest): Promise<unknown> {
     // A directory that was removed, or that another process has taken, is left as it is.
     if (isOwner && writer.failure === undefined) {
       await log.trim()
-      await recordSyncedIndex(parts, manifest)
+      await recordSyncedIndex(components, manifest)
     }
   } catch (error) {
     failure ??= error
@@ -91,7 +91,7 @@ async function closeFiles(parts: Parts, manifest: Manifest): Promise<unknown> {
 
 // Records in the manifest up to which index the log is on disk. If a later open finds a shorter log, it is damaged,
 // even if it looks complete.
-async function recordSyncedIndex({ provableIndex, tree, installer }: Parts, manifest: Manifest): Promise<void> {
+async function recordSyncedIndex({ provableIndex, tree, installer }: Components, manifest: Manifest): Promise<void> {
   const syncedIndex = provableIndex()
   manifest.preferShort()
   try {

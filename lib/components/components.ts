@@ -1,4 +1,4 @@
-// Parts: creates the components of an open database and connects them. All spaces of the database share them.
+// Components: creates the components of an open database and connects them. All spaces of the database share them.
 
 import { EventEmitter } from 'node:events'
 import native from '#native'
@@ -46,7 +46,7 @@ import type { Recovered } from './recovery.ts'
 import { hasQuickCompactions, shrinkWhileIdle } from './shrinking.ts'
 import { SpaceCompressions } from './space-compressions.ts'
 
-export class Parts {
+export class Components {
   readonly directory: string
   readonly settings: Settings
   readonly environment: Environment

@@ -31,18 +31,18 @@ const quickBytes = 4 << 20
 const fileBytesOf = ({ tree }: ShrinkingContext): number => bytesOf(tree.version.levels.flat())
 
 /** Whether `open` and `close` wait for the compactions that are due. */
-export const hasQuickCompactions = (parts: ShrinkingContext): boolean => fileBytesOf(parts) <= quickBytes
+export const hasQuickCompactions = (components: ShrinkingContext): boolean => fileBytesOf(components) <= quickBytes
 
-function isLogLong(parts: ShrinkingContext, bytesMin: number): boolean {
-  const { log } = parts
-  return !log.isKeptForOthers && log.usedBytes > Math.max(bytesMin, fileBytesOf(parts) * longShare)
+function isLogLong(components: ShrinkingContext, bytesMin: number): boolean {
+  const { log } = components
+  return !log.isKeptForOthers && log.usedBytes > Math.max(bytesMin, fileBytesOf(components) * longShare)
 }
 
 // Returns whether there was something to flush.
-async function flushMemtable(parts: ShrinkingContext): Promise<boolean> {
-  await parts.writer.whenFree(() => parts.rotate())
-  const isFrozen = parts.tree.frozen.length > 0
-  await parts.scheduler.drainFlushes()
+async function flushMemtable(components: ShrinkingContext): Promise<boolean> {
+  await components.writer.whenFree(() => components.rotate())
+  const isFrozen = components.tree.frozen.length > 0
+  await components.scheduler.drainFlushes()
   return isFrozen
 }
 
@@ -52,37 +52,37 @@ async function dropFlushed({ log, tree }: ShrinkingContext): Promise<void> {
 }
 
 // A process that ends soon would cancel each compaction, and its tables would pile up.
-async function finishQuickCompactions(parts: ShrinkingContext): Promise<void> {
-  if (!hasQuickCompactions(parts)) return
-  await parts.scheduler.finishCompactions()
-  await parts.sweeper.sweep()
+async function finishQuickCompactions(components: ShrinkingContext): Promise<void> {
+  if (!hasQuickCompactions(components)) return
+  await components.scheduler.finishCompactions()
+  await components.sweeper.sweep()
 }
 
 /** Never rejects: the scheduler reports a failed flush, and tries it again. */
-export async function shrinkAtOpen(parts: ShrinkingContext): Promise<void> {
-  if (!isLogLong(parts, longBytesMin.start) || parts.log.usedBytes > quickBytes) return
+export async function shrinkAtOpen(components: ShrinkingContext): Promise<void> {
+  if (!isLogLong(components, longBytesMin.start) || components.log.usedBytes > quickBytes) return
   try {
-    await flushMemtable(parts)
-    await dropFlushed(parts)
-    await finishQuickCompactions(parts)
+    await flushMemtable(components)
+    await dropFlushed(components)
+    await finishQuickCompactions(components)
   } catch {
     // The log still has all entries.
   }
 }
 
-export async function shrinkAtClose(parts: ShrinkingContext): Promise<void> {
-  await parts.log.stopReserving()
-  if (isLogLong(parts, longBytesMin.start)) await flushMemtable(parts)
+export async function shrinkAtClose(components: ShrinkingContext): Promise<void> {
+  await components.log.stopReserving()
+  if (isLogLong(components, longBytesMin.start)) await flushMemtable(components)
   // Without space for another segment the flushed one stays until the next open.
-  await dropFlushed(parts).catch(() => undefined)
-  await finishQuickCompactions(parts)
+  await dropFlushed(components).catch(() => undefined)
+  await finishQuickCompactions(components)
 }
 
 /** Returns whether a memtable was flushed. REQUIRES: the database is no member of a cluster. */
-export async function shrinkWhileIdle(parts: ShrinkingContext): Promise<boolean> {
-  await parts.log.stopReserving()
-  if (isLogLong(parts, longBytesMin.idle) && (await flushMemtable(parts))) return true
-  await dropFlushed(parts)
-  await parts.log.trim()
+export async function shrinkWhileIdle(components: ShrinkingContext): Promise<boolean> {
+  await components.log.stopReserving()
+  if (isLogLong(components, longBytesMin.idle) && (await flushMemtable(components))) return true
+  await dropFlushed(components)
+  await components.log.trim()
   return false
 }

@@ -4,7 +4,7 @@ import native from '#native'
 import type { ArchiveStats } from '../backup/archive/types.ts'
 import type { HealthState, Ownership } from '../base/events.ts'
 import { valueSizesOf } from '../engine/tree/version.ts'
-import type { Parts } from './components.ts'
+import type { Components } from './components.ts'
 
 /** Statistics of snapshots or iterators. */
 export interface OpenReads {
@@ -137,16 +137,16 @@ export interface Stats {
 }
 
 /** @internal */
-export function statsOf(parts: Parts): Stats {
-  const { tree, writer, scheduler, log, health } = parts
-  const engine = native.engineStats(parts.engine)
+export function statsOf(components: Components): Stats {
+  const { tree, writer, scheduler, log, health } = components
+  const engine = native.engineStats(components.engine)
   const { counts } = scheduler
   const payload = writer.counts.payloadBytes
   const written = engine.walBytesAppended + counts.flushBytes + counts.compactionBytesWritten
   const { index, sequence, syncedIndex, term } = log.state()
   return {
     health: health.state,
-    ...(parts.archiver && { archive: parts.archiver.stats() }),
+    ...(components.archiver && { archive: components.archiver.stats() }),
     disk: { freeBytes: health.freeBytes, reserveBytes: health.reserveBytes, stops: health.counts.stops },
     log: {
       lastIndex: index,
@@ -165,8 +165,8 @@ export function statsOf(parts: Parts): Stats {
       amplification: payload === 0 ? 0 : written / payload
     },
     background: { ...counts, yields: scheduler.yields },
-    upkeep: { ...parts.idleMaintenance.counts },
-    transactions: { ...parts.transactions.counts },
+    upkeep: { ...components.idleMaintenance.counts },
+    transactions: { ...components.transactions.counts },
     levels: tree.levelSizes(),
     values: valueSizesOf(tree.version),
     memory: {
@@ -176,8 +176,8 @@ export function statsOf(parts: Parts): Stats {
       cacheBytes: engine.cacheBytes
     },
     reads: engine,
-    spaces: parts.spaces.count,
-    snapshots: parts.pins.stats('snapshot'),
-    iterators: parts.pins.stats('iterator')
+    spaces: components.spaces.count,
+    snapshots: components.pins.stats('snapshot'),
+    iterators: components.pins.stats('iterator')
   }
 }

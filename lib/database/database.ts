@@ -21,8 +21,8 @@ import {
   type ValueEncoding,
   type ValueOf
 } from '../bytes/encodings.ts'
-import { closeParts } from '../components/closing.ts'
-import type { Parts } from '../components/components.ts'
+import { closeComponents } from '../components/closing.ts'
+import type { Components } from '../components/components.ts'
 import { type Stats, statsOf } from '../components/stats.ts'
 import { slabValueBytesMax } from '../engine/read/slabs.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
@@ -30,8 +30,8 @@ import type { TransactionOptions } from '../engine/write/transactions/transactio
 import { type SourceOptions, StoredSource } from '../engine/write/workspace/stored-source.ts'
 import { compressionOf } from '../options/options.ts'
 import { describeTree } from '../repair/inspect.ts'
-import type { SharedParts } from '../sharing/processes/components.ts'
-import { FollowingParts } from '../sharing/readers/components.ts'
+import type { SharedComponents } from '../sharing/processes/components.ts'
+import { FollowingComponents } from '../sharing/readers/components.ts'
 import { Space } from './space.ts'
 import type { SpaceOptions } from './space-options.ts'
 import { Transaction } from './transaction.ts'
@@ -48,18 +48,18 @@ import { Transaction } from './transaction.ts'
  */
 export class Database<Key = string, Value = string> extends Space<Key, Value> {
   /** @internal */
-  constructor(parts: Parts, encodings: Encodings = parts.settings) {
-    super(parts, parts.spaces.default, encodings)
+  constructor(components: Components, encodings: Encodings = components.settings) {
+    super(components, components.spaces.default, encodings)
   }
 
   /** @internal */
-  static partsOf(database: Database<unknown, unknown>): Parts {
-    return database.parts
+  static componentsOf(database: Database<unknown, unknown>): Components {
+    return database.components
   }
 
   /** The absolute path of the directory as it was at `open`. It does not change if the directory is renamed. */
   get path(): string {
-    return this.parts.directory
+    return this.components.directory
   }
 
   /**
@@ -85,10 +85,10 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     ...options: OptionsFor<EncodingsFor<ItsKey, ItsValue, Key, Value> & SpaceOptions>
   ): Space<ItsKey, ItsValue>
   space(name: string, options?: CallEncodings<KeyEncoding, ValueEncoding> & SpaceOptions): Space<unknown, unknown> {
-    this.parts.checkOpen()
-    const known = this.parts.spaces.of(name)
-    if (options?.compression !== undefined) this.parts.setCompression(known, compressionOf(options.compression))
-    return new Space(this.parts, known, encodingsOf(options, this.encodings))
+    this.components.checkOpen()
+    const known = this.components.spaces.of(name)
+    if (options?.compression !== undefined) this.components.setCompression(known, compressionOf(options.compression))
+    return new Space(this.components, known, encodingsOf(options, this.encodings))
   }
 
   /**
@@ -108,29 +108,29 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * @internal
    */
   acceptAllWrites(): void {
-    this.parts.acceptsAllWrites = true
-    this.parts.spaces.parked.unguard()
+    this.components.acceptsAllWrites = true
+    this.components.spaces.parked.unguard()
   }
 
   /** @internal */
   randomBytes(count: number): Uint8Array {
-    return this.parts.environment.random(count)
+    return this.components.environment.random(count)
   }
 
   /** The entries for synchronous reads. @internal */
   source(options: SourceOptions): StoredSource {
-    return new StoredSource(this.parts, options)
+    return new StoredSource(this.components, options)
   }
 
   /** Calls `decide` when all earlier writes are visible. What it writes is the next record of the log. @internal */
   inTurn<Result>(decide: () => Result): Promise<Result> {
-    this.parts.checkWritable()
-    return this.parts.decisions.run(undefined, decide)
+    this.components.checkWritable()
+    return this.components.decisions.run(undefined, decide)
   }
 
   /** Writes one atomic batch. `idOf` creates a space if necessary; the name of the default space is empty. @internal */
   writeBatch(encode: (batch: Batch, idOf: (name: string) => number) => void, sync: boolean): Promise<void> {
-    const { spaces } = this.parts
+    const { spaces } = this.components
     return spaces.write((batch, into) => {
       encode(batch, (name) => {
         const space = name === '' ? spaces.default : spaces.of(name)
@@ -142,7 +142,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
 
   /** `writeBatch` for a batch that is filled over several turns of the event loop. @internal */
   prepareBatch(): { idOf(name: string): number; write(batch: Batch, sync: boolean): Promise<void> } {
-    const { spaces } = this.parts
+    const { spaces } = this.components
     const used = new Set<typeof spaces.default>()
     return {
       idOf: (name) => {
@@ -156,49 +156,49 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
 
   /** Whether the manifest durably states format 3, which the first head of a collection needs. @internal */
   get allowsCollections(): boolean {
-    return this.parts.allowsCollections
+    return this.components.allowsCollections
   }
 
   /** Resolves when `allowsCollections` is true. Older versions refuse the directory from then on. @internal */
   prepareCollections(): Promise<void> {
-    return this.parts.prepareCollections()
+    return this.components.prepareCollections()
   }
 
   /** While `isBuilding` returns true, parts without a head stay. A later call replaces the function. @internal */
   pauseSweepsWhile(isBuilding: () => boolean): void {
-    this.parts.collectionSweeper.isPaused = isBuilding
+    this.components.collectionSweeper.isPaused = isBuilding
   }
 
   /** The system space, in which varve keeps its own entries. @internal */
   get system(): Space<string, unknown> {
-    this.parts.checkOpen()
+    this.components.checkOpen()
     return new Space(
-      this.parts,
-      this.parts.spaces.system,
-      encodingsOf({ keyEncoding: 'utf8', valueEncoding: 'json' }, this.parts.settings)
+      this.components,
+      this.components.spaces.system,
+      encodingsOf({ keyEncoding: 'utf8', valueEncoding: 'json' }, this.components.settings)
     )
   }
 
   /** The system space with keys and values as bytes. @internal */
   get systemBytes(): Space<Buffer, Buffer> {
-    const encodings = encodingsOf({ keyEncoding: 'buffer', valueEncoding: 'buffer' }, this.parts.settings)
-    return new Space(this.parts, this.parts.spaces.system, encodings)
+    const encodings = encodingsOf({ keyEncoding: 'buffer', valueEncoding: 'buffer' }, this.components.settings)
+    return new Space(this.components, this.components.spaces.system, encodings)
   }
 
   /** @internal */
-  get history(): Parts['history'] {
-    return this.parts.history
+  get history(): Components['history'] {
+    return this.components.history
   }
 
   /** @internal */
-  get dispatcher(): Parts['dispatcher'] {
-    return this.parts.dispatcher
+  get dispatcher(): Components['dispatcher'] {
+    return this.components.dispatcher
   }
 
   /** The names of all existing spaces, sorted by their bytes. The default space has no name and is not included. */
   spaces(): string[] {
-    this.parts.checkOpen()
-    return this.parts.spaces.names()
+    this.components.checkOpen()
+    return this.components.spaces.names()
   }
 
   /**
@@ -206,8 +206,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * `Space` objects for it refuse all calls with VARVE_CLOSED afterwards. Open iterators still return its entries.
    */
   async dropSpace(name: string, options?: { readonly sync?: boolean }): Promise<void> {
-    this.parts.checkWritable()
-    await this.parts.dropSpace(name, options?.sync === true)
+    this.components.checkWritable()
+    await this.components.dropSpace(name, options?.sync === true)
   }
 
   /**
@@ -215,7 +215,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * compaction keeps all entries that the snapshot can see.
    */
   snapshot(): Snapshot {
-    return this.parts.snapshot(this.snapshot)
+    return this.components.snapshot(this.snapshot)
   }
 
   /**
@@ -223,8 +223,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * snapshots and iterators keep their state. Other databases are always up to date, so it does nothing there.
    */
   async refresh(): Promise<void> {
-    this.parts.checkOpen()
-    if (this.parts instanceof FollowingParts) await this.parts.refresh()
+    this.components.checkOpen()
+    if (this.components instanceof FollowingComponents) await this.components.refresh()
   }
 
   /**
@@ -235,13 +235,13 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * - 'poisoned': all writes are refused until the database is opened again, because its files could not be written.
    */
   get health(): HealthState {
-    this.parts.checkNotAttached()
-    return this.parts.healthState
+    this.components.checkNotAttached()
+    return this.components.healthState
   }
 
   /** The error of puts while the disk is full. @internal */
   get putRefusal(): Error | undefined {
-    return this.parts.health.refusal
+    return this.components.health.refusal
   }
 
   /**
@@ -251,8 +251,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * @throws VarveError: VARVE_DISK_FULL, VARVE_POISONED
    */
   async resume(): Promise<void> {
-    this.parts.checkOwner()
-    await this.parts.resume()
+    this.components.checkOwner()
+    await this.components.resume()
   }
 
   /**
@@ -271,11 +271,11 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     work: (transaction: Transaction<Key, Value>) => Promise<Result> | Result,
     options: TransactionOptions = {}
   ): Promise<Result> {
-    this.parts.checkWritable()
+    this.components.checkWritable()
     if (typeof work !== 'function') throw invalid(`transaction takes a function, not ${nameOf(work)}.`)
     checkRetries(options.retries)
-    return this.parts.transactions.run(
-      async (attempt) => work(new Transaction<Key, Value>(this.parts, attempt, this)),
+    return this.components.transactions.run(
+      async (attempt) => work(new Transaction<Key, Value>(this.components, attempt, this)),
       options
     )
   }
@@ -285,16 +285,16 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * also does this by itself.
    */
   flush(): Promise<void> {
-    return this.parts.flush()
+    return this.components.flush()
   }
 
   /** Resolves when no flush or compaction is due. */
   async drain(): Promise<void> {
-    this.parts.checkNotAttached()
-    this.parts.checkOpen()
+    this.components.checkNotAttached()
+    this.components.checkOpen()
     // A read-only database never flushes or compacts, whatever its tables look like.
-    if (this.parts.settings.readOnly) return
-    await this.parts.drain()
+    if (this.components.settings.readOnly) return
+    await this.components.drain()
   }
 
   /**
@@ -325,11 +325,11 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   }
 
   #copy<Result>(work: (source: CopySource) => Promise<Result>): Promise<Result> {
-    return this.#shared?.copy(work) ?? runCopy(this.parts, work)
+    return this.#shared?.copy(work) ?? runCopy(this.components, work)
   }
 
-  get #shared(): SharedParts | undefined {
-    return this.parts.settings.shared ? (this.parts as SharedParts) : undefined
+  get #shared(): SharedComponents | undefined {
+    return this.components.settings.shared ? (this.components as SharedComponents) : undefined
   }
 
   /**
@@ -339,21 +339,21 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_INVALID_ARGUMENT
    */
   flushArchive(): Promise<void> {
-    return this.parts.flushArchive()
+    return this.components.flushArchive()
   }
 
-  /** Statistics of all parts of the database, as plain data. */
+  /** Statistics of all components of the database, as plain data. */
   stats(): Stats {
-    this.parts.checkNotAttached()
-    this.parts.checkOpen()
-    return this.#shared?.stats() ?? statsOf(this.parts)
+    this.components.checkNotAttached()
+    this.components.checkOpen()
+    return this.#shared?.stats() ?? statsOf(this.components)
   }
 
   /** A readable summary of the log, the memtable, the spaces and the levels. */
   describe(): string {
-    this.parts.checkNotAttached()
-    this.parts.checkOpen()
-    const { tree, log, spaces } = this.parts
+    this.components.checkNotAttached()
+    this.components.checkOpen()
+    const { tree, log, spaces } = this.components
     return describeTree(tree, this.#shared?.logState() ?? log.state(), spaces)
   }
 
@@ -368,7 +368,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   on<Name extends string>(event: string extends Name ? Name : never, listener: (detail: unknown) => void): this
   on(event: string, listener: (detail: unknown) => void): this {
     checkListener(event, listener)
-    this.parts.events.on(event, listener)
+    this.components.events.on(event, listener)
     return this
   }
 
@@ -378,7 +378,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   off<Name extends string>(event: string extends Name ? Name : never, listener: (detail: unknown) => void): this
   off(event: string, listener: (detail: unknown) => void): this {
     checkListener(event, listener)
-    this.parts.events.off(event, listener)
+    this.components.events.off(event, listener)
     return this
   }
 
@@ -387,7 +387,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * something could not be written and no earlier error or event has reported that; the database is closed even then.
    */
   close(): Promise<void> {
-    return closeParts(this.parts)
+    return closeComponents(this.components)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -19,8 +19,8 @@ class FlushingStore extends LocalStore {
   readonly #writer: LoneWriter
   readonly #space: KnownSpace
 
-  constructor(writer: LoneWriter, parts: CollectionsContext, space: KnownSpace, workspace: Workspace) {
-    super(parts, space, workspace)
+  constructor(writer: LoneWriter, components: CollectionsContext, space: KnownSpace, workspace: Workspace) {
+    super(components, space, workspace)
     this.#writer = writer
     this.#space = space
   }
@@ -64,7 +64,7 @@ export class LoneWriter {
   readsMembers = true
   /** The writes since the last commit. */
   batch: Batch = begunBatch(0)
-  readonly #parts: ReturnType<typeof Database.partsOf>
+  readonly #components: ReturnType<typeof Database.componentsOf>
   readonly #checkGoesOn: (() => void) | undefined
   readonly #workspace: Workspace
   readonly #stores = new Map<string, LocalStore>()
@@ -78,11 +78,11 @@ export class LoneWriter {
 
   /** `checkGoesOn` throws to end the work. */
   constructor(database: Database<unknown, unknown>, checkGoesOn?: () => void) {
-    this.#parts = Database.partsOf(database)
+    this.#components = Database.componentsOf(database)
     this.#checkGoesOn = checkGoesOn
     const stored = (): StoredSource => {
       if (this.#storing !== undefined) throw this.#storing
-      this.#stored ??= sourceOf(this.#parts, this.#parts.snapshot(writeAlone))
+      this.#stored ??= sourceOf(this.#components, this.#components.snapshot(writeAlone))
       return this.#stored
     }
     const latest: Source = {
@@ -100,9 +100,9 @@ export class LoneWriter {
   storeOf(spaceName: string): LocalStore {
     const known = this.#stores.get(spaceName)
     if (known !== undefined) return known
-    const { spaces } = this.#parts
+    const { spaces } = this.#components
     const space = spaceName === '' ? spaces.default : spaces.of(spaceName)
-    const store = new FlushingStore(this, this.#parts, space, this.#workspace)
+    const store = new FlushingStore(this, this.#components, space, this.#workspace)
     this.#stores.set(spaceName, store)
     return store
   }
@@ -116,7 +116,7 @@ export class LoneWriter {
   run<Result>(store: LocalStore, steps: Steps<Result>): Result | Promise<Result> {
     store.units = 0
     const step = steps.next()
-    return step.done === true ? step.value : (finish(store, this.#parts.turn, steps, step) as Promise<Result>)
+    return step.done === true ? step.value : (finish(store, this.#components.turn, steps, step) as Promise<Result>)
   }
 
   /** Stores the writes so far as one batch. Further ones may be made meanwhile. REQUIRES: the last commit has resolved. */
@@ -129,7 +129,7 @@ export class LoneWriter {
     this.#spaces = []
     this.#workspace.rollback({ writes: 0, calls: 0, bytes: 0, order: undefined })
     this.close()
-    const written = this.#parts.spaces.write((_, into) => spaces.forEach(into), false, batch)
+    const written = this.#components.spaces.write((_, into) => spaces.forEach(into), false, batch)
     this.#storing = new Fetch(() => written)
     await written
     this.#storing = undefined
@@ -144,7 +144,7 @@ export class LoneWriter {
 
   /** Writes without a pause fill all memtables, and scatter free memory over the heaps of several threads. */
   async #limitMemory(writtenBytes: number): Promise<void> {
-    const { tree, scheduler, settings } = this.#parts
+    const { tree, scheduler, settings } = this.#components
     // Only the owner of a shared database flushes.
     const [oldest, second] = settings.shared ? [] : tree.frozen
     // A flush that fails concerns the following writes, which report it.

@@ -6,8 +6,8 @@ import { startArchiver } from '../backup/archiving.ts'
 import { invalid } from '../base/errors.ts'
 import type { EncodingsFor, KeyEncoding, KeyOf, OptionsFor, ValueEncoding, ValueOf } from '../bytes/encodings.ts'
 import { ExpiryLogger } from '../changes/expiry-logger.ts'
-import { closeParts } from '../components/closing.ts'
-import { Parts } from '../components/components.ts'
+import { closeComponents } from '../components/closing.ts'
+import { Components } from '../components/components.ts'
 import { type Role, recover } from '../components/recovery.ts'
 import { shrinkAtOpen } from '../components/shrinking.ts'
 import { Disk } from '../disk/fs.ts'
@@ -16,10 +16,10 @@ import { OpenLogs } from '../engine/log/open-logs.ts'
 import { IndexedSpace } from '../indexes/indexed-space.ts'
 import { IndexStore } from '../indexes/store.ts'
 import { type Environment, type OpenOptions, realEnvironment, type Settings, settingsOf } from '../options/options.ts'
-import { SharedParts } from '../sharing/processes/components.ts'
-import { FollowingParts } from '../sharing/readers/components.ts'
+import { SharedComponents } from '../sharing/processes/components.ts'
+import { FollowingComponents } from '../sharing/readers/components.ts'
 import { sharedName } from '../sharing/rpc/messages.ts'
-import { AttachedParts } from '../sharing/threads/components.ts'
+import { AttachedComponents } from '../sharing/threads/components.ts'
 import { Host } from '../sharing/threads/owner.ts'
 import { Database } from './database.ts'
 
@@ -49,9 +49,9 @@ export function open<Key, Value>(
 ): Promise<Database<Key, Value>>
 export async function open(path: string, options?: OpenOptions): Promise<Database<unknown, unknown>> {
   if (options?.shared === true) return openShared(path, options, false)
-  const parts = await openMaintained(path, options, realEnvironment)
-  if (parts.recovered.manifest !== undefined) await closingOnError(parts, share)
-  return new Database<unknown, unknown>(parts)
+  const components = await openMaintained(path, options, realEnvironment)
+  if (components.recovered.manifest !== undefined) await closingOnError(components, share)
+  return new Database<unknown, unknown>(components)
 }
 
 /**
@@ -67,7 +67,7 @@ export async function openShared<Key, Value>(
   checkPath(path)
   const openOwned = (directory: string, given: OpenOptions) => openMaintained(directory, given, realEnvironment)
   return new Database<Key, Value>(
-    await SharedParts.open(path, settingsOf({ ...options, shared: true }), { openOwned, isGuest })
+    await SharedComponents.open(path, settingsOf({ ...options, shared: true }), { openOwned, isGuest })
   )
 }
 
@@ -88,50 +88,53 @@ async function openMaintained(
   path: string,
   options: OpenOptions | undefined,
   environmentOf: (settings: Settings) => Environment
-): Promise<Parts> {
-  const parts = await openParts(path, options, environmentOf, 'standalone')
-  if (parts.recovered.manifest !== undefined) await closingOnError(parts, IndexedSpace.maintainAll)
-  return parts
+): Promise<Components> {
+  const components = await openComponents(path, options, environmentOf, 'standalone')
+  if (components.recovered.manifest !== undefined) await closingOnError(components, IndexedSpace.maintainAll)
+  return components
 }
 
 /**
- * Opens a directory in the given role, and returns the parts of the open database.
+ * Opens a directory in the given role, and returns the components of the open database.
  * @internal
  */
-export async function openParts(
+export async function openComponents(
   path: string,
   options: OpenOptions | undefined,
   environmentOf: (settings: Settings) => Environment,
   role: Role
-): Promise<Parts> {
+): Promise<Components> {
   checkPath(path)
   const settings = settingsOf(options)
   const environment = environmentOf(settings)
-  let parts: Parts
+  let components: Components
   try {
     const outside = new Disk(environment.fs, environment.executor)
     // This runs before the first await, because the process may change its working directory later.
     const directory = outside.absolute(path)
     await refuseOtherStore(outside, directory)
-    parts = await partsOf(directory, settings, environment, role)
+    components = await createComponents(directory, settings, environment, role)
   } catch (error) {
     native.release(environment.executor)
     throw error
   }
-  await closingOnError(parts, load)
-  if (parts.recovered.manifest !== undefined) {
-    await shrinkAtOpen(parts)
-    parts.health.check()
-    parts.collectionSweeper.start()
+  await closingOnError(components, load)
+  if (components.recovered.manifest !== undefined) {
+    await shrinkAtOpen(components)
+    components.health.check()
+    components.collectionSweeper.start()
     const { archive } = settings
     if (archive !== undefined && role !== 'joining') {
-      await closingOnError(parts, async () => startArchiver(parts, archive, () => environmentOf(settings)))
+      await closingOnError(components, async () => startArchiver(components, archive, () => environmentOf(settings)))
     }
   }
-  if (parts.settings.logExpiries && parts.recovered.manifest !== undefined && role === 'standalone') {
-    await closingOnError(parts, async () => void new ExpiryLogger(parts.history, new IndexStore(parts)).run())
+  if (components.settings.logExpiries && components.recovered.manifest !== undefined && role === 'standalone') {
+    await closingOnError(
+      components,
+      async () => void new ExpiryLogger(components.history, new IndexStore(components)).run()
+    )
   }
-  return parts
+  return components
 }
 
 function checkPath(path: string): void {
@@ -139,33 +142,40 @@ function checkPath(path: string): void {
   if (path.includes('\0')) throw invalid('A path must not contain a null character.')
 }
 
-async function partsOf(directory: string, settings: Settings, environment: Environment, role: Role): Promise<Parts> {
-  if (settings.attach) return AttachedParts.open(directory, settings, environment)
+async function createComponents(
+  directory: string,
+  settings: Settings,
+  environment: Environment,
+  role: Role
+): Promise<Components> {
+  if (settings.attach) return AttachedComponents.open(directory, settings, environment)
   const follows = !settings.lock && !settings.errorIfExists && (role === 'standalone' || role === 'observer')
-  const following = follows ? await FollowingParts.open(directory, settings, environment, role) : undefined
-  return following ?? new Parts(directory, settings, environment, await recover(directory, settings, environment, role))
+  const following = follows ? await FollowingComponents.open(directory, settings, environment, role) : undefined
+  return (
+    following ?? new Components(directory, settings, environment, await recover(directory, settings, environment, role))
+  )
 }
 
 // Reads the names of the spaces and the records of the indexes.
-async function load(parts: Parts): Promise<void> {
-  if (parts.settings.attach) return (parts as AttachedParts).greet()
-  await parts.spaces.load()
-  if (parts.spaces.isLoaded) parts.spaceCompressions.prune(parts.spaces)
-  if (parts.recovered.version.member === undefined) await IndexedSpace.load(parts)
+async function load(components: Components): Promise<void> {
+  if (components.settings.attach) return (components as AttachedComponents).greet()
+  await components.spaces.load()
+  if (components.spaces.isLoaded) components.spaceCompressions.prune(components.spaces)
+  if (components.recovered.version.member === undefined) await IndexedSpace.load(components)
 }
 
 // Lets other threads attach, and counts the log among those of this thread.
-async function share(parts: Parts): Promise<void> {
-  parts.log.shareDescriptors(openLogs)
-  const host = new Host(parts, await sharedName(parts.recovered.disk, parts.directory))
-  parts.endSharing = () => host.close()
+async function share(components: Components): Promise<void> {
+  components.log.shareDescriptors(openLogs)
+  const host = new Host(components, await sharedName(components.recovered.disk, components.directory))
+  components.endSharing = () => host.close()
 }
 
-async function closingOnError(parts: Parts, step: (parts: Parts) => Promise<void>): Promise<void> {
+async function closingOnError(components: Components, step: (components: Components) => Promise<void>): Promise<void> {
   try {
-    await step(parts)
+    await step(components)
   } catch (error) {
-    await closeParts(parts).catch(() => undefined)
+    await closeComponents(components).catch(() => undefined)
     throw error
   }
 }

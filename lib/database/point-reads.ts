@@ -13,7 +13,7 @@ import {
 } from '../bytes/encodings.ts'
 import { decodeValueAt, holdsCollection } from '../bytes/explained.ts'
 import { isChunked } from '../collections/structures/head.ts'
-import type { Parts } from '../components/components.ts'
+import type { Components } from '../components/components.ts'
 import { attempt } from '../disk/fs.ts'
 import { EntryReader, type StoredEntry } from '../engine/read/entry.ts'
 import { reserve } from '../engine/read/long-answer.ts'
@@ -39,16 +39,16 @@ interface FixedState {
 }
 
 export class PointReads {
-  readonly #parts: Parts
+  readonly #components: Components
   readonly #space: KnownSpace
   readonly #encodings: Encodings
   readonly #reader: Reader
 
-  constructor(parts: Parts, space: KnownSpace, encodings: Encodings) {
-    this.#parts = parts
+  constructor(components: Components, space: KnownSpace, encodings: Encodings) {
+    this.#components = components
     this.#space = space
     this.#encodings = encodings
-    const { engine, slabs, time } = parts
+    const { engine, slabs, time } = components
     const context = { engine, space: space.id, clock: time.now, slabs }
     if (space.id >= firstProvisionalId) Object.defineProperty(context, 'space', { get: () => space.id })
     this.#reader = new Reader(context)
@@ -56,13 +56,13 @@ export class PointReads {
 
   /** Throws if the database is closed or the space was dropped. `get` and `getSync` inline it, which is faster. */
   checkReadable(): void {
-    this.#parts.checkOpen()
+    this.#components.checkOpen()
     checkNotDropped(this.#space)
   }
 
   get<Found>(key: unknown, options: AnyReadOptions | undefined): Promise<Found | undefined> {
     try {
-      this.#parts.checkOpen()
+      this.#components.checkOpen()
       checkNotDropped(this.#space)
       const { keyEncoding, valueEncoding } = encodingsOf(options, this.#encodings)
       const keyed = encodeKey(keyEncoding, key)
@@ -71,7 +71,7 @@ export class PointReads {
       const nowMs = snapshot === undefined ? 0 : snapshot.timeMs
       const parked = snapshot === undefined ? parkedAt(this.#space, keyed) : undefined
       if (parked !== undefined) return parked.then(() => this.get(key, options))
-      const { writer } = this.#parts
+      const { writer } = this.#components
       if (writer.settle() !== undefined) {
         return writer.inOrder(() => this.#getSettled(snapshot, keyed, valueEncoding, sequence, nowMs), snapshot)
       }
@@ -95,7 +95,7 @@ export class PointReads {
 
   #entriesAt(snapshot: FixedState | undefined): EntryReader {
     const engine = snapshot?.engine
-    return engine === undefined ? this.#parts.entries : new EntryReader(engine)
+    return engine === undefined ? this.#components.entries : new EntryReader(engine)
   }
 
   #getSettled<Found>(
@@ -109,7 +109,7 @@ export class PointReads {
     const value = reader.get(key, encoding, sequence, nowMs, tiers.noWait)
     if (value === diskNeeded || value === isHead)
       return this.#getSlowly(value, snapshot, key, encoding) as Promise<Found | undefined>
-    return this.#parts.turn.answer(value as Found | undefined, reader.weight)
+    return this.#components.turn.answer(value as Found | undefined, reader.weight)
   }
 
   async #getSlowly(
@@ -128,22 +128,22 @@ export class PointReads {
   }
 
   #wholeEntry(key: string | Uint8Array, snapshot: FixedState | undefined): Promise<StoredEntry | undefined> {
-    const clock = (): number => snapshot?.timeMs ?? this.#parts.time.now()
+    const clock = (): number => snapshot?.timeMs ?? this.#components.time.now()
     return this.#entriesAt(snapshot).getWholeInSlices(this.#space.id, key, snapshot?.check() ?? -1, clock)
   }
 
   getSync<Found>(key: unknown, options: AnyReadOptions | undefined): Found | undefined {
-    this.#parts.checkOpen()
+    this.#components.checkOpen()
     checkNotDropped(this.#space)
     const { keyEncoding, valueEncoding } = encodingsOf(options, this.#encodings)
     const keyed = encodeKey(keyEncoding, key)
     const snapshot = options?.snapshot
     const sequence = snapshot === undefined ? -1 : snapshot.check()
     const nowMs = snapshot === undefined ? 0 : snapshot.timeMs
-    this.#parts.writer.settleSync()
+    this.#components.writer.settleSync()
     const value = this.#readerAt(snapshot).get(keyed, valueEncoding, sequence, nowMs, tiers.mayBlock)
     if (value !== isHead) return value as Found | undefined
-    const atMs = snapshot?.timeMs ?? this.#parts.time.now()
+    const atMs = snapshot?.timeMs ?? this.#components.time.now()
     const entry = this.#entriesAt(snapshot).getWhole(this.#space.id, keyed, sequence, atMs, tiers.mayBlock)
     return entry && toEntry<Found>(keyed, entry as StoredEntry, valueEncoding).value
   }
@@ -157,7 +157,7 @@ export class PointReads {
       const { sequence, nowMs } = pointOf(options)
       const parked = snapshot === undefined ? parkedAt(this.#space, keyed) : undefined
       if (parked !== undefined) return parked.then(() => this.getInto(key, target, options))
-      const { writer, turn } = this.#parts
+      const { writer, turn } = this.#components
       const read = (): Promise<number | undefined> => {
         checkTarget(target)
         const reader = this.#readerAt(snapshot)
@@ -178,7 +178,7 @@ export class PointReads {
     const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
     checkTarget(target)
     const { sequence, nowMs } = pointOf(options)
-    this.#parts.writer.settleSync()
+    this.#components.writer.settleSync()
     const size = this.#readerAt(options?.snapshot).getInto(keyed, target, sequence, nowMs, tiers.mayBlock)
     if (typeof size !== 'symbol') return fitting(keyed, size, target)
     return copyInto(keyed, this.getSync<Buffer>(key, { ...options, valueEncoding: 'buffer' }), target)
@@ -204,16 +204,16 @@ export class PointReads {
     let pause: Promise<void> | undefined
     while (!many.isDone && pause === undefined) {
       reader.getSome(many, tiers.noWait)
-      pause = this.#parts.turn.spend(reader.weight)
+      pause = this.#components.turn.spend(reader.weight)
     }
     return many.isDone ? undefined : pause
   }
 
   /** Reads the other keys at the present state, whatever is written or closed in the pauses. */
   async #getAfter(first: Promise<void>, many: ManyRead, snapshot: Snapshot | undefined): Promise<unknown[]> {
-    const { time, tree, sweeper } = this.#parts
+    const { time, tree, sweeper } = this.#components
     many.nowMs ||= time.now()
-    const engine = attempt(() => native.holdView(snapshot?.engine ?? this.#parts.engine))
+    const engine = attempt(() => native.holdView(snapshot?.engine ?? this.#components.engine))
     try {
       const reader = this.#reader.on(engine)
       for (let pause: Promise<void> | undefined = first; pause !== undefined; pause = this.#getUntilPause(reader, many))
@@ -221,7 +221,7 @@ export class PointReads {
       return await this.#completed(many, { engine, timeMs: many.nowMs, check: () => many.sequence })
     } finally {
       native.release(engine)
-      if (tree.obsolete.size > 0 && !this.#parts.isClosed) void sweeper.sweep()
+      if (tree.obsolete.size > 0 && !this.#components.isClosed) void sweeper.sweep()
     }
   }
 
@@ -257,7 +257,7 @@ export class PointReads {
       const isParked = isLong || (slices[0] as (string | Uint8Array)[]).some((key) => parkedAt(this.#space, key))
       if (isParked) await this.#afterParked()
     }
-    const { turn, writer } = this.#parts
+    const { turn, writer } = this.#components
     const waiting = writer.settle()
     if (waiting !== undefined) {
       if (!isLong) return this.#sliceInOrder(slices[0] as (string | Uint8Array)[], options?.snapshot, at, read)
@@ -269,8 +269,8 @@ export class PointReads {
     let end = 0
     for (let i = 0; i < slices.length; i++) {
       // The owner may close the database at any time.
-      if (this.#parts.settings.attach) this.checkReadable()
-      if (this.#parts.settings.shared) options?.snapshot?.check()
+      if (this.#components.settings.attach) this.checkReadable()
+      if (this.#components.settings.shared) options?.snapshot?.check()
       const slice = slices[i] as unknown[]
       slices[i] = []
       const encoded = isLong ? encodeKeys(keyEncoding, slice) : (slice as (string | Uint8Array)[])
@@ -287,7 +287,7 @@ export class PointReads {
     at: typeof latest,
     read: SliceRead<Found>
   ): Promise<Found[]> {
-    const { writer, turn, settings } = this.#parts
+    const { writer, turn, settings } = this.#components
     const found = await writer.inOrder(() => {
       if (settings.attach) this.checkReadable()
       return read(this.#readerAt(snapshot), slice, at)
@@ -303,7 +303,7 @@ export class PointReads {
    */
   getFramed(keys: Spans, framed: Framed): number | undefined {
     this.checkReadable()
-    if (this.#parts.writer.settle() !== undefined) return undefined
+    if (this.#components.writer.settle() !== undefined) return undefined
     return this.#reader.getFramed(keys, framed)
   }
 
@@ -312,7 +312,7 @@ export class PointReads {
     const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
     if (options?.snapshot === undefined && parkedAt(this.#space, keyed) !== undefined) await this.#afterParked()
     const { sequence, nowMs } = pointOf(options)
-    const { writer, turn } = this.#parts
+    const { writer, turn } = this.#components
     const read = (): Promise<boolean> => {
       const reader = this.#readerAt(options?.snapshot)
       const answer = reader.has(keyed, sequence, nowMs, tiers.noWait)
@@ -338,7 +338,7 @@ export class PointReads {
     snapshot: Snapshot | undefined,
     wantsValue: boolean
   ): Promise<StoredEntry | undefined> {
-    const { writer, time, turn } = this.#parts
+    const { writer, time, turn } = this.#components
     this.checkReadable()
     if (snapshot === undefined && parkedAt(this.#space, key) !== undefined) await this.#afterParked()
     const sequence = snapshot === undefined ? -1 : snapshot.check()

@@ -13,7 +13,7 @@ import {
   type ValueEncoding,
   valueEncodingOf
 } from '../bytes/encodings.ts'
-import type { Parts } from '../components/components.ts'
+import type { Components } from '../components/components.ts'
 import { type Bounds, boundsOf, type RangeOptions } from '../engine/read/bounds.ts'
 import { countEntries, countIn, estimateEntries } from '../engine/read/counting.ts'
 import { Iterator } from '../engine/read/items.ts'
@@ -27,29 +27,29 @@ import { pointOf } from './point-reads.ts'
 import type { CountOptions } from './space-options.ts'
 
 export class RangeReads {
-  readonly #parts: Parts
+  readonly #components: Components
   readonly #space: KnownSpace
   readonly #encodings: Encodings
 
-  constructor(parts: Parts, space: KnownSpace, encodings: Encodings) {
-    this.#parts = parts
+  constructor(components: Components, space: KnownSpace, encodings: Encodings) {
+    this.#components = components
     this.#space = space
     this.#encodings = encodings
   }
 
   #checkReadable(): void {
-    this.#parts.checkOpen()
+    this.#components.checkOpen()
     checkNotDropped(this.#space)
   }
 
   count(options: CountOptions<unknown, KeyEncoding>): Promise<number> {
-    const { writer, turn, time } = this.#parts
+    const { writer, turn, time } = this.#components
     this.#checkReadable()
     const bounds = boundsOf(options, encodingsOf(options, this.#encodings).keyEncoding)
     const { sequence, nowMs } = pointOf(options)
     const read = (): Promise<number> => {
       const atMs = nowMs === 0 ? time.now() : nowMs
-      const engine = options.snapshot?.engine ?? this.#parts.engine
+      const engine = options.snapshot?.engine ?? this.#components.engine
       return countEntries({
         engine,
         space: this.#space.id,
@@ -66,8 +66,8 @@ export class RangeReads {
   }
 
   estimateCount(range: RangeOptions<unknown> & CollectionsOption): number {
-    this.#parts.checkNotAttached()
-    const { engine, writer, time, tree } = this.#parts
+    this.#components.checkNotAttached()
+    const { engine, writer, time, tree } = this.#components
     this.#checkReadable()
     writer.settleSync()
     const bounds = boundsOf(range, this.#encodings.keyEncoding)
@@ -100,22 +100,22 @@ export class RangeReads {
     opened: Opened,
     shape: Shape = 'entry'
   ): EntryIterator<Item> {
-    const parts = this.#parts
-    const { turn, slabs, writer, tree, pins, sweeper, time } = parts
+    const components = this.#components
+    const { turn, slabs, writer, tree, pins, sweeper, time } = components
     this.#checkReadable()
     const { snapshot } = options
     snapshot?.check()
-    const at = snapshot ?? parts.now()
+    const at = snapshot ?? components.now()
     // The view of a snapshot's own engine never changes.
     const own = snapshot?.engine
     const iterator = new EntryIterator<Item>(
       {
-        engine: own ?? parts.engine,
+        engine: own ?? components.engine,
         space: this.#space.id,
         keyEncoding: encodings.keyEncoding,
         valueEncoding: encodings.valueEncoding,
         clock: time.local,
-        view: own === undefined ? () => parts.viewNumber : () => 0,
+        view: own === undefined ? () => components.viewNumber : () => 0,
         turn,
         slabs,
         settle: () => writer.settle(),
@@ -141,9 +141,9 @@ export class RangeReads {
   }
 
   approximateSize(range: RangeOptions<unknown>): number {
-    this.#parts.checkNotAttached()
+    this.#components.checkNotAttached()
     this.#checkReadable()
-    const { tree } = this.#parts
+    const { tree } = this.#components
     const { first, last } = this.storedSpan(range)
     let bytes = 0
     for (const file of tree.openFiles()) {
@@ -154,7 +154,7 @@ export class RangeReads {
   }
 
   countsInTables(): { entries: number; expiring: number } {
-    const { tree } = this.#parts
+    const { tree } = this.#components
     const { first, last } = this.storedSpan({})
     const counts = { entries: 0, expiring: 0 }
     for (const { number, fileBytes, entries, tombstones, expiring } of tree.openTables()) {

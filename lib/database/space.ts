@@ -20,7 +20,7 @@ import type { CollectionChange } from '../changes/change.ts'
 import { ChangeFeed, type ChangesOptions } from '../changes/feed.ts'
 import { spaceBackend } from '../collections/calls/backends.ts'
 import { Collections } from '../collections/calls/collections.ts'
-import type { Parts } from '../components/components.ts'
+import type { Components } from '../components/components.ts'
 import { everySpace } from '../engine/compaction/manual.ts'
 import { type Bounds, boundsOf, limitOf, type RangeOptions } from '../engine/read/bounds.ts'
 import type { StoredEntry } from '../engine/read/entry.ts'
@@ -66,25 +66,25 @@ import type {
  */
 export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends Collections<Key, Value> {
   declare readonly [carried]: readonly [Key, Value]
-  readonly #parts: Parts
+  readonly #components: Components
   readonly #space: KnownSpace
   readonly #encodings: Encodings
   readonly #points: PointReads
   readonly #ranges: RangeReads
 
   /** @internal */
-  constructor(parts: Parts, space: KnownSpace, encodings: Encodings) {
-    super(encodings, () => spaceBackend(parts, space))
-    this.#parts = parts
+  constructor(components: Components, space: KnownSpace, encodings: Encodings) {
+    super(encodings, () => spaceBackend(components, space))
+    this.#components = components
     this.#space = space
     this.#encodings = encodings
-    this.#points = new PointReads(parts, space, encodings)
-    this.#ranges = new RangeReads(parts, space, encodings)
+    this.#points = new PointReads(components, space, encodings)
+    this.#ranges = new RangeReads(components, space, encodings)
   }
 
   /** @internal */
-  protected get parts(): Parts {
-    return this.#parts
+  protected get components(): Components {
+    return this.#components
   }
 
   /** @internal */
@@ -194,7 +194,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     const { keyEncoding } = encodingsOf(options, this.encodings)
     const entry = await this.#points.storedEntry(encodeKey(keyEncoding, key), options?.snapshot, false)
     if (entry === undefined) return undefined
-    return entry.expiresAt === never ? Number.POSITIVE_INFINITY : entry.expiresAt - this.parts.time.now()
+    return entry.expiresAt === never ? Number.POSITIVE_INFINITY : entry.expiresAt - this.components.time.now()
   }
 
   /** @internal */
@@ -309,7 +309,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options?: ChangesOptions<Input<KeyOf<AskedKey, Key>>, AskedKey, AskedValue>
   ): ChangeFeed<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>
   changes(options: ChangesOptions<unknown, KeyEncoding, ValueEncoding> = {}): ChangeFeed<unknown, unknown, unknown> {
-    const { settings, recovered } = this.parts
+    const { settings, recovered } = this.components
     this.#points.checkReadable()
     if (recovered.version.member !== undefined) {
       throw new VarveError(
@@ -319,13 +319,16 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     }
     // A database that keeps writers out has nothing to wait for.
     const follows = !settings.readOnly || settings.attach ? 'by default' : settings.lock ? 'never' : 'if asked'
-    return new ChangeFeed({ context: this.parts, space: this.knownSpace, encodings: this.encodings, follows }, options)
+    return new ChangeFeed(
+      { context: this.components, space: this.knownSpace, encodings: this.encodings, follows },
+      options
+    )
   }
 
   /** @internal */
   get scope(): Scope {
     this.#points.checkReadable()
-    return { space: this, indexed: IndexedSpace.of(this.parts, this.knownSpace), encodings: this.encodings }
+    return { space: this, indexed: IndexedSpace.of(this.components, this.knownSpace), encodings: this.encodings }
   }
 
   /** Returns an index that is declared already, or a stored index by field. */
@@ -349,7 +352,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options?: IndexOptions
   ): Index<Key, Value>
   index(name: string, ...declared: [source?: unknown, options?: IndexOptions | undefined]): Index<Key, Value, never> {
-    if (this.parts.recovered.version.member !== undefined) {
+    if (this.components.recovered.version.member !== undefined) {
       const text = `A cluster does not maintain indexes. Declare the index '${name}' on a checkpoint of it.`
       throw new VarveError('VARVE_MEMBER', text)
     }
@@ -430,7 +433,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
 
   // Writes through `spaces.write`, which stores the name of the space first if that is still necessary.
   #write(each: (batch: Batch) => void, sync: boolean): Promise<void> {
-    return this.parts.spaces.write((batch, into) => {
+    return this.components.spaces.write((batch, into) => {
       into(this.knownSpace)
       each(batch)
     }, sync)
@@ -446,15 +449,15 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options?: PutOptions<AskedKey, AskedValue>
   ): Promise<void> {
     try {
-      const { parts } = this
-      parts.checkWritable()
+      const { components } = this
+      components.checkWritable()
       const { keyEncoding, valueEncoding } = encodingsOf(options, this.encodings)
       const keyed = encodeKey(keyEncoding, key)
       const valued = encodeValue(valueEncoding, value)
       const sync = options?.sync === true
-      const expiresAtMs = options === undefined ? never : expiresAtOf(options, parts.time.now)
+      const expiresAtMs = options === undefined ? never : expiresAtOf(options, components.time.now)
       const { id } = this.knownSpace
-      if (isPlain(this.knownSpace)) return parts.writer.put(id, keyed, valued, sync, expiresAtMs)
+      if (isPlain(this.knownSpace)) return components.writer.put(id, keyed, valued, sync, expiresAtMs)
       return this.#write((batch) => batch.put(id, keyed, valued, expiresAtMs), sync)
     } catch (error) {
       return Promise.reject(error)
@@ -467,9 +470,9 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    */
   putPlaced(puts: Spans, sync: boolean): Promise<void> {
     try {
-      this.parts.checkWritable()
+      this.components.checkWritable()
       const { id } = this.knownSpace
-      if (isPlain(this.knownSpace)) return this.parts.writer.putPlaced(id, puts, sync)
+      if (isPlain(this.knownSpace)) return this.components.writer.putPlaced(id, puts, sync)
       return this.#write((batch) => batch.putPlaced(id, puts), sync)
     } catch (error) {
       return Promise.reject(error)
@@ -482,11 +485,11 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options?: WriteOptions<AskedKey, ValueEncoding>
   ): Promise<void> {
     try {
-      this.parts.checkWritable()
+      this.components.checkWritable()
       const keyed = encodeKey(encodingsOf(options, this.encodings).keyEncoding, key)
       const sync = options?.sync === true
       const { id } = this.knownSpace
-      if (isPlain(this.knownSpace)) return this.parts.writer.del(id, keyed, sync)
+      if (isPlain(this.knownSpace)) return this.components.writer.del(id, keyed, sync)
       return this.#write((batch) => batch.del(id, keyed), sync)
     } catch (error) {
       return Promise.reject(error)
@@ -502,9 +505,9 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options?: WriteOptions
   ): Promise<void> {
     try {
-      this.parts.checkWritable()
+      this.components.checkWritable()
       if (!Array.isArray(operations)) throw invalid(`batch takes an array of operations, not ${nameOf(operations)}.`)
-      return this.parts.spaces.write((batch, into) => {
+      return this.components.spaces.write((batch, into) => {
         let left = operations.length
         for (const operation of operations as readonly AnyOperation[]) {
           this.#writeTo(batch, into, operation)
@@ -527,7 +530,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     into(space.knownSpace)
     if (operation.type === 'put') {
       const key = encodeKey(keyEncoding, operation.key)
-      batch.put(id, key, encodeValue(valueEncoding, operation.value), expiresAtOf(operation, this.parts.time.now))
+      batch.put(id, key, encodeValue(valueEncoding, operation.value), expiresAtOf(operation, this.components.time.now))
     } else if (operation.type === 'del') batch.del(id, encodeKey(keyEncoding, operation.key))
     else if (operation.type === 'deleteRange') {
       const { start, end } = boundsOfSome(operation.range, keyEncoding)
@@ -540,7 +543,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
 
   // Checks that the space of an operation belongs to this database.
   #ownSpace(space: unknown): Space<unknown, unknown, Indexes> {
-    if (space instanceof Space && space.parts === this.parts) return space
+    if (space instanceof Space && space.components === this.components) return space
     throw foreignSpaceError()
   }
 
@@ -549,7 +552,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     range: RangeOptions<Input<KeyOf<AskedKey, Key>>>,
     options?: WriteOptions<AskedKey, ValueEncoding>
   ): Promise<void> {
-    this.parts.checkWritable()
+    this.components.checkWritable()
     const { start, end } = boundsOfSome(range, encodingsOf(options, this.encodings).keyEncoding)
     return this.#write((batch) => batch.deleteRange(this.knownSpace.id, start ?? noBytes, end), options?.sync === true)
   }
@@ -562,7 +565,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options: ClearOptions<Input<KeyOf<AskedKey, Key>>, AskedKey> = {}
   ): Promise<void> {
     const { limit, reverse, sync, ...range } = options
-    this.parts.checkWritable()
+    this.components.checkWritable()
     const { keyEncoding } = encodingsOf(options, this.encodings)
     const { start, end } = boundsOf(range, keyEncoding)
     const { id } = this.knownSpace
@@ -571,7 +574,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     }
     if (this.knownSpace.parked !== undefined) await this.knownSpace.parked.last
     // An iterator of an attached thread sees only the writes that the owner has answered.
-    if (this.parts.settings.attach) await this.parts.writer.settle()
+    if (this.components.settings.attach) await this.components.writer.settle()
     const scan = this.scan({ start, end }, reverse === true, undefined, true)
     try {
       for (let left = limitOf(limit); left > 0; ) {
@@ -597,13 +600,13 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     condition: Condition<Input<ValueOf<AskedValue, Value>>>,
     options?: PutOptions<AskedKey, AskedValue>
   ): Promise<boolean> {
-    this.parts.checkWritable()
+    this.components.checkWritable()
     const encodings = encodingsOf(options, this.encodings)
     const encoded = kept(encodeValue(encodings.valueEncoding, value))
-    const expiresAtMs = expiresAtOf(options, this.parts.time.now)
+    const expiresAtMs = expiresAtOf(options, this.components.time.now)
     const place = this.#place(key, encodings)
     const expected = expectedOf(condition, encodings)
-    return this.parts.conditional.putIf(place, expected, encoded, expiresAtMs, options?.sync === true)
+    return this.components.conditional.putIf(place, expected, encoded, expiresAtMs, options?.sync === true)
   }
 
   /**
@@ -615,10 +618,10 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     condition: Condition<Input<ValueOf<AskedValue, Value>>>,
     options?: WriteOptions<AskedKey, AskedValue>
   ): Promise<boolean> {
-    this.parts.checkWritable()
+    this.components.checkWritable()
     const encodings = encodingsOf(options, this.encodings)
     const expected = expectedOf(condition, encodings)
-    return this.parts.conditional.delIf(this.#place(key, encodings), expected, options?.sync === true)
+    return this.components.conditional.delIf(this.#place(key, encodings), expected, options?.sync === true)
   }
 
   /**
@@ -630,9 +633,9 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     by = 1,
     options?: WriteOptions<AskedKey, ValueEncoding>
   ): Promise<number> {
-    this.parts.checkWritable()
+    this.components.checkWritable()
     const place = this.#place(key, encodingsOf(options, this.encodings))
-    return this.parts.conditional.increment(place, by, options?.sync === true)
+    return this.components.conditional.increment(place, by, options?.sync === true)
   }
 
   /** Changes the expiry of an entry, but not its value. Resolves to whether the entry exists. */
@@ -640,13 +643,13 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     key: Input<KeyOf<AskedKey, Key>>,
     options: PutOptions<AskedKey, ValueEncoding>
   ): Promise<boolean> {
-    this.parts.checkWritable()
+    this.components.checkWritable()
     if (options?.ttl === undefined && options?.expiresAt === undefined) {
       throw invalid('touch takes { ttl } or { expiresAt }; persist(key) makes an entry stay.')
     }
-    const expiresAtMs = expiresAtOf(options, this.parts.time.now)
+    const expiresAtMs = expiresAtOf(options, this.components.time.now)
     const place = this.#place(key, encodingsOf(options, this.encodings))
-    return this.parts.conditional.expireAt(place, expiresAtMs, options.sync === true)
+    return this.components.conditional.expireAt(place, expiresAtMs, options.sync === true)
   }
 
   /** Removes the expiry of an entry. Resolves to whether the entry exists. */
@@ -654,9 +657,9 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     key: Input<KeyOf<AskedKey, Key>>,
     options?: WriteOptions<AskedKey, ValueEncoding>
   ): Promise<boolean> {
-    this.parts.checkWritable()
+    this.components.checkWritable()
     const place = this.#place(key, encodingsOf(options, this.encodings))
-    return this.parts.conditional.expireAt(place, never, options?.sync === true)
+    return this.components.conditional.expireAt(place, never, options?.sync === true)
   }
 
   /**
@@ -681,12 +684,12 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     decide: (entries: readonly (Entry<Value> | undefined)[], nowMs: number) => Decided<Key, Value, Result>,
     options?: WriteOptions
   ): Promise<Result> {
-    this.parts.checkWritable()
+    this.components.checkWritable()
     if (!Array.isArray(keys)) throw invalid(`decide takes an array of keys, not ${nameOf(keys)}.`)
     if (typeof decide !== 'function') throw invalid(`decide takes a function, not ${nameOf(decide)}.`)
     const { valueEncoding } = this.encodings
     const keyed = keys.map((key) => this.#place(key, this.encodings))
-    return this.parts.conditional.decide(
+    return this.components.conditional.decide(
       this.knownSpace,
       keyed,
       (stored, nowMs) => {
@@ -720,11 +723,11 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * optional: the database also compacts its tables by itself. `db.compact()` without a range compacts all spaces.
    */
   async compact(range?: RangeOptions<Input<Key>>): Promise<void> {
-    this.parts.checkOwner()
+    this.components.checkOwner()
     checkNotDropped(this.knownSpace)
-    await this.parts.flush()
+    await this.components.flush()
     const isWhole = range === undefined && this.knownSpace.id === defaultSpaceId
-    await this.parts.compact(isWhole ? everySpace : this.#ranges.storedSpan(range === undefined ? {} : range))
+    await this.components.compact(isWhole ? everySpace : this.#ranges.storedSpan(range === undefined ? {} : range))
   }
 }
 

@@ -15,7 +15,7 @@ import { decodeValueAt, holdsCollection } from '../bytes/explained.ts'
 import type { Input } from '../bytes/input.ts'
 import { transactionBackend } from '../collections/calls/backends.ts'
 import { Collections } from '../collections/calls/collections.ts'
-import type { Parts } from '../components/components.ts'
+import type { Components } from '../components/components.ts'
 import { boundsOf, type RangeOptions } from '../engine/read/bounds.ts'
 import type { StoredEntry } from '../engine/read/entry.ts'
 import type { CollectionsOption, IteratorOptions } from '../engine/read/iterator.ts'
@@ -47,17 +47,17 @@ type UsedSpace = Accessible & { readonly scope: Scope }
  * its own writes. The writes are stored when the function has returned. After that, all calls fail with VARVE_CLOSED.
  */
 export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> extends Collections<Key, Value> {
-  readonly #parts: Parts
+  readonly #components: Components
   readonly #attempt: Attempt
   readonly #space: UsedSpace
   readonly #access: Access
   readonly #pending: PendingWrites
 
   /** @internal */
-  constructor(parts: Parts, attempt: Attempt, space: UsedSpace) {
+  constructor(components: Components, attempt: Attempt, space: UsedSpace) {
     const access = attempt.accessOf(space)
-    super(access, () => transactionBackend(parts, access.space, attempt))
-    this.#parts = parts
+    super(access, () => transactionBackend(components, access.space, attempt))
+    this.#components = components
     this.#space = space
     this.#attempt = attempt
     this.#access = access
@@ -230,7 +230,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
   space<OtherKey, OtherValue>(space: InSpace<OtherKey, OtherValue>): Transaction<OtherKey, OtherValue>
   space(space: unknown): unknown {
     this.#attempt.check()
-    return new Transaction(this.#parts, this.#attempt, space as UsedSpace)
+    return new Transaction(this.#components, this.#attempt, space as UsedSpace)
   }
 
   #encodings(options: CallEncodings<KeyEncoding, ValueEncoding> | undefined): Encodings {

@@ -4,27 +4,27 @@
 
 import native from '#native'
 import { onCorruption, VarveError } from '../base/errors.ts'
-import type { Parts } from '../components/components.ts'
+import type { Components } from '../components/components.ts'
 import { join, tableName } from '../disk/files.ts'
 import { outcome } from '../disk/jobs.ts'
 
 export class Damage {
-  readonly #parts: Parts
+  readonly #components: Components
   readonly #found: Map<number, VarveError>
   /** The tables that are being read again. */
   readonly #checks = new Map<number, Promise<void>>()
   readonly #stopListening: () => void
 
-  constructor(parts: Parts) {
-    this.#parts = parts
-    this.#found = new Map(parts.tree.aside)
+  constructor(components: Components) {
+    this.#components = components
+    this.#found = new Map(components.tree.aside)
     this.#stopListening = onCorruption((error) => this.#note(error))
   }
 
   /** The error of a damaged table that is still in use; undefined if there is none. */
   get error(): VarveError | undefined {
     if (this.#found.size === 0) return undefined
-    const numbers = new Set(this.#parts.tree.version.levels.flat().map(({ number }) => number))
+    const numbers = new Set(this.#components.tree.version.levels.flat().map(({ number }) => number))
     for (const number of this.#found.keys()) if (!numbers.has(number)) this.#found.delete(number)
     const [first] = this.#found.values()
     return first
@@ -37,7 +37,7 @@ export class Damage {
 
   // Errors of files that were just received do not count.
   #note(error: VarveError): void {
-    const { directory, tree } = this.#parts
+    const { directory, tree } = this.#components
     const files = tree.version.levels.flat()
     const number = files.find((file) => error.file === join(directory, tableName(file.number)))?.number
     if (number === undefined || this.#found.has(number) || this.#checks.has(number)) return

@@ -1,13 +1,13 @@
 // ExpiryBound: a time before which no visible entry of a member expires. Reads before it need not look for due entries.
 
 import native from '#native'
-import type { Parts } from '../components/components.ts'
+import type { Components } from '../components/components.ts'
 import type { FlushedState, Version } from '../engine/tree/version.ts'
 
 const never = Number.POSITIVE_INFINITY
 
 export class ExpiryBound {
-  readonly #parts: Parts
+  readonly #components: Components
   #version: Version | undefined
   #tablesMs = never
   /** From this time on, all expiring entries of one of the tables behind `#tablesMs` have expired. */
@@ -16,16 +16,16 @@ export class ExpiryBound {
   #position: FlushedState | undefined
   #isInMemory = false
 
-  constructor(parts: Parts) {
-    this.#parts = parts
+  constructor(components: Components) {
+    this.#components = components
   }
 
   get earliestMs(): number {
-    const { tree, time } = this.#parts
+    const { tree, time } = this.#components
     const nowMs = time.now()
     if (tree.version !== this.#version || nowMs >= this.#outdatedMs) this.#examineTables(tree.version, nowMs)
-    if (this.#parts.position() !== this.#position) {
-      this.#position = this.#parts.position()
+    if (this.#components.position() !== this.#position) {
+      this.#position = this.#components.position()
       const memtables = [tree.memtable, ...tree.frozen.map(({ memtable }) => memtable)]
       // A memtable knows only how many of its entries expire.
       this.#isInMemory = memtables.some((memtable) => native.memtableStats(memtable).expiring > 0)

@@ -9,7 +9,7 @@
 
 import native from '#native'
 import { assert } from '../base/assert.ts'
-import type { Parts } from '../components/components.ts'
+import type { Components } from '../components/components.ts'
 import { join, tableName } from '../disk/files.ts'
 import type { EntryLog } from '../engine/log/entry-log.ts'
 import { KeptView } from '../engine/read/kept-view.ts'
@@ -39,60 +39,64 @@ export interface IncomingSnapshot {
 const appliedBytes = 1 << 20
 
 /** Replaces all tables and the log by the snapshot. REQUIRES: no entry is applied meanwhile. */
-export async function installSnapshot(parts: Parts, log: EntryLog, incoming: IncomingSnapshot): Promise<void> {
+export async function installSnapshot(
+  components: Components,
+  log: EntryLog,
+  incoming: IncomingSnapshot
+): Promise<void> {
   const { flushed } = incoming
   assert(
-    flushed.index > parts.position().index,
+    flushed.index > components.position().index,
     `a snapshot up to entry ${flushed.index} is older than what is applied`
   )
   // The memtable must be empty. Otherwise its old entries would hide those of the new tables, or be flushed later.
-  await parts.flush()
-  await parts.scheduler.exclusively(() => switchTo(parts, log, incoming))
-  await parts.log.dropAll(flushed.index)
-  await parts.spaces.load()
+  await components.flush()
+  await components.scheduler.exclusively(() => switchTo(components, log, incoming))
+  await components.log.dropAll(flushed.index)
+  await components.spaces.load()
 }
 
 /**
  * Replaces all tables, some of which are damaged, by those of another member. The log stays as it is. REQUIRES: applying
  * is paused, and the log contains the last entry of the snapshot, which is not applied yet or the last applied one.
  */
-export async function replaceTables(parts: Parts, log: EntryLog, incoming: IncomingSnapshot): Promise<void> {
+export async function replaceTables(components: Components, log: EntryLog, incoming: IncomingSnapshot): Promise<void> {
   const { flushed } = incoming
-  const { applier } = parts
+  const { applier } = components
   assert(applier !== undefined && log.term(flushed.index) === flushed.term, 'the log does not match the snapshot')
   await log.sync()
   for (;;) {
-    const next = parts.position().index + 1
+    const next = components.position().index + 1
     if (next > flushed.index) break
     const entries = log.read(next, appliedBytes) ?? []
     applier.applyPaused(entries.filter(({ index }) => index <= flushed.index))
   }
-  const { index, sequence } = parts.position()
+  const { index, sequence } = components.position()
   assert(index === flushed.index && sequence === flushed.sequence, `a snapshot up to entry ${flushed.index} is too old`)
-  await parts.flush()
-  await parts.scheduler.exclusively(() => switchTo(parts, log, incoming, true))
-  await parts.spaces.load()
+  await components.flush()
+  await components.scheduler.exclusively(() => switchTo(components, log, incoming, true))
+  await components.spaces.load()
 }
 
 async function switchTo(
-  parts: Parts,
+  components: Components,
   log: EntryLog,
   { flushed, tables, allowsCollections, lineage: ofSender }: IncomingSnapshot,
   keepsLog = false
 ): Promise<void> {
-  const { tree, installer, applier } = parts
-  if (allowsCollections) await parts.prepareCollections()
+  const { tree, installer, applier } = components
+  if (allowsCollections) await components.prepareCollections()
   const moved: { level: number; table: TableFile }[] = []
-  for (const { level, table, path } of tables) moved.push({ level, table: await moveIn(parts, table, path) })
-  const restart = keepsLog ? undefined : await parts.log.prepareRestart(flushed)
+  for (const { level, table, path } of tables) moved.push({ level, table: await moveIn(components, table, path) })
+  const restart = keepsLog ? undefined : await components.log.prepareRestart(flushed)
   const remove = tree.version.levels.flatMap((files, level) => files.map(({ number }) => ({ level, number })))
   const added = moved.map(({ table }) => table)
   const lineage = ofSender && withOrigins(tree.version.lineage, ancestryOf(ofSender))
   await installer.install({ add: moved, remove, flushed, lineage }, added, [], {
-    before: () => keepForReaders(parts),
+    before: () => keepForReaders(components),
     after: () => {
       restart?.()
-      parts.keyCounts.clear()
+      components.keyCounts.clear()
       if (!keepsLog) log.noteRestart(flushed.index)
       applier?.moveTo(flushed)
     }
@@ -100,12 +104,12 @@ async function switchTo(
 }
 
 /** Lets open snapshots and iterators read the old view, because the new view may lack entries that they see. */
-function keepForReaders(parts: Parts): void {
-  const { engine, recovered, tree, pins, sweeper } = parts
+function keepForReaders(components: Components): void {
+  const { engine, recovered, tree, pins, sweeper } = components
   const live = pins.live()
   if (live.length === 0) return
   const own = native.createEngine(recovered.disk.executor, recovered.disk.fs, 0)
-  const { index, term, timeMs } = parts.position()
+  const { index, term, timeMs } = components.position()
   const sequence = native.visibleSequence(engine)
   const at = { index, term, timeMs, sequence, hardTerm: term, hardVote: 0, hardCommit: 0, syncedIndex: 0 }
   native.openWal(own, at, new Uint8Array(0))
@@ -115,7 +119,11 @@ function keepForReaders(parts: Parts): void {
   view.endIfFree()
 }
 
-async function moveIn({ directory, nextNumber, recovered }: Parts, table: TableFile, path: string): Promise<TableFile> {
+async function moveIn(
+  { directory, nextNumber, recovered }: Components,
+  table: TableFile,
+  path: string
+): Promise<TableFile> {
   const number = nextNumber()
   await recovered.disk.rename(path, join(directory, tableName(number)))
   return { ...table, number }

@@ -21,10 +21,10 @@ import { checkTableOpens, verifyTableFile } from '../backup/copies/tables.ts'
 import { assert } from '../base/assert.ts'
 import { invalid, VarveError } from '../base/errors.ts'
 import { Batch } from '../bytes/batch.ts'
-import { closeParts } from '../components/closing.ts'
-import type { Parts } from '../components/components.ts'
+import { closeComponents } from '../components/closing.ts'
+import type { Components } from '../components/components.ts'
 import { Database } from '../database/database.ts'
-import { openParts } from '../database/open.ts'
+import { openComponents } from '../database/open.ts'
 import { join, tableName } from '../disk/files.ts'
 import { bodyOf, type EntryBody } from '../engine/log/entry.ts'
 import { EntryLog } from '../engine/log/entry-log.ts'
@@ -79,33 +79,36 @@ export async function becomeMember(
   environmentOf: EnvironmentOf = realEnvironment
 ): Promise<MemberIdentity> {
   checkNewMember(member)
-  const parts = await openParts(path, options, environmentOf, 'joining')
+  const components = await openComponents(path, options, environmentOf, 'joining')
   let made: MemberIdentity
   try {
-    await flushOrFail(parts)
-    made = await turnInto(parts, member)
+    await flushOrFail(components)
+    made = await turnInto(components, member)
   } catch (error) {
-    await closeParts(parts).catch(() => undefined)
+    await closeComponents(components).catch(() => undefined)
     throw error
   }
-  await closeParts(parts)
+  await closeComponents(components)
   return made
 }
 
 // Flushes are retried without end. Here the first failure is reported instead.
-async function flushOrFail(parts: Parts): Promise<void> {
+async function flushOrFail(components: Components): Promise<void> {
   const failed = new Promise<never>((_, reject) => {
-    parts.events.once('background-error', ({ error }: { readonly error: Error }) => reject(error))
+    components.events.once('background-error', ({ error }: { readonly error: Error }) => reject(error))
   })
   failed.catch(() => undefined)
-  await Promise.race([parts.flush(), failed])
+  await Promise.race([components.flush(), failed])
 }
 
 // REQUIRES: no writes, so that the log ends where the tables end.
-async function turnInto(parts: Parts, { clusterId, memberId, membership }: NewMember): Promise<MemberIdentity> {
-  const flushed = parts.position()
+async function turnInto(
+  components: Components,
+  { clusterId, memberId, membership }: NewMember
+): Promise<MemberIdentity> {
+  const flushed = components.position()
   const member = { clusterId, memberId, sinceIndex: flushed.index }
-  await parts.installer.install({ add: [], remove: [], flushed: { ...flushed, membership }, member }, [], [])
+  await components.installer.install({ add: [], remove: [], flushed: { ...flushed, membership }, member }, [], [])
   return member
 }
 
@@ -129,16 +132,16 @@ export async function ownerOf(
   path: string,
   environmentOf: EnvironmentOf = realEnvironment
 ): Promise<DirectoryOwner | undefined> {
-  let parts: Parts
+  let components: Components
   try {
-    parts = await openParts(path, { readOnly: true }, environmentOf, 'unknown')
+    components = await openComponents(path, { readOnly: true }, environmentOf, 'unknown')
   } catch (error) {
     if (error instanceof VarveError && error.code === 'VARVE_NOT_FOUND') return undefined
     throw error
   }
-  const { member } = parts.recovered.version
-  const holdsData = parts.log.state().index > 0
-  await closeParts(parts)
+  const { member } = components.recovered.version
+  const holdsData = components.log.state().index > 0
+  await closeComponents(components)
   return { member, holdsData }
 }
 
@@ -153,9 +156,9 @@ export async function openMember(
   environmentOf: EnvironmentOf = realEnvironment
 ): Promise<Member> {
   const bytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
-  const parts = await openParts(path, { ...options, ...bytes, durability: 'os' }, environmentOf, 'member')
-  parts.layout.allowsFormat2 = allowsFormat2
-  return new Member(parts)
+  const components = await openComponents(path, { ...options, ...bytes, durability: 'os' }, environmentOf, 'member')
+  components.layout.allowsFormat2 = allowsFormat2
+  return new Member(components)
 }
 
 /** The open storage of a member. */
@@ -164,34 +167,34 @@ export class Member {
   readonly log: EntryLog
   /** Reads the applied state. */
   readonly database: Database<Buffer, Buffer>
-  readonly #parts: Parts
+  readonly #components: Components
   readonly #applier: Applier
   readonly #damage: Damage
   readonly #expiry: ExpiryBound
 
   /** @internal */
-  constructor(parts: Parts) {
-    const { applier, recovered, engine, log } = parts
+  constructor(components: Components) {
+    const { applier, recovered, engine, log } = components
     const identity = recovered.version.member
     assert(applier !== undefined && identity !== undefined, 'a standalone database was opened as a cluster member')
-    this.#parts = parts
+    this.#components = components
     this.#applier = applier
-    this.#damage = new Damage(parts)
-    this.#expiry = new ExpiryBound(parts)
+    this.#damage = new Damage(components)
+    this.#expiry = new ExpiryBound(components)
     this.identity = identity
-    this.database = new Database<Buffer, Buffer>(parts)
+    this.database = new Database<Buffer, Buffer>(components)
     this.log = new EntryLog({
       engine,
       log,
       sinceIndex: identity.sinceIndex,
-      failure: () => parts.writer.failure,
-      onPoison: (error) => parts.poison(error)
+      failure: () => components.writer.failure,
+      onPoison: (error) => components.poison(error)
     })
   }
 
   /** Only with the option `archive`. */
   get archiver(): Pick<Archiver, 'lead' | 'locate'> | undefined {
-    return this.#parts.archiver
+    return this.#components.archiver
   }
 
   /** The position of the last applied entry, with the membership at that entry. */
@@ -201,12 +204,12 @@ export class Member {
 
   /** The position up to which entries are in tables. A snapshot that is sent to other members ends here. */
   get flushed(): FlushedState {
-    return this.#parts.tree.version.flushed
+    return this.#components.tree.version.flushed
   }
 
   /** The error after which nothing is written or applied any more; undefined if there was none. */
   get failure(): Error | undefined {
-    return this.#parts.writer.failure
+    return this.#components.writer.failure
   }
 
   /**
@@ -224,7 +227,7 @@ export class Member {
 
   /** The reason why the leader should refuse puts before proposing them: the disk is nearly full. */
   get refusal(): VarveError | undefined {
-    return this.#parts.health.refusal
+    return this.#components.health.refusal
   }
 
   /**
@@ -232,7 +235,7 @@ export class Member {
    * reserve and the next segment are left for later.
    */
   logRoomBytes(usesReserve: boolean): number {
-    const { health, log } = this.#parts
+    const { health, log } = this.#components
     if (health.refusal === undefined) return Number.POSITIVE_INFINITY
     const spareBytes = health.spaceBytes - (usesReserve ? 0 : health.reserveBytes / 2)
     return log.roomBytes(usesReserve) + Math.max(0, spareBytes)
@@ -240,64 +243,64 @@ export class Member {
 
   /** The space that puts leave free. */
   get reserveBytes(): number {
-    return this.#parts.health.reserveBytes
+    return this.#components.health.reserveBytes
   }
 
   /** The bytes that can be appended to the log without using free space. */
   get allocatedLogBytes(): number {
-    return this.#parts.log.roomBytes(true)
+    return this.#components.log.roomBytes(true)
   }
 
   /** The longest record that the log can take with this much free space. A flush has to store it a second time. */
   recordBytesMax(freeBytes: number): number {
-    return Math.max(this.allocatedLogBytes, (freeBytes - this.#parts.tree.unflushedBytes() - growthBytes) / 2)
+    return Math.max(this.allocatedLogBytes, (freeBytes - this.#components.tree.unflushedBytes() - growthBytes) / 2)
   }
 
   /** Starts a measurement of the free space, after which `refusal` is up to date. */
   checkSpace(): void {
-    this.#parts.health.check()
+    this.#components.health.check()
   }
 
   /** Measures the free space of the disk that no pending flush needs. */
   async spaceBytes(): Promise<number> {
-    const { recovered, directory, tree } = this.#parts
+    const { recovered, directory, tree } = this.#components
     const unflushedBytes = tree.unflushedBytes()
     return (await recovered.disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY)) - unflushedBytes
   }
 
   syncDirectory(path: string): Promise<void> {
-    return this.#parts.recovered.disk.syncDirectory(path)
+    return this.#components.recovered.disk.syncDirectory(path)
   }
 
   /** The time up to which entries have expired for the reads of `database`. */
   get timeMs(): number {
-    return this.#parts.time.now()
+    return this.#components.time.now()
   }
 
   /** Whether this member has to log expiries while it leads. */
   get logsExpiries(): boolean {
-    return this.#parts.settings.logExpiries
+    return this.#components.settings.logExpiries
   }
 
   /** The clock of this machine, which has no effect on reads. */
   wallMs(): number {
-    return this.#parts.time.local()
+    return this.#components.time.local()
   }
 
   /** False if no visible entry expires up to this time. */
   mayExpireBy(timeMs: number): boolean {
-    this.#parts.checkOpen()
+    this.#components.checkOpen()
     return this.#expiry.earliestMs <= timeMs
   }
 
   /** Runs a synchronous read that does not see the entries which expire up to this time. */
   readAt<Result>(timeMs: number, read: () => Result): Result {
-    return this.#parts.time.preview(timeMs, read)
+    return this.#components.time.preview(timeMs, read)
   }
 
   /** Moves `timeMs` without an entry of the log, until the directory is closed. */
   expireUntil(timeMs: number): void {
-    this.#parts.time.reach(timeMs)
+    this.#components.time.reach(timeMs)
   }
 
   /**
@@ -314,17 +317,17 @@ export class Member {
    * Infinity, the initial value, keeps none.
    */
   keepFrom(index: number): void {
-    this.#parts.log.keepFrom(index)
+    this.#components.log.keepFrom(index)
   }
 
   /** Flushes everything that is applied at the call, and truncates the log. */
   async flush(): Promise<void> {
     const { applied } = this
-    await this.#parts.flush()
+    await this.#components.flush()
     if (this.flushed.index >= applied.index) return
     // The last entries stored nothing in the memtable, so only the new position has to be recorded.
-    await this.#parts.installer.install({ add: [], remove: [], flushed: applied }, [], [])
-    await this.#parts.log.dropBelow(applied.index)
+    await this.#components.installer.install({ add: [], remove: [], flushed: applied }, [], [])
+    await this.#components.log.dropBelow(applied.index)
   }
 
   /**
@@ -332,22 +335,22 @@ export class Member {
    * unpins them.
    */
   pin(): PinnedVersion {
-    return this.#parts.tree.pin()
+    return this.#components.tree.pin()
   }
 
   /** Verifies every byte of a received table file. Rejects if it is not the expected table. */
   verifyTable(path: string, table: TableFile): Promise<void> {
-    return verifyTableFile(this.#parts.engine, path, table, {})
+    return verifyTableFile(this.#components.engine, path, table, {})
   }
 
   /** Rejects if a received table file cannot be opened. It reads no data block. */
   checkTableOpens(path: string, table: TableFile): Promise<void> {
-    return checkTableOpens(this.#parts.engine, path, table)
+    return checkTableOpens(this.#components.engine, path, table)
   }
 
   /** The path of a table of a pinned version. */
   pathOf(table: TableFile): string {
-    return join(this.#parts.directory, tableName(table.number))
+    return join(this.#components.directory, tableName(table.number))
   }
 
   /**
@@ -356,7 +359,7 @@ export class Member {
    * snapshots and iterators keep reading the old state.
    */
   install(incoming: IncomingSnapshot): Promise<void> {
-    return this.#applier.alone(() => installSnapshot(this.#parts, this.log, incoming))
+    return this.#applier.alone(() => installSnapshot(this.#components, this.log, incoming))
   }
 
   /**
@@ -372,7 +375,7 @@ export class Member {
    * REQUIRES: applying is paused, and the snapshot contains everything that is applied.
    */
   replaceTables(incoming: IncomingSnapshot): Promise<void> {
-    return replaceTables(this.#parts, this.log, incoming)
+    return replaceTables(this.#components, this.log, incoming)
   }
 
   /** Syncs the log and releases the directory. Entries that were not applied stay in the log. */

@@ -1,8 +1,8 @@
 // Survivor: the storage of a stopped member whose group cannot say which entries are committed. Its whole log counts,
 // because any entry in it may have been acknowledged.
 
-import type { Parts } from '../components/components.ts'
-import { openParts } from '../database/open.ts'
+import type { Components } from '../components/components.ts'
+import { openComponents } from '../database/open.ts'
 import { parseName } from '../disk/files.ts'
 import type { LogEntry } from '../engine/log/entry.ts'
 import { lineageOf, skipped, withOrigins } from '../engine/tree/lineage.ts'
@@ -18,17 +18,17 @@ export const isTableFile = (name: string): boolean => parseName(name).kind === '
 
 export class Survivor {
   readonly member: Member
-  readonly #parts: Parts
+  readonly #components: Components
 
-  private constructor(parts: Parts) {
-    this.#parts = parts
-    this.member = new Member(parts)
+  private constructor(components: Components) {
+    this.#components = components
+    this.member = new Member(components)
   }
 
   /** @throws VarveError: the errors of `openMember` */
   static async open(path: string, options: MemberOptions = {}, environmentOf = realEnvironment): Promise<Survivor> {
     const fixed = { keyEncoding: 'buffer', valueEncoding: 'buffer', durability: 'os', createIfMissing: false } as const
-    return new Survivor(await openParts(path, { ...options, ...fixed }, environmentOf, 'member'))
+    return new Survivor(await openComponents(path, { ...options, ...fixed }, environmentOf, 'member'))
   }
 
   /** The entries that are not applied, in parts of limited size. */
@@ -65,7 +65,7 @@ export class Survivor {
   async settle(): Promise<void> {
     // Flushes are retried without end. Here the first failure is reported instead.
     const failed = new Promise<never>((_, reject) => {
-      this.#parts.events.once('background-error', ({ error }: { readonly error: Error }) => reject(error))
+      this.#components.events.once('background-error', ({ error }: { readonly error: Error }) => reject(error))
     })
     await Promise.race([this.#applyAll(), failed])
   }
@@ -82,11 +82,11 @@ export class Survivor {
   async refound(clusterId: string, membership: unknown): Promise<void> {
     await this.settle()
     const { applied, identity } = this.member
-    const flushed = skipped({ ...applied, membership }, this.#parts.environment.random)
+    const flushed = skipped({ ...applied, membership }, this.#components.environment.random)
     const member = { clusterId, memberId: identity.memberId, sinceIndex: flushed.index }
-    const { version } = this.#parts.tree
+    const { version } = this.#components.tree
     const lineage = withOrigins(version.lineage, [lineageOf(version).line])
-    await this.#parts.installer.install({ add: [], remove: [], flushed, member, lineage }, [], [])
+    await this.#components.installer.install({ add: [], remove: [], flushed, member, lineage }, [], [])
   }
 
   [Symbol.asyncDispose](): Promise<void> {

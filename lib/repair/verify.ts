@@ -3,9 +3,9 @@
 import native from '#native'
 import { withDatabase } from '../backup/copies/environment.ts'
 import { isCorruption, toVarveError, VarveError } from '../base/errors.ts'
-import type { Parts } from '../components/components.ts'
+import type { Components } from '../components/components.ts'
 import { Database } from '../database/database.ts'
-import { openParts } from '../database/open.ts'
+import { openComponents } from '../database/open.ts'
 import { lockDirectory } from '../disk/directory.ts'
 import { identityName, join, nameOf, parseName, positionName, tableName } from '../disk/files.ts'
 import type { Disk } from '../disk/fs.ts'
@@ -103,24 +103,24 @@ async function verifyShared(
   options: VerifyOptions,
   environmentOf: () => Environment
 ): Promise<Verification> {
-  let parts: Parts
+  let components: Components
   try {
-    parts = await openParts(directory, { readOnly: true }, environmentOf, 'standalone')
+    components = await openComponents(directory, { readOnly: true }, environmentOf, 'standalone')
   } catch (error) {
     if (!isCorruption(error) || error.file === undefined) throw error
     const name = nameOf(error.file)
     const bytes = (await disk.statIfThere(join(directory, name)))?.size ?? 0
     return { ok: false, files: [{ name, bytes, ok: false, error: error.message }] }
   }
-  const database = new Database<unknown, unknown>(parts)
+  const database = new Database<unknown, unknown>(components)
   try {
-    const { version } = parts.tree
+    const { version } = components.tree
     const files = await verifyFiles(
       disk,
       directory,
       { ...(await loadVersion(disk, directory)), version },
       options,
-      parts
+      components
     )
     return version.allowsCollections === true ? await withCollections(files, options, async () => database) : files
   } finally {
@@ -134,7 +134,7 @@ async function verifyFiles(
   directory: string,
   { name, version, bytes }: Awaited<ReturnType<typeof loadVersion>>,
   options: VerifyOptions,
-  reader?: Parts
+  reader?: Components
 ): Promise<Verification> {
   const wals = (await disk.list(directory)).filter((one) => parseName(one).kind === 'wal')
   const walBytes = await Promise.all(wals.map(async (one) => (await disk.statIfThere(join(directory, one)))?.size ?? 0))
@@ -201,7 +201,7 @@ export async function openAlone(
   environmentOf: () => Environment
 ): Promise<Database<unknown, unknown>> {
   const options = readOnly ? { readOnly, lock: true } : { createIfMissing: false }
-  return new Database(await openParts(path, options, environmentOf, 'standalone'))
+  return new Database(await openComponents(path, options, environmentOf, 'standalone'))
 }
 
 async function withCollections(

@@ -2,7 +2,7 @@
 import { checkSignal } from '../../base/abort.ts'
 import { invalid, type VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
-import type { Parts } from '../../components/components.ts'
+import type { Components } from '../../components/components.ts'
 import { Snapshot } from '../../engine/read/snapshot.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
@@ -10,9 +10,9 @@ import type { Backend, CollectionReadOptions } from '../api/backend.ts'
 import { waitToRead } from './read-waits.ts'
 import { TransactionCalls } from './transaction-calls.ts'
 
-export function spaceBackend(parts: Parts, space: KnownSpace): Backend {
+export function spaceBackend(components: Components, space: KnownSpace): Backend {
   const snapshotOf = (options: CollectionReadOptions | undefined): Snapshot | undefined => {
-    parts.checkOpen()
+    components.checkOpen()
     checkNotDropped(space)
     const snapshot = options?.snapshot
     if (snapshot === undefined || snapshot instanceof Snapshot) return snapshot
@@ -22,35 +22,36 @@ export function spaceBackend(parts: Parts, space: KnownSpace): Backend {
     scope: space,
     readOptions: ['snapshot'],
     writeOptions: ['sync'],
-    read: (request, options) => parts.collections.read(space, request, snapshotOf(options)) as Promise<never>,
-    readRange: (request, options) => parts.collections.readRange(space, request, snapshotOf(options)),
+    read: (request, options) => components.collections.read(space, request, snapshotOf(options)) as Promise<never>,
+    readRange: (request, options) => components.collections.readRange(space, request, snapshotOf(options)),
     write: (request, options) => {
-      parts.checkWritable()
+      components.checkWritable()
       checkNotDropped(space)
-      return parts.collections.write(space, request, options?.sync === true) as Promise<never>
+      return components.collections.write(space, request, options?.sync === true) as Promise<never>
     },
     wait: (request, { waitMs, signal, sync }) => {
-      if (request.name === 'readAfter') return waitToRead(parts, space, request, { waitMs, signal }) as Promise<never>
-      parts.checkWritable()
+      if (request.name === 'readAfter')
+        return waitToRead(components, space, request, { waitMs, signal }) as Promise<never>
+      components.checkWritable()
       checkNotDropped(space)
       checkSignal('The call', signal)
-      if (waitMs === 0) return parts.collections.write(space, request, sync === true) as Promise<never>
-      return parts.collections.wait(space, request, sync === true, { waitMs, signal }) as Promise<never>
+      if (waitMs === 0) return components.collections.write(space, request, sync === true) as Promise<never>
+      return components.collections.wait(space, request, sync === true, { waitMs, signal }) as Promise<never>
     },
-    iterate: (request, options) => parts.collections.iterate(space, request, snapshotOf(options)),
-    spend: (count) => parts.turn.spend(count),
+    iterate: (request, options) => components.collections.iterate(space, request, snapshotOf(options)),
+    spend: (count) => components.turn.spend(count),
     nowMs: () => timers.nowMs(),
     isReplyLost: (error) => (error as VarveError).code === 'VARVE_OUTCOME_UNKNOWN',
     invalid
   }
 }
 
-export function transactionBackend(parts: Parts, space: KnownSpace, attempt: Attempt): Backend {
+export function transactionBackend(components: Components, space: KnownSpace, attempt: Attempt): Backend {
   const calls = (): TransactionCalls => {
     attempt.check()
-    parts.checkOpen()
+    components.checkOpen()
     checkNotDropped(space)
-    return TransactionCalls.of(parts, attempt)
+    return TransactionCalls.of(components, attempt)
   }
   return {
     scope: attempt.pendingOf(space),
@@ -59,7 +60,7 @@ export function transactionBackend(parts: Parts, space: KnownSpace, attempt: Att
     read: (request) => calls().run(space, request, false) as Promise<never>,
     write: (request) => calls().run(space, request, true) as Promise<never>,
     iterate: (request) => calls().iterate(space, request),
-    spend: (count) => parts.turn.spend(count),
+    spend: (count) => components.turn.spend(count),
     nowMs: () => timers.nowMs(),
     invalid
   }

@@ -9,7 +9,7 @@ import { damaged, idBytes, idOf, isChunked, knownTypeOf, sizeAt } from '../../co
 import { fetched } from '../../collections/structures/store.ts'
 import { allOwners, allParts, allPartsOf, ownerKey, ownerOf } from '../../collections/structures/sub-entries.ts'
 import { verifyChunks, verifyCollection } from '../../collections/structures/verify.ts'
-import type { Parts } from '../../components/components.ts'
+import type { Components } from '../../components/components.ts'
 import { Database } from '../../database/database.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
@@ -60,14 +60,14 @@ export async function checkCollections(
 ): Promise<VerifiedCollections> {
   const snapshot = database.snapshot()
   try {
-    return await new Check(Database.partsOf(database), snapshot, options).run()
+    return await new Check(Database.componentsOf(database), snapshot, options).run()
   } finally {
     snapshot.close()
   }
 }
 
 /** Whether the owner record of an id names a key whose head has that id. Undefined without a record. @internal */
-export function isOwned({ spaces }: Parts, workspace: Workspace, id: Uint8Array): boolean | undefined {
+export function isOwned({ spaces }: Components, workspace: Workspace, id: Uint8Array): boolean | undefined {
   const stored = workspace.get(systemSpace, ownerKey(id))
   if (stored === undefined) return undefined
   const { spaceName, key } = ownerOf(ownerKey(id), stored.value)
@@ -93,7 +93,7 @@ class CountingStore extends LocalStore {
 }
 
 class Check {
-  readonly #parts: Parts
+  readonly #components: Components
   readonly #workspace: Workspace
   readonly #options: CheckOptions
   readonly #damaged: DamagedCollection[] = []
@@ -107,16 +107,16 @@ class Check {
   #orphans = 0
   #error: string | undefined
 
-  constructor(parts: Parts, snapshot: Snapshot, options: CheckOptions) {
-    this.#parts = parts
-    this.#workspace = new Workspace(sourceOf(parts, snapshot))
+  constructor(components: Components, snapshot: Snapshot, options: CheckOptions) {
+    this.#components = components
+    this.#workspace = new Workspace(sourceOf(components, snapshot))
     this.#options = options
-    const inTables = parts.tree.version.levels.flat().reduce((sum, table) => sum + table.entries, 0)
-    this.#total = Math.max(1, inTables + native.memtableStats(parts.tree.memtable).entries)
+    const inTables = components.tree.version.levels.flat().reduce((sum, table) => sum + table.entries, 0)
+    this.#total = Math.max(1, inTables + native.memtableStats(components.tree.memtable).entries)
   }
 
   async run(): Promise<VerifiedCollections> {
-    const { spaces } = this.#parts
+    const { spaces } = this.#components
     await this.#attempt(() => this.#checkSpace(spaces.default))
     await this.#attempt(async () => {
       for (const name of spaces.names()) await this.#attempt(() => this.#checkSpace(spaces.of(name)))
@@ -138,7 +138,7 @@ class Check {
   }
 
   #storeOf(space: KnownSpace): LocalStore {
-    const store = new CountingStore(this.#parts, space, this.#workspace)
+    const store = new CountingStore(this.#components, space, this.#workspace)
     store.onRead = (count) => this.#advance(count)
     return store
   }
@@ -152,12 +152,12 @@ class Check {
   }
 
   #run<Result>(store: LocalStore, begin: () => Steps<Result>): Promise<Result> {
-    return runInSlices(store, this.#parts.turn, begin) as Promise<Result>
+    return runInSlices(store, this.#components.turn, begin) as Promise<Result>
   }
 
   async #read<Result>(store: LocalStore, read: () => Result, weight = 1): Promise<Result> {
     const result = await this.#run(store, () => fetched(store, read))
-    await this.#parts.turn.spend(weight)
+    await this.#components.turn.spend(weight)
     return result
   }
 
@@ -200,9 +200,10 @@ class Check {
   }
 
   async #countOrphans(): Promise<void> {
-    const store = this.#storeOf(this.#parts.spaces.system)
+    const store = this.#storeOf(this.#components.spaces.system)
     const ownership = async (id: Buffer): Promise<boolean | undefined> =>
-      this.#damagedIds.has(id.toString('latin1')) || this.#read(store, () => isOwned(this.#parts, this.#workspace, id))
+      this.#damagedIds.has(id.toString('latin1')) ||
+      this.#read(store, () => isOwned(this.#components, this.#workspace, id))
     for await (const owners of this.#entries(store, systemSpace, allOwners))
       for (const [key] of owners) if ((await ownership(key.subarray(1))) === false) this.#orphans++
     for (let range: PageRange | undefined = allParts; range !== undefined; ) {

@@ -53,9 +53,9 @@ export async function repairCollections(repair: CollectionRepair): Promise<Repai
   if (isDryRun || damaged.length + ownerless.length === 0)
     return [...damaged.map((one) => ({ ...one, action: 'rebuilt' as const })), ...kept]
   return using(open(false), async (database) => {
-    const parts = Database.partsOf(database)
+    const components = Database.componentsOf(database)
     // It would delete the parts of a head whose owner record names a former key.
-    parts.collectionSweeper.end()
+    components.collectionSweeper.end()
     database.acceptAllWrites()
     const mending = new Mending(database, checkGoesOn)
     const repaired = await mending.rebuildAll(damaged)
@@ -121,7 +121,7 @@ class Mending {
     const { id } = collection
     const sharesParts = (): boolean =>
       id !== undefined &&
-      isOwned(Database.partsOf(this.#database), store.workspace, id) === true &&
+      isOwned(Database.componentsOf(this.#database), store.workspace, id) === true &&
       !ownsParts(store, key, id)
     if (isSharing && !(yield* fetched(store, sharesParts))) return undefined
     const sizeKept = yield* rebuild(collection, isSharing)

@@ -1,4 +1,4 @@
-// SharedParts: the parts of a database that was opened with `shared`. They are the same in every process, also in the
+// SharedComponents: the components of a database that was opened with `shared`. They are the same in every process, also in the
 // owner, so the user's objects outlast a takeover. Reads use a mirror, which catches up at the start of each call.
 
 import native from '#native'
@@ -7,7 +7,7 @@ import { runCopy } from '../../backup/copying.ts'
 import { noop } from '../../base/empty.ts'
 import type { HealthState, Ownership } from '../../base/events.ts'
 import { timers } from '../../base/timers.ts'
-import { closeParts } from '../../components/closing.ts'
+import { closeComponents } from '../../components/closing.ts'
 import { createEngine } from '../../components/memory-budget.ts'
 import { enter } from '../../components/recovery.ts'
 import { type Stats, statsOf } from '../../components/stats.ts'
@@ -20,7 +20,7 @@ import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { textOf } from '../../engine/write/transactions/pending.ts'
 import { IndexedSpace } from '../../indexes/indexed-space.ts'
 import { type CompressionName, type Environment, realEnvironment, type Settings } from '../../options/options.ts'
-import { emptyState, LinkedParts } from '../rpc/components.ts'
+import { emptyState, LinkedComponents } from '../rpc/components.ts'
 import { receivedError } from '../rpc/messages.ts'
 import { DeclaredIndexes } from './declared-indexes.ts'
 import type { News, Task, TaskCall } from './messages.ts'
@@ -33,7 +33,7 @@ import type { Wire } from './wire.ts'
 const followMs = { busy: 4, idle: 64 } as const
 const sliceMs = 3
 
-export class SharedParts extends LinkedParts {
+export class SharedComponents extends LinkedComponents {
   readonly outbox: Outbox
   readonly declarations: DeclaredIndexes
   readonly #mirror = new Mirror(this)
@@ -46,22 +46,28 @@ export class SharedParts extends LinkedParts {
   #nextCopy = 0
   #hasMirror = true
 
-  static async open(path: string, settings: Settings, candidacy: Candidacy): Promise<SharedParts> {
+  static async open(path: string, settings: Settings, candidacy: Candidacy): Promise<SharedComponents> {
     const environment = realEnvironment(settings)
-    let parts: SharedParts | undefined
+    let components: SharedComponents | undefined
     try {
       const outside = new Disk(environment.fs, environment.executor)
       const directory = outside.absolute(path)
       await refuseOtherStore(outside, directory)
-      parts = new SharedParts(directory, settings, environment, await enter(outside, directory, settings), candidacy)
-      await parts.#succession.start()
-      await parts.source.greet()
-      await parts.#followInSlices()
-      parts.#alarm.set(followMs.busy)
-      return parts
+      components = new SharedComponents(
+        directory,
+        settings,
+        environment,
+        await enter(outside, directory, settings),
+        candidacy
+      )
+      await components.#succession.start()
+      await components.source.greet()
+      await components.#followInSlices()
+      components.#alarm.set(followMs.busy)
+      return components
     } catch (error) {
-      if (parts === undefined) native.release(environment.executor)
-      else await closeParts(parts).catch(noop)
+      if (components === undefined) native.release(environment.executor)
+      else await closeComponents(components).catch(noop)
       throw error
     }
   }

@@ -5,7 +5,7 @@ import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { type EventName, published, warnIfUnheard } from '../../base/events.ts'
 import { sleep, timers } from '../../base/timers.ts'
-import type { Parts } from '../../components/components.ts'
+import type { Components } from '../../components/components.ts'
 import { join, restoringName } from '../../disk/files.ts'
 import { Disk } from '../../disk/fs.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
@@ -21,11 +21,11 @@ import { localWires, type Wire } from './wire.ts'
 
 export interface Candidacy {
   /** Opens the directory for writing, in the ordinary way. */
-  readonly openOwned: (directory: string, options: OpenOptions) => Promise<Parts>
+  readonly openOwned: (directory: string, options: OpenOptions) => Promise<Components>
   readonly isGuest: boolean
 }
 
-interface Context extends Parts {
+interface Context extends Components {
   readonly declarations: DeclaredIndexes
   readonly outbox: Outbox
   noteOwner(wire: Wire, isOwner: boolean): void
@@ -64,8 +64,8 @@ export class Succession {
   }
 
   /** The ordinary database, while this process owns it. */
-  get owned(): Parts | undefined {
-    return this.#owner?.parts.isClosed === false ? this.#owner.parts : undefined
+  get owned(): Components | undefined {
+    return this.#owner?.components.isClosed === false ? this.#owner.components : undefined
   }
 
   get rank(): number {
@@ -179,14 +179,14 @@ export class Succession {
   async #own(options: OpenOptions): Promise<void> {
     const { directory, settings, declarations } = this.#context
     const events = Object.fromEntries(published.map((name) => [name, this.#pass.bind(this, name as EventName)]))
-    const parts = await this.#candidacy.openOwned(directory, {
+    const components = await this.#candidacy.openOwned(directory, {
       ...settings.given,
       ...options,
       events,
       lockTimeoutMs: 0
     })
     this.#isUnable = false
-    const owner = new Owner(parts, declarations, this.rank)
+    const owner = new Owner(components, declarations, this.rank)
     await owner.start().catch(async (error: unknown) => {
       await owner.leave().catch(noop)
       throw error

@@ -5,7 +5,7 @@
 
 import { VarveError } from '../../base/errors.ts'
 import { sleep } from '../../base/timers.ts'
-import type { Parts } from '../../components/components.ts'
+import type { Components } from '../../components/components.ts'
 import { Definition, fieldEncodings } from '../../indexes/definition.ts'
 import { IndexedSpace } from '../../indexes/indexed-space.ts'
 import type { LiveIndex } from '../../indexes/live-index.ts'
@@ -24,19 +24,19 @@ export interface Declarer {
 const pauseMs = 50
 
 export class HostedIndexes {
-  readonly #parts: Parts
+  readonly #components: Components
   readonly #own: DeclaredIndexes
   readonly #announce: (news: News) => void
 
-  constructor(parts: Parts, own: DeclaredIndexes, announce: (news: News) => void) {
-    this.#parts = parts
+  constructor(components: Components, own: DeclaredIndexes, announce: (news: News) => void) {
+    this.#components = components
     this.#own = own
     this.#announce = announce
   }
 
   of(space: string): IndexedSpace {
-    const { spaces } = this.#parts
-    return IndexedSpace.of(this.#parts, space === '' ? spaces.default : spaces.of(space))
+    const { spaces } = this.#components
+    return IndexedSpace.of(this.#components, space === '' ? spaces.default : spaces.of(space))
   }
 
   /** Whether the process has all functions of the owner. */
@@ -57,7 +57,7 @@ export class HostedIndexes {
       const lacking = this.#own.functions.find((one) => !offered.has(indexKey(one)))
       const isAble = lacking === undefined && from.rank !== ranks.unable
       if (isAble && waitedMs > 0) from.takeOver()
-      if (!isAble && waitedMs >= this.#parts.settings.ownerTimeoutMs) throw noOwnerFor(index, lacking)
+      if (!isAble && waitedMs >= this.#components.settings.ownerTimeoutMs) throw noOwnerFor(index, lacking)
       await sleep(pauseMs)
     }
     return undefined

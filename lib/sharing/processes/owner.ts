@@ -3,8 +3,8 @@
 import { flushVisible } from '../../backup/copying.ts'
 import { noBytes, noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
-import { closeParts } from '../../components/closing.ts'
-import type { Parts } from '../../components/components.ts'
+import { closeComponents } from '../../components/closing.ts'
+import type { Components } from '../../components/components.ts'
 import { statsOf } from '../../components/stats.ts'
 import { currentName, positionName, socketName } from '../../disk/files.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
@@ -43,7 +43,7 @@ const queuedBytesMax = 1 << 20
 const checkMs = 1_000
 
 export class Owner {
-  readonly parts: Parts
+  readonly components: Components
   readonly #requests: HostedRequests<Peer>
   readonly #indexes: HostedIndexes
   readonly #rank: number
@@ -57,13 +57,13 @@ export class Owner {
   #listener: Listener | undefined
   #left: Promise<void> | undefined
 
-  constructor(parts: Parts, declared: DeclaredIndexes, rank: number) {
+  constructor(components: Components, declared: DeclaredIndexes, rank: number) {
     this.#rank = rank
-    this.parts = parts
-    this.#indexes = new HostedIndexes(parts, declared, (news) => this.announce(news))
-    this.#requests = new HostedRequests(parts, {
+    this.components = components
+    this.#indexes = new HostedIndexes(components, declared, (news) => this.announce(news))
+    this.#requests = new HostedRequests(components, {
       post: (peer, message, bytes) => {
-        if (peer.durability === 'interval' && parts.settings.durability === 'os') parts.log.syncSoon()
+        if (peer.durability === 'interval' && components.settings.durability === 'os') components.log.syncSoon()
         send(peer, message, bytes)
       },
       dismiss: ({ wire }) => wire.destroy(),
@@ -78,7 +78,7 @@ export class Owner {
 
   /** If it rejects, the caller has to `leave`. */
   async start(): Promise<void> {
-    const { directory, recovered, environment, log, tree } = this.parts
+    const { directory, recovered, environment, log, tree } = this.components
     const position = new PositionFile(recovered.disk, directory, 'write')
     this.#position = position
     const firstStamp = Buffer.from(environment.random(6)).readUIntLE(0, 6)
@@ -93,7 +93,7 @@ export class Owner {
       try {
         publish()
       } catch (error) {
-        this.parts.poison(error as Error)
+        this.components.poison(error as Error)
       }
     }
     this.#listener = await listen(directory, (channel) => this.admit(channel, false))
@@ -103,7 +103,7 @@ export class Owner {
   // The next owner creates the files again that a cleaner has removed. It takes two checks, because new files would
   // disturb the removal of the whole directory.
   async #checkFiles(): Promise<void> {
-    const { directory, recovered } = this.parts
+    const { directory, recovered } = this.components
     const names = await recovered.disk.list(directory).catch((): string[] => [])
     const isMissing = names.includes(currentName) && !(names.includes(socketName) && names.includes(positionName))
     if (isMissing && this.#wasFileMissing) this.leaveInBackground()
@@ -145,7 +145,7 @@ export class Owner {
   }
 
   #sendStats(peer: Peer): void {
-    if (!this.parts.isClosed) send(peer, { notice: 'stats', stats: statsOf(this.parts) })
+    if (!this.components.isClosed) send(peer, { notice: 'stats', stats: statsOf(this.components) })
   }
 
   #receive(peer: Peer, message: ToOwner, bytes: Buffer): void {
@@ -178,15 +178,16 @@ export class Owner {
 
   // An owner that is closing ends the connection after its own last sync. A failed sync poisons the database.
   #release(peer: Peer): void {
-    const { history, log, isClosed } = this.parts
+    const { history, log, isClosed } = this.components
     peer.isClosing = true
-    const end = async (): Promise<void> => (this.parts.isClosed ? undefined : peer.wire.end())
+    const end = async (): Promise<void> => (this.components.isClosed ? undefined : peer.wire.end())
     if (!isClosed) void history.sync(log.state().index).then(end, end)
   }
 
   #greet(peer: Peer, message: Extract<NoticeToOwner, { notice: 'hello' }>): void {
     // An `open` ends the refusal of writes, as it does without `shared`. It also needs POSITION at once.
-    if (message.isOpening && (this.parts.writer.failure !== undefined || !this.#hasPosition())) this.leaveInBackground()
+    if (message.isOpening && (this.components.writer.failure !== undefined || !this.#hasPosition()))
+      this.leaveInBackground()
     peer.rank = message.rank
     peer.durability = message.durability
     const declaring = message.functions.map((index) => this.#indexes.declare(index, peer, 'if stored'))
@@ -217,29 +218,29 @@ export class Owner {
   }
 
   async #run(peer: Peer, task: Task): Promise<unknown> {
-    const { parts } = this
+    const { components } = this
     switch (task.type) {
       case 'flush':
       case 'flushArchive':
       case 'drain':
       case 'resume':
       case 'prepareCollections':
-        return parts[task.type]()
+        return components[task.type]()
       case 'takeTurn':
         return this.#turns.take(peer)
       case 'endTurn':
         return this.#turns.end(peer)
       case 'compact':
-        return parts.compact({ first: bytesOf(task.first), last: bytesOf(task.last) })
+        return components.compact({ first: bytesOf(task.first), last: bytesOf(task.last) })
       case 'compress': {
-        const space = parts.spaces.of(task.space)
+        const space = components.spaces.of(task.space)
         this.#compressed.set(task.space, space)
-        return parts.setCompression(space, task.compression)
+        return components.setCompression(space, task.compression)
       }
       case 'pin': {
-        const pinning = flushVisible(parts).then(() => parts.tree.pin())
+        const pinning = flushVisible(components).then(() => components.tree.pin())
         peer.pinned.set(task.copy, pinning)
-        return encodeState((await pinning).version, parts.nextNumber())
+        return encodeState((await pinning).version, components.nextNumber())
       }
       case 'unpin':
         return this.#unpin(peer, task.copy)
@@ -256,7 +257,7 @@ export class Owner {
     const pinning = pinned.get(copy)
     pinned.delete(copy)
     await pinning?.then(({ unpin }) => unpin(), noop)
-    if (!this.parts.isClosed) await this.parts.sweeper.sweep()
+    if (!this.components.isClosed) await this.components.sweeper.sweep()
   }
 
   #forget(peer: Peer): void {
@@ -273,12 +274,14 @@ export class Owner {
   }
 
   leaveInBackground(successor?: Declarer): void {
-    this.leave(successor).catch((error: Error) => this.parts.emit('background-error', { what: 'handing over', error }))
+    this.leave(successor).catch((error: Error) =>
+      this.components.emit('background-error', { what: 'handing over', error })
+    )
   }
 
   #hasPosition(): boolean {
     try {
-      return this.parts.recovered.disk.listNow(this.parts.directory).includes(positionName)
+      return this.components.recovered.disk.listNow(this.components.directory).includes(positionName)
     } catch {
       // A lack of descriptors, for example, says nothing about the file.
       return true
@@ -287,23 +290,23 @@ export class Owner {
 
   // It runs after the last write, and before another process can take the lock.
   #endPublishing(): void {
-    const { log, tree } = this.parts
+    const { log, tree } = this.components
     if (this.#hasPosition()) return
     log.publish = tree.onView = undefined
     this.#position?.markRemoved()
   }
 
   async #leave(successor: Declarer | undefined): Promise<void> {
-    if (this.hasOthers && this.parts.archiver !== undefined)
-      await this.parts.archiver.prepareHandover(() => this.hasOthers)
+    if (this.hasOthers && this.components.archiver !== undefined)
+      await this.components.archiver.prepareHandover(() => this.hasOthers)
     this.#alarm.end()
     const closing = [this.#listener?.close(), this.#requests.close()]
     for (const peer of this.#peers) this.#forget(peer)
     await Promise.allSettled(closing)
     for (const peer of this.#peers) send(peer, { notice: 'farewell', defers: peer !== (successor ?? peer) })
-    this.parts.endSharing = async () => this.#endPublishing()
+    this.components.endSharing = async () => this.#endPublishing()
     try {
-      await closeParts(this.parts)
+      await closeComponents(this.components)
     } finally {
       this.#position?.close()
       await Promise.all([...this.#peers].map(({ wire }) => wire.end()))

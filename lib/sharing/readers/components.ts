@@ -1,4 +1,4 @@
-// FollowingParts: the parts of a read-only database that holds no lock. `refresh` replaces its state by the one that the
+// FollowingComponents: the components of a read-only database that holds no lock. `refresh` replaces its state by the one that the
 // writer has reached.
 
 import native from '#native'
@@ -6,7 +6,7 @@ import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { History, type LogRecord } from '../../changes/history.ts'
 import type { ChangeSource } from '../../changes/source.ts'
-import { Parts } from '../../components/components.ts'
+import { Components } from '../../components/components.ts'
 import { createEngine } from '../../components/memory-budget.ts'
 import { enter, type Role } from '../../components/recovery.ts'
 import { identityName } from '../../disk/files.ts'
@@ -35,7 +35,7 @@ class FollowedHistory extends History {
   }
 }
 
-export class FollowingParts extends Parts {
+export class FollowingComponents extends Components {
   declare tree: Tree
   readonly #context: LiveContext
   #last: Promise<void> = Promise.resolve()
@@ -48,7 +48,7 @@ export class FollowingParts extends Parts {
     settings: Settings,
     environment: Environment,
     role: Role
-  ): Promise<Parts | undefined> {
+  ): Promise<Components | undefined> {
     const disk = await enter(new Disk(environment.fs, environment.executor), directory, settings)
     const engine = createEngine(disk, settings)
     const context = {
@@ -59,14 +59,14 @@ export class FollowingParts extends Parts {
       manifests: new ManifestTail(),
       followsMember: role === 'observer'
     }
-    let parts: Parts | undefined
+    let components: Components | undefined
     try {
       if ((await disk.list(directory)).includes(identityName)) await checkIdentity(disk, directory)
       const state = await new LiveRecovery(context).run()
-      if (state !== 'member') parts = new FollowingParts(context, environment, state)
-      return parts
+      if (state !== 'member') components = new FollowingComponents(context, environment, state)
+      return components
     } finally {
-      if (parts === undefined) for (const handle of [engine, disk.fs]) native.release(handle)
+      if (components === undefined) for (const handle of [engine, disk.fs]) native.release(handle)
     }
   }
 

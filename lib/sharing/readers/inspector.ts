@@ -3,9 +3,9 @@
 // with writes that the cluster has not committed.
 
 import { encodingsOf } from '../../bytes/encodings.ts'
-import type { Parts } from '../../components/components.ts'
+import type { Components } from '../../components/components.ts'
 import { Database } from '../../database/database.ts'
-import { openParts } from '../../database/open.ts'
+import { openComponents } from '../../database/open.ts'
 import { Space } from '../../database/space.ts'
 import type { Version } from '../../engine/tree/version.ts'
 import { hasMark, type IndexRecord, recordsNow } from '../../indexes/records.ts'
@@ -28,27 +28,27 @@ const blockCacheBytes = 16 * 2 ** 20
 
 export class Observation {
   readonly database: Database<Buffer, Buffer>
-  readonly #parts: Parts
+  readonly #components: Components
   readonly #source: FollowedSource
 
-  private constructor(parts: Parts) {
-    this.#parts = parts
-    this.database = new Database(parts)
-    this.#source = new FollowedSource(parts.history, () => this.database.refresh())
+  private constructor(components: Components) {
+    this.#components = components
+    this.database = new Database(components)
+    this.#source = new FollowedSource(components.history, () => this.database.refresh())
   }
 
   static async open(path: string): Promise<Observation> {
     const options = { ...asBytes, readOnly: true, blockCacheBytes }
-    return new Observation(await openParts(path, options, realEnvironment, 'observer'))
+    return new Observation(await openComponents(path, options, realEnvironment, 'observer'))
   }
 
   get member(): Version['member'] {
-    return this.#parts.tree.version.member
+    return this.#components.tree.version.member
   }
 
   /** The size of the records in the log. The files are longer, because the writer reserves their space. */
   get logBytes(): number {
-    return this.#parts.log.usedBytes
+    return this.#components.log.usedBytes
   }
 
   /** Refreshes the database if its files may have changed. Resolves to the pause that bounds the cost of that. */
@@ -57,10 +57,10 @@ export class Observation {
   }
 
   indexes(): StoredIndex[] {
-    const parts = this.#parts
-    const { spaces } = parts
-    const store = new IndexStore(parts)
-    const encodings = encodingsOf(asBytes, parts.settings)
+    const components = this.#components
+    const { spaces } = components
+    const store = new IndexStore(components)
+    const encodings = encodingsOf(asBytes, components.settings)
     // The ids differ if a version of varve without indexes has dropped the space.
     const isAttached = ({ space, spaceId }: IndexRecord): boolean => spaces.hasId(space, spaceId)
     return recordsNow(store)
@@ -69,7 +69,7 @@ export class Observation {
         ...record,
         isComplete: hasMark(store, record.id, 'complete'),
         isSwept: hasMark(store, record.id, 'swept'),
-        entries: new Space(parts, { ...spaces.system, id: record.id }, encodings)
+        entries: new Space(components, { ...spaces.system, id: record.id }, encodings)
       }))
   }
 }

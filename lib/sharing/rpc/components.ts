@@ -1,8 +1,8 @@
-// LinkedParts: the parts of a database that reads by itself, and sends its writes and the calls of its feeds to an owner.
+// LinkedComponents: the components of a database that reads by itself, and sends its writes and the calls of its feeds to an owner.
 
 import native from '#native'
 import type { ChangeSource } from '../../changes/source.ts'
-import { Parts } from '../../components/components.ts'
+import { Components } from '../../components/components.ts'
 import type { Recovered } from '../../components/recovery.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { emptyVersion } from '../../engine/tree/version.ts'
@@ -15,7 +15,7 @@ import { commitRemotely, RemoteConditional } from './remote-decisions.ts'
 import { RemoteSource } from './remote-source.ts'
 import { RemoteSpaces, RemoteWriter } from './remote-writes.ts'
 
-export abstract class LinkedParts extends Parts {
+export abstract class LinkedComponents extends Components {
   override readonly writer: RemoteWriter
   override readonly spaces: RemoteSpaces
   override readonly conditional: RemoteConditional

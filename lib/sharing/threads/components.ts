@@ -1,17 +1,17 @@
-// AttachedParts: the parts of a database that another thread owns. It has no files. Its engine shows the memtables and
+// AttachedComponents: the components of a database that another thread owns. It has no files. Its engine shows the memtables and
 // tables of the owner, and moves to their latest state at the start of each call. Its writes go to the owner.
 
 import native from '#native'
 import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
-import { closeParts } from '../../components/closing.ts'
+import { closeComponents } from '../../components/closing.ts'
 import type { Recovered } from '../../components/recovery.ts'
 import { Disk, isNotFound } from '../../disk/fs.ts'
 import type { Point } from '../../engine/read/pins.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 import { IndexedSpace } from '../../indexes/indexed-space.ts'
 import type { Environment, Settings } from '../../options/options.ts'
-import { emptyState, LinkedParts } from '../rpc/components.ts'
+import { emptyState, LinkedComponents } from '../rpc/components.ts'
 import { ownerClosed } from '../rpc/link.ts'
 import { ownerPort, sharedName } from '../rpc/messages.ts'
 import { SharedPins } from './shared-pins.ts'
@@ -21,7 +21,7 @@ const [newView, newSystem, closed] = [1, 2, 4]
 /** How often an idle thread releases the view that it has read last. */
 const tickMs = 1_000
 
-export class AttachedParts extends LinkedParts {
+export class AttachedComponents extends LinkedComponents {
   override readonly pins: SharedPins
   readonly #port: native.Port
   readonly #alarm = new Alarm(() => this.#tick())
@@ -35,21 +35,27 @@ export class AttachedParts extends LinkedParts {
   /** Why the engine could not move to the state after the last replies. */
   #lag: unknown
 
-  static async open(directory: string, settings: Settings, environment: Environment): Promise<AttachedParts> {
+  static async open(directory: string, settings: Settings, environment: Environment): Promise<AttachedComponents> {
     const outside = new Disk(environment.fs, environment.executor)
     const name = await sharedName(outside, directory).catch((error) => {
       throw isNotFound(error) ? noOwner(directory) : error
     })
     const disk = await outside.hold(directory)
     const engine = native.createEngine(disk.executor, disk.fs, 0)
-    const port = native.openPort(engine, name, false, () => parts.#receive())
+    const port = native.openPort(engine, name, false, () => components.#receive())
     if (port === undefined) {
       native.release(engine)
       disk.release()
       throw noOwner(directory)
     }
-    const parts: AttachedParts = new AttachedParts(directory, settings, environment, emptyState(disk, engine), port)
-    return parts
+    const components: AttachedComponents = new AttachedComponents(
+      directory,
+      settings,
+      environment,
+      emptyState(disk, engine),
+      port
+    )
+    return components
   }
 
   private constructor(
@@ -95,7 +101,7 @@ export class AttachedParts extends LinkedParts {
     this.link.abandon()
     if (this.isClosed) return
     this.#hasOwnerClosed = true
-    void closeParts(this)
+    void closeComponents(this)
     this.emit('owner-closed', { error: ownerClosed() })
   }
 

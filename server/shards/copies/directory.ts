@@ -96,7 +96,7 @@ export async function settleDirectory(
 }
 
 async function deleteOthers(db: Database<Buffer, Buffer>, kept: Uint8Array, options: CopyOptions): Promise<number> {
-  const { collectionSweeper } = Database.partsOf(db as Database<unknown, unknown>)
+  const { collectionSweeper } = Database.componentsOf(db as Database<unknown, unknown>)
   collectionSweeper.end()
   const databases = new Databases(db, () => false)
   const spaces = databaseIndexes.flatMap((one) =>

@@ -2,13 +2,13 @@
 import { expect, test, vi } from 'vitest'
 import { Cursor } from '../../../lib/changes/cursor.ts'
 import { ChangePages } from '../../../lib/changes/pages.ts'
-import type { Parts } from '../../../lib/components/components.ts'
+import type { Components } from '../../../lib/components/components.ts'
 import { type Database, open } from '../../../lib/index.ts'
 import { scratch } from '../support/databases.ts'
 
 const options = { historyBytes: 256 << 20, durability: 'os' } as const
 const put = (key: string, value = 'v') => ({ type: 'put' as const, key, value })
-const historyOf = (db: Database): Parts['history'] => (Reflect.get(db, 'parts') as Parts).history
+const historyOf = (db: Database): Components['history'] => (Reflect.get(db, 'components') as Components).history
 
 /** Returns a function that reads a page and resolves to its position. */
 function pagesOf(db: Database): (since: number, countMax?: number) => Promise<number> {

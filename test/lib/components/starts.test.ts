@@ -193,7 +193,7 @@ test('a large database begins a compaction that is due only if it stays open for
     native.memoryKill(machine.fs)
   })
   await start(machine, options, closed, async (db) => {
-    const { tree } = Database.partsOf(db)
+    const { tree } = Database.componentsOf(db)
     expect([tree.version.levels[0]?.length, tree.busy.size]).toEqual([4, 0])
     await new Promise<void>((resolve) => timers.after(100, resolve))
     expect(tree.version.levels[0]).toEqual([])

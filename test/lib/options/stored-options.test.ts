@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import type { Parts } from '../../../lib/components/components.ts'
+import type { Components } from '../../../lib/components/components.ts'
 import { type Database, type OpenOptions, open, repair, restore } from '../../../lib/index.ts'
 import { becomeMember, openMember } from '../../../lib/member/member.ts'
 import { scratch } from '../support/databases.ts'
@@ -17,7 +17,7 @@ const options = {
 } as const
 const text = 'a lake keeps a layer for each year '.repeat(100)
 const puts = Array.from({ length: 40 }, (_, i) => ({ type: 'put' as const, key: `k${i}`, value: text }))
-const settingsOf = (db: object) => (Reflect.get(db, 'parts') as Parts).settings
+const settingsOf = (db: object) => (Reflect.get(db, 'components') as Components).settings
 
 async function session<Result>(path: string, given: OpenOptions<'utf8', 'utf8'>, use: (db: Database) => Result) {
   await using db = await open(path, given)

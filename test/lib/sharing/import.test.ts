@@ -9,7 +9,7 @@ test('it leaves the flush of frozen memtables to the owner', async () => {
   await using db = await open(scratch(), { shared: true })
   const writer = new LoneWriter(db as Database<unknown, unknown>)
   writer.storeOf('').putHead(Buffer.from('key'), Buffer.from('value'), undefined, 0)
-  const { tree, scheduler } = Database.partsOf(db as Database<unknown, unknown>)
+  const { tree, scheduler } = Database.componentsOf(db as Database<unknown, unknown>)
   const unflushed = { memtable: tree.memtable, upTo: { ...tree.version.flushed, index: 100 }, fullBytes: 0 }
   const frozen = vi.spyOn(tree, 'frozen', 'get').mockReturnValue([unflushed, unflushed])
   const wake = vi.spyOn(scheduler, 'wake')

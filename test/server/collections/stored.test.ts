@@ -171,7 +171,7 @@ test('every record that writes parts also names the key of their head', async ()
   await Promise.all([call('ZUNIONSTORE', 'scores', 1, 'many'), call('COPY', 'many', 'scores', 'REPLACE')])
   await call('DEL', 'scores')
 
-  const { engine, history } = Database.partsOf(store.database)
+  const { engine, history } = Database.componentsOf(store.database)
   const keyOfId = new Map<string, string>()
   const seen = { records: 0, withoutHead: 0 }
   for (let index = 1; index <= native.walState(engine).index; index++) {

@@ -138,7 +138,7 @@ test('a database that cannot be written any more resolves failed, and is still r
   const server = await served({ db })
   const redis = redisOf(server)
   await redis.set('a', '1')
-  Database.partsOf(db).poison(new Error('the disk is gone'))
+  Database.componentsOf(db).poison(new Error('the disk is gone'))
   expect(await server.failed).toMatchObject({ code: 'VARVE_POISONED' })
   await expect(redis.set('a', '2')).rejects.toThrow('MISCONF')
   expect(await redis.get('a')).toBe('1')

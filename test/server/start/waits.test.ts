@@ -12,7 +12,7 @@ const forever = { waitMs: Number.POSITIVE_INFINITY }
 
 async function start() {
   const db = await opened()
-  const waiters = Database.partsOf(db as never).collections.waits.open()
+  const waiters = Database.componentsOf(db as never).collections.waits.open()
   const waiting = async (count: number) => {
     while (waiters.count !== count) await new Promise(setImmediate)
   }

@@ -100,7 +100,7 @@ export const mixedMutants: readonly MixedMutant[] = [
     'does not maintain indexes by field after an open',
     [unique, 'a tool does its work', 'no call fails'],
     'lib/database/open.ts',
-    'await closingOnError(parts, IndexedSpace.maintainAll)',
+    'await closingOnError(components, IndexedSpace.maintainAll)',
     'void 0'
   ),
   mutant(

@@ -1,7 +1,7 @@
 // World: a database, its model and its mirrors, through restarts and crashes. It keeps each state since the last one
 // that is certainly on disk, because a crash may go back to any of them.
 import native from '#native'
-import type { Parts } from '../../../../lib/components/components.ts'
+import type { Components } from '../../../../lib/components/components.ts'
 import { openIn } from '../../../../lib/database/open.ts'
 import type { OpenOptions } from '../../../../lib/index.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
@@ -147,7 +147,7 @@ export class World {
     this.#wasKilled = false
     this.#isSync = options.durability === 'sync'
     this.stored = { ...this.stored, ...given, ...(given.historyBytes === 0 && { logExpiries: false }) }
-    const { settings } = partsOf(this.db)
+    const { settings } = componentsOf(this.db)
     const names = storedNames.filter((name) => name in this.stored)
     const lines = (from: Stored): string[] => names.map((name) => `${name}: ${from[name]}`)
     checkSame('stored options stay in force', 'The options', lines(settings), lines(this.stored))
@@ -231,7 +231,7 @@ export class World {
   }
 }
 
-const partsOf = (db: Db): Parts => Reflect.get(db, 'parts')
+const componentsOf = (db: Db): Components => Reflect.get(db, 'components')
 
 const headOf = (name: string, indexes: readonly string[], compression: string | null | undefined): string[] => [
   `space '${name}' with the indexes [${indexes}]`,
@@ -248,7 +248,7 @@ function linesOf(state: State): string[] {
 /** `linesOf` for a database. */
 async function describe(db: Db): Promise<string[]> {
   const ids = idsOf(db)
-  const compressions = partsOf(db).tree.version.options?.spaces
+  const compressions = componentsOf(db).tree.version.options?.spaces
   const lines: string[] = []
   for (const name of ['', ...db.spaces()]) {
     const space = spaceOf(db, name)

@@ -1,8 +1,8 @@
 // Dropping a space removes all of its entries at once and nothing else, also when the disk is full.
 import { describe, expect, test } from 'vitest'
 import native from '#native'
-import { closeParts } from '../../../../../lib/components/closing.ts'
-import { Parts } from '../../../../../lib/components/components.ts'
+import { closeComponents } from '../../../../../lib/components/closing.ts'
+import { Components } from '../../../../../lib/components/components.ts'
 import { recover } from '../../../../../lib/components/recovery.ts'
 import { tiers } from '../../../../../lib/engine/read/reader.ts'
 import { open } from '../../../../../lib/index.ts'
@@ -189,13 +189,13 @@ describe('when writes fail', () => {
   async function keysUnder(fs: native.FileSystem, ids: readonly number[]): Promise<string[]> {
     const settings = settingsOf({})
     const environment = { ...realEnvironment(), fs }
-    const parts = new Parts('/data', settings, environment, await recover('/data', settings, environment))
+    const components = new Components('/data', settings, environment, await recover('/data', settings, environment))
     const found = ids.flatMap((id) =>
       ['old', 'between', 'new']
-        .filter((key) => native.has(parts.engine, id, key, -1, 1, tiers.mayBlock) === 1)
+        .filter((key) => native.has(components.engine, id, key, -1, 1, tiers.mayBlock) === 1)
         .map((key) => `${id}: ${key}`)
     )
-    await closeParts(parts)
+    await closeComponents(components)
     return found
   }
 

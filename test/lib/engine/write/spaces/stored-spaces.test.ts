@@ -3,8 +3,8 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import native from '#native'
-import { closeParts } from '../../../../../lib/components/closing.ts'
-import { Parts } from '../../../../../lib/components/components.ts'
+import { closeComponents } from '../../../../../lib/components/closing.ts'
+import { Components } from '../../../../../lib/components/components.ts'
 import { recover } from '../../../../../lib/components/recovery.ts'
 import { open, repair, type Space } from '../../../../../lib/index.ts'
 import { realEnvironment, settingsOf } from '../../../../../lib/options/options.ts'
@@ -16,11 +16,11 @@ import { byBytes, failureOf, idsOf, openMemory, scratch } from '../../../support
 async function writeSystem(path: string, entries: Readonly<Record<string, string>>): Promise<void> {
   const settings = settingsOf({})
   const environment = realEnvironment()
-  const parts = new Parts(path, settings, environment, await recover(path, settings, environment))
-  await parts.writer.batch((batch) => {
+  const components = new Components(path, settings, environment, await recover(path, settings, environment))
+  await components.writer.batch((batch) => {
     for (const [key, value] of Object.entries(entries)) batch.put(0, key, value)
   }, false)
-  await closeParts(parts)
+  await closeComponents(components)
 }
 
 describe('the system space', () => {
