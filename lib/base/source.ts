@@ -7,7 +7,7 @@ export interface Entry {
   readonly sequence: number
   /** Milliseconds since 1970. Undefined: the entry does not expire. */
   readonly expiresAt: number | undefined
-  /** The value is a head: of a collection, or of a chunked string. @internal */
+  /** The value is a head: of a collection, or of a paged string. @internal */
   readonly isTyped?: true | undefined
 }
 
@@ -31,7 +31,7 @@ export interface PageRange extends Range {
   readonly reverse?: boolean
   /** If false, the values of a page may be empty. */
   readonly values?: boolean
-  /** If true, a page includes the heads of collections. It always has those of chunked strings. */
+  /** If true, a page includes the heads of collections. It always has those of paged strings. */
   readonly collections?: boolean
 }
 

@@ -30,7 +30,7 @@ async function closeOnce(components: Components): Promise<void> {
   // An earlier failure was already reported by an event and by every later write.
   const wasHealthy = writer.failure === undefined
   idleMaintenance.end()
-  components.collectionSweeper.end()
+  components.orphanGc.end()
   await health.close()
   components.applier?.end()
   scheduler.end()

@@ -10,7 +10,7 @@ import { History } from '../changes/history.ts'
 import { KeyCounts } from '../changes/key-counts.ts'
 import { type ChangeSource, LocalSource } from '../changes/source.ts'
 import { CollectionCalls } from '../collections/calls/calls.ts'
-import { CollectionSweeper } from '../collections/calls/orphan-gc.ts'
+import { OrphanGc } from '../collections/calls/orphan-gc.ts'
 import { IdleMaintenance } from '../engine/compaction/idle-maintenance.ts'
 import { Layout } from '../engine/compaction/layout.ts'
 import { LeveledPicker } from '../engine/compaction/leveled.ts'
@@ -71,7 +71,7 @@ export class Components {
   readonly conditional: Conditional
   readonly transactions: Transactions
   readonly spaces: Spaces
-  readonly collectionSweeper: CollectionSweeper = new CollectionSweeper(this)
+  readonly orphanGc: OrphanGc = new OrphanGc(this)
   readonly turn = new Turn()
   readonly slabs = new Slabs()
   readonly pins: Pins
@@ -412,7 +412,7 @@ export class Components {
     const raising = this.installer.requireFormat3()
     this.copies.add(raising)
     await raising.finally(() => this.copies.delete(raising))
-    this.collectionSweeper.start()
+    this.orphanGc.start()
   }
 
   /** Throws if the tables and the log belong to another thread. */

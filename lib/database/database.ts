@@ -164,9 +164,9 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     return this.components.prepareCollections()
   }
 
-  /** While `isBuilding` returns true, parts without a head stay. A later call replaces the function. @internal */
-  pauseSweepsWhile(isBuilding: () => boolean): void {
-    this.components.collectionSweeper.isPaused = isBuilding
+  /** While `isBuilding` returns true, sub-entries without a head stay. A later call replaces the function. @internal */
+  pauseOrphanGcWhile(isBuilding: () => boolean): void {
+    this.components.orphanGc.isPaused = isBuilding
   }
 
   /** The system space, in which varve keeps its own entries. @internal */

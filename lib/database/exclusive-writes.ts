@@ -16,10 +16,10 @@ import { Database } from './database.ts'
 
 /** Stores its writes at each flush, so that a collection may be larger than the memory. */
 class FlushingStore extends LocalStore {
-  readonly #writer: LoneWriter
+  readonly #writer: ExclusiveWriter
   readonly #space: KnownSpace
 
-  constructor(writer: LoneWriter, components: CollectionsContext, space: KnownSpace, workspace: Workspace) {
+  constructor(writer: ExclusiveWriter, components: CollectionsContext, space: KnownSpace, workspace: Workspace) {
     super(components, space, workspace)
     this.#writer = writer
     this.#space = space
@@ -37,19 +37,19 @@ class FlushingStore extends LocalStore {
     super.delHead(key)
   }
 
-  override putPart(key: Uint8Array, value: Uint8Array, flags: number): void {
+  override putSubEntry(key: Uint8Array, value: Uint8Array, flags: number): void {
     this.#writer.batch.put(systemSpace, key, value, 0, flags)
-    if (this.#writer.readsMembers || !isMemberKey(key)) super.putPart(key, value, flags)
+    if (this.#writer.readsMembers || !isMemberKey(key)) super.putSubEntry(key, value, flags)
   }
 
-  override delPart(key: Uint8Array): void {
+  override delSubEntry(key: Uint8Array): void {
     this.#writer.batch.del(systemSpace, key)
-    super.delPart(key)
+    super.delSubEntry(key)
   }
 
-  override deleteParts(range: Range): void {
+  override deleteSubEntries(range: Range): void {
     addWrite(this.#writer.batch, systemSpace, { type: 'deleteRange', space: systemSpace, range })
-    super.deleteParts(range)
+    super.deleteSubEntries(range)
   }
 
   override *flush(): Steps<void> {
@@ -58,7 +58,7 @@ class FlushingStore extends LocalStore {
 }
 
 /** REQUIRES: all earlier writes have resolved. @internal */
-export class LoneWriter {
+export class ExclusiveWriter {
   /** A caller that does not read what it has written saves time with false. */
   readsHeads = true
   readsMembers = true
@@ -82,7 +82,7 @@ export class LoneWriter {
     this.#checkGoesOn = checkGoesOn
     const stored = (): StoredSource => {
       if (this.#storing !== undefined) throw this.#storing
-      this.#stored ??= sourceOf(this.#components, this.#components.snapshot(writeAlone))
+      this.#stored ??= sourceOf(this.#components, this.#components.snapshot(writeExclusively))
       return this.#stored
     }
     const latest: Source = {
@@ -166,14 +166,14 @@ function begunBatch(lastBytes: number): Batch {
   return batch
 }
 
-/** Runs and commits the steps. @see LoneWriter @internal */
-export async function writeAlone<Result>(
+/** Runs and commits the steps. @see ExclusiveWriter @internal */
+export async function writeExclusively<Result>(
   database: Database<unknown, unknown>,
   spaceName: string,
   begin: (store: LocalStore) => Steps<Result>,
   checkGoesOn?: () => void
 ): Promise<Result> {
-  const writer = new LoneWriter(database, checkGoesOn)
+  const writer = new ExclusiveWriter(database, checkGoesOn)
   try {
     const store = writer.storeOf(spaceName)
     const result = await writer.run(store, begin(store))

@@ -122,7 +122,7 @@ export async function openComponents(
   if (components.recovered.manifest !== undefined) {
     await shrinkAtOpen(components)
     components.health.check()
-    components.collectionSweeper.start()
+    components.orphanGc.start()
     const { archive } = settings
     if (archive !== undefined && role !== 'joining') {
       await closingOnError(components, async () => startArchiver(components, archive, () => environmentOf(settings)))

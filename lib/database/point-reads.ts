@@ -12,7 +12,7 @@ import {
   valueEncodingOf
 } from '../bytes/encodings.ts'
 import { decodeValueAt, holdsCollection } from '../bytes/explained.ts'
-import { isChunked } from '../collections/structures/head.ts'
+import { isPaged } from '../collections/structures/head.ts'
 import type { Components } from '../components/components.ts'
 import { attempt } from '../disk/fs.ts'
 import { EntryReader, type StoredEntry } from '../engine/read/entry.ts'
@@ -225,7 +225,7 @@ export class PointReads {
     }
   }
 
-  /** Adds the values that need the disk or have chunks. */
+  /** Adds the values that need the disk or have bitmap pages. */
   #completed({ keys, encoding, values }: ManyRead, snapshot: FixedState | undefined): unknown[] | Promise<unknown[]> {
     if (!values.includes(diskNeeded) && !values.includes(isHead)) return values
     const fetched = values.map((value, i) =>
@@ -347,7 +347,7 @@ export class PointReads {
       const nowMs = snapshot === undefined ? time.now() : snapshot.timeMs
       const entries = this.#entriesAt(snapshot)
       const whole = (found: StoredEntry | undefined) =>
-        found && isChunked(found) ? this.#wholeEntry(key, snapshot) : undefined
+        found && isPaged(found) ? this.#wholeEntry(key, snapshot) : undefined
       const entry = entries.get(id, key, sequence, nowMs, tiers.noWait, wantsValue)
       if (entry !== diskNeeded) return whole(entry) ?? turn.answer(entry, 1 + weightOf(entry?.value.length ?? 0))
       return entries.getFromDisk(id, key, sequence, nowMs, wantsValue).then((found) => whole(found) ?? found)

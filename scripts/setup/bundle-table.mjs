@@ -43,7 +43,7 @@ const rules = [
   ['transactions', /^lib\/(database\/transaction|engine\/write\/transactions\/(attempt|read-set|iterator))$/],
   ['indexes', /^lib\/indexes\//],
   ['sources', /^lib\/(changes\/key-counts|database\/shared-handle)$/],
-  ['sources', /^lib\/engine\/(write\/workspace\/stored-source|read\/(chunk-scan|counted-ranges))$/],
+  ['sources', /^lib\/engine\/(write\/workspace\/stored-source|read\/(bitmap-scan|counted-ranges))$/],
   ['feeds', /^lib\/(changes\/|engine\/log\/entry$)/],
   ['archive', /^lib\/(backup\/(archive\/|archiving$)|options\/archive$)/],
   ['s3', /^lib\/backup\/buckets\/aws\//],

@@ -1,6 +1,6 @@
 // `varve repair <dir>`: saves the readable part of a damaged data directory and reports what is lost.
 import { Command } from 'commander'
-import { isPartKey } from '../../lib/collections/structures/sub-entries.ts'
+import { isSubEntryKey } from '../../lib/collections/structures/sub-entries.ts'
 import type { DamagedFile, KeyBound, Lost, RepairedCollection } from '../../lib/index.ts'
 import { copying, entriesOf, type JsonFlag, plural } from './local/copying.ts'
 import { CollectionProgress, collectionJson, collectionText, keyText } from './terminal/damaged-collections.ts'
@@ -60,7 +60,7 @@ function lineOf(collection: RepairedCollection): string {
   return `${action.padEnd(9)}${collectionText(collection)}: ${outcome}`
 }
 
-const isPart = (bound: KeyBound | undefined): boolean => bound?.space === 0 && isPartKey(bound.key)
+const isPart = (bound: KeyBound | undefined): boolean => bound?.space === 0 && isSubEntryKey(bound.key)
 
 function textOf(lost: Lost): string {
   if (lost.kind === 'writes') {

@@ -1,5 +1,5 @@
 // Client: the API of varve/client, with the calls of a database over the network.
-import type { Coder, KeyType, Place } from '../../lib/collections/api/backend.ts'
+import type { BoundKey, Coder, KeyType } from '../../lib/collections/api/backend.ts'
 import { Handle } from '../../lib/collections/api/handle.ts'
 import { Hash } from '../../lib/collections/api/hash.ts'
 import { List } from '../../lib/collections/api/list.ts'
@@ -553,7 +553,7 @@ export class Client<Key = string, Value = string> {
     return encodeKey(this.#settings.keyEncoding, key)
   }
 
-  #place(key: Input<Key>): Place {
+  #place(key: Input<Key>): BoundKey {
     return this.#collections.placeOf(keyBytes(this.#settings.keyEncoding, key))
   }
 

@@ -1,12 +1,12 @@
 // The commands of Redis for the operations of lib/collections/api/backend.ts, and their replies as the answers of these operations.
-import type { Answers, Elements, Item, KeyType, Request } from '../../lib/collections/api/backend.ts'
+import type { Answers, CollectionRequest, Elements, Item, KeyType } from '../../lib/collections/api/backend.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestPart } from '../protocol/resp-requests.ts'
 import { bytesOrNone, type Command, listOf, numberOf } from './answers.ts'
 import { streamCommands, streamRange, waitingStreamCommandOf } from './stream-commands.ts'
 import type { WaitingParts } from './waits.ts'
 
-type Commands = { readonly [Name in keyof Answers]: (request: Request) => Command<Answers[Name]> }
+type Commands = { readonly [Name in keyof Answers]: (request: CollectionRequest) => Command<Answers[Name]> }
 
 /** The commands that any member of a cluster can answer. */
 export const collectionReads: readonly string[] =
@@ -19,7 +19,7 @@ const sizeCommands = { hash: 'HLEN', list: 'LLEN', set: 'SCARD', sortedSet: 'ZCA
 const rangeWords = { rank: 'BYRANK', score: 'BYSCORE', member: 'BYLEX' } as const
 const words = { new: 'NX', existing: 'XX', up: 'GT', down: 'LT' } as const
 
-export const commandOf = <Name extends keyof Answers>(request: Request<Name>): Command<Answers[Name]> =>
+export const commandOf = <Name extends keyof Answers>(request: CollectionRequest<Name>): Command<Answers[Name]> =>
   commands[request.name](request)
 
 function partOf(item: Item | undefined): RequestPart {
@@ -29,7 +29,7 @@ function partOf(item: Item | undefined): RequestPart {
 }
 
 /** A command with the key, these words, and all items. */
-function withItems(name: string, { keys, items }: Request, ...before: RequestPart[]): RequestPart[] {
+function withItems(name: string, { keys, items }: CollectionRequest, ...before: RequestPart[]): RequestPart[] {
   const parts = [name, keys[0], ...before]
   for (let i = 0; i < items.length; i++) parts.push(partOf(items.at(i)))
   return parts
@@ -42,18 +42,18 @@ function scoreOf(reply: ReplyValue | undefined): number {
 }
 
 /** Pairs are nested in RESP3, and in a row in RESP2. */
-export function elementsOf({ type }: Pick<Request, 'type'>, reply: ReplyValue | undefined): Elements {
+export function elementsOf({ type }: Pick<CollectionRequest, 'type'>, reply: ReplyValue | undefined): Elements {
   const rows = reply === null ? [] : listOf(reply)
   const all: readonly ReplyValue[] = Array.isArray(rows[0]) ? rows.flat() : rows
   return all.map((item, i) => (type === 'sortedSet' && i % 2 === 1 ? scoreOf(item) : (bytesOrNone(item) as Buffer)))
 }
 
-const elements = (request: Request, parts: readonly RequestPart[]): Command<Elements> => [
+const elements = (request: CollectionRequest, parts: readonly RequestPart[]): Command<Elements> => [
   parts,
   (reply) => elementsOf(request, reply)
 ]
 
-function boundsOf({ items, flags }: Request): [RequestPart, RequestPart] {
+function boundsOf({ items, flags }: CollectionRequest): [RequestPart, RequestPart] {
   const bound = (item: Item | undefined, isExclusive = false): RequestPart => {
     if (flags.by !== 'member') return isExclusive ? `(${partOf(item)}` : partOf(item)
     if (typeof item === 'number') return item < 0 ? '-' : '+'
@@ -62,7 +62,7 @@ function boundsOf({ items, flags }: Request): [RequestPart, RequestPart] {
   return [bound(items.at(0), flags.excludesMin), bound(items.at(1), flags.excludesMax)]
 }
 
-function range(request: Request): Command<Elements> {
+function range(request: CollectionRequest): Command<Elements> {
   const { type, keys, items, flags } = request
   if (type === 'stream') return streamRange(request)
   // The reply of HGETALL is a map, whose keys the parser turns into text. A count of at least the size gives all fields.
@@ -80,7 +80,7 @@ function range(request: Request): Command<Elements> {
     : elements(request, [...parts, 'WITHSCORES'])
 }
 
-function add(request: Request): Command<number> {
+function add(request: CollectionRequest): Command<number> {
   const { type, flags } = request
   if (type === 'hash') return [withItems(flags.only === 'new' ? 'HSETNX' : 'HSET', request), numberOf]
   if (type !== 'sortedSet')
@@ -94,7 +94,7 @@ const nothing = (): undefined => undefined
 const sideOf = (isLast = false): string => (isLast ? 'RIGHT' : 'LEFT')
 
 /** The blocking command for a request that may wait. */
-export function waitingCommandOf(request: Request): readonly [WaitingParts, (reply: ReplyValue) => unknown] {
+export function waitingCommandOf(request: CollectionRequest): readonly [WaitingParts, (reply: ReplyValue) => unknown] {
   const { name, type, keys, items, flags } = request
   if (type === 'stream') return waitingStreamCommandOf(request)
   const seconds = (ms: number): string => String(ms / 1_000)

@@ -3,16 +3,16 @@ import { noop } from '../../lib/base/empty.ts'
 import type {
   Answers,
   Backend,
+  BoundKey,
   Coder,
   CollectionCallOptions,
+  CollectionRequest,
   CollectionWaitOptions,
   CollectionWriteOptions,
   Cursor,
   Elements,
   Item,
-  Place,
   Reads,
-  Request,
   Writes
 } from '../../lib/collections/api/backend.ts'
 import type { Row } from '../../lib/collections/api/streams/requests.ts'
@@ -54,18 +54,21 @@ export class ClientBackend implements Backend {
     this.#send = send
   }
 
-  placeOf(key: Buffer): Place {
+  placeOf(key: Buffer): BoundKey {
     return { backend: this, key, shownKey: () => shown(key) }
   }
 
-  async read<Name extends keyof Reads>(request: Request<Name>, options?: CollectionCallOptions): Promise<Reads[Name]> {
+  async read<Name extends keyof Reads>(
+    request: CollectionRequest<Name>,
+    options?: CollectionCallOptions
+  ): Promise<Reads[Name]> {
     const answer = await this.#run(request, true, options)
     if (request.name !== 'range' || request.flags.by !== 'member') return answer
     return (await this.#withScores(request, answer as Elements, options)) as Reads[Name]
   }
 
   async write<Name extends keyof Writes>(
-    request: Request<Name>,
+    request: CollectionRequest<Name>,
     options?: CollectionWriteOptions
   ): Promise<Writes[Name]> {
     const answer = this.#run(request, false, options)
@@ -75,7 +78,7 @@ export class ClientBackend implements Backend {
 
   /** The first attempt does not wait, and keeps its place among the calls of the client. */
   async wait<Name extends keyof Answers>(
-    request: Request<Name>,
+    request: CollectionRequest<Name>,
     { waitMs, signal, sync = false, ...limits }: CollectionWaitOptions & { readonly waitMs: number }
   ): Promise<Answers[Name] | undefined> {
     // Once the request is sent, the signal of a wait must not drop its reply.
@@ -84,7 +87,7 @@ export class ClientBackend implements Backend {
     const isRead = request.name === 'readAfter'
     const first = (await (isRead
       ? this.#run(request, true, options)
-      : this.write(request as Request<keyof Writes>, options))) as Answers[Name]
+      : this.write(request as CollectionRequest<keyof Writes>, options))) as Answers[Name]
     if (waitMs === 0 || !(first === undefined || (Array.isArray(first) && first.length === 0))) return first
     const [partsOf, answerOf] = waitingCommandOf(request)
     const reply = await this.#wait(partsOf, isRead, { ...limits, waitMs, ...(signal && { signal }) }).catch(
@@ -95,7 +98,7 @@ export class ClientBackend implements Backend {
     return answerOf(reply) as Answers[Name]
   }
 
-  iterate(request: Request<'range'>, options?: CollectionCallOptions): Cursor {
+  iterate(request: CollectionRequest<'range'>, options?: CollectionCallOptions): Cursor {
     const isScanned = request.type === 'hash' || request.type === 'set'
     const pages = isScanned
       ? this.#scanned(request, options)
@@ -115,7 +118,7 @@ export class ClientBackend implements Backend {
   }
 
   async #run<Name extends keyof Answers>(
-    request: Request<Name>,
+    request: CollectionRequest<Name>,
     isRead: boolean,
     options: CollectionCallOptions | undefined
   ): Promise<Answers[Name]> {
@@ -135,7 +138,7 @@ export class ClientBackend implements Backend {
 
   /** Reads the scores of a range of members. It leaves out those that were removed meanwhile. */
   async #withScores(
-    request: Request,
+    request: CollectionRequest,
     members: Elements,
     options: CollectionCallOptions | undefined
   ): Promise<Elements> {
@@ -148,7 +151,10 @@ export class ClientBackend implements Backend {
     return all
   }
 
-  async *#scanned(request: Request, options: CollectionCallOptions | undefined): AsyncGenerator<Elements, void> {
+  async *#scanned(
+    request: CollectionRequest,
+    options: CollectionCallOptions | undefined
+  ): AsyncGenerator<Elements, void> {
     let cursor = '0'
     do {
       const parts = [request.type === 'hash' ? 'HSCAN' : 'SSCAN', request.keys[0], cursor, 'COUNT', pageElements]
@@ -160,8 +166,11 @@ export class ClientBackend implements Backend {
     } while (cursor !== '0')
   }
 
-  async *#byIds(request: Request<'range'>, options: CollectionCallOptions | undefined): AsyncGenerator<Elements, void> {
-    for (let rest: Request<'range'> | undefined = request; rest !== undefined; ) {
+  async *#byIds(
+    request: CollectionRequest<'range'>,
+    options: CollectionCallOptions | undefined
+  ): AsyncGenerator<Elements, void> {
+    for (let rest: CollectionRequest<'range'> | undefined = request; rest !== undefined; ) {
       const stream = { ...rest.flags.stream, limit: Math.min(pageElements, rest.flags.stream?.limit ?? pageElements) }
       const page = (await this.#run({ ...rest, flags: { ...rest.flags, stream } }, true, options)) as readonly Row[]
       yield page
@@ -169,7 +178,10 @@ export class ClientBackend implements Backend {
     }
   }
 
-  async *#paged(request: Request<'range'>, options: CollectionCallOptions | undefined): AsyncGenerator<Elements, void> {
+  async *#paged(
+    request: CollectionRequest<'range'>,
+    options: CollectionCallOptions | undefined
+  ): AsyncGenerator<Elements, void> {
     const { type, flags } = request
     const [min, max, offset, limit] = request.items as [Item, Item, number, number]
     if (flags.by === 'score' || flags.by === 'member') {
@@ -196,8 +208,8 @@ export class ClientBackend implements Backend {
 
 /** The coder for one option of the call that returns a collection. @internal */
 export function coderOf(
-  { key }: Place,
-  call: Request['type'],
+  { key }: BoundKey,
+  call: CollectionRequest['type'],
   options: unknown,
   name: string,
   otherwise: ValueEncoding
@@ -225,7 +237,7 @@ function atKey<Result>(key: Buffer, convert: () => Result): Result {
 }
 
 /** Some refusals stand for an answer. It throws for all others. */
-function answerAfter(error: unknown, request: Request): unknown {
+function answerAfter(error: unknown, request: CollectionRequest): unknown {
   if (!(error instanceof ClientError)) throw error
   if (request.name === 'replace' && /^(no such key|index out of range)/.test(error.message)) return false
   const outcome = request.type === 'stream' ? afterRefusal(error, request, shown(request.keys[0])) : undefined
@@ -233,7 +245,7 @@ function answerAfter(error: unknown, request: Request): unknown {
   return outcome.answer
 }
 
-function explained(error: unknown, { type, keys }: Request): unknown {
+function explained(error: unknown, { type, keys }: CollectionRequest): unknown {
   if (!(error instanceof ClientError) || error.code !== 'REFUSED' || error.reply === undefined) return error
   const [where, details] = [keys.map(shown).join(' or '), { cause: error, reply: error.reply }]
   if (error.reply !== 'WRONGTYPE') return new ClientError('REFUSED', `At the key ${where}: ${error.message}`, details)

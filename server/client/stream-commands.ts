@@ -1,5 +1,5 @@
 // The commands of Redis for the operations of lib/collections/api/streams/requests.ts, their replies as answers, and their refusals.
-import type { Request } from '../../lib/collections/api/backend.ts'
+import type { CollectionRequest } from '../../lib/collections/api/backend.ts'
 import {
   lowIdText,
   noGroupText,
@@ -15,14 +15,16 @@ import { ClientError } from './errors.ts'
 import type { WaitingParts } from './waits.ts'
 
 type Answers = StreamReads & StreamWrites
-type Commands = { readonly [Name in keyof Answers]: (request: Request) => Command<Answers[Name]> }
+type Commands = { readonly [Name in keyof Answers]: (request: CollectionRequest) => Command<Answers[Name]> }
 
 /** More than any stream has. */
 const all = 2 ** 32
 
-const argumentsOf = ({ flags }: Request): Required<StreamArguments> => flags.stream as Required<StreamArguments>
+const argumentsOf = ({ flags }: CollectionRequest): Required<StreamArguments> =>
+  flags.stream as Required<StreamArguments>
 const textOf = (reply: ReplyValue | undefined): string => String(bytesOrNone(reply))
-const itemsOf = ({ items }: Request): Buffer[] => Array.from({ length: items.length }, (_, i) => items.at(i) as Buffer)
+const itemsOf = ({ items }: CollectionRequest): Buffer[] =>
+  Array.from({ length: items.length }, (_, i) => items.at(i) as Buffer)
 
 /** A long number is rounded, as in the library. */
 const countOf = (reply: ReplyValue | undefined): number => (typeof reply === 'bigint' ? Number(reply) : numberOf(reply))
@@ -40,26 +42,28 @@ function rowsUnderKey(reply: ReplyValue): Row[] {
   return rowsOf(reply instanceof Map ? [...reply.values()][0] : listOf(listOf(reply)[0])[1])
 }
 
-function readParts(request: Request, ...more: RequestPart[]): RequestPart[] {
+function readParts(request: CollectionRequest, ...more: RequestPart[]): RequestPart[] {
   const { group, consumer, after = '>', limit = all } = argumentsOf(request)
   const start = request.name === 'deliver' ? ['XREADGROUP', 'GROUP', group, consumer as string] : ['XREAD']
   return [...start, 'COUNT', limit, ...more, 'STREAMS', request.keys[0], after]
 }
 
 /** The blocking command for a `readAfter` or a `deliver`. */
-export const waitingStreamCommandOf = (request: Request): readonly [WaitingParts, (reply: ReplyValue) => Row[]] => [
-  (ms) => readParts(request, 'BLOCK', ms),
-  rowsUnderKey
-]
+export const waitingStreamCommandOf = (
+  request: CollectionRequest
+): readonly [WaitingParts, (reply: ReplyValue) => Row[]] => [(ms) => readParts(request, 'BLOCK', ms), rowsUnderKey]
 
-export function streamRange(request: Request): Command<Row[]> {
+export function streamRange(request: CollectionRequest): Command<Row[]> {
   const { first, last, limit = all } = argumentsOf(request)
   const [name, ...bounds] = request.flags.isLast ? ['XREVRANGE', last, first] : ['XRANGE', first, last]
   return [[name as string, request.keys[0], ...bounds, 'COUNT', limit], rowsOf]
 }
 
 /** The rest of a range after a page; undefined if there is none. */
-export function rangeAfter(request: Request<'range'>, page: readonly Row[]): Request<'range'> | undefined {
+export function rangeAfter(
+  request: CollectionRequest<'range'>,
+  page: readonly Row[]
+): CollectionRequest<'range'> | undefined {
   const { first, last, limit = all } = argumentsOf(request)
   const [id] = page.at(-1) as Row
   const { isLast } = request.flags
@@ -68,14 +72,14 @@ export function rangeAfter(request: Request<'range'>, page: readonly Row[]): Req
   return { ...request, flags: { ...request.flags, stream } }
 }
 
-function trimParts(request: Request): RequestPart[] {
+function trimParts(request: CollectionRequest): RequestPart[] {
   const { keep, isApproximate } = argumentsOf(request)
   if (keep === undefined) return []
   const word = typeof keep === 'number' ? 'MAXLEN' : 'MINID'
   return isApproximate ? [word, '~', keep, 'LIMIT', 0] : [word, keep]
 }
 
-const groupParts = (word: string, request: Request): RequestPart[] => [
+const groupParts = (word: string, request: CollectionRequest): RequestPart[] => [
   'XGROUP',
   word,
   request.keys[0],
@@ -83,7 +87,7 @@ const groupParts = (word: string, request: Request): RequestPart[] => [
 ]
 
 /** Redis has no commands without ids. No entry has this one, so the command still checks the key and the group. */
-const idsOf = (request: Request): RequestPart[] => (request.items.length === 0 ? ['0-0'] : itemsOf(request))
+const idsOf = (request: CollectionRequest): RequestPart[] => (request.items.length === 0 ? ['0-0'] : itemsOf(request))
 
 export const streamCommands: Commands = {
   readAfter: (request) => [readParts(request), rowsUnderKey],
@@ -177,7 +181,7 @@ export const streamCommands: Commands = {
 /** Returns the answer that a refusal stands for, or throws the error of the call. Undefined for other refusals. */
 export function afterRefusal(
   error: ClientError,
-  request: Request,
+  request: CollectionRequest,
   shownKey: string
 ): { readonly answer: unknown } | undefined {
   const { reply, message } = error

@@ -4,7 +4,7 @@
 // stays short, which bounds the memory that one connection can make the server use.
 import { performance } from 'node:perf_hooks'
 import type { Caller } from '../commands/base/caller.ts'
-import type { Request } from '../commands/base/command.ts'
+import type { AdmittedRequest } from '../commands/base/command.ts'
 import { dispatch } from '../execute/dispatch.ts'
 import { admitRun, answerGets, oks, refusedSets, refuseRun } from '../execute/fast-path.ts'
 import type { Output } from '../execute/sliced-execution.ts'
@@ -168,13 +168,13 @@ export class Answering implements Output, Asker {
     this.#isLookingUp = this.#isLongNext = false
   }
 
-  #settle(group: readonly Request[], replies: Reply[], requests: Requests): Reply[] {
+  #settle(group: readonly AdmittedRequest[], replies: Reply[], requests: Requests): Reply[] {
     if (replies.length < group.length) requests.putBack(group.slice(replies.length))
     const caller = this.#caller
     const micros = this.#share(replies.length)
     for (const observer of caller.server.observers.answered)
       for (let i = 0; i < replies.length; i++)
-        observer.answered(group[i] as Request, caller, replies[i] as Reply, micros)
+        observer.answered(group[i] as AdmittedRequest, caller, replies[i] as Reply, micros)
     this.bytes = sizeOf(replies)
     this.isRead = group[0]?.kind === 'read'
     if (this.isRead) this.#adapt(replies.length)

@@ -1,7 +1,7 @@
 // Decides which requests wait during CLIENT PAUSE. They wait before they are admitted, so their permissions are checked
 // when the pause has ended.
 import type { Caller } from '../commands/base/caller.ts'
-import type { Command, Request } from '../commands/base/command.ts'
+import type { AdmittedRequest, Command } from '../commands/base/command.ts'
 import { lineCommands } from '../commands/line.ts'
 import { commandOf, unknown } from '../execute/admit.ts'
 import { type Arguments, acceptsCount, mayWrite } from '../protocol/description.ts'
@@ -11,7 +11,7 @@ import type { PauseMode } from '../services/pause.ts'
 /** An administrator must be able to log in and end the pause. */
 const neverPaused = ['AUTH', 'HELLO', 'CLIENT UNPAUSE']
 
-export function isPaused(next: Decoded | Request | undefined, mode: PauseMode, caller: Caller): boolean {
+export function isPaused(next: Decoded | AdmittedRequest | undefined, mode: PauseMode, caller: Caller): boolean {
   if (next?.kind === 'run') return mode === 'ALL' || next.name === 'SET'
   if (next === undefined || !('args' in next)) return mode === 'ALL'
   const command = commandOf(next.name, next.args, caller) ?? lineCommands.get(next.name) ?? unknown

@@ -1,7 +1,7 @@
 // Requests: the decoded requests of a piece of input, taken group by group. A group is a run for the fast path, or
 // consecutive requests that one job can execute. Requests are never reordered, so a client reads its own writes.
 import type { Caller } from '../commands/base/caller.ts'
-import type { Request } from '../commands/base/command.ts'
+import type { AdmittedRequest } from '../commands/base/command.ts'
 import { accept } from '../execute/accept.ts'
 import { joins, standsAlone } from '../execute/dispatch.ts'
 import { admitRun } from '../execute/fast-path.ts'
@@ -23,7 +23,7 @@ export class Requests {
   #at = 0
   #isOwn = false
   /** Accepted requests that have not run yet, in order. They come before the decoded ones. */
-  #ahead: Request[] = []
+  #ahead: AdmittedRequest[] = []
 
   constructor(decoded: Decoded[], caller: Caller, language: 'resp' | 'line') {
     this.#decoded = decoded
@@ -35,7 +35,7 @@ export class Requests {
     return this.#ahead.length === 0 && this.#at === this.#decoded.length
   }
 
-  get next(): Decoded | Request | undefined {
+  get next(): Decoded | AdmittedRequest | undefined {
     return this.#ahead[0] ?? this.#decoded[this.#at]
   }
 
@@ -47,7 +47,7 @@ export class Requests {
   }
 
   /** Takes the longest group that begins with the next request. REQUIRES: the requests are not at their end. */
-  take({ readsMax, writesMax }: GroupSizes): Request[] | Run {
+  take({ readsMax, writesMax }: GroupSizes): AdmittedRequest[] | Run {
     const { next } = this
     if (next?.kind === 'run' && admitRun(next, this.#caller)) return this.#decoded[this.#at++] as Run
     const first = this.#ahead[0] ?? this.#accept()
@@ -75,7 +75,7 @@ export class Requests {
   }
 
   /** Returns requests that did not run; they come next. */
-  putBack(requests: readonly Request[]): void {
+  putBack(requests: readonly AdmittedRequest[]): void {
     this.#ahead = [...requests, ...this.#ahead]
   }
 
@@ -89,7 +89,7 @@ export class Requests {
     }
   }
 
-  #mayJoin({ kind }: Request): boolean {
+  #mayJoin({ kind }: AdmittedRequest): boolean {
     const next = this.#decoded[this.#at]
     if (next?.kind !== 'run') return next !== undefined
     return (
@@ -98,7 +98,7 @@ export class Requests {
     )
   }
 
-  #accept(): Request {
+  #accept(): AdmittedRequest {
     const decoded = this.#decoded[this.#at] as Decoded
     if (decoded.kind === 'run') {
       this.#decoded.splice(this.#at, 1, ...requestsOf(decoded))

@@ -2,7 +2,7 @@
 // transaction is open. The result depends on the state of the connection, so all earlier `serve` requests must have run.
 import { isRefusal } from '../auth/permission.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import type { Command, Request } from '../commands/base/command.ts'
+import type { AdmittedRequest, Command } from '../commands/base/command.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import { varveOnce } from '../commands/sessions/session.ts'
 import type { CommandRequest } from '../protocol/description.ts'
@@ -12,20 +12,20 @@ import { admit, unknown } from './admit.ts'
 import { unwrapOnce } from './once.ts'
 import { enqueue } from './transaction.ts'
 
-export function accept(decoded: Single, caller: Caller, language: 'resp' | 'line'): Request {
+export function accept(decoded: Single, caller: Caller, language: 'resp' | 'line'): AdmittedRequest {
   if (decoded.kind !== 'request') return malformed(decoded)
   return observed(admitted(decoded, caller, language), caller)
 }
 
 /** Permissions, statistics and observers see the inner command of VARVE.ONCE. */
-export function admitted(sent: CommandRequest, caller: Caller, language: 'resp' | 'line'): Request {
+export function admitted(sent: CommandRequest, caller: Caller, language: 'resp' | 'line'): AdmittedRequest {
   const request = admit(sent, caller, language)
   return request.command === varveOnce && request.reply === undefined
     ? unwrapOnce(request, caller, sent.clientName)
     : request
 }
 
-function observed(request: Request, caller: Caller): Request {
+function observed(request: AdmittedRequest, caller: Caller): AdmittedRequest {
   const { transaction } = caller
   if (request.reply !== undefined) {
     if (isRefusal(request.reply)) recordDenial(caller, request.reply.denial)
@@ -38,7 +38,7 @@ function observed(request: Request, caller: Caller): Request {
   return { ...request, kind: 'answered', reply: enqueue(request, transaction, caller) }
 }
 
-function malformed(decoded: Exclude<Single, { kind: 'request' }>): Request {
+function malformed(decoded: Exclude<Single, { kind: 'request' }>): AdmittedRequest {
   const request = { name: '', spelt: undefined, args: [] }
   if (decoded.kind === 'refused')
     return { ...request, command: unknown, kind: 'answered', reply: errorReply(decoded.reason, decoded.code) }

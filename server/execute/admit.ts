@@ -4,7 +4,7 @@
 import { noAccess } from '../auth/access.ts'
 import { refusalOf } from '../auth/permission.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import type { Command, Request, RequestKind } from '../commands/base/command.ts'
+import type { AdmittedRequest, Command, RequestKind } from '../commands/base/command.ts'
 import { lineCommands } from '../commands/line.ts'
 import { channelRefusal } from '../commands/pubsub/slots.ts'
 import { busyText } from '../lua/scripts.ts'
@@ -46,7 +46,11 @@ const notInScripts = errorReply(notInScriptsText)
 const shownBytesMax = 128
 
 /** The result has a `reply` if the request is refused. */
-export function admit({ name, spelt, args, clientName }: CommandRequest, caller: Caller, origin: Origin): Request {
+export function admit(
+  { name, spelt, args, clientName }: CommandRequest,
+  caller: Caller,
+  origin: Origin
+): AdmittedRequest {
   const command = (origin === 'line' ? lineCommands.get(name) : commandOf(name, args, caller)) ?? unknown
   let reply: Reply | undefined
   // A client without a login does not learn whether a command exists.

@@ -1,5 +1,5 @@
 // CommandCollections: the store of the collections in one database, for the commands of one client. Grants and observers
-// concern only heads. Parts can be reached only through a head, and each change of them writes it.
+// concern only heads. Sub-entries can be reached only through a head, and each change of them writes it.
 import {
   type Entry,
   Fetch,
@@ -12,7 +12,7 @@ import {
 } from '../../lib/base/source.ts'
 import { type CollectionStore, type Thresholds, unitsOfPage } from '../../lib/collections/structures/store.ts'
 import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
-import { type Keyspace, Refusal } from '../commands/base/keyspace.ts'
+import { CommandRefusal, type Keyspace } from '../commands/base/keyspace.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
 import { type Key, systemDatabase } from '../store/store.ts'
 
@@ -75,7 +75,7 @@ export class CommandCollections implements CollectionStore {
   checkCreatable(): void {
     const { databases, cluster } = this.#db.caller.server.store
     if (databases.allowsCollections) return
-    if ((cluster?.version ?? 3) < 3) throw new Refusal(notFinalized)
+    if ((cluster?.version ?? 3) < 3) throw new CommandRefusal(notFinalized)
     throw new Fetch(() => databases.prepareCollections())
   }
 
@@ -91,34 +91,34 @@ export class CommandCollections implements CollectionStore {
     this.#db.delSilently(key)
   }
 
-  getPart(key: Key, wantsValue: boolean): Buffer | undefined {
+  getSubEntry(key: Key, wantsValue: boolean): Buffer | undefined {
     const value = this.#execution.workspace.get(systemDatabase, key, wantsValue)?.value
     this.#execution.units += value === undefined ? 1 : 1 + (value.length >>> 10)
     return value
   }
 
-  getParts(keys: readonly Key[]): Values | undefined {
+  getSubEntries(keys: readonly Key[]): Values | undefined {
     this.#execution.units += keys.length
     return this.#execution.workspace.getMany(systemDatabase, keys)
   }
 
-  pageParts(range: PageRange, limits: PageLimits): Page {
+  pageSubEntries(range: PageRange, limits: PageLimits): Page {
     const page = this.#execution.workspace.page(systemDatabase, range, limits)
     this.#execution.units += unitsOfPage(page)
     return page
   }
 
-  putPart(key: Key, value: Uint8Array, flags: number): void {
+  putSubEntry(key: Key, value: Uint8Array, flags: number): void {
     this.#db.countWrite(true, key.length + value.length)
     this.#execution.workspace.put(systemDatabase, key, value, undefined, flags)
   }
 
-  delPart(key: Key): void {
+  delSubEntry(key: Key): void {
     this.#db.countWrite(true, key.length)
     this.#execution.workspace.del(systemDatabase, key)
   }
 
-  deleteParts(range: Range): void {
+  deleteSubEntries(range: Range): void {
     this.#db.countWrite(true, 0)
     this.#execution.workspace.deleteRange(systemDatabase, range)
   }

@@ -3,7 +3,7 @@
 // A member can lose the leadership between the admission of a write and its execution, as in every handover. The store then
 // refuses the write, and it goes to the new leader like the writes after it.
 import type { Caller } from '../commands/base/caller.ts'
-import type { Request } from '../commands/base/command.ts'
+import type { AdmittedRequest } from '../commands/base/command.ts'
 import type { CommandRequest } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { withUpgradeAdvice } from './collections.ts'
@@ -14,15 +14,19 @@ import type { Output } from './sliced-execution.ts'
 import { mayWait, runWaiting } from './waiting.ts'
 
 /** Whether a request can be in one group with the first one. A `serve` request may change the meaning of the next. */
-export const joins = (first: Request, next: Request): boolean =>
-  first.kind === next.kind && !standsAlone(first) && first.ticket?.id === next.ticket?.id && !mayWait(next)
+export const joins = (first: AdmittedRequest, next: AdmittedRequest): boolean =>
+  first.kind === next.kind && !standsAlone(first) && first.requestId?.id === next.requestId?.id && !mayWait(next)
 
 /** Whether the next request must not even be admitted before this one is answered. */
-export const standsAlone = (request: Request): boolean => request.kind === 'serve' || mayWait(request)
+export const standsAlone = (request: AdmittedRequest): boolean => request.kind === 'serve' || mayWait(request)
 
 /** Returns the replies to the first requests, at least one, also if the store fails. */
-export function dispatch(requests: readonly Request[], caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {
-  const first = requests[0] as Request
+export function dispatch(
+  requests: readonly AdmittedRequest[],
+  caller: Caller,
+  output?: Output
+): Reply[] | Promise<Reply[]> {
+  const first = requests[0] as AdmittedRequest
   if (first.kind === 'answered') return requests.map(({ reply }) => reply as Reply)
   const { forwarding } = caller.server
   if (forwarding !== undefined && first.kind === 'write' && mayWait(first)) {
@@ -36,15 +40,15 @@ export function dispatch(requests: readonly Request[], caller: Caller, output?: 
 }
 
 /** Executes requests on this server. */
-export function run(requests: readonly Request[], caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {
-  const first = requests[0] as Request
+export function run(requests: readonly AdmittedRequest[], caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {
+  const first = requests[0] as AdmittedRequest
   return mayWait(first) ? runWaiting(first, caller, output) : new Job(requests, caller, output).run()
 }
 
-const needsLeader = ({ kind, command: { flags } }: Request): boolean =>
+const needsLeader = ({ kind, command: { flags } }: AdmittedRequest): boolean =>
   kind === 'write' || (kind === 'serve' && flags.includes('write') && !flags.includes('local'))
 
-export function serve(request: Request, caller: Caller, isInTransaction = false): Reply[] | Promise<Reply[]> {
+export function serve(request: AdmittedRequest, caller: Caller, isInTransaction = false): Reply[] | Promise<Reply[]> {
   const usedSlots = caller.server.activity.crossSlots.begin()
   usedSlots?.add(request)
   usedSlots?.end(request.command)
@@ -59,39 +63,39 @@ export function serve(request: Request, caller: Caller, isInTransaction = false)
 /** Forwards the writes that were refused because another member leads. There is a request for each reply. */
 export async function forwardRefused(
   replies: Reply[],
-  requestsOf: () => readonly Request[],
+  requestsOf: () => readonly AdmittedRequest[],
   caller: Caller
 ): Promise<Reply[]> {
   if (!caller.forwardsWrites || !replies.some((reply) => reply.kind === 'error' && reply.code === 'NOT_LEADER'))
     return replies
   const [positions, requests] = [repeatable(replies), requestsOf()]
-  const refused = positions.map((at) => requests[at] as Request)
+  const refused = positions.map((at) => requests[at] as AdmittedRequest)
   return refused.length === 0 ? replies : replaced(replies, positions, await forward(refused, caller))
 }
 
-async function forward(requests: readonly Request[], caller: Caller): Promise<Reply[]> {
+async function forward(requests: readonly AdmittedRequest[], caller: Caller): Promise<Reply[]> {
   const forwarding = caller.server.forwarding as NonNullable<Caller['server']['forwarding']>
-  const sentOf = (request: Request): CommandRequest => {
-    const { command, name, args, ticket, reply } = request
+  const sentOf = (request: AdmittedRequest): CommandRequest => {
+    const { command, name, args, requestId, reply } = request
     const sent = (reply === undefined && command.forwardedAs?.(request, caller)) || { name, args }
-    return ticket === undefined ? sent : wrapOnce(sent, ticket)
+    return requestId === undefined ? sent : wrapOnce(sent, requestId)
   }
-  const { transaction } = requests[0] as Request
+  const { transaction } = requests[0] as AdmittedRequest
   if (transaction === undefined) return (await forwarding.forward(requests.map(sentOf), caller)).map(withUpgradeAdvice)
   try {
     return [await forwarding.exec(transaction.requests.map(sentOf), transaction.watched, caller)]
   } catch (error) {
-    return [errorReplyTo(requests[0] as Request, error, caller)]
+    return [errorReplyTo(requests[0] as AdmittedRequest, error, caller)]
   }
 }
 
 /** Answers all requests of a client that is not connected to this server. */
-export async function dispatchAll(all: readonly Request[], caller: Caller): Promise<Reply[]> {
+export async function dispatchAll(all: readonly AdmittedRequest[], caller: Caller): Promise<Reply[]> {
   const replies: Reply[] = []
   while (replies.length < all.length) {
-    const first = all[replies.length] as Request
+    const first = all[replies.length] as AdmittedRequest
     let end = replies.length + 1
-    while (end < all.length && joins(first, all[end] as Request)) end++
+    while (end < all.length && joins(first, all[end] as AdmittedRequest)) end++
     for (const reply of await dispatch(all.slice(replies.length, end), caller)) replies.push(reply)
   }
   return replies

@@ -7,18 +7,18 @@
 
 import { NotGranted } from '../auth/access.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import type { Request } from '../commands/base/command.ts'
+import type { AdmittedRequest } from '../commands/base/command.ts'
 import { SlotError } from '../commands/base/slots.ts'
 import { keysOf } from '../protocol/description.ts'
 import { errorReply, type Reply, unanswered, unknownOutcome } from '../protocol/reply.ts'
 import { type Key, StoreError } from '../store/store.ts'
 import { slotOf } from '../topology/slots.ts'
 
-export function errorReplyTo({ command, args, ticket }: Request, error: unknown, caller: Caller): Reply {
+export function errorReplyTo({ command, args, requestId }: AdmittedRequest, error: unknown, caller: Caller): Reply {
   // A full disk refuses the record of a session. The client then sends its writes without, so that deletes succeed.
-  if (ticket !== undefined && ticket.step === undefined && codeOf(error) === 'VARVE_DISK_FULL')
+  if (requestId !== undefined && requestId.step === undefined && codeOf(error) === 'VARVE_DISK_FULL')
     return errorReply('the disk has no room for the session', 'NOSESSION')
-  const key = ticket === undefined ? (keysOf(command, args)[0] ?? command.rangesIn?.(args)[0]?.gte) : undefined
+  const key = requestId === undefined ? (keysOf(command, args)[0] ?? command.rangesIn?.(args)[0]?.gte) : undefined
   const leader = error instanceof StoreError && error.code === 'NOT_LEADER' ? error.leader : undefined
   // A follower refuses a write that is never forwarded as with `cluster.writes: reject`.
   if (leader !== undefined && command.flags.includes('local')) return rejection(leader, caller, key)

@@ -7,18 +7,18 @@
 
 import { slotCount } from '../../lib/base/hash.ts'
 import { Fetch, type Page, type PageLimits, type PageRange } from '../../lib/base/source.ts'
-import { isChunked } from '../../lib/collections/structures/head.ts'
+import { isPaged } from '../../lib/collections/structures/head.ts'
 import type { CollectionStore } from '../../lib/collections/structures/store.ts'
 import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import { canAccessKey, canAccessRange, grantedPart, NotGranted, needs } from '../auth/access.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import type { Request } from '../commands/base/command.ts'
+import type { AdmittedRequest } from '../commands/base/command.ts'
 import {
   type ArrayReply,
+  CommandRefusal,
   isSteps,
   type Keyspace,
-  type Outcome,
-  Refusal,
+  type ReplyOrSteps,
   type Steps,
   type ValueReply,
   type Wait,
@@ -34,7 +34,7 @@ import type { Executed, ObservedKeyspace } from '../services/observers.ts'
 import { examinedBy, ownedPart } from '../store/owned-keys.ts'
 import { ownershipIn, putMarker } from '../store/shard-state.ts'
 import { type Entry, type Key, type Range, StoreError } from '../store/store.ts'
-import { isLongChunked, WholeStrings } from '../store/whole-strings.ts'
+import { isLongPaged, WholeStrings } from '../store/whole-strings.ts'
 import { slotsIn } from '../topology/shards/map.ts'
 import type { Ownership } from '../topology/shards/ownership.ts'
 import { slotOf } from '../topology/slots.ts'
@@ -72,7 +72,7 @@ const keptDrawsMax = 1_000
 /** The parts of an execution that depend on its job. */
 export interface Runner {
   readonly caller: Caller
-  readonly first: Request
+  readonly first: AdmittedRequest
   /** Whether pieces of a reply can be sent before it is complete. */
   readonly canStream: boolean
   /** The request has run as a write because of `wantsWrite`, and that has failed. */
@@ -83,10 +83,10 @@ export interface Runner {
   readonly waiting: { onWait(wait: Wait, isInOrder: boolean): void; readonly readyKey?: Buffer } | undefined
   /** @see Keyspace.following */
   following(): readonly Arguments[]
-  runScript(db: DatabaseView, invocation: Invocation, isReadOnly: boolean): Outcome
+  runScript(db: DatabaseView, invocation: Invocation, isReadOnly: boolean): ReplyOrSteps
 }
 
-export function execute(db: DatabaseView, request: Request): Outcome {
+export function execute(db: DatabaseView, request: AdmittedRequest): ReplyOrSteps {
   for (const observer of db.caller.server.observers.executing) observer.executing(request, db)
   db.execution.usedSlots?.add(request, db.isInScript)
   const { run, inScript = run } = request.command
@@ -107,7 +107,7 @@ function* answering(steps: Steps<Reply>): Steps<Reply> {
 }
 
 function replyOf(error: unknown): Reply {
-  if (error instanceof Refusal) return error.reply
+  if (error instanceof CommandRefusal) return error.reply
   throw error
 }
 
@@ -192,9 +192,9 @@ export class Execution implements Executed {
 
   /** @see Keyspace.whole */
   whole(key: Key, entry: Entry): Entry {
-    if (!isChunked(entry)) return entry
-    // A script that runs briefly is undone before its Fetch, which would then miss the chunks that it has written.
-    if (isLongChunked(entry) && this.#slicesMax !== Number.POSITIVE_INFINITY) throw tooLong
+    if (!isPaged(entry)) return entry
+    // A script that runs briefly is undone before its Fetch, which would then miss the bitmap pages that it has written.
+    if (isLongPaged(entry) && this.#slicesMax !== Number.POSITIVE_INFINITY) throw tooLong
     this.#strings ??= new WholeStrings()
     const whole = this.#strings.of(this.workspace, key, entry)
     this.units += 10 + (whole.value.length >>> 10)
@@ -337,7 +337,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
 
   #stringOf(key: Key, entry: Entry | undefined, wantsValue: boolean): Entry | undefined {
     if (!wantsValue || entry?.isTyped !== true) return entry
-    if (!isChunked(entry)) throw new Refusal(wrongType)
+    if (!isPaged(entry)) throw new CommandRefusal(wrongType)
     return this.whole(key, entry)
   }
 
@@ -518,7 +518,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       }
       return { next: (bytes) => Buffer.alloc(bytes), add, end }
     }
-    if (this.isInScript && length > receivedBytesMax) throw new Refusal(tooLarge)
+    if (this.isInScript && length > receivedBytesMax) throw new CommandRefusal(tooLarge)
     if (length > streamedBytesMin && execution.mode === 'short') throw tooLong
     if (length > streamedBytesMin && this.#mayStream) throw needsStreaming
     const value = Buffer.alloc(length)
@@ -553,13 +553,13 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     return (this.within === undefined || this.within === 'session') && this.execution.runner.waiting !== undefined
   }
 
-  mustWait(key: Key, line: string): boolean {
+  mustWait(key: Key, queue: string): boolean {
     if (!this.#mayWait || this.readyKey !== undefined) return false
     const { server, link } = this.caller
-    return link.isDraining || server.waits.waiters.isBusy(server.waits.spaceOf(this.database), key, line)
+    return link.isDraining || server.waits.waiters.isBusy(server.waits.spaceOf(this.database), key, queue)
   }
 
-  runScript(invocation: Invocation, isReadOnly: boolean): Outcome {
+  runScript(invocation: Invocation, isReadOnly: boolean): ReplyOrSteps {
     return this.execution.runner.runScript(this, invocation, isReadOnly)
   }
 

@@ -16,7 +16,7 @@ import { compareKeys } from '../../lib/engine/write/workspace/key-index.ts'
 import { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import { savePostponed } from '../commands/base/collections.ts'
-import { isHeavy, type Request } from '../commands/base/command.ts'
+import { type AdmittedRequest, isHeavy } from '../commands/base/command.ts'
 import { isSteps, type Steps, type Wait } from '../commands/base/keyspace.ts'
 import { fenced, pastFence, refusalOfKeys, SlotError } from '../commands/base/slots.ts'
 import { type Arguments, argument, keysOf, oneKey } from '../protocol/description.ts'
@@ -74,14 +74,14 @@ const noSource: Source = { nowMs: 0, get: refuse, page: refuse, prefetch: refuse
 export class Job implements Decision<Reply[]>, LongJob {
   readonly caller: Caller
   readonly database: number
-  readonly first: Request
+  readonly first: AdmittedRequest
   readonly output: Output | undefined
   readonly waiting: Waiting | undefined
   readonly runScript = runScript
   readonly draws: number[] = []
   units = 0
   isWriteRefused = false
-  readonly #requests: readonly Request[]
+  readonly #requests: readonly AdmittedRequest[]
   /** The number of requests that the last attempt has begun; 0 if there was none. */
   #begun = 0
   #bytes: number | undefined
@@ -91,9 +91,9 @@ export class Job implements Decision<Reply[]>, LongJob {
   #leavesWaiters = false
 
   /** REQUIRES: the requests have the same kind, which is `local`, `read` or `write`, and the same client session. */
-  constructor(requests: readonly Request[], caller: Caller, output?: Output, waiting?: Waiting) {
+  constructor(requests: readonly AdmittedRequest[], caller: Caller, output?: Output, waiting?: Waiting) {
     this.#requests = requests
-    this.first = requests[0] as Request
+    this.first = requests[0] as AdmittedRequest
     this.caller = caller
     this.database = caller.database
     this.output = output
@@ -141,9 +141,9 @@ export class Job implements Decision<Reply[]>, LongJob {
     }
   }
 
-  *steps(execution: Execution, requests = [this.first] as readonly Request[]): Steps<Reply[]> {
+  *steps(execution: Execution, requests = [this.first] as readonly AdmittedRequest[]): Steps<Reply[]> {
     const { caller, first } = this
-    const session = first.ticket && stepOf(execution.workspace, first.ticket)
+    const session = first.requestId && stepOf(execution.workspace, first.requestId)
     const db = new DatabaseView(execution, this.database, session && 'session')
     // An index of the program may refuse a write, which must not take other requests with it.
     const isAlone = first.kind === 'write' && caller.server.store.library?.hasIndexes === true
@@ -152,12 +152,12 @@ export class Job implements Decision<Reply[]>, LongJob {
     let savepoint = execution.workspace.savepoint()
     let saved = 0
     while (replies.length < requests.length) {
-      const request = requests[replies.length] as Request
+      const request = requests[replies.length] as AdmittedRequest
       this.#begun = replies.length + 1
       execution.beginRequest()
       db.isContinued = sharesSaves && this.#mayShareSave(request, requests[replies.length + 1])
       try {
-        let reply = request.ticket && session?.check(request.ticket)
+        let reply = request.requestId && session?.check(request.requestId)
         if (reply === undefined) {
           const outcome = request.reply ?? slotRefusalOf(db, request) ?? execute(db, request)
           reply = isSteps(outcome) ? yield* outcome : outcome
@@ -165,7 +165,7 @@ export class Job implements Decision<Reply[]>, LongJob {
           if (db.isWaiting) return [reply]
           if (!db.isContinued || execution.isSpent) savePostponed(db)
           for (const observer of caller.server.observers.executed) observer.executed(execution, caller)
-          if (request.ticket !== undefined) reply = session?.executed(request.ticket, reply) as Reply
+          if (request.requestId !== undefined) reply = session?.executed(request.requestId, reply) as Reply
         }
         replies.push(reply)
       } catch (error) {
@@ -192,14 +192,14 @@ export class Job implements Decision<Reply[]>, LongJob {
 
   following(): readonly Arguments[] {
     const all: Arguments[] = []
-    const request = this.#requests[this.#begun - 1] as Request
+    const request = this.#requests[this.#begun - 1] as AdmittedRequest
     for (let at = this.#begun; all.length < readAheadMax && continues(request, this.#requests[at]); at++)
-      all.push((this.#requests[at] as Request).args)
+      all.push((this.#requests[at] as AdmittedRequest).args)
     return all
   }
 
   /** A waiter on the key has to be served between the two requests. */
-  #mayShareSave(request: Request, next: Request | undefined): boolean {
+  #mayShareSave(request: AdmittedRequest, next: AdmittedRequest | undefined): boolean {
     if (!continues(request, next)) return false
     const { waiters } = this.caller.server.waits
     const key = argument(request.args, 0)
@@ -278,7 +278,7 @@ export class Job implements Decision<Reply[]>, LongJob {
 
   /** Runs the first requests with the same command in the order of the writes. If that fails, they only read. */
   #readAsWrite(): Promise<Reply[]> {
-    const writes: Request[] = []
+    const writes: AdmittedRequest[] = []
     for (const request of this.#requests) {
       if (request.command !== this.first.command) break
       writes.push({ ...request, kind: 'write' })
@@ -330,7 +330,7 @@ export class Job implements Decision<Reply[]>, LongJob {
         return this.#begin()
       })
     } catch (error) {
-      if (!(error instanceof SlotError) || first.ticket === undefined) throw error
+      if (!(error instanceof SlotError) || first.requestId === undefined) throw error
       // The later writes of a session can run only once this one has a reply.
       return new Job([{ ...first, reply: error.reply }], caller).run()
     }
@@ -352,11 +352,11 @@ export class Job implements Decision<Reply[]>, LongJob {
   }
 }
 
-const slotRefusalOf = ({ ownership, caller }: DatabaseView, { command, args }: Request): Reply | undefined =>
+const slotRefusalOf = ({ ownership, caller }: DatabaseView, { command, args }: AdmittedRequest): Reply | undefined =>
   ownership && refusalOfKeys(keysOf(command, args), ownership, caller)
 
-const continues = ({ command, args }: Request, next: Request | undefined): boolean =>
+const continues = ({ command, args }: AdmittedRequest, next: AdmittedRequest | undefined): boolean =>
   next?.command === command && command.keys === oneKey && compareKeys(argument(args, 0), argument(next.args, 0)) === 0
 
-const keysIn = (requests: readonly Request[]): Key[] =>
+const keysIn = (requests: readonly AdmittedRequest[]): Key[] =>
   requests.flatMap(({ command, args, reply }) => (reply === undefined ? keysOf(command, args) : []))

@@ -1,34 +1,34 @@
 // VARVE.ONCE id number floor command [argument …]: executes a write unless its session has executed it before
-// (docs/server/client-sessions.md). The inner request gets a ticket, and is otherwise executed like any other.
+// (docs/server/client-sessions.md). The inner request gets a request id, and is otherwise executed like any other.
 import type { Caller } from '../commands/base/caller.ts'
-import type { Command, Request } from '../commands/base/command.ts'
+import type { AdmittedRequest, Command } from '../commands/base/command.ts'
 import { notNested, varveOnce } from '../commands/sessions/session.ts'
 import { argument, type CommandRequest, wordOf } from '../protocol/description.ts'
 import { errorReply } from '../protocol/reply.ts'
 import { spells } from '../protocol/request.ts'
-import { type Ticket, ticketOf } from '../services/sessions/request-id.ts'
+import { parseRequestId, type RequestId } from '../services/sessions/request-id.ts'
 import { admit, kindOf } from './admit.ts'
 
 const notAWrite = errorReply('VARVE.ONCE takes EVAL, EVALSHA, FCALL, or a command that writes keys except MIGRATE')
 
-export const takesTicket = (command: Command): boolean =>
+export const takesRequestId = (command: Command): boolean =>
   kindOf(command) === 'write' && !command.flags.includes('alone')
 
 /** A refusal of the inner request is a reply of the session too, so the writes after it need not be sent again. */
-export function unwrapOnce(outer: Request, caller: Caller, clientName?: string): Request {
-  const ticket = caller.transaction === undefined ? ticketOf(outer.args, caller) : notNested
-  if ('kind' in ticket) return { ...outer, kind: 'answered', reply: ticket }
+export function unwrapOnce(outer: AdmittedRequest, caller: Caller, clientName?: string): AdmittedRequest {
+  const requestId = caller.transaction === undefined ? parseRequestId(outer.args, caller) : notNested
+  if ('kind' in requestId) return { ...outer, kind: 'answered', reply: requestId }
   const word = argument(outer.args, 3)
   const inner = admit(
     { name: spells(word, 'SET') ? 'SET' : wordOf(word), args: outer.args.slice(4), clientName },
     caller,
     'resp'
   )
-  const isWrite = inner.kind === 'write' && takesTicket(inner.command)
-  return { ...inner, kind: 'write', reply: inner.reply ?? (isWrite ? undefined : notAWrite), ticket }
+  const isWrite = inner.kind === 'write' && takesRequestId(inner.command)
+  return { ...inner, kind: 'write', reply: inner.reply ?? (isWrite ? undefined : notAWrite), requestId }
 }
 
-export function wrapOnce(inner: CommandRequest, { id, number, floor }: Ticket): CommandRequest {
+export function wrapOnce(inner: CommandRequest, { id, number, floor }: RequestId): CommandRequest {
   const words = [id, number, floor, inner.name].map((word) => Buffer.from(String(word), 'latin1'))
   return { name: varveOnce.name, args: [...words, ...inner.args], clientName: inner.clientName }
 }

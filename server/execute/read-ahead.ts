@@ -2,11 +2,11 @@
 // would wait for a read of its own and run twice. When such a script needs the disk, the keys of the next ids are read with it.
 import { Fetch, type Source } from '../../lib/base/source.ts'
 import { idOf, typeOf } from '../../lib/collections/structures/head.ts'
-import { List } from '../../lib/collections/structures/list.ts'
-import { SortedSet } from '../../lib/collections/structures/sorted-set.ts'
+import { StoredList } from '../../lib/collections/structures/list.ts'
+import { StoredSortedSet } from '../../lib/collections/structures/sorted-set.ts'
 import { drain } from '../../lib/collections/structures/store.ts'
-import { allPartsOf, fewPartsMax } from '../../lib/collections/structures/sub-entries.ts'
-import type { Request } from '../commands/base/command.ts'
+import { allSubEntriesOf, fewSubEntriesMax } from '../../lib/collections/structures/sub-entries.ts'
+import type { AdmittedRequest } from '../commands/base/command.ts'
 import { argument } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { type Reads, systemDatabase } from '../store/store.ts'
@@ -14,13 +14,13 @@ import type { DatabaseView } from './execution.ts'
 
 /** A call of a command with `popsLast`, and its reply. */
 export interface Popped {
-  readonly request: Request
+  readonly request: AdmittedRequest
   readonly reply: Reply
 }
 
 const idsMax = 64
 const keyBytesMax = 1_024
-const partLimits = { entriesMax: fewPartsMax, bytesMax: 64 * 2 ** 10 }
+const partLimits = { entriesMax: fewSubEntriesMax, bytesMax: 64 * 2 ** 10 }
 
 /** The running reads of each store, by the queue. All workers of a queue need the same keys, so they share them. */
 const running = new WeakMap<Reads, Map<string, Promise<unknown>>>()
@@ -49,17 +49,17 @@ export function withNextKeys(obstacle: Fetch, db: DatabaseView, key: Buffer, { r
 }
 
 /** The elements that the same pop would take next, as far as they can be read at once. */
-function nextIds(db: DatabaseView, { command, args }: Request): Buffer[] {
+function nextIds(db: DatabaseView, { command, args }: AdmittedRequest): Buffer[] {
   const ids: Buffer[] = []
   const add = (id: Buffer): boolean => id.length <= keyBytesMax && ids.push(id) > 0
   try {
     const key = argument(args, 0)
     const entry = db.getAny(key)
     if (entry === undefined) return ids
-    const queue = new (typeOf(entry) === 'list' ? List : SortedSet)(db.collections, key, entry)
+    const queue = new (typeOf(entry) === 'list' ? StoredList : StoredSortedSet)(db.collections, key, entry)
     const isLast = command.popsLast?.(args) === true
     const ranks = isLast ? queue.ranksBetween(-idsMax, -1) : queue.ranksBetween(0, idsMax - 1)
-    if (queue instanceof List) db.execution.finish(drain(queue.reader(ranks, isLast), add))
+    if (queue instanceof StoredList) db.execution.finish(drain(queue.reader(ranks, isLast), add))
     else db.execution.finish(drain(queue.reader(ranks, isLast), ({ member }) => add(member)))
   } catch {
     // The pop that gets this far waits for the page, or reports the error.
@@ -67,14 +67,14 @@ function nextIds(db: DatabaseView, { command, args }: Request): Buffer[] {
   return ids
 }
 
-/** Brings an entry into the cache, and the first parts of a large collection. */
+/** Brings an entry into the cache, and the first sub-entries of a large collection. */
 async function load(reads: Reads, database: number, key: Buffer): Promise<void> {
   const read = (source: Source): void => {
     const head = source.get(database, key, false)?.isTyped && source.get(database, key, true)
     const id = head && idOf(head.value)
-    if (id !== undefined) source.page(systemDatabase, { ...allPartsOf(id), values: false }, partLimits)
+    if (id !== undefined) source.page(systemDatabase, { ...allSubEntriesOf(id), values: false }, partLimits)
   }
-  // The head and the parts need one fetch each.
+  // The head and the sub-entries need one fetch each.
   for (let fetches = 0; fetches < 2; fetches++) {
     try {
       return read(reads.latest())

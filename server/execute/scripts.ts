@@ -4,8 +4,8 @@
 
 import { Fetch } from '../../lib/base/source.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
-import type { Request } from '../commands/base/command.ts'
-import { isSteps, type Outcome, type Steps } from '../commands/base/keyspace.ts'
+import type { AdmittedRequest } from '../commands/base/command.ts'
+import { isSteps, type ReplyOrSteps, type Steps } from '../commands/base/keyspace.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import { Exhausted, type HostRequest, type Invocation } from '../lua/host.ts'
 import { acceptsCount, keysOf, spellingOf } from '../protocol/description.ts'
@@ -28,7 +28,7 @@ const shortAttemptsMax = 8
 /** Makes `retrying` undo an attempt, and lets other clients have a turn. */
 const needsWorker = new Fetch(async () => {}, true)
 
-export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnly: boolean): Outcome {
+export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnly: boolean): ReplyOrSteps {
   const bytes = bytesOf(invocation.keys) + bytesOf(invocation.args)
   if (bytes > receivedBytesMax) return tooLarge
   if (invocation.script.flags?.includes('no-cluster') === true) {
@@ -132,7 +132,7 @@ class Calls implements ScriptOrigin {
   readonly db: DatabaseView
   readonly isReadOnly: boolean
   /** The command that is running, or has just run. */
-  last: Request | undefined
+  last: AdmittedRequest | undefined
   readonly #allowsOom: boolean
   readonly #slots: ScriptSlots | undefined
   readonly #counts = new ScriptCounts()
@@ -162,7 +162,7 @@ class Calls implements ScriptOrigin {
     return this.#allowsOom || workspace.writes.length > firstWrite
   }
 
-  answer(request: HostRequest): Outcome {
+  answer(request: HostRequest): ReplyOrSteps {
     const { caller } = this.db
     this.last = undefined
     if (request.type === 'log') return this.#log(request)

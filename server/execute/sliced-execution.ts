@@ -85,7 +85,7 @@ class LongRun {
     const { caller, first, database } = this.#job
     checkConnected(caller)
     // Under the lock, the record of a session cannot change between its check and the write.
-    if (first.ticket !== undefined) return this.#runLocked()
+    if (first.requestId !== undefined) return this.#runLocked()
     const reads = first.kind === 'read' ? caller.reads : caller.server.store.reads
     if (first.kind === 'write') await reads.barrier()
     try {
@@ -147,7 +147,7 @@ class LongRun {
           // The request goes on, and may need its arguments again.
           execution.workspace.keepValues()
           await commit(execution)
-          // Parts without a head are invisible, and the sweeper deletes them.
+          // Sub-entries without a head are invisible, and the orphan GC deletes them.
           this.#isPartlyStored ||= execution.workspace.writes.some(({ space }) => space !== systemDatabase)
           flushed?.close()
           flushed = store.library === undefined ? await store.reads.pin() : store.reads.snapshot()

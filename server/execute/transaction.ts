@@ -5,7 +5,7 @@
 
 import { isRefusal } from '../auth/permission.ts'
 import type { Caller, Transaction } from '../commands/base/caller.ts'
-import type { Command, Request } from '../commands/base/command.ts'
+import type { AdmittedRequest, Command } from '../commands/base/command.ts'
 import type { Steps } from '../commands/base/keyspace.ts'
 import { fenced } from '../commands/base/slots.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
@@ -37,7 +37,7 @@ const requestBytes = 200
 export const aborted = errorReply('Transaction discarded because of previous errors.', 'EXECABORT')
 const abortedBy = (reason: string): Reply => errorReply(`Transaction discarded because of: ${reason}`, 'EXECABORT')
 
-export function enqueue(request: Request, transaction: Transaction, caller: Caller): Reply {
+export function enqueue(request: AdmittedRequest, transaction: Transaction, caller: Caller): Reply {
   const { command, args } = request
   if (command.flags.includes('alone')) {
     transaction.isBroken = true
@@ -89,7 +89,7 @@ export async function exec(transaction: Transaction, caller: Caller): Promise<Re
  * @see Watches.catchUp for `since`
  */
 export async function transact(
-  requests: readonly Request[],
+  requests: readonly AdmittedRequest[],
   watched: readonly Watched[],
   caller: Caller,
   since?: number
@@ -118,7 +118,7 @@ export async function transact(
   return reply as Reply
 }
 
-function* runAll(db: DatabaseView, requests: readonly Request[], watched: readonly Watched[]): Steps<Reply> {
+function* runAll(db: DatabaseView, requests: readonly AdmittedRequest[], watched: readonly Watched[]): Steps<Reply> {
   const { ownership } = db
   db.execution.usedSlots?.addKeys(watched.map(({ key }) => key))
   for (const one of watched) {

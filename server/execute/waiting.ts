@@ -1,16 +1,22 @@
-// runWaiting: executes a request that may wait. If its first run finds nothing, it stands in the lines of its keys, and runs
-// again in the batch of each write that makes it the first of a ready line.
+// runWaiting: executes a request that may wait. If its first run finds nothing, it stands in the wait queues of its
+// keys, and runs again in the batch of each write that makes it the first of a ready wait queue.
 //
 // A wait that the server cannot continue gets no reply, and its connection closes. Clients then send the request again,
 // whereas they would take an empty reply for a timeout, and log an error reply.
 
-import type { Numbers, Outcome, Waiter, Wait as WaitInLine, Work } from '../../lib/collections/waits/waiters.ts'
+import type {
+  Wait as QueuedWait,
+  SpaceNumbers,
+  Waiter,
+  WaitOutcome,
+  Work
+} from '../../lib/collections/waits/waiters.ts'
 import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import { noAccess } from '../auth/access.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
 import { refuse } from '../commands/base/arguments.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import type { Blocking, Request } from '../commands/base/command.ts'
+import type { AdmittedRequest, Blocking } from '../commands/base/command.ts'
 import type { Wait } from '../commands/base/keyspace.ts'
 import { fenced } from '../commands/base/slots.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
@@ -25,14 +31,14 @@ import type { Output } from './sliced-execution.ts'
 
 export const unblocked = errorReply('client unblocked via CLIENT UNBLOCK', 'UNBLOCKED')
 
-/** A waiter enters and leaves all its lines at once. */
+/** A waiter enters and leaves all its wait queues at once. */
 const keysMax = 10_000
 
-export const mayWait = ({ command, args, reply }: Request): boolean =>
+export const mayWait = ({ command, args, reply }: AdmittedRequest): boolean =>
   command.blocking !== undefined && reply === undefined && command.blocking.timeoutOf(args) !== undefined
 
 /** Never rejects. REQUIRES: `mayWait`. */
-export function runWaiting(request: Request, caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {
+export function runWaiting(request: AdmittedRequest, caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {
   let waiting: WaitingRequest | undefined
   const onWait = (wait: Wait, isInOrder: boolean): void => {
     if (wait.keys.length > keysMax) refuse(`a command can wait for at most ${keysMax} keys`)
@@ -43,21 +49,21 @@ export function runWaiting(request: Request, caller: Caller, output?: Output): R
   return Array.isArray(replies) ? next(replies) : replies.then(next)
 }
 
-class WaitingRequest implements WaitInLine<Reply>, ClientWait {
+class WaitingRequest implements QueuedWait<Reply>, ClientWait {
   readonly keys: readonly Buffer[]
-  readonly lines: readonly string[]
+  readonly queues: readonly string[]
   readonly needsKey: boolean
   readonly takes: boolean
-  readonly numbers: Numbers
+  readonly numbers: SpaceNumbers
   readonly hasTimeout: boolean
-  readonly #request: Request
+  readonly #request: AdmittedRequest
   readonly #caller: Caller
   readonly #waiter: Waiter<Reply>
   readonly #unregister: () => void
   /** The timer for the first expiry of its keys, which no write announces. */
   #expiry: { readonly atMs: number; readonly cancel: () => void } | undefined
 
-  constructor(request: Request, caller: Caller, wait: Wait, isInOrder: boolean) {
+  constructor(request: AdmittedRequest, caller: Caller, wait: Wait, isInOrder: boolean) {
     const { waits } = caller.server
     const timeoutMs = (request.command.blocking as Blocking).timeoutOf(request.args) as number
     // The arguments lie in a buffer that connections share, which a long wait must not keep.
@@ -65,10 +71,10 @@ class WaitingRequest implements WaitInLine<Reply>, ClientWait {
     this.#request = wait.args === undefined ? request : { ...request, args: ownCopies(wait.args) }
     this.#caller = caller
     this.keys = ownCopies(wait.keys)
-    this.lines = wait.lines
+    this.queues = wait.queues
     this.needsKey = wait.needsKey === true
     this.takes = request.kind === 'write'
-    this.numbers = { heads: caller.database, parts: systemDatabase }
+    this.numbers = { heads: caller.database, subEntries: systemDatabase }
     this.hasTimeout = Number.isFinite(timeoutMs)
     this.#waiter = waits.waiters.add(this, isInOrder)
     this.#unregister = waits.add(caller, this, timeoutMs)
@@ -84,11 +90,11 @@ class WaitingRequest implements WaitInLine<Reply>, ClientWait {
       reply = await (output?.wait(this.#waiter.result) ?? this.#waiter.result)
     } finally {
       this.#unregister()
-      // Those behind it in its lines may not know of the expiry.
+      // Those behind it in its wait queues may not know of the expiry.
       if (this.#expiry !== undefined) this.#wake()
     }
     // A session has to record that the request has ended.
-    const isRecorded = this.#request.ticket === undefined || !(isNil(reply) || reply === unblocked)
+    const isRecorded = this.#request.requestId === undefined || !(isNil(reply) || reply === unblocked)
     return isRecorded ? [reply] : new Job([{ ...this.#request, reply }], this.#caller).run()
   }
 
@@ -112,7 +118,7 @@ class WaitingRequest implements WaitInLine<Reply>, ClientWait {
   }
 
   attempt(workspace: Workspace, readyKey: Buffer, work: Work): Reply | undefined {
-    // A waiter that has ended here has left its lines.
+    // A waiter that has ended here has left its wait queues.
     if (this.#caller.link.isDraining) return void this.end('release')
     if (this.#refusal() !== undefined) return void this.checkAccess()
     if (this.#isPaused) return undefined
@@ -128,14 +134,14 @@ class WaitingRequest implements WaitInLine<Reply>, ClientWait {
     }
   }
 
-  async runAlone(readyKey: Buffer): Promise<Reply | undefined> {
+  async runSeparately(readyKey: Buffer): Promise<Reply | undefined> {
     if (this.#caller.link.isDraining) return unanswered
     if (this.#isPaused) return undefined
     const { job, replyOf } = this.#jobFor(readyKey)
     return this.#refusal() ?? replyOf(await job.run())
   }
 
-  failed(error: unknown): Outcome<Reply> | undefined {
+  failed(error: unknown): WaitOutcome<Reply> | undefined {
     return writtenNothing(error) || !this.takes
       ? undefined
       : { answer: errorReplyTo(this.#request, error, this.#caller) }

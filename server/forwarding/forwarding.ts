@@ -11,7 +11,7 @@
 
 import type { Forwarding } from '../commands/base/caller.ts'
 import { Caller } from '../commands/base/caller.ts'
-import type { Request } from '../commands/base/command.ts'
+import type { AdmittedRequest } from '../commands/base/command.ts'
 import { accept } from '../execute/accept.ts'
 import { dispatchAll } from '../execute/dispatch.ts'
 import { isRefused, repeatable, replaced } from '../execute/errors.ts'
@@ -96,7 +96,7 @@ export class Forwarder implements Forwarding {
     return this.#request({ ...senderOf(caller), requests })
   }
 
-  wait(request: Request, caller: Caller): Promise<Reply> {
+  wait(request: AdmittedRequest, caller: Caller): Promise<Reply> {
     return this.#waits.run(request, caller, this.#leads || this.serves(caller))
   }
 
@@ -291,7 +291,7 @@ async function executeTransaction(
     watch: watches.begin(database, key)
   }))
   try {
-    return await transact(transaction.requests as Request[], seen, caller, watchedUpTo)
+    return await transact(transaction.requests as AdmittedRequest[], seen, caller, watchedUpTo)
   } finally {
     endAll(seen, watches)
   }

@@ -12,7 +12,7 @@ interface Kept {
   idleTicks: number
 }
 
-const nameOf = (database: number, key: Buffer): string => `${database} ${key.toString('latin1')}`
+const mapKey = (database: number, key: Buffer): string => `${database} ${key.toString('latin1')}`
 
 export class LongStrings {
   readonly #bytesMax = valueBytesForMemory()
@@ -22,14 +22,14 @@ export class LongStrings {
 
   /** The entry that was kept for a key, which may be outdated. Its value must not change or leave the command. */
   find(database: number, key: Buffer): Entry | undefined {
-    return this.#kept.size === 0 ? undefined : this.#kept.get(nameOf(database, key))?.entry
+    return this.#kept.size === 0 ? undefined : this.#kept.get(mapKey(database, key))?.entry
   }
 
   /** Keeps the entry of a key if that is worth it. */
   keep(database: number, key: Buffer, entry: Entry | undefined): void {
     const isLong = entry !== undefined && entry.isTyped !== true && entry.value.length >= valueBytesMin
     if (!isLong && this.#kept.size === 0) return
-    const name = nameOf(database, key)
+    const name = mapKey(database, key)
     this.#drop(name)
     // An entry that is not stored yet has no sequence.
     if (!isLong || entry.sequence < 0) return

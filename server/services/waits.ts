@@ -1,5 +1,6 @@
-// Waits: the clients that wait in a blocking command, and the connection between their lines (lib/collections/waits/) and the store.
-// It sees the writes in their order, and puts a decision that serves the ready lines before all other decisions.
+// Waits: the clients that wait in a blocking command, and the connection between their wait queues
+// (lib/collections/waits/) and the store. It sees the writes in their order, and puts a decision that serves the ready
+// wait queues before all other decisions.
 import { afterAnyTime } from '../../lib/base/deadline.ts'
 import type { Spans } from '../../lib/base/spans.ts'
 import { type OpenBatch, Waiters } from '../../lib/collections/waits/waiters.ts'
@@ -34,7 +35,7 @@ export interface ClientWait {
 
 /** The work of one decision that serves waiters. */
 const servingUnitsMax = 1_000
-/** Under load, some waiter may always be running alone. */
+/** Under load, some waiter may always be running separately. */
 const roundsMax = 8
 const nothing: Decision<void> = { keys: [], decide: () => {} }
 const ownSpaces = databaseIndexes.map(String)
@@ -91,7 +92,7 @@ export class Waits implements WriteObserver {
     return afterAnyTime(this.#timers.after, ms, call)
   }
 
-  /** The name under which the waiters of a database stand in line. */
+  /** The name under which the waiters of a database are queued. */
   spaceOf(database: number): string {
     return this.#store.library?.spaceOf(database) ?? (ownSpaces[database] as string)
   }
@@ -100,19 +101,19 @@ export class Waits implements WriteObserver {
     for (const wait of this.#clients.values()) wait.checkAccess()
   }
 
-  /** Lets the first of each line at these keys run. */
+  /** Lets the first of each wait queue at these keys run. */
   wake(database: number, keys: readonly Key[]): void {
     for (const key of keys) this.mark(database, key)
     this.plan()
   }
 
-  /** Lets the first of each line run. */
+  /** Lets the first of each wait queue run. */
   wakeAll(): void {
     this.waiters.rangeWritten(() => true, {})
     this.plan()
   }
 
-  /** Makes sure that the ready lines are served, if the batch that is being built does not do that. */
+  /** Makes sure that the ready wait queues are served, if the batch that is being built does not do that. */
   plan(): void {
     if (this.#isPlanned || !this.waiters.isReady) return
     this.#isPlanned = true
@@ -125,7 +126,7 @@ export class Waits implements WriteObserver {
     })
   }
 
-  /** Serves the ready lines from the applied state. REQUIRES: no waiter can take anything. */
+  /** Serves the ready wait queues from the applied state. REQUIRES: no waiter can take anything. */
   serveReads(): void {
     const source = this.#store.reads.latest()
     const workspace = new Workspace(source)
@@ -134,23 +135,23 @@ export class Waits implements WriteObserver {
     if (this.waiters.isReady) setImmediate(() => this.plan())
   }
 
-  /** Resolves when the lines that are ready have been served, or when the store refuses that. */
+  /** Resolves when the wait queues that are ready have been served, or when the store refuses that. */
   async served(): Promise<void> {
     for (let round = 0; round < roundsMax; round++) {
-      await this.waiters.alone
+      await this.waiters.separate
       await this.#store.decide(nothing).catch(() => undefined)
-      if (this.waiters.alone === undefined) return
+      if (this.waiters.separate === undefined) return
     }
   }
 
   /** Serves the waiters for the writes from `start` on. Returns the work, or undefined if some have to be served later. */
   serveAfter(workspace: Workspace, start: number): number | undefined {
     const { waiters } = this
-    const { aloneRuns } = waiters
+    const { separateStarts } = waiters
     for (let at = start; at < workspace.writes.length; at++) this.#note(workspace.writes[at] as Write)
     if (!waiters.isReady) return 0
     const units = waiters.serve(this.#batchOf(workspace), servingUnitsMax)
-    return waiters.isReady || waiters.aloneRuns !== aloneRuns ? undefined : units
+    return waiters.isReady || waiters.separateStarts !== separateStarts ? undefined : units
   }
 
   urgent(): Decision | undefined {
@@ -209,7 +210,7 @@ export class Waits implements WriteObserver {
   #batchOf(workspace: Workspace): OpenBatch {
     const numbersOf = (space: string) => {
       const heads = this.#isSpace.findIndex((isSpace) => isSpace(space))
-      return heads < 0 ? undefined : { heads, parts: systemDatabase }
+      return heads < 0 ? undefined : { heads, subEntries: systemDatabase }
     }
     return { workspace, numbersOf }
   }

@@ -158,7 +158,7 @@ export class Collections implements Workload {
     if (draw < 88) return random.oneOf(kind.others(draws) as [Request, ...Request[]])
     if (draw < 94) return kind.readAll(key)
     this.#bulky.delete(key)
-    // DELRANGE leaves the parts to the sweeper.
+    // DELRANGE leaves the sub-entries to the orphan GC.
     return random.oneOf<Request>([
       ['DEL', key],
       this.#context.isSharded ? ['DEL', key] : ['DELRANGE', key, `${key}~`],

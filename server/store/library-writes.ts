@@ -58,7 +58,7 @@ export class LibraryWrites implements TapListener {
 
   /** REQUIRES: the snapshot was made in this turn of the event loop. The isolation has to be ended. */
   isolate(snapshot: Source): Isolation {
-    // A program that changes the parts of a collection also writes its head.
+    // A program that changes the sub-entries of a collection also writes its head.
     const isolation: Isolation = new Isolation(snapshot, systemDatabase, () => this.#isolations.delete(isolation))
     this.#isolations.add(isolation)
     return isolation

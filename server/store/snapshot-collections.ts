@@ -8,7 +8,7 @@ import { WholeStrings } from './whole-strings.ts'
 const sliceUnits = 1_000
 
 export interface SnapshotStore extends CollectionStore {
-  /** `get` returns a chunked string as a plain one, and this its head. */
+  /** `get` returns a paged string as a plain one, and this its head. */
   getAny(key: Uint8Array): Entry | undefined
 }
 
@@ -36,8 +36,8 @@ export function collectionsIn(source: Source, database: number): SnapshotStore {
       return entry && wantsValue ? strings.of(source, key, entry) : entry
     },
     getAny: (key) => source.get(database, key, true),
-    getPart: (key, wantsValue) => source.get(systemDatabase, key, wantsValue)?.value,
-    pageParts: (range, limits) => source.page(systemDatabase, range, limits),
+    getSubEntry: (key, wantsValue) => source.get(systemDatabase, key, wantsValue)?.value,
+    pageSubEntries: (range, limits) => source.page(systemDatabase, range, limits),
     forget: () => {
       source.forget()
       strings.forget()
@@ -47,9 +47,9 @@ export function collectionsIn(source: Source, database: number): SnapshotStore {
     checkCreatable: refuse,
     putHead: refuse,
     delHead: refuse,
-    putPart: refuse,
-    delPart: refuse,
-    deleteParts: refuse,
+    putSubEntry: refuse,
+    delSubEntry: refuse,
+    deleteSubEntries: refuse,
     flush: refuse
   }
 }

@@ -84,7 +84,7 @@ export class DatabaseStore implements Store {
       isAlwaysSynced,
       observers: this.writeObservers
     })
-    database.pauseSweepsWhile(() => this.#queue.isLocked)
+    database.pauseOrphanGcWhile(() => this.#queue.isLocked)
   }
 
   static async open(path: string, options: DatabaseStoreOptions = {}): Promise<DatabaseStore> {

@@ -1,9 +1,9 @@
-// WholeStrings: gives the readers of a source a chunked string (lib/collections/structures/bitmaps/pages.ts) as a plain entry. A
-// long one is joined by a Fetch, in slices, and is kept for the repeated read.
+// WholeStrings: gives the readers of a source a paged string (lib/collections/structures/bitmaps/pages.ts) as a plain
+// entry. A long one is joined by a Fetch, in slices, and is kept for the repeated read.
 import { setImmediate } from 'node:timers/promises'
 import { type Entry, Fetch, type PageRange, type Source } from '../../lib/base/source.ts'
-import { allChunksOf, ChunkCheck, positionOf } from '../../lib/collections/structures/bitmaps/pages.ts'
-import { isChunked, sizeOf } from '../../lib/collections/structures/head.ts'
+import { allBitmapPagesOf, BitmapPageCheck, positionOf } from '../../lib/collections/structures/bitmaps/pages.ts'
+import { isPaged, sizeOf } from '../../lib/collections/structures/head.ts'
 import { systemDatabase } from './store.ts'
 
 /** A string up to this length is joined within the call. */
@@ -11,7 +11,7 @@ const shortBytesMax = 256 * 2 ** 10
 const pageLimits = { entriesMax: 64, bytesMax: 2 ** 20 } as const
 const pagesPerTurn = 8
 
-export const isLongChunked = (entry: Entry): boolean => isChunked(entry) && sizeOf(entry.value) > shortBytesMax
+export const isLongPaged = (entry: Entry): boolean => isPaged(entry) && sizeOf(entry.value) > shortBytesMax
 
 export class WholeStrings {
   /** By their heads. */
@@ -19,7 +19,7 @@ export class WholeStrings {
 
   /** Returns any other entry as it is. REQUIRES: the source does not change between a Fetch and the repeated read. */
   of(source: Source, key: Uint8Array, entry: Entry): Entry {
-    if (!isChunked(entry)) return entry
+    if (!isPaged(entry)) return entry
     const { value: head, sequence, expiresAt } = entry
     const name = head.toString('latin1')
     const kept = this.#kept.get(name)
@@ -27,7 +27,7 @@ export class WholeStrings {
       kept.isTaken = true
       return { value: kept.value, sequence, expiresAt }
     }
-    if (isLongChunked(entry)) {
+    if (isLongPaged(entry)) {
       const join = async () => this.#kept.set(name, { value: await joinInTurns(source, key, head), isTaken: false })
       throw new Fetch(join, true)
     }
@@ -45,14 +45,14 @@ export class WholeStrings {
 class Join {
   readonly value: Buffer
   readonly #source: Source
-  readonly #check: ChunkCheck
+  readonly #check: BitmapPageCheck
   #rest: PageRange
 
   constructor(source: Source, key: Uint8Array, head: Buffer) {
     this.value = Buffer.alloc(sizeOf(head))
     this.#source = source
-    this.#check = new ChunkCheck(key, head)
-    this.#rest = allChunksOf(head)
+    this.#check = new BitmapPageCheck(key, head)
+    this.#rest = allBitmapPagesOf(head)
   }
 
   /** Returns whether there are more. It can be repeated after a Fetch. */

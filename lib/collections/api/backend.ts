@@ -89,7 +89,7 @@ export interface Flags {
 }
 
 /** @internal */
-export interface Request<Name extends keyof Answers = keyof Answers> {
+export interface CollectionRequest<Name extends keyof Answers = keyof Answers> {
   readonly name: Name
   readonly type: CollectionType
   /** The key of the collection, then those of other operands. */
@@ -140,19 +140,25 @@ export interface Backend {
   /** The names of the options that it supports. */
   readonly readOptions: readonly string[]
   readonly writeOptions: readonly string[]
-  read<Name extends keyof Reads>(request: Request<Name>, options?: CollectionReadOptions): Promise<Reads[Name]>
-  write<Name extends keyof Writes>(request: Request<Name>, options?: CollectionWriteOptions): Promise<Writes[Name]>
+  read<Name extends keyof Reads>(
+    request: CollectionRequest<Name>,
+    options?: CollectionReadOptions
+  ): Promise<Reads[Name]>
+  write<Name extends keyof Writes>(
+    request: CollectionRequest<Name>,
+    options?: CollectionWriteOptions
+  ): Promise<Writes[Name]>
   /**
    * Runs the request until its answer is neither undefined nor an empty array, for `waitMs` at most. It may resolve to
    * undefined in place of an empty array. A transaction does not have this.
    */
   wait?<Name extends keyof Answers>(
-    request: Request<Name>,
+    request: CollectionRequest<Name>,
     options: CollectionWaitOptions & { readonly waitMs: number }
   ): Promise<Answers[Name] | undefined>
-  iterate(request: Request<'range'>, options?: CollectionReadOptions): Cursor
+  iterate(request: CollectionRequest<'range'>, options?: CollectionReadOptions): Cursor
   /** Like `read`, but it may answer with a cursor on a snapshot, so that the bytes of all elements are never in memory. */
-  readRange?(request: Request<'range'>, options?: CollectionReadOptions): Promise<Elements | Cursor>
+  readRange?(request: CollectionRequest<'range'>, options?: CollectionReadOptions): Promise<Elements | Cursor>
   /** Counts decoded elements. Returns a promise if the event loop has to continue first. */
   spend(count: number): Promise<void> | undefined
   /** A monotonic clock. */
@@ -170,7 +176,7 @@ export interface Coder<Type> {
 }
 
 /** Where a collection is. @internal */
-export interface Place {
+export interface BoundKey {
   readonly backend: Backend
   readonly key: Buffer
   /** The key as it appears in messages. */

@@ -2,8 +2,10 @@
 // It holds no state of the collection, so making one reads nothing.
 import type {
   Answers,
+  BoundKey,
   Coder,
   CollectionReadOptions,
+  CollectionRequest,
   CollectionType,
   CollectionWaitOptions,
   CollectionWriteOptions,
@@ -11,9 +13,7 @@ import type {
   Flags,
   Item,
   Items,
-  Place,
   Reads,
-  Request,
   Writes
 } from './backend.ts'
 
@@ -41,13 +41,13 @@ export type Decode<Element> = (elements: Elements, at: number) => Element
 
 /** @internal */
 export class Handle {
-  readonly place: Place
+  readonly place: BoundKey
   readonly #type: CollectionType
-  readonly #keys: Request['keys']
+  readonly #keys: CollectionRequest['keys']
   /** The number of items in an element. */
   readonly #width: number
 
-  constructor(place: Place, type: CollectionType) {
+  constructor(place: BoundKey, type: CollectionType) {
     this.place = place
     this.#type = type
     this.#keys = [place.key]
@@ -103,7 +103,7 @@ export class Handle {
       throw this.invalid('takes an AbortSignal as signal')
     if (backend.wait !== undefined) return backend.wait(request, { ...options, waitMs })
     if (waitMs === 0 && signal === undefined)
-      return backend.write(request as Request<keyof Writes>) as Promise<Answers[Name]>
+      return backend.write(request as CollectionRequest<keyof Writes>) as Promise<Answers[Name]>
     throw this.invalid(
       'takes neither waitMs nor signal in a transaction, which cannot see later writes. Wait outside of it'
     )
@@ -203,7 +203,7 @@ export class Handle {
   }
 
   /** The keys of this and other collections. */
-  keysWith(others: readonly (Handle | undefined)[]): Request['keys'] {
+  keysWith(others: readonly (Handle | undefined)[]): CollectionRequest['keys'] {
     const keyOf = (other: Handle | undefined): Buffer => {
       if (other?.place.backend.scope === this.place.backend.scope) return (other as Handle).place.key
       throw this.invalid('takes another one of its type from the same space, transaction or client')

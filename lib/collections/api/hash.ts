@@ -1,6 +1,6 @@
 // Hash: the public class of a hash, in the library and in the client.
 import type { Input } from '../../bytes/input.ts'
-import type { Coder, CollectionReadOptions, CollectionWriteOptions, Elements, Place } from './backend.ts'
+import type { BoundKey, Coder, CollectionReadOptions, CollectionWriteOptions, Elements } from './backend.ts'
 import { type CollectionIterator, type Decode, Handle, itemBy, type RandomOptions } from './handle.ts'
 
 /**
@@ -19,7 +19,7 @@ export class Hash<Field = string, Value = string> {
   readonly #entry: Decode<[Field, Value]>
 
   /** @internal */
-  constructor(place: Place, fields: Coder<Field>, values: Coder<Value>) {
+  constructor(place: BoundKey, fields: Coder<Field>, values: Coder<Value>) {
     this.#handle = new Handle(place, 'hash')
     this.#fields = fields
     this.#values = values

@@ -1,13 +1,13 @@
 // List: the public class of a list, in the library and in the client.
 import type { Input } from '../../bytes/input.ts'
 import type {
+  BoundKey,
   Coder,
   CollectionReadOptions,
   CollectionWaitOptions,
   CollectionWriteOptions,
   Flags,
-  Items,
-  Place
+  Items
 } from './backend.ts'
 import { type CollectionIterator, type Decode, firstOf, Handle, itemBy } from './handle.ts'
 
@@ -45,7 +45,7 @@ export class List<Value = string> {
   readonly #value: Decode<Value>
 
   /** @internal */
-  constructor(place: Place, values: Coder<Value>) {
+  constructor(place: BoundKey, values: Coder<Value>) {
     this.#handle = new Handle(place, 'list')
     this.#values = values
     this.#value = itemBy(values)

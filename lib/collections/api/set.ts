@@ -1,6 +1,6 @@
 // MemberSet: the public class of a set, in the library and in the client.
 import type { Input } from '../../bytes/input.ts'
-import type { Coder, CollectionReadOptions, CollectionWriteOptions, Place } from './backend.ts'
+import type { BoundKey, Coder, CollectionReadOptions, CollectionWriteOptions } from './backend.ts'
 import { type CollectionIterator, type Decode, firstOf, Handle, itemBy, type RandomOptions } from './handle.ts'
 
 /** One or several other sets of the same space, transaction or client. */
@@ -21,7 +21,7 @@ export class MemberSet<Member = string> {
   readonly #member: Decode<Member>
 
   /** @internal */
-  constructor(place: Place, members: Coder<Member>) {
+  constructor(place: BoundKey, members: Coder<Member>) {
     this.#handle = new Handle(place, 'set')
     this.#members = members
     this.#member = itemBy(members)

@@ -1,13 +1,13 @@
 // SortedSet: the public class of a sorted set, in the library and in the client.
 import type { Input } from '../../bytes/input.ts'
 import type {
+  BoundKey,
   Coder,
   CollectionReadOptions,
   CollectionWaitOptions,
   CollectionWriteOptions,
   Flags,
-  Item,
-  Place
+  Item
 } from './backend.ts'
 import { type CollectionIterator, type Decode, firstOf, Handle, itemBy, type RandomOptions } from './handle.ts'
 
@@ -69,7 +69,7 @@ export class SortedSet<Member = string> {
   readonly #scored: Decode<ScoredMember<Member>>
 
   /** @internal */
-  constructor(place: Place, members: Coder<Member>) {
+  constructor(place: BoundKey, members: Coder<Member>) {
     this.#handle = new Handle(place, 'sortedSet')
     this.#members = members
     this.#scored = (all, at) => [members.decode(all[at] as Buffer), all[at + 1] as number]

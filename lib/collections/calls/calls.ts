@@ -14,7 +14,7 @@ import { fetchesMax } from '../../engine/write/decisions.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { textOf } from '../../engine/write/transactions/pending.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
-import type { Cursor, Elements, Request } from '../api/backend.ts'
+import type { CollectionRequest, Cursor, Elements } from '../api/backend.ts'
 import type { CollectionsContext } from './context.ts'
 import { cursorOn, type Frozen } from './cursor.ts'
 import { writeLong } from './long-write.ts'
@@ -28,7 +28,7 @@ export interface Call {
   /** `range`: a read that may resolve to a cursor. `snapshot`: it resolves to a snapshot of its place in the order. */
   readonly kind: 'read' | 'range' | 'snapshot' | 'write'
   readonly space: KnownSpace
-  readonly request: Request
+  readonly request: CollectionRequest
   readonly sync: boolean
   readonly resolve: (answer: unknown) => void
   readonly reject: (error: unknown) => void
@@ -41,7 +41,7 @@ export interface Call {
 /** The cost of a call in point reads. */
 const callWeight = 4
 /** A call may need several blocks for each of its elements. */
-const fetchesMaxOf = ({ name, items, flags }: Request): number =>
+const fetchesMaxOf = ({ name, items, flags }: CollectionRequest): number =>
   fetchesMax * (4 + (name === 'pop' ? (items.at(0) as number) : (flags.stream?.limit ?? items.length)))
 const lateCallsMax = 100
 const settled = Promise.resolve()
@@ -63,17 +63,22 @@ export class CollectionCalls {
     this.waits = new LibraryWaits(parts, this)
   }
 
-  read(space: KnownSpace, request: Request, snapshot: Snapshot | undefined): Promise<unknown> {
+  read(space: KnownSpace, request: CollectionRequest, snapshot: Snapshot | undefined): Promise<unknown> {
     if (snapshot === undefined) return this.#call('read', space, request, false)
     return this.#readAt(space, request, snapshot)
   }
 
-  write(space: KnownSpace, request: Request, sync: boolean, more?: Pick<Call, 'begin' | 'wait'>): Promise<unknown> {
+  write(
+    space: KnownSpace,
+    request: CollectionRequest,
+    sync: boolean,
+    more?: Pick<Call, 'begin' | 'wait'>
+  ): Promise<unknown> {
     return this.#call('write', space, request, sync, more)
   }
 
   /** Runs a request, and again until it finds something. Resolves to undefined when the time is over. */
-  wait(space: KnownSpace, request: Request, sync: boolean, limits: WaitLimits): Promise<unknown> {
+  wait(space: KnownSpace, request: CollectionRequest, sync: boolean, limits: WaitLimits): Promise<unknown> {
     return this.waits.run(space, request, sync, limits)
   }
 
@@ -84,17 +89,17 @@ export class CollectionCalls {
 
   /** Serves the ready waiters, before later calls and ahead of parked ones. */
   serveWaiters(): void {
-    const request: Request = { name: 'size', type: 'list', keys: [noBytes], items: [], flags: {} }
+    const request: CollectionRequest = { name: 'size', type: 'list', keys: [noBytes], items: [], flags: {} }
     const space = this.parts.spaces.default
     this.start({ kind: 'write', space, request, sync: false, resolve: noop, reject: noop, begin: noop })
   }
 
-  readRange(space: KnownSpace, request: Request, snapshot: Snapshot | undefined): Promise<Elements | Cursor> {
+  readRange(space: KnownSpace, request: CollectionRequest, snapshot: Snapshot | undefined): Promise<Elements | Cursor> {
     if (snapshot === undefined) return this.#call('range', space, request, false) as Promise<Elements | Cursor>
     return Promise.resolve(this.iterate(space, request, snapshot))
   }
 
-  iterate(space: KnownSpace, request: Request, given: Snapshot | undefined): Cursor {
+  iterate(space: KnownSpace, request: CollectionRequest, given: Snapshot | undefined): Cursor {
     if (given !== undefined) return this.#cursorAt(space, request, Promise.resolve(given), false)
     return this.#cursorAt(space, request, this.#call('snapshot', space, request, false) as Promise<Snapshot>, true)
   }
@@ -127,7 +132,7 @@ export class CollectionCalls {
     call.resolve(written)
   }
 
-  async #readAt(space: KnownSpace, request: Request, snapshot: Snapshot): Promise<unknown> {
+  async #readAt(space: KnownSpace, request: CollectionRequest, snapshot: Snapshot): Promise<unknown> {
     const { turn } = this.parts
     const store = this.#storeAt(space, snapshot)
     return turn.answer(await runInSlices(store, turn, () => begin(store, request)), callWeight)
@@ -141,7 +146,7 @@ export class CollectionCalls {
     else resolve(this.#readAt(space, request, snapshot).finally(() => snapshot.close()))
   }
 
-  #cursorAt(space: KnownSpace, request: Request, opening: Promise<Snapshot>, closes: boolean): Cursor {
+  #cursorAt(space: KnownSpace, request: CollectionRequest, opening: Promise<Snapshot>, closes: boolean): Cursor {
     const freeze = (snapshot: Snapshot): Frozen => ({
       store: this.#storeAt(space, snapshot),
       check: () => snapshot.check(),
@@ -165,7 +170,7 @@ export class CollectionCalls {
   #call(
     kind: Call['kind'],
     space: KnownSpace,
-    request: Request,
+    request: CollectionRequest,
     sync: boolean,
     more?: Partial<Call>
   ): Promise<unknown> {

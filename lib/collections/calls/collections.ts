@@ -18,7 +18,7 @@ import {
 } from '../../bytes/encodings.ts'
 import { decodeValueAt, explained, shownKey } from '../../bytes/explained.ts'
 import type { Input } from '../../bytes/input.ts'
-import type { Backend, Coder, KeyType, Place } from '../api/backend.ts'
+import type { Backend, BoundKey, Coder, KeyType } from '../api/backend.ts'
 import { Handle } from '../api/handle.ts'
 import { Hash } from '../api/hash.ts'
 import { List } from '../api/list.ts'
@@ -144,7 +144,7 @@ export class Collections<Key, Value> {
     return new Handle(place, 'hash').read('type', [], options)
   }
 
-  #place(given: unknown): Place {
+  #place(given: unknown): BoundKey {
     const { keyEncoding } = this.#encodings
     const key = ownBytes('key', encodeKey(keyEncoding, given))
     if (key.length > keyBytesMax)
@@ -153,13 +153,13 @@ export class Collections<Key, Value> {
     return { backend: this.#backend, key, shownKey: () => shownKey(key, keyEncoding) }
   }
 
-  #values(place: Place, { valueEncoding }: Given): Coder<unknown> {
+  #values(place: BoundKey, { valueEncoding }: Given): Coder<unknown> {
     const encoding = valueEncoding === undefined ? this.#encodings.valueEncoding : valueEncodingOf(valueEncoding)
     return coderOf(place, 'value', encoding)
   }
 }
 
-function membersOf(place: Place, what: 'field' | 'member', asked: unknown): Coder<unknown> {
+function membersOf(place: BoundKey, what: 'field' | 'member', asked: unknown): Coder<unknown> {
   if (asked === undefined) return coderOf(place, what, defaultEncodings.keyEncoding)
   const names: unknown[] = ['utf8', 'json', 'buffer', 'view', 'msgpack', 'ordered']
   if (typeof asked !== 'object' && !names.includes(asked))
@@ -167,7 +167,7 @@ function membersOf(place: Place, what: 'field' | 'member', asked: unknown): Code
   return coderOf(place, what, asked === 'ordered' ? keyEncodingOf(asked) : valueEncodingOf(asked))
 }
 
-function coderOf(place: Place, what: string, encoding: Encoding): Coder<unknown> {
+function coderOf(place: BoundKey, what: string, encoding: Encoding): Coder<unknown> {
   const { kind, name, isText } = encoding
   const encode = (value: unknown): Buffer => {
     if (kind === 'utf8' ? typeof value !== 'string' : !isText && kind !== 'codec' && !(value instanceof Uint8Array)) {

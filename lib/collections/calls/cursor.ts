@@ -1,7 +1,7 @@
 // The cursor of an iteration over a collection in a store that does not change.
 import { noop } from '../../base/empty.ts'
 import type { Turn } from '../../engine/read/turn.ts'
-import type { Cursor, Elements, Request } from '../api/backend.ts'
+import type { CollectionRequest, Cursor, Elements } from '../api/backend.ts'
 import { readerFor } from './operations.ts'
 import { runInSlices } from './running.ts'
 import type { LocalStore } from './store.ts'
@@ -13,7 +13,7 @@ export interface Frozen {
   close(): void
 }
 
-export function cursorOn(opening: Promise<Frozen>, request: Request, turn: Turn): Cursor {
+export function cursorOn(opening: Promise<Frozen>, request: CollectionRequest, turn: Turn): Cursor {
   let reader: ReturnType<typeof readerFor> | undefined
   let isClosed = false
   // The first page reports the error.

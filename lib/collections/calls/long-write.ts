@@ -6,7 +6,7 @@ import type { KeyCheck } from '../../engine/write/checks.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
 import { addWrite } from '../../engine/write/workspace/write-set.ts'
-import type { Request } from '../api/backend.ts'
+import type { CollectionRequest } from '../api/backend.ts'
 import type { CollectionsContext } from './context.ts'
 import { begin } from './operations.ts'
 import { runInSlices } from './running.ts'
@@ -15,7 +15,7 @@ import { LocalStore, sourceOf } from './store.ts'
 
 interface LongWrite {
   readonly space: KnownSpace
-  readonly request: Request
+  readonly request: CollectionRequest
   readonly sync: boolean
 }
 

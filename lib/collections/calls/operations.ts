@@ -3,34 +3,35 @@
 import { invalid } from '../../base/errors.ts'
 import type { Steps } from '../../base/source.ts'
 import { shownKey } from '../../bytes/explained.ts'
-import type { Answers, Elements, Item, Request } from '../api/backend.ts'
+import type { Answers, CollectionRequest, Elements, Item } from '../api/backend.ts'
 import type { Row } from '../api/streams/requests.ts'
-import { combine, type Operation } from '../structures/algebra.ts'
-import { classes, deletePartsAt, type PlainCollection } from '../structures/any.ts'
-import { Hash } from '../structures/hash.ts'
+import { combine, type SetOperation } from '../structures/algebra.ts'
+import { classes, deleteSubEntriesAt, type PlainCollection } from '../structures/any.ts'
+import { StoredHash } from '../structures/hash.ts'
 import { typeOf } from '../structures/head.ts'
-import { List } from '../structures/list.ts'
+import { StoredList } from '../structures/list.ts'
 import type { Scored } from '../structures/scores.ts'
 import { limitedRanks, type Ranks } from '../structures/sequence.ts'
-import { MemberSet } from '../structures/set.ts'
-import { type MemberBound, SortedSet } from '../structures/sorted-set.ts'
+import { StoredSet } from '../structures/set.ts'
+import { type MemberBound, StoredSortedSet } from '../structures/sorted-set.ts'
 import { type CollectionStore, drain, each, fetched, type Reader } from '../structures/store.ts'
 import { rowsOfRange, streamOperations, type TimedStore } from './stream-operations.ts'
 
 type Outcome<Answer> = Answer | Steps<Answer>
 type Operations = {
-  readonly [Name in keyof Answers]: (store: TimedStore, request: Request) => Outcome<Answers[Name]>
+  readonly [Name in keyof Answers]: (store: TimedStore, request: CollectionRequest) => Outcome<Answers[Name]>
 }
 type Element = Buffer | Scored | Row | readonly [Buffer, Buffer, ...unknown[]]
-type Keyed = Hash | MemberSet | SortedSet
+type Keyed = StoredHash | StoredSet | StoredSortedSet
 
 export const isSteps = (outcome: unknown): outcome is Steps<unknown> =>
   typeof outcome === 'object' && outcome !== null && 'next' in outcome
 
-export const begin = (store: TimedStore, request: Request): unknown => operations[request.name](store, request)
+export const begin = (store: TimedStore, request: CollectionRequest): unknown =>
+  operations[request.name](store, request)
 
 /** The reader of a `range`. */
-export function readerFor(store: CollectionStore, request: Request): () => Steps<Elements | undefined> {
+export function readerFor(store: CollectionStore, request: CollectionRequest): () => Steps<Elements | undefined> {
   const reader = rangeReader(store, request)
   return function* () {
     const page: (Item | Row)[] = []
@@ -45,7 +46,7 @@ const fewItemsMax = 128
 const fewBytesMax = 2 ** 20
 
 /** Whether a write takes a short time, however large its collection is. */
-export function isBounded({ name, items, flags }: Request): boolean {
+export function isBounded({ name, items, flags }: CollectionRequest): boolean {
   if (!Array.isArray(items) || items.length > fewItemsMax) return false
   if (name === 'pop') return items[0] <= fewItemsMax
   if (name === 'insert' || name === 'remove' || name === 'trim' || name === 'deleteRange') return false
@@ -57,22 +58,30 @@ export function isBounded({ name, items, flags }: Request): boolean {
 }
 
 /** Whether a write may create a collection. */
-export const creates = ({ name }: Request): boolean =>
+export const creates = ({ name }: CollectionRequest): boolean =>
   name === 'add' || name === 'increment' || name === 'addEntry' || name === 'createGroup'
 
-/** How a request waits at its first key. The server has the same names of lines. @see Wait */
-export function lineOf({ type, flags: { stream } }: Request): { line: string; needsKey: boolean; takes: boolean } {
-  if (stream === undefined) return { line: type, needsKey: false, takes: true }
-  if (stream.group === undefined) return { line: `after ${stream.after}`, needsKey: false, takes: false }
-  return { line: `group ${Buffer.from(stream.group).toString('latin1')}`, needsKey: true, takes: true }
+/** How a request waits at its first key. The server has the same names of wait queues. @see Wait */
+export function waitQueueOf({ type, flags: { stream } }: CollectionRequest): {
+  queue: string
+  needsKey: boolean
+  takes: boolean
+} {
+  if (stream === undefined) return { queue: type, needsKey: false, takes: true }
+  if (stream.group === undefined) return { queue: `after ${stream.after}`, needsKey: false, takes: false }
+  return { queue: `group ${Buffer.from(stream.group).toString('latin1')}`, needsKey: true, takes: true }
 }
 
-function open<Kind extends PlainCollection>(store: CollectionStore, { type, keys }: Request, key = keys[0]): Kind {
+function open<Kind extends PlainCollection>(
+  store: CollectionStore,
+  { type, keys }: CollectionRequest,
+  key = keys[0]
+): Kind {
   return new classes[type](store, key, store.get(key, true)) as Kind
 }
 
-const bytesAt = ({ items }: Request, index: number): Buffer => items.at(index) as Buffer
-const numberAt = ({ items }: Request, index: number): number => items.at(index) as number
+const bytesAt = ({ items }: CollectionRequest, index: number): Buffer => items.at(index) as Buffer
+const numberAt = ({ items }: CollectionRequest, index: number): number => items.at(index) as number
 
 function append(all: (Item | Row)[], element: Element): void {
   if (element instanceof Uint8Array) all.push(element)
@@ -91,7 +100,11 @@ function* collect(store: CollectionStore, reader: Reader<Element>): Steps<Elemen
 }
 
 /** The answers of `read` for each item. */
-function lookUp<Found>(store: CollectionStore, request: Request, read: (item: Buffer) => Found): Outcome<Found[]> {
+function lookUp<Found>(
+  store: CollectionStore,
+  request: CollectionRequest,
+  read: (item: Buffer) => Found
+): Outcome<Found[]> {
   if (request.items.length === 1) return [read(bytesAt(request, 0))]
   return (function* () {
     const found: Found[] = []
@@ -102,7 +115,7 @@ function lookUp<Found>(store: CollectionStore, request: Request, read: (item: Bu
 
 /** Makes `count` steps and saves. The answer is the number of steps that returned true, or the size of a list. */
 function change(collection: PlainCollection, count: number, step: (index: number) => boolean): Outcome<number> {
-  const answer = (counted: number): number => (collection instanceof List ? collection.size : counted)
+  const answer = (counted: number): number => (collection instanceof StoredList ? collection.size : counted)
   if (count === 1) return answer(saved(collection, Number(step(0))))
   return (function* () {
     let counted = 0
@@ -117,10 +130,10 @@ function saved<Answer>(collection: PlainCollection, answer: Answer): Answer {
   return answer
 }
 
-function ranksOf(sequence: List | SortedSet, request: Request): Ranks {
+function ranksOf(sequence: StoredList | StoredSortedSet, request: CollectionRequest): Ranks {
   const { by = 'rank', isLast, excludesMin = false, excludesMax = false } = request.flags
   const [min, max] = [request.items.at(0) as Item, request.items.at(1) as Item]
-  if (by === 'rank' || sequence instanceof List) {
+  if (by === 'rank' || sequence instanceof StoredList) {
     const { start, end } = sequence.ranksBetween(min as number, max as number)
     return isLast ? { start: sequence.size - end, end: sequence.size - start } : { start, end }
   }
@@ -137,14 +150,14 @@ function ranksOf(sequence: List | SortedSet, request: Request): Ranks {
 const memberBound = (bound: Item, isExclusive: boolean): MemberBound =>
   typeof bound !== 'number' ? { value: bound, isExclusive } : bound < 0 ? 'start' : 'end'
 
-function rangeReader(store: CollectionStore, request: Request): Reader<Element> {
+function rangeReader(store: CollectionStore, request: CollectionRequest): Reader<Element> {
   if (request.type === 'stream') return rowsOfRange(store, request)
   const collection = open(store, request)
-  if (collection instanceof Hash || collection instanceof MemberSet) return collection.reader()
+  if (collection instanceof StoredHash || collection instanceof StoredSet) return collection.reader()
   return collection.reader(ranksOf(collection, request), request.flags.isLast)
 }
 
-function* indexOf(list: List, value: Buffer, isReverse: boolean): Steps<number | undefined> {
+function* indexOf(list: StoredList, value: Buffer, isReverse: boolean): Steps<number | undefined> {
   let found: number | undefined
   yield* list.find(value, isReverse, list.size, (index) => {
     found = index
@@ -153,30 +166,30 @@ function* indexOf(list: List, value: Buffer, isReverse: boolean): Steps<number |
   return found
 }
 
-const combined = (operation: Operation) =>
-  function* (store: CollectionStore, request: Request): Steps<Elements> {
-    const operands: { collection: MemberSet; weight: number }[] = []
+const combined = (operation: SetOperation) =>
+  function* (store: CollectionStore, request: CollectionRequest): Steps<Elements> {
+    const operands: { collection: StoredSet; weight: number }[] = []
     yield* each(store, request.keys, (key) => operands.push({ collection: open(store, request, key), weight: 1 }))
     const members: Buffer[] = []
     yield* drain(combine({ operation, operands, aggregate: 'sum' }), ({ member }) => members.push(member))
     return members
   }
 
-function add(store: CollectionStore, request: Request): Outcome<number> {
+function add(store: CollectionStore, request: CollectionRequest): Outcome<number> {
   const collection = open(store, request)
   const { items, flags } = request
-  if (collection instanceof Hash) {
+  if (collection instanceof StoredHash) {
     return change(collection, items.length / 2, (i) => {
       const field = bytesAt(request, 2 * i)
       return !(flags.only === 'new' && collection.has(field)) && collection.set(field, bytesAt(request, 2 * i + 1))
     })
   }
-  if (collection instanceof SortedSet) {
+  if (collection instanceof StoredSortedSet) {
     const step = (i: number): boolean =>
       collection.add(bytesAt(request, 2 * i), numberAt(request, 2 * i + 1), flags).outcome === 'added'
     return change(collection, items.length / 2, step)
   }
-  if (collection instanceof MemberSet)
+  if (collection instanceof StoredSet)
     return change(collection, items.length, (i) => collection.insert(bytesAt(request, i)))
   return change(collection, items.length, (i) => {
     collection.push(bytesAt(request, i), flags.isLast === true)
@@ -184,12 +197,12 @@ function add(store: CollectionStore, request: Request): Outcome<number> {
   })
 }
 
-function increment(store: CollectionStore, request: Request): number {
-  const collection = open<Hash | SortedSet>(store, request)
+function increment(store: CollectionStore, request: CollectionRequest): number {
+  const collection = open<StoredHash | StoredSortedSet>(store, request)
   const [name, by] = [bytesAt(request, 0), numberAt(request, 1)]
   const refusal = (what: string, fault: string): Error =>
     invalid(`The ${what} ${shownKey(name)} at the key ${shownKey(collection.key)} ${fault}.`)
-  if (collection instanceof SortedSet) {
+  if (collection instanceof StoredSortedSet) {
     const { outcome, score } = collection.add(name, by, { isIncrement: true })
     if (outcome === 'invalid') throw refusal('member', 'has the opposite infinite score. Set its score with add')
     return saved(collection, score)
@@ -203,17 +216,17 @@ function increment(store: CollectionStore, request: Request): number {
   return saved(collection, sum)
 }
 
-function pop(store: CollectionStore, request: Request): Outcome<Elements> {
-  const collection = open<List | MemberSet | SortedSet>(store, request)
+function pop(store: CollectionStore, request: CollectionRequest): Outcome<Elements> {
+  const collection = open<StoredList | StoredSet | StoredSortedSet>(store, request)
   const [count, isLast] = [numberAt(request, 0), request.flags.isLast === true]
   const all: Item[] = []
-  if (count === 1 && !(collection instanceof MemberSet)) {
+  if (count === 1 && !(collection instanceof StoredSet)) {
     const element = collection.pop(isLast)
     if (element !== undefined) append(all, element)
     return saved(collection, all)
   }
   return (function* () {
-    if (collection instanceof MemberSet) {
+    if (collection instanceof StoredSet) {
       yield* drain(collection.sample(count, true), (member) => all.push(member))
       yield* each(store, all, (member) => collection.remove(member as Buffer))
     } else yield* collection.popMany(count, isLast, (element: Element) => append(all, element))
@@ -223,7 +236,7 @@ function pop(store: CollectionStore, request: Request): Outcome<Elements> {
 }
 
 /** Removes ranges, which have to be in descending order. Returns the number of removed elements. */
-function* removeRanks(sequence: List | SortedSet, ranges: readonly Ranks[]): Steps<number> {
+function* removeRanks(sequence: StoredList | StoredSortedSet, ranges: readonly Ranks[]): Steps<number> {
   const count = ranges.reduce((sum, { start, end }) => sum + end - start, 0)
   if (count === sequence.size) yield* fetched(sequence.store, () => sequence.delete())
   else {
@@ -241,23 +254,23 @@ const operations: Operations = {
   },
   size: (store, request) => open(store, request).size,
   get(store, request) {
-    const found = open<Hash | SortedSet>(store, request)
-    return lookUp(store, request, (item) => (found instanceof Hash ? found.get(item) : found.scoreOf(item)))
+    const found = open<StoredHash | StoredSortedSet>(store, request)
+    return lookUp(store, request, (item) => (found instanceof StoredHash ? found.get(item) : found.scoreOf(item)))
   },
   has(store, request) {
-    const table = open<Hash | MemberSet>(store, request)
+    const table = open<StoredHash | StoredSet>(store, request)
     return lookUp(store, request, (item) => table.has(item))
   },
   find(store, request) {
-    const sequence = open<List | SortedSet>(store, request)
+    const sequence = open<StoredList | StoredSortedSet>(store, request)
     const isLast = request.flags.isLast === true
-    if (sequence instanceof List) return indexOf(sequence, bytesAt(request, 0), isLast)
+    if (sequence instanceof StoredList) return indexOf(sequence, bytesAt(request, 0), isLast)
     const rank = sequence.rankOf(bytesAt(request, 0))
     return isLast && rank !== undefined ? sequence.size - 1 - rank : rank
   },
   range: (store, request) => collect(store, rangeReader(store, request)),
   count(store, request) {
-    const { start, end } = ranksOf(open<SortedSet>(store, request), request)
+    const { start, end } = ranksOf(open<StoredSortedSet>(store, request), request)
     return end - start
   },
   random: (store, request) =>
@@ -266,7 +279,7 @@ const operations: Operations = {
   intersection: combined('intersection'),
   difference: combined('difference'),
   clear(store, { keys: [key] }) {
-    if (deletePartsAt(store, key)) store.delHead(key)
+    if (deleteSubEntriesAt(store, key)) store.delHead(key)
     return undefined
   },
   add,
@@ -277,18 +290,18 @@ const operations: Operations = {
   increment,
   pop,
   replace(store, request) {
-    const list = open<List>(store, request)
+    const list = open<StoredList>(store, request)
     return saved(list, list.set(numberAt(request, 0), bytesAt(request, 1)))
   },
   *insert(store, request) {
-    const list = open<List>(store, request)
+    const list = open<StoredList>(store, request)
     const index = yield* indexOf(list, bytesAt(request, 0), false)
     if (index === undefined) return false
     yield* fetched(store, () => list.insertAt(request.flags.isLast ? index + 1 : index, bytesAt(request, 1)))
     return saved(list, true)
   },
   *remove(store, request) {
-    const list = open<List>(store, request)
+    const list = open<StoredList>(store, request)
     const count = yield* list.remove(
       bytesAt(request, 0),
       request.flags.isLast === true,
@@ -298,7 +311,7 @@ const operations: Operations = {
     return count
   },
   *trim(store, request) {
-    const list = open<List>(store, request)
+    const list = open<StoredList>(store, request)
     const { start, end } = ranksOf(list, request)
     yield* removeRanks(list, [
       { start: end, end: list.size },
@@ -307,14 +320,14 @@ const operations: Operations = {
     return undefined
   },
   deleteRange(store, request) {
-    const set = open<SortedSet>(store, request)
+    const set = open<StoredSortedSet>(store, request)
     return removeRanks(set, [ranksOf(set, request)])
   },
   *move(store, request) {
     const [key, targetKey = key] = request.keys
-    const source = open<List>(store, request)
+    const source = open<StoredList>(store, request)
     if (source.size === 0) return undefined
-    const target = key.equals(targetKey) ? source : open<List>(store, request, targetKey)
+    const target = key.equals(targetKey) ? source : open<StoredList>(store, request, targetKey)
     const value = yield* fetched(store, () => source.pop(request.flags.isLast === true) as Buffer)
     yield* fetched(store, () => target.push(value, request.flags.isToLast === true))
     source.save()

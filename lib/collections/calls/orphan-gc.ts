@@ -1,4 +1,4 @@
-// CollectionSweeper: deletes the parts of collections that have no head any more (structures/orphans.ts). It runs in the
+// OrphanGc: deletes the sub-entries of collections that have no head any more (structures/orphans.ts). It runs in the
 // owner of a stand-alone database, once that has the format for collections.
 import { toVarveError } from '../../base/errors.ts'
 import { Fetch } from '../../base/source.ts'
@@ -7,7 +7,7 @@ import { tiers } from '../../engine/read/reader.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
 import { addWrite } from '../../engine/write/workspace/write-set.ts'
-import { type Swept, sweepStep } from '../structures/orphans.ts'
+import { type OrphanStep, orphanGcStep } from '../structures/orphans.ts'
 import type { CollectionsContext } from './context.ts'
 import { LocalStore, sourceOf } from './store.ts'
 
@@ -17,8 +17,8 @@ const ownersPerStep = 64
 const pauseFactor = 30
 const pauseMsMax = 1_000
 
-export class CollectionSweeper {
-  /** While this returns true, parts without a head may belong to a collection that a server is building. */
+export class OrphanGc {
+  /** While this returns true, sub-entries without a head may belong to a collection that a server is building. */
   isPaused: (() => boolean) | undefined
   readonly #parts: CollectionsContext
   readonly #alarm = new Alarm(() => {
@@ -38,7 +38,7 @@ export class CollectionSweeper {
     this.#parts = parts
   }
 
-  /** Does nothing before the database has the format for collections. In a cluster, the leader sweeps. */
+  /** Does nothing before the database has the format for collections. In a cluster, the leader deletes orphans. */
   start(): void {
     if (this.#isStarted || !this.#parts.allowsCollections || this.#parts.applier !== undefined) return
     this.#alarm.set(passMs)
@@ -50,7 +50,7 @@ export class CollectionSweeper {
   }
 
   /** Makes a whole pass without pauses. REQUIRES: `end` was called before the first step. */
-  async sweepAll(): Promise<void> {
+  async runWholePass(): Promise<void> {
     do await this.#step()
     while (this.#next !== undefined)
   }
@@ -95,11 +95,11 @@ export class CollectionSweeper {
     return step.next === undefined ? passMs : Math.min(pauseMsMax, 1 + spentMs * pauseFactor)
   }
 
-  #decide(mayBlock: boolean): Swept & { readonly written: Promise<void> | undefined } {
+  #decide(mayBlock: boolean): OrphanStep & { readonly written: Promise<void> | undefined } {
     const parts = this.#parts
     const { spaces } = parts
     const workspace = new Workspace(sourceOf(parts, undefined, mayBlock ? 'blocking' : undefined))
-    const swept = sweepStep(
+    const step = orphanGcStep(
       Object.assign(new LocalStore(parts, spaces.system, workspace), {
         entryIn: (name: string, key: Buffer, wantsValue: boolean) => {
           const id = spaces.idOf(name)
@@ -110,10 +110,10 @@ export class CollectionSweeper {
       // Reads that wait for the disk take an unknown time.
       mayBlock ? 1 : ownersPerStep
     )
-    if (swept.orphans === 0) return { ...swept, written: undefined }
+    if (step.orphans === 0) return { ...step, written: undefined }
     const written = spaces.write((batch) => {
       for (const write of workspace.writes) addWrite(batch, write.space, write)
     }, false)
-    return { ...swept, written }
+    return { ...step, written }
   }
 }

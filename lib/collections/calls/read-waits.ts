@@ -3,7 +3,7 @@ import { checkSignal, unlessAborted } from '../../base/abort.ts'
 import { afterAnyTime } from '../../base/deadline.ts'
 import type { Components } from '../../components/components.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
-import type { Request } from '../api/backend.ts'
+import type { CollectionRequest } from '../api/backend.ts'
 import { after, somethingOf, type WaitLimits } from './waits.ts'
 
 /** All waits of a database share one wait for its source, which may poll files. */
@@ -21,7 +21,7 @@ function nextWrite(components: Components, sequence: number): Promise<void> {
 export async function waitToRead(
   components: Components,
   space: KnownSpace,
-  request: Request,
+  request: CollectionRequest,
   limits: WaitLimits
 ): Promise<unknown> {
   const { waitMs, signal } = limits

@@ -94,29 +94,29 @@ export class LocalStore implements CollectionStore {
     else this.workspace.del(this.#space.id, key)
   }
 
-  getPart(key: Uint8Array, wantsValue: boolean): Buffer | undefined {
+  getSubEntry(key: Uint8Array, wantsValue: boolean): Buffer | undefined {
     const value = this.workspace.get(systemSpace, key, wantsValue)?.value
     this.units += 2 + ((value?.length ?? 0) >>> 8)
     return value
   }
 
-  pageParts(range: PageRange, limits: PageLimits): Page {
+  pageSubEntries(range: PageRange, limits: PageLimits): Page {
     const page = this.workspace.page(systemSpace, range, limits)
     this.units += unitsOfPage(page)
     return page
   }
 
-  putPart(key: Uint8Array, value: Uint8Array, flags: number): void {
+  putSubEntry(key: Uint8Array, value: Uint8Array, flags: number): void {
     this.units += 1 + (value.length >>> 10)
     this.workspace.put(systemSpace, key, value, undefined, flags)
   }
 
-  delPart(key: Uint8Array): void {
+  delSubEntry(key: Uint8Array): void {
     this.units++
     this.workspace.del(systemSpace, key)
   }
 
-  deleteParts(range: Range): void {
+  deleteSubEntries(range: Range): void {
     this.workspace.deleteRange(systemSpace, range)
   }
 

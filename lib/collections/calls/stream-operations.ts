@@ -2,7 +2,7 @@
 import { invalid, VarveError } from '../../base/errors.ts'
 import type { Steps } from '../../base/source.ts'
 import { shownKey } from '../../bytes/explained.ts'
-import type { Request } from '../api/backend.ts'
+import type { CollectionRequest } from '../api/backend.ts'
 import {
   lowIdText,
   noGroupText,
@@ -24,9 +24,9 @@ import {
   visitPending
 } from '../structures/streams/delivery.ts'
 import type { StreamEntry } from '../structures/streams/entries.ts'
-import { addGroup, findGroup, type Group, groupsOf, type Listing } from '../structures/streams/group.ts'
+import { addGroup, findGroup, groupsOf, type Listing, type StoredGroup } from '../structures/streams/group.ts'
 import { compareIds, idAtTime, parseId, type StreamId, textOfId } from '../structures/streams/ids.ts'
-import { Stream } from '../structures/streams/stream.ts'
+import { StoredStream } from '../structures/streams/stream.ts'
 import { addAndTrim, excessOf, removeOldest } from '../structures/streams/trim.ts'
 
 /** A store with the time of its call. */
@@ -36,29 +36,34 @@ export interface TimedStore extends CollectionStore {
 
 type Answers = StreamReads & StreamWrites
 type Operations = {
-  readonly [Name in keyof Answers]: (store: TimedStore, request: Request) => Answers[Name] | Steps<Answers[Name]>
+  readonly [Name in keyof Answers]: (
+    store: TimedStore,
+    request: CollectionRequest
+  ) => Answers[Name] | Steps<Answers[Name]>
 }
 
 const all = Number.POSITIVE_INFINITY
 
-const argumentsOf = ({ flags }: Request): StreamArguments => flags.stream ?? {}
+const argumentsOf = ({ flags }: CollectionRequest): StreamArguments => flags.stream ?? {}
 const idOf = (text: string | undefined): StreamId => parseId(text as string) as StreamId
-const idAt = ({ items }: Request, index: number): StreamId => idOf((items.at(index) as Buffer).toString('latin1'))
-const nameOf = (name: string | undefined): Buffer => Buffer.from(name as string)
+const idAt = ({ items }: CollectionRequest, index: number): StreamId =>
+  idOf((items.at(index) as Buffer).toString('latin1'))
+const nameBytes = (name: string | undefined): Buffer => Buffer.from(name as string)
 const rowOf = ({ id, fields }: StreamEntry): Row => [textOfId(id), fields]
 
-const open = (store: CollectionStore, { keys: [key] }: Request): Stream => new Stream(store, key, store.get(key, true))
+const open = (store: CollectionStore, { keys: [key] }: CollectionRequest): StoredStream =>
+  new StoredStream(store, key, store.get(key, true))
 
-const groupIn = (stream: Stream, request: Request): Group | undefined =>
-  findGroup(stream, nameOf(argumentsOf(request).group))
+const groupIn = (stream: StoredStream, request: CollectionRequest): StoredGroup | undefined =>
+  findGroup(stream, nameBytes(argumentsOf(request).group))
 
-function openGroup(store: CollectionStore, request: Request): Group {
+function openGroup(store: CollectionStore, request: CollectionRequest): StoredGroup {
   const group = groupIn(open(store, request), request)
   if (group !== undefined) return group
   throw new VarveError('VARVE_NO_GROUP', noGroupText(shownKey(request.keys[0]), argumentsOf(request).group as string))
 }
 
-function rowReader(stream: Stream, ranks: Ranks, isReverse = false): Reader<Row> {
+function rowReader(stream: StoredStream, ranks: Ranks, isReverse = false): Reader<Row> {
   const reader = stream.reader(ranks, isReverse)
   return function* () {
     return (yield* reader())?.map(rowOf)
@@ -66,18 +71,18 @@ function rowReader(stream: Stream, ranks: Ranks, isReverse = false): Reader<Row>
 }
 
 /** The reader of a `range`. */
-export function rowsOfRange(store: CollectionStore, request: Request): Reader<Row> {
+export function rowsOfRange(store: CollectionStore, request: CollectionRequest): Reader<Row> {
   const [stream, { first, last, limit = -1 }, { isLast }] = [open(store, request), argumentsOf(request), request.flags]
   return rowReader(stream, limitedRanks(stream.ranksOfIds(idOf(first), idOf(last)), 0, limit, isLast), isLast)
 }
 
-function* saved<Answer>(stream: Stream, answer: Answer): Steps<Answer> {
+function* saved<Answer>(stream: StoredStream, answer: Answer): Steps<Answer> {
   yield* stream.saveInSlices()
   return answer
 }
 
 /** Makes a step for each id of the request, and saves. The answer is the number of steps that returned true. */
-function* changeEach(stream: Stream, request: Request, step: (id: StreamId) => boolean): Steps<number> {
+function* changeEach(stream: StoredStream, request: CollectionRequest, step: (id: StreamId) => boolean): Steps<number> {
   let count = 0
   yield* each(stream.store, { length: request.items.length }, (_, i) => step(idAt(request, i)) && count++)
   return yield* saved(stream, count)
@@ -93,13 +98,13 @@ function* described<Element, Description>(
   return descriptions
 }
 
-function excessFor(stream: Stream, request: Request, added?: StreamId): number {
+function excessFor(stream: StoredStream, request: CollectionRequest, added?: StreamId): number {
   const { keep, isApproximate = false } = argumentsOf(request)
   if (keep === undefined) return 0
   return excessOf(stream, { keep: typeof keep === 'number' ? keep : idOf(keep), isApproximate, limit: 0 }, added)
 }
 
-function* addEntry(store: TimedStore, request: Request): Steps<string> {
+function* addEntry(store: TimedStore, request: CollectionRequest): Steps<string> {
   const [stream, asked, { items }] = [open(store, request), argumentsOf(request).id, request]
   const id = asked === undefined ? idAtTime(stream.lastId, store.nowMs) : idOf(asked)
   if (id === undefined || compareIds(id, stream.lastId) <= 0) throw invalid(lowIdText(shownKey(stream.key), asked))
@@ -110,12 +115,12 @@ function* addEntry(store: TimedStore, request: Request): Steps<string> {
   return yield* saved(stream, textOfId(id))
 }
 
-function* deliver(store: TimedStore, request: Request): Steps<Row[]> {
+function* deliver(store: TimedStore, request: CollectionRequest): Steps<Row[]> {
   const group = openGroup(store, request)
   const { consumer: name, after, limit: countMax = all } = argumentsOf(request)
   const rows: Row[] = []
   if (after === undefined && !hasNew(group)) return rows
-  const { consumer } = yield* fetched(store, () => group.meet(nameOf(name), store.nowMs))
+  const { consumer } = yield* fetched(store, () => group.meet(nameBytes(name), store.nowMs))
   if (after === undefined) yield* deliverNew(group, { consumer, countMax }, true, (entry) => rows.push(rowOf(entry)))
   else
     yield* deliverAgain(group, { consumer, countMax }, idOf(after), (id, entry) =>
@@ -124,10 +129,10 @@ function* deliver(store: TimedStore, request: Request): Steps<Row[]> {
   return yield* saved(group.stream, rows)
 }
 
-function* pending(store: TimedStore, request: Request): Steps<PendingEntry[]> {
+function* pending(store: TimedStore, request: CollectionRequest): Steps<PendingEntry[]> {
   const group = openGroup(store, request)
   const { consumer: name, first, last, limit: countMax = all, idleMs: minIdleMs = 0 } = argumentsOf(request)
-  const consumer = name === undefined ? undefined : group.consumer(nameOf(name))
+  const consumer = name === undefined ? undefined : group.consumer(nameBytes(name))
   const entries: PendingEntry[] = []
   if (name !== undefined && consumer === undefined) return entries
   const range = { first: idOf(first), last: idOf(last), consumer, countMax, minIdleMs, nowMs: store.nowMs }
@@ -137,9 +142,9 @@ function* pending(store: TimedStore, request: Request): Steps<PendingEntry[]> {
   return entries
 }
 
-function* claimEach(store: TimedStore, request: Request): Steps<Row[]> {
+function* claimEach(store: TimedStore, request: CollectionRequest): Steps<Row[]> {
   const [group, { consumer: name, idleMs = 0 }, { nowMs }] = [openGroup(store, request), argumentsOf(request), store]
-  const consumer = claimantOf(() => group.meet(nameOf(name), nowMs).consumer)
+  const consumer = claimantOf(() => group.meet(nameBytes(name), nowMs).consumer)
   const rows: Row[] = []
   yield* changeEach(group.stream, request, (id) => {
     const entry = claim(group, id, { consumer, nowMs, minIdleMs: idleMs, isIdOnly: false })
@@ -148,7 +153,7 @@ function* claimEach(store: TimedStore, request: Request): Steps<Row[]> {
   return rows
 }
 
-function positionOf(stream: Stream, request: Request) {
+function positionOf(stream: StoredStream, request: CollectionRequest) {
   const { after } = argumentsOf(request)
   return { lastId: after === '$' ? stream.lastId : idOf(after), entriesRead: undefined }
 }
@@ -208,7 +213,7 @@ export const streamOperations: Operations = {
   createGroup(store, request) {
     const stream = open(store, request)
     if (groupIn(stream, request) !== undefined) return false
-    addGroup(stream, nameOf(argumentsOf(request).group), positionOf(stream, request))
+    addGroup(stream, nameBytes(argumentsOf(request).group), positionOf(stream, request))
     return saved(stream, true)
   },
   moveGroup(store, request) {
@@ -224,7 +229,7 @@ export const streamOperations: Operations = {
   },
   *deleteConsumer(store, request) {
     const group = openGroup(store, request)
-    const consumer = group.consumer(nameOf(argumentsOf(request).consumer))
+    const consumer = group.consumer(nameBytes(argumentsOf(request).consumer))
     return consumer === undefined ? 0 : yield* saved(group.stream, yield* group.deleteConsumer(consumer))
   },
   deliver,

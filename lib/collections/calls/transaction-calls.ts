@@ -1,7 +1,8 @@
 // TransactionCalls: the calls of collections in one attempt of a transaction. They run one after the other.
 //
-// Heads are pending writes of their spaces, like those of `put` and `del`, and only heads are checked for conflicts. Parts
-// stay in a workspace until the attempt ends. A call sees a key as it was at the call, even if it has to wait for the disk.
+// Heads are pending writes of their spaces, like those of `put` and `del`, and only heads are checked for conflicts.
+// Sub-entries stay in a workspace until the attempt ends. A call sees a key as it was at the call, even if it has to
+// wait for the disk.
 import { noop } from '../../base/empty.ts'
 import { type Entry, Fetch } from '../../base/source.ts'
 import { never } from '../../engine/write/expiry.ts'
@@ -10,7 +11,7 @@ import type { Attempt } from '../../engine/write/transactions/attempt.ts'
 import { type Draft, isPendingHead, type Pending, textOf } from '../../engine/write/transactions/pending.ts'
 import type { StoredSource } from '../../engine/write/workspace/stored-source.ts'
 import { unwritten, Workspace } from '../../engine/write/workspace/workspace.ts'
-import type { Cursor, Request } from '../api/backend.ts'
+import type { CollectionRequest, Cursor } from '../api/backend.ts'
 import type { CollectionsContext } from './context.ts'
 import { cursorOn, type Frozen } from './cursor.ts'
 import { begin } from './operations.ts'
@@ -45,7 +46,7 @@ export class TransactionCalls {
     attempt.track(this)
   }
 
-  run(space: KnownSpace, request: Request, isWrite: boolean): Promise<unknown> {
+  run(space: KnownSpace, request: CollectionRequest, isWrite: boolean): Promise<unknown> {
     const { turn } = this.#parts
     const drafts = this.#draftsOf(space, request)
     const attempt = (): [LocalStore, (answer: unknown) => unknown] => {
@@ -68,7 +69,7 @@ export class TransactionCalls {
     })
   }
 
-  iterate(space: KnownSpace, request: Request): Cursor {
+  iterate(space: KnownSpace, request: CollectionRequest): Cursor {
     const drafts = this.#draftsOf(space, request)
     const freeze = async (): Promise<Frozen> => {
       const copies = new Map([...drafts].map(([text, draft]) => [text, { ...draft }]))
@@ -79,7 +80,7 @@ export class TransactionCalls {
     return cursorOn(this.#last === undefined ? freeze() : this.#queue(drafts, freeze), request, this.#parts.turn)
   }
 
-  /** Waits for the calls, and adds the parts to the writes of the attempt. */
+  /** Waits for the calls, and adds the sub-entries to the writes of the attempt. */
   async close(): Promise<void> {
     await this.#last
     const { spaces, turn } = this.#parts
@@ -112,7 +113,7 @@ export class TransactionCalls {
     return this.#layers.at(-1) as Workspace
   }
 
-  #draftsOf(space: KnownSpace, { keys }: Request): Map<string, Draft> {
+  #draftsOf(space: KnownSpace, { keys }: CollectionRequest): Map<string, Draft> {
     const pending = this.#attempt.pendingOf(space)
     return new Map(keys.map(textOf).map((text) => [text, pending.draftOf(text)]))
   }

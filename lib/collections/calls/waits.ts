@@ -12,11 +12,11 @@ import type { TapWatcher } from '../../engine/write/observer.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { isHead, type Write } from '../../engine/write/workspace/write-set.ts'
-import type { Request } from '../api/backend.ts'
+import type { CollectionRequest } from '../api/backend.ts'
 import { typeOf } from '../structures/head.ts'
 import { type Wait, type Waiter, Waiters } from '../waits/waiters.ts'
 import type { CollectionsContext } from './context.ts'
-import { begin, isSteps, lineOf } from './operations.ts'
+import { begin, isSteps, waitQueueOf } from './operations.ts'
 import { runAtOnce, slicesAtOnceMax, tooLong } from './running.ts'
 import type { SharedBatch } from './shared-batch.ts'
 import { LocalStore } from './store.ts'
@@ -34,7 +34,7 @@ export interface WaitLimits {
 
 /** @see CollectionCalls */
 interface Calls {
-  write(space: KnownSpace, request: Request, sync: boolean, more?: { begin: typeof begin }): Promise<unknown>
+  write(space: KnownSpace, request: CollectionRequest, sync: boolean, more?: { begin: typeof begin }): Promise<unknown>
   serveWaiters(): void
 }
 
@@ -83,7 +83,7 @@ export class LibraryWaits implements TapWatcher {
   }
 
   /** @see CollectionCalls.wait */
-  async run(space: KnownSpace, request: Request, sync: boolean, limits: WaitLimits): Promise<unknown> {
+  async run(space: KnownSpace, request: CollectionRequest, sync: boolean, limits: WaitLimits): Promise<unknown> {
     const waiters = this.open()
     const wait = this.#waitOf(space, request, sync, limits)
     let waiter: Waiter<unknown> | undefined
@@ -93,7 +93,7 @@ export class LibraryWaits implements TapWatcher {
     }
     const first: typeof begin = (store) => {
       checkSignal('The call', limits.signal)
-      if (waiters.isBusy(space.name, request.keys[0], wait.lines[0] as string)) return orWait(undefined)
+      if (waiters.isBusy(space.name, request.keys[0], wait.queues[0] as string)) return orWait(undefined)
       const outcome = begin(store, request)
       return isSteps(outcome) ? then(outcome, orWait) : orWait(outcome)
     }
@@ -122,7 +122,7 @@ export class LibraryWaits implements TapWatcher {
     const numbersOf = (name: string) => {
       const space = name === '' ? spaces.default : spaces.of(name)
       used.set(space.id, space)
-      return { heads: space.id, parts: systemSpace }
+      return { heads: space.id, subEntries: systemSpace }
     }
     const used = new Map<number, KnownSpace>()
     const start = workspace.writes.length
@@ -191,15 +191,15 @@ export class LibraryWaits implements TapWatcher {
     return waiter
   }
 
-  #waitOf(space: KnownSpace, request: Request, sync: boolean, { onIdle }: WaitLimits): Wait<unknown> {
-    const { line, needsKey, takes } = lineOf(request)
+  #waitOf(space: KnownSpace, request: CollectionRequest, sync: boolean, { onIdle }: WaitLimits): Wait<unknown> {
+    const { queue, needsKey, takes } = waitQueueOf(request)
     return {
       space: () => space.name,
       keys: [request.keys[0]],
-      lines: [line],
+      queues: [queue],
       needsKey,
       takes,
-      numbers: { heads: space.id, parts: systemSpace },
+      numbers: { heads: space.id, subEntries: systemSpace },
       attempt: (workspace, key, work) => {
         checkNotDropped(space)
         const store = new LocalStore(this.#parts, space, workspace)
@@ -211,7 +211,7 @@ export class LibraryWaits implements TapWatcher {
         if (somethingOf(answer) !== undefined) onIdle?.(false)
         return somethingOf(answer)
       },
-      runAlone: async () => {
+      runSeparately: async () => {
         if (this.#parts.isClosed) throw closedWhileWaiting()
         onIdle?.(false)
         const answer = somethingOf(await this.#calls.write(space, request, sync))

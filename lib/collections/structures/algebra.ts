@@ -2,24 +2,24 @@
 
 import { noBytes } from '../../base/empty.ts'
 import type { Steps } from '../../base/source.ts'
-import { Tree } from './b-tree.ts'
+import { BTree } from './b-tree.ts'
 import { keyBytesOf } from './nodes.ts'
 import { itemOf, Position, type Scored, scoredOf } from './scores.ts'
-import type { MemberSet } from './set.ts'
-import { SortedSet } from './sorted-set.ts'
+import type { StoredSet } from './set.ts'
+import { StoredSortedSet } from './sorted-set.ts'
 import { announce, type CollectionStore, drain, each, type Reader, readerOf } from './store.ts'
 
-export type Operation = 'union' | 'intersection' | 'difference'
+export type SetOperation = 'union' | 'intersection' | 'difference'
 export type Aggregate = 'sum' | 'min' | 'max'
 
 export interface Operand {
-  readonly collection: MemberSet | SortedSet
+  readonly collection: StoredSet | StoredSortedSet
   /** The factor for its scores. */
   readonly weight: number
 }
 
 export interface Combination {
-  readonly operation: Operation
+  readonly operation: SetOperation
   /** At least one. */
   readonly operands: readonly Operand[]
   readonly aggregate: Aggregate
@@ -45,12 +45,12 @@ export function* countOf(combination: Combination, limit = 0): Steps<number> {
 }
 
 /** Adds the result to an empty collection. @see Collection.fill */
-export function* combineInto(target: MemberSet | SortedSet, combination: Combination): Steps<void> {
+export function* combineInto(target: StoredSet | StoredSortedSet, combination: Combination): Steps<void> {
   const { operation, operands, aggregate } = combination
   // The target merges the members of a union, so each operand is read once however many there are.
   const isUnion = operation === 'union'
   const reader = isUnion ? chained(bySize(operands).map((operand) => () => weighted(operand))) : combine(combination)
-  if (target instanceof SortedSet) {
+  if (target instanceof StoredSortedSet) {
     return yield* target.fillAsWhole(reader, (element) => {
       const before = isUnion ? target.scoreOf(element.member) : undefined
       const score = before === undefined ? element.score : aggregated(aggregate, before, element.score)
@@ -86,7 +86,7 @@ export function inOrder(store: CollectionStore, read: () => Reader<Scored>): Rea
 function* sortFirst(
   store: CollectionStore,
   reader: Reader<Scored>,
-  tree: Tree,
+  tree: BTree,
   last: Buffer | undefined
 ): Steps<boolean> {
   const start = last && new Position(last, 'both', true)
@@ -110,8 +110,8 @@ function* sortFirst(
 }
 
 /** Its pages are never written. */
-function scratchTree(store: CollectionStore): Tree {
-  return new Tree(
+function scratchTree(store: CollectionStore): BTree {
+  return new BTree(
     { store, key: noBytes, id: undefined },
     { isPacked: true, content: noBytes, size: 0, nextPage: 0 },
     keyBytesOf.item
@@ -142,7 +142,7 @@ function weighted({ collection, weight }: Operand): Reader<Scored> {
 }
 
 function scoreIn({ collection }: Operand, member: Buffer): number | undefined {
-  if (collection instanceof SortedSet) return collection.scoreOf(member)
+  if (collection instanceof StoredSortedSet) return collection.scoreOf(member)
   return collection.has(member) ? 1 : undefined
 }
 
@@ -180,10 +180,10 @@ function intersection([first, ...others]: readonly Operand[], aggregate: Aggrega
 function union(operands: readonly Operand[], aggregate: Aggregate): Reader<Scored> {
   const rule: Rule = ({ weight }, score, found) =>
     found === undefined ? score : aggregated(aggregate, score, orZero(found * weight))
-  const parts = operands.map((first, i) => () => filtered(first, operands.slice(i + 1), operands.slice(0, i), rule))
+  const readers = operands.map((first, i) => () => filtered(first, operands.slice(i + 1), operands.slice(0, i), rule))
   let reader: Reader<Scored> | undefined
   return function* () {
-    reader ??= (yield* merged(operands, aggregate)) ?? chained(parts)
+    reader ??= (yield* merged(operands, aggregate)) ?? chained(readers)
     return yield* reader()
   }
 }
@@ -214,11 +214,11 @@ function* merged(operands: readonly Operand[], aggregate: Aggregate): Steps<Read
   })
 }
 
-function chained<Element>(parts: readonly (() => Reader<Element>)[]): Reader<Element> {
+function chained<Element>(readers: readonly (() => Reader<Element>)[]): Reader<Element> {
   let index = 0
   let reader: Reader<Element> | undefined
   return function* () {
-    reader ??= parts[index++]?.()
+    reader ??= readers[index++]?.()
     if (reader === undefined) return undefined
     const elements = yield* reader()
     if (elements === undefined) reader = undefined

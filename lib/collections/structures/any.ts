@@ -3,22 +3,28 @@ import { isCorruption } from '../../base/errors.ts'
 import { type Entry, putFlags, type Steps } from '../../base/source.ts'
 import { Bitmap, copyOf } from './bitmaps/bitmap.ts'
 import type { Collection } from './collection.ts'
-import { Hash } from './hash.ts'
-import { type CollectionType, idOf, isChunked, knownTypeOf, typeOf } from './head.ts'
-import { List } from './list.ts'
-import { MemberSet } from './set.ts'
-import { SortedSet } from './sorted-set.ts'
+import { StoredHash } from './hash.ts'
+import { type CollectionType, idOf, isPaged, knownTypeOf, typeOf } from './head.ts'
+import { StoredList } from './list.ts'
+import { StoredSet } from './set.ts'
+import { StoredSortedSet } from './sorted-set.ts'
 import { announce, type CollectionStore, fetched } from './store.ts'
-import { Stream } from './streams/stream.ts'
+import { StoredStream } from './streams/stream.ts'
 import { putOwner } from './sub-entries.ts'
 
-export const classes = { hash: Hash, list: List, set: MemberSet, sortedSet: SortedSet, stream: Stream } as const
+export const classes = {
+  hash: StoredHash,
+  list: StoredList,
+  set: StoredSet,
+  sortedSet: StoredSortedSet,
+  stream: StoredStream
+} as const
 
 export type AnyCollection = InstanceType<(typeof classes)[CollectionType]>
 /** A collection that is nothing but its elements. */
-export type PlainCollection = Exclude<AnyCollection, Stream>
+export type PlainCollection = Exclude<AnyCollection, StoredStream>
 
-/** Undefined for a missing key or a string, also a chunked one. REQUIRES: the entry was read with its value. */
+/** Undefined for a missing key or a string, also a paged one. REQUIRES: the entry was read with its value. */
 export function collectionOf(
   store: CollectionStore,
   key: Uint8Array,
@@ -28,7 +34,7 @@ export function collectionOf(
   return type === undefined || type === 'string' ? undefined : new classes[type](store, key, entry)
 }
 
-/** Like `collectionOf`, but undefined for a head that cannot be read. Its parts are left to the sweep. */
+/** Like `collectionOf`, but undefined for a head that cannot be read. Its sub-entries are left to the orphan GC. */
 export function readableCollectionOf(store: CollectionStore, key: Uint8Array, head: Entry): AnyCollection | undefined {
   try {
     return knownTypeOf(head.value) && collectionOf(store, key, head)
@@ -38,12 +44,12 @@ export function readableCollectionOf(store: CollectionStore, key: Uint8Array, he
   }
 }
 
-/** Deletes the parts at a key, if it has any. Returns whether the key exists. It is one step. */
-export function deletePartsAt(store: CollectionStore, key: Uint8Array): boolean {
+/** Deletes the sub-entries at a key, if it has any. Returns whether the key exists. It is one step. */
+export function deleteSubEntriesAt(store: CollectionStore, key: Uint8Array): boolean {
   const entry = store.get(key, false)
   const head = entry?.isTyped === true ? store.get(key, true) : undefined
-  if (head !== undefined && isChunked(head)) new Bitmap(store, key, head).deleteParts()
-  else if (head !== undefined) readableCollectionOf(store, key, head)?.deleteParts()
+  if (head !== undefined && isPaged(head)) new Bitmap(store, key, head).deleteSubEntries()
+  else if (head !== undefined) readableCollectionOf(store, key, head)?.deleteSubEntries()
   return entry !== undefined
 }
 
@@ -53,13 +59,16 @@ export function deletePartsAt(store: CollectionStore, key: Uint8Array): boolean 
  */
 export function* saveOver(collection: Collection<unknown>): Steps<boolean> {
   const { store, key } = collection
-  const existed = yield* fetched(store, () => deletePartsAt(store, key))
+  const existed = yield* fetched(store, () => deleteSubEntriesAt(store, key))
   yield* collection.saveInSlices()
   if (existed && !collection.exists) store.delHead(key)
   return existed
 }
 
-/** Stores a head under another key, also of another space. The caller deletes the old key, and the parts of the new one. */
+/**
+ * Stores a head under another key, also of another space. The caller deletes the old key, and the sub-entries of the
+ * new one.
+ */
 export function putMoved(store: CollectionStore, key: Uint8Array, { value, expiresAt }: Entry): void {
   const id = idOf(value)
   if (id !== undefined) putOwner(store, id, key, 0)
@@ -73,16 +82,16 @@ export function* copyTo(source: Collection<unknown>, store: CollectionStore, key
   target.isCompact = source.isCompact
   announce(store, source.size)
   yield* target.addAll(source.reader())
-  if (target instanceof Stream) yield* target.copyRestOf(source as Stream)
+  if (target instanceof StoredStream) yield* target.copyRestOf(source as StoredStream)
   target.expiresAt = source.expiresAt
   target.isCompact = source.isCompact
   return yield* saveOver(target)
 }
 
-/** `copyTo` for a chunked string. */
-export function* copyChunkedTo(source: Bitmap, store: CollectionStore, key: Uint8Array): Steps<boolean> {
+/** `copyTo` for a paged string. */
+export function* copyPagedTo(source: Bitmap, store: CollectionStore, key: Uint8Array): Steps<boolean> {
   const target = yield* copyOf(source, store, key)
-  const isReplacing = yield* fetched(store, () => deletePartsAt(store, key))
+  const isReplacing = yield* fetched(store, () => deleteSubEntriesAt(store, key))
   yield* target.save()
   return isReplacing
 }

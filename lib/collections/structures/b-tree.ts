@@ -1,4 +1,4 @@
-// Tree: a sequence of items in a B+tree with a count for each child, so that an item is found by its rank in O(log n).
+// BTree: a sequence of items in a B+tree with a count for each child, so that an item is found by its rank in O(log n).
 // It needs only point reads. Its root is the content of the head:
 //
 //   packed   the only leaf
@@ -53,7 +53,7 @@ export interface Probe {
   isAfter(bytes: Buffer, start: number, end: number, isWhole: boolean): boolean | undefined
 }
 
-export interface TreeState {
+export interface BTreeState {
   readonly isPacked: boolean
   readonly content: Buffer
   readonly size: number
@@ -68,7 +68,7 @@ interface Path {
 }
 
 /** A position in a leaf. It is valid until the tree changes. */
-export interface Place {
+export interface BTreePosition {
   /** Undefined if the leaf is no page. */
   path: Path | undefined
   leaf: Buffer
@@ -98,7 +98,7 @@ const rootStart = 1
 /** Leads to the last leaf. */
 const lastRank = -1
 
-export class Tree {
+export class BTree {
   readonly pages: Pages
   isPacked: boolean
   content: Buffer
@@ -109,7 +109,7 @@ export class Tree {
   #edge: Edge
 
   /** `keyBytes`: one of `keyBytesOf`. The trees of one collection share their `pages`. */
-  constructor(owner: PageOwner, { isPacked, content, size, nextPage }: TreeState, keyBytes: number, pages?: Pages) {
+  constructor(owner: PageOwner, { isPacked, content, size, nextPage }: BTreeState, keyBytes: number, pages?: Pages) {
     this.pages = pages ?? new Pages(owner, nextPage)
     this.isPacked = isPacked
     this.content = content
@@ -135,7 +135,7 @@ export class Tree {
   }
 
   /** The place of the item with this rank, or the end of the last leaf. */
-  seek(rank: number): Place {
+  seek(rank: number): BTreePosition {
     const place = this.#top()
     for (let level = this.#height; level > 0; ) {
       const page = place.leaf
@@ -154,7 +154,7 @@ export class Tree {
   }
 
   /** The place after the last item before the probe. With `isAtItem`, the place of that item, which has to exist. */
-  search(probe: Probe, isAtItem = false): Place {
+  search(probe: Probe, isAtItem = false): BTreePosition {
     const place = this.#top()
     for (let level = this.#height; level > 0; ) {
       const page = place.leaf
@@ -171,16 +171,16 @@ export class Tree {
   }
 
   /** The item before a place that `search` has found; undefined if there is none. */
-  before({ path, leaf, first, rank }: Place): Place | undefined {
+  before({ path, leaf, first, rank }: BTreePosition): BTreePosition | undefined {
     return rank === first ? undefined : { path, leaf, first, rank: rank - 1, at: skip(leaf, rank - 1 - first) }
   }
 
-  itemAt({ leaf, at }: Place): Buffer {
+  itemAt({ leaf, at }: BTreePosition): Buffer {
     return this.#itemAt(leaf, at)
   }
 
   /** The item, or of a long one only what its leaf has. */
-  beginningAt({ leaf, at }: Place): Buffer {
+  beginningAt({ leaf, at }: BTreePosition): Buffer {
     this.#checked(leaf, endOf(leaf, at) - 1)
     return bytesAt(leaf, at)
   }
@@ -204,7 +204,7 @@ export class Tree {
     return items
   }
 
-  insert(place: Place, item: Uint8Array): void {
+  insert(place: BTreePosition, item: Uint8Array): void {
     const { leaf, at, rank } = place
     const isFull = this.size >= packedMax.size || leaf.length + sizeOfItem(item.length) > packedMax.bytes
     if (this.isPacked && isFull) {
@@ -244,7 +244,7 @@ export class Tree {
   }
 
   /** REQUIRES: the item keeps its place in the order. */
-  replace(place: Place, item: Uint8Array): void {
+  replace(place: BTreePosition, item: Uint8Array): void {
     const { leaf, at, rank } = place
     const [start, end] = [startOf(leaf, at), endOf(leaf, at)]
     this.#edge = undefined
@@ -257,7 +257,7 @@ export class Tree {
   }
 
   /** Removes items from a place on: at least one, and at most `countMax` and those of one leaf. Returns their number. */
-  remove(place: Place, countMax: number): number {
+  remove(place: BTreePosition, countMax: number): number {
     const { leaf, at } = place
     let end = this.#checked(leaf, at)
     let count = 0
@@ -277,12 +277,12 @@ export class Tree {
     return this.isPacked || this.size === 0 ? 0 : 1
   }
 
-  #top(): Place {
+  #top(): BTreePosition {
     return { path: undefined, leaf: this.size === 0 ? noBytes : this.content, first: 0, rank: 0, at: 0 }
   }
 
   /** Goes down to the child at `at`, and returns its level. */
-  #descend(place: Place, at: number, level: number): number {
+  #descend(place: BTreePosition, at: number, level: number): number {
     const { leaf: page, path } = place
     place.path = { page, at, above: path }
     place.leaf = this.pages.get(pageAt(page, at))
@@ -362,7 +362,7 @@ export class Tree {
     this.#setRoot(this.#put(this.pages.next++, this.content, 0, this.size), noBytes, noBytes)
   }
 
-  #replaceLeaf({ path, at, first }: Place, leaf: Buffer, added: number): void {
+  #replaceLeaf({ path, at, first }: BTreePosition, leaf: Buffer, added: number): void {
     if (this.isPacked) this.content = leaf
     else if (path === undefined) this.#setRoot(this.#put(this.pages.next++, leaf, 0, added), noBytes, noBytes)
     else {

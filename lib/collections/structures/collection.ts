@@ -7,7 +7,7 @@
 import { noBytes } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { type Entry, putFlags, type Steps } from '../../base/source.ts'
-import type { TreeState } from './b-tree.ts'
+import type { BTreeState } from './b-tree.ts'
 import {
   type CollectionType,
   collectionTypes,
@@ -31,9 +31,9 @@ import { Members } from './members.ts'
 import { allocatePage, viewOf } from './memory.ts'
 import { type Pages, pageKey } from './pages.ts'
 import { type CollectionStore, each, fetched, type Reader, readerOf, repeat, type Scanned } from './store.ts'
-import { deleteAllParts, fewPartsMax, ownerKey, putOwner } from './sub-entries.ts'
+import { deleteAllSubEntries, fewSubEntriesMax, ownerKey, putOwner } from './sub-entries.ts'
 
-/** A build stores its parts after this many elements or bytes. */
+/** A build stores its sub-entries after this many elements or bytes. */
 const batchMax = { elements: 2_000, bytes: 2 ** 20 } as const
 const pagesPerStep = 256
 const elementsPerRead = 256
@@ -50,7 +50,7 @@ export abstract class Collection<Element> {
   declare id: Uint8Array | undefined
   declare isChanged: boolean
   /** As it was opened. */
-  declare readonly opened: TreeState
+  declare readonly opened: BTreeState
   /** The head from which it was opened, or which `save` has written. */
   #saved: Buffer | undefined
   #isPostponed = false
@@ -137,7 +137,7 @@ export abstract class Collection<Element> {
     const { store, key, id, exists } = this
     this.pages?.write(this.flags)
     if (exists && id !== undefined && !this.#hasOwner) putOwner(store, id, key, this.flags)
-    if (!exists && id !== undefined && this.#hasOwner) store.delPart(ownerKey(id))
+    if (!exists && id !== undefined && this.#hasOwner) store.delSubEntry(ownerKey(id))
     this.#saved = exists ? this.#head() : undefined
     if (this.#saved !== undefined) store.putHead(key, this.#saved, this.expiresAt, this.flags | putFlags.typed)
     else if (this.#isStored) store.delHead(key)
@@ -174,27 +174,28 @@ export abstract class Collection<Element> {
 
   /** Deletes the collection, in a time that does not depend on its size. REQUIRES: no change before or afterwards. */
   delete(): void {
-    this.deleteParts()
+    this.deleteSubEntries()
     if (this.#isStored) this.store.delHead(this.key)
   }
 
   /** Like `delete`, for a caller that overwrites or deletes the head itself. */
-  deleteParts(): void {
+  deleteSubEntries(): void {
     const { store, id } = this
     if (id === undefined) return
     const [size, nextPage] = [this.size, this.pages?.next ?? 0]
-    const isSmall = nextPage <= fewPartsMax && (!this.hasMembers || size <= fewPartsMax)
-    const keys = !isSmall ? undefined : this.hasMembers ? this.members.fewKeys(fewPartsMax) : []
+    const isSmall = nextPage <= fewSubEntriesMax && (!this.hasMembers || size <= fewSubEntriesMax)
+    const keys = !isSmall ? undefined : this.hasMembers ? this.members.fewKeys(fewSubEntriesMax) : []
     if (keys === undefined) {
-      deleteAllParts(store, id)
+      deleteAllSubEntries(store, id)
       return
     }
     for (let number = 0; number < nextPage; number++) keys.push(pageKey(id, number))
-    for (const key of [...keys, ownerKey(id)]) store.delPart(key)
+    for (const key of [...keys, ownerKey(id)]) store.delSubEntry(key)
   }
 
   /**
-   * Adds all elements of a reader, and stores the parts in several batches. They are invisible until `save` writes the head.
+   * Adds all elements of a reader, and stores the sub-entries in several batches. They are invisible until `save`
+   * writes the head.
    * REQUIRES: the collection was opened without an entry.
    */
   fill<Given>(reader: Reader<Given>, add: (given: Given) => Element): Steps<void> {
@@ -232,7 +233,7 @@ export abstract class Collection<Element> {
 
   /** The size of the elements in bytes, estimated from the first of them. */
   *estimateBytes(): Steps<number> {
-    const { elements } = yield* fetched(this.store, () => this.scan(0, fewPartsMax))
+    const { elements } = yield* fetched(this.store, () => this.scan(0, fewSubEntriesMax))
     const bytes = elements.reduce((sum, element) => sum + this.bytesOf(element), 0)
     return Math.round((bytes * this.size) / Math.max(1, elements.length))
   }
@@ -279,9 +280,9 @@ export abstract class Collection<Element> {
   }
 }
 
-const empty: TreeState = { isPacked: true, content: noBytes, size: 0, nextPage: 0 }
+const empty: BTreeState = { isPacked: true, content: noBytes, size: 0, nextPage: 0 }
 
-function stateOf(head: Buffer): TreeState {
+function stateOf(head: Buffer): BTreeState {
   const isPacked = !isLarge(head)
   const headerBytes = isPacked ? packedHeaderBytes : largeHeaderBytes
   return {

@@ -5,7 +5,7 @@ import type { Scored } from './scores.ts'
 import { Sequence } from './sequence.ts'
 import { fetched, type Scanned } from './store.ts'
 import { type StreamElement, wordsOfElement } from './streams/elements.ts'
-import { Stream } from './streams/stream.ts'
+import { StoredStream } from './streams/stream.ts'
 import { elementCountOf, streamPortionOf } from './streams/transfer.ts'
 
 /** A value of a list or a member of a set, a field with its value, or a member with its score. */
@@ -20,7 +20,7 @@ export function itemsOf(element: AnyElement): readonly (Buffer | number)[] {
 
 /** The number of elements in all portions. It is one step. */
 export const portionedCountOf = (collection: Collection<unknown>): number =>
-  collection instanceof Stream ? elementCountOf(collection) : collection.size
+  collection instanceof StoredStream ? elementCountOf(collection) : collection.size
 
 const portionMax = { elements: 1_000, bytes: 2 ** 18 } as const
 const scannedAtOnce = 256
@@ -30,7 +30,7 @@ const scannedAtOnce = 256
  * once if the collection does not change meanwhile.
  */
 export function* portionOf(collection: Collection<unknown>, from: number): Steps<Scanned<AnyElement>> {
-  if (collection instanceof Stream) return yield* streamPortionOf(collection, from, portionMax)
+  if (collection instanceof StoredStream) return yield* streamPortionOf(collection, from, portionMax)
   const { store, size } = collection
   const reader = collection instanceof Sequence ? collection.reader({ start: from, end: size }) : undefined
   const elements: unknown[] = []

@@ -1,9 +1,9 @@
-// Hash: fields with values. A packed one keeps the fields in the order in which they were added.
+// StoredHash: fields with values. A packed one keeps the fields in the order in which they were added.
 import type { Entry, Pair } from '../../base/source.ts'
 import type { CollectionStore } from './store.ts'
 import { Table } from './table.ts'
 
-export class Hash extends Table<Pair> {
+export class StoredHash extends Table<Pair> {
   constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined) {
     super(store, key, entry, 'hash')
   }

@@ -3,7 +3,7 @@
 //   packed   type u8 · flags u8 · size u32 · content
 //   large    type u8 · flags u8 · size u32 · id (12 bytes) · next number of a page u48 · content
 //
-// A packed collection has all its members in the content. A large one keeps them in parts (sub-entries.ts).
+// A packed collection has all its members in the content. A large one keeps them in sub-entries (sub-entries.ts).
 import { VarveError } from '../../base/errors.ts'
 import type { Entry } from '../../base/source.ts'
 import { shownKey } from '../../bytes/explained.ts'
@@ -14,8 +14,11 @@ import { viewOf } from './memory.ts'
 export const collectionTypes = ['hash', 'list', 'set', 'sortedSet', 'stream'] as const
 export type CollectionType = (typeof collectionTypes)[number]
 
-/** The type of a string that is stored in chunks (bitmaps/pages.ts). The engine knows it too (native/core/entry/format.h). */
-export const chunkedType = 6
+/**
+ * The type of a string that is stored in pages (bitmaps/pages.ts). The engine knows it too
+ * (native/core/entry/format.h).
+ */
+export const pagedType = 6
 
 export const headFlags = {
   large: 1,
@@ -41,16 +44,16 @@ export const sizeOf = (head: Buffer): number => uint32At(head, sizeAt)
 
 export const idOf = (head: Buffer): Buffer | undefined => (isLarge(head) ? viewOf(head, idAt, nextPageAt) : undefined)
 
-/** Whether it is the head of a chunked string. REQUIRES: the entry was read with its value. */
-export const isChunked = ({
+/** Whether it is the head of a paged string. REQUIRES: the entry was read with its value. */
+export const isPaged = ({
   value,
   isTyped
 }: {
   readonly value: Uint8Array
   readonly isTyped?: true | undefined
-}): boolean => isTyped === true && value[0] === chunkedType && value.length === largeHeaderBytes && isLarge(value)
+}): boolean => isTyped === true && value[0] === pagedType && value.length === largeHeaderBytes && isLarge(value)
 
-/** Undefined for a chunked string, and if this version cannot read the head. */
+/** Undefined for a paged string, and if this version cannot read the head. */
 export const knownTypeOf = (head: Uint8Array): CollectionType | undefined =>
   head.length >= (isLarge(head) ? largeHeaderBytes : packedHeaderBytes)
     ? collectionTypes[(head[0] as number) - 1]
@@ -61,7 +64,7 @@ export function typeOf({ value, isTyped }: Pick<Entry, 'value' | 'isTyped'>): Co
   if (isTyped !== true) return 'string'
   const type = knownTypeOf(value)
   if (type !== undefined) return type
-  if (isChunked({ value, isTyped })) return 'string'
+  if (isPaged({ value, isTyped })) return 'string'
   throw new VarveError('VARVE_UNSUPPORTED', `A collection has the unknown type ${value[0]}. Use a later varve.`)
 }
 

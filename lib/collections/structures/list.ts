@@ -1,9 +1,9 @@
-// List: values in the order in which they were pushed or inserted.
+// StoredList: values in the order in which they were pushed or inserted.
 import type { Entry, Steps } from '../../base/source.ts'
 import { Sequence } from './sequence.ts'
 import { type CollectionStore, drain, repeat } from './store.ts'
 
-export class List extends Sequence<Buffer> {
+export class StoredList extends Sequence<Buffer> {
   constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined) {
     super(store, key, entry, 'list')
   }

@@ -11,10 +11,10 @@ import type { PageRange, Pair, Values } from '../../base/source.ts'
 import { copy, uint32At, writeUint32 } from './items.ts'
 import { viewOf } from './memory.ts'
 import type { CollectionStore, Scanned } from './store.ts'
-import { partKey, partKinds, partPrefixBytes, partsOfKind } from './sub-entries.ts'
+import { subEntriesOfKind, subEntryKey, subEntryKinds, subEntryPrefixBytes } from './sub-entries.ts'
 
 const inKeyBytesMax = 200
-const memberAt = partPrefixBytes + 4
+const memberAt = subEntryPrefixBytes + 4
 const hashes = 2 ** 32
 const pageBytesMax = 256 * 2 ** 10
 /** A random member is chosen in a window of hashes that holds this many on average. */
@@ -34,31 +34,31 @@ export class Members {
   keyOf(member: Uint8Array): Buffer {
     const isLong = member.length > inKeyBytesMax
     const name = isLong ? createHash('sha256').update(member).digest() : member
-    const key = partKey(this.#id, partKinds.member, 4 + name.length)
+    const key = subEntryKey(this.#id, subEntryKinds.member, 4 + name.length)
     let hash = uint32At(this.#id, 0)
     for (let i = 0; i < name.length; i++) {
       hash = Math.imul(hash ^ (name[i] as number), 0x9e3779b1)
       hash ^= hash >>> 15
     }
     hash = Math.imul(hash, 0x85ebca6b)
-    writeUint32(key, partPrefixBytes, ((hash ^ (hash >>> 13)) & ~1) | (isLong ? 1 : 0))
+    writeUint32(key, subEntryPrefixBytes, ((hash ^ (hash >>> 13)) & ~1) | (isLong ? 1 : 0))
     copy(name, 0, name.length, key, memberAt)
     if (isLong) this.#store.spend(member.length >>> 9)
     return key
   }
 
   has(key: Buffer): boolean {
-    return this.#store.getPart(key, false) !== undefined
+    return this.#store.getSubEntry(key, false) !== undefined
   }
 
   get(key: Buffer): Buffer | undefined {
-    return valueIn(key, this.#store.getPart(key, true))
+    return valueIn(key, this.#store.getSubEntry(key, true))
   }
 
   /** Reads members together, for calls of `find` in the same order. REQUIRES: nothing changes until then. */
   readAhead(members: readonly Uint8Array[]): void {
     const keys = members.map((member) => this.keyOf(member))
-    this.#ahead = { members, keys, stored: this.#store.getParts?.(keys), next: 0 }
+    this.#ahead = { members, keys, stored: this.#store.getSubEntries?.(keys), next: 0 }
   }
 
   isAhead(member: Uint8Array): boolean {
@@ -77,19 +77,19 @@ export class Members {
 
   put(key: Buffer, member: Uint8Array, value: Uint8Array, flags: number): void {
     if (!isDigest(key)) {
-      this.#store.putPart(key, value, flags)
+      this.#store.putSubEntry(key, value, flags)
       return
     }
     const stored = Buffer.concat([Buffer.alloc(4), member, value])
     writeUint32(stored, 0, member.length)
-    this.#store.putPart(key, stored, flags)
+    this.#store.putSubEntry(key, stored, flags)
   }
 
   /** The keys of all members; undefined if there are more than `countMax`, or if they cannot be read at once. */
   fewKeys(countMax: number): Buffer[] | undefined {
     const range = { ...this.#range(0, hashes), values: false }
     try {
-      const { entries, rest } = this.#store.pageParts(range, { entriesMax: countMax + 1, bytesMax: pageBytesMax })
+      const { entries, rest } = this.#store.pageSubEntries(range, { entriesMax: countMax + 1, bytesMax: pageBytesMax })
       return rest === undefined ? entries.map(([key]) => key) : undefined
     } catch (error) {
       // A collection in a damaged table can still be deleted.
@@ -102,10 +102,10 @@ export class Members {
   scan(cursor: number, count: number): Scanned<Pair> {
     if (cursor >= hashes) return { elements: [], cursor: 0 }
     const limits = { entriesMax: count + 1, bytesMax: pageBytesMax }
-    const { entries, rest } = this.#store.pageParts(this.#range(cursor, hashes), limits)
+    const { entries, rest } = this.#store.pageSubEntries(this.#range(cursor, hashes), limits)
     if (rest === undefined) return { elements: pairsOf(entries), cursor: 0 }
-    const last = uint32At(rest.gte as Uint8Array, partPrefixBytes)
-    const before = entries.filter(([key]) => uint32At(key, partPrefixBytes) < last)
+    const last = uint32At(rest.gte as Uint8Array, subEntryPrefixBytes)
+    const before = entries.filter(([key]) => uint32At(key, subEntryPrefixBytes) < last)
     if (before.length > 0) return { elements: pairsOf(before), cursor: last }
     return { elements: pairsOf(this.#first(this.#range(last, last + 1), hashes)), cursor: (last + 1) % hashes }
   }
@@ -123,7 +123,7 @@ export class Members {
       : this.#range(Math.max(0, Math.ceil(start)), Math.ceil(start + width))
     const place = Math.floor(which * (isSmall ? size : 2 * windowMembers))
     const key = this.#first({ ...range, values: false }, place + 1)[place]?.[0]
-    const stored = key && this.#store.getPart(key, true)
+    const stored = key && this.#store.getSubEntry(key, true)
     return key && stored && pairOf(key, stored)
   }
 
@@ -131,7 +131,7 @@ export class Members {
     const found: Pair[] = []
     for (let rest: PageRange | undefined = range; rest !== undefined && found.length < count; ) {
       const entriesMax = Math.min(count - found.length, 2 * windowMembers)
-      const page = this.#store.pageParts(rest, { entriesMax, bytesMax: pageBytesMax })
+      const page = this.#store.pageSubEntries(rest, { entriesMax, bytesMax: pageBytesMax })
       found.push(...page.entries)
       rest = page.rest
     }
@@ -140,9 +140,9 @@ export class Members {
 
   #range(from: number, to: number): PageRange {
     const bound = (hash: number): Uint8Array => {
-      if (hash >= hashes) return partsOfKind(this.#id, partKinds.member).lt
-      const key = partKey(this.#id, partKinds.member, 4)
-      writeUint32(key, partPrefixBytes, hash)
+      if (hash >= hashes) return subEntriesOfKind(this.#id, subEntryKinds.member).lt
+      const key = subEntryKey(this.#id, subEntryKinds.member, 4)
+      writeUint32(key, subEntryPrefixBytes, hash)
       return key
     }
     return { gte: bound(from), lt: bound(to) }

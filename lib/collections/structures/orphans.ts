@@ -1,19 +1,19 @@
-// Finds and deletes orphans: parts whose head was overwritten, was deleted without being read, has expired or was never
-// written. An orphan stays one, because an id is never used again.
+// Finds and deletes orphans: sub-entries whose head was overwritten, was deleted without being read, has expired or was
+// never written. An orphan stays one, because an id is never used again.
 import { isCorruption } from '../../base/errors.ts'
 import { type Entry, Fetch } from '../../base/source.ts'
 import { idOf } from './head.ts'
 import type { CollectionStore } from './store.ts'
-import { allOwners, allPartsOf, deleteAllParts, fewPartsMax, ownerKey, ownerOf } from './sub-entries.ts'
+import { allOwners, allSubEntriesOf, deleteAllSubEntries, fewSubEntriesMax, ownerKey, ownerOf } from './sub-entries.ts'
 
-export type PartsStore = Pick<CollectionStore, 'pageParts' | 'deleteParts' | 'delPart'>
+export type SubEntryStore = Pick<CollectionStore, 'pageSubEntries' | 'deleteSubEntries' | 'delSubEntry'>
 
-export interface SweptStore extends PartsStore {
+export interface OrphanStore extends SubEntryStore {
   /** The entry of a key in the named space; 'unknown' if the caller cannot read that space. */
   entryIn(spaceName: string, key: Buffer, wantsValue: boolean): Entry | undefined | 'unknown'
 }
 
-export interface Swept {
+export interface OrphanStep {
   /** The position of the next step; undefined at the end of the pass. */
   readonly next: Uint8Array | undefined
   readonly owners: number
@@ -26,9 +26,9 @@ export interface Swept {
  * Visits up to `ownersMax` large collections. It reads before it deletes, so it may be repeated after a Fetch.
  * REQUIRES: no collection is being built in several batches, and no write comes between the reads and the deletes.
  */
-export function sweepStep(store: SweptStore, from: Uint8Array | undefined, ownersMax: number): Swept {
+export function orphanGcStep(store: OrphanStore, from: Uint8Array | undefined, ownersMax: number): OrphanStep {
   const range = { gte: from ?? allOwners.gte, lt: allOwners.lt }
-  const { entries, rest } = store.pageParts(range, { entriesMax: ownersMax, bytesMax: 256 * 2 ** 10 })
+  const { entries, rest } = store.pageSubEntries(range, { entriesMax: ownersMax, bytesMax: 256 * 2 ** 10 })
   const orphans: Buffer[] = []
   let expiresAt = Number.POSITIVE_INFINITY
   for (const [key, value] of entries) {
@@ -44,21 +44,21 @@ export function sweepStep(store: SweptStore, from: Uint8Array | undefined, owner
   return { next: rest?.gte, owners: entries.length, orphans: orphans.length, expiresAt }
 }
 
-export function deleteOrphans(store: PartsStore, orphans: readonly Buffer[]): void {
-  const listed = orphans.map((id) => fewParts(store, id))
+export function deleteOrphans(store: SubEntryStore, orphans: readonly Buffer[]): void {
+  const listed = orphans.map((id) => fewSubEntries(store, id))
   for (const [i, id] of orphans.entries()) {
     const keys = listed[i]
-    if (keys === undefined) deleteAllParts(store, id)
-    else for (const key of [...keys, ownerKey(id)]) store.delPart(key)
+    if (keys === undefined) deleteAllSubEntries(store, id)
+    else for (const key of [...keys, ownerKey(id)]) store.delSubEntry(key)
   }
 }
 
-/** The keys of all parts; undefined if there are many, or if they are not in memory or damaged. */
-function fewParts(store: PartsStore, id: Buffer): Buffer[] | undefined {
+/** The keys of all sub-entries; undefined if there are many, or if they are not in memory or damaged. */
+function fewSubEntries(store: SubEntryStore, id: Buffer): Buffer[] | undefined {
   try {
-    const { entries, rest } = store.pageParts(
-      { ...allPartsOf(id), values: false },
-      { entriesMax: fewPartsMax + 1, bytesMax: 2 ** 16 }
+    const { entries, rest } = store.pageSubEntries(
+      { ...allSubEntriesOf(id), values: false },
+      { entriesMax: fewSubEntriesMax + 1, bytesMax: 2 ** 16 }
     )
     return rest === undefined ? entries.map(([key]) => key) : undefined
   } catch (error) {

@@ -1,9 +1,9 @@
-// Pages: the numbered parts of one opened collection. Changes stay here until `write`, so a page that many
+// Pages: the numbered sub-entries of one opened collection. Changes stay here until `write`, so a page that many
 // steps change is written once. Bytes are never changed in place, so views of them stay valid.
 import { damaged } from './head.ts'
 import { numberBytes, writeUint48 } from './items.ts'
 import type { CollectionStore } from './store.ts'
-import { partKey, partKinds, partPrefixBytes } from './sub-entries.ts'
+import { subEntryKey, subEntryKinds, subEntryPrefixBytes } from './sub-entries.ts'
 
 export interface PageOwner {
   readonly store: CollectionStore
@@ -20,7 +20,7 @@ interface Page {
   key: Buffer | undefined
 }
 
-const keptSlots = 32
+const keptBuckets = 32
 /** `set` looks among so many changes of the step for an earlier one of its page. */
 const recentMax = 16
 /** Further changed pages are copied, because each could keep a whole slab in memory (memory.ts). */
@@ -29,8 +29,8 @@ const inSlabsMax = 256
 const shortBytesMax = 4096
 
 export function pageKey(id: Uint8Array, number: number): Buffer {
-  const key = partKey(id, partKinds.page, numberBytes)
-  writeUint48(key, partPrefixBytes, number)
+  const key = subEntryKey(id, subEntryKinds.page, numberBytes)
+  writeUint48(key, subEntryPrefixBytes, number)
   return key
 }
 
@@ -43,7 +43,7 @@ export class Pages {
   /** The changes of the last step, in order. Most commands have one step, and so need no map. */
   #step: Page[] = []
   #changed: Map<number, Buffer | undefined> | undefined
-  /** Stored pages that were read or written lately, each in the slot of its number. */
+  /** Stored pages that were read or written lately, each in the bucket of its number. */
   #kept: (Page | undefined)[] | undefined
 
   constructor(owner: PageOwner, next: number) {
@@ -62,7 +62,7 @@ export class Pages {
     if (found !== undefined) return found
     const { store, id } = this.#owner
     const key = id && pageKey(id, number)
-    const bytes = key && store.getPart(key, true)
+    const bytes = key && store.getSubEntry(key, true)
     if (bytes === undefined) throw damaged(this.#owner.key, `its page ${number} is missing`)
     if (isKept) this.#keep({ number, bytes, key })
     return bytes
@@ -117,19 +117,19 @@ export class Pages {
   #put(page: Page, flags: number): void {
     const { store, id } = this.#owner
     page.key ??= pageKey(id as Uint8Array, page.number)
-    if (page.bytes === undefined) store.delPart(page.key)
-    else store.putPart(page.key, page.bytes, flags)
+    if (page.bytes === undefined) store.delSubEntry(page.key)
+    else store.putSubEntry(page.key, page.bytes, flags)
     this.#keep(page)
   }
 
   #keptOf(number: number): Page | undefined {
-    const page = this.#kept?.[number % keptSlots]
+    const page = this.#kept?.[number % keptBuckets]
     return page?.number === number ? page : undefined
   }
 
   #keep(page: Page): void {
-    this.#kept ??= new Array(keptSlots)
-    this.#kept[page.number % keptSlots] = (page.bytes?.length ?? 0) > shortBytesMax ? undefined : page
+    this.#kept ??= new Array(keptBuckets)
+    this.#kept[page.number % keptBuckets] = (page.bytes?.length ?? 0) > shortBytesMax ? undefined : page
   }
 }
 

@@ -5,31 +5,30 @@ import { Bitmap, copyOf } from './bitmaps/bitmap.ts'
 import type { Collection } from './collection.ts'
 import { scoreBytes, scoredOf } from './scores.ts'
 import { orders } from './sequence.ts'
-import { SortedSet } from './sorted-set.ts'
+import { StoredSortedSet } from './sorted-set.ts'
 import { rebuildStream } from './streams/mending.ts'
-import { Stream } from './streams/stream.ts'
-import { deleteAllParts } from './sub-entries.ts'
+import { StoredStream } from './streams/stream.ts'
+import { deleteAllSubEntries } from './sub-entries.ts'
 import { Walk } from './walk.ts'
 
 /**
- * Replaces the collection, or deletes it if no member is left and it is no stream. Returns the number of members. A chunked
- * string keeps its length, which is returned, and has zeros in place of lost chunks. The old parts stay until the last batch,
- * so an interrupted call can be repeated.
- * `keepsParts`: they belong to another head.
+ * Replaces the collection, or deletes it if no member is left and it is no stream. Returns the number of members. A paged
+ * string keeps its length, which is returned, and has zeros in place of lost pages. The old sub-entries stay until the
+ * last batch, so an interrupted call can be repeated. `keepsSubEntries`: they belong to another head.
  */
-export function* rebuild(source: AnyCollection | Bitmap, keepsParts = false): Steps<number> {
+export function* rebuild(source: AnyCollection | Bitmap, keepsSubEntries = false): Steps<number> {
   if (source instanceof Bitmap) {
     const copy = yield* copyOf(source, source.store, source.key)
-    if (!keepsParts) deleteAllParts(source.store, source.id as Uint8Array)
+    if (!keepsSubEntries) deleteAllSubEntries(source.store, source.id as Uint8Array)
     yield* copy.save()
     return copy.length
   }
   const { store, key, id, type } = source
   const target: Collection<unknown> = new classes[type](store, key, undefined)
   const items = () => new Walk(source, source.opened, type === 'list' ? orders.list : orders.sortedSet, () => {}).reader
-  if (source instanceof Stream) yield* rebuildStream(source, target as Stream)
+  if (source instanceof StoredStream) yield* rebuildStream(source, target as StoredStream)
   else yield* target.addAll(type === 'list' ? items() : source.scanner())
-  if (target instanceof SortedSet) {
+  if (target instanceof StoredSortedSet) {
     // The tree has the members whose own entries are lost.
     yield* target.fill(items(), (item) => {
       const element = item.length < scoreBytes ? { member: item, score: Number.NaN } : scoredOf(item)
@@ -39,7 +38,7 @@ export function* rebuild(source: AnyCollection | Bitmap, keepsParts = false): St
   }
   target.expiresAt = source.expiresAt
   target.isCompact &&= source.isCompact
-  if (id !== undefined && !keepsParts) deleteAllParts(store, id)
+  if (id !== undefined && !keepsSubEntries) deleteAllSubEntries(store, id)
   yield* target.saveInSlices()
   if (!target.exists) store.delHead(key)
   return target.size

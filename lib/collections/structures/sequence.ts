@@ -1,6 +1,6 @@
 // Sequence: what lists, sorted sets and streams share: elements in a tree, which are read and removed by their ranks.
 import type { Entry, Steps } from '../../base/source.ts'
-import { Tree, type TreeState } from './b-tree.ts'
+import { BTree, type BTreeState } from './b-tree.ts'
 import { Collection } from './collection.ts'
 import { keyBytesOf } from './nodes.ts'
 import type { Pages } from './pages.ts'
@@ -24,7 +24,7 @@ export function limitedRanks({ start, end }: Ranks, offset: number, limit: numbe
 export const orders = { list: keyBytesOf.none, sortedSet: keyBytesOf.item, stream: keyBytesOf.id } as const
 
 export abstract class Sequence<Element> extends Collection<Element> {
-  protected readonly tree: Tree
+  protected readonly tree: BTree
 
   /** `treeIn` finds the tree in a head that has more than that. */
   constructor(
@@ -32,10 +32,10 @@ export abstract class Sequence<Element> extends Collection<Element> {
     key: Uint8Array,
     entry: Entry | undefined,
     type: keyof typeof orders,
-    treeIn?: (opened: TreeState) => TreeState
+    treeIn?: (opened: BTreeState) => BTreeState
   ) {
     super(store, key, entry, type)
-    this.tree = new Tree(this, treeIn?.(this.opened) ?? this.opened, orders[type])
+    this.tree = new BTree(this, treeIn?.(this.opened) ?? this.opened, orders[type])
   }
 
   get size(): number {
@@ -110,7 +110,7 @@ export abstract class Sequence<Element> extends Collection<Element> {
   /** The element has left the tree. */
   protected removed(_: Element): void {}
 
-  /** Long items are read only if `removed` needs them. @see Tree.remove */
+  /** Long items are read only if `removed` needs them. @see BTree.remove */
   protected removeSome(rank: number, countMax: number): number {
     if (this.hasMembers) return this.#take(rank, countMax, false).length
     return this.step(() => this.tree.remove(this.tree.seek(rank), countMax))
@@ -124,7 +124,7 @@ export abstract class Sequence<Element> extends Collection<Element> {
     return this.tree.pages
   }
 
-  /** @see Tree.step */
+  /** @see BTree.step */
   protected step<Result>(change: () => Result): Result {
     const result = this.tree.step(change)
     this.isChanged = true

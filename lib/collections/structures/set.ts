@@ -1,4 +1,4 @@
-// MemberSet: distinct members. While it is compact, they are 64-bit integers, and a packed one keeps them in their order.
+// StoredSet: distinct members. While it is compact, they are 64-bit integers, and a packed one keeps them in their order.
 import { noBytes } from '../../base/empty.ts'
 import type { Entry, Pair } from '../../base/source.ts'
 import { endOf, startOf } from './items.ts'
@@ -8,7 +8,7 @@ import { Table } from './table.ts'
 const [minus, zero] = [0x2d, 0x30]
 const integerBytesMax = 20
 
-export class MemberSet extends Table<Buffer> {
+export class StoredSet extends Table<Buffer> {
   constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined) {
     super(store, key, entry, 'set')
   }

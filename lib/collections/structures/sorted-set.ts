@@ -1,8 +1,8 @@
-// SortedSet: members with scores, in the order of the scores and then of the members' bytes. A large one has a tree for
-// the order, and an entry for each member with its score.
+// StoredSortedSet: members with scores, in the order of the scores and then of the members' bytes. A large one has a
+// tree for the order, and an entry for each member with its score.
 import { noBytes } from '../../base/empty.ts'
 import type { Entry, Pair, Steps } from '../../base/source.ts'
-import type { Place } from './b-tree.ts'
+import type { BTreePosition } from './b-tree.ts'
 import { damaged } from './head.ts'
 import { endOf, startOf } from './items.ts'
 import { viewOf } from './memory.ts'
@@ -37,7 +37,7 @@ export interface Added {
 
 const noOptions: AddOptions = {}
 
-export class SortedSet extends Sequence<Scored> {
+export class StoredSortedSet extends Sequence<Scored> {
   constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined) {
     super(store, key, entry, 'sortedSet')
   }
@@ -130,7 +130,7 @@ export class SortedSet extends Sequence<Scored> {
     const score = this.#scoreOf(member, key)
     if (score === undefined) return false
     this.step(() => this.tree.remove(this.#placeOf(member, score), 1))
-    if (key !== undefined) this.store.delPart(key)
+    if (key !== undefined) this.store.delSubEntry(key)
     return true
   }
 
@@ -183,7 +183,7 @@ export class SortedSet extends Sequence<Scored> {
   }
 
   protected override removed({ member }: Scored): void {
-    if (this.id !== undefined) this.store.delPart(this.members.keyOf(member))
+    if (this.id !== undefined) this.store.delSubEntry(this.members.keyOf(member))
   }
 
   #scoreOf(member: Uint8Array, key: Buffer | undefined): number | undefined {
@@ -202,7 +202,7 @@ export class SortedSet extends Sequence<Scored> {
     return undefined
   }
 
-  #placeOf(member: Uint8Array, score: number): Place {
+  #placeOf(member: Uint8Array, score: number): BTreePosition {
     return this.tree.search(new Position(itemOf(score, member), 'both', true), true)
   }
 

@@ -31,7 +31,7 @@ export const defaultThresholds: Thresholds = {
   streamNodeEntries: 100
 }
 
-/** One key space for the heads, and the system space for the parts. `flags` are `putFlags`. */
+/** One key space for the heads, and the system space for the sub-entries. `flags` are `putFlags`. */
 export interface CollectionStore {
   /** The name of the key space; '' for the default space. */
   readonly spaceName: string
@@ -49,20 +49,20 @@ export interface CollectionStore {
   get(key: Uint8Array, wantsValue?: boolean): Entry | undefined
   putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void
   delHead(key: Uint8Array): void
-  getPart(key: Uint8Array, wantsValue: boolean): Buffer | undefined
+  getSubEntry(key: Uint8Array, wantsValue: boolean): Buffer | undefined
   /** @see Source.getMany */
-  getParts?(keys: readonly Uint8Array[]): Values | undefined
-  pageParts(range: PageRange, limits: PageLimits): Page
-  putPart(key: Uint8Array, value: Uint8Array, flags: number): void
-  delPart(key: Uint8Array): void
-  deleteParts(range: Range): void
+  getSubEntries?(keys: readonly Uint8Array[]): Values | undefined
+  pageSubEntries(range: PageRange, limits: PageLimits): Page
+  putSubEntry(key: Uint8Array, value: Uint8Array, flags: number): void
+  delSubEntry(key: Uint8Array): void
+  deleteSubEntries(range: Range): void
   /** Frees what fetches have kept for the reads that have succeeded since. */
   forget(): void
   /** May store the writes so far. No other write comes between them and the following ones. */
   flush(): Steps<void>
 }
 
-/** The work of reading a page of parts. Its bytes count too, because they bound the memory of a slice. @see spend */
+/** The work of reading a page of sub-entries. Its bytes count too, because they bound the memory of a slice. @see spend */
 export function unitsOfPage({ entries }: Page): number {
   let bytes = 0
   for (const entry of entries) bytes += entry[1].length

@@ -72,7 +72,7 @@ export abstract class Table<Element> extends Collection<Element> {
     } else {
       const key = this.members.keyOf(member)
       if (!this.members.has(key)) return false
-      this.store.delPart(key)
+      this.store.delSubEntry(key)
     }
     this.size--
     this.isChanged = true

@@ -1,40 +1,41 @@
-// Reads all parts of a collection, and compares them with the head and each other.
+// Reads all sub-entries of a collection, and compares them with the head and each other.
 import type { Entry, PageRange, Steps } from '../../base/source.ts'
 import type { AnyCollection } from './any.ts'
-import type { TreeState } from './b-tree.ts'
-import { allChunksOf, ChunkCheck, positionOf } from './bitmaps/pages.ts'
+import type { BTreeState } from './b-tree.ts'
+import { allBitmapPagesOf, BitmapPageCheck, positionOf } from './bitmaps/pages.ts'
 import { damaged, idOf } from './head.ts'
-import { List } from './list.ts'
+import { StoredList } from './list.ts'
 import { keyBytesOf } from './nodes.ts'
 import { Position, scoreBytes, scoredOf } from './scores.ts'
 import { orders } from './sequence.ts'
-import { SortedSet } from './sorted-set.ts'
+import { StoredSortedSet } from './sorted-set.ts'
 import { type CollectionStore, drain, each, fetched, repeat } from './store.ts'
 import { entryOfItem } from './streams/entries.ts'
 import { compareIds, lowestId } from './streams/ids.ts'
 import { recordCheckOf } from './streams/mending.ts'
-import { Stream, treesOf } from './streams/stream.ts'
-import { ownsParts, partKinds, partsOfKind } from './sub-entries.ts'
+import { StoredStream, treesOf } from './streams/stream.ts'
+import { ownsSubEntries, subEntriesOfKind, subEntryKinds } from './sub-entries.ts'
 import { Walk } from './walk.ts'
 
 /** @throws VarveError: VARVE_CORRUPTION */
 export function* verifyCollection(collection: AnyCollection): Steps<void> {
   const { store, key, id, size, opened } = collection
   if (id !== undefined) yield* verifyOwner(store, key, id)
-  if (collection instanceof List) yield* verifyPageCount(collection, yield* verifyTree(collection, opened, orders.list))
-  if (collection instanceof SortedSet) yield* verifyPageCount(collection, yield* verifyScores(collection))
-  if (collection instanceof Stream) yield* verifyPageCount(collection, yield* verifyStream(collection))
+  if (collection instanceof StoredList)
+    yield* verifyPageCount(collection, yield* verifyTree(collection, opened, orders.list))
+  if (collection instanceof StoredSortedSet) yield* verifyPageCount(collection, yield* verifyScores(collection))
+  if (collection instanceof StoredStream) yield* verifyPageCount(collection, yield* verifyStream(collection))
   if (collection.hasMembers) yield* drain<unknown>(collection.scanner(size), () => {})
 }
 
 /** @throws VarveError: VARVE_CORRUPTION */
-export function* verifyChunks(store: CollectionStore, key: Uint8Array, { value: head }: Entry): Steps<void> {
+export function* verifyBitmap(store: CollectionStore, key: Uint8Array, { value: head }: Entry): Steps<void> {
   yield* verifyOwner(store, key, idOf(head) as Buffer)
-  const check = new ChunkCheck(key, head)
-  let rest: PageRange | undefined = allChunksOf(head)
+  const check = new BitmapPageCheck(key, head)
+  let rest: PageRange | undefined = allBitmapPagesOf(head)
   yield* repeat(store, () => {
-    const page = store.pageParts(rest as PageRange, { entriesMax: 256, bytesMax: 2 ** 20 })
-    for (const [part, bytes] of page.entries) check.add(positionOf(part), bytes.length)
+    const page = store.pageSubEntries(rest as PageRange, { entriesMax: 256, bytesMax: 2 ** 20 })
+    for (const [subKey, bytes] of page.entries) check.add(positionOf(subKey), bytes.length)
     rest = page.rest
     return rest !== undefined
   })
@@ -42,7 +43,7 @@ export function* verifyChunks(store: CollectionStore, key: Uint8Array, { value: 
 }
 
 function* verifyOwner(store: CollectionStore, key: Uint8Array, id: Uint8Array): Steps<void> {
-  if (!(yield* fetched(store, () => ownsParts(store, key, id))))
+  if (!(yield* fetched(store, () => ownsSubEntries(store, key, id))))
     throw damaged(key, 'the record of its owner is missing or names another key')
 }
 
@@ -50,7 +51,7 @@ function* verifyOwner(store: CollectionStore, key: Uint8Array, id: Uint8Array): 
 type Check = (item: Buffer, before: Buffer | undefined, rank: number) => string | undefined
 
 /** Returns the number of pages. */
-function* verifyTree(collection: AnyCollection, state: TreeState, keyBytes: number, check?: Check): Steps<number> {
+function* verifyTree(collection: AnyCollection, state: BTreeState, keyBytes: number, check?: Check): Steps<number> {
   const fail = (fault: string): never => {
     throw damaged(collection.key, fault)
   }
@@ -71,7 +72,7 @@ function* verifyTree(collection: AnyCollection, state: TreeState, keyBytes: numb
   return walk.pages
 }
 
-const verifyScores = (set: SortedSet): Steps<number> =>
+const verifyScores = (set: StoredSortedSet): Steps<number> =>
   verifyTree(set, set.opened, orders.sortedSet, (item, before, rank) => {
     if (item.length < scoreBytes) return 'a member has no score'
     const { member, score } = scoredOf(item)
@@ -80,7 +81,7 @@ const verifyScores = (set: SortedSet): Steps<number> =>
     return `the score of the member with the rank ${rank} does not match its place`
   })
 
-function* verifyStream(stream: Stream): Steps<number> {
+function* verifyStream(stream: StoredStream): Steps<number> {
   const { entries, records } = treesOf(stream.opened)
   const pages = yield* verifyTree(stream, entries, orders.stream, (item, before = lowestId, rank) => {
     if (entryOfItem(item) === undefined) return `its entry with the rank ${rank} is malformed`
@@ -92,10 +93,10 @@ function* verifyStream(stream: Stream): Steps<number> {
 }
 
 function* verifyPageCount({ store, key, id }: AnyCollection, reached: number): Steps<void> {
-  let rest: PageRange | undefined = id && { ...partsOfKind(id, partKinds.page), values: false }
+  let rest: PageRange | undefined = id && { ...subEntriesOfKind(id, subEntryKinds.page), values: false }
   let pages = 0
   yield* repeat(store, () => {
-    const page = rest && store.pageParts(rest, { entriesMax: 256, bytesMax: 2 ** 20 })
+    const page = rest && store.pageSubEntries(rest, { entriesMax: 256, bytesMax: 2 ** 20 })
     pages += page?.entries.length ?? 0
     rest = page?.rest
     return rest !== undefined

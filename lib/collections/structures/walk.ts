@@ -1,7 +1,7 @@
 // Walk: reads all items of a tree (b-tree.ts) in their order, and trusts no page. It compares each page with the child that
 // refers to it, and reads no page twice, so it ends whatever the pages contain.
 import { noBytes } from '../../base/empty.ts'
-import type { TreeState } from './b-tree.ts'
+import type { BTreeState } from './b-tree.ts'
 import { bytesAt, endOf, isReference, numberBytes, uint48At } from './items.ts'
 import { childEnd, childOf, childrenOf, countAt, countIn, firstItemAt, pageAt } from './nodes.ts'
 import { type PageOwner, pageKey } from './pages.ts'
@@ -32,7 +32,7 @@ export class Walk {
   readonly #masks = new Map<number, number>()
 
   /** If `onFault` returns, the walk goes on with what can be read. */
-  constructor(owner: PageOwner, state: TreeState, keyBytes: number, onFault: (fault: string) => void) {
+  constructor(owner: PageOwner, state: BTreeState, keyBytes: number, onFault: (fault: string) => void) {
     this.reader = readerOf(owner.store, () => this.#next())
     this.#owner = owner
     this.#nextPage = state.nextPage
@@ -72,7 +72,7 @@ export class Walk {
     const { store, id = noBytes } = this.#owner
     const [at, bit] = [Math.floor(number / bitsPerMask), 1 << (number % bitsPerMask)]
     const mask = this.#masks.get(at) ?? 0
-    const page = (mask & bit) === 0 ? store.getPart(pageKey(id, number), true) : undefined
+    const page = (mask & bit) === 0 ? store.getSubEntry(pageKey(id, number), true) : undefined
     if (page === undefined) this.#onFault(`its page ${number} ${(mask & bit) === 0 ? 'is missing' : 'has two parents'}`)
     else {
       if (number >= this.#nextPage) this.#onFault(`its page ${number} is newer than its head`)

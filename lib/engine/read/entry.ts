@@ -1,4 +1,4 @@
-// EntryReader: reads an entry with its sequence and expiry. `getWhole` and `getWholeInSlices` return a chunked string as a
+// EntryReader: reads an entry with its sequence and expiry. `getWhole` and `getWholeInSlices` return a paged string as a
 // plain one, and the other reads return its head.
 
 import native from '#native'
@@ -6,10 +6,10 @@ import { toVarveError } from '../../base/errors.ts'
 import { SlabBuffer } from '../../base/slab-buffer.ts'
 import type { Values } from '../../base/source.ts'
 import { timers } from '../../base/timers.ts'
-import { isChunked } from '../../collections/structures/head.ts'
+import { isPaged } from '../../collections/structures/head.ts'
 import { attempt } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
-import { ChunkScan } from './chunk-scan.ts'
+import { BitmapScan } from './bitmap-scan.ts'
 import { diskNeeded, missing, type Tier, tiers, wouldBlock } from './reader.ts'
 import { Slabs, slabValueBytesMax } from './slabs.ts'
 
@@ -19,7 +19,7 @@ export interface StoredEntry {
   readonly sequence: number
   /** Milliseconds since 1970; 0 if the entry does not expire. */
   readonly expiresAt: number
-  /** The value is a head: of a collection, or of a chunked string. */
+  /** The value is a head: of a collection, or of a paged string. */
   readonly isTyped?: true | undefined
 }
 
@@ -36,7 +36,7 @@ const manyMax = 32
 const keyBytes = Buffer.allocUnsafeSlow(256 * manyMax)
 const keySizes = new Uint32Array(manyMax)
 const sizes = new Int32Array(manyMax)
-const chunkPagesPerTurn = 4
+const bitmapReadsPerTurn = 4
 let ownSlabs: Slabs | undefined
 let systemSlabs: Slabs | undefined
 
@@ -104,17 +104,17 @@ export class EntryReader {
   getWhole(space: number, key: string | Uint8Array, sequence: number, nowMs: number, tier: Tier): Found {
     for (;;) {
       const entry = this.get(space, key, sequence, nowMs, tier, true)
-      if (entry === undefined || entry === diskNeeded || !isChunked(entry)) return entry
-      const chunks = new ChunkScan(this.#engine, Buffer.from(key), entry.value, sequence)
+      if (entry === undefined || entry === diskNeeded || !isPaged(entry)) return entry
+      const bitmap = new BitmapScan(this.#engine, Buffer.from(key), entry.value, sequence)
       try {
         // Another thread may have written the string before the scan was opened.
         const again = this.get(space, key, sequence, nowMs, tier, false)
         if (again === diskNeeded) return again
         if (again?.sequence !== entry.sequence) continue
-        while (!chunks.isDone) if (!chunks.read(tier)) return diskNeeded
-        return { value: chunks.value, sequence: entry.sequence, expiresAt: entry.expiresAt }
+        while (!bitmap.isDone) if (!bitmap.read(tier)) return diskNeeded
+        return { value: bitmap.value, sequence: entry.sequence, expiresAt: entry.expiresAt }
       } finally {
-        chunks.close()
+        bitmap.close()
       }
     }
   }
@@ -134,17 +134,17 @@ export class EntryReader {
     for (;;) {
       const first = read(true)
       const entry = first instanceof Promise ? await first : first
-      if (entry === undefined || !isChunked(entry)) return entry
-      const chunks = new ChunkScan(this.#engine, own, entry.value, sequence)
+      if (entry === undefined || !isPaged(entry)) return entry
+      const bitmap = new BitmapScan(this.#engine, own, entry.value, sequence)
       try {
         if ((await read(false))?.sequence !== entry.sequence) continue
-        for (let pages = 1; !chunks.isDone; pages++) {
-          if (!chunks.read(tiers.noWait)) await chunks.readOnThread()
-          else if (pages % chunkPagesPerTurn === 0) await new Promise<void>((resolve) => timers.nextTurn(resolve))
+        for (let pages = 1; !bitmap.isDone; pages++) {
+          if (!bitmap.read(tiers.noWait)) await bitmap.readOnThread()
+          else if (pages % bitmapReadsPerTurn === 0) await new Promise<void>((resolve) => timers.nextTurn(resolve))
         }
-        return { value: chunks.value, sequence: entry.sequence, expiresAt: entry.expiresAt }
+        return { value: bitmap.value, sequence: entry.sequence, expiresAt: entry.expiresAt }
       } finally {
-        chunks.close()
+        bitmap.close()
       }
     }
   }

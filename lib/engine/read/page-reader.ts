@@ -3,11 +3,11 @@
 // continues on the current view. So it keeps unused files and memtables only for a few seconds.
 
 import native from '#native'
-import { isChunked } from '../../collections/structures/head.ts'
+import { isPaged } from '../../collections/structures/head.ts'
 import { attempt } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
+import { BitmapScan } from './bitmap-scan.ts'
 import type { Bounds } from './bounds.ts'
-import { ChunkScan } from './chunk-scan.ts'
 import type { KeptView } from './kept-view.ts'
 import { decodePage, type PageEncodings, type Shape } from './page.ts'
 import { viewMsMax } from './pins.ts'
@@ -28,11 +28,11 @@ export interface PageRequest {
   readonly isReverse: boolean
   readonly fillsCache: boolean
   /**
-   * By default, collections are left out and chunked strings have their values. 'included': all heads are entries.
-   * 'marked': they also get the property `isTyped`. 'chunked': like 'marked', without collections. 'none': chunked strings
+   * By default, collections are left out and paged strings have their values. 'included': all heads are entries.
+   * 'marked': they also get the property `isTyped`. 'paged': like 'marked', without collections. 'none': paged strings
    * are left out too, if values are read.
    */
-  readonly heads?: 'included' | 'marked' | 'chunked' | 'none' | undefined
+  readonly heads?: 'included' | 'marked' | 'paged' | 'none' | undefined
   /** The maximum number of entries. */
   readonly limit: number
   readonly encodings: PageEncodings
@@ -78,8 +78,8 @@ export class PageReader<Item> {
   #viewMs = 0
   /** Set if the reader stays on its own view, because the current view may lack entries that it reads. */
   #kept: { readonly engine: native.Engine; readonly letGo: () => void } | undefined
-  /** The next entry, while its chunks are read. */
-  #joined: { readonly key: Buffer; readonly chunks: ChunkScan } | undefined
+  /** The next entry, while its bitmap pages are read. */
+  #joined: { readonly key: Buffer; readonly bitmap: BitmapScan } | undefined
 
   constructor(context: PageContext, request: PageRequest) {
     this.#context = context
@@ -166,7 +166,7 @@ export class PageReader<Item> {
 
   /** Reads the next page. Returns false if that would block the event loop for too long. */
   read(tier: number): boolean {
-    if (this.#joined !== undefined) return this.#joined.chunks.read(tier) && this.#afterChunks()
+    if (this.#joined !== undefined) return this.#joined.bitmap.read(tier) && this.#afterBitmapRead()
     const scan = this.open()
     if (this.#view !== this.#context.view()) this.refresh(this.#context.clock() - viewMsMax)
     const keys = this.#request.encodings.key === undefined ? empty : pageKeys
@@ -217,9 +217,9 @@ export class PageReader<Item> {
   /** Reads the next page on a read thread. `check` throws if the iterator was closed or aborted meanwhile. */
   async readOnThread(check: () => void): Promise<void> {
     if (this.#joined !== undefined) {
-      await this.#joined.chunks.readOnThread()
+      await this.#joined.bitmap.readOnThread()
       check()
-      this.#afterChunks()
+      this.#afterBitmapRead()
       return
     }
     const { encodings } = this.#request
@@ -270,7 +270,7 @@ export class PageReader<Item> {
     }
     const page = { count, keys, slab, start, own, sizes, keysAreAscii, valuesAreAscii }
     const { items, failure } = decodePage(page, encodings, shape)
-    if (heads === 'marked' || heads === 'chunked')
+    if (heads === 'marked' || heads === 'paged')
       for (const i of marked ?? []) Object.assign(items[i] ?? {}, { isTyped: true })
     this.#items = items as Item[]
     this.#failure = failure
@@ -284,25 +284,25 @@ export class PageReader<Item> {
     this.#items = []
     this.#next = 0
     this.#weight = 1
-    if (this.#request.heads === 'none' || !isChunked({ value: head, isTyped: true })) return
+    if (this.#request.heads === 'none' || !isPaged({ value: head, isTyped: true })) return
     const [own, engine] = [Buffer.from(key), this.#kept?.engine ?? this.#context.engine]
-    this.#joined = { key: own, chunks: new ChunkScan(engine, own, Buffer.from(head), this.#request.at.sequence) }
+    this.#joined = { key: own, bitmap: new BitmapScan(engine, own, Buffer.from(head), this.#request.at.sequence) }
   }
 
-  /** Makes a page of the chunked string once it is complete. */
-  #afterChunks(): true {
+  /** Makes a page of the paged string once it is complete. */
+  #afterBitmapRead(): true {
     const joined = this.#joined
-    if (joined?.chunks.isDone === true) {
-      const { key, chunks } = joined
-      this.#endChunks()
-      this.#decode(1, key, chunks.value, 0, Uint32Array.of(key.length, chunks.value.length), noInfo, [])
+    if (joined?.bitmap.isDone === true) {
+      const { key, bitmap } = joined
+      this.#closeBitmap()
+      this.#decode(1, key, bitmap.value, 0, Uint32Array.of(key.length, bitmap.value.length), noInfo, [])
     }
-    this.#weight = ChunkScan.pageWeight
+    this.#weight = BitmapScan.readWeight
     return true
   }
 
-  #endChunks(): void {
-    this.#joined?.chunks.close()
+  #closeBitmap(): void {
+    this.#joined?.bitmap.close()
     this.#joined = undefined
   }
 
@@ -310,7 +310,7 @@ export class PageReader<Item> {
   seek(key: Uint8Array): void {
     const scan = this.open()
     attempt(() => native.scanSeek(scan, key))
-    this.#endChunks()
+    this.#closeBitmap()
     // Entries that were read ahead but not taken do not count against the limit.
     this.#left += this.#items.length - this.#next
     this.#items = []
@@ -323,7 +323,7 @@ export class PageReader<Item> {
   close(): void {
     const scan = this.#scan
     this.#scan = undefined
-    this.#endChunks()
+    this.#closeBitmap()
     this.#kept?.letGo()
     if (scan === undefined) return
     if (this.#job === undefined) native.release(scan)

@@ -5,7 +5,7 @@ import { invalid } from '../../base/errors.ts'
 import { Fetch, putFlags } from '../../base/source.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import { holdsCollection, shownKey } from '../../bytes/explained.ts'
-import { isChunked } from '../../collections/structures/head.ts'
+import { isPaged } from '../../collections/structures/head.ts'
 import type { Time } from '../log/time.ts'
 import type { EntryReader, StoredEntry } from '../read/entry.ts'
 import { diskNeeded, type Tier } from '../read/reader.ts'
@@ -90,8 +90,8 @@ export class Conditional {
     checkAddend(by)
     return this.#settled(
       await this.#onEntry(place, (entry): Decided<number> => {
-        // The head of a chunked string is no number either.
-        if (entry?.isTyped && !isChunked(entry)) throw holdsCollection(place.key)
+        // The head of a paged string is no number either.
+        if (entry?.isTyped && !isPaged(entry)) throw holdsCollection(place.key)
         const sum = (entry === undefined ? 0 : wholeNumber(place.key, entry.value)) + by
         if (!Number.isSafeInteger(sum)) throw invalid(`The sum ${sum} is not a safe integer.`)
         return { result: sum, done: this.#put(place, String(sum), entry?.expiresAt ?? never, sync) }

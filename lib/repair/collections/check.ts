@@ -5,10 +5,16 @@ import type { Entry, Page, PageRange, Pair, Steps } from '../../base/source.ts'
 import { runInSlices } from '../../collections/calls/running.ts'
 import { LocalStore, sourceOf } from '../../collections/calls/store.ts'
 import { collectionOf } from '../../collections/structures/any.ts'
-import { damaged, idBytes, idOf, isChunked, knownTypeOf, sizeAt } from '../../collections/structures/head.ts'
+import { damaged, idBytes, idOf, isPaged, knownTypeOf, sizeAt } from '../../collections/structures/head.ts'
 import { fetched } from '../../collections/structures/store.ts'
-import { allOwners, allParts, allPartsOf, ownerKey, ownerOf } from '../../collections/structures/sub-entries.ts'
-import { verifyChunks, verifyCollection } from '../../collections/structures/verify.ts'
+import {
+  allOwners,
+  allSubEntries,
+  allSubEntriesOf,
+  ownerKey,
+  ownerOf
+} from '../../collections/structures/sub-entries.ts'
+import { verifyBitmap, verifyCollection } from '../../collections/structures/verify.ts'
 import type { Components } from '../../components/components.ts'
 import { Database } from '../../database/database.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
@@ -47,7 +53,7 @@ export interface CheckOptions {
   readonly checkGoesOn?: () => void
   /** Is called for each large collection that passes. */
   readonly onSound?: (id: Uint8Array, described: Omit<DamagedCollection, 'error'>) => void
-  /** Is called for each orphan that the sweeper cannot find. */
+  /** Is called for each orphan that the orphan GC cannot find. */
   readonly onOwnerless?: (id: Buffer) => void
 }
 
@@ -80,13 +86,13 @@ export function isOwned({ spaces }: Components, workspace: Workspace, id: Uint8A
 class CountingStore extends LocalStore {
   onRead: (count: number) => void = () => {}
 
-  override getPart(key: Uint8Array, wantsValue: boolean): Buffer | undefined {
+  override getSubEntry(key: Uint8Array, wantsValue: boolean): Buffer | undefined {
     this.onRead(1)
-    return super.getPart(key, wantsValue)
+    return super.getSubEntry(key, wantsValue)
   }
 
-  override pageParts(...asked: Parameters<LocalStore['pageParts']>): Page {
-    const page = super.pageParts(...asked)
+  override pageSubEntries(...asked: Parameters<LocalStore['pageSubEntries']>): Page {
+    const page = super.pageSubEntries(...asked)
     this.onRead(page.entries.length)
     return page
   }
@@ -97,7 +103,7 @@ class Check {
   readonly #workspace: Workspace
   readonly #options: CheckOptions
   readonly #damaged: DamagedCollection[] = []
-  /** The ids of damaged collections. Their parts are no orphans, whatever their owner records say. */
+  /** The ids of damaged collections. Their sub-entries are no orphans, whatever their owner records say. */
   readonly #damagedIds = new Set<string>()
   /** An estimate of the entries to read. */
   readonly #total: number
@@ -121,7 +127,7 @@ class Check {
     await this.#attempt(async () => {
       for (const name of spaces.names()) await this.#attempt(() => this.#checkSpace(spaces.of(name)))
     })
-    // Parts are orphans only if all heads are known.
+    // Sub-entries are orphans only if all heads are known.
     if (this.#error === undefined) await this.#attempt(() => this.#countOrphans())
     this.#options.onProgress?.(this.#total, this.#total)
     const result = { count: this.#count, damaged: this.#damaged, orphans: this.#orphans }
@@ -179,7 +185,7 @@ class Check {
 
   async #checkOne(store: LocalStore, key: Buffer): Promise<void> {
     const head = (await this.#read(store, () => store.get(key), 10)) as Entry
-    const type = isChunked(head) ? ('string' as const) : knownTypeOf(head.value)
+    const type = isPaged(head) ? ('string' as const) : knownTypeOf(head.value)
     const id = type && idOf(head.value)
     const described = () => ({
       space: store.spaceName,
@@ -190,7 +196,7 @@ class Check {
     try {
       const collection = type && collectionOf(store, key, head)
       if (type === undefined) throw damaged(key, 'its head cannot be read')
-      await this.#run(store, () => (collection ? verifyCollection(collection) : verifyChunks(store, key, head)))
+      await this.#run(store, () => (collection ? verifyCollection(collection) : verifyBitmap(store, key, head)))
       if (id !== undefined) this.#options.onSound?.(id, described())
     } catch (error) {
       if (!isCorruption(error)) throw error
@@ -206,15 +212,17 @@ class Check {
       this.#read(store, () => isOwned(this.#components, this.#workspace, id))
     for await (const owners of this.#entries(store, systemSpace, allOwners))
       for (const [key] of owners) if ((await ownership(key.subarray(1))) === false) this.#orphans++
-    for (let range: PageRange | undefined = allParts; range !== undefined; ) {
+    for (let range: PageRange | undefined = allSubEntries; range !== undefined; ) {
       const asked: PageRange = { ...range, values: false }
-      const { entries, rest } = await this.#read(store, () => store.pageParts(asked, { ...pageLimits, entriesMax: 1 }))
+      const { entries, rest } = await this.#read(store, () =>
+        store.pageSubEntries(asked, { ...pageLimits, entriesMax: 1 })
+      )
       const key = entries[0]?.[0]
       range = rest
       if (key === undefined || key.length < 1 + idBytes + 1) continue
       const id = Buffer.from(key.subarray(1, 1 + idBytes))
-      const { lt } = allPartsOf(id)
-      if (Buffer.compare(lt, key) > 0) range = { gte: lt, lt: allParts.lt }
+      const { lt } = allSubEntriesOf(id)
+      if (Buffer.compare(lt, key) > 0) range = { gte: lt, lt: allSubEntries.lt }
       if ((await ownership(id)) !== undefined) continue
       this.#orphans++
       this.#options.onOwnerless?.(id)

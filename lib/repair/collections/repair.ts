@@ -3,12 +3,12 @@ import type { Steps } from '../../base/source.ts'
 import type { LocalStore } from '../../collections/calls/store.ts'
 import { readableCollectionOf } from '../../collections/structures/any.ts'
 import { Bitmap } from '../../collections/structures/bitmaps/bitmap.ts'
-import { isChunked } from '../../collections/structures/head.ts'
+import { isPaged } from '../../collections/structures/head.ts'
 import { rebuild } from '../../collections/structures/rebuild.ts'
 import { fetched } from '../../collections/structures/store.ts'
-import { allPartsOf, deleteAllParts, ownsParts } from '../../collections/structures/sub-entries.ts'
+import { allSubEntriesOf, deleteAllSubEntries, ownsSubEntries } from '../../collections/structures/sub-entries.ts'
 import { Database } from '../../database/database.ts'
-import { writeAlone } from '../../database/exclusive-writes.ts'
+import { writeExclusively } from '../../database/exclusive-writes.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import type { KeyBound, LostKeys } from '../files/lost.ts'
 import { type CheckOptions, checkCollections, type DamagedCollection, isOwned } from './check.ts'
@@ -54,12 +54,12 @@ export async function repairCollections(repair: CollectionRepair): Promise<Repai
     return [...damaged.map((one) => ({ ...one, action: 'rebuilt' as const })), ...kept]
   return using(open(false), async (database) => {
     const components = Database.componentsOf(database)
-    // It would delete the parts of a head whose owner record names a former key.
-    components.collectionSweeper.end()
+    // It would delete the sub-entries of a head whose owner record names a former key.
+    components.orphanGc.end()
     database.acceptAllWrites()
     const mending = new Mending(database, checkGoesOn)
     const repaired = await mending.rebuildAll(damaged)
-    for (const id of ownerless) await mending.deleteParts(id)
+    for (const id of ownerless) await mending.deleteSubEntries(id)
     return [...repaired, ...kept]
   })
 }
@@ -77,7 +77,7 @@ async function using<Result>(
 }
 
 function touches({ first, last }: LostKeys, id: Uint8Array): boolean {
-  const { gte, lt } = allPartsOf(id)
+  const { gte, lt } = allSubEntriesOf(id)
   const isBelow = ({ space, key }: KeyBound, bound: Uint8Array): boolean =>
     space === systemSpace && Buffer.compare(key, bound) < 0
   return (first === undefined || isBelow(first, lt)) && (last === undefined || !isBelow(last, gte))
@@ -94,7 +94,7 @@ class Mending {
     this.#checkGoesOn = checkGoesOn
   }
 
-  /** A lost RENAME leaves two heads with the same parts. The one that does not own them gets a copy first. */
+  /** A lost RENAME leaves two heads with the same sub-entries. The one that does not own them gets a copy first. */
   async rebuildAll(damaged: readonly DamagedCollection[]): Promise<RepairedCollection[]> {
     const outcomes = new Map<DamagedCollection, Outcome>()
     for (const isSharing of [true, false]) {
@@ -106,29 +106,29 @@ class Mending {
     return damaged.map((one) => ({ ...one, ...(outcomes.get(one) as Outcome) }))
   }
 
-  deleteParts(id: Buffer): Promise<void> {
-    return this.#write('', (store) => fetched(store, () => deleteAllParts(store, id)))
+  deleteSubEntries(id: Buffer): Promise<void> {
+    return this.#write('', (store) => fetched(store, () => deleteAllSubEntries(store, id)))
   }
 
   /** Undefined if `isSharing` does not apply to the collection. */
   *#rebuild(store: LocalStore, { key, type }: DamagedCollection, isSharing: boolean): Steps<Outcome | undefined> {
     const head = yield* fetched(store, () => store.get(key))
-    const collection = head && (isChunked(head) ? new Bitmap(store, key, head) : readableCollectionOf(store, key, head))
+    const collection = head && (isPaged(head) ? new Bitmap(store, key, head) : readableCollectionOf(store, key, head))
     if (collection === undefined) {
       store.delHead(key)
       return { action: 'removed', sizeKept: 0 }
     }
     const { id } = collection
-    const sharesParts = (): boolean =>
+    const sharesSubEntries = (): boolean =>
       id !== undefined &&
       isOwned(Database.componentsOf(this.#database), store.workspace, id) === true &&
-      !ownsParts(store, key, id)
-    if (isSharing && !(yield* fetched(store, sharesParts))) return undefined
+      !ownsSubEntries(store, key, id)
+    if (isSharing && !(yield* fetched(store, sharesSubEntries))) return undefined
     const sizeKept = yield* rebuild(collection, isSharing)
     return { action: sizeKept === 0 && type !== 'stream' ? 'removed' : 'rebuilt', sizeKept }
   }
 
   #write<Result>(spaceName: string, begin: (store: LocalStore) => Steps<Result>): Promise<Result> {
-    return writeAlone(this.#database, spaceName, begin, this.#checkGoesOn)
+    return writeExclusively(this.#database, spaceName, begin, this.#checkGoesOn)
   }
 }

@@ -277,7 +277,8 @@ class RepairRun {
   }
 }
 
-// The parts of collections (collections/structures/sub-entries.ts) are the first keys of the system space, and so of a table.
+// The sub-entries of collections (collections/structures/sub-entries.ts) are the first keys of the system space, and so
+// of a table.
 const showsCollections = (table: TableFile): boolean =>
   hasHeads(table) || (table.keyFirst[0] === 0 && (table.keyFirst[1] === 1 || table.keyFirst[1] === 2))
 

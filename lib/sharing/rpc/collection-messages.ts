@@ -2,14 +2,14 @@
 import { noBytes } from '../../base/empty.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import { operationsOf } from '../../bytes/batch-reader.ts'
-import type { Item, Request } from '../../collections/api/backend.ts'
+import type { CollectionRequest, Item } from '../../collections/api/backend.ts'
 import type { Turn } from '../../engine/read/turn.ts'
 import { textOf } from '../../engine/write/transactions/pending.ts'
 
-export type SentRequest = Pick<Request, 'name' | 'type' | 'flags'>
+export type SentRequest = Pick<CollectionRequest, 'name' | 'type' | 'flags'>
 
 /** The space and the bytes of a request. */
-export interface Operands extends Pick<Request, 'keys' | 'items'> {
+export interface Operands extends Pick<CollectionRequest, 'keys' | 'items'> {
   readonly space: number
 }
 

@@ -5,7 +5,7 @@ import { noop } from '../../base/empty.ts'
 import type { VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
 import { Batch } from '../../bytes/batch.ts'
-import type { Item, Request } from '../../collections/api/backend.ts'
+import type { CollectionRequest, Item } from '../../collections/api/backend.ts'
 import { type Call, CollectionCalls } from '../../collections/calls/calls.ts'
 import { closedWhileWaiting, type WaitLimits } from '../../collections/calls/waits.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
@@ -18,7 +18,12 @@ export class AttachedCalls extends CollectionCalls {
   readonly #ends = new Set<() => void>()
 
   /** An owner that leaves a shared database ends its waits. They continue at the next one. */
-  override async wait(space: KnownSpace, request: Request, sync: boolean, wait: WaitLimits): Promise<unknown> {
+  override async wait(
+    space: KnownSpace,
+    request: CollectionRequest,
+    sync: boolean,
+    wait: WaitLimits
+  ): Promise<unknown> {
     const endMs = timers.nowMs() + wait.waitMs
     for (let { waitMs, signal } = wait; ; waitMs = Math.max(1, endMs - timers.nowMs())) {
       try {

@@ -57,7 +57,7 @@ import { TableRepair } from './table-repair.ts'
 import { LogTime } from './time/log-time.ts'
 import { Handover } from './writes/handover.ts'
 import { LeaderExpiries } from './writes/leader-expiries.ts'
-import { LeaderSweeps } from './writes/leader-orphan-gc.ts'
+import { LeaderOrphanGc } from './writes/leader-orphan-gc.ts'
 import { LeaderWrites, stopping } from './writes/writes.ts'
 
 const defaultTickMs = 25
@@ -70,7 +70,7 @@ export class ClusterMember implements Store {
   readonly changeLog: ChangeLog
   readonly writeObservers = new Set<WriteObserver>()
   readonly #expiries: LeaderExpiries | undefined
-  readonly #sweeps: LeaderSweeps = new LeaderSweeps(this)
+  readonly #orphanGc: LeaderOrphanGc = new LeaderOrphanGc(this)
   readonly databases: MemberDatabases
   readonly shard: MemberShard
   readonly watches: Watches
@@ -310,7 +310,7 @@ export class ClusterMember implements Store {
     this.participation?.tick()
     // The operation that logs an expiry is new in cluster version 2.
     if (this.cluster?.version !== 1) this.#expiries?.tick()
-    this.#sweeps.tick()
+    this.#orphanGc.tick()
   }
 
   /** Returns false if the message is not of a kind that members handle. */

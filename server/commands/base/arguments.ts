@@ -2,11 +2,11 @@
 import { type Arguments, argument, type CommandDescription, wordOf } from '../../protocol/description.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import { notANumber, syntaxError } from './expiry.ts'
-import { Refusal } from './keyspace.ts'
+import { CommandRefusal } from './keyspace.ts'
 import { smallNumberOf, wholeNumberOf } from './number.ts'
 
 export function refuse(reason: Reply | string): never {
-  throw new Refusal(typeof reason === 'string' ? errorReply(reason) : reason)
+  throw new CommandRefusal(typeof reason === 'string' ? errorReply(reason) : reason)
 }
 
 /** A 64-bit integer. It is rounded above 2^53, where no index or count makes a difference. */

@@ -5,7 +5,7 @@ import { isNil, missingArray, type Reply } from '../../protocol/reply.ts'
 import type { Entry } from '../../store/store.ts'
 import { refuse } from './arguments.ts'
 import type { Command } from './command.ts'
-import { isSteps, type Keyspace, type Outcome, type Steps } from './keyspace.ts'
+import { isSteps, type Keyspace, type ReplyOrSteps, type Steps } from './keyspace.ts'
 import { smallNumberOf } from './number.ts'
 import { strtod, textBytesMax } from './strtod.ts'
 
@@ -25,13 +25,13 @@ const secondsOf = (ms: number): Buffer => Buffer.from(Number.isFinite(ms) ? Stri
 export interface Pop {
   readonly keys: readonly Buffer[]
   /** Pops from the first of the keys that has an element. Replies with nil if none has. */
-  run(db: Keyspace, keys: readonly Buffer[]): Outcome
+  run(db: Keyspace, keys: readonly Buffer[]): ReplyOrSteps
 }
 
 /** The function of a command that does not wait. */
 export const atOnce =
   (popOf: (args: Arguments) => Pop) =>
-  (db: Keyspace, args: Arguments): Outcome => {
+  (db: Keyspace, args: Arguments): ReplyOrSteps => {
     const { keys, run } = popOf(args)
     return run(db, keys)
   }
@@ -58,7 +58,7 @@ export function blockingPop(
       if (typeof timeout === 'string') refuse(timeout)
       const { readyKey } = db
       const orWait = (reply: Reply): Reply =>
-        isNil(reply) ? db.waitFor({ keys, lines: keys.map(() => type) }, reply) : reply
+        isNil(reply) ? db.waitFor({ keys, queues: keys.map(() => type) }, reply) : reply
       if (readyKey !== undefined && !holds(db, readyKey, type)) return orWait(missingArray)
       const tried = readyKey === undefined ? keys.filter((key) => !db.mustWait(key, type)) : [readyKey]
       const outcome = tried.length === 0 ? missingArray : run(db, tried)

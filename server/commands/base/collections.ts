@@ -3,7 +3,7 @@ import { slotOf } from '../../../lib/base/hash.ts'
 import {
   type AnyCollection,
   classes,
-  deletePartsAt,
+  deleteSubEntriesAt,
   putMoved,
   saveOver
 } from '../../../lib/collections/structures/any.ts'
@@ -16,7 +16,7 @@ import { redisNameOf } from '../../protocol/type-names.ts'
 import type { Entry, Key } from '../../store/store.ts'
 import { refuse } from './arguments.ts'
 import type { Command } from './command.ts'
-import { eachKey, type Keyspace, type Outcome, type Steps, wrongType } from './keyspace.ts'
+import { eachKey, type Keyspace, type ReplyOrSteps, type Steps, wrongType } from './keyspace.ts'
 
 type Of<Type extends CollectionType> = InstanceType<(typeof classes)[Type]>
 
@@ -37,9 +37,9 @@ export function openerOf<Type extends CollectionType>(type: Type): Opener<Of<Typ
     if (entry === undefined) return new Kind(db.collections, key, undefined) as Of<Type>
     if (typeOf(entry) !== type) refuse(wrongType)
     const { opened } = db
-    const slot = slotOf(key)
-    if (opened[slot]?.isSavedAs(key, entry) !== true) opened[slot] = new Kind(db.collections, key, entry)
-    return opened[slot] as Of<Type>
+    const bucket = slotOf(key)
+    if (opened[bucket]?.isSavedAs(key, entry) !== true) opened[bucket] = new Kind(db.collections, key, entry)
+    return opened[bucket] as Of<Type>
   }
   return {
     read: (db, key) => open(db, key, db.readAny(key)),
@@ -64,7 +64,7 @@ export function typeNameOf(db: Keyspace, key: Key, entry: Entry | undefined): st
  * caller deletes the old key, and notifies of the command.
  */
 export function putMovedEntry(db: Keyspace, key: Key, entry: Entry): void {
-  if (deletePartsAt(db.collections, key)) db.notify('new', key)
+  if (deleteSubEntriesAt(db.collections, key)) db.notify('new', key)
   if (entry.isTyped === true) putMoved(db.collections, key, entry)
   else db.collections.putHead(key, entry.value, entry.expiresAt, 0)
 }
@@ -130,7 +130,7 @@ export function change(
   collection: Collection<unknown>,
   changes: Changes,
   step: (index: number) => boolean
-): Outcome {
+): ReplyOrSteps {
   const { count, event, reply = integerReply } = changes
   if (count > fewStepsMax) return changeInSlices(db, collection, changes, step)
   let counted = 0

@@ -4,16 +4,16 @@ import type { Arguments, CommandDescription, CommandRequest } from '../../protoc
 import { refusalText } from '../../protocol/refusals.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import type { ObstaclesIn } from '../../services/cross-slots.ts'
-import type { Ticket } from '../../services/sessions/request-id.ts'
+import type { RequestId } from '../../services/sessions/request-id.ts'
 import type { Watched } from '../../services/watched-keys.ts'
 import type { Caller } from './caller.ts'
-import type { Keyspace, Outcome } from './keyspace.ts'
+import type { Keyspace, ReplyOrSteps } from './keyspace.ts'
 
 /** The number of arguments is checked before any of these functions is called. */
 export interface Command extends CommandDescription {
   readonly subcommands?: ReadonlyMap<string, Command>
   /** It may run again if it needs the disk or much time, so all its effects must go through `db`. */
-  readonly run?: (db: Keyspace, args: Arguments) => Outcome
+  readonly run?: (db: Keyspace, args: Arguments) => ReplyOrSteps
   /** In a transaction it is called after the writes are stored. If there is a `run` too, only those and scripts use it. */
   readonly serve?: (caller: Caller, args: Arguments, isInTransaction: boolean) => Reply | Promise<Reply>
   /** Lets scripts call a command that has only `serve`. */
@@ -52,18 +52,18 @@ export interface Blocking {
 export type RequestKind = 'answered' | 'local' | 'read' | 'write' | 'serve'
 
 /** A request that has passed `admit`. */
-export interface Request extends CommandRequest {
+export interface AdmittedRequest extends CommandRequest {
   readonly command: Command
   readonly kind: RequestKind
   /** Takes the place of the execution: the request was refused, or queued in a transaction. */
   readonly reply: Reply | undefined
   /** Set for a write of a client session. */
-  readonly ticket?: Ticket
+  readonly requestId?: RequestId
   /** Set for the request that executes a transaction. */
-  readonly transaction?: { readonly requests: readonly Request[]; readonly watched: readonly Watched[] }
+  readonly transaction?: { readonly requests: readonly AdmittedRequest[]; readonly watched: readonly Watched[] }
 }
 
-export const isHeavy = ({ command, args }: Request): boolean =>
+export const isHeavy = ({ command, args }: AdmittedRequest): boolean =>
   command.isHeavy?.(args) ?? command.flags.includes('heavy')
 
 /** The members of a command that scripts may call, because it changes nothing. */

@@ -1,4 +1,4 @@
-// Replies with the elements of collections. Long ones are sent in pieces.
+// Replies with the elements of collections. Long ones are sent in chunks.
 import type { Collection } from '../../../lib/collections/structures/collection.ts'
 import type { Sampled } from '../../../lib/collections/structures/random.ts'
 import { sample } from '../../../lib/collections/structures/random.ts'

@@ -1,7 +1,7 @@
 // Expiry times in the arguments of SET, GETEX, EXPIRE and similar commands, with the checks and error texts of Redis.
 
 import { putFlags } from '../../../lib/base/source.ts'
-import { deletePartsAt } from '../../../lib/collections/structures/any.ts'
+import { deleteSubEntriesAt } from '../../../lib/collections/structures/any.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import type { Entry, Key } from '../../store/store.ts'
@@ -85,7 +85,7 @@ export const expiryOfOptions = ({ word, argument }: ExpiryOptions, command: stri
 export function expireAt(db: Keyspace, key: Key, { value, isTyped }: Entry, atMs: number | undefined): void {
   const event = atMs === undefined ? 'persist' : 'expire'
   if (atMs !== undefined && atMs <= db.workspace.nowMs) {
-    if (isTyped === true) deletePartsAt(db.collections, key)
+    if (isTyped === true) deleteSubEntriesAt(db.collections, key)
     db.del(key)
   } else if (isTyped === true) {
     db.collections.putHead(key, value, atMs, putFlags.typed)

@@ -17,12 +17,12 @@ import type { Caller } from './caller.ts'
 
 export type { Steps }
 
-export type Outcome = Reply | Steps<Reply>
+export type ReplyOrSteps = Reply | Steps<Reply>
 
-export const isSteps = (outcome: Outcome): outcome is Steps<Reply> => !('kind' in outcome)
+export const isSteps = (outcome: ReplyOrSteps): outcome is Steps<Reply> => !('kind' in outcome)
 
 /** A command that throws this gets its reply. It must not have written anything. */
-export class Refusal {
+export class CommandRefusal {
   readonly reply: Reply
 
   constructor(reply: Reply) {
@@ -62,10 +62,10 @@ export interface Keyspace {
   read(key: Key, wantsValue?: boolean): Entry | undefined
   /** The entry of a key that the command is going to write. With a value, it has to be a string. */
   get(key: Key, wantsValue?: boolean): Entry | undefined
-  /** `read` and `get` for any type. The value of a collection or a chunked string is its head. */
+  /** `read` and `get` for any type. The value of a collection or a paged string is its head. */
   readAny(key: Key, wantsValue?: boolean): Entry | undefined
   getAny(key: Key, wantsValue?: boolean): Entry | undefined
-  /** A chunked string as a plain one, and any other entry as it is. `read` and `get` return strings in this way. */
+  /** A paged string as a plain one, and any other entry as it is. `read` and `get` return strings in this way. */
   whole(key: Key, entry: Entry): Entry
   /** Whether the command may use keys that are made from a pattern, although they need not have the slot of its key. */
   mayLeaveSlot(pattern: Key): boolean
@@ -95,11 +95,11 @@ export interface Keyspace {
   /** Delays an effect until the command has succeeded and its writes are stored. */
   afterWrite(call: () => void, bytes?: number): void
   /**
-   * Begins an array as the reply, or as the next item of the one that was begun last. A long one is sent in pieces while
+   * Begins an array as the reply, or as the next item of the one that was begun last. A long one is sent in chunks while
    * the command runs. Commands that write are never sent so, and need no `count` for a plain array.
    */
   array(count?: number, shape?: Shape): ArrayReply
-  /** Begins a value of this length as the reply. A long one is sent in pieces while the command runs. */
+  /** Begins a value of this length as the reply. A long one is sent in chunks while the command runs. */
   value(length: number): ValueReply
   /**
    * Stores the writes so far, so that a large result need not fit into one batch. No other write comes between the
@@ -109,23 +109,23 @@ export interface Keyspace {
   flush(): Steps<void>
   /**
    * Ends a command that has found nothing and written nothing. It runs again, with `readyKey`, when it is the first in
-   * line for a key that was written. `reply` is nil; transactions and scripts get it at once. @see Blocking
+   * wait queue for a key that was written. `reply` is nil; transactions and scripts get it at once. @see Blocking
    */
   waitFor(wait: Wait, reply: Reply): Reply
   /** Whether the command has to treat the key as empty: earlier waiters are about to be served, or its client is leaving. */
-  mustWait(key: Key, line: string): boolean
-  runScript(invocation: Invocation, isReadOnly: boolean): Outcome
+  mustWait(key: Key, queue: string): boolean
+  runScript(invocation: Invocation, isReadOnly: boolean): ReplyOrSteps
 }
 
 export interface Wait {
   readonly keys: readonly Buffer[]
-  /** The name of its line at each key. If a waiter finds nothing, those behind it in its line are not tried. */
-  readonly lines: readonly string[]
+  /** The name of its wait queue at each key. If a waiter finds nothing, those behind it in its wait queue are not tried. */
+  readonly queues: readonly string[]
   /** Whether it also runs when a key is deleted or gets a string. */
   readonly needsKey?: boolean
   /** It also runs after this time, when one of the keys expires. Of a later `waitFor`, only this property counts. */
   readonly expiresInMs?: number
-  /** The arguments for its next runs, if they differ from those of the request. */
+  /** The arguments for its next executions, if they differ from those of the request. */
   readonly args?: Arguments
 }
 
@@ -138,7 +138,7 @@ export interface ArrayReply {
 export interface ValueReply {
   /** Zeros, which the command overwrites with the next bytes and then adds. */
   next(length: number): Buffer
-  add(piece: Buffer): void
+  add(chunk: Buffer): void
   /** The reply of the command, once all bytes are added. */
   end(): Reply
 }

@@ -96,7 +96,7 @@ function scaled({ isNegative, mantissa, exponent: own }: LongDouble, exponent: n
 }
 
 /** Formats a number without an exponent and with only the decimal places that it needs, at most 17. */
-export function textOf({ isNegative, mantissa, exponent }: LongDouble): string {
+export function formatLongDouble({ isNegative, mantissa, exponent }: LongDouble): string {
   const scaledUp = mantissa * decimalScale
   const whole = exponent >= 0 ? scaledUp << BigInt(exponent) : divided(scaledUp, 1n << BigInt(-exponent))
   const digits = whole.toString().padStart(decimalPlaces + 1, '0')

@@ -1,8 +1,8 @@
-// What the commands share that use a part of a string, which may be chunked (lib/collections/structures/bitmaps/pages.ts). A command
-// that needs all of it calls `read` or `get` of the keyspace.
+// What the commands share that use a part of a string, which may be paged
+// (lib/collections/structures/bitmaps/pages.ts). A command that needs all of it calls `read` or `get` of the keyspace.
 import { Bitmap, windowBytes } from '../../../lib/collections/structures/bitmaps/bitmap.ts'
 import { bitmapBytesMax, plainBytesMax } from '../../../lib/collections/structures/bitmaps/pages.ts'
-import { isChunked, sizeOf } from '../../../lib/collections/structures/head.ts'
+import { isPaged, sizeOf } from '../../../lib/collections/structures/head.ts'
 import { valueBytesForMemory } from '../../protocol/long-arguments.ts'
 import { errorReply, integerReply, type Reply } from '../../protocol/reply.ts'
 import type { Entry } from '../../store/store.ts'
@@ -13,11 +13,11 @@ import { type Keyspace, type Steps, wrongType } from './keyspace.ts'
 export const valueBytesMax: number = valueBytesForMemory()
 export const tooLong: Reply = errorReply('string exceeds maximum allowed size (proto-max-bulk-len)')
 
-export const isCollection = (entry: Entry | undefined): boolean => entry?.isTyped === true && !isChunked(entry)
+export const isCollection = (entry: Entry | undefined): boolean => entry?.isTyped === true && !isPaged(entry)
 
 export function lengthOf(entry: Entry | undefined): number {
   if (entry?.isTyped !== true) return entry?.value.length ?? 0
-  return isChunked(entry) ? sizeOf(entry.value) : refuse(wrongType)
+  return isPaged(entry) ? sizeOf(entry.value) : refuse(wrongType)
 }
 
 export const bitmapOf = (db: Keyspace, key: Buffer, entry: Entry | undefined): Bitmap =>
@@ -34,16 +34,16 @@ export function entryForBits(db: Keyspace, key: Buffer, use: 'readAny' | 'getAny
 }
 
 /** Members of an earlier release cannot store a head, and an index of the program needs the whole value of each write. */
-function allowsChunks({ caller, database }: Keyspace): boolean {
+function allowsPages({ caller, database }: Keyspace): boolean {
   const { cluster, library } = caller.server.store
   return (cluster?.version ?? 3) >= 3 && library?.hasIndexesIn(database) !== true
 }
 
 /** Prepares a bit write that makes the string at least this long. @see Bitmap.prepare */
 export function prepareBits(db: Keyspace, bitmap: Bitmap, length: number): Steps<void> {
-  const inChunks = Math.max(length, bitmap.length) > plainBytesMax && (bitmap.id !== undefined || allowsChunks(db))
-  if (!inChunks && length > Math.max(bitmap.length, valueBytesMax)) refuse(tooLong)
-  return bitmap.prepare(length, inChunks)
+  const inPages = Math.max(length, bitmap.length) > plainBytesMax && (bitmap.id !== undefined || allowsPages(db))
+  if (!inPages && length > Math.max(bitmap.length, valueBytesMax)) refuse(tooLong)
+  return bitmap.prepare(length, inPages)
 }
 
 export function* saveBits(db: Keyspace, bitmap: Bitmap): Steps<void> {
@@ -52,8 +52,8 @@ export function* saveBits(db: Keyspace, bitmap: Bitmap): Steps<void> {
   if (isChanged && plain !== undefined) db.caller.server.activity.usage.noteEdited(bitmap.key as Buffer, plain)
 }
 
-/** Overwrites bytes of a chunked string, and replies with its length. */
-export function* writeChunks(db: Keyspace, bitmap: Bitmap, start: number, bytes: Buffer, event: string): Steps<Reply> {
+/** Overwrites bytes of a paged string, and replies with its length. */
+export function* writePaged(db: Keyspace, bitmap: Bitmap, start: number, bytes: Buffer, event: string): Steps<Reply> {
   if (start + bytes.length > bitmapBytesMax) refuse(tooLong)
   yield* bitmap.prepare(start + bytes.length, true)
   yield* bitmap.writeLong(start, bytes)
@@ -62,14 +62,14 @@ export function* writeChunks(db: Keyspace, bitmap: Bitmap, start: number, bytes:
   return integerReply(bitmap.length)
 }
 
-/** The bytes from `start` up to `end` as the reply. A long one is sent in pieces. */
+/** The bytes from `start` up to `end` as the reply. A long one is sent in chunks. */
 export function* bytesReply(db: Keyspace, bitmap: Bitmap, start: number, end: number): Steps<Reply> {
   const reply = db.value(end - start)
   for (let at = start; at < end; at += windowBytes) {
-    const piece = reply.next(Math.min(windowBytes, end - at))
-    yield* bitmap.copyInto(piece, at)
-    reply.add(piece)
-    db.collections.spend(piece.length >>> 10)
+    const chunk = reply.next(Math.min(windowBytes, end - at))
+    yield* bitmap.copyInto(chunk, at)
+    reply.add(chunk)
+    db.collections.spend(chunk.length >>> 10)
     if (db.isSliceOver) yield
   }
   return reply.end()

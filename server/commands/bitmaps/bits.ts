@@ -1,5 +1,5 @@
 // SETBIT, GETBIT, BITCOUNT, BITPOS and BITOP: the bits of strings, as in Redis. The errors have the same precedence.
-import { deletePartsAt } from '../../../lib/collections/structures/any.ts'
+import { deleteSubEntriesAt } from '../../../lib/collections/structures/any.ts'
 import { Bitmap } from '../../../lib/collections/structures/bitmaps/bitmap.ts'
 import { byteOf, countOnes, firstBit, maskOf } from '../../../lib/collections/structures/bitmaps/bits.ts'
 import { Combination, operators } from '../../../lib/collections/structures/bitmaps/logic.ts'
@@ -131,7 +131,7 @@ const bitop: Command = {
     const result = new Bitmap(store, key, undefined)
     yield* prepareBits(db, result, combination.length)
     yield* combination.into(result)
-    const existed = yield* fetched(store, () => deletePartsAt(store, key))
+    const existed = yield* fetched(store, () => deleteSubEntriesAt(store, key))
     yield* saveBits(db, result)
     if (result.length > 0) db.notify('set', key)
     else if (existed) db.del(key)

@@ -61,7 +61,10 @@ function flagsOf(caller: Caller): string {
   return flags === '' ? 'N' : flags
 }
 
-const textOf = (lines: readonly string[]): Reply => ({ kind: 'text', text: lines.map((line) => `${line}\n`).join('') })
+const linesReply = (lines: readonly string[]): Reply => ({
+  kind: 'text',
+  text: lines.map((line) => `${line}\n`).join('')
+})
 
 export const clientInfo: Command = {
   name: 'CLIENT INFO',
@@ -69,7 +72,7 @@ export const clientInfo: Command = {
   flags: [],
   group: 'connection',
   summary: 'This connection.',
-  serve: (caller) => textOf([lineOf(caller, caller.server)])
+  serve: (caller) => linesReply([lineOf(caller, caller.server)])
 }
 
 type ClientType = 'normal' | 'pubsub' | 'master' | 'replica'
@@ -96,7 +99,7 @@ export const clientList: Command = {
   serve: ({ server }, args) => {
     const filter = filterOf(args)
     if (typeof filter !== 'function') return filter
-    return textOf([...server.clients.values()].filter(filter).map((each) => lineOf(each, server)))
+    return linesReply([...server.clients.values()].filter(filter).map((each) => lineOf(each, server)))
   }
 }
 

@@ -4,7 +4,7 @@
 // the size of the result, and hardly on that of the cells. For the nearest or farthest members, the best quarter comes
 // first, and the members that are found in it rule out most others.
 import type { Scored } from '../../../lib/collections/structures/scores.ts'
-import type { SortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+import type { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
 import { type CollectionStore, fetched, type Reader } from '../../../lib/collections/structures/store.ts'
 import { errorReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
@@ -43,7 +43,7 @@ const isInGrid = ({ column, row, depth }: Cell): boolean => (column | row) >> de
 export class Finder {
   /** Members that are worse than this distance in the direction are not wanted. */
   cutoff: number | undefined
-  readonly #set: SortedSet
+  readonly #set: StoredSortedSet
   readonly #area: Area
   readonly #direction: Direction | undefined
   /** The next one is at the end. */
@@ -53,7 +53,7 @@ export class Finder {
   #order = 0
 
   /** It ends after `limit` matches. With a direction, it finds the matches in no particular order. */
-  constructor(set: SortedSet, area: Area, limit: number, direction?: Direction) {
+  constructor(set: StoredSortedSet, area: Area, limit: number, direction?: Direction) {
     this.#set = set
     this.#area = area
     this.#left = limit
@@ -134,7 +134,7 @@ const tooLarge = errorReply(
 const sizeOf = ({ member }: Match): number => member.length + itemOverheadBytes
 
 /** The first `count` matches in the direction. It holds up to twice as many. Equal distances keep their order. */
-export function* bestOf(set: SortedSet, finder: Finder, direction: Direction, count: number): Steps<Match[]> {
+export function* bestOf(set: StoredSortedSet, finder: Finder, direction: Direction, count: number): Steps<Match[]> {
   const compare = (a: Match, b: Match): number => direction * (a.distance - b.distance) || a.order - b.order
   let kept: Match[] = []
   let last: Match | undefined

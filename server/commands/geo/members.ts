@@ -8,7 +8,7 @@ import { basicsOf, change, openerOf } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyForEach } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
-import { isSteps, type Keyspace, type Outcome, type Steps } from '../base/keyspace.ts'
+import { isSteps, type Keyspace, type ReplyOrSteps, type Steps } from '../base/keyspace.ts'
 import { geohashOf, type Point, pointOf, scoreOfPoint } from './grid.ts'
 import { distanceOf } from './sphere.ts'
 import { distanceReply, pointAt, pointReply, unitAt, unitUsage } from './values.ts'
@@ -37,7 +37,7 @@ function addingOf(args: Arguments): Adding {
   return count > 0 && Number.isInteger(count) ? { from, count, only, countsChanged } : refuse(syntaxError)
 }
 
-function addScores(db: Keyspace, args: Arguments, adding: Adding, scores: ArrayLike<number>): Outcome {
+function addScores(db: Keyspace, args: Arguments, adding: Adding, scores: ArrayLike<number>): ReplyOrSteps {
   const set = sortedSets.get(db, argument(args, 0))
   return change(db, set, { count: adding.count, event: 'zadd' }, (i) => {
     const { outcome } = set.add(argument(args, adding.from + 3 * i + 2), scores[i] as number, adding)

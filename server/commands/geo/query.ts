@@ -1,6 +1,6 @@
 // Query: the arguments of the GEOSEARCH and GEORADIUS commands. They are checked in the order of Redis, which decides the
 // error for a request with several faults.
-import type { SortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+import type { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
 import { repeat } from '../../../lib/collections/structures/store.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
@@ -38,10 +38,10 @@ export class Query {
   storesDistance = false
   readonly #syntax: Syntax
   readonly #args: Arguments
-  readonly #set: SortedSet
+  readonly #set: StoredSortedSet
   #from: 'FROMMEMBER' | 'FROMLONLAT' | undefined
 
-  constructor(syntax: Syntax, args: Arguments, set: SortedSet) {
+  constructor(syntax: Syntax, args: Arguments, set: StoredSortedSet) {
     this.#syntax = syntax
     this.#args = args
     this.#set = set

@@ -1,6 +1,6 @@
 // GEOSEARCH, GEOSEARCHSTORE and the older GEORADIUS commands: the members of a sorted set in a circle or a box, as in Redis.
 // Only a sorted result is held in memory. Any other is sent or stored while it is found.
-import type { SortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+import type { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
 import { drain, type Reader, readerOf } from '../../../lib/collections/structures/store.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { arrayReply, emptyArray, integerReply, type Reply, valueReply } from '../../protocol/reply.ts'
@@ -21,7 +21,7 @@ const { reads, adds } = basicsOf('geo')
 
 interface Search {
   readonly db: Keyspace
-  readonly set: SortedSet
+  readonly set: StoredSortedSet
   readonly query: Query
   readonly area: Area
   /** The meters of the unit of its distances. */
@@ -70,7 +70,7 @@ function* reply(search: Search): Steps<Reply> {
   return yield* replyWith(db, formOf(search), matches.length, readerOver(db, matches))
 }
 
-function* fill(search: Search, result: SortedSet): Steps<void> {
+function* fill(search: Search, result: StoredSortedSet): Steps<void> {
   const { db, set, query, area, unit } = search
   const direction = query.takesAny || query.count >= set.size ? undefined : query.direction
   const matches = direction === undefined ? unsorted(search) : readerOver(db, yield* inOrder(search, direction))

@@ -6,8 +6,8 @@ import { basicsOf, change, openerOf, save } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { type Form, flatPairs, randomReply, replyForEach, replyWith, scanReply, singles } from '../base/elements.ts'
 import { notANumber } from '../base/expiry.ts'
-import type { Keyspace, Outcome } from '../base/keyspace.ts'
-import { longDoubleOf, sumOf, textOf } from '../base/long-double.ts'
+import type { Keyspace, ReplyOrSteps } from '../base/keyspace.ts'
+import { formatLongDouble, longDoubleOf, sumOf } from '../base/long-double.ts'
 import { bytesOfNumber, isInt64, wholeNumberOf } from '../base/number.ts'
 
 const hashes = openerOf('hash')
@@ -16,7 +16,7 @@ const two = ([field, value]: Pair) => [valueReply(field), valueReply(value)] as 
 const zero = Buffer.from('0')
 
 function setCommand(name: string, summary: string, reply: (added: number) => Reply): Command {
-  const run = (db: Keyspace, args: Arguments): Outcome => {
+  const run = (db: Keyspace, args: Arguments): ReplyOrSteps => {
     if (args.length % 2 === 0) return errorReply(`wrong number of arguments for '${name.toLowerCase()}' command`)
     const hash = hashes.get(db, argument(args, 0))
     return change(db, hash, { count: args.length >>> 1, event: 'hset', reply }, (i) =>
@@ -84,7 +84,7 @@ const hincrbyfloat: Command = {
     if (before === undefined) return errorReply('hash value is not a float')
     const sum = sumOf(before, by)
     if (sum === undefined) return errorReply('increment would produce NaN or Infinity')
-    const text = Buffer.from(textOf(sum))
+    const text = Buffer.from(formatLongDouble(sum))
     hash.set(argument(args, 1), text)
     save(db, hash, 'hincrbyfloat')
     return valueReply(text)

@@ -9,8 +9,8 @@ import { ElementHash } from './hash.ts'
 import { pfselftest } from './self-test.ts'
 import { type Run, registerCount, Sketch } from './sketch.ts'
 
-/** A long element is hashed in pieces of this size. */
-const pieceBytes = 2 ** 16
+/** A long element is hashed in chunks of this size. */
+const chunkBytes = 2 ** 16
 
 /** Counts the work of the sketch towards the slice. */
 function spend(db: Keyspace, sketch: Sketch, moreUnits = 0): void {
@@ -43,9 +43,9 @@ function* add(db: Keyspace, args: readonly Buffer[]): Steps<Reply> {
   const [sketch, hash] = [new Sketch(entry?.value), new ElementHash()]
   for (let i = 1; i < args.length; i++) {
     const element = argument(args, i)
-    for (let start = 0; start === 0 || start < element.length; start += pieceBytes) {
+    for (let start = 0; start === 0 || start < element.length; start += chunkBytes) {
       if (db.isSliceOver) yield
-      const end = Math.min(start + pieceBytes, element.length)
+      const end = Math.min(start + chunkBytes, element.length)
       hash.update(element, start, end)
       spend(db, sketch, (i % 4 === 0 ? 1 : 0) + ((end - start) >>> 7))
     }

@@ -1,7 +1,7 @@
 // SELECT, SWAPDB, MOVE and COPY: the commands that name one of the numbered databases, as in Redis.
 
-import { collectionOf, copyChunkedTo, copyTo } from '../../../lib/collections/structures/any.ts'
-import { isChunked } from '../../../lib/collections/structures/head.ts'
+import { collectionOf, copyPagedTo, copyTo } from '../../../lib/collections/structures/any.ts'
+import { isPaged } from '../../../lib/collections/structures/head.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply } from '../../protocol/reply.ts'
 import { putMovedEntry } from '../base/collections.ts'
@@ -94,7 +94,7 @@ export const copy: Command = {
     if (entry === undefined || (!options.replaces && target.get(to, false) !== undefined)) return integerReply(0)
     const collection = collectionOf(db.collections, from, entry)
     let existed = false
-    if (isChunked(entry)) existed = yield* copyChunkedTo(bitmapOf(db, from, entry), target.collections, to)
+    if (isPaged(entry)) existed = yield* copyPagedTo(bitmapOf(db, from, entry), target.collections, to)
     else if (collection?.id !== undefined) existed = yield* copyTo(collection, target.collections, to)
     // The head of a packed collection is all of it.
     else putMovedEntry(target, to, entry)

@@ -1,7 +1,7 @@
 // DEL and UNLINK key … remove keys and return how many existed. FLUSHDB and FLUSHALL [ASYNC | SYNC] remove all keys of
 // the selected database or of all databases, as in Redis.
 
-import { deletePartsAt } from '../../../lib/collections/structures/any.ts'
+import { deleteSubEntriesAt } from '../../../lib/collections/structures/any.ts'
 import { allKeys, argument, wordOf } from '../../protocol/description.ts'
 import { integerReply, ok } from '../../protocol/reply.ts'
 import { databaseIndexes } from '../../store/store.ts'
@@ -22,7 +22,7 @@ function deleteCommand(name: string): Command {
     *run(db, keys) {
       let count = 0
       yield* eachKey(db, keys, (key) => {
-        if (!deletePartsAt(db.collections, key)) return
+        if (!deleteSubEntriesAt(db.collections, key)) return
         db.del(key)
         count++
       })

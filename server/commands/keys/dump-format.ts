@@ -32,7 +32,7 @@ const overLimit = (bytesMax: number): Reply =>
 
 /** @throws Refusal if the payload of a collection or its content would be longer than `bytesMax`. */
 export function* encodeDump(value: Uint8Array | Collection<unknown>, bytesMax = valueBytesMax): Steps<Buffer> {
-  const pieces: Uint8Array[] = []
+  const chunks: Uint8Array[] = []
   const counter = (): ((bytes: number) => void) => {
     let sum = footerBytes
     return (bytes) => {
@@ -41,28 +41,28 @@ export function* encodeDump(value: Uint8Array | Collection<unknown>, bytesMax = 
     }
   }
   const [countWritten, countContent] = [counter(), counter()]
-  const output = new RdbOutput((piece) => {
-    pieces.push(piece)
-    countWritten(piece.length)
+  const output = new RdbOutput((chunk) => {
+    chunks.push(chunk)
+    countWritten(chunk.length)
   }, countContent)
   yield* writeValue(output, value)
-  return yield* withFooter(pieces)
+  return yield* withFooter(chunks)
 }
 
 export function encodeLibraries(codes: readonly Buffer[]): Steps<Buffer> {
-  const pieces: Uint8Array[] = []
-  const output = new RdbOutput((piece) => pieces.push(piece))
+  const chunks: Uint8Array[] = []
+  const output = new RdbOutput((chunk) => chunks.push(chunk))
   for (const code of codes) writeLibrary(output, code)
   output.flush()
-  return withFooter(pieces)
+  return withFooter(chunks)
 }
 
-function* withFooter(pieces: readonly Uint8Array[]): Steps<Buffer> {
-  const payload = Buffer.allocUnsafe(pieces.reduce((sum, { length }) => sum + length, footerBytes))
+function* withFooter(chunks: readonly Uint8Array[]): Steps<Buffer> {
+  const payload = Buffer.allocUnsafe(chunks.reduce((sum, { length }) => sum + length, footerBytes))
   let [at, pausedAt] = [0, 0]
-  for (const piece of pieces) {
-    payload.set(piece, at)
-    at += piece.length
+  for (const chunk of chunks) {
+    payload.set(chunk, at)
+    at += chunk.length
     if (at - pausedAt < 4 * bytesPerStep) continue
     pausedAt = at
     yield

@@ -1,10 +1,10 @@
 // DUMP key and RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME s | FREQ n]: a value in the serialized form of Redis,
 // with which tools copy keys between servers. IDLETIME and FREQ are hints for eviction, so they are only checked.
 
-import { classes, collectionOf, deletePartsAt, saveOver } from '../../../lib/collections/structures/any.ts'
+import { classes, collectionOf, deleteSubEntriesAt, saveOver } from '../../../lib/collections/structures/any.ts'
 import type { Collection } from '../../../lib/collections/structures/collection.ts'
 import { fetched } from '../../../lib/collections/structures/store.ts'
-import { deleteAllParts } from '../../../lib/collections/structures/sub-entries.ts'
+import { deleteAllSubEntries } from '../../../lib/collections/structures/sub-entries.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, missing, ok, type Reply, valueReply } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
@@ -54,7 +54,7 @@ export const restore: Command = {
     if ('kind' in value) return value
     if (!Buffer.isBuffer(value)) return yield* restoreCollection(db, key, value, expiresAt)
     if (value.length > 2 ** 16) decoded.set(payload, value)
-    if (exists) deletePartsAt(db.collections, key)
+    if (exists) deleteSubEntriesAt(db.collections, key)
     if (expiresAt === undefined || expiresAt > db.workspace.nowMs) db.put(key, value, expiresAt, 'restore')
     else if (exists) db.del(key)
     return ok
@@ -78,8 +78,8 @@ function* restoreCollection(
     db.notify('restore', key)
     return ok
   }
-  if (target.id !== undefined) deleteAllParts(store, target.id)
-  if (fault === undefined && (yield* fetched(store, () => deletePartsAt(store, key)))) db.del(key)
+  if (target.id !== undefined) deleteAllSubEntries(store, target.id)
+  if (fault === undefined && (yield* fetched(store, () => deleteSubEntriesAt(store, key)))) db.del(key)
   return fault ?? ok
 }
 

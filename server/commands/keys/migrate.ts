@@ -6,7 +6,7 @@
 import { collectionOf } from '../../../lib/collections/structures/any.ts'
 import { idOf } from '../../../lib/collections/structures/head.ts'
 import { fetched } from '../../../lib/collections/structures/store.ts'
-import { deleteAllParts } from '../../../lib/collections/structures/sub-entries.ts'
+import { deleteAllSubEntries } from '../../../lib/collections/structures/sub-entries.ts'
 import { type Arguments, argument, shownText, wordOf } from '../../protocol/description.ts'
 import { errorReply, ok, type Reply } from '../../protocol/reply.ts'
 import { PinnedDatabase } from '../../store/reading.ts'
@@ -15,7 +15,7 @@ import { type DecisionView, type Entry, StoreError, systemDatabase } from '../..
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { notANumber, syntaxError } from '../base/expiry.ts'
-import { Refusal } from '../base/keyspace.ts'
+import { CommandRefusal } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { checkKeys, pastFence, SlotError } from '../base/slots.ts'
 import { encodeDump } from './dump-format.ts'
@@ -109,7 +109,7 @@ async function run({ host, port, timeoutMs, database, keys, login, words }: Migr
     }
     return target === undefined ? { kind: 'simple', text: 'NOKEY' } : (firstRefusal ?? ok)
   } catch (error) {
-    if (error instanceof Refusal) return error.reply
+    if (error instanceof CommandRefusal) return error.reply
     if (error instanceof TargetError) return errorReply(error.message, error.code)
     if (target === undefined || !(error instanceof StoreError || error instanceof SlotError)) throw error
     // The usual reply would claim that nothing has happened.
@@ -151,8 +151,11 @@ async function remove(key: Buffer, { sequence, value, isTyped }: Entry, caller: 
     if (view.get(key)?.sequence !== sequence) return false
     view.del(key)
     if (id !== undefined) {
-      const parts = view.in(systemDatabase)
-      deleteAllParts({ deleteParts: (range) => parts.deleteRange(range), delPart: (part) => parts.del(part) }, id)
+      const subEntries = view.in(systemDatabase)
+      deleteAllSubEntries(
+        { deleteSubEntries: (range) => subEntries.deleteRange(range), delSubEntry: (subKey) => subEntries.del(subKey) },
+        id
+      )
     }
     server.activity.notifications.notified('del', key, {
       database,

@@ -2,8 +2,8 @@
 // terms of Redis.
 
 import { collectionOf } from '../../../lib/collections/structures/any.ts'
-import { chunkBytes, chunkCountOf } from '../../../lib/collections/structures/bitmaps/pages.ts'
-import { isChunked } from '../../../lib/collections/structures/head.ts'
+import { bitmapPageBytes, bitmapPageCountOf } from '../../../lib/collections/structures/bitmaps/pages.ts'
+import { isPaged } from '../../../lib/collections/structures/head.ts'
 import { argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, missing, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { embeddedBytesMax } from '../../services/key-usage.ts'
@@ -33,10 +33,10 @@ const usage: Command = {
     const entry = db.getAny(key)
     if (entry === undefined) return missing
     const collection = collectionOf(db.collections, key, entry)
-    const partBytes =
+    const subEntryBytes =
       collection?.id === undefined ? 0 : (yield* collection.estimateBytes()) + collection.size * entryOverheadBytes
-    const chunks = isChunked(entry) ? chunkCountOf(entry.value) * (chunkBytes + entryOverheadBytes) : 0
-    return integerReply(key.length + entry.value.length + entryOverheadBytes + partBytes + chunks)
+    const pages = isPaged(entry) ? bitmapPageCountOf(entry.value) * (bitmapPageBytes + entryOverheadBytes) : 0
+    return integerReply(key.length + entry.value.length + entryOverheadBytes + subEntryBytes + pages)
   }
 }
 
@@ -71,7 +71,7 @@ const object = (word: string, summary: string, reply: (entry: Entry, key: Buffer
 function encodingOf(entry: Entry, key: Buffer, db: Keyspace): string {
   const collection = collectionOf(db.collections, key, entry)
   if (collection !== undefined) return encodings[collection.type][Number(collection.isCompact)] as string
-  if (isChunked(entry) || db.caller.server.activity.usage.isEdited(key, entry.value)) return 'raw'
+  if (isPaged(entry) || db.caller.server.activity.usage.isEdited(key, entry.value)) return 'raw'
   if (wholeNumberOf(entry.value) !== undefined) return 'int'
   return entry.value.length <= embeddedBytesMax ? 'embstr' : 'raw'
 }

@@ -21,7 +21,7 @@
 import type { Pair, Steps } from '../../../lib/base/source.ts'
 import { collectionOf } from '../../../lib/collections/structures/any.ts'
 import { type AnyElement, itemsOf, portionedCountOf, portionOf } from '../../../lib/collections/structures/elements.ts'
-import { isChunked } from '../../../lib/collections/structures/head.ts'
+import { isPaged } from '../../../lib/collections/structures/head.ts'
 import { fetched } from '../../../lib/collections/structures/store.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import {
@@ -145,15 +145,15 @@ function encodedPortion(
       encoding = new Encoding(collection, { isNew, matters: false })
     } else if (last?.cursor === from && last.database === database && last.key.equals(key)) encoding = last.encoding
     else return invalidCursor
-    const pieces = yield* encoding.next()
+    const chunks = yield* encoding.next()
     const cursor = encoding.isDone ? 0 : from + 1
     if (cursor > 0) unfinished.set(pinned, { database, key, encoding, cursor })
-    return arrayReply([integerReply(cursor), piecesReply(pieces), integerReply(Number(encoding.framing.matters))])
+    return arrayReply([integerReply(cursor), chunksReply(chunks), integerReply(Number(encoding.framing.matters))])
   }
   return pinned.run(read, database)
 }
 
-const piecesReply = (pieces: readonly Uint8Array[]): Reply => arrayReply(pieces.map((piece) => valueReply(piece)))
+const chunksReply = (chunks: readonly Uint8Array[]): Reply => arrayReply(chunks.map((chunk) => valueReply(chunk)))
 
 const elementsReply = (all: readonly AnyElement[]): Reply =>
   arrayReply(all.flatMap(itemsOf).map((item) => (typeof item === 'number' ? doubleReply(item) : valueReply(item))))
@@ -193,11 +193,11 @@ function* pageItems(store: SnapshotStore, entries: readonly Pair[], options: Opt
   const items: Reply[] = []
   let bytes = 0
   for (const { 0: key, 1: stored, isTyped } of entries) {
-    // The page has counted only the heads of chunked strings.
+    // The page has counted only the heads of paged strings.
     if (bytes >= limits.bytesMax) break
     const entry =
       times || isTyped ? yield* fetched(store, () => (values ? store.get(key) : store.getAny(key))) : undefined
-    const value = isChunked({ value: stored, isTyped }) ? (entry?.value ?? stored) : stored
+    const value = isPaged({ value: stored, isTyped }) ? (entry?.value ?? stored) : stored
     const collection = collectionOf(store, key, entry)
     if (collection === undefined) {
       items.push(valueReply(key))
@@ -207,7 +207,7 @@ function* pageItems(store: SnapshotStore, entries: readonly Pair[], options: Opt
       const counts =
         times && type === 'stream' ? [size, yield* fetched(store, () => portionedCountOf(collection))] : [size]
       items.push(arrayReply([valueReply(key), textValue(redisNameOf(type)), ...counts.map(integerReply)]))
-      if (isEncoded && id === undefined) items.push(piecesReply(yield* new Encoding(collection).next()))
+      if (isEncoded && id === undefined) items.push(chunksReply(yield* new Encoding(collection).next()))
       else if (times && id === undefined) items.push(elementsReply((yield* portionOf(collection, 0)).elements))
       else if (values) items.push(missing)
       store.spend(id === undefined ? size : 1)

@@ -2,13 +2,13 @@
 // Redis. Sorting needs all elements in memory, so their size is limited.
 
 import { collectionOf } from '../../../lib/collections/structures/any.ts'
-import { Hash } from '../../../lib/collections/structures/hash.ts'
-import type { List } from '../../../lib/collections/structures/list.ts'
+import { StoredHash } from '../../../lib/collections/structures/hash.ts'
+import type { StoredList } from '../../../lib/collections/structures/list.ts'
 import type { Scored } from '../../../lib/collections/structures/scores.ts'
-import { MemberSet } from '../../../lib/collections/structures/set.ts'
-import type { SortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+import { StoredSet } from '../../../lib/collections/structures/set.ts'
+import type { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
 import { drain, each, type Reader, readerOf } from '../../../lib/collections/structures/store.ts'
-import { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
 import { canAccessRange } from '../../auth/access.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, type Reply, valueOrMissing } from '../../protocol/reply.ts'
@@ -85,7 +85,8 @@ function lookUp(db: Keyspace, pattern: Buffer, element: Buffer): Buffer | undefi
   const key = Buffer.concat([pattern.subarray(0, at), element, pattern.subarray(at + 1, end)])
   const entry = db.readAny(key)
   const collection = collectionOf(db.collections, key, entry)
-  if (end < pattern.length) return collection instanceof Hash ? collection.get(pattern.subarray(end + 2)) : undefined
+  if (end < pattern.length)
+    return collection instanceof StoredHash ? collection.get(pattern.subarray(end + 2)) : undefined
   return collection === undefined ? entry && db.whole(key, entry).value : undefined
 }
 
@@ -138,13 +139,13 @@ function compare(a: Item, b: Item): number {
 /** The elements that LIMIT selects, and their number. */
 function* selected(
   db: Keyspace,
-  source: List | MemberSet | SortedSet,
+  source: StoredList | StoredSet | StoredSortedSet,
   options: Options
 ): Steps<[Reader<Buffer | Scored>, number]> {
   const { size } = source
   const start = Math.min(Math.max(options.offset, 0), size)
   const end = options.count < 0 ? size : Math.min(start + options.count, size)
-  if (options.keepsOrder && !(source instanceof MemberSet)) {
+  if (options.keepsOrder && !(source instanceof StoredSet)) {
     const ranks = options.isDescending ? { start: size - end, end: size - start } : { start, end }
     return [source.reader(ranks, options.isDescending), end - start]
   }
@@ -178,7 +179,7 @@ function* run(db: Keyspace, args: Arguments, mayStore: boolean): Steps<Reply> {
   const key = argument(args, 0)
   const entry = db.readAny(key)
   const source = entry === undefined ? lists.create(db, key) : collectionOf(db.collections, key, entry)
-  if (source === undefined || source instanceof Hash || source instanceof Stream) return wrongType
+  if (source === undefined || source instanceof StoredHash || source instanceof StoredStream) return wrongType
   const [elements, count] = yield* selected(db, source, options)
   const gets = options.gets.length > 0 ? options.gets : [Buffer.from('#')]
   const values = valuesOf(db, elements, gets)

@@ -1,5 +1,5 @@
 // The commands that push and pop at the ends of lists, as in Redis.
-import type { List } from '../../../lib/collections/structures/list.ts'
+import type { StoredList } from '../../../lib/collections/structures/list.ts'
 import { type Arguments, allButLast, argument } from '../../protocol/description.ts'
 import {
   arrayReply,
@@ -43,7 +43,7 @@ function pushCommand(name: string, isLast: boolean, needsList: boolean): Command
   }
 }
 
-function* popMany(db: Keyspace, list: List, count: number, isLast: boolean): Steps<Reply> {
+function* popMany(db: Keyspace, list: StoredList, count: number, isLast: boolean): Steps<Reply> {
   const array = db.array(Math.min(count, list.size))
   yield* list.popMany(count, isLast, (value) => array.add(valueReply(value)))
   yield* saveInSlices(db, list, popEvent(isLast))

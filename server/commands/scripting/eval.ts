@@ -5,7 +5,7 @@ import { errorReply, type Reply } from '../../protocol/reply.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { notANumber } from '../base/expiry.ts'
-import type { Keyspace, Outcome } from '../base/keyspace.ts'
+import type { Keyspace, ReplyOrSteps } from '../base/keyspace.ts'
 import { smallNumberOf, wholeNumberOf } from '../base/number.ts'
 
 const noScript = errorReply('No matching script. Please use EVAL.', 'NOSCRIPT')
@@ -46,7 +46,7 @@ function declaredKeys(args: Arguments): Buffer[] | Reply {
   return count < 0 ? errorReply("Number of keys can't be negative") : args.slice(2, 2 + Number(count))
 }
 
-function evaluate(db: Keyspace, args: Arguments, naming: Naming, isReadOnly: boolean): Outcome {
+function evaluate(db: Keyspace, args: Arguments, naming: Naming, isReadOnly: boolean): ReplyOrSteps {
   const { caller } = db
   const keys = declaredKeys(args)
   if ('kind' in keys) return keys === notANumber && naming === byFunction ? badKeyCount : keys

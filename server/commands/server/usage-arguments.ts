@@ -44,7 +44,7 @@ class Parser {
       if (word === '...') repeatLast(items)
       else if (word === '[') add(items, { ...this.#group(), isOptional: true })
       else if (word === '(') add(items, this.#group())
-      else add(items, isToken(word) ? tokenOf(word) : nameOf(word))
+      else add(items, isToken(word) ? tokenOf(word) : namedArgument(word))
     }
     return items
   }
@@ -66,7 +66,7 @@ const isToken = (word: string): boolean => /^[A-Z][A-Z\d-]*$/.test(word)
 
 const tokenOf = (token: string): DocsArgument => ({ name: token.toLowerCase(), type: 'pure-token', token })
 
-function nameOf(word: string): DocsArgument {
+function namedArgument(word: string): DocsArgument {
   const name = word.replace(/^<|>$/g, '')
   if (name === 'key' || name === 'newkey') return { name, type: 'key' }
   if (name === 'pattern') return { name, type: 'pattern' }

@@ -4,14 +4,14 @@
 import { randomBytes } from 'node:crypto'
 import { argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, ok, type Reply, textValue } from '../../protocol/reply.ts'
-import { keyOfSlot, ownerOf, SessionRecord, slotCount } from '../../services/sessions/record.ts'
+import { bucketCount, keyOfBucket, ownerOf, SessionRecord } from '../../services/sessions/record.ts'
 import { idOf, invalidId, keyOfId, SessionStep } from '../../services/sessions/request-id.ts'
 import { View } from '../../store/decisions.ts'
 import { systemDatabase } from '../../store/store.ts'
 import type { Command } from '../base/command.ts'
 import type { Keyspace } from '../base/keyspace.ts'
 
-/** A new session takes the least recently used of this many slots. */
+/** A new session takes the least recently used of this many buckets. */
 const candidateCount = 8
 
 export const notNested = errorReply('client sessions cannot be used in a transaction or a script')
@@ -44,15 +44,15 @@ export const varveSession: Command = {
 }
 
 function open({ workspace, caller: { user, server } }: Keyspace): Reply {
-  const first = Math.floor(server.random() * slotCount)
-  const slots = Array.from({ length: candidateCount }, (_, i) => (first + i) % slotCount)
+  const first = Math.floor(server.random() * bucketCount)
+  const buckets = Array.from({ length: candidateCount }, (_, i) => (first + i) % bucketCount)
   const system = new View(workspace, systemDatabase)
-  const usedMs = slots.map(keyOfSlot).map((key) => {
+  const usedMs = buckets.map(keyOfBucket).map((key) => {
     const record = SessionRecord.read(system, key)
     if (record === undefined && system.get(key) !== undefined) system.del(key)
     return record?.usedMs ?? -1
   })
-  const id = `${slots[usedMs.indexOf(Math.min(...usedMs))]}-${randomBytes(8).toString('hex')}`
+  const id = `${buckets[usedMs.indexOf(Math.min(...usedMs))]}-${randomBytes(8).toString('hex')}`
   new SessionRecord(ownerOf(id, user)).write(system, keyOfId(id))
   return textValue(id)
 }

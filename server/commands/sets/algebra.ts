@@ -4,7 +4,7 @@ import {
   combine,
   combineInto,
   countOf,
-  type Operation
+  type SetOperation
 } from '../../../lib/collections/structures/algebra.ts'
 import type { Scored } from '../../../lib/collections/structures/scores.ts'
 import { drain } from '../../../lib/collections/structures/store.ts'
@@ -20,12 +20,12 @@ import type { Keyspace, Steps } from '../base/keyspace.ts'
 const sets = openerOf('set')
 const members = singles<Scored>(({ member }) => valueReply(member), 'set')
 
-function* combinationOf(db: Keyspace, operation: Operation, keys: readonly Buffer[]): Steps<Combination> {
+function* combinationOf(db: Keyspace, operation: SetOperation, keys: readonly Buffer[]): Steps<Combination> {
   const operands = (yield* openAll(db, keys, sets.read)).map((collection) => ({ collection, weight: 1 }))
   return { operation, operands, aggregate: 'sum' }
 }
 
-function commandsOf(name: string, operation: Operation): Command[] {
+function commandsOf(name: string, operation: SetOperation): Command[] {
   const replying: Command = {
     name,
     arity: -2,

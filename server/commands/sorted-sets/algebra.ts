@@ -6,11 +6,11 @@ import {
   combineInto,
   countOf,
   inOrder,
-  type Operation
+  type SetOperation
 } from '../../../lib/collections/structures/algebra.ts'
 import { collectionOf } from '../../../lib/collections/structures/any.ts'
-import { MemberSet } from '../../../lib/collections/structures/set.ts'
-import { SortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+import { StoredSet } from '../../../lib/collections/structures/set.ts'
+import { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { integerReply } from '../../protocol/reply.ts'
 import { atLeast, integerAt, keysAfterCount, refuse } from '../base/arguments.ts'
@@ -31,13 +31,13 @@ interface Parsed extends Combination {
   readonly limit: number
 }
 
-function operandAt(db: Keyspace, key: Buffer): MemberSet | SortedSet {
+function operandAt(db: Keyspace, key: Buffer): StoredSet | StoredSortedSet {
   const entry = db.readAny(key)
   const found = entry === undefined ? sortedSets.create(db, key) : collectionOf(db.collections, key, entry)
-  return found instanceof MemberSet || found instanceof SortedSet ? found : refuse(wrongType)
+  return found instanceof StoredSet || found instanceof StoredSortedSet ? found : refuse(wrongType)
 }
 
-function* parse(db: Keyspace, args: Arguments, name: string, operation: Operation, result: Result): Steps<Parsed> {
+function* parse(db: Keyspace, args: Arguments, name: string, operation: SetOperation, result: Result): Steps<Parsed> {
   const from = result === 'store' ? 2 : 1
   const count = integerAt(args, from - 1)
   if (count < 1) refuse(`at least 1 input key is needed for '${name.toLowerCase()}' command`)
@@ -61,7 +61,7 @@ function* parse(db: Keyspace, args: Arguments, name: string, operation: Operatio
   return { operation, operands, aggregate, withScores, limit }
 }
 
-function commandsOf(name: string, operation: Operation): Command[] {
+function commandsOf(name: string, operation: SetOperation): Command[] {
   const options = operation === 'difference' ? '' : ' [WEIGHTS weight [weight ...]] [AGGREGATE (SUM | MIN | MAX)]'
   const replying: Command = {
     name,

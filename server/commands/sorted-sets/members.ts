@@ -18,7 +18,7 @@ import { basicsOf, change, openerOf, save } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { type Form, flatPairs, randomReply, replyForEach, scanReply } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
-import { isSteps, type Keyspace, type Outcome, type Steps } from '../base/keyspace.ts'
+import { isSteps, type Keyspace, type ReplyOrSteps, type Steps } from '../base/keyspace.ts'
 import { scoreOf, two } from './scores.ts'
 
 const sortedSets = openerOf('sortedSet')
@@ -56,7 +56,7 @@ function addingOf(args: Arguments, isIncrby: boolean): Adding {
   }
 }
 
-function add(db: Keyspace, args: Arguments, adding: Adding): Outcome {
+function add(db: Keyspace, args: Arguments, adding: Adding): ReplyOrSteps {
   if (args.length > checkedAtOnceMax) return addMany(db, args, adding)
   const scores: number[] = []
   for (let i = adding.from; i < args.length; i += 2) scores.push(scoreOf(argument(args, i)))
@@ -72,7 +72,7 @@ function* addMany(db: Keyspace, args: Arguments, adding: Adding): Steps<Reply> {
   return isSteps(outcome) ? yield* outcome : outcome
 }
 
-function addChecked(db: Keyspace, args: Arguments, adding: Adding, scores: ArrayLike<number>): Outcome {
+function addChecked(db: Keyspace, args: Arguments, adding: Adding, scores: ArrayLike<number>): ReplyOrSteps {
   const set = sortedSets.get(db, argument(args, 0))
   if (adding.isIncrement === true) {
     const { outcome, score } = set.add(argument(args, adding.from + 1), scores[0] as number, adding)

@@ -1,6 +1,6 @@
 // The commands that pop the members with the lowest or highest scores, as in Redis.
 import type { Scored } from '../../../lib/collections/structures/scores.ts'
-import type { SortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+import type { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
 import { type Arguments, allButLast, argument } from '../../protocol/description.ts'
 import { arrayReply, emptyArray, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
 import { countAt, keysAfterCount, multiPopOf } from '../base/arguments.ts'
@@ -17,7 +17,13 @@ const { removes } = basicsOf('sorted-set')
 const eventOf = (isLast: boolean): string => (isLast ? 'zpopmax' : 'zpopmin')
 const nested = singles<Scored>((element) => arrayReply(two(element)))
 
-function* popMany(db: Keyspace, set: SortedSet, count: number, isLast: boolean, form: Form<Scored>): Steps<Reply> {
+function* popMany(
+  db: Keyspace,
+  set: StoredSortedSet,
+  count: number,
+  isLast: boolean,
+  form: Form<Scored>
+): Steps<Reply> {
   const array = db.array(Math.min(count, set.size) * form.width)
   yield* set.popMany(count, isLast, (element) => form.add(array, element))
   yield* saveInSlices(db, set, eventOf(isLast))

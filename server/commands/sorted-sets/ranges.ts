@@ -1,6 +1,6 @@
 // The commands that read, count, store and remove ranges of a sorted set, by rank, score or member, as in Redis.
 import { limitedRanks, type Ranks } from '../../../lib/collections/structures/sequence.ts'
-import type { SortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+import type { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
 import { announce } from '../../../lib/collections/structures/store.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { integerReply } from '../../protocol/reply.ts'
@@ -17,7 +17,7 @@ const { reads, adds, removes } = basicsOf('sorted-set')
 type By = 'rank' | 'score' | 'member'
 
 /** Parses the two bounds at `at`. In reverse, ranks count from the end, and other bounds come in the opposite order. */
-function rangeAt(args: Arguments, at: number, by: By, isReverse = false): (set: SortedSet) => Ranks {
+function rangeAt(args: Arguments, at: number, by: By, isReverse = false): (set: StoredSortedSet) => Ranks {
   if (by === 'rank') {
     const [first, last] = [integerAt(args, at), integerAt(args, at + 1)]
     return (set) => {
@@ -45,7 +45,7 @@ interface Selection {
   readonly isByRank: boolean
   readonly isReverse: boolean
   readonly withScores: boolean
-  ranksIn(set: SortedSet): Ranks
+  ranksIn(set: StoredSortedSet): Ranks
 }
 
 /** `at` is the index of the first bound. */
@@ -66,7 +66,7 @@ function selectionOf(args: Arguments, at: number, named: Named): Selection {
   if (withScores && by === 'member') refuse('syntax error, WITHSCORES not supported in combination with BYLEX')
   const range = rangeAt(args, at, by ?? 'rank', isReverse)
   const skipped = offset < 0 ? Number.POSITIVE_INFINITY : offset
-  const ranksIn = (set: SortedSet): Ranks =>
+  const ranksIn = (set: StoredSortedSet): Ranks =>
     isByRank ? range(set) : limitedRanks(range(set), skipped, limit, isReverse)
   return { isByRank, isReverse: isReverse === true, withScores, ranksIn }
 }

@@ -9,7 +9,7 @@ import {
   parseId,
   type StreamId
 } from '../../../lib/collections/structures/streams/ids.ts'
-import type { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
 import { addAndTrim, excessOf, removeOldest, type Trim } from '../../../lib/collections/structures/streams/trim.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { emptyArray, integerReply, missing, missingArray, ok, type Reply } from '../../protocol/reply.ts'
@@ -18,7 +18,7 @@ import { change, save, saveInSlices } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
 import { notANumber, syntaxError } from '../base/expiry.ts'
-import type { Keyspace, Outcome, Steps } from '../base/keyspace.ts'
+import type { Keyspace, ReplyOrSteps, Steps } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { entries, idOf, idReply, idTextOf, intervalEndOf, invalidId, isSign } from './ids.ts'
 import { adds, reads, removes, streams } from './streams.ts'
@@ -67,7 +67,7 @@ function askedIdOf(bytes: Buffer): { readonly id: StreamId; readonly isExact: bo
   return { id: parseId(isExact ? text : `${text.slice(0, -1)}0`) ?? refuse(invalidId), isExact }
 }
 
-function add(db: Keyspace, args: Arguments): Outcome {
+function add(db: Keyspace, args: Arguments): ReplyOrSteps {
   const { trim, creates, asked, end } = optionsOf(args, true)
   const fields = args.slice(end + 1)
   if (fields.length === 0 || fields.length % 2 === 1) refuse("wrong number of arguments for 'xadd' command")
@@ -88,7 +88,7 @@ function add(db: Keyspace, args: Arguments): Outcome {
   return idReply(id)
 }
 
-function* trimming(db: Keyspace, stream: Stream, steps: Steps<void>, id: StreamId): Steps<Reply> {
+function* trimming(db: Keyspace, stream: StoredStream, steps: Steps<void>, id: StreamId): Steps<Reply> {
   yield* steps
   yield* saveInSlices(db, stream, 'xadd')
   db.notify('xtrim', stream.key)

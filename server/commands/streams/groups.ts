@@ -1,6 +1,6 @@
 // XGROUP: creates, changes and deletes consumer groups and their consumers, as in Redis.
 import { addGroup, findGroup } from '../../../lib/collections/structures/streams/group.ts'
-import type { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
 import { type Arguments, argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, ok } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
@@ -16,7 +16,7 @@ import { adds, managedGroupOf, removes, streams } from './streams.ts'
 export const badSubcommand = (name: string, word: string): string =>
   `unknown subcommand or wrong number of arguments for '${word}'. Try ${name} HELP.`
 
-function existing(db: Keyspace, args: Arguments, creates = false): Stream {
+function existing(db: Keyspace, args: Arguments, creates = false): StoredStream {
   const stream = streams.get(db, argument(args, 0))
   if (stream.exists || creates) return stream
   return refuse(

@@ -1,9 +1,9 @@
 // XINFO: describes a stream, its groups and their consumers, as in Redis.
 import { fetched, visitEach } from '../../../lib/collections/structures/store.ts'
 import { lagOf } from '../../../lib/collections/structures/streams/delivery.ts'
-import { type Group, groupsOf, type Listing } from '../../../lib/collections/structures/streams/group.ts'
+import { groupsOf, type Listing, type StoredGroup } from '../../../lib/collections/structures/streams/group.ts'
 import type { Consumer } from '../../../lib/collections/structures/streams/group-records.ts'
-import type { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
 import { trimStepOf } from '../../../lib/collections/structures/streams/trim.ts'
 import { type Arguments, argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
 import { arrayReply, integerReply, mapReply, missing, type Reply, textValue, valueReply } from '../../protocol/reply.ts'
@@ -19,14 +19,14 @@ import { managedGroupOf, reads, streams } from './streams.ts'
 
 type Fields = Readonly<Record<string, Reply>>
 
-function existing(db: Keyspace, args: Arguments): Stream {
+function existing(db: Keyspace, args: Arguments): StoredStream {
   const stream = streams.read(db, argument(args, 0))
   return stream.exists ? stream : refuse('no such key')
 }
 
 const integerOrMissing = (number: bigint | undefined): Reply => (number === undefined ? missing : integerReply(number))
 
-function streamFields(stream: Stream): Fields {
+function streamFields(stream: StoredStream): Fields {
   const nodes = Math.ceil(stream.size / trimStepOf(stream))
   return {
     length: integerReply(stream.size),
@@ -39,7 +39,7 @@ function streamFields(stream: Stream): Fields {
   }
 }
 
-const positionFields = (group: Group): Fields => ({
+const positionFields = (group: StoredGroup): Fields => ({
   'last-delivered-id': idReply(group.lastId),
   'entries-read': integerOrMissing(group.entriesRead),
   lag: integerOrMissing(lagOf(group))
@@ -81,7 +81,7 @@ function* longMap(db: Keyspace, fieldsOf: () => Fields, lists: Readonly<Record<s
   return map.end()
 }
 
-function fullConsumer(db: Keyspace, group: Group, consumer: Consumer, countMax: number): Steps<Reply> {
+function fullConsumer(db: Keyspace, group: StoredGroup, consumer: Consumer, countMax: number): Steps<Reply> {
   const fields = (): Fields => ({
     name: valueReply(consumer.name),
     'seen-time': integerReply(consumer.seenAt),
@@ -95,7 +95,7 @@ function fullConsumer(db: Keyspace, group: Group, consumer: Consumer, countMax: 
   return longMap(db, fields, { pending })
 }
 
-function fullGroup(db: Keyspace, group: Group, countMax: number): Steps<Reply> {
+function fullGroup(db: Keyspace, group: StoredGroup, countMax: number): Steps<Reply> {
   const fields = (): Fields => ({
     name: valueReply(group.name),
     ...positionFields(group),
@@ -157,7 +157,7 @@ const ofGroups: Command = {
   usage: 'key',
   run: (db, args) => {
     const stream = existing(db, args)
-    const describe = (group: Group): Reply =>
+    const describe = (group: StoredGroup): Reply =>
       mapReply({
         name: valueReply(group.name),
         consumers: integerReply(group.consumers().count),

@@ -8,7 +8,7 @@ import {
   visitPending
 } from '../../../lib/collections/structures/streams/delivery.ts'
 import type { StreamEntry } from '../../../lib/collections/structures/streams/entries.ts'
-import { findGroup, type Group } from '../../../lib/collections/structures/streams/group.ts'
+import { findGroup, type StoredGroup } from '../../../lib/collections/structures/streams/group.ts'
 import type { Pending } from '../../../lib/collections/structures/streams/group-records.ts'
 import { compareIds, lowestId, parseId, type StreamId } from '../../../lib/collections/structures/streams/ids.ts'
 import { type Arguments, argument, shownText, wordOf } from '../../protocol/description.ts'
@@ -26,7 +26,7 @@ import { change, saveInSlices } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWithAll, singles } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
-import type { Keyspace, Outcome, Steps } from '../base/keyspace.ts'
+import type { Keyspace, ReplyOrSteps, Steps } from '../base/keyspace.ts'
 import { bytesOfNumber, wholeNumberOf } from '../base/number.ts'
 import { entryReply, idOf, idReply, idTextOf, intervalEndOf } from './ids.ts'
 import { groupOf, meet, reads, removes, streams } from './streams.ts'
@@ -46,7 +46,7 @@ const xack: Command = {
   }
 }
 
-function* summaryOf(group: Group): Steps<Reply> {
+function* summaryOf(group: StoredGroup): Steps<Reply> {
   const { count } = group.pending()
   if (count === 0) return arrayReply([integerReply(0), missing, missing, missingArray])
   const ends = [false, true].map((isLast) => idReply((group.outerPending(lowestId, isLast) as Pending).id))
@@ -59,7 +59,7 @@ function* summaryOf(group: Group): Steps<Reply> {
 }
 
 /** key group [IDLE ms] start end count [consumer] */
-function listPending(db: Keyspace, args: Arguments): Outcome {
+function listPending(db: Keyspace, args: Arguments): ReplyOrSteps {
   if (args.length < 5 || args.length > 8) return syntaxError
   const hasIdle = wordOf(argument(args, 2)) === 'IDLE'
   const [minIdleMs, at] = hasIdle ? [integerAt(args, 3), 4] : [0, 2]

@@ -1,9 +1,9 @@
 // XREAD and XREADGROUP: read the entries after an id from several streams, and may wait for them, as in Redis.
 import { each, fetched } from '../../../lib/collections/structures/store.ts'
 import { deliverAgain, deliverNew } from '../../../lib/collections/structures/streams/delivery.ts'
-import { findGroup, type Group } from '../../../lib/collections/structures/streams/group.ts'
+import { findGroup, type StoredGroup } from '../../../lib/collections/structures/streams/group.ts'
 import type { StreamId } from '../../../lib/collections/structures/streams/ids.ts'
-import type { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { arrayReply, errorReply, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
@@ -12,7 +12,7 @@ import { saveInSlices } from '../base/collections.ts'
 import type { Blocking, Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
-import { type Keyspace, Refusal, type Steps } from '../base/keyspace.ts'
+import { CommandRefusal, type Keyspace, type Steps } from '../base/keyspace.ts'
 import { bytesOfNumber } from '../base/number.ts'
 import { entries, entryReply, idBytesOf, idOf, idReply, isSign } from './ids.ts'
 import { groupOf, meet, streams } from './streams.ts'
@@ -72,7 +72,7 @@ function validReadOf(args: Arguments, name: string): Read | undefined {
   try {
     return readOf(args, name)
   } catch (error) {
-    if (error instanceof Refusal) return undefined
+    if (error instanceof CommandRefusal) return undefined
     throw error
   }
 }
@@ -91,7 +91,7 @@ const blockingOf = (name: string): Blocking => ({
 })
 
 /** The entries of each stream under its key: a map in RESP3, and pairs in RESP2. */
-function* streamsReply<Found extends { readonly stream: Stream }>(
+function* streamsReply<Found extends { readonly stream: StoredStream }>(
   db: Keyspace,
   all: readonly Found[],
   entriesOf: (found: Found) => Steps<Reply>
@@ -120,8 +120,8 @@ function narrowed({ readyKey }: Keyspace, options: Read): Read {
   return { ...options, keys: [readyKey], ids: [id], countMax }
 }
 
-/** The request keeps the lines of its first run. */
-const waitAgain = (db: Keyspace): Reply => db.waitFor({ keys: [], lines: [] }, missingArray)
+/** The request keeps the wait queues of its first execution. */
+const waitAgain = (db: Keyspace): Reply => db.waitFor({ keys: [], queues: [] }, missingArray)
 
 const notForXread = 'The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.'
 
@@ -129,7 +129,7 @@ function* read(db: Keyspace, args: Arguments): Steps<Reply> {
   const options = readOf(args, 'XREAD', db.isInScript)
   const { keys, ids, countMax, timeoutAt } = narrowed(db, options)
   if (db.readyKey !== undefined && !holds(db, db.readyKey, 'stream')) return waitAgain(db)
-  const found: { readonly stream: Stream; readonly start: number; readonly end: number }[] = []
+  const found: { readonly stream: StoredStream; readonly start: number; readonly end: number }[] = []
   const resolved: StreamId[] = []
   yield* each(db.collections, keys, (key, i) => {
     const [stream, given] = [streams.read(db, key), argument(ids, i)]
@@ -142,8 +142,8 @@ function* read(db: Keyspace, args: Arguments): Steps<Reply> {
     return yield* streamsReply(db, found, (one) => replyWith(db, entries, one.end - one.start, one.stream.reader(one)))
   if (timeoutAt === undefined) return missingArray
   if (db.readyKey !== undefined) return waitAgain(db)
-  const lines = resolved.map((id) => `after ${idBytesOf(id)}`)
-  return db.waitFor({ keys, lines, args: [...args.slice(0, -ids.length), ...resolved.map(idBytesOf)] }, missingArray)
+  const queues = resolved.map((id) => `after ${idBytesOf(id)}`)
+  return db.waitFor({ keys, queues, args: [...args.slice(0, -ids.length), ...resolved.map(idBytesOf)] }, missingArray)
 }
 
 const notForGroups =
@@ -151,8 +151,8 @@ const notForGroups =
   'a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.'
 
 interface GroupRead {
-  readonly stream: Stream
-  readonly group: Group
+  readonly stream: StoredStream
+  readonly group: StoredGroup
   /** Undefined for new entries. */
   readonly after: StreamId | undefined
 }
@@ -182,12 +182,12 @@ function checkStillThere(db: Keyspace, key: Buffer, group: Buffer): void {
 function* readAsGroup(db: Keyspace, args: Arguments): Steps<Reply> {
   const options = narrowed(db, readOf(args, 'XREADGROUP', db.isInScript))
   const { keys, ids, names, countMax, timeoutAt } = options
-  const line = `group ${names?.[0].toString('latin1')}`
+  const queue = `group ${names?.[0].toString('latin1')}`
   let expiresAt = Number.POSITIVE_INFINITY
   if (db.readyKey !== undefined) checkStillThere(db, db.readyKey, names?.[0] as Buffer)
   const found: GroupRead[] = []
   /** A key that is named twice is changed through one object. `unread` counts the entries that are left for it. */
-  const groups = new Map<string, { readonly group: Group; readonly unread: number }>()
+  const groups = new Map<string, { readonly group: StoredGroup; readonly unread: number }>()
   yield* each(db.collections, keys, (key, i) => {
     const [name, given] = [key.toString('latin1'), argument(ids, i)]
     const group =
@@ -196,13 +196,13 @@ function* readAsGroup(db: Keyspace, args: Arguments): Steps<Reply> {
     const { stream } = group
     const unread = groups.get(name)?.unread ?? stream.size - stream.rankOf(group.lastId, true)
     expiresAt = Math.min(expiresAt, stream.expiresAt ?? expiresAt)
-    if (after !== undefined || (unread > 0 && !db.mustWait(key, line))) found.push({ stream, group, after })
+    if (after !== undefined || (unread > 0 && !db.mustWait(key, queue))) found.push({ stream, group, after })
     groups.set(name, { group, unread: after === undefined ? unread - countMax : unread })
   })
   if (found.length > 0) return yield* streamsReply(db, found, (one) => deliver(db, options, one))
   if (timeoutAt === undefined) return missingArray
   return db.waitFor(
-    { keys, lines: keys.map(() => line), needsKey: true, expiresInMs: expiresAt - db.nowMs },
+    { keys, queues: keys.map(() => queue), needsKey: true, expiresInMs: expiresAt - db.nowMs },
     missingArray
   )
 }

@@ -1,7 +1,7 @@
 // What the commands of streams share: opening a stream and finding a group in it.
-import { findGroup, type Group } from '../../../lib/collections/structures/streams/group.ts'
+import { findGroup, type StoredGroup } from '../../../lib/collections/structures/streams/group.ts'
 import type { Consumer } from '../../../lib/collections/structures/streams/group-records.ts'
-import type { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
 import { shownText } from '../../protocol/description.ts'
 import { errorReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
@@ -15,19 +15,19 @@ const shownBytesMax = 1_024
 const shown = (bytes: Uint8Array): string => shownText(Buffer.from(bytes.subarray(0, shownBytesMax)))
 
 /** For the commands of consumers. `context` ends the error. */
-export function groupOf(stream: Stream, name: Buffer, context = ''): Group {
+export function groupOf(stream: StoredStream, name: Buffer, context = ''): StoredGroup {
   const refusal = () => `No such key '${shown(stream.key)}' or consumer group '${shown(name)}'${context}`
   return findGroup(stream, name) ?? refuse(errorReply(refusal(), 'NOGROUP'))
 }
 
 /** For XGROUP and XINFO. */
-export function managedGroupOf(stream: Stream, name: Buffer): Group {
+export function managedGroupOf(stream: StoredStream, name: Buffer): StoredGroup {
   const refusal = () => `No such consumer group '${shown(name)}' for key name '${shown(stream.key)}'`
   return findGroup(stream, name) ?? refuse(errorReply(refusal(), 'NOGROUP'))
 }
 
 /** Finds or creates the consumer that reads or claims. */
-export function meet(db: Keyspace, group: Group, name: Buffer): Consumer {
+export function meet(db: Keyspace, group: StoredGroup, name: Buffer): Consumer {
   const { consumer, isNew } = group.meet(name, Math.floor(db.nowMs))
   if (isNew) db.notify('xgroup-createconsumer', group.stream.key)
   return consumer

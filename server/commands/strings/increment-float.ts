@@ -3,7 +3,7 @@
 import { argument, oneKey } from '../../protocol/description.ts'
 import { errorReply, valueReply } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
-import { longDoubleOf, sumOf, textOf } from '../base/long-double.ts'
+import { formatLongDouble, longDoubleOf, sumOf } from '../base/long-double.ts'
 
 const notAFloat = errorReply('value is not a valid float')
 const endless = errorReply('increment would produce NaN or Infinity')
@@ -25,7 +25,7 @@ export const incrbyfloat: Command = {
     if (by === undefined || before === undefined) return notAFloat
     const sum = sumOf(before, by)
     if (sum === undefined) return endless
-    const text = Buffer.from(textOf(sum))
+    const text = Buffer.from(formatLongDouble(sum))
     db.put(key, text, entry?.expiresAt, 'incrbyfloat')
     return valueReply(text)
   }

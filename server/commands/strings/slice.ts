@@ -5,9 +5,9 @@ import { argument, oneKey } from '../../protocol/description.ts'
 import { errorReply, integerReply, valueReply } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
 import { notANumber } from '../base/expiry.ts'
-import type { Keyspace, Outcome } from '../base/keyspace.ts'
+import type { Keyspace, ReplyOrSteps } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
-import { bitmapOf, bytesReply, lengthOf, tooLong, valueBytesMax, writeChunks } from '../base/strings.ts'
+import { bitmapOf, bytesReply, lengthOf, tooLong, valueBytesMax, writePaged } from '../base/strings.ts'
 
 const empty = valueReply(Buffer.alloc(0))
 
@@ -42,7 +42,7 @@ function rangeCommand(name: string): Command {
 }
 
 // Conversion to a double changes positions above 2^53, but these are beyond the end of any value in any case.
-function sliceReply(db: Keyspace, key: Buffer, first: number, last: number): Outcome {
+function sliceReply(db: Keyspace, key: Buffer, first: number, last: number): ReplyOrSteps {
   const entry = db.readAny(key)
   const length = lengthOf(entry)
   if (entry === undefined || (first < 0 && last < 0 && first > last)) return empty
@@ -69,7 +69,7 @@ export const append: Command = {
     const [key, tail] = [argument(args, 0), argument(args, 1)]
     const entry = db.getAny(key)
     const length = lengthOf(entry) + tail.length
-    if (entry?.isTyped === true) return writeChunks(db, bitmapOf(db, key, entry), lengthOf(entry), tail, 'append')
+    if (entry?.isTyped === true) return writePaged(db, bitmapOf(db, key, entry), lengthOf(entry), tail, 'append')
     // Redis stores the first APPEND to a key like a SET.
     if (entry === undefined) db.put(key, tail, undefined, 'append')
     else if (length > valueBytesMax) return tooLong
@@ -88,18 +88,18 @@ export const setrange: Command = {
   summary: 'Overwrites bytes of a value from an offset on, and returns its length; a gap is filled with zeros.',
   usage: 'key offset value',
   run: (db, args) => {
-    const [key, offset, piece] = [argument(args, 0), wholeNumberOf(argument(args, 1)), argument(args, 2)]
+    const [key, offset, patch] = [argument(args, 0), wholeNumberOf(argument(args, 1)), argument(args, 2)]
     if (offset === undefined) return notANumber
     if (offset < 0n) return errorReply('offset is out of range')
     const from = Number(offset)
     const entry = db.getAny(key)
     const before = lengthOf(entry)
-    if (piece.length === 0) return integerReply(before)
-    if (entry?.isTyped === true) return writeChunks(db, bitmapOf(db, key, entry), from, piece, 'setrange')
-    if (from + piece.length > valueBytesMax) return tooLong
-    const value = Buffer.alloc(Math.max(before, from + piece.length))
+    if (patch.length === 0) return integerReply(before)
+    if (entry?.isTyped === true) return writePaged(db, bitmapOf(db, key, entry), from, patch, 'setrange')
+    if (from + patch.length > valueBytesMax) return tooLong
+    const value = Buffer.alloc(Math.max(before, from + patch.length))
     entry?.value.copy(value)
-    piece.copy(value, from)
+    patch.copy(value, from)
     putEdited(db, key, value, entry?.expiresAt, 'setrange')
     return integerReply(value.length)
   }

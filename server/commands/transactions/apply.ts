@@ -161,20 +161,20 @@ function parse(args: Arguments): Parsed | Reply {
     const count = argumentsOf[word]
     if (count === undefined) return errorReply(`APPLY knows no ${shown(word)}, there are ${known}`)
     if (at + count > args.length) return errorReply(`wrong number of arguments of ${word}`)
-    const part = args.slice(at, at + count)
+    const operands = args.slice(at, at + count)
     at += count
     if (word === 'SYNC') sync = true
     else if (word === 'WITHSLOTS') withSlots = true
     else if (word === 'EPOCH') {
-      epoch = numberOf(argument(part, 0), 0)
+      epoch = numberOf(argument(operands, 0), 0)
       if (epoch === undefined) return errorReply('an epoch is a whole number')
     } else if (word.startsWith('IF')) {
       if (operations.length > 0) return errorReply(`${word} stands before what is written`)
-      const check = checkOf(word, part)
+      const check = checkOf(word, operands)
       if ('kind' in check) return check
       checks.push(check)
     } else {
-      const operation = operationOf(word, part)
+      const operation = operationOf(word, operands)
       if ('kind' in operation) return operation
       operations.push(operation)
     }
@@ -182,22 +182,22 @@ function parse(args: Arguments): Parsed | Reply {
   return { sync, epoch, withSlots, checks, operations }
 }
 
-function checkOf(word: string, part: Arguments): Check | Reply {
-  const key = argument(part, 0)
+function checkOf(word: string, operands: Arguments): Check | Reply {
+  const key = argument(operands, 0)
   if (word === 'IFEXISTS') return { key, sequence: 'any' }
-  if (word === 'IFVALUE') return { key, value: argument(part, 1) }
-  const sequence = numberOf(argument(part, 1), 0)
+  if (word === 'IFVALUE') return { key, value: argument(operands, 1) }
+  const sequence = numberOf(argument(operands, 1), 0)
   return sequence === undefined ? errorReply('a sequence is a whole number, 0 for none') : { key, sequence }
 }
 
-function operationOf(word: string, part: Arguments): ApplyOperation | Reply {
-  const key = argument(part, 0)
+function operationOf(word: string, operands: Arguments): ApplyOperation | Reply {
+  const key = argument(operands, 0)
   if (word === 'DEL') return { type: 'del', key }
   if (word === 'PERSIST') return { type: 'touch', key }
-  const value = argument(part, 1)
+  const value = argument(operands, 1)
   if (word === 'DELRANGE') return { type: 'deleteRange', range: rangeOf(key, value) }
   if (word === 'PUT') return { type: 'put', key, value }
-  const ms = numberOf(argument(part, part.length - 1), 1)
+  const ms = numberOf(argument(operands, operands.length - 1), 1)
   if (ms === undefined) return errorReply("invalid expire time in 'apply' command")
   if (word.startsWith('TOUCH')) return { type: 'touch', key, [word === 'TOUCHPX' ? 'ttlMs' : 'expiresAt']: ms }
   return word === 'PUTPX' ? { type: 'putFor', key, value, ttlMs: ms } : { type: 'put', key, value, expiresAt: ms }

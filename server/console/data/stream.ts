@@ -4,7 +4,7 @@ import { fetched } from '../../../lib/collections/structures/store.ts'
 import { lagOf } from '../../../lib/collections/structures/streams/delivery.ts'
 import { findGroup, groupsOf, type Listing } from '../../../lib/collections/structures/streams/group.ts'
 import { highestId, lowestId, parseId, textOfId } from '../../../lib/collections/structures/streams/ids.ts'
-import type { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
 import { Refusal } from '../../http/answer.ts'
 import { bytesIn, countIn, type Fields } from '../request.ts'
 import { checkMayRun, type Rights } from './key-spaces.ts'
@@ -17,7 +17,7 @@ const partCommands: Readonly<Record<string, string>> = {
   pending: 'XPENDING'
 }
 
-export function* streamRows(stream: Stream, fields: Fields, rights: Rights): Steps<RowsPage> {
+export function* streamRows(stream: StoredStream, fields: Fields, rights: Rights): Steps<RowsPage> {
   const { part } = fields
   const rows = new Rows(stream.store)
   if (part === undefined) return yield* entryRows(stream, fields, rows)
@@ -68,7 +68,7 @@ export function* streamRows(stream: Stream, fields: Fields, rights: Rights): Ste
 }
 
 /** The cursor is an id, because ranks shift when a stream is trimmed. */
-function* entryRows(stream: Stream, fields: Fields, rows: Rows): Steps<RowsPage> {
+function* entryRows(stream: StoredStream, fields: Fields, rows: Rows): Steps<RowsPage> {
   const isReverse = fields['reverse'] === 'true'
   const text = fields['from'] ?? bytesIn(fields, 'find').toString()
   const from = text === '' ? (isReverse ? highestId : lowestId) : parseId(text, isReverse)

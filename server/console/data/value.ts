@@ -8,13 +8,13 @@
 import type { Pair, Steps } from '../../../lib/base/source.ts'
 import { type AnyCollection, collectionOf } from '../../../lib/collections/structures/any.ts'
 import { Bitmap } from '../../../lib/collections/structures/bitmaps/bitmap.ts'
-import { Hash } from '../../../lib/collections/structures/hash.ts'
+import { StoredHash } from '../../../lib/collections/structures/hash.ts'
 import type { Scored } from '../../../lib/collections/structures/scores.ts'
 import type { Sequence } from '../../../lib/collections/structures/sequence.ts'
-import { MemberSet } from '../../../lib/collections/structures/set.ts'
-import { SortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+import { StoredSet } from '../../../lib/collections/structures/set.ts'
+import { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
 import { fetched, type Scanned } from '../../../lib/collections/structures/store.ts'
-import { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
 import { canAccessKey, NotGranted } from '../../auth/access.ts'
 import { Refusal } from '../../http/answer.ts'
 import { beginningOf, scoreText } from '../../protocol/printable.ts'
@@ -49,7 +49,7 @@ export function* readValue({ source, space, store, rights }: Reading, fields: Fi
   return { ...summaryOf(entry, rights), ...page, nowMs: source.nowMs }
 }
 
-/** Of a string that is stored in chunks, it reads only those of the page. */
+/** Of a paged string, it reads only the bytes that are shown. */
 function* stringPage(string: Bitmap, from: number): Steps<StringPage> {
   const { length } = string
   const offset = Math.min(from, length)
@@ -62,7 +62,7 @@ function* stringPage(string: Bitmap, from: number): Steps<StringPage> {
 }
 
 function* rowsOf(collection: AnyCollection, fields: Fields, rights: Reading['rights']): Steps<RowsPage> {
-  if (collection instanceof Stream) return yield* streamRows(collection, fields, rights)
+  if (collection instanceof StoredStream) return yield* streamRows(collection, fields, rights)
   const { store } = collection
   const pattern = bytesIn(fields, 'find')
   const glob = patternOf(pattern)
@@ -71,17 +71,17 @@ function* rowsOf(collection: AnyCollection, fields: Fields, rights: Reading['rig
   const isReverse = fields['reverse'] === 'true'
   // A name without wildcards is looked up.
   const exact = glob !== undefined && !/[*?[]/.test(pattern.toString('latin1').replace(/\\./gs, '')) && glob.prefix
-  if (collection instanceof Hash) {
+  if (collection instanceof StoredHash) {
     const add = ([name, value]: Pair) =>
       rows.matches(name) && rows.add({ name: rows.cell(name), value: rows.cell(value) })
     if (!exact) return yield* scanned(collection, from, rows, add)
     const value = yield* fetched(store, () => collection.get(exact))
     if (value !== undefined) add([exact, value])
-  } else if (collection instanceof MemberSet) {
+  } else if (collection instanceof StoredSet) {
     const add = (name: Buffer) => rows.matches(name) && rows.add({ name: rows.cell(name) })
     if (!exact) return yield* scanned(collection, from, rows, add)
     if (yield* fetched(store, () => collection.has(exact))) add(exact)
-  } else if (collection instanceof SortedSet) {
+  } else if (collection instanceof StoredSortedSet) {
     const add = ({ member, score }: Scored, index: number) =>
       rows.matches(member) && rows.add({ index, name: rows.cell(member), score: scoreText(score) })
     if (!exact) return yield* ranked(collection, from, isReverse, rows, add)

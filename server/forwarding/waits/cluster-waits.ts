@@ -3,7 +3,7 @@
 //
 //   dispatch ─▶ MemberWaits ─▶ MemberLink ─▶ message ─▶ LeaderWaits ─▶ Job, under the session of the member
 import type { Caller } from '../../commands/base/caller.ts'
-import type { Request } from '../../commands/base/command.ts'
+import type { AdmittedRequest } from '../../commands/base/command.ts'
 import { encodePeerMessage, peerMessageKindOf } from '../../peers/messages.ts'
 import type { Reply } from '../../protocol/reply.ts'
 import type { ForwarderContext } from '../context.ts'
@@ -37,7 +37,7 @@ export class ClusterWaits {
   }
 
   /** @see MemberWaits.run */
-  run(request: Request, caller: Caller, mayFollow: boolean): Promise<Reply> {
+  run(request: AdmittedRequest, caller: Caller, mayFollow: boolean): Promise<Reply> {
     return this.#member.run(request, caller, mayFollow)
   }
 

@@ -4,11 +4,11 @@
 //    link of its process, and when its member is disconnected or silent. So a late message takes nothing.
 // 2. A new leader starts no wait until the members have sent theirs, and then starts the oldest first.
 import { Caller } from '../../commands/base/caller.ts'
-import type { Request } from '../../commands/base/command.ts'
+import type { AdmittedRequest } from '../../commands/base/command.ts'
 import { accept, admitted } from '../../execute/accept.ts'
 import { run } from '../../execute/dispatch.ts'
 import { missingArray, type Reply, sizeOf, unanswered, unknownOutcome } from '../../protocol/reply.ts'
-import { deleteOldReplies, deleteReplies, memberTicket } from '../../services/sessions/member-session.ts'
+import { deleteOldReplies, deleteReplies, memberRequestId } from '../../services/sessions/member-session.ts'
 import { leaderOf } from '../../topology/view.ts'
 import type { ForwarderContext } from '../context.ts'
 import { plain, queuedBytesMax } from '../messages.ts'
@@ -203,12 +203,12 @@ export class LeaderWaits {
       this.#answerSoon(link)
     }
     // A client with a session of its own asks for the outcome itself.
-    if (attempt.isCancelled && request.ticket?.step === undefined) finish([unknownOutcome])
+    if (attempt.isCancelled && request.requestId?.step === undefined) finish([unknownOutcome])
     else void Promise.resolve(run([request], caller)).then(finish)
   }
 
   /** A refusal comes after the check of the session, because an earlier leader may have executed the request. */
-  #requestOf(attempt: Attempt, caller: Caller): Request {
+  #requestOf(attempt: Attempt, caller: Caller): AdmittedRequest {
     const { link, wait } = attempt
     const isOwn = link.member === this.#context.view.ownId
     const request = isOwn
@@ -222,8 +222,8 @@ export class LeaderWaits {
       return missingArray
     }
     const replyBytesMax = isOwn ? Number.POSITIVE_INFINITY : queuedBytesMax
-    const ticket = request.ticket ?? memberTicket(link.run, wait.number, wait, { refusal, replyBytesMax })
-    return { ...request, kind: 'write', reply: lastingRefusalOf(request), ticket }
+    const requestId = request.requestId ?? memberRequestId(link.run, wait.number, wait, { refusal, replyBytesMax })
+    return { ...request, kind: 'write', reply: lastingRefusalOf(request), requestId }
   }
 
   /** The outcomes of one batch share a message. */

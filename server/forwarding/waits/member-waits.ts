@@ -7,7 +7,7 @@
 // 3. If no leader answers for long, the connection closes. The wait stays for an hour, so that its element can be put back.
 
 import type { Caller } from '../../commands/base/caller.ts'
-import type { Blocking, Request } from '../../commands/base/command.ts'
+import type { AdmittedRequest, Blocking } from '../../commands/base/command.ts'
 import { tryAgain } from '../../commands/base/slots.ts'
 import { notFinalized } from '../../execute/collections.ts'
 import { errorReplyTo, isRefused } from '../../execute/errors.ts'
@@ -17,7 +17,7 @@ import { type CommandRequest, keysOf } from '../../protocol/description.ts'
 import { isNil, type Reply, unanswered, unknownOutcome } from '../../protocol/reply.ts'
 import { ownCopies } from '../../protocol/request.ts'
 import { idleMsMax } from '../../services/sessions/record.ts'
-import { envelope, type Ticket } from '../../services/sessions/request-id.ts'
+import { envelope, type RequestId } from '../../services/sessions/request-id.ts'
 import type { Ending } from '../../services/waits.ts'
 import { leaderWaitMs } from '../../store/waiting-list.ts'
 import { isInTransit } from '../../topology/shards/move-steps.ts'
@@ -52,7 +52,7 @@ class Wait implements LinkedWait {
   blocking: Blocking | undefined
   timeoutMs = Number.POSITIVE_INFINITY
   /** Set if the client has a session of its own. */
-  ticket: Ticket | undefined
+  requestId: RequestId | undefined
   /** Undefined once nobody waits for the outcome. */
   client: { readonly caller: Caller; readonly resolve: (reply: Reply) => void } | undefined
   wasSent = false
@@ -84,10 +84,10 @@ class Wait implements LinkedWait {
   }
 
   toSent(): SentWait {
-    const { number, sender, ageMs, ticket } = this
+    const { number, sender, ageMs, requestId } = this
     const { name, args } = this.request
     const timed = { name, args: this.blocking?.withTimeout(args, Math.max(1, this.timeoutMs - ageMs)) ?? args }
-    const request = ticket === undefined ? timed : wrapOnce(timed, ticket)
+    const request = requestId === undefined ? timed : wrapOnce(timed, requestId)
     this.sentCount++
     return { number, ...sender, request, ageMs, isCancelled: this.ending !== undefined }
   }
@@ -112,7 +112,7 @@ export class MemberWaits {
   }
 
   /** `mayFollow`: the request may begin while another member leads. Never rejects. */
-  async run(request: Request, caller: Caller, mayFollow: boolean): Promise<Reply> {
+  async run(request: AdmittedRequest, caller: Caller, mayFollow: boolean): Promise<Reply> {
     const { view, store } = this.#context
     try {
       if (!mayFollow) await store.decide({ keys: [], decide: () => undefined })
@@ -128,7 +128,7 @@ export class MemberWaits {
     const wait = this.#add({ user, version, database }, request)
     wait.blocking = request.command.blocking as Blocking
     wait.timeoutMs = wait.blocking.timeoutOf(request.args) as number
-    wait.ticket = request.ticket
+    wait.requestId = request.requestId
     const reply = new Promise<Reply>((resolve) => {
       wait.client = { caller, resolve }
     })
@@ -184,7 +184,7 @@ export class MemberWaits {
     wait.client?.resolve(reply)
   }
 
-  #end(wait: Wait, ending: Ending, command: Request['command']): boolean {
+  #end(wait: Wait, ending: Ending, command: AdmittedRequest['command']): boolean {
     const isHeld = (key: Uint8Array): boolean => isInTransit(this.#context.store.shard?.record, key)
     // The leader has not ended it in time, because it has not got past a fence. Its keys may have elements.
     if (ending === 'timeout' && wait.remainingMs <= 0 && keysOf(command, wait.request.args).some(isHeld))
@@ -216,10 +216,10 @@ export class MemberWaits {
     wait.isOnLink = false
     const reply = unwrapped(sent)
     const isOpen = isRefused(sent) || sent.kind === 'unknown-outcome' || sent.kind === 'unanswered'
-    if (wait.ticket !== undefined && wait.ending !== undefined && (isOpen || isNil(reply)))
+    if (wait.requestId !== undefined && wait.ending !== undefined && (isOpen || isNil(reply)))
       this.#settle(wait, isOpen || wait.ending === unanswered ? unanswered : envelope(wait.ending))
     else if (isOpen) this.#retry(wait)
-    else if (wait.ticket !== undefined) this.#settle(wait, sent)
+    else if (wait.requestId !== undefined) this.#settle(wait, sent)
     else if (reply.kind === 'encoded') this.#took(wait, reply)
     else if (wait.blocking === undefined && isMisplaced(reply)) void this.#followSlot(wait, reply)
     else if (wait.blocking === undefined && isDiskRefusal(reply)) this.#retry(wait)

@@ -9,7 +9,7 @@ import { admitted } from '../../execute/accept.ts'
 import { run } from '../../execute/dispatch.ts'
 import { encodePeerMessage } from '../../peers/messages.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
-import { type Attempt, memberTicket } from '../../services/sessions/member-session.ts'
+import { type Attempt, memberRequestId } from '../../services/sessions/member-session.ts'
 import { ownershipIn } from '../../store/shard-state.ts'
 import type { ShardMessage } from '../../topology/shards/calls.ts'
 import { type OwnedRange, rangeOf } from '../../topology/shards/map.ts'
@@ -60,9 +60,9 @@ export class PutBackRelay {
     const caller = Caller.detached(server, server.users.identityOf(wait.user), wait.version, wait.database)
     const refusal: Attempt['refusal'] = (workspace) =>
       ownershipIn(workspace)?.epochOf(wait.request.args[0] as Buffer) === epoch ? undefined : otherEpoch
-    const ticket = memberTicket(relayed.run, wait.number, wait, { refusal, replyBytesMax: queuedBytesMax })
+    const requestId = memberRequestId(relayed.run, wait.number, wait, { refusal, replyBytesMax: queuedBytesMax })
     const request = admitted(wait.request, caller, 'resp')
-    const [reply] = await run([{ ...request, kind: 'write', reply: lastingRefusalOf(request), ticket }], caller)
+    const [reply] = await run([{ ...request, kind: 'write', reply: lastingRefusalOf(request), requestId }], caller)
     if (reply?.kind !== 'array' || isMisplaced(reply.items[0])) throw new Error('The shard has not stored the write.')
     return { fields: { isMisplaced: reply.items[0] === otherEpoch } }
   }

@@ -1,6 +1,6 @@
 // Makes the write that returns the elements of a pop whose client has gone. A move and XREADGROUP need none, because their
 // elements stay in the destination or pending.
-import type { Request } from '../../commands/base/command.ts'
+import type { AdmittedRequest } from '../../commands/base/command.ts'
 import type { CommandRequest } from '../../protocol/description.ts'
 import { wordOf } from '../../protocol/description.ts'
 import { ReplyParser, type ReplyValue } from '../../protocol/resp-replies.ts'
@@ -21,7 +21,7 @@ function add(key: Buffer, pairs: readonly (readonly ReplyValue[])[]): CommandReq
 export const isPutBack = ({ name }: CommandRequest): boolean => ['LPUSH', 'RPUSH', 'ZADD'].includes(name)
 
 /** The refusal of an admitted request. The quota and a busy script do not refuse a put-back, which would lose its elements. */
-export function lastingRefusalOf(request: Request): Request['reply'] {
+export function lastingRefusalOf(request: AdmittedRequest): AdmittedRequest['reply'] {
   const { reply } = request
   return reply?.kind === 'error' && ['OOM', 'BUSY'].includes(reply.code) && isPutBack(request) ? undefined : reply
 }

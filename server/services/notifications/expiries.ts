@@ -12,8 +12,8 @@ import { databaseIndexes, type Store } from '../../store/store.ts'
 import { ownsKey } from '../../topology/shards/move-steps.ts'
 import type { Timers } from '../timers.ts'
 import { ExpiryScan } from './expiry-scan.ts'
-import { slotMs } from './expiry-schedule.ts'
-import { bytesOf, ExpiryTimes, type TimesContext, textOf } from './expiry-times.ts'
+import { bucketMs } from './expiry-schedule.ts'
+import { bytesOf, ExpiryTimes, latin1Key, type TimesContext } from './expiry-times.ts'
 
 export type ExpiryListener = (database: number, key: Buffer) => void
 
@@ -135,7 +135,7 @@ class ExpiryWatch {
       const { database, isMoved } = change
       // The other shard reports the entry that a moved one replaces.
       const timeMs = isMoved ? 0 : (change.timeMs ?? this.#context.timers.nowMs())
-      const key = textOf(change.key)
+      const key = latin1Key(change.key)
       if (this.#reading.database === database) this.#reading.keys.delete(key)
       const formerMs = this.#times.take(database, key)
       this.scan.written(database, key, timeMs)
@@ -150,7 +150,7 @@ class ExpiryWatch {
     } catch {
       // The store cannot be read, for example while a cluster has no leader. The step is repeated after the timer.
     }
-    if (!this.#isClosed) this.#cancelTimer = this.#context.timers.after(slotMs / 2, () => void this.#work())
+    if (!this.#isClosed) this.#cancelTimer = this.#context.timers.after(bucketMs / 2, () => void this.#work())
   }
 
   /** Returns whether there may be more to do. */
@@ -167,7 +167,7 @@ class ExpiryWatch {
       await this.#confirm(database, keys)
       hasDue = true
     }
-    return hasDue || (await this.#times.fetchDue(nowMs - (nowMs % slotMs))) || hasUrgent
+    return hasDue || (await this.#times.fetchDue(nowMs - (nowMs % bucketMs))) || hasUrgent
   }
 
   async #scanAll(): Promise<void> {

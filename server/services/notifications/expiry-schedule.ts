@@ -1,15 +1,15 @@
-// ExpirySchedule: keys by the time at which they expire, in slots of a tenth of a second. Keys are latin1 text.
+// ExpirySchedule: keys by the time at which they expire, in buckets of a tenth of a second. Keys are latin1 text.
 import { DeletedRanges } from './deleted-ranges.ts'
 
 const sweptAtOnce = 2_000
-export const slotMs = 100
+export const bucketMs = 100
 /** The approximate memory that a key takes in addition to its bytes. */
 const keyOverheadBytes = 256
 
 export class ExpirySchedule {
-  readonly #entries = new Map<string, { readonly atMs: number; readonly slot: number; readonly serial: number }>()
+  readonly #entries = new Map<string, { readonly atMs: number; readonly bucket: number; readonly serial: number }>()
   readonly #keysIn = new Map<number, Set<string>>()
-  /** All slots before this one are empty. */
+  /** All buckets before this one are empty. */
   #first = Number.POSITIVE_INFINITY
   #bytes = 0
   /** Counts the deleted ranges. A range hides the keys that were added before it, until a sweep has removed them. */
@@ -47,10 +47,10 @@ export class ExpirySchedule {
 
   /** REQUIRES: the key is not in the schedule. */
   add(key: string, atMs: number, dueMs = atMs): void {
-    const slot = Math.ceil(dueMs / slotMs)
-    this.#entries.set(key, { atMs, slot, serial: this.#serial })
-    this.#keysIn.set(slot, (this.#keysIn.get(slot) ?? new Set<string>()).add(key))
-    this.#first = Math.min(this.#first, slot)
+    const bucket = Math.ceil(dueMs / bucketMs)
+    this.#entries.set(key, { atMs, bucket, serial: this.#serial })
+    this.#keysIn.set(bucket, (this.#keysIn.get(bucket) ?? new Set<string>()).add(key))
+    this.#first = Math.min(this.#first, bucket)
     this.#bytes += key.length + keyOverheadBytes
   }
 
@@ -58,22 +58,22 @@ export class ExpirySchedule {
   take(key: string): number | undefined {
     const entry = this.#entries.get(key)
     if (entry === undefined) return undefined
-    const { slot, atMs, serial } = entry
-    const keys = this.#keysIn.get(slot)
+    const { bucket, atMs, serial } = entry
+    const keys = this.#keysIn.get(bucket)
     keys?.delete(key)
-    if (keys?.size === 0) this.#keysIn.delete(slot)
+    if (keys?.size === 0) this.#keysIn.delete(bucket)
     this.#bytes -= key.length + keyOverheadBytes
     this.#entries.delete(key)
     return this.#isHidden(key, serial) ? undefined : atMs
   }
 
-  /** Up to `countMax` keys of the earliest slot that is due. They stay in the schedule. */
+  /** Up to `countMax` keys of the earliest bucket that is due. They stay in the schedule. */
   due(nowMs: number, countMax: number): string[] {
-    const last = Math.floor(nowMs / slotMs)
-    // After a jump of the clock there are fewer slots in use than slots to pass.
+    const last = Math.floor(nowMs / bucketMs)
+    // After a jump of the clock there are fewer buckets in use than buckets to pass.
     if (last - this.#first > this.#keysIn.size) {
       this.#first = Number.POSITIVE_INFINITY
-      for (const slot of this.#keysIn.keys()) this.#first = Math.min(this.#first, slot)
+      for (const bucket of this.#keysIn.keys()) this.#first = Math.min(this.#first, bucket)
     }
     while (this.#first <= last && !this.#keysIn.has(this.#first)) this.#first++
     const keys: string[] = []

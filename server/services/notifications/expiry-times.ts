@@ -12,11 +12,11 @@ export interface TimesContext {
   readonly vacated: Promise<void>
 }
 
-export const textOf = (key: Key): string => Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')
+export const latin1Key = (key: Key): string => Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')
 export const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 
 export function testOf({ gte, lt }: Range): (key: string) => boolean {
-  const [from, to] = [gte === undefined ? '' : textOf(gte), lt && textOf(lt)]
+  const [from, to] = [gte === undefined ? '' : latin1Key(gte), lt && latin1Key(lt)]
   return (key) => key >= from && (to === undefined || key < to)
 }
 
@@ -57,7 +57,7 @@ export class ExpiryTimes {
 
   deleteRange(table: number, range: Range): void {
     if (!range.gte?.length && range.lt === undefined) this.#tables.delete(table)
-    this.#tables.get(table)?.deleteRange(range.gte ? textOf(range.gte) : '', range.lt && textOf(range.lt))
+    this.#tables.get(table)?.deleteRange(range.gte ? latin1Key(range.gte) : '', range.lt && latin1Key(range.lt))
     this.#onDisk((spill) => spill.deleteRange(table, range))
   }
 
@@ -79,7 +79,7 @@ export class ExpiryTimes {
 
   /** Moves some keys that are due from the disk into memory. Returns whether there may be more. */
   async fetchDue(nowMs: number): Promise<boolean> {
-    const keep = (table: number, key: Buffer, atMs: number): void => this.#inMemory(table).add(textOf(key), atMs)
+    const keep = (table: number, key: Buffer, atMs: number): void => this.#inMemory(table).add(latin1Key(key), atMs)
     return (await this.#onDisk((spill) => spill.takeDue(nowMs, keysAtOnce, keep).catch(this.#fail))) === true
   }
 

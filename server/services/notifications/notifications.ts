@@ -37,7 +37,7 @@ const eventsByClass: Readonly<Record<string, string>> = {
 const classes: ReadonlyMap<string, string> = new Map(
   Object.entries(eventsByClass).flatMap(([flag, names]) => names.split(' ').map((name) => [name, flag] as const))
 )
-/** For the changes that a program makes through the library, by the type in the head. The last is a chunked string. */
+/** For the changes that a program makes through the library, by the type in the head. The last is a paged string. */
 const collectionEvents = ['hchange', 'lchange', 'schange', 'zchange', 'xchange', 'set']
 const classOf = (name: string): string => classes.get(name) ?? 'g'
 

@@ -37,7 +37,7 @@ interface Topic {
   readonly subscribers: Set<Subscriber>
 }
 
-const nameOf = (bytes: Buffer): string => bytes.toString('latin1')
+const latin1Name = (bytes: Buffer): string => bytes.toString('latin1')
 
 /** Counts of messages that were published at this member of a cluster. */
 export interface RelayCounts {
@@ -71,7 +71,7 @@ export class Broker {
   subscribe(subscriber: Subscriber, kind: SubscriptionKind, bytes: Buffer): number {
     // The copy lives as long as the subscription and does not keep the received chunk in memory.
     const own = Buffer.from(bytes)
-    const name = nameOf(own)
+    const name = latin1Name(own)
     subscriber[kind].set(name, own)
     const topic = this.#topics[kind].get(name)
     if (topic === undefined) this.#topics[kind].set(name, { bytes: own, subscribers: new Set([subscriber]) })
@@ -80,7 +80,7 @@ export class Broker {
   }
 
   unsubscribe(subscriber: Subscriber, kind: SubscriptionKind, bytes: Buffer): number {
-    const name = nameOf(bytes)
+    const name = latin1Name(bytes)
     if (subscriber[kind].delete(name)) {
       const subscribers = this.#topics[kind].get(name)?.subscribers
       subscribers?.delete(subscriber)
@@ -98,7 +98,7 @@ export class Broker {
 
   /** Delivers a message and returns the number of its subscriptions. `admits` can withhold it from some subscribers. */
   publish(sentTo: Buffer, sent: Buffer, kind: ChannelKind = 'channels', admits?: (to: Subscriber) => boolean): number {
-    const subscribers = this.#topics[kind].get(nameOf(sentTo))?.subscribers
+    const subscribers = this.#topics[kind].get(latin1Name(sentTo))?.subscribers
     if (subscribers === undefined && this.patternCount === 0) return 0
     // A slow subscriber may hold the message for long, so a copy replaces the view into the received chunk.
     const [channel = sentTo, message = sent] = ownCopies([sentTo, sent])
@@ -133,7 +133,7 @@ export class Broker {
   }
 
   subscriberCount(channel: Buffer, kind: ChannelKind = 'channels'): number {
-    return this.#topics[kind].get(nameOf(channel))?.subscribers.size ?? 0
+    return this.#topics[kind].get(latin1Name(channel))?.subscribers.size ?? 0
   }
 }
 

@@ -1,7 +1,7 @@
 // The session under which a member sends the waits of its clients to the leader. It lasts as long as the process and is
 // never opened. Waits end in any order, so each reply is an entry of the system space, written in the batch of its pop:
 //
-//   client:wait:<run>:<number>   version u8 (1) · storedMs u48 LE · RESP
+//   client:wait:<incarnation>:<number>   version u8 (1) · storedMs u48 LE · RESP
 //
 // A wait that has taken nothing has no entry, so waiting writes nothing. An entry is deleted when the member reports that
 // it has the reply. Those whose report never comes are deleted after `keptMs`.
@@ -11,7 +11,7 @@ import { isNil, type Reply, sizeOf } from '../../protocol/reply.ts'
 import { encodeResp } from '../../protocol/resp-encoder.ts'
 import { type Decision, type Key, type Store, StoreError, systemDatabase } from '../../store/store.ts'
 import { idleMsMax } from './record.ts'
-import { envelope, type Step, type Ticket } from './request-id.ts'
+import { envelope, type RequestId, type Step } from './request-id.ts'
 
 const formatVersion = 1
 const headBytes = 7
@@ -22,7 +22,8 @@ const pageLimits = { entriesMax: 256, bytesMax: 2 ** 20 }
 /** A member asks for the outcome of a wait for `idleMsMax` at most. */
 const keptMs = 2 * idleMsMax
 
-const keyOf = (run: string, number: number): Buffer => Buffer.from(`${prefix}${run}:${number}`, 'latin1')
+const keyOf = (incarnation: string, number: number): Buffer =>
+  Buffer.from(`${prefix}${incarnation}:${number}`, 'latin1')
 
 /** One time that a member has sent a wait. */
 export interface Attempt {
@@ -32,12 +33,24 @@ export interface Attempt {
   readonly replyBytesMax: number
 }
 
-export function memberTicket(run: string, number: number, { user, version }: Sender, attempt: Attempt): Ticket {
-  const key = keyOf(run, number)
-  return { id: run, number, floor: number, user, version, step: (workspace) => new MemberStep(workspace, key, attempt) }
+export function memberRequestId(
+  incarnation: string,
+  number: number,
+  { user, version }: Sender,
+  attempt: Attempt
+): RequestId {
+  const key = keyOf(incarnation, number)
+  return {
+    id: incarnation,
+    number,
+    floor: number,
+    user,
+    version,
+    step: (workspace) => new MemberStep(workspace, key, attempt)
+  }
 }
 
-type Sender = Pick<Ticket, 'user' | 'version'>
+type Sender = Pick<RequestId, 'user' | 'version'>
 
 class MemberStep implements Step {
   readonly #workspace: Workspace
@@ -56,7 +69,7 @@ class MemberStep implements Step {
     return reply && envelope(reply)
   }
 
-  executed({ version }: Ticket, reply: Reply): Reply {
+  executed({ version }: RequestId, reply: Reply): Reply {
     if (reply.kind === 'error' || isNil(reply)) return envelope(reply)
     const { replyBytesMax } = this.#attempt
     if (sizeOf([reply]) > replyBytesMax)
@@ -84,8 +97,8 @@ function deletion(keysAt: (nowMs: number) => readonly Key[], count: number): Dec
   return { keys: [], database: systemDatabase, count, decide }
 }
 
-export function deleteReplies(store: Store, run: string, numbers: readonly number[]): Promise<void> {
-  return store.decide(deletion(() => numbers.map((number) => keyOf(run, number)), numbers.length))
+export function deleteReplies(store: Store, incarnation: string, numbers: readonly number[]): Promise<void> {
+  return store.decide(deletion(() => numbers.map((number) => keyOf(incarnation, number)), numbers.length))
 }
 
 /** Whether a member may still have to learn of a pop, or to put its elements back. */

@@ -1,19 +1,19 @@
 // SessionRecord: the stored state of a client session. It is an entry of the system space, written in the same batch as
 // the writes that it describes, so logs, tables, snapshots and backups have both or neither.
 //
-//   client:<slot>   version u8 (1) · owner 16 bytes · usedMs u48 · last u48 · floor u48 · replies
+//   client:<bucket>   version u8 (1) · owner 16 bytes · usedMs u48 · last u48 · floor u48 · replies
 //   reply           number u48 · length u32 · RESP; length 0 if the reply was too long to keep
 //
 // Numbers are little-endian. A write from `floor` to `last` without a stored reply was answered with OK.
 //
 // The entry has no expiry time of the engine, because expiring entries make the reads of a cluster more expensive. The
-// number of slots bounds the records, and `usedMs` decides whether one is valid.
+// number of buckets bounds the records, and `usedMs` decides whether one is valid.
 import { createHash } from 'node:crypto'
 import { errorReply, ok, type Reply, sizeOf } from '../../protocol/reply.ts'
 import { encodeResp } from '../../protocol/resp-encoder.ts'
 import type { DecisionView } from '../../store/store.ts'
 
-export const slotCount = 16_384
+export const bucketCount = 16_384
 /** A session expires when it was not used for this long, by the time of the log. */
 export const idleMsMax = 3_600_000
 
@@ -26,7 +26,7 @@ const shortBytesMax = 32
 const repliesBytesMax = 64 * 2 ** 10
 const notKept = errorReply('the write was executed, but its reply was lost and was too long to keep', 'EXECUTED')
 
-export const keyOfSlot = (slot: number): Buffer => Buffer.from(`client:${slot}`)
+export const keyOfBucket = (bucket: number): Buffer => Buffer.from(`client:${bucket}`)
 
 /** Binds a session to its user, so that no other user can read its replies. */
 export const ownerOf = (id: string, user: string): Buffer =>

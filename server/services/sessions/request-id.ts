@@ -1,4 +1,4 @@
-// Ticket: the place of a write in its client session. SessionStep decides by it whether the write is executed.
+// RequestId: the place of a write in its client session. SessionStep decides by it whether the write is executed.
 
 import type { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
 import { type Arguments, argument } from '../../protocol/description.ts'
@@ -7,10 +7,10 @@ import { spells } from '../../protocol/request.ts'
 import { sessionWindow } from '../../protocol/sessions.ts'
 import { View } from '../../store/decisions.ts'
 import { type DecisionView, systemDatabase } from '../../store/store.ts'
-import { keyOfSlot, ownerOf, SessionRecord, slotCount } from './record.ts'
+import { bucketCount, keyOfBucket, ownerOf, SessionRecord } from './record.ts'
 
-export interface Ticket {
-  /** `<slot>-<random>` */
+export interface RequestId {
+  /** `<bucket>-<random>` */
   readonly id: string
   readonly number: number
   /** The lowest number whose reply the client lacks. */
@@ -24,13 +24,13 @@ export interface Ticket {
 /** The writes of one session within one decision. */
 export interface Step {
   /** The reply to a write that must not be executed. Undefined: execute it, and call `executed`. */
-  check(ticket: Ticket): Reply | undefined
-  executed(ticket: Ticket, reply: Reply): Reply
+  check(requestId: RequestId): Reply | undefined
+  executed(requestId: RequestId, reply: Reply): Reply
   save(): void
 }
 
-export const stepOf = (workspace: Workspace, ticket: Ticket): Step =>
-  ticket.step?.(workspace) ?? new SessionStep(workspace, ticket)
+export const stepOf = (workspace: Workspace, requestId: RequestId): Step =>
+  requestId.step?.(workspace) ?? new SessionStep(workspace, requestId)
 
 export const noSession = errorReply('the session has ended: open another with VARVE.SESSION OPEN', 'NOSESSION')
 export const invalidId = errorReply('this is not an id that VARVE.SESSION OPEN returns')
@@ -46,12 +46,12 @@ let lastId = '0-0000000000000000'
 export function idOf(bytes: Buffer): string | undefined {
   if (spells(bytes, lastId)) return lastId
   const id = bytes.toString('latin1', 0, 32)
-  if (!/^\d{1,5}-[0-9a-f]{16}$/.test(id) || Number.parseInt(id, 10) >= slotCount) return undefined
+  if (!/^\d{1,5}-[0-9a-f]{16}$/.test(id) || Number.parseInt(id, 10) >= bucketCount) return undefined
   lastId = id
   return id
 }
 
-export const keyOfId = (id: string): Buffer => keyOfSlot(Number.parseInt(id, 10))
+export const keyOfId = (id: string): Buffer => keyOfBucket(Number.parseInt(id, 10))
 
 /** A record stores numbers in 48 bits. */
 const digitsMax = 14
@@ -68,7 +68,10 @@ function numberOf(bytes: Buffer): number {
 }
 
 /** Parses the first three arguments of VARVE.ONCE. */
-export function ticketOf(args: Arguments, { user, version }: Pick<Ticket, 'user' | 'version'>): Ticket | Reply {
+export function parseRequestId(
+  args: Arguments,
+  { user, version }: Pick<RequestId, 'user' | 'version'>
+): RequestId | Reply {
   const id = idOf(argument(args, 0))
   if (id === undefined) return invalidId
   const number = numberOf(argument(args, 1))
@@ -82,14 +85,14 @@ export class SessionStep implements Step {
   readonly #key: Buffer
   readonly #record: SessionRecord | undefined
 
-  constructor(workspace: Workspace, { id, user }: Pick<Ticket, 'id' | 'user'>) {
+  constructor(workspace: Workspace, { id, user }: Pick<RequestId, 'id' | 'user'>) {
     this.#system = new View(workspace, systemDatabase)
     this.#key = keyOfId(id)
     const record = SessionRecord.read(this.#system, this.#key)
     this.#record = record?.owner.equals(ownerOf(id, user)) === true ? record : undefined
   }
 
-  check({ number, floor }: Ticket): Reply | undefined {
+  check({ number, floor }: RequestId): Reply | undefined {
     const record = this.#record
     if (record === undefined) return noSession
     record.raiseFloor(floor)
@@ -98,7 +101,7 @@ export class SessionStep implements Step {
     return number > Math.max(record.last + 1, record.floor) ? tooEarly : undefined
   }
 
-  executed({ number, version }: Ticket, reply: Reply): Reply {
+  executed({ number, version }: RequestId, reply: Reply): Reply {
     this.#record?.executed(number, reply, version)
     return envelope(reply)
   }

@@ -14,7 +14,7 @@ import { isPlaced } from '../../store/databases.ts'
 import { databaseIndexes, type Store, type WriteObserver } from '../../store/store.ts'
 import { leads } from '../../topology/view.ts'
 import { DeletedRanges } from '../notifications/deleted-ranges.ts'
-import { textOf } from '../notifications/expiry-times.ts'
+import { latin1Key } from '../notifications/expiry-times.ts'
 
 interface Note {
   /** In latin1. */
@@ -118,7 +118,7 @@ export class ExpiringKeys implements WriteObserver {
     if (operation.type === 'deleteRange') {
       const { gte, lt } = operation.range
       notes.deleted ??= new DeletedRanges()
-      notes.deleted.add(gte === undefined ? '' : textOf(gte), lt && textOf(lt), ++this.#serial)
+      notes.deleted.add(gte === undefined ? '' : latin1Key(gte), lt && latin1Key(lt), ++this.#serial)
       this.#sweepAtMs = 0
       return
     }
@@ -133,7 +133,7 @@ export class ExpiringKeys implements WriteObserver {
     }
     const weight = atMs === undefined ? 0 : this.#drawWeight()
     if (atMs === undefined || weight === 0) return
-    notes.byHash.set(hash, { key: former?.key ?? textOf(key), atMs, weight, serial: this.#serial })
+    notes.byHash.set(hash, { key: former?.key ?? latin1Key(key), atMs, weight, serial: this.#serial })
     this.#bytes += key.length + noteBytes
     this.#mark(hash, atMs)
   }

@@ -1,5 +1,5 @@
-// ScriptCounts: the commands that one run of a script has called, and their errors. A run may be undone and repeated, so
-// the statistics get them only at its end.
+// ScriptCounts: the commands that one execution of a script has called, and their errors. An execution may be undone
+// and repeated, so the statistics get them only at its end.
 import type { Reply } from '../../protocol/reply.ts'
 
 interface Failure {

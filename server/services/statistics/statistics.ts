@@ -38,7 +38,7 @@ interface Counts {
   connectionsEvicted: number
   bytesReceived: number
   bytesSent: number
-  /** The pieces in which these bytes were read and written. */
+  /** The chunks in which these bytes were read and written. */
   socketReads: number
   socketWrites: number
   /** Reads of keys that exist, and of keys that do not. */

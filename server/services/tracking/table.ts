@@ -12,7 +12,7 @@ export interface Tracked {
   allChanged(): void
 }
 
-export const textOf = (key: Key): string => Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')
+export const latin1Key = (key: Key): string => Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')
 
 const keyBytes = 250
 const readerBytes = 30
@@ -110,7 +110,7 @@ export class TrackingTable {
   }
 
   #apply(changes: readonly Change[]): void {
-    const keys = changes.flatMap((change) => ('key' in change ? [textOf(change.key)] : []))
+    const keys = changes.flatMap((change) => ('key' in change ? [latin1Key(change.key)] : []))
     if (keys.length < changes.length) {
       this.invalidateAll()
       return

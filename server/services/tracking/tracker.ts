@@ -11,7 +11,7 @@ import { systemDatabase } from '../../store/store.ts'
 import type { Executed, ObservedClient, ObservedRequest, Observer } from '../observers.ts'
 import type { Subscriber } from '../pubsub/broker.ts'
 import { subscriptionsOf } from '../pubsub/broker.ts'
-import { type Tracked, type TrackingTable, textOf } from './table.ts'
+import { latin1Key, type Tracked, type TrackingTable } from './table.ts'
 
 export interface TrackingOptions {
   readonly mode: 'default' | 'bcast' | 'optin' | 'optout'
@@ -85,8 +85,9 @@ export class Tracker implements Tracked {
     if (isCached && (flags.includes('read') || flags.includes('script'))) this.#queued.push(keys)
     const { transaction } = this.#caller
     if (transaction?.isBroken === false && name !== 'EXEC' && name !== 'DISCARD') return
-    for (const key of this.#named.splice(0).flat()) this.#inUse.add(textOf(key))
-    for (const key of this.#queued.splice(0).flat()) this.#caller.server.trackingTable.remember(this.#id, textOf(key))
+    for (const key of this.#named.splice(0).flat()) this.#inUse.add(latin1Key(key))
+    for (const key of this.#queued.splice(0).flat())
+      this.#caller.server.trackingTable.remember(this.#id, latin1Key(key))
     if (name !== 'MULTI' && !name.startsWith('CLIENT')) this.isCachingSet = false
   }
 
@@ -98,7 +99,7 @@ export class Tracker implements Tracked {
       if (write === undefined || write.type === 'deleteRange' || write.space === systemDatabase) continue
       // If puts were merged, the change of another client could be taken for one of these.
       workspace.logEachWrite()
-      const key = textOf(write.key)
+      const key = latin1Key(write.key)
       this.#ownChanges.set(key, (this.#ownChanges.get(key) ?? 0) + 1)
     }
   }

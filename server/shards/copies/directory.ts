@@ -96,8 +96,8 @@ export async function settleDirectory(
 }
 
 async function deleteOthers(db: Database<Buffer, Buffer>, kept: Uint8Array, options: CopyOptions): Promise<number> {
-  const { collectionSweeper } = Database.componentsOf(db as Database<unknown, unknown>)
-  collectionSweeper.end()
+  const { orphanGc } = Database.componentsOf(db as Database<unknown, unknown>)
+  orphanGc.end()
   const databases = new Databases(db, () => false)
   const spaces = databaseIndexes.flatMap((one) =>
     databases.storedIdOf(one) === undefined ? [] : [databases.spaceOf(one)]
@@ -119,6 +119,6 @@ async function deleteOthers(db: Database<Buffer, Buffer>, kept: Uint8Array, opti
     await write()
   }
   // A later move may bring these collections again, and must not meet their old parts.
-  await collectionSweeper.sweepAll()
+  await orphanGc.runWholePass()
   return deleted
 }

@@ -1,9 +1,10 @@
 // The content of a piece: a batch in the format of the log (lib/bytes/batch.ts) that is valid in any shard.
 //
-// - A space is the number of a database, or `systemDatabase` for parts and owners (lib/collections/structures/sub-entries.ts).
+// - A space is the number of a database, or `systemDatabase` for sub-entries and owners
+//   (lib/collections/structures/sub-entries.ts).
 // - Expiry times are those that clients see.
-// - The value of an owner is: database u8 · key. It precedes the parts, so the cleanup finds all of them.
-// - The delete of an owner also deletes its parts.
+// - The value of an owner is: database u8 · key. It precedes the sub-entries, so the cleanup finds all of them.
+// - The delete of an owner also deletes its sub-entries.
 import { type Entry, putFlags } from '../../../lib/base/source.ts'
 import { Batch } from '../../../lib/bytes/batch.ts'
 import { type LoggedOperation, operationsOf } from '../../../lib/bytes/batch-reader.ts'
@@ -11,13 +12,13 @@ import { movedBrackets } from '../../../lib/changes/moved.ts'
 import { deleteOrphans } from '../../../lib/collections/structures/orphans.ts'
 import {
   isOwnerKey,
-  isPartKey,
+  isSubEntryKey,
   ownerKey,
   ownerOf,
   ownerValue
 } from '../../../lib/collections/structures/sub-entries.ts'
 import type { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
-import { partsIn } from '../../cluster/member/writes/leader-orphan-gc.ts'
+import { subEntriesIn } from '../../cluster/member/writes/leader-orphan-gc.ts'
 import { type Key, type StoredDatabases, systemDatabase } from '../../store/store.ts'
 import { ownsKey } from '../../topology/shards/move-steps.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
@@ -40,7 +41,7 @@ export class PieceContent {
     return this.#hasOwners || this.batch.mayHaveHeads
   }
 
-  /** The work of the target, as a number of entries. It has to look up the parts of each deleted collection. */
+  /** The work of the target, as a number of entries. It has to look up the sub-entries of each deleted collection. */
   get work(): number {
     return this.batch.operations + 8 * this.#deletedCollections
   }
@@ -103,9 +104,9 @@ export function writePiece(bytes: Uint8Array, destination: Destination): void {
 function isAllowed(operation: LoggedOperation): boolean {
   const { space } = operation
   if (operation.type !== 'deleteRange')
-    return space < systemDatabase || (space === systemDatabase && isPartKey(operation.key))
+    return space < systemDatabase || (space === systemDatabase && isSubEntryKey(operation.key))
   const { gte, lt } = operation.range
-  return space === systemDatabase && lt !== undefined && isPartKey(gte) && isPartKey(lt)
+  return space === systemDatabase && lt !== undefined && isSubEntryKey(gte) && isSubEntryKey(lt)
 }
 
 function writeOwner(key: Buffer, value: Uint8Array | undefined, { workspace, databases, record }: Destination): void {
@@ -116,5 +117,5 @@ function writeOwner(key: Buffer, value: Uint8Array | undefined, { workspace, dat
   const stored = workspace.get(systemDatabase, key)
   const owner = stored && ownerOf(key, stored.value)
   // The source does not know the slot of a deleted collection, and shards that stem from one backup share ids.
-  if (owner !== undefined && !ownsKey(record, owner.key)) deleteOrphans(partsIn(workspace), [owner.id])
+  if (owner !== undefined && !ownsKey(record, owner.key)) deleteOrphans(subEntriesIn(workspace), [owner.id])
 }

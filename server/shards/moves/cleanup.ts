@@ -1,9 +1,9 @@
-// Cleanup: deletes the keys of the slots that a shard does not own after a move, and then their parts. A new leader begins
-// again. It goes by spaces, because SWAPDB may give them to other databases meanwhile.
+// Cleanup: deletes the keys of the slots that a shard does not own after a move, and then their sub-entries. A new
+// leader begins again. It goes by spaces, because SWAPDB may give them to other databases meanwhile.
 import { noBytes } from '../../../lib/base/empty.ts'
 import type { Page } from '../../../lib/base/source.ts'
-import { type Swept, type SweptStore, sweepStep } from '../../../lib/collections/structures/orphans.ts'
-import { partsIn } from '../../cluster/member/writes/leader-orphan-gc.ts'
+import { type OrphanStep, type OrphanStore, orphanGcStep } from '../../../lib/collections/structures/orphans.ts'
+import { subEntriesIn } from '../../cluster/member/writes/leader-orphan-gc.ts'
 import { hasReplies } from '../../services/sessions/member-session.ts'
 import { fetched } from '../../store/reading.ts'
 import { databaseIndexes } from '../../store/store.ts'
@@ -40,7 +40,7 @@ export class Cleanup {
     await this.#awaitPutBacks()
     return duty.repeat(async () => {
       this.#keys ??= await duty.estimateKeys()
-      await (this.#space < databaseIndexes.length ? this.#deleteKeys(this.#keys) : this.#deleteParts())
+      await (this.#space < databaseIndexes.length ? this.#deleteKeys(this.#keys) : this.#deleteSubEntries())
       await (duty.restMs > 0 ? duty.sleep(duty.restMs) : new Promise(setImmediate))
     })
   }
@@ -90,18 +90,18 @@ export class Cleanup {
     duty.progress = { keys: duty.progress.keys + keys.length, bytes: duty.progress.bytes + bytes, share }
   }
 
-  /** No part may be left, because its id returns if the slots do. */
-  async #deleteParts(): Promise<void> {
+  /** No sub-entry may be left, because its id returns if the slots do. */
+  async #deleteSubEntries(): Promise<void> {
     const duty = this.#duty
     const names = databaseIndexes.map((database) => duty.context.store.databases.nameOf(database))
-    const entryIn: SweptStore['entryIn'] = (name, key) =>
+    const entryIn: OrphanStore['entryIn'] = (name, key) =>
       names.includes(name) && this.#mask[slotOf(key)] === 1 ? undefined : 'unknown'
-    let swept: Swept | undefined
+    let step: OrphanStep | undefined
     await duty.change((record, _, { workspace }) => {
-      swept = sweepStep({ ...partsIn(workspace), entryIn }, this.#from, ownersPerStep)
-      return swept.next === undefined ? { ...record, move: undefined } : record
+      step = orphanGcStep({ ...subEntriesIn(workspace), entryIn }, this.#from, ownersPerStep)
+      return step.next === undefined ? { ...record, move: undefined } : record
     })
-    this.#from = swept?.next
-    duty.spend(deleteBytes * ((swept?.owners ?? 0) + (swept?.orphans ?? 0)))
+    this.#from = step?.next
+    duty.spend(deleteBytes * ((step?.owners ?? 0) + (step?.orphans ?? 0)))
   }
 }

@@ -40,7 +40,10 @@ export const isSame = (a: Identity | undefined, b: Identity): boolean =>
 export interface Position {
   /** The last operation of the source's log. */
   readonly sequence: number
-  /** The database that is being scanned. The parts of collections follow as `systemDatabase`, and then the scan is over. */
+  /**
+   * The database that is being scanned. The sub-entries of collections follow as `systemDatabase`, and then the scan is
+   * over.
+   */
   readonly database: number
   /** The key at which the scan continues, in base64. */
   readonly from: string

@@ -1,11 +1,12 @@
-// Scan: reads the stored entries of some slots, a page at a time: the keys of each database, and then the parts of large
-// collections in the order of their ids. It finds parts by their owners, so neither a rename nor a missing head hides any.
+// Scan: reads the stored entries of some slots, a page at a time: the keys of each database, and then the sub-entries
+// of large collections in the order of their ids. It finds sub-entries by their owners, so neither a rename nor a
+// missing head hides any.
 import { noBytes } from '../../../lib/base/empty.ts'
 import { keyAfter, type PageLimits, type Source } from '../../../lib/base/source.ts'
 import {
   allOwners,
-  allPartsOf,
-  idOfPart,
+  allSubEntriesOf,
+  idOfSubEntry,
   type Owner,
   ownerKey,
   ownerOf
@@ -54,11 +55,11 @@ export class Scan {
     return { database: this.#database, from, scanned: this.#scanned, keys: this.#keys }
   }
 
-  /** Whether the scan has passed the key, or has begun with the collection of a part or owner. */
+  /** Whether the scan has passed the key, or has begun with the collection of a sub-entry or owner. */
   hasReached(database: number, key: Key): boolean {
     if (database !== this.#database) return database < this.#database
     if (database !== systemDatabase) return Buffer.compare(key, this.#from) < 0
-    return Buffer.compare(idOfPart(key), idOfPart(this.#from)) <= 0
+    return Buffer.compare(idOfSubEntry(key), idOfSubEntry(this.#from)) <= 0
   }
 
   /** The database of a collection; -1 if it does not move. */
@@ -106,14 +107,14 @@ export class Scan {
 
   async #readOwners(limits: PageLimits): Promise<boolean> {
     const { snapshot } = this.#context
-    const id = idOfPart(this.#from)
-    const isPassed = id.length > 0 && Buffer.compare(this.#from, allPartsOf(id).lt) >= 0
+    const id = idOfSubEntry(this.#from)
+    const isPassed = id.length > 0 && Buffer.compare(this.#from, allSubEntriesOf(id).lt) >= 0
     const range = { gte: isPassed ? keyAfter(ownerKey(id)) : ownerKey(id), lt: allOwners.lt }
     const { entries, rest } = await fetched(snapshot, () => snapshot.page(systemDatabase, range, limits))
     for (const [key, value] of entries) {
       const owner = ownerOf(key, value)
-      if (this.databaseOf(owner) >= 0) await this.#readParts(owner, limits)
-      else this.#from = allPartsOf(owner.id).lt
+      if (this.databaseOf(owner) >= 0) await this.#readSubEntries(owner, limits)
+      else this.#from = allSubEntriesOf(owner.id).lt
       this.#work += weights.passed
       this.readBytes += key.length + value.length
       if (this.#isFull(limits)) return false
@@ -122,9 +123,9 @@ export class Scan {
     return rest === undefined
   }
 
-  async #readParts(owner: Owner, limits: PageLimits): Promise<void> {
+  async #readSubEntries(owner: Owner, limits: PageLimits): Promise<void> {
     const { snapshot, content } = this.#context
-    const { gte, lt } = allPartsOf(owner.id)
+    const { gte, lt } = allSubEntriesOf(owner.id)
     if (!this.hasReached(systemDatabase, gte)) {
       // A target that was restored from a backup of the source may have an orphan with this id.
       content.deleteCollection(owner.id)

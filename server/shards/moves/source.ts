@@ -2,7 +2,7 @@
 // It always continues at the position of the target's last answer.
 
 import { noop } from '../../../lib/base/empty.ts'
-import { allParts } from '../../../lib/collections/structures/sub-entries.ts'
+import { allSubEntries } from '../../../lib/collections/structures/sub-entries.ts'
 import type { Fields } from '../../peers/calls.ts'
 import { putMarker } from '../../store/shard-state.ts'
 import { slotsIn } from '../../topology/shards/map.ts'
@@ -159,6 +159,6 @@ export class MoveSource {
     const { context, move } = this.#duty
     const { shard, database } = context.store
     const share = sizeOf(move.slots) / Math.max(1, sizeOf(slotsIn(shard.record?.owned ?? [])))
-    return share * database.systemBytes.estimateCount(allParts) + (await this.#duty.estimateKeys())
+    return share * database.systemBytes.estimateCount(allSubEntries) + (await this.#duty.estimateKeys())
   }
 }

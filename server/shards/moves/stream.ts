@@ -4,12 +4,18 @@
 // 1. A page is never older than the changes before it. It may be newer, because later pieces repeat the changes between the
 //    two, and each operation of the log replaces a whole entry. So the copy is exact once the log is read up to the fence.
 // 2. Changes of entries that the scan has not reached are left out.
-// 3. The slot of a collection's id never changes, so the present owner tells the slot of a logged part. Without an owner the
-//    collection is deleted later in the log.
+// 3. The slot of a collection's id never changes, so the present owner tells the slot of a logged sub-entry. Without an
+//    owner the collection is deleted later in the log.
 import type { Source } from '../../../lib/base/source.ts'
 import type { LoggedOperation } from '../../../lib/bytes/batch-reader.ts'
 import { Cursor, type Logged } from '../../../lib/changes/cursor.ts'
-import { idOfPart, isOwnerKey, isPartKey, ownerKey, ownerOf } from '../../../lib/collections/structures/sub-entries.ts'
+import {
+  idOfSubEntry,
+  isOwnerKey,
+  isSubEntryKey,
+  ownerKey,
+  ownerOf
+} from '../../../lib/collections/structures/sub-entries.ts'
 import { VarveError } from '../../../lib/index.ts'
 import { slotsKey, systemSpace } from '../../store/databases.ts'
 import { fetched } from '../../store/reading.ts'
@@ -125,7 +131,7 @@ export class MoveStream {
       const { space } = operation
       if (space === systemSpace) {
         const key = operation.type === 'deleteRange' ? operation.range.gte : operation.key
-        if (isPartKey(key) && scan.hasReached(systemDatabase, key)) await addPart(operation, key, reading)
+        if (isSubEntryKey(key) && scan.hasReached(systemDatabase, key)) await addPart(operation, key, reading)
         else if (key.length === slotsKey.length && Buffer.from(key).toString() === slotsKey)
           throw new BrokenStream('SWAPDB was run in the source. Repeat the move.')
       } else if (operation.type === 'deleteRange')
@@ -141,7 +147,7 @@ export class MoveStream {
 
 async function addPart(operation: LoggedOperation, key: Key, reading: Reading): Promise<void> {
   const { snapshot, content, scan, moving } = reading
-  const id = Buffer.from(idOfPart(key))
+  const id = Buffer.from(idOfSubEntry(key))
   const name = id.toString('latin1')
   if (isOwnerKey(key) && operation.type === 'del') {
     content.deleteCollection(id)

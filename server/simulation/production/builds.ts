@@ -1,6 +1,6 @@
 // Builds: notices that a leader has stored the first batches of a collection, but not its head.
 
-import { sweepStep } from '../../../lib/collections/structures/orphans.ts'
+import { orphanGcStep } from '../../../lib/collections/structures/orphans.ts'
 import { allOwners } from '../../../lib/collections/structures/sub-entries.ts'
 import type { Database } from '../../../lib/index.ts'
 import type { ProductionNode } from './node.ts'
@@ -25,11 +25,11 @@ export class Builds {
 
 function orphansIn(database: Database<Buffer, Buffer>): number {
   const source = database.source({ idOf: (id) => id, mode: 'blocking' })
-  const store: Parameters<typeof sweepStep>[0] = {
-    pageParts: (range, limits) => source.page(systemSpace, range, limits),
+  const store: Parameters<typeof orphanGcStep>[0] = {
+    pageSubEntries: (range, limits) => source.page(systemSpace, range, limits),
     entryIn: (_, key, wantsValue) => source.get(defaultSpace, key, wantsValue),
-    deleteParts: () => {},
-    delPart: () => {}
+    deleteSubEntries: () => {},
+    delSubEntry: () => {}
   }
-  return sweepStep(store, allOwners.gte, 1_000).orphans
+  return orphanGcStep(store, allOwners.gte, 1_000).orphans
 }

@@ -16,9 +16,9 @@ import type { Steps } from '../../../lib/base/source.ts'
 import { uint32At } from '../../../lib/collections/structures/items.ts'
 import { addedUpTo } from '../../../lib/collections/structures/streams/delivery.ts'
 import type { StreamElement } from '../../../lib/collections/structures/streams/elements.ts'
-import { findGroup, type Group } from '../../../lib/collections/structures/streams/group.ts'
+import { findGroup, type StoredGroup } from '../../../lib/collections/structures/streams/group.ts'
 import { lowestId, type StreamId, streamIdBytes, streamIdOf } from '../../../lib/collections/structures/streams/ids.ts'
-import type { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
 import {
   addElement,
   addToGroup,
@@ -61,14 +61,17 @@ function bytesOf(element: StreamElement): number {
  * Returns a step that adds the next element of the reader, and returns about its size. It keeps the last group and
  * consumer, because their names may be long. @throws RdbFault
  */
-export function streamFillerOf(stream: Stream): (element: StreamElement) => number {
-  let [group, consumer]: [Group | undefined, { name: Buffer; number: number } | undefined] = [undefined, undefined]
+export function streamFillerOf(stream: StoredStream): (element: StreamElement) => number {
+  let [group, consumer]: [StoredGroup | undefined, { name: Buffer; number: number } | undefined] = [
+    undefined,
+    undefined
+  ]
   const faultOf = (element: StreamElement): string | undefined => {
     if (element.kind !== 'consumer' && element.kind !== 'pending') {
       group = consumer = undefined
       return addElement(stream, element)
     }
-    group ??= findGroup(stream, element.group) as Group
+    group ??= findGroup(stream, element.group) as StoredGroup
     if (element.kind === 'consumer') return addToGroup(group, element)
     if (consumer?.name !== element.consumer)
       consumer = { name: element.consumer, number: group.consumer(element.consumer)?.number as number }

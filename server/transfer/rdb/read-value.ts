@@ -14,7 +14,7 @@ import type { AnyElement, PlainElement } from '../../../lib/collections/structur
 import type { CollectionType } from '../../../lib/collections/structures/head.ts'
 import type { Reader } from '../../../lib/collections/structures/store.ts'
 import type { StreamElement } from '../../../lib/collections/structures/streams/elements.ts'
-import type { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
 import { bytesOfItem, Intset, type Item, type Items, Listpack, Ziplist, Zipmap } from './compact.ts'
 import { malformed, unsupported } from './fault.ts'
 import type { RdbInput } from './input.ts'
@@ -215,8 +215,8 @@ const numberOf = (text: string): number =>
 export const repeatedMember = 'a member occurs twice'
 
 /**
- * Adds the elements to a collection that was opened without an entry. The caller saves it, or deletes its parts after an
- * error. @throws RdbFault, also for a member that occurs twice, and if there is none and it is no stream.
+ * Adds the elements to a collection that was opened without an entry. The caller saves it, or deletes its sub-entries
+ * after an error. @throws RdbFault, also for a member that occurs twice, and if there is none and it is no stream.
  */
 export function* fillFrom(target: Collection<unknown>, source: RdbCollection): Steps<void> {
   const { store } = target
@@ -226,7 +226,7 @@ export function* fillFrom(target: Collection<unknown>, source: RdbCollection): S
     return source.isRead ? undefined : yield* source.read()
   }
   if (source.type === 'stream')
-    return yield* target.build(paced as Reader<StreamElement>, streamFillerOf(target as Stream))
+    return yield* target.build(paced as Reader<StreamElement>, streamFillerOf(target as StoredStream))
   yield* target.fillAsWhole(paced, (element) => {
     const { size } = target
     target.insert(element)

@@ -4,16 +4,16 @@ import type { Steps } from '../../../lib/base/source.ts'
 import { damaged } from '../../../lib/collections/structures/head.ts'
 import { drain, fetched, type Reader } from '../../../lib/collections/structures/store.ts'
 import type { StreamEntry } from '../../../lib/collections/structures/streams/entries.ts'
-import { type Group, groupsOf } from '../../../lib/collections/structures/streams/group.ts'
+import { groupsOf, type StoredGroup } from '../../../lib/collections/structures/streams/group.ts'
 import type { StreamId } from '../../../lib/collections/structures/streams/ids.ts'
-import type { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
 import { Listpack } from './listpack.ts'
 import type { RdbOutput } from './output.ts'
 import { entryFlags } from './read-stream.ts'
 
 const nodeMax = { entries: 100, bytes: 4_096 } as const
 
-export function* writeStream(output: RdbOutput, stream: Stream): Steps<void> {
+export function* writeStream(output: RdbOutput, stream: StoredStream): Steps<void> {
   const { store, size } = stream
   // The number of nodes comes first, so the entries are read twice.
   let [nodes, bytes] = [0, 0]
@@ -39,7 +39,7 @@ export function* writeStream(output: RdbOutput, stream: Stream): Steps<void> {
 }
 
 /** Visits the entries of each node. An entry that is too large for one has its own. */
-function* eachNode(stream: Stream, visit: (entries: readonly StreamEntry[]) => void): Steps<void> {
+function* eachNode(stream: StoredStream, visit: (entries: readonly StreamEntry[]) => void): Steps<void> {
   let entries: StreamEntry[] = []
   let bytes = 0
   yield* drain(stream.reader(), (entry) => {
@@ -78,7 +78,7 @@ function writeNode(output: RdbOutput, entries: readonly StreamEntry[]): void {
   listpack.write()
 }
 
-function* writeGroup(output: RdbOutput, group: Group): Steps<void> {
+function* writeGroup(output: RdbOutput, group: StoredGroup): Steps<void> {
   const { store, key } = group.stream
   const [pending, consumers] = yield* fetched(store, () => [group.pending(), group.consumers()] as const)
   output.string(group.name)

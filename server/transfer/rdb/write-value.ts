@@ -3,7 +3,7 @@
 import type { Steps } from '../../../lib/base/source.ts'
 import type { Collection } from '../../../lib/collections/structures/collection.ts'
 import type { PlainElement } from '../../../lib/collections/structures/elements.ts'
-import { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
 import { type Framing, RdbOutput } from './output.ts'
 import { opcodes } from './read-file.ts'
 import { streamTypes } from './read-stream.ts'
@@ -25,7 +25,7 @@ export function* writeValue(output: RdbOutput, value: Uint8Array | Collection<un
     output.string(value)
   } else {
     output.byte(value.type === 'stream' ? streamTypes.withCounters : plainTypes[value.type])
-    yield* value instanceof Stream ? writeStream(output, value) : writeElements(output, value)
+    yield* value instanceof StoredStream ? writeStream(output, value) : writeElements(output, value)
   }
   output.flush()
 }

@@ -1,6 +1,6 @@
 // Random operations on bitmaps against buffers, on a store whose reads often need the disk and whose pages end early.
 import { expect, test } from 'vitest'
-import { copyChunkedTo, deletePartsAt } from '../../../lib/collections/structures/any.ts'
+import { copyPagedTo, deleteSubEntriesAt } from '../../../lib/collections/structures/any.ts'
 import { Bitmap } from '../../../lib/collections/structures/bitmaps/bitmap.ts'
 import {
   countOnes,
@@ -11,7 +11,7 @@ import {
 } from '../../../lib/collections/structures/bitmaps/bits.ts'
 import { Combination, type Operator, operators } from '../../../lib/collections/structures/bitmaps/logic.ts'
 import { plainBytesMax } from '../../../lib/collections/structures/bitmaps/pages.ts'
-import { verifyChunks } from '../../../lib/collections/structures/verify.ts'
+import { verifyBitmap } from '../../../lib/collections/structures/verify.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
 import { finish, MemoryStore, retried } from './support/store.ts'
 
@@ -49,7 +49,7 @@ class Model {
     return Math.floor(this.store.random() * end)
   }
 
-  /** Half of them lie at the edge of a chunk. */
+  /** Half of them lie at the edge of a page. */
   position(): number {
     const at = this.below(this.#span)
     return this.below(2) === 0 ? at : Math.max(0, at - (at % 1_024) - 8 + this.below(10))
@@ -116,12 +116,12 @@ class Model {
   copy(name: string): void {
     const source = names.find((other) => other !== name && this.open(other).id !== undefined)
     if (source === undefined) return
-    finish(copyChunkedTo(this.open(source), this.store, Buffer.from(name)))
+    finish(copyPagedTo(this.open(source), this.store, Buffer.from(name)))
     this.#values.set(name, this.value(source))
   }
 
   delete(name: string): void {
-    retried(() => deletePartsAt(this.store, Buffer.from(name)))
+    retried(() => deleteSubEntriesAt(this.store, Buffer.from(name)))
     this.store.delHead(Buffer.from(name))
     this.#values.delete(name)
   }
@@ -132,7 +132,7 @@ class Model {
     finish(bitmap.copyInto(read, 0))
     expect(read.equals(value)).toBe(true)
     const head = this.store.get(bitmap.key)
-    if (head?.isTyped === true) finish(verifyChunks(this.store, bitmap.key, head))
+    if (head?.isTyped === true) finish(verifyBitmap(this.store, bitmap.key, head))
     const start = 8 * this.position() + this.below(8)
     const end = Math.min(8 * value.length, start + 1 + this.below([10, 30_000][this.below(2)] as number))
     if (start >= end) return
@@ -154,5 +154,5 @@ test.each([4_200, 200_000])(`bitmaps of up to %i bytes equal their model (seed $
     model.check(name)
   }
   for (const name of names) model.delete(name)
-  expect(model.store.parts.size).toBe(0)
+  expect(model.store.subEntries.size).toBe(0)
 })

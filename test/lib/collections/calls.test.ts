@@ -1,4 +1,5 @@
-// Tests how the library runs the calls of collections: batches, the disk, long calls, snapshots, transactions and sweeps.
+// Tests how the library runs the calls of collections: batches, the disk, long calls, snapshots, transactions and
+// orphan GC.
 import { expect, expectTypeOf, test } from 'vitest'
 import native from '#native'
 import { timers } from '../../../lib/base/timers.ts'
@@ -11,7 +12,7 @@ useMachineTime()
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, i) => `member ${i}`)
 const pass = (ms: number): Promise<void> => new Promise((resolve) => timers.after(ms, resolve))
-const partsIn = (db: Database): Promise<number> => db.systemBytes.count({ gte: Buffer.of(1), lt: Buffer.of(3) })
+const subEntriesIn = (db: Database): Promise<number> => db.systemBytes.count({ gte: Buffer.of(1), lt: Buffer.of(3) })
 
 async function using(work: (db: Database, machine: Machine) => Promise<void>, options: OpenOptions = {}) {
   const machine = new Machine(1)
@@ -198,25 +199,25 @@ test('a full disk refuses additions, and accepts the removals of the same batch'
     { memtableBytes: 256 << 10, limits: { diskReserveBytes: 1 << 20 } }
   ))
 
-test('the parts of collections without a head are swept, unless a server may be building one', async () => {
+test('the sub-entries of collections without a head are deleted, unless a server may be building one', async () => {
   let nowMs = 1_700_000_000_000
   await using(
     async (db) => {
       const fill = (key: string, space: Pick<Database, 'list'> = db) => space.list(key).pushMany(names(300))
       await fill('kept', db.space('kept'))
-      const kept = await partsIn(db)
+      const kept = await subEntriesIn(db)
       await Promise.all([fill('put'), fill('del'), fill('expires'), fill('k', db.space('dropped'))])
       await Promise.all([db.put('put', ''), db.del('del'), db.touch('expires', { ttl: 1 }), db.dropSpace('dropped')])
       let isBuilding = true
-      db.pauseSweepsWhile(() => isBuilding)
+      db.pauseOrphanGcWhile(() => isBuilding)
       await pass(25_000)
-      expect(await partsIn(db)).toBe(5 * kept)
+      expect(await subEntriesIn(db)).toBe(5 * kept)
       isBuilding = false
       await pass(25_000)
-      expect(await partsIn(db)).toBe(2 * kept)
+      expect(await subEntriesIn(db)).toBe(2 * kept)
       nowMs += 2
       await pass(15_000)
-      expect([await partsIn(db), await db.space('kept').list('kept').toArray()]).toEqual([kept, names(300)])
+      expect([await subEntriesIn(db), await db.space('kept').list('kept').toArray()]).toEqual([kept, names(300)])
     },
     { clock: () => nowMs }
   )

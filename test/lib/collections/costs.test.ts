@@ -3,10 +3,10 @@ import { describe, expect, it } from 'vitest'
 import { type Combination, combine, combineInto, inOrder } from '../../../lib/collections/structures/algebra.ts'
 import { type AnyCollection, classes, collectionOf, copyTo, putMoved } from '../../../lib/collections/structures/any.ts'
 import { type CollectionType, collectionTypes } from '../../../lib/collections/structures/head.ts'
-import type { List } from '../../../lib/collections/structures/list.ts'
-import { sweepStep } from '../../../lib/collections/structures/orphans.ts'
+import type { StoredList } from '../../../lib/collections/structures/list.ts'
+import { orphanGcStep } from '../../../lib/collections/structures/orphans.ts'
 import type { Scored } from '../../../lib/collections/structures/scores.ts'
-import type { SortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+import type { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
 import { streamIdOf } from '../../../lib/collections/structures/streams/ids.ts'
 import { verifyCollection } from '../../../lib/collections/structures/verify.ts'
 import { all, finish, MemoryStore } from './support/store.ts'
@@ -27,7 +27,11 @@ function filled(store: MemoryStore, name: string, type: CollectionType, count: n
   return collection
 }
 
-function costOf(store: MemoryStore, name: string, work: (collection: List & Pick<SortedSet, 'rankOf'>) => unknown) {
+function costOf(
+  store: MemoryStore,
+  name: string,
+  work: (collection: StoredList & Pick<StoredSortedSet, 'rankOf'>) => unknown
+) {
   store.counts = { reads: 0, writes: 0, ranges: 0, flushes: 0, growing: 0 }
   const collection = open(store, name)
   work(collection as never)
@@ -46,14 +50,14 @@ describe('costs', () => {
   it('keeps a queue as small and cheap as it was, however many items have passed', () => {
     const store = new MemoryStore()
     filled(store, 'l', 'list', 5_000)
-    const before = store.parts.size
+    const before = store.subEntries.size
     let [reads, writes] = [0, 0]
     for (let i = 0; i < 20_000; i++) {
       const cost = costOf(store, 'l', (list) => list.push(list.pop(false) as Buffer, true))
       reads += cost.reads
       writes += cost.writes
     }
-    expect(store.parts.size).toBeLessThanOrEqual(before + 3)
+    expect(store.subEntries.size).toBeLessThanOrEqual(before + 3)
     expect(reads / 20_000).toBeLessThan(2.1)
     expect(writes / 20_000).toBeLessThan(3.1)
   })
@@ -61,11 +65,11 @@ describe('costs', () => {
   it('merges the pages of a list that is thinned out', () => {
     const store = new MemoryStore()
     filled(store, 'l', 'list', 20_000)
-    const before = store.parts.size
+    const before = store.subEntries.size
     costOf(store, 'l', (list) => {
       for (let start = 0; start < 1_000; start++) finish(list.removeRanks({ start, end: start + 19 }))
     })
-    expect(store.parts.size).toBeLessThan(before / 5)
+    expect(store.subEntries.size).toBeLessThan(before / 5)
   })
 })
 
@@ -88,36 +92,36 @@ describe.each(collectionTypes)('a %s', (type) => {
     expect(contents[1]?.join()).toBe(contents[0]?.join())
     for (const name of ['a', 'c'])
       expect(costOf(store, name, (collection) => collection.delete()).reads).toBeLessThan(2)
-    expect([store.heads.size, store.parts.size]).toEqual([0, 0])
+    expect([store.heads.size, store.subEntries.size]).toEqual([0, 0])
   })
 
-  it('is reported as damaged if any part is lost', () => {
+  it('is reported as damaged if any sub-entry is lost', () => {
     const store = new MemoryStore()
     filled(store, 'a', type, 600)
-    for (const [key, value] of [...store.parts].filter((_, i, { length }) => i % 100 === 0 || i === length - 1)) {
-      store.delPart(Buffer.from(key, 'latin1'))
+    for (const [key, value] of [...store.subEntries].filter((_, i, { length }) => i % 100 === 0 || i === length - 1)) {
+      store.delSubEntry(Buffer.from(key, 'latin1'))
       expect(() => finish(verifyCollection(open(store, 'a')))).toThrow(/The collection at the key 'a' is damaged/)
-      store.putPart(Buffer.from(key, 'latin1'), value, 0)
+      store.putSubEntry(Buffer.from(key, 'latin1'), value, 0)
     }
   })
 })
 
-it('sweeps the parts whose head is gone or has another id, and no others', () => {
+it('deletes the sub-entries whose head is gone or has another id, and no others', () => {
   const store = new MemoryStore()
   filled(store, 'kept', 'sortedSet', 300)
   filled(store, 'replaced', 'list', 300)
-  const needed = store.parts.size
+  const needed = store.subEntries.size
   filled(store, 'replaced', 'list', 300)
   filled(store, 'gone', 'hash', 600)
   store.delHead(bytes('gone'))
-  const swept = Object.assign(store, { entryIn: (_: string, key: Buffer) => store.get(key) })
+  const gcStore = Object.assign(store, { entryIn: (_: string, key: Buffer) => store.get(key) })
   let [from, orphans] = [undefined as Uint8Array | undefined, 0]
   do {
-    const step = sweepStep(swept, from, 1)
+    const step = orphanGcStep(gcStore, from, 1)
     orphans += step.orphans
     from = step.next
   } while (from !== undefined)
-  expect([orphans, store.parts.size, store.counts.ranges]).toEqual([2, needed, 1])
+  expect([orphans, store.subEntries.size, store.counts.ranges]).toEqual([2, needed, 1])
   for (const name of ['kept', 'replaced']) finish(verifyCollection(open(store, name)))
 })
 

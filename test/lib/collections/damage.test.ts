@@ -1,16 +1,21 @@
-// Collections whose parts or head are missing or older than the rest, as a repair of the files leaves them.
+// Collections whose sub-entries or head are missing or older than the rest, as a repair of the files leaves them.
 import { describe, expect, it } from 'vitest'
 import { VarveError } from '../../../lib/base/errors.ts'
 import { type Entry, putFlags } from '../../../lib/base/source.ts'
-import { classes, collectionOf, deletePartsAt, type PlainCollection } from '../../../lib/collections/structures/any.ts'
+import {
+  classes,
+  collectionOf,
+  deleteSubEntriesAt,
+  type PlainCollection
+} from '../../../lib/collections/structures/any.ts'
 import type { Collection } from '../../../lib/collections/structures/collection.ts'
-import { Hash } from '../../../lib/collections/structures/hash.ts'
+import { StoredHash } from '../../../lib/collections/structures/hash.ts'
 import { type CollectionType, collectionTypes } from '../../../lib/collections/structures/head.ts'
-import { List } from '../../../lib/collections/structures/list.ts'
-import { type SweptStore, sweepStep } from '../../../lib/collections/structures/orphans.ts'
+import { StoredList } from '../../../lib/collections/structures/list.ts'
+import { type OrphanStore, orphanGcStep } from '../../../lib/collections/structures/orphans.ts'
 import { rebuild } from '../../../lib/collections/structures/rebuild.ts'
-import { MemberSet } from '../../../lib/collections/structures/set.ts'
-import { SortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+import { StoredSet } from '../../../lib/collections/structures/set.ts'
+import { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
 import { verifyCollection } from '../../../lib/collections/structures/verify.ts'
 import { cases, damagedOf, isRefused, key, type State, seed, storeWith, WatchedStore } from './support/damage.ts'
 import { all, finish, MemoryStore, retried } from './support/store.ts'
@@ -31,18 +36,18 @@ const nameAt = (n: number): Buffer => Buffer.from(`${n}`.padEnd(n % 10 === 0 ? 3
 
 function add(collection: PlainCollection, store: WatchedStore): void {
   const name = nameAt(store.below(2_000))
-  if (collection instanceof List) collection.insertAt(store.below(collection.size + 1), name)
-  else if (collection instanceof SortedSet) collection.add(name, store.below(100))
-  else if (collection instanceof Hash) collection.set(name, name)
+  if (collection instanceof StoredList) collection.insertAt(store.below(collection.size + 1), name)
+  else if (collection instanceof StoredSortedSet) collection.add(name, store.below(100))
+  else if (collection instanceof StoredHash) collection.set(name, name)
   else collection.insert(name)
 }
 
 function remove(collection: PlainCollection, store: WatchedStore): void {
   const [name, start, choice] = [nameAt(store.below(2_000)), store.below(collection.size), store.below(4)]
-  if (collection instanceof Hash || collection instanceof MemberSet) collection.remove(name)
+  if (collection instanceof StoredHash || collection instanceof StoredSet) collection.remove(name)
   else if (choice === 0) finish(collection.popMany(5, start % 2 === 0, () => {}))
   else if (choice < 3) finish(collection.removeRanks({ start, end: Math.min(collection.size, start + 5) }))
-  else if (collection instanceof List) finish(collection.remove(name, start % 2 === 0, 2))
+  else if (collection instanceof StoredList) finish(collection.remove(name, start % 2 === 0, 2))
   else collection.remove(name)
 }
 
@@ -59,20 +64,20 @@ function historyOf(type: PlainType): State[] {
   const first = type === 'list' ? 200 : 100
   return [first, 2 * first, 20, 20, 3, 1].map((count, i) => {
     change(store, type, count, i < 2 ? 1 : 0.7)
-    return { head: store.get(key) as Entry, parts: new Map(store.parts) }
+    return { head: store.get(key) as Entry, subEntries: new Map(store.subEntries) }
   })
 }
 
-/** It can be changed and emptied, and no part stays. */
+/** It can be changed and emptied, and no sub-entry stays. */
 function expectWell(store: WatchedStore, type: PlainType): void {
   change(store, type, 30, 0.6)
   const collection = opened(store, type)
   if (collection.size > 0) finish(verifyCollection(collection))
-  if (collection instanceof List || collection instanceof SortedSet)
+  if (collection instanceof StoredList || collection instanceof StoredSortedSet)
     finish(collection.popMany(collection.size, false, () => {}))
   else for (const element of elementsOf(collection)) collection.remove(Buffer.from(nameOf(element)))
   finish(collection.saveInSlices())
-  expect([store.heads.size, store.parts.size]).toEqual([0, 0])
+  expect([store.heads.size, store.subEntries.size]).toEqual([0, 0])
 }
 
 describe.each(plainTypes)('a damaged %s', (type) => {
@@ -83,9 +88,9 @@ describe.each(plainTypes)('a damaged %s', (type) => {
     for (const store of numbers.map((number) => damagedOf(history, number))) {
       const collection = opened(store, type)
       isRefused(() => expect(elementsOf(collection).length).toBe(collection.size))
-      if (collection instanceof List || collection instanceof SortedSet)
+      if (collection instanceof StoredList || collection instanceof StoredSortedSet)
         isRefused(() => expect(all<unknown>(collection.reader(undefined, true)).length).toBe(collection.size))
-      if (collection instanceof List) continue
+      if (collection instanceof StoredList) continue
       for (const count of [3, collection.size])
         isRefused(() => expect(all<unknown>(collection.sample(count, true)).length).toBe(count))
     }
@@ -96,8 +101,8 @@ describe.each(plainTypes)('a damaged %s', (type) => {
       const before = opened(store, type).size
       for (let i = 0; i < 20; i++) isRefused(() => change(store, type, 5, 0.5))
       expect(opened(store, type).size).toBeLessThanOrEqual(before + 100)
-      expect(deletePartsAt(store, key)).toBe(true)
-      expect(store.parts.size).toBe(0)
+      expect(deleteSubEntriesAt(store, key)).toBe(true)
+      expect(store.subEntries.size).toBe(0)
     }
   })
 
@@ -123,14 +128,14 @@ describe.each(plainTypes)('a damaged %s', (type) => {
     }
   })
 
-  it('loses only the members of a missing part when it is rebuilt', () => {
+  it('loses only the members of a missing sub-entry when it is rebuilt', () => {
     const last = history.at(-1) as State
     const names = elementsOf(opened(storeWith(last), type)).map(nameOf)
     const store = storeWith({ ...last, head: { ...last.head, expiresAt: 77 } })
     const lost = names.find((name) => name.length === 100) as string
     const holds = ([name, value]: [string, Buffer]) => name.endsWith(lost) || value.includes(lost)
-    const [name, value] = [...store.parts].findLast(holds) as [string, Buffer]
-    store.parts.delete(name)
+    const [name, value] = [...store.subEntries].findLast(holds) as [string, Buffer]
+    store.subEntries.delete(name)
     finish(rebuild(opened(store, type)))
     const kept = elementsOf(opened(store, type)).map(nameOf)
     expect(store.get(key)?.expiresAt).toBe(77)
@@ -148,11 +153,11 @@ describe.each(plainTypes)('a damaged %s', (type) => {
 
 it.each(['list', 'sortedSet'] as const)('the pages of a %s may refer to each other in any way', (type) => {
   const last = historyOf(type).at(-1) as State
-  const pages = [...last.parts.keys()].filter((name) => name[0] === '\x01' && name[13] === '\0')
+  const pages = [...last.subEntries.keys()].filter((name) => name[0] === '\x01' && name[13] === '\0')
   for (let number = 0; number < cases; number++) {
     const store = storeWith(last, number)
     const any = (): string => pages[store.below(pages.length)] as string
-    for (let i = 0; i < 10; i++) store.parts.set(any(), last.parts.get(any()) as Buffer)
+    for (let i = 0; i < 10; i++) store.subEntries.set(any(), last.subEntries.get(any()) as Buffer)
     expect(isRefused(() => finish(verifyCollection(opened(store, type))))).toBe(true)
     isRefused(() => elementsOf(opened(store, type)))
     finish(rebuild(opened(store, type)))
@@ -164,19 +169,19 @@ it('a head of an unknown type can be deleted', () => {
   const store = new MemoryStore()
   store.putHead(key, Buffer.of(9), undefined, putFlags.typed)
   expect(() => collectionOf(store, key, store.get(key))).toThrow('unknown type 9')
-  expect(deletePartsAt(store, key)).toBe(true)
+  expect(deleteSubEntriesAt(store, key)).toBe(true)
 })
 
-it('the sweeper deletes an orphan whose parts lie in a damaged table', () => {
+it('the orphan GC deletes an orphan whose sub-entries lie in a damaged table', () => {
   const store = storeWith(historyOf('hash').at(-1) as State)
-  const swept: SweptStore = {
+  const gcStore: OrphanStore = {
     entryIn: () => undefined,
-    pageParts: (range, limits) => {
+    pageSubEntries: (range, limits) => {
       if (range.gte?.[0] === 1) throw new VarveError('VARVE_CORRUPTION', 'bad checksum of a block')
-      return store.pageParts(range, limits)
+      return store.pageSubEntries(range, limits)
     },
-    deleteParts: (range) => store.deleteParts(range),
-    delPart: (part) => store.delPart(part)
+    deleteSubEntries: (range) => store.deleteSubEntries(range),
+    delSubEntry: (part) => store.delSubEntry(part)
   }
-  expect([sweepStep(swept, undefined, 10).orphans, store.parts.size]).toEqual([1, 0])
+  expect([orphanGcStep(gcStore, undefined, 10).orphans, store.subEntries.size]).toEqual([1, 0])
 })

@@ -1,7 +1,7 @@
-// Streams whose parts or head are missing or older than the rest, and records that do not match each other.
+// Streams whose sub-entries or head are missing or older than the rest, and records that do not match each other.
 import { expect, test } from 'vitest'
 import type { Entry } from '../../../lib/base/source.ts'
-import { copyTo, deletePartsAt } from '../../../lib/collections/structures/any.ts'
+import { copyTo, deleteSubEntriesAt } from '../../../lib/collections/structures/any.ts'
 import { itemsOf, portionedCountOf, portionOf } from '../../../lib/collections/structures/elements.ts'
 import { rebuild } from '../../../lib/collections/structures/rebuild.ts'
 import { claimIdle, deliverAgain, deliverNew, lagOf } from '../../../lib/collections/structures/streams/delivery.ts'
@@ -15,17 +15,17 @@ import {
   textOfId
 } from '../../../lib/collections/structures/streams/ids.ts'
 import type { StoredRecord } from '../../../lib/collections/structures/streams/records.ts'
-import { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
 import { removeOldest } from '../../../lib/collections/structures/streams/trim.ts'
 import { verifyCollection } from '../../../lib/collections/structures/verify.ts'
 import { encodeDump } from '../../../server/commands/keys/dump-format.ts'
 import { cases, damagedOf, isRefused, key, type State, seed, storeWith, WatchedStore } from './support/damage.ts'
 import { all, finish, MemoryStore, retried } from './support/store.ts'
 
-const opened = (store: MemoryStore): Stream => new Stream(store, key, store.get(key))
+const opened = (store: MemoryStore): StoredStream => new StoredStream(store, key, store.get(key))
 const nothing = (): void => {}
 
-function step(stream: Stream, store: WatchedStore, removedShare: number): void {
+function step(stream: StoredStream, store: WatchedStore, removedShare: number): void {
   const name = Buffer.from(`group ${store.below(2)}`)
   const group = findGroup(stream, name) ?? addGroup(stream, name, { lastId: lowestId, entriesRead: 0n })
   const { consumer } = group.meet(Buffer.from(`consumer ${store.below(3)}`), 1 + store.below(100))
@@ -58,7 +58,7 @@ function change(store: WatchedStore, count: number, removedShare: number): void 
 const growing = new WatchedStore(seed)
 const history = [100, 200, 20, 20, 3, 1].map((count, i): State => {
   change(growing, count, i < 2 ? 0 : 0.3)
-  return { head: growing.get(key) as Entry, parts: new Map(growing.parts) }
+  return { head: growing.get(key) as Entry, subEntries: new Map(growing.subEntries) }
 })
 const last = history.at(-1) as State
 
@@ -66,11 +66,12 @@ const last = history.at(-1) as State
 const hasSwappedPages = (number: number): boolean => number % 4 === 3
 
 function* damagedStores(): Generator<WatchedStore> {
-  const pages = [...last.parts.keys()].filter((name) => name[0] === '\x01')
+  const pages = [...last.subEntries.keys()].filter((name) => name[0] === '\x01')
   for (let number = 0; number < cases; number++) {
     const store = hasSwappedPages(number) ? storeWith(last, number) : damagedOf(history, number)
     const any = (): string => pages[store.below(pages.length)] as string
-    if (hasSwappedPages(number)) for (let i = 0; i < 5; i++) store.parts.set(any(), last.parts.get(any()) as Buffer)
+    if (hasSwappedPages(number))
+      for (let i = 0; i < 5; i++) store.subEntries.set(any(), last.subEntries.get(any()) as Buffer)
     yield store
   }
 }
@@ -95,7 +96,7 @@ function expectWell(store: WatchedStore): void {
   finish(removeOldest(stream, stream.size))
   while (groupsOf(stream).count > 0) for (const group of all(groupsOf(stream).from(0, 1))) finish(group.delete())
   finish(stream.saveInSlices())
-  expect([...store.parts.keys()].filter((name) => name[0] === '\x01')).toEqual([])
+  expect([...store.subEntries.keys()].filter((name) => name[0] === '\x01')).toEqual([])
 }
 
 test('it can be read and changed without an endless loop or another error, and deleted', () => {
@@ -109,10 +110,10 @@ test('it can be read and changed without an endless loop or another error, and d
     })
     for (let i = 0; i < 20; i++) isRefused(() => change(store, 3, 0.7))
     const { nextPage } = opened(store).opened
-    expect(deletePartsAt(store, key)).toBe(true)
+    expect(deleteSubEntriesAt(store, key)).toBe(true)
     // A small stream deletes its pages by their numbers. Those that an older head does not know are orphans for `repair`.
     expect(
-      [...store.parts.keys()].filter(
+      [...store.subEntries.keys()].filter(
         (name) => Buffer.from(name.slice(-6), 'latin1').readUIntBE(0, 6) < nextPage || name[0] !== '\x01'
       )
     ).toEqual([])
@@ -191,5 +192,5 @@ test('pending entries outlast the loss of their consumer, and not that of their 
 
 test('a stream whose head is too short is reported, and can be deleted', () => {
   const store = storeWith({ ...last, head: { ...last.head, value: last.head.value.subarray(0, 40) } })
-  expect([isRefused(() => opened(store)), deletePartsAt(store, key)]).toEqual([true, true])
+  expect([isRefused(() => opened(store)), deleteSubEntriesAt(store, key)]).toEqual([true, true])
 })

@@ -7,7 +7,7 @@ import { Database } from '../../../lib/database/database.ts'
 import { type ChangeFeed, open, VarveError, verify } from '../../../lib/index.ts'
 import { failureOf, openMemory, scratch } from '../support/databases.ts'
 import { read } from '../support/feeds.ts'
-import { putHead, putPart } from '../support/heads.ts'
+import { putHead, putSubEntry } from '../support/heads.ts'
 
 const sourceOf = (db: Database) => db.source({ idOf: (id) => id, mode: 'blocking' })
 const entryOf = (db: Database, key: string) => sourceOf(db).get(1, Buffer.from(key), true)
@@ -139,12 +139,12 @@ test('scans that have passed many heads do not hide them from other scans', asyn
   expect(pageOf(db, { collections: true })).toEqual(['k1100*'])
 })
 
-test('an attached thread prepares the database, and writes heads and parts', async () => {
+test('an attached thread prepares the database, and writes heads and sub-entries', async () => {
   await using owner = await open(scratch())
   await using db = await open(owner.path, { attach: true })
   expect([owner.allowsCollections, db.allowsCollections]).toEqual([false, false])
   await putHead(db, 'h')
-  await putPart(db, 'p')
+  await putSubEntry(db, 'p')
   expect([owner.allowsCollections, db.allowsCollections]).toEqual([true, true])
   expect([entryOf(owner, 'h')?.isTyped, entryOf(db, 'h')?.isTyped]).toEqual([true, true])
   expect(await owner.systemBytes.has(Buffer.from('\x01p'))).toBe(true)
@@ -265,7 +265,7 @@ describe('change feeds', () => {
     await using owner = await open(scratch(), { valueEncoding: 'json' })
     await owner.put('a', 1)
     await putHead(owner, 'a', { expiresAt: later })
-    await putPart(owner, 'p')
+    await putSubEntry(owner, 'p')
     await using other = await open(owner.path, way === 'attach' ? { attach: true } : { readOnly: true })
     const db = way === 'owner' ? owner : other
     const past = { since: 'start', follow: false } as const

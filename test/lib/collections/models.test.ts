@@ -3,11 +3,11 @@ import { describe, expect, it } from 'vitest'
 import { type AnyCollection, classes, collectionOf } from '../../../lib/collections/structures/any.ts'
 import type { Collection } from '../../../lib/collections/structures/collection.ts'
 import { itemsOf } from '../../../lib/collections/structures/elements.ts'
-import { Hash } from '../../../lib/collections/structures/hash.ts'
-import { List } from '../../../lib/collections/structures/list.ts'
+import { StoredHash } from '../../../lib/collections/structures/hash.ts'
+import { StoredList } from '../../../lib/collections/structures/list.ts'
 import type { Scored } from '../../../lib/collections/structures/scores.ts'
-import { MemberSet } from '../../../lib/collections/structures/set.ts'
-import { SortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+import { StoredSet } from '../../../lib/collections/structures/set.ts'
+import { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
 import { streamIdOf } from '../../../lib/collections/structures/streams/ids.ts'
 import { verifyCollection } from '../../../lib/collections/structures/verify.ts'
 import { campaign } from '../../support/campaign.ts'
@@ -29,7 +29,7 @@ interface Draws {
 /** The collection grows for half of the rounds and then shrinks. Several steps share a command. */
 function run<Kind extends AnyCollection>(
   seed: number,
-  Type: new (...opened: ConstructorParameters<typeof List>) => Kind,
+  Type: new (...opened: ConstructorParameters<typeof StoredList>) => Kind,
   step: (collection: Kind, draws: Draws) => void,
   compare: (collection: Kind) => void
 ): MemoryStore {
@@ -57,9 +57,9 @@ function run<Kind extends AnyCollection>(
 }
 
 describe.each(Array.from({ length: seeds }, (_, i) => i + 1))('seed %i', (seed) => {
-  it('keeps a list like an array, and leaves no part behind', () => {
+  it('keeps a list like an array, and leaves no sub-entry behind', () => {
     const model: string[] = []
-    const step = (list: List, { below, name, isAdding }: Draws) => {
+    const step = (list: StoredList, { below, name, isAdding }: Draws) => {
       const [value, index, isLast, choice] = [name(500), below(model.length + 1), below(2) === 0, below(20)]
       const bytes = Buffer.from(value)
       if (isAdding()) {
@@ -89,22 +89,22 @@ describe.each(Array.from({ length: seeds }, (_, i) => i + 1))('seed %i', (seed) 
       }
       same([list.size, retried(() => list.at(index))?.toString()], [model.length, model[index]])
     }
-    const store = run(seed, List, step, (list: List) => {
+    const store = run(seed, StoredList, step, (list: StoredList) => {
       same(texts(all(list.reader())), model)
       same(texts(all(list.reader(list.ranksBetween(5, -7), true))), model.slice(5, -6).reverse())
     })
-    const list = new List(store, key, store.get(key))
+    const list = new StoredList(store, key, store.get(key))
     finish(list.removeRanks({ start: 0, end: list.size }))
     list.save()
-    expect([store.heads.size, store.parts.size, store.counts.ranges]).toEqual([0, 0, 0])
+    expect([store.heads.size, store.subEntries.size, store.counts.ranges]).toEqual([0, 0, 0])
   })
 
-  it('keeps a sorted set like a sorted array, and leaves no part behind', () => {
+  it('keeps a sorted set like a sorted array, and leaves no sub-entry behind', () => {
     const model: [number, string][] = []
     const special = [0, -0, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY, 0.1]
     const pairsOf = (elements: readonly Scored[]) =>
       elements.map(({ score, member }) => [String(score), String(member)])
-    const step = (set: SortedSet, { below, name, isAdding }: Draws) => {
+    const step = (set: StoredSortedSet, { below, name, isAdding }: Draws) => {
       const [member, choice] = [name(5_000), below(10)]
       const score = special[below(20)] ?? below(100) - 50
       const bytes = Buffer.from(member)
@@ -136,21 +136,21 @@ describe.each(Array.from({ length: seeds }, (_, i) => i + 1))('seed %i', (seed) 
         model.splice(start, Math.min(end - start, 4))
       }
     }
-    const store = run(seed, SortedSet, step, (set: SortedSet) =>
+    const store = run(seed, StoredSortedSet, step, (set: StoredSortedSet) =>
       same(
         pairsOf(all(set.reader())),
         model.map(([score, member]) => [String(score), member])
       )
     )
-    const set = new SortedSet(store, key, store.get(key))
+    const set = new StoredSortedSet(store, key, store.get(key))
     finish(set.popMany(set.size, true, () => {}))
     set.save()
-    expect([store.heads.size, store.parts.size]).toEqual([0, 0])
+    expect([store.heads.size, store.subEntries.size]).toEqual([0, 0])
   })
 
   it('keeps a hash like a map, and a set like a set', () => {
     const fields = new Map<string, string>()
-    const hashStep = (hash: Hash, { name, isAdding }: Draws) => {
+    const hashStep = (hash: StoredHash, { name, isAdding }: Draws) => {
       const [field, value] = [name(1_000), name(1_000)]
       const bytes = Buffer.from(field)
       same(retried(() => hash.get(bytes))?.toString(), fields.get(field))
@@ -165,13 +165,13 @@ describe.each(Array.from({ length: seeds }, (_, i) => i + 1))('seed %i', (seed) 
       )
       fields.set(field, value)
     }
-    run(seed, Hash, hashStep, (hash: Hash) => {
+    run(seed, StoredHash, hashStep, (hash: StoredHash) => {
       const found = all(hash.reader()).map(texts)
       if (hash.id === undefined) same(found, [...fields])
       else same(found.sort(), [...fields].sort())
     })
     const members = new Set<string>()
-    const setStep = (set: MemberSet, { name, isAdding }: Draws) => {
+    const setStep = (set: StoredSet, { name, isAdding }: Draws) => {
       const member = name(1_000)
       if (!isAdding())
         return same(
@@ -184,7 +184,7 @@ describe.each(Array.from({ length: seeds }, (_, i) => i + 1))('seed %i', (seed) 
       )
       members.add(member)
     }
-    run(seed, MemberSet, setStep, (set: MemberSet) => same(texts(all(set.reader())).sort(), [...members].sort()))
+    run(seed, StoredSet, setStep, (set: StoredSet) => same(texts(all(set.reader())).sort(), [...members].sort()))
   })
 })
 

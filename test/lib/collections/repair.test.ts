@@ -8,7 +8,7 @@ import { idOf } from '../../../lib/collections/structures/head.ts'
 import { pageKey } from '../../../lib/collections/structures/pages.ts'
 import type { StreamElement } from '../../../lib/collections/structures/streams/elements.ts'
 import { streamIdOf } from '../../../lib/collections/structures/streams/ids.ts'
-import { ownerKey, partKinds, partsOfKind } from '../../../lib/collections/structures/sub-entries.ts'
+import { ownerKey, subEntriesOfKind, subEntryKinds } from '../../../lib/collections/structures/sub-entries.ts'
 import { type Database, open, repair, verify } from '../../../lib/index.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { DirectoryTarget } from '../../../server/transfer/import/targets/directory.ts'
@@ -47,10 +47,10 @@ async function databaseAfter(change: (db: Database) => Promise<unknown>): Promis
 
 async function loseOneOfEach(db: Database): Promise<void> {
   await lose(db, pageKey(await idAt(db, 'list'), 0))
-  const { gte, lt } = partsOfKind(await idAt(db, 'hash', 'users'), partKinds.member)
+  const { gte, lt } = subEntriesOfKind(await idAt(db, 'hash', 'users'), subEntryKinds.member)
   const [field] = await db.systemBytes.keys({ gte: Buffer.from(gte), lt: Buffer.from(lt), limit: 1 }).all()
   await lose(db, field as Buffer)
-  const all = partsOfKind(await idAt(db, 'set'), partKinds.member)
+  const all = subEntriesOfKind(await idAt(db, 'set'), subEntryKinds.member)
   await db.writeBatch((batch) => batch.deleteRange(0, all.gte, all.lt), false)
 }
 
@@ -71,7 +71,7 @@ describe('verify', () => {
         '2 deleted collections still take space, which is no damage\nall 3 collections are'
       )
     })
-    // The sweeper finds only the orphan that has an owner.
+    // The orphan GC finds only the orphan that has an owner.
     expect(await repair(path)).toEqual({ ok: true, files: [], collections: [], isLossy: false })
     expect((await verify(path)).collections?.orphans).toBe(1)
   })
@@ -147,7 +147,7 @@ describe('repair', () => {
       const part = { type: 'stream', elements, offset: 0, size: elements.length } as const
       target.send({ line: 1, key: 'stream', value: '', part })
       await target.settled()
-      const all = partsOfKind(await idAt(db, 'stream'), partKinds.page)
+      const all = subEntriesOfKind(await idAt(db, 'stream'), subEntryKinds.page)
       await db.writeBatch((batch) => batch.deleteRange(0, all.gte, all.lt), false)
       await putHead(db, 'short', { value: '\x05\0\0\0\0\0' })
     })

@@ -3,9 +3,9 @@ import { expect, it } from 'vitest'
 import { copyTo } from '../../../lib/collections/structures/any.ts'
 import { visitEach } from '../../../lib/collections/structures/store.ts'
 import { claimIdle, deliverAgain, deliverNew } from '../../../lib/collections/structures/streams/delivery.ts'
-import { addGroup, findGroup, type Group } from '../../../lib/collections/structures/streams/group.ts'
+import { addGroup, findGroup, type StoredGroup } from '../../../lib/collections/structures/streams/group.ts'
 import { idAtTime, lowestId, parseId, streamIdOf, textOfId } from '../../../lib/collections/structures/streams/ids.ts'
-import { Stream } from '../../../lib/collections/structures/streams/stream.ts'
+import { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
 import { addAndTrim, excessOf, type Trim } from '../../../lib/collections/structures/streams/trim.ts'
 import { verifyCollection } from '../../../lib/collections/structures/verify.ts'
 import { campaign } from '../../support/campaign.ts'
@@ -16,15 +16,15 @@ const groupName = Buffer.from('group')
 const seeds = campaign('streams against models', { short: 3, long: 100 })
 const idOf = (ms: number) => streamIdOf(ms, 0)
 const msOf = (id: Buffer) => Number.parseInt(textOfId(id), 10)
-const open = (store: MemoryStore, at = key) => new Stream(store, at, store.get(at))
+const open = (store: MemoryStore, at = key) => new StoredStream(store, at, store.get(at))
 
-function add(stream: Stream, ms: number, value: string, trim?: Trim): void {
+function add(stream: StoredStream, ms: number, value: string, trim?: Trim): void {
   const entry = { id: idOf(ms), fields: [Buffer.from('f'), Buffer.from(value)] }
   finish(addAndTrim(stream, entry, trim === undefined ? 0 : retried(() => excessOf(stream, trim, entry.id))))
 }
 
 /** The owner and the number of deliveries of each pending entry, and the same through each consumer. */
-function pendingIn(group: Group): [string[], string[]] {
+function pendingIn(group: StoredGroup): [string[], string[]] {
   const [whole, byConsumer]: [string[], string[]] = [[], []]
   const { store } = group.stream
   finish(
@@ -48,7 +48,7 @@ it.each(Array.from({ length: seeds }, (_, i) => i + 1))(
     const pending = new Map<number, { owner: string; deliveries: number }>()
     let [ms, delivered] = [0, 0]
     const pendingIds = () => [...pending.keys()].sort((a, b) => a - b)
-    const step = (stream: Stream, group: Group) => {
+    const step = (stream: StoredStream, group: StoredGroup) => {
       const [choice, owner, countMax] = [below(200), `${below(2) ? padding : ''}c${below(4)}`, 1 + below(4)]
       const { consumer } = retried(() => group.meet(Buffer.from(owner), ms))
       const found: number[] = []
@@ -85,11 +85,11 @@ it.each(Array.from({ length: seeds }, (_, i) => i + 1))(
         for (const id of own) pending.delete(id)
       }
     }
-    const compare = (stream: Stream) => {
+    const compare = (stream: StoredStream) => {
       finish(verifyCollection(stream))
       expect(all(stream.reader()).map(({ id, fields }) => [msOf(id), String(fields[1])])).toEqual([...entries])
       const model = [...pending].map(([id, { owner, deliveries }]) => `${id} ${owner} ${deliveries}`).sort()
-      expect(pendingIn(retried(() => findGroup(stream, groupName)) as Group)).toEqual([model, model])
+      expect(pendingIn(retried(() => findGroup(stream, groupName)) as StoredGroup)).toEqual([model, model])
     }
     const first = open(store)
     addGroup(first, groupName, { lastId: lowestId, entriesRead: undefined })
@@ -97,7 +97,7 @@ it.each(Array.from({ length: seeds }, (_, i) => i + 1))(
     store.coldShare = 0.05
     for (let round = 0; round < 300; round++) {
       const stream = open(store)
-      const group = retried(() => findGroup(stream, groupName)) as Group
+      const group = retried(() => findGroup(stream, groupName)) as StoredGroup
       for (let steps = 1 + below(12); steps > 0; steps--) step(stream, group)
       finish(stream.saveInSlices())
       if (round % 60 === 5) compare(open(store))
@@ -108,11 +108,11 @@ it.each(Array.from({ length: seeds }, (_, i) => i + 1))(
     open(store, copy).delete()
 
     const emptied = open(store)
-    finish((retried(() => findGroup(emptied, groupName)) as Group).delete())
+    finish((retried(() => findGroup(emptied, groupName)) as StoredGroup).delete())
     add(emptied, ++ms, '', { keep: 0, isApproximate: false })
     finish(emptied.saveInSlices())
-    // Only the owner is left of its parts.
-    expect([open(store).exists, msOf(open(store).lastId), store.parts.size]).toEqual([true, ms, 1])
+    // Only the owner is left of its sub-entries.
+    expect([open(store).exists, msOf(open(store).lastId), store.subEntries.size]).toEqual([true, ms, 1])
   }
 )
 

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { Client, type ClientOptions } from '../../../server/client/index.ts'
 import { sessionCommands, windowOf } from '../../../server/client/session.ts'
 import { commands } from '../../../server/commands/table.ts'
-import { takesTicket } from '../../../server/execute/once.ts'
+import { takesRequestId } from '../../../server/execute/once.ts'
 import type { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { patient } from '../scripts/support.ts'
@@ -44,7 +44,7 @@ async function oldServer(): Promise<FakeServer> {
 
 test('the client uses a session for every command that the server takes in one', () => {
   const taken = [...commands.values()]
-    .filter((command) => [command, ...(command.subcommands?.values() ?? [])].some(takesTicket))
+    .filter((command) => [command, ...(command.subcommands?.values() ?? [])].some(takesRequestId))
     .map(({ name }) => name)
   // Servers of version 0.2.0 refuse RESTORE in a session.
   expect(new Set([...sessionCommands, 'RESTORE'])).toEqual(new Set(taken))

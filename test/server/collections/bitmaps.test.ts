@@ -1,4 +1,4 @@
-// A bitmap in chunks is a string for every reader and writer. Each row runs on a short one, which is joined within a
+// A bitmap in pages is a string for every reader and writer. Each row runs on a short one, which is joined within a
 // command, and on a long one, which is joined in slices.
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
@@ -11,12 +11,12 @@ import { opened, served } from '../start/support.ts'
 import { atEnd, clientOf, databaseStore, temporaryDirectory } from '../support/served.ts'
 import { type Call, callOf, outcomeOf, type Words } from './support/call.ts'
 import { examplesOf } from './support/examples.ts'
-import { idsOfParts, type World, worldOn } from './support/world.ts'
+import { idsOfSubEntries, type World, worldOn } from './support/world.ts'
 
 const atMs = 4_000_000_000_000
 const lengths = [5_000, 270_000]
 
-/** Its text has a '@' at the start of the second chunk and at the end, and zeros elsewhere. */
+/** Its text has a '@' at the start of the second page and at the end, and zeros elsewhere. */
 async function makeBitmap(call: Call, length: number, key = 'k'): Promise<string> {
   await Promise.all([call('DEL', key), call('SETBIT', key, 8 * length - 7, 1), call('SETBIT', key, 8 * 1_024 + 1, 1)])
   return `${'\0'.repeat(1_024)}@${'\0'.repeat(length - 1_026)}@`
@@ -207,7 +207,7 @@ test('WATCH, tracking, notifications and the change feed see each change, and no
   expect(changes.map(([type, , , key]) => [type, key])).toEqual([['collection', 'k']])
 })
 
-test('the last bit of 512 MiB takes one chunk, and reads skip the zeros', async () => {
+test('the last bit of 512 MiB takes one page, and reads skip the zeros', async () => {
   const { call, store } = await worldOn(await databaseStore())
   const last = 2 ** 32 - 1
   const replies = await all(
@@ -237,11 +237,11 @@ test('the last bit of 512 MiB takes one chunk, and reads skip the zeros', async 
     '-ERR',
     '-TOO_LARGE'
   ])
-  // Each has two chunks and an owner.
+  // Each has two pages and an owner.
   expect(await store.database.systemBytes.count({ gte: Buffer.of(1), lt: Buffer.of(3) })).toBe(6)
 })
 
-test('a long plain string is converted once, and then a bit logs about a chunk', async () => {
+test('a long plain string is converted once, and then a bit logs about a page', async () => {
   const { call, store } = await worldOn(await databaseStore())
   const value = 'U'.repeat(1_200_000)
   const loggedBy = async (...words: Words): Promise<number> => {
@@ -264,7 +264,7 @@ test('a long plain string is converted once, and then a bit logs about a chunk',
   // This reply is sent in pieces.
   expect((await all(call, ['GET', 'k'], ['PING'])).join() === `${changed},PONG`).toBe(true)
   await call('DEL', 'k')
-  expect(await idsOfParts(store.database)).toEqual([])
+  expect(await idsOfSubEntries(store.database)).toEqual([])
 })
 
 test('the library reads it as a value, also at a snapshot and after a compaction', async () => {
@@ -345,7 +345,7 @@ test('when each read needs the disk', async () => {
   expectSame(replies, [value, 4 * value.length, 'OK', [0x5555, 0x55], value.length, 12])
 })
 
-test('an iterator of a read-only database keeps its chunks through a refresh', async () => {
+test('an iterator of a read-only database keeps its pages through a refresh', async () => {
   const { call, store } = await worldOn(await databaseStore())
   const value = await makeBitmap(call, 5_000)
   const reader = await open(store.database.path, { readOnly: true })
@@ -383,8 +383,8 @@ test('restart, backup, export of a directory, verify and repair', async () => {
 
   let db = await open(path)
   atEnd(() => db.close())
-  const chunks = await db.systemBytes.keys({ gte: Buffer.of(1), lt: Buffer.of(2) }).all()
-  for (const key of chunks) if (key.at(-1) === 1) await db.systemBytes.del(key)
+  const pages = await db.systemBytes.keys({ gte: Buffer.of(1), lt: Buffer.of(2) }).all()
+  for (const key of pages) if (key.at(-1) === 1) await db.systemBytes.del(key)
   await expect(db.get('k')).rejects.toThrow('its head counts 2 chunks, but it has 1')
   await db.close()
   expect(await verify(path)).toMatchObject({ ok: false, collections: { damaged: [{ type: 'string', size: 270_000 }] } })

@@ -1,7 +1,7 @@
 // HyperLogLogs where a comparison with Redis sees nothing: the cache of PFCOUNT where it cannot be stored, and damage.
 // test/system/server/differential.test.ts compares their replies and bytes.
 import { expect, test } from 'vitest'
-import { Refusal } from '../../../server/commands/base/keyspace.ts'
+import { CommandRefusal } from '../../../server/commands/base/keyspace.ts'
 import { estimateOf } from '../../../server/commands/hyperloglog/estimate.ts'
 import { ElementHash } from '../../../server/commands/hyperloglog/hash.ts'
 import { registerCount, Sketch } from '../../../server/commands/hyperloglog/sketch.ts'
@@ -71,7 +71,7 @@ test('a damaged value is refused or works, and is never changed in place', () =>
       sketch.cacheCount(estimateOf(registers))
       outcomes.add('works')
     } catch (error) {
-      if (!(error instanceof Refusal && error.reply.kind === 'error')) throw error
+      if (!(error instanceof CommandRefusal && error.reply.kind === 'error')) throw error
       outcomes.add(error.reply.code)
     }
     expect(value.equals(before)).toBe(true)

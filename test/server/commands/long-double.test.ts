@@ -1,11 +1,11 @@
 // Tests decimal numbers with Redis's precision. differential.test.ts compares random numbers with Redis itself.
 import { expect, test } from 'vitest'
-import { longDoubleOf, sumOf, textOf } from '../../../server/commands/base/long-double.ts'
+import { formatLongDouble, longDoubleOf, sumOf } from '../../../server/commands/base/long-double.ts'
 
 function add(a: string, b: string): string | undefined {
   const [first, second] = [longDoubleOf(Buffer.from(a)), longDoubleOf(Buffer.from(b))]
   const sum = first === undefined || second === undefined ? undefined : sumOf(first, second)
-  return sum === undefined ? undefined : textOf(sum)
+  return sum === undefined ? undefined : formatLongDouble(sum)
 }
 
 test.each([

@@ -1,7 +1,7 @@
 // Tests the grouping of requests, the store calls of the groups, and that each request gets one reply even if the store
 // fails.
 import { expect, test } from 'vitest'
-import type { Request } from '../../../server/commands/base/command.ts'
+import type { AdmittedRequest } from '../../../server/commands/base/command.ts'
 import { lineCommands } from '../../../server/commands/line.ts'
 import { Requests } from '../../../server/connection/requests.ts'
 import { dispatch } from '../../../server/execute/dispatch.ts'
@@ -19,7 +19,7 @@ async function run(session: string, store: MemoryStore, groupSizes = sizes): Pro
   const requests = new Requests(decoded, caller, 'line')
   let replies = ''
   while (!requests.isAtEnd) {
-    const group = requests.take(groupSizes) as Request[]
+    const group = requests.take(groupSizes) as AdmittedRequest[]
     const some = await dispatch(group, caller)
     requests.putBack(group.slice(some.length))
     replies += encodeReplies(some).toString()

@@ -144,7 +144,7 @@ describe('a value', () => {
     expect(pending.map(({ id, name }) => `${id} ${textOf(name)}`)).toEqual(numbered(120).map((i) => `${i}-1 ann`))
   })
 
-  test('of a bitmap in chunks is a string', async () => {
+  test('of a bitmap in bitmap pages is a string', async () => {
     await wire.call('SETBIT', 'bits', 8e7 + 7, 1)
     const string = { type: 'string', size: 1e7 + 1 }
     expect((await call('list', { space: '2', type: 'string', prefix: bytes('bits') })).items).toMatchObject([string])

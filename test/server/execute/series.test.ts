@@ -55,13 +55,13 @@ test.each([0, 7])(
     for (const line of lines) replies.push(await ask(line))
     const expected = { replies, events: await events() }
     await ask('FLUSHALL')
-    const { getPart } = CommandCollections.prototype
+    const { getSubEntry } = CommandCollections.prototype
     let reads = 0
-    const spy = vi.spyOn(CommandCollections.prototype, 'getPart')
+    const spy = vi.spyOn(CommandCollections.prototype, 'getSubEntry')
     onTestFinished(() => spy.mockRestore())
     spy.mockImplementation(function (this: CommandCollections, key, wantsValue) {
       if (++reads % cold === 0) throw new Fetch(async () => {})
-      return getPart.call(this, key, wantsValue)
+      return getSubEntry.call(this, key, wantsValue)
     })
     expect({ replies: await pipelined(ask, lines), events: await events() }).toEqual(expected)
   }
@@ -76,7 +76,7 @@ test('lookups that are done together return values of any length, from memory an
   await ask('HSET h', ...fields.flatMap((field, i) => [field, values[i] as string]))
   const lookups = fields.flatMap((field, i) => [`HGET h ${field}`, ...(i % 4 === 0 ? ['HGET h missing'] : [])])
   const expected = values.flatMap((value, i) => [`$${value.length} ${value}`, ...(i % 4 === 0 ? ['$-1'] : [])])
-  const together = vi.spyOn(CommandCollections.prototype, 'getParts')
+  const together = vi.spyOn(CommandCollections.prototype, 'getSubEntries')
   onTestFinished(() => together.mockRestore())
   for (let round = 0; round < 3; round++) {
     expect(await pipelined(ask, lookups)).toEqual(expected)

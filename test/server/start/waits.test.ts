@@ -1,5 +1,5 @@
-// Tests `waitMs` and `signal` in the library, an attached thread and a client, and the lines that a program shares with the
-// clients of its server.
+// Tests `waitMs` and `signal` in the library, an attached thread and a client, and the wait queues that a program
+// shares with the clients of its server.
 import { describe, expect, test, vi } from 'vitest'
 import { Database } from '../../../lib/database/database.ts'
 import { open } from '../../../lib/index.ts'
@@ -116,7 +116,7 @@ describe('in the library', () => {
 })
 
 describe('a program and its clients', () => {
-  test.each(['program', 'transaction', 'client'])('stand in one line, which the %s serves', async (pusher) => {
+  test.each(['program', 'transaction', 'client'])('share one wait queue, which the %s serves', async (pusher) => {
     const { db, waiting } = await start()
     const server = await served({ db })
     const [list, redis] = [db.list('l'), redisOf(server)]

@@ -21,7 +21,7 @@ import {
   sizeOf,
   verbs
 } from '../../server/collections/support/samples.ts'
-import { idsOfHeads, idsOfParts } from '../../server/collections/support/world.ts'
+import { idsOfHeads, idsOfSubEntries } from '../../server/collections/support/world.ts'
 import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
 
 async function start(version: number) {
@@ -62,10 +62,10 @@ test.each([2, 3])(
     }
     expect((await follower('GETDEL', 'copy')) === value).toBe(true)
     await cluster.pass(30)
-    // The sweep has deleted the chunks of the copy.
+    // The orphan GC has deleted the bitmap pages of the copy.
     for (const { member } of members.nodes) {
       const { database } = member as NonNullable<typeof member>
-      expect([database.allowsCollections, (await idsOfParts(database)).length]).toEqual(
+      expect([database.allowsCollections, (await idsOfSubEntries(database)).length]).toEqual(
         version === 3 ? [true, 1] : [false, 0]
       )
     }
@@ -127,7 +127,7 @@ test.each([2, 3])('in RESP%i, a long reply travels to the follower in about its 
   expect(Math.max(...received.mock.calls.map(([, message]) => message.length))).toBeLessThan(30 * members.length)
 })
 
-test('a member that was away gets the collections in a snapshot, leads with them, and sweeps', async () => {
+test('a member that was away gets the collections in a snapshot, leads with them, and deletes orphans', async () => {
   const { cluster, members, calls } = await start(3)
   const [leader, follower, late] = calls
   members.isolate(3)
@@ -159,7 +159,7 @@ test('a member that was away gets the collections in a snapshot, leads with them
   await cluster.pass(30)
   for (const { store, member } of members.nodes) {
     const ids = await idsOfHeads(store as NonNullable<typeof store>)
-    expect([ids.length, await idsOfParts((member as NonNullable<typeof member>).database)]).toEqual([5, ids])
+    expect([ids.length, await idsOfSubEntries((member as NonNullable<typeof member>).database)]).toEqual([5, ids])
   }
 })
 

@@ -43,7 +43,7 @@ export class BitmapRound {
     return this.#random.below(60) === 0 ? 'list' : this.#random.pick(keys)
   }
 
-  /** Many lie at the edge of a chunk or of the span. */
+  /** Many lie at the edge of a page or of the span. */
   #byte(): number {
     const random = this.#random
     const edge = random.pick([

@@ -1,4 +1,4 @@
-// The limits of collections, replies that are too long for the memory, and the sweep of orphans.
+// The limits of collections, replies that are too long for the memory, and the orphan GC.
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
@@ -25,7 +25,7 @@ import {
   types,
   verbs
 } from '../../server/collections/support/samples.ts'
-import { expectNoOrphans, filledWorld, idsOfHeads, idsOfParts } from '../../server/collections/support/world.ts'
+import { expectNoOrphans, filledWorld, idsOfHeads, idsOfSubEntries } from '../../server/collections/support/world.ts'
 import { atEnd } from '../../server/support/served.ts'
 import { stopClock } from '../../support/clock.ts'
 
@@ -126,7 +126,7 @@ test.each(types)('a long %s reaches a slow reader in pieces, as it was when the 
   expect(pieces.bytesMax).toBeLessThan(2 * mebibyte)
 })
 
-test('the sweep deletes the parts of replaced, flushed and expired collections, and of no others', async () => {
+test('the orphan GC deletes the sub-entries of replaced, flushed and expired collections, and of no others', async () => {
   const pass = stopClock()
   const { after } = timers
   const spy = vi.spyOn(timers, 'after').mockImplementation((ms, ...rest) => after(Math.min(ms, 20), ...rest))
@@ -144,6 +144,6 @@ test('the sweep deletes the parts of replaced, flushed and expired collections, 
   pass(1_000)
   const ids = await idsOfHeads(store)
   expect(ids).toHaveLength(types.length)
-  await expect.poll(() => idsOfParts(store.database), { interval: 10 }).toEqual(ids)
+  await expect.poll(() => idsOfSubEntries(store.database), { interval: 10 }).toEqual(ids)
   await expectAll(call)
 })

@@ -203,7 +203,7 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
     })
 
-    test('answer random commands for bitmaps alike, plain and chunked, also in scripts and transactions', async () => {
+    test('answer random commands for bitmaps alike, plain and paged, also in scripts and transactions', async () => {
       const random = randomOf(seed)
       const [pair, listeners] = [await connectBoth(), await connectBoth()]
       await askBoth(listeners, [requestOf('PSUBSCRIBE', '*')])

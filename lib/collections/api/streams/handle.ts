@@ -2,7 +2,7 @@
 import { isWellFormed } from '../../../bytes/codec.ts'
 import { explained, shown } from '../../../bytes/explained.ts'
 import { highestId, lowestId, neighbourOf, parseId, type StreamId, textOfId } from '../../structures/streams/ids.ts'
-import type { Coder, Item, Items, Place } from '../backend.ts'
+import type { BoundKey, Coder, Item, Items } from '../backend.ts'
 import { type Decode, Handle } from '../handle.ts'
 import type { Row, StreamArguments } from './requests.ts'
 
@@ -37,7 +37,7 @@ export class StreamHandle<Fields> {
   readonly #names: Coder<string>
   readonly #values: Coder<unknown>
 
-  constructor(place: Place, names: Coder<string>, values: Coder<unknown>) {
+  constructor(place: BoundKey, names: Coder<string>, values: Coder<unknown>) {
     this.calls = new Handle(place, 'stream')
     this.#names = names
     this.#values = values

@@ -2,12 +2,12 @@
 import { noop } from '../../../base/empty.ts'
 import type { Input } from '../../../bytes/input.ts'
 import type {
+  BoundKey,
   Coder,
   CollectionReadOptions,
   CollectionWaitOptions,
   CollectionWriteOptions,
-  Flags,
-  Place
+  Flags
 } from '../backend.ts'
 import type { CollectionIterator } from '../handle.ts'
 import { type FollowOptions, following } from './following.ts'
@@ -74,7 +74,7 @@ export class Stream<Fields extends object = Record<string, string>> {
   readonly #handle: StreamHandle<Fields>
 
   /** @internal */
-  constructor(place: Place, names: Coder<string>, values: Coder<unknown>) {
+  constructor(place: BoundKey, names: Coder<string>, values: Coder<unknown>) {
     this.#handle = new StreamHandle(place, names, values)
   }
 

@@ -1,33 +1,33 @@
-// Bitmap: a string during one command that uses a part of it. It is plain, and then whole in memory, or chunked
+// Bitmap: a string during one command that uses a part of it. It is plain, and then whole in memory, or paged
 // (pages.ts). The rules of Collection apply. Positions are in bytes, and all bytes after the end are zeros.
 import { noBytes } from '../../../base/empty.ts'
 import { type Entry, putFlags, type Steps } from '../../../base/source.ts'
-import { idBytes, idOf, isChunked, sizeOf } from '../head.ts'
+import { idBytes, idOf, isPaged, sizeOf } from '../head.ts'
 import { allocatePage, viewOf } from '../memory.ts'
 import { pageKey } from '../pages.ts'
 import { announce, type CollectionStore, fetched, repeat } from '../store.ts'
-import { deleteAllParts, fewPartsMax, ownerKey, putOwner } from '../sub-entries.ts'
-import { chunkBytes, chunkCountOf, chunkedHead, chunksBetween, positionOf } from './pages.ts'
+import { deleteAllSubEntries, fewSubEntriesMax, ownerKey, putOwner } from '../sub-entries.ts'
+import { bitmapPageBytes, bitmapPageCountOf, bitmapPagesBetween, pagedHead, positionOf } from './pages.ts'
 
 /** The bytes that one step works on. */
-export const windowBytes: number = 64 * chunkBytes
-/** A build stores its chunks after this many. */
-const batchChunksMax = 1_024
-const pageLimits = { entriesMax: windowBytes / chunkBytes, bytesMax: 2 * windowBytes } as const
+export const windowBytes: number = 64 * bitmapPageBytes
+/** A build stores its pages after this many. */
+const batchPagesMax = 1_024
+const scanLimits = { entriesMax: windowBytes / bitmapPageBytes, bytesMax: 2 * windowBytes } as const
 
-export interface Piece {
+export interface Segment {
   readonly at: number
   readonly bytes: Buffer
 }
 
-/** All bytes up to `end` that no piece has are zeros. */
+/** All bytes up to `end` that no segment has are zeros. */
 export interface Stretch {
-  readonly pieces: readonly Piece[]
+  readonly segments: readonly Segment[]
   readonly end: number
 }
 
-/** A chunk that was read or changed. */
-interface OpenChunk {
+/** A page that was read or changed. */
+interface OpenPage {
   bytes: Buffer
   readonly isStored: boolean
   isChanged: boolean
@@ -43,11 +43,11 @@ export class Bitmap {
   isChanged = false
   #plain: Buffer = noBytes
   #isPlainOwn = false
-  #chunks = 0
+  #pages = 0
   #unflushed = 0
   #hasOwner = false
   /** By their numbers. */
-  readonly #open = new Map<number, OpenChunk>()
+  readonly #open = new Map<number, OpenPage>()
 
   /** REQUIRES: the entry is a string, and was read with its value. */
   constructor(
@@ -58,10 +58,10 @@ export class Bitmap {
     this.store = store
     this.key = key
     this.expiresAt = entry?.expiresAt
-    if (entry !== undefined && isChunked(entry)) {
+    if (entry !== undefined && isPaged(entry)) {
       this.length = sizeOf(entry.value)
       this.id = idOf(entry.value)
-      this.#chunks = chunkCountOf(entry.value)
+      this.#pages = bitmapPageCountOf(entry.value)
       this.#hasOwner = true
     } else {
       this.#plain = entry?.value ?? noBytes
@@ -69,49 +69,52 @@ export class Bitmap {
     }
   }
 
-  /** The value of a plain string; undefined for a chunked one. */
+  /** The value of a plain string; undefined for a paged one. */
   get plain(): Buffer | undefined {
     return this.id === undefined ? this.#plain : undefined
   }
 
   /** An upper bound for the bytes that are stored. */
   get storedBytes(): number {
-    return this.id === undefined ? this.length : Math.min(this.length, this.#chunks * chunkBytes)
+    return this.id === undefined ? this.length : Math.min(this.length, this.#pages * bitmapPageBytes)
   }
 
   /** The next stored bytes from `start` up to `end`, at most a window of them. REQUIRES: no unsaved `write`. */
-  stretch(start: number, end: number, chunksMax: number = pageLimits.entriesMax): Stretch {
+  stretch(start: number, end: number, pagesMax: number = scanLimits.entriesMax): Stretch {
     const { id, store } = this
     const last = Math.min(end, this.length)
-    if (start >= last) return { pieces: [], end }
+    if (start >= last) return { segments: [], end }
     if (id === undefined) {
       const to = Math.min(last, start + windowBytes)
-      return { pieces: [{ at: start, bytes: viewOf(this.#plain, start, to) }], end: to === last ? end : to }
+      return { segments: [{ at: start, bytes: viewOf(this.#plain, start, to) }], end: to === last ? end : to }
     }
-    const pieces: Piece[] = []
+    const segments: Segment[] = []
     const add = (at: number, bytes: Buffer = noBytes): void => {
-      const [from, to] = [Math.max(start, at), Math.min(last, at + Math.min(bytes.length, chunkBytes))]
-      if (from < to) pieces.push({ at: from, bytes: viewOf(bytes, from - at, to - at) })
+      const [from, to] = [Math.max(start, at), Math.min(last, at + Math.min(bytes.length, bitmapPageBytes))]
+      if (from < to) segments.push({ at: from, bytes: viewOf(bytes, from - at, to - at) })
     }
-    const number = Math.floor(start / chunkBytes)
-    if (last <= (number + 1) * chunkBytes) {
-      add(number * chunkBytes, store.getPart(pageKey(id, number), true))
-      return { pieces, end }
+    const number = Math.floor(start / bitmapPageBytes)
+    if (last <= (number + 1) * bitmapPageBytes) {
+      add(number * bitmapPageBytes, store.getSubEntry(pageKey(id, number), true))
+      return { segments, end }
     }
-    const { entries, rest } = store.pageParts(chunksBetween(id, start, last), { ...pageLimits, entriesMax: chunksMax })
+    const { entries, rest } = store.pageSubEntries(bitmapPagesBetween(id, start, last), {
+      ...scanLimits,
+      entriesMax: pagesMax
+    })
     for (const [key, bytes] of entries) add(positionOf(key), bytes)
-    // The rest begins after the key of a chunk, which a page may have left out because it is deleted.
-    return { pieces, end: rest === undefined ? end : Math.min(end, positionOf(rest.gte as Buffer) + chunkBytes) }
+    // The rest begins after the key of a page, which the scan may have left out because it is deleted.
+    return { segments, end: rest === undefined ? end : Math.min(end, positionOf(rest.gte as Buffer) + bitmapPageBytes) }
   }
 
   /** Visits the stored bytes from `start` up to `end` in order, until a visit returns false. */
-  visit(start: number, end: number, visit: (piece: Piece) => unknown): Steps<void> {
+  visit(start: number, end: number, visit: (segment: Segment) => unknown): Steps<void> {
     let at = start
     return repeat(this.store, () => {
       const stretch = this.stretch(at, end)
-      for (const piece of stretch.pieces) {
-        this.store.spend(1 + (piece.bytes.length >>> 9))
-        if (visit(piece) === false) return false
+      for (const segment of stretch.segments) {
+        this.store.spend(1 + (segment.bytes.length >>> 9))
+        if (visit(segment) === false) return false
       }
       at = stretch.end
       return at < end
@@ -132,19 +135,21 @@ export class Bitmap {
   byteAt(at: number): number {
     if (at >= this.length) return 0
     return (
-      (this.id === undefined ? this.#plain[at] : this.#chunk(Math.floor(at / chunkBytes)).bytes[at % chunkBytes]) ?? 0
+      (this.id === undefined
+        ? this.#plain[at]
+        : this.#page(Math.floor(at / bitmapPageBytes)).bytes[at % bitmapPageBytes]) ?? 0
     )
   }
 
-  /** Has to precede `write`. It makes the string at least this long, and with `inChunks` chunked. */
-  *prepare(length: number, inChunks: boolean): Steps<void> {
+  /** Has to precede `write`. It makes the string at least this long, and with `inPages` paged. */
+  *prepare(length: number, inPages: boolean): Steps<void> {
     const plain = this.plain
     this.isChanged ||= length > this.length
     this.length = Math.max(this.length, length)
     if (plain === undefined) return
-    if (inChunks) {
+    if (inPages) {
       yield* fetched(this.store, () => this.store.checkCreatable())
-      announce(this.store, plain.length / chunkBytes)
+      announce(this.store, plain.length / bitmapPageBytes)
       this.id = this.store.randomBytes(idBytes)
       this.isChanged = true
       this.#plain = noBytes
@@ -157,18 +162,18 @@ export class Bitmap {
   }
 
   /**
-   * Writes bytes where there are only zeros so far. Chunks are stored in several batches, and are invisible until `save`
-   * writes the head. REQUIRES: `prepare` has made the string, and the bytes share no chunk with earlier ones.
+   * Writes bytes where there are only zeros so far. Pages are stored in several batches, and are invisible until `save`
+   * writes the head. REQUIRES: `prepare` has made the string, and the bytes share no page with earlier ones.
    */
   *fill(start: number, bytes: Buffer): Steps<void> {
     const { store, id } = this
-    const stepBytes = id === undefined ? windowBytes : chunkBytes
+    const stepBytes = id === undefined ? windowBytes : bitmapPageBytes
     for (let at = 0; at < bytes.length; at += stepBytes) {
       const some = viewOf(bytes, at, Math.min(bytes.length, at + stepBytes))
       store.spend(2 + (some.length >>> 11))
       if (id === undefined) this.#plain.set(some, start + at)
-      else this.#store((start + at) / chunkBytes, some, false)
-      if (id !== undefined && this.#unflushed >= batchChunksMax) {
+      else this.#store((start + at) / bitmapPageBytes, some, false)
+      if (id !== undefined && this.#unflushed >= batchPagesMax) {
         putOwner(store, id, this.key, putFlags.merged)
         this.#unflushed = 0
         yield* store.flush()
@@ -184,17 +189,17 @@ export class Bitmap {
       this.#plain.set(bytes, start)
       return
     }
-    const [first, end] = [Math.floor(start / chunkBytes), start + bytes.length]
-    for (let number = first; number * chunkBytes < end; number++) this.#chunk(number)
-    for (let number = first, at = start; at < end; at = ++number * chunkBytes) {
-      const chunk = this.#chunk(number)
-      if (!chunk.isChanged) {
-        const own = allocatePage(chunkBytes).fill(0)
-        chunk.bytes.copy(own)
-        chunk.bytes = own
-        chunk.isChanged = true
+    const [first, end] = [Math.floor(start / bitmapPageBytes), start + bytes.length]
+    for (let number = first; number * bitmapPageBytes < end; number++) this.#page(number)
+    for (let number = first, at = start; at < end; at = ++number * bitmapPageBytes) {
+      const page = this.#page(number)
+      if (!page.isChanged) {
+        const own = allocatePage(bitmapPageBytes).fill(0)
+        page.bytes.copy(own)
+        page.bytes = own
+        page.isChanged = true
       }
-      chunk.bytes.set(bytes.subarray(at - start, (number + 1) * chunkBytes - start), at % chunkBytes)
+      page.bytes.set(bytes.subarray(at - start, (number + 1) * bitmapPageBytes - start), at % bitmapPageBytes)
     }
   }
 
@@ -202,7 +207,7 @@ export class Bitmap {
   writeLong(start: number, bytes: Buffer): Steps<void> {
     let at = start
     return repeat(this.store, () => {
-      const end = Math.min(start + bytes.length, at - (at % chunkBytes) + chunkBytes)
+      const end = Math.min(start + bytes.length, at - (at % bitmapPageBytes) + bitmapPageBytes)
       this.write(at, viewOf(bytes, at - start, end - start))
       this.#storeOpen()
       at = end
@@ -219,34 +224,34 @@ export class Bitmap {
     else {
       if (!this.#hasOwner) putOwner(store, id, key, putFlags.merged)
       this.#hasOwner = true
-      store.putHead(key, chunkedHead(id, this.length, this.#chunks), expiresAt, putFlags.merged | putFlags.typed)
+      store.putHead(key, pagedHead(id, this.length, this.#pages), expiresAt, putFlags.merged | putFlags.typed)
     }
     this.isChanged = this.#isPlainOwn = false
   }
 
   /** For a caller that overwrites or deletes the head. Its time does not depend on the length. */
-  deleteParts(): void {
+  deleteSubEntries(): void {
     const { store, id } = this
     if (id === undefined) return
-    const range = { ...chunksBetween(id, 0, this.length), values: false }
-    const few = this.#chunks <= fewPartsMax ? store.pageParts(range, pageLimits) : undefined
-    if (few === undefined || few.rest !== undefined) deleteAllParts(store, id)
-    else for (const key of [...few.entries.map(([part]) => part), ownerKey(id)]) store.delPart(key)
+    const range = { ...bitmapPagesBetween(id, 0, this.length), values: false }
+    const few = this.#pages <= fewSubEntriesMax ? store.pageSubEntries(range, scanLimits) : undefined
+    if (few === undefined || few.rest !== undefined) deleteAllSubEntries(store, id)
+    else for (const key of [...few.entries.map(([subKey]) => subKey), ownerKey(id)]) store.delSubEntry(key)
   }
 
-  #chunk(number: number): OpenChunk {
-    let chunk = this.#open.get(number)
-    if (chunk === undefined) {
-      const bytes = this.store.getPart(pageKey(this.id as Uint8Array, number), true)
-      chunk = { bytes: bytes ?? noBytes, isStored: bytes !== undefined, isChanged: false }
-      this.#open.set(number, chunk)
+  #page(number: number): OpenPage {
+    let page = this.#open.get(number)
+    if (page === undefined) {
+      const bytes = this.store.getSubEntry(pageKey(this.id as Uint8Array, number), true)
+      page = { bytes: bytes ?? noBytes, isStored: bytes !== undefined, isChanged: false }
+      this.#open.set(number, page)
     }
-    return chunk
+    return page
   }
 
-  /** Stores some of the open chunks, and returns whether there are more. */
+  /** Stores some of the open pages, and returns whether there are more. */
   #storeOpen(): boolean {
-    let left: number = pageLimits.entriesMax
+    let left: number = scanLimits.entriesMax
     for (const [number, { bytes, isStored, isChanged }] of this.#open) {
       if (left-- === 0) return true
       if (isChanged) this.#store(number, bytes, isStored)
@@ -259,9 +264,9 @@ export class Bitmap {
     let end = bytes.length
     while (end > 0 && bytes[end - 1] === 0) end--
     const key = pageKey(this.id as Uint8Array, number)
-    if (end > 0) this.store.putPart(key, viewOf(bytes, 0, end), putFlags.merged)
-    else if (isStored) this.store.delPart(key)
-    this.#chunks += Number(end > 0) - Number(isStored)
+    if (end > 0) this.store.putSubEntry(key, viewOf(bytes, 0, end), putFlags.merged)
+    else if (isStored) this.store.delSubEntry(key)
+    this.#pages += Number(end > 0) - Number(isStored)
     this.#unflushed += Number(end > 0)
   }
 }
@@ -269,11 +274,11 @@ export class Bitmap {
 /** A copy under a new id, with the same expiry time. It is not saved yet. */
 export function* copyOf(source: Bitmap, store: CollectionStore, key: Uint8Array): Steps<Bitmap> {
   const target = new Bitmap(store, key, undefined)
-  announce(store, source.storedBytes / chunkBytes)
+  announce(store, source.storedBytes / bitmapPageBytes)
   yield* target.prepare(source.length, true)
   for (let at = 0; at < source.length; ) {
-    const { pieces, end } = yield* fetched(source.store, () => source.stretch(at, source.length))
-    for (const piece of pieces) yield* target.fill(piece.at, piece.bytes)
+    const { segments, end } = yield* fetched(source.store, () => source.stretch(at, source.length))
+    for (const segment of segments) yield* target.fill(segment.at, segment.bytes)
     at = end
   }
   target.expiresAt = source.expiresAt

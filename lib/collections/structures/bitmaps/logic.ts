@@ -24,7 +24,7 @@ export class Combination {
   /** That of the longest operand, and so of the result. */
   length = 0
   readonly #operator: Operator
-  readonly #chunked: Bitmap[] = []
+  readonly #paged: Bitmap[] = []
   #plain: Bitmap[] = []
   #plainBytes = 0
 
@@ -35,7 +35,7 @@ export class Combination {
   *add(operand: Bitmap): Steps<void> {
     this.length = Math.max(this.length, operand.length)
     if (operand.id !== undefined) {
-      this.#chunked.push(operand)
+      this.#paged.push(operand)
       return
     }
     this.#plainBytes += operand.length
@@ -52,7 +52,7 @@ export class Combination {
 
   /** REQUIRES: `prepare` has made the target, with the length of the result. */
   into(target: Bitmap): Steps<void> {
-    return combine(this.#operator, [...this.#plain, ...this.#chunked], target)
+    return combine(this.#operator, [...this.#plain, ...this.#paged], target)
   }
 }
 
@@ -87,5 +87,5 @@ function* combine(operator: Operator, operands: readonly Bitmap[], target: Bitma
 /** A position up to which there are only zeros. */
 function nextStored(bitmap: Bitmap, start: number, end: number): number {
   const stretch = bitmap.stretch(start, end, 1)
-  return stretch.pieces[0]?.at ?? stretch.end
+  return stretch.segments[0]?.at ?? stretch.end
 }

@@ -2,12 +2,12 @@
 import type { Steps } from '../../../base/source.ts'
 import { announce, fetched, repeat, visitEach } from '../store.ts'
 import type { StreamEntry } from './entries.ts'
-import type { Group, PendingRange } from './group.ts'
+import type { PendingRange, StoredGroup } from './group.ts'
 import type { Consumer, GroupPosition, Pending } from './group-records.ts'
 import { compareIds, isLowest, lowestId, neighbourOf, type StreamId } from './ids.ts'
-import type { Stream } from './stream.ts'
+import type { StoredStream } from './stream.ts'
 
-type Counters = Pick<Stream, 'size' | 'lastId' | 'maxDeletedId' | 'entriesAdded'>
+type Counters = Pick<StoredStream, 'size' | 'lastId' | 'maxDeletedId' | 'entriesAdded'>
 
 /** Whether an entry from this id on was deleted, other than by trimming. */
 function hasGapFrom({ size, maxDeletedId }: Counters, firstId: StreamId, id: StreamId): boolean {
@@ -26,7 +26,7 @@ export function addedUpTo(stream: Counters, firstId: StreamId, id: StreamId): bi
 }
 
 /** The number of entries that the group has not delivered yet, as Redis counts it; undefined where Redis cannot tell. */
-export function lagOf({ stream, lastId, entriesRead }: Group): bigint | undefined {
+export function lagOf({ stream, lastId, entriesRead }: StoredGroup): bigint | undefined {
   const { firstId, entriesAdded } = stream
   const isCounted = entriesAdded > 0n && entriesRead !== undefined && !hasGapFrom(stream, firstId, lastId)
   const read = isCounted ? entriesRead : addedUpTo(stream, firstId, lastId)
@@ -34,7 +34,7 @@ export function lagOf({ stream, lastId, entriesRead }: Group): bigint | undefine
 }
 
 /** Whether the stream has entries that the group has not delivered yet. */
-export const hasNew = ({ stream, lastId }: Group): boolean => stream.rankOf(lastId, true) < stream.size
+export const hasNew = ({ stream, lastId }: StoredGroup): boolean => stream.rankOf(lastId, true) < stream.size
 
 export interface Delivery {
   /** Its `seenAt` is the time of the delivery. */
@@ -44,7 +44,7 @@ export interface Delivery {
 
 /** Visits the entries that the group has not delivered yet. They become pending if they need an acknowledgement. */
 export function* deliverNew(
-  group: Group,
+  group: StoredGroup,
   { consumer, countMax }: Delivery,
   needsAcknowledgement: boolean,
   visit: (entry: StreamEntry) => void
@@ -72,7 +72,7 @@ export function* deliverNew(
 
 /** Visits the pending entries of a consumer above an id. One that was deleted from the stream has only its id. */
 export function* deliverAgain(
-  group: Group,
+  group: StoredGroup,
   { consumer, countMax }: Delivery,
   after: StreamId,
   visit: (id: StreamId, entry: StreamEntry | undefined) => void
@@ -98,7 +98,7 @@ export interface IdleRange extends PendingRange {
 
 /** Visits pending entries with the name of their consumer, and the time since their delivery. */
 export function* visitPending(
-  group: Group,
+  group: StoredGroup,
   { countMax, nowMs, minIdleMs, ...range }: IdleRange,
   visit: (pending: Pending, owner: Buffer, idleMs: number) => void
 ): Steps<void> {
@@ -142,7 +142,7 @@ export interface Claim {
  * Passes a pending entry to a consumer, in one step. Returns the entry if it did. An entry that was deleted from the stream
  * stops being pending.
  */
-export function claim(group: Group, id: StreamId, options: Claim): StreamEntry | 'deleted' | undefined {
+export function claim(group: StoredGroup, id: StreamId, options: Claim): StreamEntry | 'deleted' | undefined {
   const { nowMs, minIdleMs, isIdOnly, deliveredAt = nowMs } = options
   const { stream } = group
   const pending = group.pendingAt(id)
@@ -160,7 +160,7 @@ const attemptsPerClaim = 10
 
 /** Claims pending entries from an id on. Returns the id at which to go on; the lowest one at the end. */
 export function* claimIdle(
-  group: Group,
+  group: StoredGroup,
   from: StreamId,
   countMax: number,
   options: Claim,

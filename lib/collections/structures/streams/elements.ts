@@ -55,7 +55,7 @@ export function wordsOfElement(element: StreamElement): Buffer[] {
 }
 
 const wordBytesMax = 41
-const textOf = (word: Buffer | undefined): string =>
+const wordText = (word: Buffer | undefined): string =>
   word === undefined || word.length > wordBytesMax ? '' : word.toString('latin1')
 
 const isCount = (text: string): boolean => /^\d+$/.test(text) && BigInt(text) < 2n ** 64n
@@ -63,7 +63,7 @@ const isCount = (text: string): boolean => /^\d+$/.test(text) && BigInt(text) < 
 /** Null if the word is invalid. */
 function valueIn(kind: ValueKind, word: Buffer | undefined): Values[ValueKind] | null {
   if (kind === 'name') return word ?? null
-  const text = textOf(word)
+  const text = wordText(word)
   if (kind === 'id') return parseId(text) ?? null
   if (kind === 'time') return /^-?\d+$/.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : null
   if (kind === 'countOrUnknown' && text === '-1') return undefined
@@ -72,9 +72,9 @@ function valueIn(kind: ValueKind, word: Buffer | undefined): Values[ValueKind] |
 
 /** The element that begins at a word and the index after it, or a clause that says what is wrong. */
 export function elementAt(words: readonly Buffer[], at: number): readonly [StreamElement, end: number] | string {
-  const kind = textOf(words[at]).toLowerCase()
+  const kind = wordText(words[at]).toLowerCase()
   if (kind === 'entry') {
-    const [id, count] = [parseId(textOf(words[at + 1])), textOf(words[at + 2])]
+    const [id, count] = [parseId(wordText(words[at + 1])), wordText(words[at + 2])]
     const end = at + 3 + 2 * Number(count)
     if (id === undefined) return 'an entry needs an id such as 5-0'
     if (!/^[1-9]\d*$/.test(count) || end > words.length) return 'an entry needs fields with their values'

@@ -1,5 +1,6 @@
-// Group: a consumer group of a stream, with its consumers and pending entries. The rules of collection.ts apply, and the
-// stream saves the changes. Only a new group or `addConsumer` counts as added data, so a full disk lets consumers go on.
+// StoredGroup: a consumer group of a stream, with its consumers and pending entries. The rules of collection.ts apply,
+// and the stream saves the changes. Only a new group or `addConsumer` counts as added data, so a full disk lets
+// consumers go on.
 import { noBytes } from '../../../base/empty.ts'
 import type { Steps } from '../../../base/source.ts'
 import { damaged } from '../head.ts'
@@ -26,15 +27,20 @@ import {
 } from './group-records.ts'
 import { compareIds, highestId, lowestId, type StreamId } from './ids.ts'
 import type { Records, StoredRecord } from './records.ts'
-import type { Stream } from './stream.ts'
+import type { StoredStream } from './stream.ts'
 
 const groupKey = (name: Uint8Array): Buffer => recordKey(0, recordKinds.group, name)
 
-const ranksOfKind = ({ records }: Stream, group: number, kind: number): Ranks =>
+const ranksOfKind = ({ records }: StoredStream, group: number, kind: number): Ranks =>
   records.ranksOf(recordKey(group, kind), recordKey(group, kind + 1))
 
 /** At least one record. A damaged tree can have records of another shape at these ranks. */
-function readRecords({ records, key }: Stream, shape: RecordShape, rank: number, countMax: number): StoredRecord[] {
+function readRecords(
+  { records, key }: StoredStream,
+  shape: RecordShape,
+  rank: number,
+  countMax: number
+): StoredRecord[] {
   const found = records.read(rank, countMax)
   if (found.every((record) => shapeOf(record) === shape)) return found
   throw damaged(key, 'the records of its groups are not where its pages count them')
@@ -49,7 +55,7 @@ export interface Listing<Element> {
 }
 
 function listingOf<Element>(
-  stream: Stream,
+  stream: StoredStream,
   shape: RecordShape,
   { start, end }: Ranks,
   elementOf: (record: StoredRecord) => Element
@@ -68,18 +74,23 @@ function listingOf<Element>(
 }
 
 /** In the order of their names. */
-export const groupsOf = (stream: Stream): Listing<Group> =>
-  listingOf(stream, 'group', ranksOfKind(stream, 0, recordKinds.group), (record) => new Group(stream, groupOf(record)))
+export const groupsOf = (stream: StoredStream): Listing<StoredGroup> =>
+  listingOf(
+    stream,
+    'group',
+    ranksOfKind(stream, 0, recordKinds.group),
+    (record) => new StoredGroup(stream, groupOf(record))
+  )
 
-export function findGroup(stream: Stream, name: Uint8Array): Group | undefined {
+export function findGroup(stream: StoredStream, name: Uint8Array): StoredGroup | undefined {
   const key = groupKey(name)
   const value = stream.records.get(key)
-  return value && new Group(stream, groupOf({ key, value }))
+  return value && new StoredGroup(stream, groupOf({ key, value }))
 }
 
 /** It creates a missing stream. REQUIRES: no group has this name. */
-export function addGroup(stream: Stream, name: Buffer, { lastId, entriesRead }: GroupPosition): Group {
-  const group = new Group(stream, { name, number: stream.newNumber(), lastId, entriesRead })
+export function addGroup(stream: StoredStream, name: Buffer, { lastId, entriesRead }: GroupPosition): StoredGroup {
+  const group = new StoredGroup(stream, { name, number: stream.newNumber(), lastId, entriesRead })
   stream.create()
   group.moveTo(group)
   return group
@@ -93,15 +104,15 @@ export interface PendingRange {
   readonly countMax?: number | undefined
 }
 
-export class Group implements GroupRecord {
-  readonly stream: Stream
+export class StoredGroup implements GroupRecord {
+  readonly stream: StoredStream
   readonly name: Buffer
   readonly number: number
   lastId: StreamId
   entriesRead: bigint | undefined
   readonly #records: Records
 
-  constructor(stream: Stream, { name, number, lastId, entriesRead }: GroupRecord) {
+  constructor(stream: StoredStream, { name, number, lastId, entriesRead }: GroupRecord) {
     this.stream = stream
     this.name = name
     this.number = number

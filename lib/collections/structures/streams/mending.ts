@@ -6,7 +6,7 @@ import { orders } from '../sequence.ts'
 import { fetched } from '../store.ts'
 import { Walk } from '../walk.ts'
 import { entryOfItem } from './entries.ts'
-import { addGroup, findGroup, Group } from './group.ts'
+import { addGroup, findGroup, StoredGroup } from './group.ts'
 import {
   consumerKey,
   consumerKinds,
@@ -22,10 +22,10 @@ import {
 } from './group-records.ts'
 import { compareIds, lowestId, type StreamId } from './ids.ts'
 import { recordOf, type StoredRecord } from './records.ts'
-import { type Stream, treesOf } from './stream.ts'
+import { type StoredStream, treesOf } from './stream.ts'
 
 /** Returns a check of all items of the records in their order. It returns the fault of an item, and is one step. */
-export function recordCheckOf(stream: Stream): (item: Buffer, before: Buffer | undefined) => string | undefined {
+export function recordCheckOf(stream: StoredStream): (item: Buffer, before: Buffer | undefined) => string | undefined {
   const groups = new Set<number>()
   return (item, before) => {
     const [record, former] = [recordOf(item), before && recordOf(before)]
@@ -45,7 +45,12 @@ export function recordCheckOf(stream: Stream): (item: Buffer, before: Buffer | u
   }
 }
 
-function hasCounterpart({ records }: Stream, shape: RecordShape, record: StoredRecord, former?: StoredRecord): boolean {
+function hasCounterpart(
+  { records }: StoredStream,
+  shape: RecordShape,
+  record: StoredRecord,
+  former?: StoredRecord
+): boolean {
   const { key, value } = record
   const [group, rest] = [uint48At(key, 0), restOf(key)]
   if (shape === 'consumer' || shape === 'pending') {
@@ -64,7 +69,7 @@ function hasCounterpart({ records }: Stream, shape: RecordShape, record: StoredR
 const heirName = Buffer.from('recovered')
 
 /** Fills a stream that was opened without an entry. The last id is at least as high as any id that is found. */
-export function* rebuildStream(source: Stream, target: Stream): Steps<void> {
+export function* rebuildStream(source: StoredStream, target: StoredStream): Steps<void> {
   const { entries } = treesOf(source.opened)
   yield* fetched(target.store, () => target.create())
   yield* target.build(new Walk(source, entries, orders.stream, () => {}).reader, (item) => {
@@ -79,26 +84,27 @@ export function* rebuildStream(source: Stream, target: Stream): Steps<void> {
 }
 
 /** Each consumer and pending entry has two records, and is kept if either is left. Returns the highest pending id. */
-function* rebuildGroups(source: Stream, target: Stream): Steps<StreamId> {
+function* rebuildGroups(source: StoredStream, target: StoredStream): Steps<StreamId> {
   // These have the numbers of the source as their keys. Their names are copies, which keep no page in memory.
-  const groups = new Map<number, Group>()
+  const groups = new Map<number, StoredGroup>()
   const consumers = new Map<number, Buffer>()
   let lastId = lowestId
-  const eachRecord = (visit: (shape: RecordShape | undefined, record: StoredRecord, group?: Group) => void) =>
+  const eachRecord = (visit: (shape: RecordShape | undefined, record: StoredRecord, group?: StoredGroup) => void) =>
     target.build(new Walk(source, treesOf(source.opened).records, keyBytesOf.item, () => {}).reader, (item) => {
       const record = recordOf(item)
       const shape = shapeOf(record)
       visit(shape, record, shape && groups.get(uint48At(record.key, 0)))
       return item.length
     })
-  const consumerIn = (group: Group, name: Buffer, seenAt = 0) => group.consumer(name) ?? group.addConsumer(name, seenAt)
+  const consumerIn = (group: StoredGroup, name: Buffer, seenAt = 0) =>
+    group.consumer(name) ?? group.addConsumer(name, seenAt)
 
   yield* eachRecord((shape, record, group) => {
     const name = shape && Buffer.from(restOf(record.key))
     if (name !== undefined && shape === 'group') {
       const old = groupOf(record)
       const { number } = findGroup(target, name) ?? addGroup(target, name, old)
-      groups.set(old.number, new Group(target, { name, number, lastId: lowestId, entriesRead: undefined }))
+      groups.set(old.number, new StoredGroup(target, { name, number, lastId: lowestId, entriesRead: undefined }))
     } else if (name !== undefined && group !== undefined && (shape === 'consumer' || shape === 'name')) {
       const old = shape === 'consumer' ? consumerOf(record) : { number: consumerNumberOf(record.key), seenAt: 0 }
       consumerIn(group, name, old.seenAt)

@@ -5,7 +5,7 @@
 //
 // The value comes first and is short, so that the bytes which stay of a long item (b-tree.ts) reach into its key.
 
-import type { Place, Probe, Tree } from '../b-tree.ts'
+import type { BTree, BTreePosition, Probe } from '../b-tree.ts'
 import { copy } from '../items.ts'
 import { allocateKey, viewOf } from '../memory.ts'
 import type { Ranks } from '../sequence.ts'
@@ -46,9 +46,9 @@ class KeyPosition implements Probe {
 
 /** Changes have to be part of a step of the tree. */
 export class Records {
-  readonly tree: Tree
+  readonly tree: BTree
 
-  constructor(tree: Tree) {
+  constructor(tree: BTree) {
     this.tree = tree
   }
 
@@ -82,16 +82,16 @@ export class Records {
     return { start: first, end: Math.max(first, this.tree.search(new KeyPosition(end, includesEnd)).rank) }
   }
 
-  /** @see Tree.read */
+  /** @see BTree.read */
   read(rank: number, countMax: number): StoredRecord[] {
     return this.tree.read(rank, countMax).map(recordOf)
   }
 
-  #find(key: Buffer): { place: Place; value: Buffer } | undefined {
+  #find(key: Buffer): { place: BTreePosition; value: Buffer } | undefined {
     return this.#matchBefore(this.tree.search(new KeyPosition(key, true)), key)
   }
 
-  #matchBefore(after: Place, key: Buffer): { place: Place; value: Buffer } | undefined {
+  #matchBefore(after: BTreePosition, key: Buffer): { place: BTreePosition; value: Buffer } | undefined {
     const place = this.tree.before(after)
     const record = place && recordOf(this.tree.itemAt(place))
     return place && record?.key.equals(key) === true ? { place, value: record.value } : undefined

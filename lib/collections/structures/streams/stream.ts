@@ -1,5 +1,6 @@
-// Stream: entries in the order of their ids, and the records of its consumer groups (group.ts). Each is a tree (b-tree.ts), and
-// both take their pages from one pool. Unlike other collections, a stream exists also without entries. The content of its head is
+// StoredStream: entries in the order of their ids, and the records of its consumer groups (group.ts). Each is a tree
+// (b-tree.ts), and both take their pages from one pool. Unlike other collections, a stream exists also without entries.
+// The content of its head is
 //
 //   flags u8 · last id · highest deleted id · entries ever added u64 · last number of a group or consumer u48 ·
 //   number of records u32 · length of their root u32 · root of the records · root of the entries
@@ -7,7 +8,7 @@
 // The flags say which of the trees are not packed: 1 for the entries, 2 for the records.
 import { noBytes } from '../../../base/empty.ts'
 import type { Entry, Steps } from '../../../base/source.ts'
-import { type Place, Tree, type TreeState } from '../b-tree.ts'
+import { BTree, type BTreePosition, type BTreeState } from '../b-tree.ts'
 import { damaged } from '../head.ts'
 import { copy, numberBytes, uint32At, uint48At, writeUint32, writeUint48 } from '../items.ts'
 import { allocatePage, viewOf } from '../memory.ts'
@@ -42,7 +43,7 @@ export interface StreamHistory {
 }
 
 /** The two trees in the content of a head. */
-export function treesOf({ content, size, nextPage }: TreeState): { entries: TreeState; records: TreeState } {
+export function treesOf({ content, size, nextPage }: BTreeState): { entries: BTreeState; records: BTreeState } {
   const bytes = content.length < rootsAt ? blank : content
   const end = Math.min(bytes.length, rootsAt + uint32At(bytes, recordBytesAt))
   const isPacked = (flag: number): boolean => ((bytes[0] as number) & flag) === 0
@@ -57,9 +58,9 @@ export function treesOf({ content, size, nextPage }: TreeState): { entries: Tree
   }
 }
 
-const entriesOf = (opened: TreeState): TreeState => treesOf(opened).entries
+const entriesOf = (opened: BTreeState): BTreeState => treesOf(opened).entries
 
-export class Stream extends Sequence<StreamEntry> implements StreamHistory {
+export class StoredStream extends Sequence<StreamEntry> implements StreamHistory {
   lastId: StreamId
   maxDeletedId: StreamId
   entriesAdded: bigint
@@ -74,7 +75,7 @@ export class Stream extends Sequence<StreamEntry> implements StreamHistory {
     this.lastId = viewOf(bytes, lastIdAt, deletedIdAt)
     this.maxDeletedId = viewOf(bytes, deletedIdAt, addedAt)
     this.entriesAdded = bytes.readBigUInt64BE(addedAt)
-    this.records = new Records(new Tree(this, treesOf(this.opened).records, keyBytesOf.item, this.tree.pages))
+    this.records = new Records(new BTree(this, treesOf(this.opened).records, keyBytesOf.item, this.tree.pages))
     this.#lastNumber = uint48At(bytes, lastNumberAt)
     this.#exists = entry !== undefined
   }
@@ -164,7 +165,7 @@ export class Stream extends Sequence<StreamEntry> implements StreamHistory {
   }
 
   /** Completes a copy that has the entries of the source. */
-  *copyRestOf(source: Stream): Steps<void> {
+  *copyRestOf(source: StoredStream): Steps<void> {
     const [from, to] = [source.records.tree, this.records.tree]
     this.setHistory(source)
     this.#lastNumber = source.#lastNumber
@@ -185,7 +186,7 @@ export class Stream extends Sequence<StreamEntry> implements StreamHistory {
     return ++this.#lastNumber
   }
 
-  /** One step. @see Tree.step */
+  /** One step. @see BTree.step */
   changeRecords<Result>(change: () => Result): Result {
     const { tree } = this.records
     const result = tree.step(change)
@@ -226,12 +227,12 @@ export class Stream extends Sequence<StreamEntry> implements StreamHistory {
     return bytes
   }
 
-  #placeOf(id: StreamId): Place | undefined {
+  #placeOf(id: StreamId): BTreePosition | undefined {
     const place = this.tree.before(this.tree.search(new IdPosition(id, true)))
     return place && compareIds(this.#idIn(place), id) === 0 ? place : undefined
   }
 
-  #idIn(place: Place): StreamId {
+  #idIn(place: BTreePosition): StreamId {
     const beginning = this.tree.beginningAt(place)
     if (beginning.length < streamIdBytes) throw damaged(this.key, 'an entry is malformed')
     return beginning.subarray(0, streamIdBytes)

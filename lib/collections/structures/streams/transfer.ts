@@ -2,12 +2,12 @@
 import type { Steps } from '../../../base/source.ts'
 import { fetched, type Scanned, visitEach } from '../store.ts'
 import type { ElementOf, StreamElement } from './elements.ts'
-import { addGroup, findGroup, type Group, groupsOf } from './group.ts'
+import { addGroup, findGroup, groupsOf, type StoredGroup } from './group.ts'
 import { compareIds, textOfId } from './ids.ts'
-import type { Stream } from './stream.ts'
+import type { StoredStream } from './stream.ts'
 
 /** A consumer or pending entry has two records, and a group has one. */
-export const elementCountOf = (stream: Stream): number =>
+export const elementCountOf = (stream: StoredStream): number =>
   stream.size + 1 + Math.ceil((stream.records.tree.size + groupsOf(stream).count) / 2)
 
 const overheadBytes = 16
@@ -26,7 +26,7 @@ type Take = (element: StreamElement, next: number) => boolean
  * history, each group has a range of cursors that is as long as there are records.
  */
 export function* streamPortionOf(
-  stream: Stream,
+  stream: StoredStream,
   from: number,
   max: { readonly elements: number; readonly bytes: number }
 ): Steps<Scanned<StreamElement>> {
@@ -55,7 +55,7 @@ export function* streamPortionOf(
 }
 
 /** Takes the elements of a group, except the first ones. Returns whether there is room for more after them. */
-function* takeGroup(group: Group, skipped: number, take: (element: StreamElement) => boolean): Steps<boolean> {
+function* takeGroup(group: StoredGroup, skipped: number, take: (element: StreamElement) => boolean): Steps<boolean> {
   const { stream, name, lastId, entriesRead } = group
   const { store } = stream
   const [consumers, pending] = yield* fetched(store, () => [group.consumers(), group.pending()] as const)
@@ -80,7 +80,7 @@ const entriesAddedMax = 3n * 2n ** 62n
 
 /** A clause that says why an entry or a history cannot follow the entries of a stream; undefined if it can. */
 export function faultAfter(
-  { size, lastId }: Pick<Stream, 'size' | 'lastId'>,
+  { size, lastId }: Pick<StoredStream, 'size' | 'lastId'>,
   element: StreamElement
 ): string | undefined {
   if (element.kind === 'entry' && compareIds(element.id, lastId) <= 0)
@@ -92,7 +92,7 @@ export function faultAfter(
 }
 
 /** Adds an element in one step. If it contradicts the stream, it returns a clause that says why, and changes nothing. */
-export function addElement(stream: Stream, element: StreamElement): string | undefined {
+export function addElement(stream: StoredStream, element: StreamElement): string | undefined {
   const fault = faultAfter(stream, element)
   if (fault !== undefined) return fault
   if (element.kind === 'entry') {
@@ -114,7 +114,10 @@ export function addElement(stream: Stream, element: StreamElement): string | und
 }
 
 /** `addElement` for a caller that has found the group. */
-export function addToGroup(group: Group, element: ElementOf<'consumer'> | ElementOf<'pending'>): string | undefined {
+export function addToGroup(
+  group: StoredGroup,
+  element: ElementOf<'consumer'> | ElementOf<'pending'>
+): string | undefined {
   const consumer = group.consumer(element.consumer)
   if (element.kind === 'consumer') {
     if (consumer !== undefined) return 'a consumer occurs twice'

@@ -4,7 +4,7 @@ import type { Steps } from '../../../base/source.ts'
 import { announce, fetched } from '../store.ts'
 import type { StreamEntry } from './entries.ts'
 import { compareIds, type StreamId } from './ids.ts'
-import type { Stream } from './stream.ts'
+import type { StoredStream } from './stream.ts'
 
 export interface Trim {
   /** The number of entries to keep, or the lowest id. */
@@ -18,10 +18,10 @@ const defaultStep = 100
 const stepsMax = 100
 const batchEntriesMax = 50_000
 
-export const trimStepOf = ({ store }: Stream): number => store.thresholds.streamNodeEntries || defaultStep
+export const trimStepOf = ({ store }: StoredStream): number => store.thresholds.streamNodeEntries || defaultStep
 
 /** The number of entries that a trim removes. With `added`, it counts as if that entry were the last one already. */
-export function excessOf(stream: Stream, { keep, isApproximate, limit }: Trim, added?: StreamId): number {
+export function excessOf(stream: StoredStream, { keep, isApproximate, limit }: Trim, added?: StreamId): number {
   const size = stream.size + Number(added !== undefined)
   const exact =
     typeof keep === 'number'
@@ -39,7 +39,7 @@ export function excessOf(stream: Stream, { keep, isApproximate, limit }: Trim, a
 }
 
 /** Very many entries are removed in several batches, each of which leaves a valid stream. The caller saves the last one. */
-export function* removeOldest(stream: Stream, count: number): Steps<void> {
+export function* removeOldest(stream: StoredStream, count: number): Steps<void> {
   announce(stream.store, count)
   let left = count
   for (; left > batchEntriesMax; left -= batchEntriesMax) {
@@ -51,7 +51,7 @@ export function* removeOldest(stream: Stream, count: number): Steps<void> {
 }
 
 /** Adds an entry and removes `excess` entries. The entry is in the last batch, so a call that fails has not added it. */
-export function* addAndTrim(stream: Stream, entry: StreamEntry, excess: number): Steps<void> {
+export function* addAndTrim(stream: StoredStream, entry: StreamEntry, excess: number): Steps<void> {
   const old = Math.min(excess, stream.size)
   yield* removeOldest(stream, old)
   yield* fetched(stream.store, () => stream.insert(entry))

@@ -19,7 +19,7 @@ import {
 } from '../../../base/source.ts'
 import { keyEncodingOf, valueEncodingOf } from '../../../bytes/encodings.ts'
 import type { CountRequest, KeyCounts } from '../../../changes/key-counts.ts'
-import { isChunked } from '../../../collections/structures/head.ts'
+import { isPaged } from '../../../collections/structures/head.ts'
 import type { Time } from '../../log/time.ts'
 import { type KeyCount, noKeys } from '../../read/counted-ranges.ts'
 import { EntryReader, longValue, type StoredEntry } from '../../read/entry.ts'
@@ -236,7 +236,7 @@ export class StoredSource implements Source {
         bounds: { start: range.gte ?? null, end: range.lt ?? null },
         isReverse: range.reverse === true,
         fillsCache: true,
-        heads: range.collections === true ? 'marked' : 'chunked',
+        heads: range.collections === true ? 'marked' : 'paged',
         limit: entriesMax,
         encodings: range.values === false ? keysOnly : encodings,
         shape: 'entry',
@@ -257,7 +257,7 @@ export class StoredSource implements Source {
       bytes += entry[0].length + entry[1].length
       entries.push(entry as [Buffer, Buffer])
       // The value that a reader makes of it may be long.
-      if (isChunked({ value: entry[1], isTyped: (entry as Pair).isTyped })) break
+      if (isPaged({ value: entry[1], isTyped: (entry as Pair).isTyped })) break
     }
     const last = entries.at(-1)
     return last && { entries, rest: rangeAfter(range, last[0]) }

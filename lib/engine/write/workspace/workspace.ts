@@ -19,7 +19,7 @@ import {
   type Source,
   type Values
 } from '../../../base/source.ts'
-import { isChunked } from '../../../collections/structures/head.ts'
+import { isPaged } from '../../../collections/structures/head.ts'
 import { compareKeys } from './key-index.ts'
 import { isHead, type Put, type Write, WriteSet, writeBytes } from './write-set.ts'
 
@@ -133,7 +133,7 @@ export class Workspace implements Source {
     const add = (put: Put): boolean => {
       const { key, value, expiresAt } = put
       if (expiresAt !== undefined && expiresAt <= this.nowMs) return true
-      if (isHead(put) && range.collections !== true && !isChunked({ value, isTyped: true })) return true
+      if (isHead(put) && range.collections !== true && !isPaged({ value, isTyped: true })) return true
       this.#isRead = true
       const pair: Pair = [bufferOf(key), range.values === false ? noBytes : bufferOf(value)]
       merged.push(isHead(put) ? Object.assign(pair, { isTyped: true } as const) : pair)

@@ -6,7 +6,7 @@
 // The optional `payload` is the proposer's own data, for example addresses, encoded as base64url.
 
 import { setImmediate } from 'node:timers/promises'
-import { isPartKey } from '../../../../lib/collections/structures/sub-entries.ts'
+import { isSubEntryKey } from '../../../../lib/collections/structures/sub-entries.ts'
 import { type EntryBody, emptyBody, type LogEntry, partOperationsMax, partsOf } from '../../../../lib/member/member.ts'
 import type { Entry, MembershipChange, Payload } from '../../raft/types.ts'
 
@@ -86,8 +86,8 @@ const batchHeaderBytes = 8
 const bookkeeping = ['client:', 'expiry-', 'move:'].map((prefix) => Buffer.from(prefix))
 
 /**
- * Tells whether an entry writes records of the system space other than bookkeeping and the parts of collections. Those
- * records come first in their batch, so the first key decides.
+ * Tells whether an entry writes records of the system space other than bookkeeping and the sub-entries of collections.
+ * Those records come first in their batch, so the first key decides.
  */
 export function isOfSystem(entry: Entry): boolean {
   if (entry.kind !== 'normal' || entry.payload.ref === undefined) return false
@@ -97,6 +97,6 @@ export function isOfSystem(entry: Entry): boolean {
   let at = batchHeaderBytes + 1
   while (at < payload.length && ((payload[at] as number) & 0x80) !== 0) at++
   const isEmptyKey = at === batchHeaderBytes + 1 && payload[at] === 1
-  if (payload[at + 1] !== 0 || (!isEmptyKey && isPartKey(payload.subarray(at + 2)))) return false
+  if (payload[at + 1] !== 0 || (!isEmptyKey && isSubEntryKey(payload.subarray(at + 2)))) return false
   return !bookkeeping.some((prefix) => prefix.every((byte, i) => payload[at + 2 + i] === byte))
 }

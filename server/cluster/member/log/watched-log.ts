@@ -1,6 +1,6 @@
 // MemberWatchedLog: reports the puts and swaps of log entries to the watches of a member (store/watches.ts). A watch lives
 // on the member of its client and sees what that member applies, so a change of leader does not affect it.
-import { isPartKey } from '../../../../lib/collections/structures/sub-entries.ts'
+import { isSubEntryKey } from '../../../../lib/collections/structures/sub-entries.ts'
 import { type EntryBody, operationsOf } from '../../../../lib/member/member.ts'
 import { slotsKey, swappedDatabaseOf, systemSpace } from '../../../store/databases.ts'
 import type { WatchedLog, Watches } from '../../../store/watches.ts'
@@ -64,7 +64,7 @@ export class MemberWatchedLog implements WatchedLog {
       if (operation.type !== 'put') continue
       const { space, key } = operation
       if (space === systemSpace) {
-        if (isPartKey(key)) continue
+        if (isSubEntryKey(key)) continue
         const text = Buffer.from(key).toString('latin1')
         if (text === slotsKey) swapped = []
         const database = swappedDatabaseOf(text)

@@ -40,13 +40,13 @@ export async function digestOf(member: Member, snapshot: Snapshot, progress: Dig
   // Iterators do not return expiry times, which cost a lookup for each entry.
   const hasExpiry = member.mayExpireBy(Number.MAX_SAFE_INTEGER)
   const spaces: Space<Buffer, Buffer>[] = [database]
-  const partsEnd = Buffer.from(allOwners.lt)
-  let parts = 0
-  for await (const [key, value] of database.systemBytes.iterator({ snapshot, lt: partsEnd, fillCache: false })) {
+  const subEntriesEnd = Buffer.from(allOwners.lt)
+  let subEntries = 0
+  for await (const [key, value] of database.systemBytes.iterator({ snapshot, lt: subEntriesEnd, fillCache: false })) {
     await digest.add(key, value, 0)
-    if (++parts % entriesAtOnce === 0) progress.check()
+    if (++subEntries % entriesAtOnce === 0) progress.check()
   }
-  const records = database.system.iterator({ snapshot, gte: partsEnd.toString(), valueEncoding: 'buffer' })
+  const records = database.system.iterator({ snapshot, gte: subEntriesEnd.toString(), valueEncoding: 'buffer' })
   for await (const [key, value] of records) {
     await digest.add(Buffer.from(key), value, 0)
     if (key.startsWith(spacePrefix)) spaces.push(database.space(key.slice(spacePrefix.length)))

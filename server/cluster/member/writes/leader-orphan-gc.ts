@@ -1,7 +1,8 @@
-// LeaderSweeps: the leader deletes the parts of collections that have no head any more (lib/collections/structures/orphans.ts). A
-// decision waits for the write lock, so it never sees a collection that is being built. It leaves out keys that are in
-// transit between shards: their heads may be yet to come, or may not have expired in the other shard.
-import { type PartsStore, type Swept, sweepStep } from '../../../../lib/collections/structures/orphans.ts'
+// LeaderOrphanGc: the leader deletes the sub-entries of collections that have no head any more
+// (lib/collections/structures/orphans.ts). A decision waits for the write lock, so it never sees a collection that is
+// being built. It leaves out keys that are in transit between shards: their heads may be yet to come, or may not have
+// expired in the other shard.
+import { type OrphanStep, orphanGcStep, type SubEntryStore } from '../../../../lib/collections/structures/orphans.ts'
 import type { Workspace } from '../../../../lib/engine/write/workspace/workspace.ts'
 import type { ShardState } from '../../../store/shard-state.ts'
 import { type Decision, type DecisionView, databaseIndexes, systemDatabase } from '../../../store/store.ts'
@@ -11,7 +12,7 @@ import type { Leadership } from '../leadership.ts'
 import type { LogTime } from '../time/log-time.ts'
 import { tickMs } from '../timing.ts'
 
-export interface LeaderSweepsContext {
+export interface LeaderOrphanGcContext {
   readonly databases: MemberDatabases
   readonly leadership: Leadership
   readonly shard: ShardState
@@ -23,14 +24,14 @@ const passTicks = 10_000 / tickMs
 /** One step in each tick takes a few percent of a core. */
 const ownersPerStep = 128
 
-export const partsIn = (workspace: Workspace): PartsStore => ({
-  pageParts: (range, limits) => workspace.page(systemDatabase, range, limits),
-  deleteParts: (range) => workspace.deleteRange(systemDatabase, range),
-  delPart: (key) => workspace.del(systemDatabase, key)
+export const subEntriesIn = (workspace: Workspace): SubEntryStore => ({
+  pageSubEntries: (range, limits) => workspace.page(systemDatabase, range, limits),
+  deleteSubEntries: (range) => workspace.deleteRange(systemDatabase, range),
+  delSubEntry: (key) => workspace.del(systemDatabase, key)
 })
 
-export class LeaderSweeps {
-  readonly #context: LeaderSweepsContext
+export class LeaderOrphanGc {
+  readonly #context: LeaderOrphanGcContext
   #ticksLeft = passTicks
   /** The position of the running pass. */
   #next: Uint8Array | undefined
@@ -39,7 +40,7 @@ export class LeaderSweeps {
   /** When the first collection of the last pass expires. */
   #expiresAt = Number.POSITIVE_INFINITY
 
-  constructor(context: LeaderSweepsContext) {
+  constructor(context: LeaderOrphanGcContext) {
     this.#context = context
   }
 
@@ -71,12 +72,12 @@ export class LeaderSweeps {
     this.#ticksLeft = this.#next === undefined ? passTicks : 1
   }
 
-  #decide({ workspace }: DecisionView): Swept {
+  #decide({ workspace }: DecisionView): OrphanStep {
     const names = databaseIndexes.map((index) => this.#context.databases.nameOf(workspace.order?.[index] ?? index))
     const record = this.#context.shard.recordIn(workspace)
-    return sweepStep(
+    return orphanGcStep(
       {
-        ...partsIn(workspace),
+        ...subEntriesIn(workspace),
         // Other spaces date from the time before the cluster, and never change.
         entryIn: (name, key, wantsValue) =>
           names.includes(name) && !isInTransit(record, key)

@@ -1,5 +1,6 @@
 // DirectoryTarget: an import writes batches into a database that is open only here, or shared. It reads the next entries
-// while a batch is stored. Like SET, it does not read what a key held, and leaves the parts of a collection to the sweep.
+// while a batch is stored. Like SET, it does not read what a key held, and leaves the sub-entries of a collection to
+// the orphan GC.
 import { setImmediate } from 'node:timers/promises'
 import type { Steps } from '../../../../lib/base/source.ts'
 import type { Mark } from '../../../../lib/bytes/batch.ts'
@@ -9,9 +10,9 @@ import type { Collection } from '../../../../lib/collections/structures/collecti
 import type { AnyElement } from '../../../../lib/collections/structures/elements.ts'
 import { each, fetched } from '../../../../lib/collections/structures/store.ts'
 import type { StreamElement } from '../../../../lib/collections/structures/streams/elements.ts'
-import type { Stream } from '../../../../lib/collections/structures/streams/stream.ts'
+import type { StoredStream } from '../../../../lib/collections/structures/streams/stream.ts'
 import { addElement } from '../../../../lib/collections/structures/streams/transfer.ts'
-import { LoneWriter } from '../../../../lib/database/exclusive-writes.ts'
+import { ExclusiveWriter } from '../../../../lib/database/exclusive-writes.ts'
 import type { Database } from '../../../../lib/index.ts'
 import type { Part } from '../../../cli/connection/collections.ts'
 import { Databases } from '../../../store/databases.ts'
@@ -33,7 +34,7 @@ export class DirectoryTarget implements Target {
   stored = 0
   failure: Failure | undefined
   readonly #database: Database<Buffer, Buffer>
-  readonly #writer: LoneWriter
+  readonly #writer: ExclusiveWriter
   readonly #databases: Databases
   /** The name of the space for entries that name none. */
   readonly #space: string
@@ -53,7 +54,7 @@ export class DirectoryTarget implements Target {
 
   constructor(database: Database<Buffer, Buffer>, { space, db }: Place) {
     this.#database = database
-    this.#writer = new LoneWriter(database as Database<unknown, unknown>)
+    this.#writer = new ExclusiveWriter(database as Database<unknown, unknown>)
     this.#isShared = database.stats().shared !== undefined
     this.#writer.readsHeads = false
     this.#databases = new Databases(database, () => false)
@@ -133,12 +134,15 @@ export class DirectoryTarget implements Target {
     await setImmediate()
   }
 
-  /** Each part is saved, or the sweep would take the parts for orphans. For the same reason, only the last sets the expiry. */
+  /**
+   * Each part is saved, or the orphan GC would take the sub-entries for orphans. For the same reason, only the last
+   * sets the expiry.
+   */
   *#addPart(store: LocalStore, entry: FileEntry, { type, offset, elements }: Part): Steps<undefined> {
     if (offset === 0)
       this.#open = new classes[type === 'zset' ? 'sortedSet' : type](store, bufferOf(entry.key), undefined)
     const collection = this.#open as Collection<unknown>
-    if (type === 'stream') yield* fetched(store, () => (collection as Stream).create())
+    if (type === 'stream') yield* fetched(store, () => (collection as StoredStream).create())
     const count = entry.isChecked !== true ? 0 : type === 'stream' ? entryCountIn(elements) : elements.length
     const first = count === elements.length ? elements : elements.slice(0, count)
     const isInserted = count > 0 && (yield* fetched(store, () => collection.insertNew(first)))
@@ -195,6 +199,6 @@ function insert(collection: Collection<unknown>, element: AnyElement): void {
     collection.insert(element)
     return
   }
-  const fault = addElement(collection as Stream, element)
+  const fault = addElement(collection as StoredStream, element)
   if (fault !== undefined) throw Object.assign(new Error(fault), { code: 'ERR_ELEMENT' })
 }

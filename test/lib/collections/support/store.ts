@@ -8,7 +8,7 @@ const cold = new Fetch(async () => {})
 
 export class MemoryStore implements CollectionStore {
   readonly heads = new Map<string, Entry>()
-  readonly parts = new Map<string, Buffer>()
+  readonly subEntries = new Map<string, Buffer>()
   readonly random: () => number
   spaceName = ''
   thresholds = defaultThresholds
@@ -44,14 +44,14 @@ export class MemoryStore implements CollectionStore {
     this.heads.delete(textOf(key))
   }
 
-  getPart(key: Uint8Array): Buffer | undefined {
+  getSubEntry(key: Uint8Array): Buffer | undefined {
     this.#read()
-    return this.parts.get(textOf(key))
+    return this.subEntries.get(textOf(key))
   }
 
-  pageParts(...[range, { entriesMax }]: Parameters<CollectionStore['pageParts']>) {
+  pageSubEntries(...[range, { entriesMax }]: Parameters<CollectionStore['pageSubEntries']>) {
     this.#read()
-    this.#sorted ??= [...this.parts.keys()].sort()
+    this.#sorted ??= [...this.subEntries.keys()].sort()
     const [from, to] = [textOf(range.gte as Uint8Array), textOf(range.lt as Uint8Array)]
     let [low, high] = [0, this.#sorted.length]
     while (low < high) {
@@ -66,7 +66,7 @@ export class MemoryStore implements CollectionStore {
       .filter((key) => key < to)
       .map(
         (key) =>
-          [Buffer.from(key, 'latin1'), range.values === false ? Buffer.alloc(0) : this.parts.get(key)] as [
+          [Buffer.from(key, 'latin1'), range.values === false ? Buffer.alloc(0) : this.subEntries.get(key)] as [
             Buffer,
             Buffer
           ]
@@ -74,20 +74,21 @@ export class MemoryStore implements CollectionStore {
     return { entries, rest: entries.length < count ? undefined : rangeAfter(range, entries.at(-1)?.[0] as Buffer) }
   }
 
-  putPart(key: Uint8Array, value: Uint8Array, flags: number): void {
+  putSubEntry(key: Uint8Array, value: Uint8Array, flags: number): void {
     this.#written(flags)
-    if (!this.parts.has(textOf(key))) this.#sorted = undefined
-    this.parts.set(textOf(key), Buffer.from(value))
+    if (!this.subEntries.has(textOf(key))) this.#sorted = undefined
+    this.subEntries.set(textOf(key), Buffer.from(value))
   }
 
-  delPart(key: Uint8Array): void {
-    this.parts.delete(textOf(key))
+  delSubEntry(key: Uint8Array): void {
+    this.subEntries.delete(textOf(key))
     this.#sorted = undefined
   }
 
-  deleteParts(...[range]: Parameters<CollectionStore['deleteParts']>): void {
+  deleteSubEntries(...[range]: Parameters<CollectionStore['deleteSubEntries']>): void {
     this.counts.ranges++
-    for (const key of this.parts.keys()) if (contains(range, Buffer.from(key, 'latin1'))) this.parts.delete(key)
+    for (const key of this.subEntries.keys())
+      if (contains(range, Buffer.from(key, 'latin1'))) this.subEntries.delete(key)
     this.#sorted = undefined
   }
 

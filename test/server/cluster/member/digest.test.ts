@@ -21,7 +21,7 @@ async function digestAfter(each: (batch: Batch) => void): Promise<string> {
   return digest
 }
 
-test('it covers the kinds, values and expiry times of heads, and every byte of parts', async () => {
+test('it covers the kinds, values and expiry times of heads, and every byte of sub-entries', async () => {
   const writes: ((batch: Batch) => void)[] = [
     (batch) => batch.del(1, 'k'),
     (batch) => batch.put(1, 'k', 'v'),

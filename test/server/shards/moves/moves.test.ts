@@ -9,7 +9,7 @@ import type { Ask } from '../../support/ask.ts'
 import { type Call, endsScan, isFenced, isSecondPiece, pieceOf, Shards, words } from './support/shards.ts'
 
 const back = { sourceId: 'b', targetId: 'a' }
-const nothing = { keys: 0, parts: 0 }
+const nothing = { keys: 0, subEntries: 0 }
 const largePieces = { pieceLimits: { entriesMax: 128, bytesMax: 2 ** 16 } }
 const hash = words(140, (i) => `f${i} ${'v'.repeat(70)}`)
 const abortedFor = (cause: RegExp) => ({ outcome: 'aborted', reason: expect.stringMatching(cause) })
@@ -325,7 +325,7 @@ describe('the copy', () => {
     }
   })
 
-  test('keeps parts from the sweep while their head is yet to come, or was prolonged only in the source', async () => {
+  test('keeps sub-entries from the orphan GC while their head is yet to come, or was prolonged only in the source', async () => {
     const { shards, a, b } = await filled(largePieces)
     await a(`SADD {b}set ${words(2_500, (i) => `m${i}`)}`)
     await a(`HSET {b}hash ${hash}`)
@@ -343,7 +343,7 @@ describe('the copy', () => {
     await moved
     expect(await b('SINTERCARD 2 {b}set {b}built')).toBe(':2500')
     expect(await b('HVALS {b}hash')).toMatch(/^\*140 /)
-    expect(await shards.stored('a')).toEqual({ keys: 1, parts: 0 })
+    expect(await shards.stored('a')).toEqual({ keys: 1, subEntries: 0 })
   })
 })
 

@@ -259,22 +259,23 @@ export const productionMutants: readonly SimulatedMutant[] = [
         find: '      yield* this.store.flush()\n',
         replace: '      this.save()\n      yield* this.store.flush()\n'
       },
-      // Otherwise the build would delete its own parts at its end, and fail without any fault.
+      // Otherwise the build would delete its own sub-entries at its end, and fail without any fault.
       {
         file: 'lib/collections/structures/any.ts',
-        find: 'const existed = yield* fetched(store, () => deletePartsAt(store, key))',
+        find: 'const existed = yield* fetched(store, () => deleteSubEntriesAt(store, key))',
         replace: 'const existed = yield* fetched(store, () => store.get(key, false) !== undefined)'
       }
     ]
   },
   {
-    name: 'deletes the parts of the old collection with the first batch of the new one',
+    name: 'deletes the sub-entries of the old collection with the first batch of the new one',
     seedClass: 'collections',
     edits: [
       {
         file: 'lib/collections/structures/any.ts',
         find: '  yield* target.addAll(source.reader())\n',
-        replace: '  yield* fetched(store, () => deletePartsAt(store, key))\n  yield* target.addAll(source.reader())\n'
+        replace:
+          '  yield* fetched(store, () => deleteSubEntriesAt(store, key))\n  yield* target.addAll(source.reader())\n'
       }
     ]
   },

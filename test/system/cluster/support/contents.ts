@@ -7,7 +7,7 @@ import { checkCollections } from '../../../../lib/repair/collections/check.ts'
 import { MemberLog } from '../../../../server/cluster/member/log/log.ts'
 
 export interface Contents {
-  /** Hash of all keys and values in key order, including system records and the parts of collections. */
+  /** Hash of all keys and values in key order, including system records and the sub-entries of collections. */
   readonly digest: string
   /** The entries of users, as latin1 strings. */
   readonly values: ReadonlyMap<string, string>

@@ -1,8 +1,8 @@
 // The commands of the scratch server: those of varve that work on data, and some that only a replay needs.
 import { combineInto } from '../../../../../lib/collections/structures/algebra.ts'
 import { collectionOf } from '../../../../../lib/collections/structures/any.ts'
-import { MemberSet } from '../../../../../lib/collections/structures/set.ts'
-import { SortedSet } from '../../../../../lib/collections/structures/sorted-set.ts'
+import { StoredSet } from '../../../../../lib/collections/structures/set.ts'
+import { StoredSortedSet } from '../../../../../lib/collections/structures/sorted-set.ts'
 import { store } from '../../../../commands/base/collections.ts'
 import type { Command } from '../../../../commands/base/command.ts'
 import { commands } from '../../../../commands/table.ts'
@@ -20,10 +20,10 @@ const members: Command = {
   summary: 'Stores the members of a set or sorted set as a set.',
   usage: 'destination key',
   *run(db, args) {
-    const result = new MemberSet(db.collections, argument(args, 0), undefined)
+    const result = new StoredSet(db.collections, argument(args, 0), undefined)
     const entry = db.getAny(argument(args, 1))
     const collection = entry && collectionOf(db.collections, argument(args, 1), entry)
-    if (collection instanceof MemberSet || collection instanceof SortedSet)
+    if (collection instanceof StoredSet || collection instanceof StoredSortedSet)
       yield* combineInto(result, { operation: 'union', operands: [{ collection, weight: 1 }], aggregate: 'sum' })
     return yield* store(db, result, 'sunionstore')
   }

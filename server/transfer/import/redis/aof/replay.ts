@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import { printable } from '../../../../cli/connection/range.ts'
 import { type Exit, exit, exitCodes } from '../../../../cli/terminal/exit.ts'
-import type { Request } from '../../../../commands/base/command.ts'
+import type { AdmittedRequest } from '../../../../commands/base/command.ts'
 import { smallNumberOf } from '../../../../commands/base/number.ts'
 import { type Arguments, type CommandRequest, keysOf, wordOf } from '../../../../protocol/description.ts'
 import { databaseIndexes, keyBytesMax } from '../../../../store/store.ts'
@@ -47,7 +47,7 @@ export class Replay {
   #file = ''
   #database = 0
   /** The requests for `#database` that have not run yet, and the command of each. */
-  #requests: Request[] = []
+  #requests: AdmittedRequest[] = []
   #origins: LoggedCommand[] = []
 
   constructor(scratch: Scratch, options: RdbOptions, version: RdbVersion) {
@@ -95,7 +95,7 @@ export class Replay {
       this.#push(this.#scratch.admit({ name: step.name, args: this.#withShortKeys(step, logged) }), logged)
   }
 
-  #push(request: Request, logged: LoggedCommand): void {
+  #push(request: AdmittedRequest, logged: LoggedCommand): void {
     this.#requests.push(request)
     this.#origins.push(logged)
   }
@@ -137,7 +137,7 @@ export class Replay {
       at += replies.length
       for (const [i, reply] of replies.entries()) {
         if (reply.kind !== 'error') continue
-        const [request, logged] = [requests[first + i] as Request, origins[first + i] as LoggedCommand]
+        const [request, logged] = [requests[first + i] as AdmittedRequest, origins[first + i] as LoggedCommand]
         if (reply.code === 'MISCONF' || request.name === markCommand.name) throw scratchFault(reply.message)
         const reason = reply.message.replace(/\.$/, '')
         if (failsInRedisToo(reply)) this.#options.report.skip('commands that fail in Redis too', this.#placeOf(logged))
@@ -157,13 +157,13 @@ export class Replay {
   }
 
   /** Returns the request that marks the keys which another one writes. */
-  #refused({ command, args }: Request, logged: LoggedCommand, reason: string): Request {
+  #refused({ command, args }: AdmittedRequest, logged: LoggedCommand, reason: string): AdmittedRequest {
     const { written } = usesOf(command, args)
     if (written.length === 0) throw this.#refusal(logged, reason)
     return this.#marking(written, this.#markOf(logged, reason))
   }
 
-  #marking(keys: readonly Buffer[], mark: Mark): Request {
+  #marking(keys: readonly Buffer[], mark: Mark): AdmittedRequest {
     this.#scratch.hasMarks = true
     const args = [encodeMark(mark), ...keys.map((key) => (key.length > keyBytesMax ? this.#standIn(key, mark) : key))]
     return this.#scratch.admit({ name: markCommand.name, args })

@@ -5,8 +5,14 @@ import { type Database, open } from '../../../../../lib/index.ts'
 import { TemporaryDirectory } from '../../../../cli/local/temporary-directory.ts'
 import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from '../../../../cli/terminal/exit.ts'
 import { Caller } from '../../../../commands/base/caller.ts'
-import type { Command, Request } from '../../../../commands/base/command.ts'
-import { isSteps, type Keyspace, type Outcome, Refusal, type Steps } from '../../../../commands/base/keyspace.ts'
+import type { AdmittedRequest, Command } from '../../../../commands/base/command.ts'
+import {
+  CommandRefusal,
+  isSteps,
+  type Keyspace,
+  type ReplyOrSteps,
+  type Steps
+} from '../../../../commands/base/keyspace.ts'
 import { admit } from '../../../../execute/admit.ts'
 import { dispatch, joins } from '../../../../execute/dispatch.ts'
 import type { Arguments, CommandRequest } from '../../../../protocol/description.ts'
@@ -82,13 +88,13 @@ export class Scratch {
     }
   }
 
-  admit(request: CommandRequest): Request {
+  admit(request: CommandRequest): AdmittedRequest {
     return admit(request, this.#caller, 'resp')
   }
 
   /** Executes the first requests, at least one. An error that Redis would not meet is the last reply. */
-  async execute(database: number, requests: readonly Request[]): Promise<readonly Reply[]> {
-    const first = requests[0] as Request
+  async execute(database: number, requests: readonly AdmittedRequest[]): Promise<readonly Reply[]> {
+    const first = requests[0] as AdmittedRequest
     const end = requests.findIndex((next, at) => at > 0 && (first.kind === 'answered' || !joins(first, next)))
     this.#caller.database = database
     return await dispatch(end < 0 ? requests : requests.slice(0, end), this.#caller)
@@ -130,12 +136,12 @@ export class Scratch {
       const outcome = (yield* passMark(db, command, args)) ?? (run as NonNullable<typeof run>)(db, args)
       return isSteps(outcome) ? yield* outcome : outcome
     }
-    const attempt = (db: Keyspace, args: Arguments): Outcome => (this.hasMarks ? withMarks : run)(db, args)
+    const attempt = (db: Keyspace, args: Arguments): ReplyOrSteps => (this.hasMarks ? withMarks : run)(db, args)
     return { ...command, run: (db, args) => (db.isInScript ? attempt(db, args) : checking(() => attempt(db, args))) }
   }
 }
 
-function checking(attempt: () => Outcome): Outcome {
+function checking(attempt: () => ReplyOrSteps): ReplyOrSteps {
   try {
     const outcome = attempt()
     return isSteps(outcome) ? checkingSteps(outcome) : checked(outcome)
@@ -153,6 +159,6 @@ function* checkingSteps(steps: Steps<Reply>): Steps<Reply> {
 }
 
 function checkedRefusal(error: unknown): Reply {
-  if (error instanceof Refusal) return checked(error.reply)
+  if (error instanceof CommandRefusal) return checked(error.reply)
   throw error
 }

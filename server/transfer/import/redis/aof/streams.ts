@@ -4,9 +4,9 @@
 //   DELREF    it also leaves the pending entries of all groups
 //   ACKED     it is removed only if all groups have read and acknowledged it
 import { drain, each, fetched, repeat } from '../../../../../lib/collections/structures/store.ts'
-import { findGroup, type Group, groupsOf } from '../../../../../lib/collections/structures/streams/group.ts'
+import { findGroup, groupsOf, type StoredGroup } from '../../../../../lib/collections/structures/streams/group.ts'
 import { compareIds, type StreamId } from '../../../../../lib/collections/structures/streams/ids.ts'
-import type { Stream } from '../../../../../lib/collections/structures/streams/stream.ts'
+import type { StoredStream } from '../../../../../lib/collections/structures/streams/stream.ts'
 import { integerAt, refuse } from '../../../../commands/base/arguments.ts'
 import { save, saveInSlices } from '../../../../commands/base/collections.ts'
 import type { Command } from '../../../../commands/base/command.ts'
@@ -20,15 +20,15 @@ import { ok, type Reply } from '../../../../protocol/reply.ts'
 
 const policies = ['KEEPREF', 'DELREF', 'ACKED']
 
-function* allGroupsOf(stream: Stream): Steps<Group[]> {
-  const groups: Group[] = []
+function* allGroupsOf(stream: StoredStream): Steps<StoredGroup[]> {
+  const groups: StoredGroup[] = []
   const { reader } = yield* fetched(stream.store, () => groupsOf(stream))
   yield* drain(reader, (group) => groups.push(group))
   return groups
 }
 
 /** Returns whether the entry may be removed. It can be repeated after a Fetch. */
-function release(groups: readonly Group[], id: StreamId, policy: string): boolean {
+function release(groups: readonly StoredGroup[], id: StreamId, policy: string): boolean {
   if (policy === 'DELREF') for (const group of groups) group.acknowledge(id)
   return policy !== 'ACKED' || groups.every((group) => compareIds(id, group.lastId) <= 0 && !group.pendingAt(id))
 }
@@ -46,7 +46,7 @@ function optionsOf(args: Arguments, from: number): { policy: string; ids: Stream
   return { policy, ids }
 }
 
-function* remove(db: Keyspace, stream: Stream, ids: readonly StreamId[], policy: string): Steps<Reply> {
+function* remove(db: Keyspace, stream: StoredStream, ids: readonly StreamId[], policy: string): Steps<Reply> {
   const groups = policy === 'KEEPREF' ? [] : yield* allGroupsOf(stream)
   yield* each(stream.store, ids, (id) => release(groups, id, policy) && stream.remove(id))
   yield* saveInSlices(db, stream)

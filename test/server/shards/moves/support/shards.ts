@@ -1,7 +1,7 @@
 // Shards: groups of members in memory, each member with its Moves. The test sees every call between the groups.
 import { expect } from 'vitest'
 import type { PageLimits } from '../../../../../lib/base/source.ts'
-import { allOwners, allParts } from '../../../../../lib/collections/structures/sub-entries.ts'
+import { allOwners, allSubEntries } from '../../../../../lib/collections/structures/sub-entries.ts'
 import type { ClusterMember } from '../../../../../server/cluster/member/member.ts'
 import type { Piece } from '../../../../../server/shards/moves/messages.ts'
 import { Moves } from '../../../../../server/shards/moves/moves.ts'
@@ -169,13 +169,13 @@ export class Shards {
   }
 
   /** What the leader has stored, whether it serves it or not. */
-  async stored(shard: string): Promise<{ keys: number; parts: number }> {
+  async stored(shard: string): Promise<{ keys: number; subEntries: number }> {
     const { databases, database } = this.store(shard)
     let keys = 0
     for (const index of databaseIndexes)
       if (databases.storedIdOf(index) !== undefined) keys += await databases.spaceOf(index).count({ collections: true })
-    const parts = await database.systemBytes.count({ gte: allParts.gte, lt: allOwners.lt })
-    return { keys, parts }
+    const subEntries = await database.systemBytes.count({ gte: allSubEntries.gte, lt: allOwners.lt })
+    return { keys, subEntries }
   }
 }
 

@@ -1,47 +1,52 @@
-// ChunkScan: joins the chunks of a chunked string (collections/structures/bitmaps/pages.ts) into its value, a page at a time. It
-// stays on the view that it was opened on, so it needs no pin.
+// BitmapScan: joins the pages of a paged string (collections/structures/bitmaps/pages.ts) into its value, 256 pages at
+// a time. It stays on the view that it was opened on, so it needs no pin.
 
 import native from '#native'
-import { allChunksOf, ChunkCheck, chunkBytes, positionOf } from '../../collections/structures/bitmaps/pages.ts'
+import {
+  allBitmapPagesOf,
+  BitmapPageCheck,
+  bitmapPageBytes,
+  positionOf
+} from '../../collections/structures/bitmaps/pages.ts'
 import { sizeOf } from '../../collections/structures/head.ts'
 import { attempt } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 
 const systemSpace = 0
 const entriesMax = 256
-const [keysBytes, valuesBytes] = [32 * entriesMax, chunkBytes * entriesMax]
+const [keysBytes, valuesBytes] = [32 * entriesMax, bitmapPageBytes * entriesMax]
 const [done, blocked] = [1, 8]
 
-interface ChunkPage {
+interface ScanBuffers {
   readonly keys: Buffer
   readonly values: Buffer
   readonly sizes: Uint32Array
   readonly info: Uint32Array
 }
 
-/** Each page is copied before the next native call, so all scans share it. */
-let shared: ChunkPage | undefined
+/** Their content is copied before the next native call, so all scans share these buffers. */
+let shared: ScanBuffers | undefined
 
-export class ChunkScan {
-  /** The cost of a page in point reads. */
-  static readonly pageWeight: number = entriesMax
+export class BitmapScan {
+  /** The cost of one `read` in point reads. */
+  static readonly readWeight: number = entriesMax
   /** It is complete once `isDone`. */
   readonly value: Buffer
   isDone = false
   readonly #scan: native.Scan
-  readonly #check: ChunkCheck
+  readonly #check: BitmapPageCheck
   /** The read on a thread that is using the scan. */
   #job: Promise<unknown> | undefined
 
   /** `sequence` -1: the latest state. It has to be closed. */
   constructor(engine: native.Engine, key: Uint8Array, head: Buffer, sequence: number) {
-    const { gte, lt } = allChunksOf(head)
+    const { gte, lt } = allBitmapPagesOf(head)
     this.value = Buffer.alloc(sizeOf(head))
-    this.#check = new ChunkCheck(key, head)
+    this.#check = new BitmapPageCheck(key, head)
     this.#scan = attempt(() => native.openScan(engine, systemSpace, 0, gte, lt, sequence, 1))
   }
 
-  /** Reads the next page. Returns false if the tier does not allow that. */
+  /** Reads the next pages. Returns false if the tier does not allow that. */
   read(tier: number): boolean {
     shared ??= {
       keys: Buffer.allocUnsafeSlow(keysBytes),
@@ -51,13 +56,13 @@ export class ChunkScan {
     }
     const { keys, values, sizes, info } = shared
     const count = attempt(() => native.scanPage(this.#scan, tier, keys, values, 0, sizes, entriesMax, info))
-    // An entry that does not fit into an empty page is no chunk.
+    // An entry that does not fit into the empty buffers is no bitmap page.
     if (count === 0 && (info[3] as number) > 0) this.#check.add(0, Number.POSITIVE_INFINITY)
     this.#take(count, shared)
     return count > 0 || ((info[2] as number) & blocked) === 0
   }
 
-  /** Reads the next page on a read thread. */
+  /** Reads the next pages on a read thread. */
   async readOnThread(): Promise<void> {
     const job = outcome(attempt(() => native.scanPageJob(this.#scan, keysBytes, valuesBytes, entriesMax)))
     this.#job = job
@@ -73,7 +78,7 @@ export class ChunkScan {
     else this.#job.then(release, release)
   }
 
-  #take(count: number, { keys, values, sizes, info }: ChunkPage): void {
+  #take(count: number, { keys, values, sizes, info }: ScanBuffers): void {
     for (let i = 0, keyAt = 0, valueAt = 0; i < count; i++) {
       const [position, size] = [positionOf(keys, keyAt), sizes[2 * i + 1] as number]
       this.#check.add(position, size)
