@@ -1,4 +1,4 @@
-# TLS between all, and a password, for the nodes of docker-compose.yml. docs/cluster/deploy.md has the commands that
+# TLS between all, and a password, for the nodes of docker-compose.yml. docs/deploy/docker.md has the commands that
 # make certs/.
 #
 #   export COMPOSE_FILE=docker-compose.yml:compose.secure.yml

@@ -1,5 +1,5 @@
 # TLS between all, and a password, for the nodes of compose.shards.yml. etcd admits only clients with a certificate of
-# its own CA. docs/cluster/deploy.md has the commands that make shard-certs/.
+# its own CA. docs/deploy/docker.md has the commands that make shard-certs/.
 #
 #   export COMPOSE_FILE=docker-compose.yml:compose.shards.yml:compose.shards.secure.yml
 

@@ -1,4 +1,4 @@
-// Checks the files of the deployments in docs/cluster/deploy.md, without a cloud account.
+// Checks the files of the deployments in docs/deploy/, without a cloud account.
 //
 //   node scripts/check-deploy.mjs               everything
 //   node scripts/check-deploy.mjs terraform     one part: terraform, provider, kubernetes, scripts, units

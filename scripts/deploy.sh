@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# scripts/deploy.sh: deploys three nodes on EC2. Without arguments it lists its commands. See docs/cluster/deploy.md.
+# scripts/deploy.sh: deploys three nodes on EC2. Without arguments it lists its commands. See docs/deploy/ec2.md.
 if ! command -v node >/dev/null; then
   echo "deploy.sh needs Node.js 20 or later." >&2
   exit 1

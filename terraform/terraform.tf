@@ -1,4 +1,4 @@
-# Three varve nodes on EC2. The variables are in variables.tf, and docs/cluster/deploy.md has the steps.
+# Three varve nodes on EC2. The variables are in variables.tf, and docs/deploy/ec2.md has the steps.
 terraform {
   required_version = ">= 1.9"
 

@@ -181,12 +181,13 @@ describe('documents', () => {
 
   test('the index of the manual lists every page', () => {
     expect(unlistedPages(readSource('docs/README.md'), filesMatching(/^docs\/.*\.md$/))).toEqual([])
-    const index = file('docs/README.md', 'See [b](b.md).\n| [a](start/a.md) | and [b](b.md) |')
+    const index = file('docs/README.md', 'See [b](b.md).\n- [a](start/a.md) and [b](b.md)')
     expect(unlistedPages(index, [index, file('docs/start/a.md', ''), file('docs/b.md', '')])).toHaveLength(1)
   })
 
-  test('redis.md lists every command of the server', () => {
-    const page = readSource('docs/server/redis.md')
+  test('the manual lists every command of the server', () => {
+    const paths = ['docs/server/redis.md', 'docs/server/own-commands.md']
+    const page = file(paths.join(' with '), paths.map((path) => readSource(path).text).join(''))
     expect(unlistedCommands(commands, page)).toEqual([])
     const without = (text: string) => unlistedCommands(commands, file('a.md', page.text.replace(text, '')))
     expect(without('`STATUS`')).toEqual(['a.md does not list STATUS'])

@@ -1,4 +1,4 @@
-# `kubectl apply -k deploy/k8s-shards` deploys three shards and etcd. docs/cluster/deploy.md describes the steps before.
+# `kubectl apply -k deploy/k8s-shards` deploys three shards and etcd. docs/deploy/kubernetes.md describes the steps before.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

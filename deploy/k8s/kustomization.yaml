@@ -1,4 +1,4 @@
-# `kubectl apply -k deploy/k8s` deploys the cluster. docs/cluster/deploy.md describes the steps that are needed before.
+# `kubectl apply -k deploy/k8s` deploys the cluster. docs/deploy/kubernetes.md describes the steps that are needed before.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

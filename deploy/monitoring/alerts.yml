@@ -1,5 +1,5 @@
 # Alerting rules for Prometheus. The scrape job for the nodes must be named "varve".
-# docs/cluster/operations.md says what to do at each alert.
+# docs/cluster/alerts.md says what to do at each alert.
 # The members of shards label all their metrics with "shard", so a rule about one group aggregates by it.
 groups:
   - name: varve

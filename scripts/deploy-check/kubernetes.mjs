@@ -13,10 +13,10 @@ const strictly = ['--validate=strict', '--warnings-as-errors']
 
 const faultsOf = ({ status, stderr }) => (status === 0 ? [] : [stderr.trim()])
 
-/** Runs the commands of docs/cluster/deploy.md that create objects, in a namespace with the strictest pod security. */
+/** Runs the commands of docs/deploy/kubernetes.md that create objects, in a namespace with the strictest pod security. */
 function deploy(plane, namespace) {
   const flag = namespace === 'default' ? '' : `-n ${namespace} `
-  const page = readFileSync(inRoot('docs', 'cluster', 'deploy.md'), 'utf8')
+  const page = readFileSync(inRoot('docs', 'deploy', 'kubernetes.md'), 'utf8')
   const documented = [...page.matchAll(new RegExp(`^kubectl (${flag}(?:create|apply) .*)$`, 'gm'))].map(([, line]) => [
     ...line.split(' ').map((word) => (word.startsWith('deploy/') ? inRoot(word) : word)),
     ...strictly

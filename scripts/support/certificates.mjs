@@ -14,9 +14,10 @@ export function makeCertificates(directory, hosts) {
   certify(directory, { hosts, days: 3650 })
 }
 
-/** Runs the block of docs/cluster/deploy.md that makes the folder `name`, in the directory `cwd`. */
+/** Runs the block of docs/deploy/ that makes the folder `name`, in the directory `cwd`. */
 export function makeDocumentedCertificates(name, cwd) {
-  const blocks = readFileSync(inRoot('docs', 'cluster', 'deploy.md'), 'utf8').split(/```(?:sh)?\n/)
+  const pages = ['docker.md', 'kubernetes.md'].map((page) => readFileSync(inRoot('docs', 'deploy', page), 'utf8'))
+  const blocks = pages.join('').split(/```(?:sh)?\n/)
   const block = blocks.find((text) => text.startsWith(`npx varve certs ${name} `))
   const args = [block.replaceAll('npx varve', '"$0" "$1"'), process.execPath, inRoot('dist', 'server', 'cli.js')]
   execFileSync('bash', ['--norc', '-ec', ...args], { cwd })

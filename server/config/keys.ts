@@ -64,7 +64,7 @@ const keys = {
   'server.socket_mode': key(fileMode, '600', 'permissions of that socket; `660` admits the group'),
   'server.cluster_port': optional(
     port,
-    'port of a member for [clients of Redis Cluster](cluster/cluster-clients.md#the-cluster-port); default on loopback: `server.port` + 10 000'
+    'port of a member for [clients of Redis Cluster](cluster/clients.md#the-cluster-port); default on loopback: `server.port` + 10 000'
   ),
   'server.advertise': optional(
     endpoint,
@@ -133,7 +133,7 @@ const keys = {
   ),
   'storage.history': optional(
     size,
-    'size of the log that is kept for [change feeds](server/changes-server.md) after it is flushed; not set: the stored value, if any'
+    'size of the log that is kept for [change feeds](server/changes.md) after it is flushed; not set: the stored value, if any'
   ),
   'storage.log_expiries': key(
     trueOrFalse,
@@ -142,17 +142,17 @@ const keys = {
   ),
   'storage.max_size': optional(
     size,
-    'size of the data above which puts are refused: see [`maxmemory`](server/redis.md#parameters); not set: no limit'
+    'size of the data above which puts are refused: see [`maxmemory`](server/differences.md#parameters); not set: no limit'
   ),
   'backup.dir': optional(
     pathOrBucket,
-    'directory or `s3://bucket/prefix` for [backups](library/backup.md#backing-up-a-server); default: `backup` in the data directory'
+    'directory or `s3://bucket/prefix` for [backups](backup/servers.md); default: `backup` in the data directory'
   ),
   'backup.every': optional(duration, 'time between backups, such as `30m`, `6h` or `1d`; not set: only on request'),
   'backup.keep': key(integer(1, 10_000), 7, 'number of backups that are kept'),
   'archive.url': optional(
     bucketUrl,
-    '`s3://bucket/prefix` or `file:///directory` for the [continuous backup](server/archive.md); not set: off'
+    '`s3://bucket/prefix` or `file:///directory` for the [continuous backup](backup/servers.md); not set: off'
   ),
   'archive.endpoint': optional(httpUrl, 'URL of the S3 server; default: that of the AWS tools, else Amazon S3'),
   'archive.region': optional(region, 'region of the bucket; default: that of the AWS tools'),

@@ -79,9 +79,9 @@ export function longCells({ path, text }: SourceFile): string[] {
   )
 }
 
-/** Returns the pages that no table of the index links to. */
+/** Returns the pages that no list of the index links to. */
 export function unlistedPages(index: SourceFile, pages: readonly SourceFile[]): string[] {
-  const links = [...index.text.matchAll(/^\| \[.*?\]\(([^)#]+)\)/gm)]
+  const links = [...index.text.matchAll(/^- \[.*?\]\(([^)#]+)\)/gm)]
   const listed = new Set(links.map(([, path = '']) => posix.join(posix.dirname(index.path), path)))
   return pages
     .filter(({ path }) => path !== index.path && !listed.has(path))
@@ -94,11 +94,15 @@ interface NamedCommand {
 }
 
 /**
- * Returns the commands and subcommands that the tables of the section "Commands" lack. In a cell, `·` and backticks
+ * Returns the commands and subcommands that the tables of the sections "Commands" lack. In a cell, `·` and backticks
  * separate lists of commands. A list that begins with a command that has subcommands goes on with these.
  */
 export function unlistedCommands(commands: ReadonlyMap<string, NamedCommand>, { path, text }: SourceFile): string[] {
-  const rows = /^## Commands\n(.*?)^## /ms.exec(text)?.[1]?.match(/^\|.*$/gm) ?? []
+  const rows =
+    text
+      .match(/^## Commands\n.*?^## /gms)
+      ?.join('')
+      .match(/^\|.*$/gm) ?? []
   const listed = new Set(
     rows
       .flatMap((row) => row.split(/[|·`]/))

@@ -2,7 +2,7 @@
 
 const examplesMax = 3
 
-/** docs/cluster/shard-check.md explains each of them. */
+/** docs/cluster/shards.md explains each of them. */
 export type Obstacle =
   | 'slots'
   | 'undeclared'

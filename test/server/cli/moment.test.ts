@@ -45,7 +45,7 @@ test.each([
 
 test('the times of the manual are valid', () => {
   expect(
-    pageAt('docs/backup/servers.md')
+    pageAt('docs/backup/restore.md')
       .match(/(?<=--time ")[^"]+/g)
       ?.map(read)
   ).toHaveLength(6)

@@ -1,13 +1,14 @@
-// docs/cluster/deploy.md: each command runs as it stands, but those that need an account or a cluster. Of these,
+// docs/deploy/: each command runs as it stands, but those that need an account or a cluster. Of these,
 // deploy.sh shows what it would run, and the others stand on files that exist.
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { pageAt } from '../../support/pages.ts'
 import { needsShell, skipUnless } from '../../support/skip.ts'
 import { program, root, temporaryDirectory } from '../../support/varve.ts'
 
-const page = readFileSync(join(root, 'docs', 'cluster', 'deploy.md'), 'utf8')
+const page = ['docker', 'ec2', 'kubernetes'].map((name) => pageAt(`docs/deploy/${name}.md`)).join('')
 const blocks = [...page.matchAll(/```sh\n([\s\S]*?)```/g)].map(([, text]) => text ?? '')
 const needs = (block: string): boolean => /^# needs an? (AWS account|Kubernetes cluster|Docker engine)\n/.test(block)
 

@@ -1,4 +1,4 @@
-// Causes each event of docs/cluster/operations.md on real servers, waits for its alert in a real Prometheus, and
+// Causes each event of docs/cluster/alerts.md on real servers, waits for its alert in a real Prometheus, and
 // follows the advice of the page. The short form only checks that none is left out.
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { appendFileSync, readdirSync, readFileSync, renameSync, rmSync, statfsSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-// Servers with an HTTP port that end with their test, and the commands of docs/cluster/operations.md aimed at them.
+// Servers with an HTTP port that end with their test, and the commands of the manual aimed at them.
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, onTestFinished } from 'vitest'
@@ -11,8 +11,12 @@ import { ClusterProcesses, type Node } from '../../cluster/support/nodes.ts'
 import { steadyPorts } from '../../cluster/support/ports.ts'
 import { patiently } from './prometheus.ts'
 
-export const page = pageAt('docs/cluster/operations.md')
-export const commands = blocksOf({ path: '', text: page }, 'sh').flatMap((block) => block.trim().split('\n'))
+export const page = pageAt('docs/cluster/alerts.md')
+const text = page + pageAt('docs/cluster/operations.md') + pageAt('docs/backup/restore.md')
+/** The commands for a bucket are left to archive.test.ts. */
+export const commands = blocksOf({ path: '', text }, 'sh')
+  .flatMap((block) => block.trim().split('\n'))
+  .filter((line) => !line.includes('s3://'))
 
 export interface Place {
   readonly port: number
