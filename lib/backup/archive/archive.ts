@@ -6,12 +6,12 @@ import type { Disk } from '../../disk/fs.ts'
 import type { BucketOptions } from '../../options/bucket.ts'
 import { openBucket } from '../buckets/bucket.ts'
 import type { Cancellation } from '../copies/cancellation.ts'
-import { type Vault, withVault } from '../copies/repository/repository.ts'
+import { type BackupRepository, withRepository } from '../copies/repository/repository.ts'
 import { Chain } from './chain.ts'
 
 export interface Archive {
   readonly chain: Chain
-  readonly vault: Vault
+  readonly repository: BackupRepository
 }
 
 /** `place` is a URL or an absolute path. Requests that are still running at the end are aborted. */
@@ -25,8 +25,8 @@ export async function withArchive<Result>(
   const { signal } = cancellation
   const bucket = openBucket(isUrl(place) ? place : pathToFileURL(place).href, options)
   try {
-    return await withVault(disk, bucket, 'read', { signal }, (vault) =>
-      use({ chain: new Chain(bucket, signal), vault })
+    return await withRepository(disk, bucket, 'read', { signal }, (repository) =>
+      use({ chain: new Chain(bucket, signal), repository })
     )
   } catch (error) {
     throw cancellation.reason(error)

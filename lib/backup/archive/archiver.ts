@@ -167,7 +167,7 @@ export class Archiver {
       // The next flush drops these segments, too, and reports a fault of the disk.
       await local.trim().catch(() => undefined)
       this.#place.uploader.measureLagMs()
-      // A member may meet the series of its cluster later: the founder begins it.
+      // A member may meet the timeline of its cluster later: the founder begins it.
       if (isConflict(this.#roundError) && !local.isMember) return
       if (waitMs > 0 && !this.#isWoken) await this.#pauses.wait(waitMs)
     }

@@ -7,7 +7,7 @@ import { bytesOf, type Version } from '../../engine/tree/version.ts'
 import type { ArchiveSettings } from '../../options/archive.ts'
 import { backup } from '../copies/backup.ts'
 import { Cancellation } from '../copies/cancellation.ts'
-import { withVault } from '../copies/repository/repository.ts'
+import { withRepository } from '../copies/repository/repository.ts'
 import type { CopySource } from '../copies/source.ts'
 import type { Chain } from './chain.ts'
 import type { LocalLog } from './local-log.ts'
@@ -25,8 +25,8 @@ export interface BasesContext {
   readonly onEnd: (error: Error | undefined) => void
 }
 
-/** A restore needs a request for each chunk since its base. */
-const chunksMax = 10_000
+/** A restore needs a request for each log object since its base. */
+const logObjectsMax = 10_000
 /** A log that has outgrown the data gets a new base only from this size and age on. */
 const outgrown = { bytesMin: 64 << 20, ageMsMin: 60_000 } as const
 const pruneIntervalMs = 3_600_000
@@ -76,7 +76,7 @@ export class Bases {
     if (!uploader.isCovered || uploader.base < Math.max(1, announced)) return true
     if (logBytes === 0) return false
     const ageMs = source.clock() - announcedMs
-    if (ageMs >= settings.baseIntervalMs || number - announced >= chunksMax) return true
+    if (ageMs >= settings.baseIntervalMs || number - announced >= logObjectsMax) return true
     return ageMs >= outgrown.ageMsMin && logBytes > outgrown.bytesMin && logBytes > bytesOf(local.version.levels.flat())
   }
 
@@ -120,8 +120,8 @@ export class Bases {
     const { source, settings, uploader } = this.#context
     // A local clock that has jumped ahead must not remove all earlier moments.
     const nowMs = Math.min(source.clock(), (await chain.receivedMs(uploader.tail?.number ?? 1)) + pruneIntervalMs)
-    await withVault(source.outside, chain.bucket, 'remove', { signal: chain.signal }, (vault) =>
-      pruneBefore({ chain, vault }, nowMs - settings.keepMs, nowMs)
+    await withRepository(source.outside, chain.bucket, 'remove', { signal: chain.signal }, (repository) =>
+      pruneBefore({ chain, repository }, nowMs - settings.keepMs, nowMs)
     )
     this.#pruneAtMs = timers.nowMs() + pruneIntervalMs
   }

@@ -52,7 +52,7 @@ async function dispatch<Result>(
     location.kind === 's3' || (await disk.stat(join(location.path, 'log')).catch(() => undefined))?.isDirectory
   if (!hasLog) return call.plain(place)
   return withArchive(disk, place, options, cancellation, async (archive) =>
-    (await archive.vault.isArchive()) ? call.archive(archive, cancellation) : call.plain(place)
+    (await archive.repository.isArchive()) ? call.archive(archive, cancellation) : call.plain(place)
   )
 }
 

@@ -1,41 +1,48 @@
-// Chain: lists, reads and creates the chunks of an archive. All of its calls end when its signal is aborted.
+// Chain: lists, reads and creates the log objects of an archive. All of its calls end when its signal is aborted.
 
 import { isCorruption, VarveError } from '../../base/errors.ts'
 import type { Bucket } from '../buckets/bucket.ts'
 import { cataloguePattern } from '../copies/repository/files.ts'
-import { type Chunk, type ChunkHeader, damagedChunk, decodeChunk, encodeChunk, type Link } from './log-object.ts'
+import {
+  damagedLogObject,
+  decodeLogObject,
+  encodeLogObject,
+  type Link,
+  type LogObject,
+  type LogObjectHeader
+} from './log-object.ts'
 
-export interface ListedChunk {
+export interface ListedObject {
   readonly number: number
-  /** 0 if the chunk is missing. */
+  /** 0 if the log object is missing. */
   readonly bytes: number
 }
 
 export interface ChainEnd {
-  /** The last chunk; 0 in an empty archive. */
+  /** The last log object; 0 in an empty archive. */
   readonly number: number
   /** The newest base backup; 0 if there is none. */
   readonly base: number
-  /** The last chunk since that base that is missing; 0 if there is none. */
+  /** The last log object since that base that is missing; 0 if there is none. */
   readonly missing: number
 }
 
 export interface Stretch {
-  /** Its last readable chunk. */
+  /** Its last readable log object. */
   readonly link: Link
-  /** Its last chunk, counting the damaged ones. */
+  /** Its last log object, counting the damaged ones. */
   readonly lastNumber: number
 }
 
-/** Most chunks are tiny, so the time of a request limits their rate. */
+/** Most log objects are tiny, so the time of a request limits their rate. */
 export const requestsMax = 16
 const aheadBytesMax = 32 << 20
-/** How many damaged chunks in a row a reader passes to find a readable one. */
+/** How many damaged log objects in a row a reader passes to find a readable one. */
 const damagedMax = 16
 
 const digitsOf = (number: number): string => String(number).padStart(12, '0')
-export const chunkName = (number: number): string => `log/${digitsOf(number)}`
-export const bytesOfChunks = (listed: readonly ListedChunk[]): number =>
+export const logObjectName = (number: number): string => `log/${digitsOf(number)}`
+export const bytesOfObjects = (listed: readonly ListedObject[]): number =>
   listed.reduce((sum, { bytes }) => sum + bytes, 0)
 
 export class Chain {
@@ -48,11 +55,11 @@ export class Chain {
   }
 
   damage(number: number, fault: string): VarveError {
-    return damagedChunk(this.bucket.urlOf(chunkName(number)), fault)
+    return damagedLogObject(this.bucket.urlOf(logObjectName(number)), fault)
   }
 
-  /** The existing chunks from `first` to `last`. */
-  async *list(first: number, last = Number.POSITIVE_INFINITY): AsyncGenerator<ListedChunk> {
+  /** The existing log objects from `first` to `last`. */
+  async *list(first: number, last = Number.POSITIVE_INFINITY): AsyncGenerator<ListedObject> {
     const options = { after: digitsOf(Math.max(0, first - 1)), signal: this.signal }
     for await (const { name, bytes } of this.bucket.list('log', options)) {
       if (!/^\d{12}$/.test(name)) continue
@@ -61,9 +68,9 @@ export class Chain {
     }
   }
 
-  /** Like `list`, and with the first chunk of each run of missing ones. */
-  async listExpected(first: number, last: number): Promise<ListedChunk[]> {
-    const listed: ListedChunk[] = []
+  /** Like `list`, and with the first log object of each range of missing ones. */
+  async listExpected(first: number, last: number): Promise<ListedObject[]> {
+    const listed: ListedObject[] = []
     let next = first
     for await (const one of this.list(first, last)) {
       if (one.number > next) listed.push({ number: next, bytes: 0 })
@@ -74,13 +81,13 @@ export class Chain {
     return listed
   }
 
-  /** The oldest chunk; undefined if there is none. */
+  /** The oldest log object; undefined if there is none. */
   async firstNumber(): Promise<number | undefined> {
     for await (const { number } of this.list(1)) return number
     return undefined
   }
 
-  /** Lists only the chunks since the newest base, or since `known`. */
+  /** Lists only the log objects since the newest base, or since `known`. */
   async findEnd(known = 0): Promise<ChainEnd> {
     let base = 0
     for await (const { name } of this.bucket.list('backups', { signal: this.signal })) {
@@ -99,14 +106,14 @@ export class Chain {
     throw new VarveError('VARVE_INVALID_ARGUMENT', text)
   }
 
-  async read(number: number): Promise<Chunk> {
-    const name = chunkName(number)
+  async read(number: number): Promise<LogObject> {
+    const name = logObjectName(number)
     const bytes = await this.bucket.get(name, { signal: this.signal })
     if (bytes === undefined) throw this.damage(number, 'is missing')
-    return decodeChunk(this.bucket.urlOf(name), number, bytes)
+    return decodeLogObject(this.bucket.urlOf(name), number, bytes)
   }
 
-  /** The header of the last chunk. Without it, a writer cannot tell whose archive it is. */
+  /** The header of the last log object. Without it, a writer cannot tell whose archive it is. */
   async readLast(number: number): Promise<Link> {
     try {
       return (await this.read(number)).link
@@ -117,31 +124,31 @@ export class Chain {
     }
   }
 
-  /** When the store has received this chunk, by its own clock. */
+  /** When the store has received this log object, by its own clock. */
   async receivedMs(number: number): Promise<number> {
     const options = { after: digitsOf(number - 1), signal: this.signal }
     for await (const { modifiedMs } of this.bucket.list('log', options)) return modifiedMs
     return 0
   }
 
-  /** Begins to read the next chunks while the caller works on one. */
-  *readAhead(listed: readonly ListedChunk[]): Generator<readonly [ListedChunk, Promise<Chunk>]> {
-    const reads: Promise<Chunk>[] = []
+  /** Begins to read the next log objects while the caller works on one. */
+  *readAhead(listed: readonly ListedObject[]): Generator<readonly [ListedObject, Promise<LogObject>]> {
+    const reads: Promise<LogObject>[] = []
     let [next, aheadBytes] = [0, 0]
     for (const one of listed) {
       while (next < listed.length && reads.length < requestsMax && aheadBytes < aheadBytesMax) {
-        const { number, bytes } = listed[next++] as ListedChunk
+        const { number, bytes } = listed[next++] as ListedObject
         const read = this.read(number)
         read.catch(() => undefined)
         reads.push(read)
         aheadBytes += bytes
       }
-      yield [one, reads.shift() as Promise<Chunk>]
+      yield [one, reads.shift() as Promise<LogObject>]
       aheadBytes -= one.bytes
     }
   }
 
-  /** The stretches up to this chunk, the newest first. */
+  /** The stretches up to this log object, the newest first. */
   async *stretches(number: number): AsyncGenerator<Stretch> {
     const first = (await this.firstNumber()) ?? 1
     for (let lastNumber = number; lastNumber >= first; ) {
@@ -160,11 +167,11 @@ export class Chain {
     }
   }
 
-  /** Resolves to undefined if the chunk exists already. */
-  async create(header: ChunkHeader, packed?: Buffer): Promise<ReturnType<typeof encodeChunk> | undefined> {
+  /** Resolves to undefined if the log object exists already. */
+  async create(header: LogObjectHeader, packed?: Buffer): Promise<ReturnType<typeof encodeLogObject> | undefined> {
     const options = { signal: this.signal }
-    const chunk = encodeChunk(header, packed)
+    const object = encodeLogObject(header, packed)
     await this.bucket.checkConditionalWrites(options)
-    return (await this.bucket.create(chunkName(header.number), chunk.bytes, options)) ? chunk : undefined
+    return (await this.bucket.create(logObjectName(header.number), object.bytes, options)) ? object : undefined
   }
 }

@@ -1,14 +1,14 @@
-// Decides whether a database may write to an archive that it has not written last, and where its series begins.
+// Decides whether a database may write to an archive that it has not written last, and where its timeline begins.
 //
 // Only a successor takes an archive over: a restored, repaired or recovered form of a database that has written to it.
-// A line of history writes at most one series, so two databases never take the archive from each other in turn.
+// A lineage writes at most one timeline, so two databases never take the archive from each other in turn.
 
 import { VarveError } from '../../base/errors.ts'
 import { ancestryOf } from '../../engine/tree/lineage.ts'
 import { emptyVersion } from '../../engine/tree/version.ts'
 import type { Chain } from './chain.ts'
 import type { LocalLog } from './local-log.ts'
-import type { ChunkHeader, Link } from './log-object.ts'
+import type { Link, LogObjectHeader } from './log-object.ts'
 
 const causes = {
   replaced: 'Another database has taken over the archive',
@@ -24,7 +24,7 @@ export function conflict({ bucket }: Chain, cause: keyof typeof causes): VarveEr
   )
 }
 
-/** Rejects with VARVE_ARCHIVE_CONFLICT unless the database may begin a series after this chunk. */
+/** Rejects with VARVE_ARCHIVE_CONFLICT unless the database may begin a timeline after this log object. */
 export async function checkSuccessor(chain: Chain, tail: Link, local: LocalLog, database: string): Promise<void> {
   const { lineage } = local
   // Of several containers that have restored the same state, a slower one would discard the writes of the first.
@@ -34,21 +34,21 @@ export async function checkSuccessor(chain: Chain, tail: Link, local: LocalLog, 
   for await (const { link } of chain.stretches(tail.number)) {
     if (link.lineage.line === lineage.line) throw conflict(chain, 'replaced')
     isSuccessor ||= link.database === database || origins.includes(link.lineage.line)
-    // The line did not exist before the series from which it was copied.
+    // The lineage did not exist before the timeline from which it was copied.
     if (link.lineage.line === lineage.fork?.origin.line) break
   }
   if (!isSuccessor) throw conflict(chain, 'foreign')
 }
 
 /**
- * The first chunk of a series. The series needs no base of its own if the local log begins with the state at which the
+ * The first log object of a timeline. The timeline needs no base of its own if the local log begins with the state at which the
  * archive ends. Its moments then begin at `openedMs`, or at its first write if it has been restarted since.
  */
 export async function startOf(
   tail: Link | undefined,
   local: LocalLog,
   { database, openedMs, nowMs }: { readonly database: string; readonly openedMs: number; readonly nowMs: number }
-): Promise<ChunkHeader> {
+): Promise<LogObjectHeader> {
   const number = (tail?.number ?? 0) + 1
   const empty = local.isDropped(1) ? undefined : emptyVersion.flushed
   const joint = tail === undefined ? empty : await local.forkAt(tail)

@@ -9,7 +9,7 @@ import type { Log } from '../../engine/log/log.ts'
 import { isInHistory, type Lineage, pointAt } from '../../engine/tree/lineage.ts'
 import type { Tree } from '../../engine/tree/lsm-tree.ts'
 import { type FlushedState, type Version, withoutMembership } from '../../engine/tree/version.ts'
-import { type ChunkHeader, headerBytesMax, type Link, type Position } from './log-object.ts'
+import { headerBytesMax, type Link, type LogObjectHeader, type Position } from './log-object.ts'
 
 export interface LocalLogContext {
   readonly engine: native.Engine
@@ -21,8 +21,8 @@ export interface LocalLogContext {
   poison(error: Error): Error
 }
 
-/** The uncompressed size at which a chunk ends. A record is never divided. */
-const chunkBytes = 16 << 20
+/** The uncompressed size at which a log object ends. A record is never divided. */
+const logObjectBytes = 16 << 20
 
 export class LocalLog {
   readonly #context: LocalLogContext
@@ -73,7 +73,9 @@ export class LocalLog {
   /** Resolves to undefined if the log has dropped the first record, which may also happen during the read. */
   async pack(firstIndex: number, lastIndex: number): Promise<native.PackedRecords | undefined> {
     try {
-      return await outcome(native.packRecords(this.#context.engine, firstIndex, lastIndex, chunkBytes, headerBytesMax))
+      return await outcome(
+        native.packRecords(this.#context.engine, firstIndex, lastIndex, logObjectBytes, headerBytesMax)
+      )
     } catch (error) {
       if (this.isDropped(firstIndex)) return undefined
       throw error
@@ -87,7 +89,7 @@ export class LocalLog {
     return (await this.pack(index, index))?.firstTimeMs
   }
 
-  /** Whether the chunk belongs to the history of this database. Its records are compared if the log still has them. */
+  /** Whether the log object belongs to the history of this database. Its records are compared if the log still has them. */
   async has({ lineage, last, records }: Link): Promise<boolean> {
     const { end } = this
     if (last.index > end.index || !isInHistory(pointAt(lineage, last.sequence), this.lineage, end.sequence))
@@ -108,8 +110,8 @@ export class LocalLog {
     return (await this.pack(index, index))?.last ?? { ...last, index, sequence: fork.sequence }
   }
 
-  /** The fields of a chunk that leads from the sequence `after` to `last`. */
-  describe(after: number, last: Position): Pick<ChunkHeader, 'lineage' | 'last' | 'allowsCollections'> {
+  /** The fields of a log object that leads from the sequence `after` to `last`. */
+  describe(after: number, last: Position): Pick<LogObjectHeader, 'lineage' | 'last' | 'allowsCollections'> {
     const { line, sessions: all } = this.lineage
     const sessions = all.filter(([, begin], at) => begin < last.sequence && (all[at + 1]?.[1] ?? after) >= after)
     return { lineage: { line, sessions }, last, allowsCollections: this.version.allowsCollections === true }

@@ -1,9 +1,9 @@
 // The option `restoreIfMissing`: fills a directory that has no database from the archive, while `open` holds its lock.
 //
-//   RESTORE.tmp → seal the series → tables → manifest → CURRENT
+//   RESTORE.tmp → fence the timeline → tables → manifest → CURRENT
 //
 // Without CURRENT, RESTORE.tmp shows that the other files are left over from an interrupted restore. With CURRENT,
-// recovery removes it. The seal comes first, so the restore has everything that the former writer ever uploads.
+// recovery removes it. The fence comes first, so the restore has everything that the former writer ever uploads.
 
 import { VarveError } from '../../base/errors.ts'
 import { currentName, join, parentOf, parseName, restoringName, tableName } from '../../disk/files.ts'
@@ -21,7 +21,7 @@ import type { ReplayContext } from './replay.ts'
 import { restoreRoute } from './restore.ts'
 import { routeTo } from './spans.ts'
 
-const sealAttemptsMax = 100
+const fenceAttemptsMax = 100
 
 const holdsData = (name: string): boolean => ['table', 'wal', 'manifest'].includes(parseName(name).kind)
 
@@ -52,12 +52,12 @@ export async function restoreMissing(
     await unlessEmpty(async (archive) => {
       // A writer must not be stopped before it has completed a base that its log needs.
       await routeTo(archive, {})
-      const target = targetOf(disk, directory, await sealSeries(archive.chain, settings.clock))
+      const target = targetOf(disk, directory, await fenceTimeline(archive.chain, settings.clock))
       const context = { route: await routeTo(archive, {}), moment: {}, target, random }
       const onProgress = (done: number, total: number) => options.onProgress?.(done, total)
       const { sequence, timeMs = 0 } = await restoreRoute(archive, context, { onProgress }, cancellation)
       const moment = `sequence ${sequence} of ${new Date(timeMs).toISOString()}`
-      settings.logger?.info(`varve: restored ${directory} from ${archive.vault.place} up to ${moment}.`)
+      settings.logger?.info(`varve: restored ${directory} from ${archive.repository.place} up to ${moment}.`)
     })
   } catch (error) {
     await cleanUp(disk, directory).catch(() => undefined)
@@ -66,12 +66,12 @@ export async function restoreMissing(
   await cleanUp(disk, directory)
 }
 
-function targetOf(disk: Disk, directory: string, seal: number): ReplayContext['target'] {
+function targetOf(disk: Disk, directory: string, fence: number): ReplayContext['target'] {
   return {
     disk,
     pathOf: ({ number }) => join(directory, tableName(number)),
     finish: (version, identity) =>
-      finishCopy(disk, directory, { ...version, lineage: { ...lineageOf(version), seal } }, identity)
+      finishCopy(disk, directory, { ...version, lineage: { ...lineageOf(version), seal: fence } }, identity)
   }
 }
 
@@ -94,9 +94,9 @@ async function checkMounted(outside: Disk, url: string): Promise<void> {
   throw new VarveError('VARVE_BUCKET', text)
 }
 
-// Returns the number of the seal.
-async function sealSeries(chain: Chain, clock: () => number): Promise<number> {
-  for (let attempt = 0, number = 0; attempt < sealAttemptsMax; attempt++) {
+// Returns the number of the fence.
+async function fenceTimeline(chain: Chain, clock: () => number): Promise<number> {
+  for (let attempt = 0, number = 0; attempt < fenceAttemptsMax; attempt++) {
     number = (await chain.findEnd(number)).number
     const link = await chain.readLast(number)
     if (link.kind === 'seal') return number

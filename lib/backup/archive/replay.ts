@@ -1,4 +1,4 @@
-// Replays chunks onto a restored base. The records go into a memtable, and each full memtable becomes a table of level 0.
+// Replays log objects onto a restored base. The records go into a memtable, and each full memtable becomes a table of level 0.
 // So a restore has no log of its own, and becomes valid with its manifest like any other copy.
 
 import native from '#native'
@@ -13,22 +13,22 @@ import { settingsWith } from '../../options/stored-options.ts'
 import type { Progress } from '../copies/cancellation.ts'
 import { versionOf } from '../copies/catalogue.ts'
 import type { Target } from '../copies/target.ts'
-import type { Chain, ListedChunk } from './chain.ts'
-import type { Chunk, Link, Position } from './log-object.ts'
+import type { Chain, ListedObject } from './chain.ts'
+import type { Link, LogObject, Position } from './log-object.ts'
 import type { Moment, Route } from './spans.ts'
 
 const memtableBytes = 64 << 20
 
 export function checkFollows(chain: Chain, link: Link, before: Link | undefined): void {
   if (before === undefined || link.previous === before.checksum) return
-  throw chain.damage(link.number, 'does not continue the chunk before it')
+  throw chain.damage(link.number, 'does not continue the log object before it')
 }
 
-/** Applies the records of a chunk after a position and up to a moment. Without a memtable they are only checked. */
+/** Applies the records of a log object after a position and up to a moment. Without a memtable they are only checked. */
 export async function unpack(
   chain: Chain,
   executor: native.Executor,
-  { link, body }: Chunk,
+  { link, body }: LogObject,
   after: Position,
   { timeMs = Number.MAX_SAFE_INTEGER, sequence = Number.MAX_SAFE_INTEGER }: Moment = {},
   memtable?: native.Memtable
@@ -53,16 +53,16 @@ export interface ReplayContext {
 }
 
 /** Resolves to the version at the moment. Its new tables are in the target. */
-export async function replay(context: ReplayContext, listed: readonly ListedChunk[]): Promise<Version> {
+export async function replay(context: ReplayContext, listed: readonly ListedObject[]): Promise<Version> {
   const { chain, progress } = context
   const state = new ReplayedState(context)
   try {
     let before: Link | undefined
     for (const [{ bytes }, read] of chain.readAhead(listed)) {
-      const chunk = await read
-      checkFollows(chain, chunk.link, before)
-      before = chunk.link
-      if (await state.add(chunk)) break
+      const object = await read
+      checkFollows(chain, object.link, before)
+      before = object.link
+      if (await state.add(object)) break
       progress.add(bytes)
     }
     return await state.flush()
@@ -89,20 +89,20 @@ class ReplayedState {
   }
 
   /** Resolves to true if the moment is reached. */
-  async add(chunk: Chunk): Promise<boolean> {
+  async add(object: LogObject): Promise<boolean> {
     const { chain, route, target } = this.#context
-    const { link } = chunk
+    const { link } = object
     const { flushed } = this.#version
-    // The series before the span are replayed to their ends, whatever their clocks said.
+    // The timelines before the span are replayed to their ends, whatever their clocks said.
     const moment = link.number < route.span.firstNumber ? {} : this.#context.moment
-    if (link.kind === 'gap') throw chain.damage(link.number, 'marks a gap that later chunks do not state')
+    if (link.kind === 'gap') throw chain.damage(link.number, 'marks a gap that later log objects do not state')
     // The position of a base may lack the last entries if they have no operations.
     const moves = link.kind === 'start' || (link.number === route.base.id && link.last.index > flushed.index)
     const { last, isAtLimit } =
       link.kind === 'records'
-        ? await unpack(chain, target.disk.executor, chunk, flushed, moment, this.#memtable)
+        ? await unpack(chain, target.disk.executor, object, flushed, moment, this.#memtable)
         : { last: moves ? link.last : flushed, isAtLimit: false }
-    // A catalogue does not name the line of a cluster, and the chunks below a base do not know its session.
+    // A catalogue does not name the lineage of a cluster, and the log objects below a base do not know its session.
     const isBelowBase = link.last.index < last.index
     const { line, sessions } = link.lineage
     const lineage = { line, sessions: isBelowBase ? (route.base.lineage?.sessions ?? []) : sessions }

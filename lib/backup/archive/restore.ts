@@ -6,7 +6,7 @@ import { bytesOf } from '../../engine/tree/version.ts'
 import { type Cancellation, type CopyOptions, Progress } from '../copies/cancellation.ts'
 import type { Restored, RestoreOptions } from '../copies/restore.ts'
 import type { Archive } from './archive.ts'
-import { bytesOfChunks } from './chain.ts'
+import { bytesOfObjects } from './chain.ts'
 import { type ReplayContext, replay } from './replay.ts'
 import type { Moment } from './spans.ts'
 
@@ -38,7 +38,7 @@ export function momentOf({ time, sequence, backup }: RestoreOptions): Moment {
 
 /** Fills the target and makes it a database. After a failure, the caller removes its files. */
 export async function restoreRoute(
-  { chain, vault }: Archive,
+  { chain, repository }: Archive,
   context: Omit<ReplayContext, 'chain' | 'progress'>,
   options: CopyOptions,
   cancellation: Cancellation
@@ -46,9 +46,9 @@ export async function restoreRoute(
   const { route, target, random } = context
   const { base, span, lastNumber } = route
   const listed = await chain.listExpected(Math.max(1, base.id), lastNumber)
-  const total = bytesOf(base.tables.map(({ table }) => table)) + bytesOfChunks(listed)
+  const total = bytesOf(base.tables.map(({ table }) => table)) + bytesOfObjects(listed)
   const progress = new Progress(total, options)
-  await vault.restoreTables(base, target, progress, cancellation)
+  await repository.restoreTables(base, target, progress, cancellation)
   const version = await replay({ ...context, chain, progress }, listed)
   options.onProgress?.(total, total)
   cancellation.check()

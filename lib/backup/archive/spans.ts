@@ -1,5 +1,5 @@
-// Finds the spans of an archive that can be restored, and the base and chunks that lead to a moment in them. It reads
-// the catalogues and one chunk of each stretch, so it does not notice damage of the other objects.
+// Finds the spans of an archive that can be restored, and the base and log objects that lead to a moment in them. It reads
+// the catalogues and one log object of each stretch, so it does not notice damage of the other objects.
 
 import { VarveError } from '../../base/errors.ts'
 import { emptyVersion } from '../../engine/tree/version.ts'
@@ -23,15 +23,15 @@ export type Moment = Partial<ArchiveMoment>
 export interface Route {
   readonly span: Span
   readonly base: Catalogue
-  /** The moment is reached in this chunk or before it. */
+  /** The moment is reached in this log object or before it. */
   readonly lastNumber: number
 }
 
 const emptyBase: Catalogue = { id: 0, createdMs: 0, database: '', flushed: emptyVersion.flushed, tables: [] }
 
 /** The newest span comes first. A base with a damaged catalogue is passed over if an earlier one serves too. */
-export async function* spansOf({ chain, vault }: Archive): AsyncGenerator<Span> {
-  const catalogues = (await vault.list()).flatMap(({ catalogue }) => catalogue ?? [])
+export async function* spansOf({ chain, repository }: Archive): AsyncGenerator<Span> {
+  const catalogues = (await repository.list()).flatMap(({ catalogue }) => catalogue ?? [])
   const all = (await chain.firstNumber()) === 1 ? [emptyBase, ...catalogues] : catalogues
   let next: Link | undefined
   for await (const { link, lastNumber } of chain.stretches((await chain.findEnd()).number)) {
@@ -76,8 +76,8 @@ export async function routeTo(archive: Archive, moment: Moment): Promise<Route> 
     return { span, base: span.bases[at] as Catalogue, lastNumber: span.bases[at + 2]?.id ?? span.lastNumber }
   }
   throw (
-    (isNewest(moment) && (await archive.vault.list()).at(-1)?.error) ||
-    notRestorable(archive.vault.place, moment, others)
+    (isNewest(moment) && (await archive.repository.list()).at(-1)?.error) ||
+    notRestorable(archive.repository.place, moment, others)
   )
 }
 

@@ -17,16 +17,16 @@ export interface ArchiveStats {
   readonly lagMs: number
   /** A restore has the writes up to this sequence. It is 0 until that is known. */
   readonly sequence: number
-  /** The number of the series that this database writes; 0 until it is known. */
+  /** The number of the timeline that this database writes; 0 until it is known. */
   readonly series: number
-  /** Uploaded chunks of the log, uploaded base backups, and the size of both. */
+  /** Uploaded log objects, uploaded base backups, and the size of both. */
   readonly chunks: number
   readonly bases: number
   readonly bytes: number
   readonly failures: number
   /** How often records were removed from the local log before they were uploaded. */
   readonly gaps: number
-  /** When the newest chunk and the newest base backup were made, in milliseconds since 1970. */
+  /** When the newest log object and the newest base backup were made, in milliseconds since 1970. */
   readonly lastUploadMs: number | undefined
   readonly lastBaseMs: number | undefined
   /** The reason for the states 'failing' and 'conflict'. */
@@ -42,7 +42,7 @@ export interface ArchiveMoment {
 
 /** Every moment from `first` to `last` can be restored. */
 export interface ArchiveSpan {
-  /** Each restored, repaired or recovered database that takes over the archive begins a new series. */
+  /** Each restored, repaired or recovered database that takes over the archive begins a new timeline. */
   readonly series: number
   readonly first: ArchiveMoment
   readonly last: ArchiveMoment

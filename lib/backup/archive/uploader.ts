@@ -1,8 +1,8 @@
-// Uploader: appends the local log to the chain of an archive, one chunk at a time.
+// Uploader: appends the local log to the chain of an archive, one log object at a time.
 //
-// It stores nothing locally. At the start, after a failure, and when the name of its chunk is taken, it reads the end of
+// It stores nothing locally. At the start, after a failure, and when the name of its log object is taken, it reads the end of
 // the chain. If that belongs to its own history, it continues there. This covers a restart, a request that arrived
-// late, and the chunks of a former leader.
+// late, and the log objects of a former leader.
 
 import native from '#native'
 import { VarveError } from '../../base/errors.ts'
@@ -10,7 +10,7 @@ import { timers } from '../../base/timers.ts'
 import type { Chain } from './chain.ts'
 import { checkSuccessor, conflict, startOf } from './fencing.ts'
 import type { LocalLog } from './local-log.ts'
-import { type ChunkHeader, following, type Link, type Position } from './log-object.ts'
+import { following, type Link, type LogObjectHeader, type Position } from './log-object.ts'
 
 export interface UploaderContext {
   readonly local: LocalLog
@@ -23,14 +23,14 @@ export interface UploaderContext {
 
 /** How often the end of the chain is read without a reason, so that an idle database notices another writer. */
 const checkMs = 30_000
-/** A longer chunk has memory of its own. */
+/** A longer log object has memory of its own. */
 const freedBytesMin = 256 << 10
 
 export class Uploader {
   readonly #context: UploaderContext
   readonly #openedMs: number
   readonly counts = { chunks: 0, bytes: 0, gaps: 0 }
-  /** The last known chunk of this database's line. */
+  /** The last known log object of this database's lineage. */
   #tail: Link | undefined
   /** When `#tail` was found to be the end of the chain; undefined if that is in doubt. */
   #checkedMs: number | undefined
@@ -147,7 +147,7 @@ export class Uploader {
     return true
   }
 
-  /** Uploads at most one chunk. Resolves to whether that had all records. REQUIRES: `isAttached`. */
+  /** Uploads at most one log object. Resolves to whether that had all records. REQUIRES: `isAttached`. */
   async upload(chain: Chain): Promise<boolean> {
     const { local, clock } = this.#context
     const tail = this.#tail as Link
@@ -190,7 +190,7 @@ export class Uploader {
     return (await this.#append(chain, announcement)) ? header.number : undefined
   }
 
-  async #append(chain: Chain, header: ChunkHeader, packed?: Buffer): Promise<boolean> {
+  async #append(chain: Chain, header: LogObjectHeader, packed?: Buffer): Promise<boolean> {
     const checkedMs = this.#checkedMs
     this.#checkedMs = undefined
     const created = await chain.create(header, packed)
@@ -198,7 +198,7 @@ export class Uploader {
     this.#checkedMs = checkedMs
     this.counts.chunks++
     this.counts.bytes += created.bytes.length
-    // Chunks that wait for the garbage collector would cause a full collection several times a second.
+    // Log objects that wait for the garbage collector would cause a full collection several times a second.
     if (created.bytes.length > freedBytesMin) native.freeBuffer(created.bytes.buffer as ArrayBuffer)
     this.#reach(created.link)
     return true

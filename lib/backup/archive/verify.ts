@@ -1,45 +1,45 @@
-// Verifies every byte of an archive's bases and log, and that each chunk continues the one before.
+// Verifies every byte of an archive's bases and log, and that each log object continues the one before.
 
 import type native from '#native'
 import { VarveError } from '../../base/errors.ts'
 import { type VerifiedBackup, type VerifyBackupOptions, verifyListed } from '../copies/backups.ts'
 import { type Cancellation, Progress } from '../copies/cancellation.ts'
 import type { Archive } from './archive.ts'
-import { bytesOfChunks, chunkName } from './chain.ts'
+import { bytesOfObjects, logObjectName } from './chain.ts'
 import type { Link } from './log-object.ts'
 import { checkFollows, unpack } from './replay.ts'
 
 const damageCodes = ['VARVE_CORRUPTION', 'VARVE_UNSUPPORTED', 'VARVE_ENCRYPTION_KEY']
 
 export async function verifyArchive(
-  { chain, vault }: Archive,
+  { chain, repository }: Archive,
   executor: native.Executor,
   { onProgress }: VerifyBackupOptions,
   cancellation: Cancellation
 ): Promise<VerifiedBackup> {
-  const bases = await vault.list()
-  // Other chunks before the oldest base are left over from pruning.
+  const bases = await repository.list()
+  // Other log objects before the oldest base are left over from pruning.
   const first = (await chain.firstNumber()) === 1 ? 1 : (bases[0]?.id ?? 1)
   const listed = await chain.listExpected(first, (await chain.findEnd()).number)
-  const logBytes = bytesOfChunks(listed)
+  const logBytes = bytesOfObjects(listed)
   let tableBytes = 0
   const onTables = (done: number, total: number): void => {
     tableBytes = total
     onProgress?.(done, total + logBytes)
   }
-  const files = [...(await verifyListed(vault, bases, { onProgress: onTables }, cancellation)).files]
+  const files = [...(await verifyListed(repository, bases, { onProgress: onTables }, cancellation)).files]
   const progress = new Progress(logBytes, {
     onProgress: (done, total) => onProgress?.(tableBytes + done, tableBytes + total)
   })
   let before: Link | undefined
   for (const [{ number, bytes }, read] of chain.readAhead(listed)) {
-    const file = { name: chunkName(number), bytes }
+    const file = { name: logObjectName(number), bytes }
     try {
-      const chunk = await read
-      const { link } = chunk
+      const object = await read
+      const { link } = object
       checkFollows(chain, link, before)
       const unknown = { index: (link.records?.firstIndex ?? 1) - 1, term: 0, sequence: 0, timeMs: 0 }
-      if (link.kind === 'records') await unpack(chain, executor, chunk, before?.last ?? unknown)
+      if (link.kind === 'records') await unpack(chain, executor, object, before?.last ?? unknown)
       files.push({ ...file, ok: true })
       before = link
     } catch (error) {

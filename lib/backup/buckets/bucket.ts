@@ -10,7 +10,7 @@ import { type BucketOptions, checkBucketOptions, parseKey, parseLocation } from 
 import { type Environment, realEnvironment } from '../../options/options.ts'
 import { S3Client } from './aws/s3-client.ts'
 import { S3Store } from './aws/s3-store.ts'
-import { gather, joined, type Pieces, sizeOf } from './chunks.ts'
+import { type Chunks, gather, joined, sizeOf } from './chunks.ts'
 import { decrypt, decryptedSize, encrypt, encryptedSize, refuseEncrypted, saltBytes } from './encryption.ts'
 import { FileStore } from './file-store.ts'
 import { bucketError, type Call, type ListedObject, noConditionalWrites, type ObjectStore, type Page } from './store.ts'
@@ -116,7 +116,7 @@ export class Bucket {
   }
 
   /** Stores nothing if `content` throws. `size` only chooses the size of the parts. */
-  upload(name: string, size: number, content: Pieces, options: CallOptions = {}): Promise<void> {
+  upload(name: string, size: number, content: Chunks, options: CallOptions = {}): Promise<void> {
     const { store, key } = this.#root
     const storedSize = key === undefined ? size : encryptedSize(size)
     return this.#run(options, (call) => store.write(this.#prefix + name, storedSize, this.#encode(name, content), call))
@@ -133,11 +133,11 @@ export class Bucket {
       if (isNew) await this.put(name, bytes, options)
       return isNew
     }
-    const pieces = await gather(this.#encode(name, [bytes]))
-    const creation = await this.#run(options, (call) => store.create(this.#prefix + name, pieces, call))
+    const chunks = await gather(this.#encode(name, [bytes]))
+    const creation = await this.#run(options, (call) => store.create(this.#prefix + name, chunks, call))
     if (creation !== 'unsure') return creation === 'created'
     const found = await joined(await gather(this.#read(name, options, getBytesMax)))
-    return found.equals(await joined(pieces))
+    return found.equals(await joined(chunks))
   }
 
   /** Succeeds also if there is no such object. */
@@ -177,7 +177,7 @@ export class Bucket {
     return folder === '' ? this.#prefix : `${this.#prefix}${folder}/`
   }
 
-  #encode(name: string, content: Pieces): Pieces {
+  #encode(name: string, content: Chunks): Chunks {
     const { key, environment } = this.#root
     return key === undefined ? content : encrypt(key, environment.random(saltBytes), this.#prefix + name, content)
   }
@@ -192,14 +192,14 @@ export class Bucket {
     if (objectBytes > bytesMax) {
       throw new VarveError('VARVE_CORRUPTION', `${file} has more bytes than varve wrote: ${objectBytes}.`, { file })
     }
-    if (key === undefined) refuseEncrypted(file, range.pieces)
-    yield* range.pieces
-    for (let offset = sizeOf(range.pieces); offset < objectBytes; offset += sizeOf(range.pieces)) {
+    if (key === undefined) refuseEncrypted(file, range.chunks)
+    yield* range.chunks
+    for (let offset = sizeOf(range.chunks); offset < objectBytes; offset += sizeOf(range.chunks)) {
       range = await read(offset)
-      if (range?.tag !== tag || sizeOf(range.pieces) === 0) {
+      if (range?.tag !== tag || sizeOf(range.chunks) === 0) {
         throw bucketError(`${file} was replaced or removed while it was read. Try again.`)
       }
-      yield* range.pieces
+      yield* range.chunks
     }
   }
 

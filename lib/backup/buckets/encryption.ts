@@ -12,7 +12,7 @@
 import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto'
 import native from '#native'
 import { VarveError } from '../../base/errors.ts'
-import { grouped, type Pieces, paced } from './chunks.ts'
+import { type Chunks, grouped, paced } from './chunks.ts'
 
 const magic = Buffer.from('varvenc1')
 export const saltBytes = 32
@@ -44,24 +44,24 @@ const hasMagic = (bytes: Buffer): boolean => magic.equals(bytes.subarray(0, magi
 const crcOf = (header: Buffer): number =>
   native.crc32c(Buffer.concat([magic, header.subarray(magic.length, crcOffset)]))
 
-export async function* encrypt(key: Buffer, salt: Uint8Array, name: string, content: Pieces): AsyncGenerator<Buffer> {
+export async function* encrypt(key: Buffer, salt: Uint8Array, name: string, content: Chunks): AsyncGenerator<Buffer> {
   const { objectKey, keyCheck } = derive(key, salt)
   const header = Buffer.concat([magic, salt, keyCheck], headerBytes)
   header.writeUInt32LE(crcOf(header), crcOffset)
   yield header
   let index = 0
-  for await (const { pieces, isLast } of grouped(paced(content), segmentBytes)) {
+  for await (const { chunks, isLast } of grouped(paced(content), segmentBytes)) {
     const cipher = createCipheriv('aes-256-gcm', objectKey, nonceOf(index++, isLast)).setAAD(Buffer.from(name))
-    yield Buffer.concat([...pieces.map((piece) => cipher.update(piece)), cipher.final(), cipher.getAuthTag()])
+    yield Buffer.concat([...chunks.map((chunk) => cipher.update(chunk)), cipher.final(), cipher.getAuthTag()])
   }
 }
 
 /** Yields only authenticated bytes. `url` is named in errors. */
-export async function* decrypt(key: Buffer, name: string, url: string, stored: Pieces): AsyncGenerator<Buffer> {
+export async function* decrypt(key: Buffer, name: string, url: string, stored: Chunks): AsyncGenerator<Buffer> {
   let objectKey: Buffer | undefined
   let index = 0
-  for await (const { pieces, isLast } of grouped(paced(stored), segmentBytes + tagBytes, headerBytes)) {
-    const bytes = Buffer.concat(pieces)
+  for await (const { chunks, isLast } of grouped(paced(stored), segmentBytes + tagBytes, headerBytes)) {
+    const bytes = Buffer.concat(chunks)
     if (objectKey === undefined) {
       objectKey = keyOfHeader(key, url, bytes)
       if (isLast) throw damaged(url, headerBytes)

@@ -8,7 +8,7 @@ import { nativeCode, VarveError } from '../../base/errors.ts'
 import { makeDirectories } from '../../disk/directory.ts'
 import { type Disk, isLinkRefused, isNotFound } from '../../disk/fs.ts'
 import type { Environment } from '../../options/options.ts'
-import { type Pieces, readBytes, writePieces } from './chunks.ts'
+import { type Chunks, readBytes, writeChunks } from './chunks.ts'
 import {
   type Call,
   type Creation,
@@ -46,20 +46,20 @@ export class FileStore implements ObjectStore {
       for (;;) {
         const before = await tagOf()
         const length = Math.max(0, Math.min(readBytes, before.objectBytes - offset))
-        const piece = await this.#disk.readRange(path, offset, length)
-        if ((await tagOf()).tag === before.tag) return { ...before, pieces: [piece] }
+        const chunk = await this.#disk.readRange(path, offset, length)
+        if ((await tagOf()).tag === before.tag) return { ...before, chunks: [chunk] }
       }
     } catch (error) {
       return isNotFound(error) ? undefined : fail(error)
     }
   }
 
-  write(name: string, _size: number, pieces: Pieces, call: Call): Promise<void> {
-    return this.#store(name, pieces, call, (from, to) => this.#disk.rename(from, to))
+  write(name: string, _size: number, chunks: Chunks, call: Call): Promise<void> {
+    return this.#store(name, chunks, call, (from, to) => this.#disk.rename(from, to))
   }
 
-  create(name: string, pieces: readonly Uint8Array[], call: Call): Promise<Creation> {
-    return this.#store(name, pieces, call, async (from, to) => {
+  create(name: string, chunks: readonly Uint8Array[], call: Call): Promise<Creation> {
+    return this.#store(name, chunks, call, async (from, to) => {
       try {
         await this.#disk.link(from, this.#disk, to)
         return 'created'
@@ -109,19 +109,19 @@ export class FileStore implements ObjectStore {
 
   async #store<Result>(
     name: string,
-    pieces: Pieces,
+    chunks: Chunks,
     { signal }: Call,
     publish: (from: string, to: string) => Promise<Result>
   ): Promise<Result> {
     const disk = this.#disk
     const path = join(this.#root, name)
     const upload = join(this.#root, uploadsName, Buffer.from(this.#random(12)).toString('hex'))
-    const append: Disk['append'] = (...piece) => {
+    const append: Disk['append'] = (...chunk) => {
       signal.throwIfAborted()
-      return this.#withFolder(upload, () => disk.append(...piece)).catch(fail)
+      return this.#withFolder(upload, () => disk.append(...chunk)).catch(fail)
     }
     try {
-      await writePieces({ append }, upload, pieces)
+      await writeChunks({ append }, upload, chunks)
       if (!this.#isSwept) await this.#sweep(upload).catch(() => undefined)
       signal.throwIfAborted()
       const result = await this.#withFolder(path, () => publish(upload, path)).catch(fail)

@@ -5,7 +5,7 @@
 //  2. A write that rejects may have taken effect, or may take effect later.
 
 import { VarveError } from '../../base/errors.ts'
-import type { Pieces } from './chunks.ts'
+import type { Chunks } from './chunks.ts'
 
 export interface Call {
   readonly signal: AbortSignal
@@ -29,7 +29,7 @@ export interface Page {
 }
 
 export interface Range {
-  readonly pieces: readonly Buffer[]
+  readonly chunks: readonly Buffer[]
   readonly objectBytes: number
   /** Changes when the object is replaced. */
   readonly tag: string
@@ -41,9 +41,9 @@ export type Creation = 'created' | 'exists' | 'unsure'
 export interface ObjectStore {
   /** Some megabytes from `offset` on; undefined if there is no such object. */
   read(name: string, offset: number, call: Call): Promise<Range | undefined>
-  /** Creates or replaces an object. Stores nothing if `pieces` throws. */
-  write(name: string, size: number, pieces: Pieces, call: Call): Promise<void>
-  create(name: string, pieces: readonly Uint8Array[], call: Call): Promise<Creation>
+  /** Creates or replaces an object. Stores nothing if `chunks` throws. */
+  write(name: string, size: number, chunks: Chunks, call: Call): Promise<void>
+  create(name: string, chunks: readonly Uint8Array[], call: Call): Promise<Creation>
   /** The direct children whose names follow `after`, in ascending order. `folder` is empty or ends with "/". */
   list(folder: string, after: string, call: Call): Promise<Page>
   delete(name: string, call: Call): Promise<void>

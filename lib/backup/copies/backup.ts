@@ -10,7 +10,7 @@ import { bytesOf, type TableFile, type Version } from '../../engine/tree/version
 import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
 import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
 import { type CataloguedTable, idText } from './catalogue.ts'
-import { checkDestination, type Destination, type Vault, withVault } from './repository/repository.ts'
+import { type BackupRepository, checkDestination, type Destination, withRepository } from './repository/repository.ts'
 import { type CopySource, withPinned } from './source.ts'
 import { versionOfCopy } from './target.ts'
 
@@ -63,14 +63,22 @@ export async function backup(
   const cancellation = new Cancellation('The backup', source.closing, options.signal)
   cancellation.check()
   try {
-    return await withVault(source.outside, dest, 'add', { ...options, signal: cancellation.signal }, async (vault) => {
-      if (base === undefined && (await vault.isArchive())) {
-        throw invalid(`${vault.place} holds an archive, which makes its own backups. Use another prefix or directory.`)
+    return await withRepository(
+      source.outside,
+      dest,
+      'add',
+      { ...options, signal: cancellation.signal },
+      async (repository) => {
+        if (base === undefined && (await repository.isArchive())) {
+          throw invalid(
+            `${repository.place} holds an archive, which makes its own backups. Use another prefix or directory.`
+          )
+        }
+        return withPinned(source, cancellation, ({ version }) =>
+          new BackupRun(source, repository, options, cancellation).run(version, base)
+        )
       }
-      return withPinned(source, cancellation, ({ version }) =>
-        new BackupRun(source, vault, options, cancellation).run(version, base)
-      )
-    })
+    )
   } catch (error) {
     throw cancellation.reason(error)
   }
@@ -78,7 +86,7 @@ export async function backup(
 
 class BackupRun {
   readonly #source: CopySource
-  readonly #vault: Vault
+  readonly #repository: BackupRepository
   readonly #options: BackupOptions
   readonly #cancellation: Cancellation
   /** Tables that this run has stored and that no catalogue names yet. */
@@ -86,16 +94,16 @@ class BackupRun {
   #tablesCopied = 0
   #bytesCopied = 0
 
-  constructor(source: CopySource, vault: Vault, options: BackupOptions, cancellation: Cancellation) {
+  constructor(source: CopySource, repository: BackupRepository, options: BackupOptions, cancellation: Cancellation) {
     this.#source = source
-    this.#vault = vault
+    this.#repository = repository
     this.#options = options
     this.#cancellation = cancellation
   }
 
   async run(version: Version, base: BaseOptions = {}): Promise<Backup> {
-    await this.#vault.collect()
-    const listed = await this.#vault.list()
+    await this.#repository.collect()
+    const listed = await this.#repository.list()
     const known: Known = new Map(
       listed.flatMap(({ catalogue }) => catalogue?.tables ?? []).map((one) => [idText(one.table.id), one])
     )
@@ -108,9 +116,9 @@ class BackupRun {
       this.#cancellation.check()
       const { flushed, options, lineage, allowsCollections } = versionOfCopy(version)
       const described = { createdMs: clock(), database, flushed, options, lineage, allowsCollections, tables }
-      for (; !(await this.#vault.add({ id, ...described })); id++) {
+      for (; !(await this.#repository.add({ id, ...described })); id++) {
         if (base.id !== undefined)
-          throw new VarveError('VARVE_EXISTS', `${this.#vault.place} has a backup ${id} already.`)
+          throw new VarveError('VARVE_EXISTS', `${this.#repository.place} has a backup ${id} already.`)
       }
       const bytes = bytesOf(version.levels.flat())
       const { sequence } = version.flushed
@@ -118,14 +126,14 @@ class BackupRun {
       return { id, tables: tables.length, bytes, ...copied, sequence }
     } catch (error) {
       // Files that are not removed here are removed by a later backup.
-      await this.#vault.discard(id, this.#made).catch(() => undefined)
+      await this.#repository.discard(id, this.#made).catch(() => undefined)
       throw error
     }
   }
 
   async #copyTables(version: Version, known: Known): Promise<CataloguedTable[]> {
     const progress = new Progress(bytesOf(version.levels.flat()), this.#options)
-    const isStored = await this.#vault.storedTables()
+    const isStored = await this.#repository.storedTables()
     const catalogued: CataloguedTable[] = []
     for (const [level, tables] of version.levels.entries()) {
       for (const table of tables) {
@@ -138,11 +146,11 @@ class BackupRun {
     return catalogued
   }
 
-  // Makes sure that the table is in the vault, and returns the checksum of its file.
+  // Makes sure that the table is in the repository, and returns the checksum of its file.
   async #checksumOf(table: TableFile, known: CataloguedTable | undefined, isStored: boolean): Promise<number> {
     if (isStored && known?.table.fileBytes === table.fileBytes && this.#options.incremental !== false)
       return known.checksum
-    const checksum = await this.#vault.addTable(this.#source, table, known?.checksum)
+    const checksum = await this.#repository.addTable(this.#source, table, known?.checksum)
     if (known === undefined && !isStored) this.#made.push(table)
     this.#tablesCopied++
     this.#bytesCopied += table.fileBytes

@@ -9,12 +9,12 @@ import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancel
 import { type Catalogue, type CataloguedTable, idText } from './catalogue.ts'
 import { withDisk } from './environment.ts'
 import {
+  type BackupRepository,
   checkDestination,
   type Destination,
   type Listed,
   storedName,
-  type Vault,
-  withVault
+  withRepository
 } from './repository/repository.ts'
 
 /** The description of a backup that `backups` returns. */
@@ -55,7 +55,7 @@ export async function backupsIn(
   checkDestination('backups', dest)
   if (typeof dest === 'string' && isUrl(dest)) checkOptions('backups', options, bucketOptionNames)
   const listed = await withDisk(
-    (disk) => withVault(disk, dest, 'list', options, (vault) => vault.list()),
+    (disk) => withRepository(disk, dest, 'list', options, (repository) => repository.list()),
     environmentOf
   )
   return listed.map(infoOf)
@@ -76,7 +76,7 @@ export interface Pruned {
   /** The number of removed table files, and their total size. */
   readonly tables: number
   readonly bytes: number
-  /** Only for an archive: the number of removed chunks of its log. `bytes` includes them. */
+  /** Only for an archive: the number of removed log objects. `bytes` includes them. */
   readonly chunks?: number
 }
 
@@ -87,13 +87,13 @@ export async function pruneBackupsIn(
   environmentOf: () => Environment
 ): Promise<Pruned> {
   checkPruneOptions(dest, options)
-  const prune = async (vault: Vault): Promise<Pruned> => {
-    const listed = await vault.list()
-    const gone = toPrune(vault.place, listed, options)
-    for (const one of gone) await vault.remove(one)
-    return { removed: gone.map(({ id }) => id), ...(await vault.collect()) }
+  const prune = async (repository: BackupRepository): Promise<Pruned> => {
+    const listed = await repository.list()
+    const gone = toPrune(repository.place, listed, options)
+    for (const one of gone) await repository.remove(one)
+    return { removed: gone.map(({ id }) => id), ...(await repository.collect()) }
   }
-  return withDisk((disk) => withVault(disk, dest, 'remove', options, prune), environmentOf)
+  return withDisk((disk) => withRepository(disk, dest, 'remove', options, prune), environmentOf)
 }
 
 /** @internal */
@@ -176,13 +176,13 @@ export async function verifyBackupIn(
   checkOptions('verifyBackup', options, ['backup', ...bucketOptionNames])
   const cancellation = new Cancellation('The verification', options.signal)
   cancellation.check()
-  const verify = async (vault: Vault): Promise<VerifiedBackup> => {
-    const listed = await vault.list()
-    const looked = options.backup === undefined ? listed : [pick(vault.place, listed, options.backup)]
-    return verifyListed(vault, looked, options, cancellation)
+  const verify = async (repository: BackupRepository): Promise<VerifiedBackup> => {
+    const listed = await repository.list()
+    const looked = options.backup === undefined ? listed : [pick(repository.place, listed, options.backup)]
+    return verifyListed(repository, looked, options, cancellation)
   }
   try {
-    return await withDisk((disk) => withVault(disk, dest, 'read', options, verify), environmentOf)
+    return await withDisk((disk) => withRepository(disk, dest, 'read', options, verify), environmentOf)
   } catch (error) {
     throw cancellation.reason(error)
   }
@@ -190,7 +190,7 @@ export async function verifyBackupIn(
 
 /** @internal */
 export async function verifyListed(
-  vault: Vault,
+  repository: BackupRepository,
   listed: readonly Listed[],
   options: CopyOptions,
   cancellation: Cancellation
@@ -206,7 +206,7 @@ export async function verifyListed(
     cancellation.check()
     let found: unknown
     try {
-      await vault.checkTable(one)
+      await repository.checkTable(one)
     } catch (error) {
       // A bucket that cannot be reached is not damaged.
       if (error instanceof VarveError && error.code === 'VARVE_BUCKET') throw error

@@ -91,5 +91,5 @@ export const versionOf = ({ tables, flushed, options, lineage, allowsCollections
     allowsCollections
   })
 
-/** The identity of a table as text. It names the table's file in the vault. */
+/** The identity of a table as text. It names the table's file in the repository. */
 export const idText = (id: Uint8Array): string => Buffer.from(id).toString('hex')

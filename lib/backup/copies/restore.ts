@@ -10,7 +10,7 @@ import { catalogueOf } from './backups.ts'
 import { Cancellation, type CopyOptions, checkOptions, checkPath, Progress } from './cancellation.ts'
 import { narrowed, versionOf } from './catalogue.ts'
 import { withDisk } from './environment.ts'
-import { checkDestination, type Destination, withVault } from './repository/repository.ts'
+import { checkDestination, type Destination, withRepository } from './repository/repository.ts'
 import { Target } from './target.ts'
 
 /** Options of `restore`. */
@@ -31,7 +31,7 @@ export interface Restored {
   readonly bytes: number
   /** The database contains all writes up to this sequence. */
   readonly sequence: number
-  /** Only for a moment of an archive: the time of the restored state, and its series. */
+  /** Only for a moment of an archive: the time of the restored state, and the number of its timeline. */
   readonly timeMs?: number
   readonly series?: number
 }
@@ -54,14 +54,14 @@ export async function restoreIn(
   cancellation.check()
   return withDisk(async (disk, environment) => {
     const path = disk.absolute(directory)
-    return withVault(disk, dest, 'read', options, async (vault) => {
-      const catalogue = narrowed(catalogueOf(vault.place, await vault.list(), options.backup), onlyKey)
+    return withRepository(disk, dest, 'read', options, async (repository) => {
+      const catalogue = narrowed(catalogueOf(repository.place, await repository.list(), options.backup), onlyKey)
       const bytes = bytesOf(catalogue.tables.map(({ table }) => table))
-      const progress = new Progress(vault.isLocal ? bytes * 2 : bytes, options)
-      if (vault.isLocal) await vault.restoreTables(catalogue, undefined, progress, cancellation)
+      const progress = new Progress(repository.isLocal ? bytes * 2 : bytes, options)
+      if (repository.isLocal) await repository.restoreTables(catalogue, undefined, progress, cancellation)
       const target = await Target.make(disk, path, 'restore')
       try {
-        await vault.restoreTables(catalogue, target, progress, cancellation)
+        await repository.restoreTables(catalogue, target, progress, cancellation)
         await target.finish(versionOf(catalogue), environment.random(16))
       } catch (error) {
         await target.discard()

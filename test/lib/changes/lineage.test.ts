@@ -51,10 +51,12 @@ test.each([
   ['a restored backup', ''],
   ['a checkpoint', 'ab']
 ])('%s with "%s" continues only from the position at which it was made', async (kind, keys) => {
-  const [vault, copy] = [scratch(), scratch()]
+  const [repository, copy] = [scratch(), scratch()]
   await using original = await open(scratch(), options)
   await putAll(original, keys)
-  await (kind === 'a checkpoint' ? original.checkpoint(copy) : original.backup(vault).then(() => restore(vault, copy)))
+  await (kind === 'a checkpoint'
+    ? original.checkpoint(copy)
+    : original.backup(repository).then(() => restore(repository, copy)))
   const atCopy = await endOf(original)
   await putAll(original, 'cd')
   const later = await endOf(original)
@@ -72,10 +74,10 @@ test.each([
 })
 
 test('two restores of one backup refuse the positions of each other', async () => {
-  const [vault, ...paths] = [scratch(), scratch(), scratch()] as const
+  const [repository, ...paths] = [scratch(), scratch(), scratch()] as const
   await using original = await open(scratch(), options)
-  await original.backup(vault)
-  for (const path of paths) await restore(vault, path)
+  await original.backup(repository)
+  for (const path of paths) await restore(repository, path)
   await using one = await open(paths[0])
   await using other = await open(paths[1])
   await Promise.all([putAll(one, 'a'), putAll(other, 'xy')])

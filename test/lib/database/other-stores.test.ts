@@ -13,14 +13,14 @@ import { closedDatabase, failureOf, scratch } from '../support/databases.ts'
 
 const { open, repair, restore, verify } = varve
 let db: varve.Database
-let vault: string
+let repository: string
 
 beforeAll(async () => {
   db = await open(scratch())
   atEndOfFile(() => db.close())
   await db.put('a', '1')
-  vault = scratch()
-  await db.backup(vault)
+  repository = scratch()
+  await db.backup(repository)
 })
 
 const calls: Record<string, (path: string) => unknown> = {
@@ -34,8 +34,8 @@ const calls: Record<string, (path: string) => unknown> = {
   'dry repair': (path) => repair(path, { dryRun: true }),
   verify: (path) => verify(path),
   destroy: (path) => varve.destroy(path),
-  'restore to': (path) => restore(vault, path),
-  'restore from': (path) => restore(path, join(vault, 'restored')),
+  'restore to': (path) => restore(repository, path),
+  'restore from': (path) => restore(path, join(repository, 'restored')),
   checkpoint: (path) => db.checkpoint(path),
   backup: (path) => db.backup(path),
   backups: (path) => varve.backups(path),
@@ -103,7 +103,7 @@ describe('the database of another store', () => {
 
   test('backups beside its files stay usable', async () => {
     const path = await lmdbAt(scratch())
-    cpSync(vault, path, { recursive: true })
+    cpSync(repository, path, { recursive: true })
     await db.backup(path)
     expect(await varve.backups(path)).toHaveLength(2)
   })

@@ -50,13 +50,13 @@ test('an open without options logs the expiries of its puts', async () => {
 })
 
 test('a checkpoint, a backup, a repair and joining a cluster keep the options, and a reader changes none', async () => {
-  const [path, copy, vault, restored] = [scratch(), scratch(), scratch(), scratch()]
+  const [path, copy, repository, restored] = [scratch(), scratch(), scratch(), scratch()]
   await session(path, options, async (db) => {
     await db.put('a', '')
-    await Promise.all([db.checkpoint(copy), db.backup(vault)])
+    await Promise.all([db.checkpoint(copy), db.backup(repository)])
   })
   await session(path, { readOnly: true, historyBytes: 0, compression: 'none' }, () => undefined)
-  await restore(vault, restored)
+  await restore(repository, restored)
   rmSync(join(path, 'CURRENT'))
   expect((await repair(path)).ok).toBe(false)
   for (const one of [path, copy, restored]) expect(await session(one, {}, settingsOf)).toMatchObject(options)

@@ -93,11 +93,11 @@ test('maintenance, statistics and events work in a process that is not the owner
 
 test('checkpoints and backups have all earlier writes, and release their tables', async () => {
   const { owner, db } = await pair()
-  const [copy, vault, restored] = [scratch(), scratch(), scratch()]
+  const [copy, repository, restored] = [scratch(), scratch(), scratch()]
   await owner.list('jobs').push('one')
   void db.put('a', '1')
-  await Promise.all([db.checkpoint(copy), db.backup(vault)])
-  await restore(vault, restored)
+  await Promise.all([db.checkpoint(copy), db.backup(repository)])
+  await restore(repository, restored)
   for (const path of [copy, restored]) {
     await using found = await open(path)
     expect([await found.get('a'), await found.list('jobs').size()]).toEqual(['1', 1])

@@ -191,14 +191,14 @@ test('WITHTOKENS adds a token to each change and to the page, and SINCE takes it
 })
 
 test('after a restore, the token and the sequence of a feed are refused', async () => {
-  const [vault, path] = [temporaryDirectory(), temporaryDirectory()]
+  const [repository, path] = [temporaryDirectory(), temporaryDirectory()]
   const before = await start()
-  await before.store.database.backup(vault)
+  await before.store.database.backup(repository)
   await before.client.put('lost', '')
   const feeds = [before.client.changes(past), before.client.changes({ follow: false })]
   for (const feed of feeds) await all(feed)
   expect(feeds[1]?.token).toBe(feeds[0]?.token)
-  await restore(vault, path)
+  await restore(repository, path)
   const { client } = await start({}, {}, path)
   await client.batch(puts(3))
   for (const since of [feeds[0]?.token, feeds[0]?.position]) {

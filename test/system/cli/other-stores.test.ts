@@ -8,15 +8,15 @@ import { lmdbAt, stateOf } from '../../support/other-stores.ts'
 import { varve } from '../../support/varve.ts'
 
 let own: string
-let vault: string
+let repository: string
 let entries: string
 let cluster: string
 
 beforeAll(async () => {
   own = await closedDatabase()
-  vault = scratch()
+  repository = scratch()
   await using db = await open(own)
-  await db.backup(vault)
+  await db.backup(repository)
   entries = join(scratch(), 'entries.csv')
   writeFileSync(entries, 'key,value\na,1\n')
   cluster = join(scratch(), 'member.yaml')
@@ -31,8 +31,8 @@ const commandsOn = (path: string): string[][] => [
   ['inspect', 'wal', path],
   ['repair', path],
   ['compact', path],
-  ['restore', vault, path],
-  ['backup', path, vault],
+  ['restore', repository, path],
+  ['backup', path, repository],
   ['backup', own, path],
   ['backups', path],
   ['checkpoint', own, path],

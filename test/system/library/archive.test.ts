@@ -101,7 +101,7 @@ describe.runIf(seaweed.isThere())('SeaweedFS', () => {
   })
 })
 
-test('a log of several memtables is restored, with a record that is longer than a chunk', async () => {
+test('a log of several memtables is restored, with a record that is longer than a log object', async () => {
   const [path, copy, archive] = [scratch(), scratch(), { url: pathToFileURL(scratch()).href, ...patient }]
   const valueAt = (i: number): Buffer => Buffer.alloc((i === 40 ? 20 : 1) << 20, i)
   await (await open(path, { archive, clock: () => 1 })).close()

@@ -28,7 +28,7 @@ export interface HttpReply {
 const replyBytesMax = 16 << 20
 const writeBytes = 128 << 10
 
-export const textOf = ({ body }: HttpReply): string => Buffer.concat(body).toString()
+export const bodyText = ({ body }: HttpReply): string => Buffer.concat(body).toString()
 
 /** Why `send` has rejected. The error of a host with several addresses has only a code. */
 export const reasonOf = (error: unknown): string =>
@@ -63,18 +63,18 @@ export function send({
     const watchdog = startWatchdog(timeoutMs, () => fail(new Error(`no answer within ${timeoutMs} ms`)))
     const stopListening = onAbort(signal, () => fail(new Error('aborted')))
     request.on('error', fail).on('response', (response) => {
-      const pieces: Buffer[] = []
+      const chunks: Buffer[] = []
       let size = 0
       response.on('error', () => fail(new Error('the connection ended within the reply')))
-      response.on('data', (piece: Buffer) => {
+      response.on('data', (chunk: Buffer) => {
         watchdog.reset()
-        pieces.push(piece)
-        size += piece.length
+        chunks.push(chunk)
+        size += chunk.length
         if (size > replyBytesMax) fail(new Error('the reply is too long'))
       })
       response.on('end', () => {
         stop()
-        resolve({ status: response.statusCode ?? 0, headers: response.headers, body: pieces })
+        resolve({ status: response.statusCode ?? 0, headers: response.headers, body: chunks })
         // A server may refuse a request before it has read the body.
         if (!request.writableEnded) request.destroy()
       })
@@ -84,9 +84,9 @@ export function send({
 }
 
 async function writeBody(request: ClientRequest, body: readonly Uint8Array[], onProgress: () => void): Promise<void> {
-  for await (const { pieces, isLast } of grouped(body, writeBytes)) {
+  for await (const { chunks, isLast } of grouped(body, writeBytes)) {
     if (request.destroyed) return
-    const written = pieces.map((piece) => new Promise((resolve) => request.write(piece, resolve)))
+    const written = chunks.map((chunk) => new Promise((resolve) => request.write(chunk, resolve)))
     if (isLast) request.end()
     await Promise.all(written)
     onProgress()

@@ -6,7 +6,7 @@ import { invalid } from '../../../base/errors.ts'
 import type { Disk } from '../../../disk/fs.ts'
 import { type BucketCredentials, parseCredentials, parseEndpoint } from '../../../options/bucket.ts'
 import { bucketError } from '../store.ts'
-import { type HttpRequest, reasonOf, send, textOf } from './http.ts'
+import { bodyText, type HttpRequest, reasonOf, send } from './http.ts'
 import { type AwsSettings, amazonEndpoint, configuredEndpoint, readText, variable } from './settings.ts'
 import { secretsOf, sign } from './signing.ts'
 import { describeError, fieldOf } from './xml.ts'
@@ -66,7 +66,7 @@ async function ask(source: string, request: HttpRequest, secrets: readonly (stri
   const reply = await send(request).catch((error) => {
     throw noCredentials(source, `${origin} cannot be reached (${reasonOf(error)})`, true)
   })
-  const [{ status }, text] = [reply, textOf(reply)]
+  const [{ status }, text] = [reply, bodyText(reply)]
   if (status === 200) return text
   const isPassing =
     status >= 500 || status === 429 || /^(Throttling|IDPCommunication)/.test(fieldOf(text, 'Code') ?? '')

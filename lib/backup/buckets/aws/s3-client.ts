@@ -10,7 +10,7 @@ import { type Environment, systemClock } from '../../../options/options.ts'
 import { pause } from '../pause.ts'
 import { bucketError, type Call } from '../store.ts'
 import { Credentials } from './credentials.ts'
-import { type HttpReply, type HttpRequest, reasonOf, send, textOf } from './http.ts'
+import { bodyText, type HttpReply, type HttpRequest, reasonOf, send } from './http.ts'
 import { mayPass } from './providers.ts'
 import { amazonEndpoint, configuredEndpoint, readSettings } from './settings.ts'
 import { secretsOf, sign } from './signing.ts'
@@ -138,7 +138,7 @@ export class S3Client {
     }
     const { status } = reply
     // The completion of an upload reports its errors with the status 200.
-    const xml = status >= 300 || method === 'POST' ? textOf(reply) : ''
+    const xml = status >= 300 || method === 'POST' ? bodyText(reply) : ''
     const code = fieldOf(xml, 'Code')
     const result = request.read(reply, code, isRepeated)
     if (result !== undefined) return { kind: 'done', result }

@@ -3,7 +3,7 @@
 // proxy is never taken for an empty bucket.
 
 import { createHash } from 'node:crypto'
-import { grouped, type Pieces, sizeOf } from '../chunks.ts'
+import { type Chunks, grouped, sizeOf } from '../chunks.ts'
 import {
   bucketError,
   type Call,
@@ -13,7 +13,7 @@ import {
   type Page,
   type Range
 } from '../store.ts'
-import { type HttpReply, textOf } from './http.ts'
+import { bodyText, type HttpReply } from './http.ts'
 import type { S3Client } from './s3-client.ts'
 import { elementsOf, escapeXml, fieldOf } from './xml.ts'
 
@@ -53,12 +53,12 @@ export class S3Store implements ObjectStore {
     return this.#client.request({ method: 'PUT', key: this.#prefix + name, headers, body, read }, call)
   }
 
-  async write(name: string, size: number, content: Pieces, call: Call): Promise<void> {
+  async write(name: string, size: number, content: Chunks, call: Call): Promise<void> {
     const key = this.#prefix + name
     const etags: string[] = []
     let uploadId: string | undefined
     try {
-      for await (const { pieces: body, isLast } of grouped(content, partSizeFor(size))) {
+      for await (const { chunks: body, isLast } of grouped(content, partSizeFor(size))) {
         if (!isLast) uploadId ??= await this.#beginUpload(key, call)
         const query = uploadId === undefined ? {} : { partNumber: String(etags.length + 1), uploadId }
         etags.push(await this.#client.request({ method: 'PUT', key, query, body, read: etagOf }, call))
@@ -88,7 +88,7 @@ export class S3Store implements ObjectStore {
   }
 
   #beginUpload(key: string, call: Call): Promise<string> {
-    const read = (reply: HttpReply) => (reply.status === 200 ? fieldOf(textOf(reply), 'UploadId') : undefined)
+    const read = (reply: HttpReply) => (reply.status === 200 ? fieldOf(bodyText(reply), 'UploadId') : undefined)
     return this.#client.request({ method: 'POST', key, query: { uploads: '' }, read }, call)
   }
 
@@ -99,7 +99,7 @@ export class S3Store implements ObjectStore {
     const body = [Buffer.from(`<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`)]
     const read = (reply: HttpReply, code: string | undefined, isRepeated: boolean) => {
       if (code === 'NoSuchUpload' && isRepeated) return 'unsure'
-      return elementsOf(textOf(reply), 'CompleteMultipartUploadResult').length > 0 ? 'complete' : undefined
+      return elementsOf(bodyText(reply), 'CompleteMultipartUploadResult').length > 0 ? 'complete' : undefined
     }
     const request = { key: this.#prefix + name, query: { uploadId }, headers: { 'content-type': 'application/xml' } }
     if ((await this.#client.request({ method: 'POST', ...request, body, read }, call)) === 'complete') return
@@ -117,21 +117,21 @@ export class S3Store implements ObjectStore {
   }
 }
 
-function rangeOf({ status, headers, body: pieces }: HttpReply, offset: number): Range | undefined {
+function rangeOf({ status, headers, body: chunks }: HttpReply, offset: number): Range | undefined {
   // An empty object has no range.
-  if (status === 416) return { pieces: [], objectBytes: 0, tag: '' }
+  if (status === 416) return { chunks: [], objectBytes: 0, tag: '' }
   const tag = headers.etag
   if (tag === undefined) return undefined
-  if (status === 200 && offset === 0 && !headers['content-range']) return { pieces, objectBytes: sizeOf(pieces), tag }
+  if (status === 200 && offset === 0 && !headers['content-range']) return { chunks, objectBytes: sizeOf(chunks), tag }
   const [, range, size] = /^bytes (.+)\/(\d+)$/.exec(headers['content-range'] ?? '') ?? []
-  const isExpected = status < 300 && range === `${offset}-${offset + sizeOf(pieces) - 1}`
-  return isExpected ? { pieces, objectBytes: Number(size), tag } : undefined
+  const isExpected = status < 300 && range === `${offset}-${offset + sizeOf(chunks) - 1}`
+  return isExpected ? { chunks, objectBytes: Number(size), tag } : undefined
 }
 
 type Listing = Omit<Page, 'next'> & { readonly nextToken: string | undefined }
 
 function listingOf(reply: HttpReply, prefix: string, token: string | undefined): Listing | undefined {
-  const [xml] = reply.status === 200 ? elementsOf(textOf(reply), 'ListBucketResult') : []
+  const [xml] = reply.status === 200 ? elementsOf(bodyText(reply), 'ListBucketResult') : []
   if (xml === undefined) return undefined
   // A page may be short or empty without being the last.
   const isLast = fieldOf(xml, 'IsTruncated') === 'false'

@@ -1,4 +1,4 @@
-// The files of a vault in a bucket. Several backups may be added at once; leases (lease.ts) take the place of a lock.
+// The files of a repository in a bucket. Several backups may be added at once; leases (lease.ts) take the place of a lock.
 
 import native from '#native'
 import { assert } from '../../../base/assert.ts'
@@ -7,17 +7,17 @@ import { join, tableName } from '../../../disk/files.ts'
 import type { Disk } from '../../../disk/fs.ts'
 import type { TableFile } from '../../../engine/tree/version.ts'
 import type { Bucket } from '../../buckets/bucket.ts'
-import { type Pieces, readPieces, writePieces } from '../../buckets/chunks.ts'
+import { type Chunks, readChunks, writeChunks } from '../../buckets/chunks.ts'
 import { pause } from '../../buckets/pause.ts'
 import type { CopySource } from '../source.ts'
 import { checkTableSize, verifyTableOn } from '../tables.ts'
-import type { Access, StoredFile, VaultFiles } from './files.ts'
+import type { Access, RepositoryFiles, StoredFile } from './files.ts'
 import { abandonedMs, Lease } from './lease.ts'
 
 /** A backup waits for a removal of tables with these pauses. */
 const pausesMs = [100, 400, 1500, 3000, 5000]
 
-export class BucketFiles implements VaultFiles {
+export class BucketFiles implements RepositoryFiles {
   readonly place: string
   readonly isLocal = false
   readonly #bucket: Bucket
@@ -70,10 +70,10 @@ export class BucketFiles implements VaultFiles {
 
   async checksum(name: string, copy?: { disk: Disk; path: string }): Promise<native.FileSum | undefined> {
     const sum = { bytes: 0, crc: 0 }
-    const pieces = summing(this.#bucket.download(name, this.#options), sum)
+    const chunks = summing(this.#bucket.download(name, this.#options), sum)
     try {
-      if (copy !== undefined) await writePieces(copy.disk, copy.path, pieces)
-      else for await (const _ of pieces);
+      if (copy !== undefined) await writeChunks(copy.disk, copy.path, chunks)
+      else for await (const _ of chunks);
       return sum
     } catch (error) {
       if (error instanceof VarveError && error.code === 'VARVE_NOT_FOUND') return undefined
@@ -87,7 +87,7 @@ export class BucketFiles implements VaultFiles {
     await verifyTableOn(source.disk, path, table, this.#options)
     const sum = { bytes: 0, crc: 0 }
     async function* checked(): AsyncGenerator<Uint8Array> {
-      yield* summing(readPieces(source.disk, path), sum)
+      yield* summing(readChunks(source.disk, path), sum)
       checkTableSize(path, table, sum.bytes)
       check(sum.crc)
     }
@@ -120,16 +120,16 @@ export class BucketFiles implements VaultFiles {
   }
 
   #adding(): Lease {
-    assert(this.#lease !== undefined, 'the vault was opened for adding')
+    assert(this.#lease !== undefined, 'the repository was opened for adding')
     return this.#lease
   }
 }
 
-async function* summing(pieces: Pieces, sum: native.FileSum): AsyncGenerator<Uint8Array> {
-  for await (const piece of pieces) {
-    sum.bytes += piece.length
-    sum.crc = native.crc32c(piece, sum.crc)
-    yield piece
+async function* summing(chunks: Chunks, sum: native.FileSum): AsyncGenerator<Uint8Array> {
+  for await (const chunk of chunks) {
+    sum.bytes += chunk.length
+    sum.crc = native.crc32c(chunk, sum.crc)
+    yield chunk
   }
 }
 

@@ -1,4 +1,4 @@
-// The files of a vault in a directory. Its file LOCK is held exclusively while a backup is made or removed, and shared
+// The files of a repository in a directory. Its file LOCK is held exclusively while a backup is made or removed, and shared
 // while one is read.
 
 import native from '#native'
@@ -11,9 +11,9 @@ import type { TableFile } from '../../../engine/tree/version.ts'
 import { refuseEncrypted } from '../../buckets/encryption.ts'
 import type { CopySource } from '../source.ts'
 import { copyTable } from '../tables.ts'
-import { type Access, cataloguePattern, noBackups, type StoredFile, type VaultFiles } from './files.ts'
+import { type Access, cataloguePattern, noBackups, type RepositoryFiles, type StoredFile } from './files.ts'
 
-export class DirectoryFiles implements VaultFiles {
+export class DirectoryFiles implements RepositoryFiles {
   readonly place: string
   readonly isLocal = true
   /** The disk that is bound to the directory. */

@@ -1,4 +1,4 @@
-// VaultFiles: the place of a vault, which is a directory or a bucket. Names are relative, as in "tables/….sst".
+// RepositoryFiles: the place of a repository, which is a directory or a bucket. Names are relative, as in "tables/….sst".
 
 import type native from '#native'
 import { VarveError } from '../../../base/errors.ts'
@@ -6,7 +6,7 @@ import type { Disk } from '../../../disk/fs.ts'
 import type { TableFile } from '../../../engine/tree/version.ts'
 import type { CopySource } from '../source.ts'
 
-/** 'list' reads only catalogues, and works beside a writer. 'add' creates a missing vault. */
+/** 'list' reads only catalogues, and works beside a writer. 'add' creates a missing repository. */
 export type Access = 'list' | 'read' | 'add' | 'remove'
 
 export interface StoredFile {
@@ -14,7 +14,7 @@ export interface StoredFile {
   readonly bytes: number
 }
 
-export interface VaultFiles {
+export interface RepositoryFiles {
   /** The path or URL. */
   readonly place: string
   /** Whether reading a file twice, or cleaning up after a failure, is cheap. */

@@ -29,16 +29,16 @@ export class Lease {
   #endMs = timers.nowMs() + validMs
   #timer: Timer | undefined
 
-  private constructor(vault: Bucket, kind: Kind, signal: AbortSignal) {
-    this.#locks = vault.at('locks')
-    this.#name = `${kind}-${vault.randomName()}`
+  private constructor(repository: Bucket, kind: Kind, signal: AbortSignal) {
+    this.#locks = repository.at('locks')
+    this.#name = `${kind}-${repository.randomName()}`
     this.#signal = signal
     this.#stopListening = onAbort(signal, () => this.#ended.abort())
     if (signal.aborted) this.#ended.abort()
   }
 
-  static async take(vault: Bucket, kind: Kind, signal?: AbortSignal): Promise<Lease> {
-    const lease = new Lease(vault, kind, signal ?? new AbortController().signal)
+  static async take(repository: Bucket, kind: Kind, signal?: AbortSignal): Promise<Lease> {
+    const lease = new Lease(repository, kind, signal ?? new AbortController().signal)
     try {
       await lease.#renew()
       return lease

@@ -1,4 +1,4 @@
-// Vault: backups that share their tables, in a directory or a bucket (vault/). Both have the same files:
+// BackupRepository: backups that share their tables, in a directory or a bucket (repository/). Both have the same files:
 //
 //   tables/<identity>.sst       a table, named by its 128-bit identity
 //   backups/000003.catalogue    one backup (catalogue.ts)
@@ -22,7 +22,7 @@ import type { CopySource } from '../source.ts'
 import type { Target } from '../target.ts'
 import { BucketFiles } from './bucket.ts'
 import { DirectoryFiles } from './directory.ts'
-import { type Access, cataloguePattern, noBackups, type StoredFile, type VaultFiles } from './files.ts'
+import { type Access, cataloguePattern, noBackups, type RepositoryFiles, type StoredFile } from './files.ts'
 
 /** A path, a URL, or a bucket that the caller has opened and closes. */
 export type Destination = string | Bucket
@@ -45,32 +45,32 @@ export function checkDestination(what: string, dest: unknown): void {
   if (!(dest instanceof Bucket)) checkPath(what, dest)
 }
 
-/** Opens a vault for the duration of `use`. Resolves a relative path within the call. */
-export async function withVault<Result>(
+/** Opens a repository for the duration of `use`. Resolves a relative path within the call. */
+export async function withRepository<Result>(
   outside: Disk,
   dest: Destination,
   access: Access,
   options: BucketOptions & { readonly signal?: AbortSignal | undefined },
-  use: (vault: Vault) => Promise<Result>
+  use: (repository: BackupRepository) => Promise<Result>
 ): Promise<Result> {
   const place = typeof dest === 'string' ? resolve(outside, dest, options) : dest
-  let files: VaultFiles | undefined
+  let files: RepositoryFiles | undefined
   try {
     files = await (typeof place === 'string'
       ? DirectoryFiles.open(outside, place, access, options.signal)
       : BucketFiles.open(place, access, options.signal))
-    const vault = new Vault(files)
-    // A mistyped prefix must not pass for a vault without damage.
+    const repository = new BackupRepository(files)
+    // A mistyped prefix must not pass for a repository without damage.
     const isChecked = place === dest || files.isLocal || access === 'add'
     if (!isChecked && (await gather(files.list('backups'))).length === 0) throw noBackups(files.place)
-    return await use(vault)
+    return await use(repository)
   } finally {
     await files?.close()
     if (place !== dest && typeof place !== 'string') place.close()
   }
 }
 
-// The path and the URL of a directory lead to the same kind of vault, so that both use the same lock.
+// The path and the URL of a directory lead to the same kind of repository, so that both use the same lock.
 function resolve(outside: Disk, dest: string, options: BucketOptions): Destination {
   const location = isUrl(dest) ? parseLocation(dest) : undefined
   if (location?.kind === 's3') return openBucket(dest, options)
@@ -81,13 +81,13 @@ function resolve(outside: Disk, dest: string, options: BucketOptions): Destinati
 const damaged = (what: string, file: string, offset = 0): VarveError =>
   new VarveError('VARVE_CORRUPTION', `${what} (${file} at ${offset}).`, { file, offset })
 
-export class Vault {
+export class BackupRepository {
   /** The path or URL. */
   readonly place: string
   readonly isLocal: boolean
-  readonly #files: VaultFiles
+  readonly #files: RepositoryFiles
 
-  constructor(files: VaultFiles) {
+  constructor(files: RepositoryFiles) {
     this.#files = files
     this.place = files.place
     this.isLocal = files.isLocal

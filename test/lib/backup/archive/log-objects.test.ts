@@ -1,8 +1,8 @@
-// The stored form of chunks: a fixed example, and random damage with and without matching checksums.
+// The stored form of log objects: a fixed example, and random damage with and without matching checksums.
 import { expect, test } from 'vitest'
 import native from '#native'
 import { Chain } from '../../../../lib/backup/archive/chain.ts'
-import { decodeChunk } from '../../../../lib/backup/archive/log-object.ts'
+import { decodeLogObject } from '../../../../lib/backup/archive/log-object.ts'
 import { unpack } from '../../../../lib/backup/archive/replay.ts'
 import { emptyVersion } from '../../../../lib/engine/tree/version.ts'
 import { VarveError } from '../../../../lib/index.ts'
@@ -32,22 +32,22 @@ const headerOf = (body: Buffer) => ({
   last: { index: 1, term: 1, sequence: 2, timeMs: 1 },
   records: { firstIndex: 1, bodyCrc: crcOf(body), contentsCrc: crcOf(plain.subarray(5)) }
 })
-const chunkOf = (body: Buffer, json = JSON.stringify(headerOf(body))): Buffer =>
+const logObjectOf = (body: Buffer, json = JSON.stringify(headerOf(body))): Buffer =>
   Buffer.concat([Buffer.from(lineOf(json)), body])
 
-test('chunks that follow the specification are restored, and a later format is refused', async () => {
+test('log objects that follow the specification are restored, and a later format is refused', async () => {
   const world = await archiveWorld()
   const { objects } = world.s3
   objects.set('db/log/000000000001', { bytes: Buffer.from(lineOf(JSON.stringify(start))) })
   for (const body of [plain, compressed]) {
-    objects.set('db/log/000000000002', { bytes: chunkOf(body) })
+    objects.set('db/log/000000000002', { bytes: logObjectOf(body) })
     expect(await world.keysAt()).toEqual(['a'])
   }
   objects.set('db/log/000000000003', { bytes: Buffer.from(lineOf('{"format":2}')) })
   await expect(world.keysAt()).rejects.toMatchObject({ code: 'VARVE_UNSUPPORTED' })
 })
 
-test('each change of a chunk is noticed, and matching checksums lead to no other error', async () => {
+test('each change of a log object is noticed, and matching checksums lead to no other error', async () => {
   const { below, oneOf } = drawsOf(randomOf(seedOf('damaged chunks')))
   const world = await archiveWorld()
   const chain = new Chain(bucketAt(world.url, world.bucket), new AbortController().signal)
@@ -57,7 +57,7 @@ test('each change of a chunk is noticed, and matching checksums lead to no other
   const outcomeOf = async (bytes: Buffer): Promise<string> => {
     const memtable = native.createMemtable(engine, 1000)
     try {
-      await unpack(chain, executor, decodeChunk('chunk', 2, bytes), emptyVersion.flushed, {}, memtable)
+      await unpack(chain, executor, decodeLogObject('object', 2, bytes), emptyVersion.flushed, {}, memtable)
       return 'accepted'
     } catch (error) {
       return error instanceof VarveError ? error.code : String(error)
@@ -77,10 +77,10 @@ test('each change of a chunk is noticed, and matching checksums lead to no other
   const outcomes = new Set<string>()
   for (let left = campaign('damaged chunks', { short: 400, long: 100_000 }); left > 0; left--) {
     const body = oneOf([plain, compressed])
-    expect(await outcomeOf(changed(chunkOf(body)))).toBe('VARVE_CORRUPTION')
-    outcomes.add(await outcomeOf(chunkOf(changed(oneOf([body, changed(body)])))))
+    expect(await outcomeOf(changed(logObjectOf(body)))).toBe('VARVE_CORRUPTION')
+    outcomes.add(await outcomeOf(logObjectOf(changed(oneOf([body, changed(body)])))))
     const odd = (_: string, value: unknown) => (below(25) > 0 ? value : oneOf([null, -1, 2, 0.5, 2 ** 53, '', [], {}]))
-    outcomes.add(await outcomeOf(chunkOf(body, JSON.stringify(headerOf(body), odd))))
+    outcomes.add(await outcomeOf(logObjectOf(body, JSON.stringify(headerOf(body), odd))))
   }
   expect([...outcomes].sort()).toEqual(['VARVE_CORRUPTION', 'VARVE_UNSUPPORTED', 'accepted'])
 })

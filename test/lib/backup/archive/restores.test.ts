@@ -73,7 +73,7 @@ test('plain backups and an archive do not share a place, and a path names an arc
 })
 
 describe.each([undefined, encryptionKey])('with the key %s', (encryptionKey) => {
-  test('a changed byte, a missing chunk and an exchanged chunk are reported, and earlier moments stay', async () => {
+  test('a changed byte, a missing log object and an exchanged log object are reported, and earlier moments stay', async () => {
     const world = await archiveWorld({ encryptionKey })
     const path = scratch()
     await writeInSessions(world, path, 'a')
@@ -107,7 +107,7 @@ describe.each([undefined, encryptionKey])('with the key %s', (encryptionKey) => 
   })
 })
 
-test('a chunk of another archive does not fit into the chain', async () => {
+test('a log object of another archive does not fit into the chain', async () => {
   const [world, other] = [await archiveWorld(), await archiveWorld()]
   for (const one of [world, other]) {
     const path = scratch()
@@ -116,10 +116,10 @@ test('a chunk of another archive does not fit into the chain', async () => {
   }
   const name = world.names('log').at(-1) as string
   world.s3.objects.set(name, other.s3.objects.get(name) as { bytes: Buffer })
-  await expect(world.keysAt()).rejects.toThrow('does not continue the chunk before it')
+  await expect(world.keysAt()).rejects.toThrow('does not continue the log object before it')
 })
 
-test('a writer that finds a chunk missing reports it, and makes a new base', async () => {
+test('a writer that finds a log object missing reports it, and makes a new base', async () => {
   const world = await archiveWorld()
   const path = scratch()
   await writeInSessions(world, path, 'abc')
@@ -155,7 +155,7 @@ test('a clock that jumps ahead prunes no moment', async () => {
   expect(await world.keysAt({ sequence: 1 })).toEqual(['a'])
 })
 
-test('a writer names a damaged last chunk, and continues when it is deleted', async () => {
+test('a writer names a damaged last log object, and continues when it is deleted', async () => {
   const world = await archiveWorld()
   const path = scratch()
   await writeInSessions(world, path, 'ab')

@@ -58,7 +58,7 @@ test('another database, a copied directory and an old disk image upload nothing,
   expect([world.codes(), await world.keysAt()]).toEqual([Array(3).fill(conflict.code), ['a', 'b']])
 })
 
-test('a restore of an earlier moment and a repaired database begin new series, and the old one stays', async () => {
+test('a restore of an earlier moment and a repaired database begin new timelines, and the old one stays', async () => {
   const world = await archiveWorld()
   await filled(world, 'a', 'b')
   const beforeMs = world.time.nowMs++
@@ -72,7 +72,7 @@ test('a restore of an earlier moment and a repaired database begin new series, a
   expect([await world.keysAt(), await world.keysAt({ time: beforeMs })]).toEqual([[...'acd'], [...'ab']])
 })
 
-test('a store without conditional writes gets no chunk', async () => {
+test('a store without conditional writes gets no log object', async () => {
   const world = await archiveWorld()
   world.s3.ignoresConditions = true
   await expect(world.write(await world.open(), 'a')).rejects.toMatchObject({ code: 'VARVE_UNSUPPORTED' })
@@ -85,7 +85,7 @@ describe('restoreIfMissing', () => {
     const old = await world.open(await filled(world, 'a'))
     await old.flushArchive()
     const bases = world.names('backups')
-    // The old writer takes the name of the first seal.
+    // The old writer takes the name of the first fence.
     world.s3.fault = async ({ method, key }) => {
       if (method !== 'PUT' || !key.includes('/log/')) return undefined
       world.s3.fault = undefined
@@ -118,7 +118,7 @@ describe('restoreIfMissing', () => {
     expect(await world.keysAt()).toEqual(['a', 'b'])
   })
 
-  test('takes no older series for the newest state, and lets the writer complete its base', async () => {
+  test('takes no older timeline for the newest state, and lets the writer complete its base', async () => {
     const world = await archiveWorld({ restoreIfMissing })
     await filled(world, 'a', 'mistake')
     const path = await world.restored({ sequence: 1 })
@@ -131,7 +131,7 @@ describe('restoreIfMissing', () => {
     await world.write(db, 'b')
   })
 
-  test('keeps its seal through pruning until the old writer has noticed it', async () => {
+  test('keeps its fence through pruning until the old writer has noticed it', async () => {
     const world = await archiveWorld({ restoreIfMissing })
     world.time.nowMs = Date.now()
     const old = await world.open(await filled(world, 'a'))
@@ -200,7 +200,7 @@ describe('restoreIfMissing', () => {
     expect([await world.keysAt({ time: time - 1 }), await world.keysAt({ time })]).toEqual([['a'], ['a', 'b']])
   })
 
-  test('runs once for a shared database, whose next owner continues the series', async () => {
+  test('runs once for a shared database, whose next owner continues the timeline', async () => {
     const world = await archiveWorld({ restoreIfMissing })
     await filled(world, 'a')
     const path = join(scratch(), 'missing')
@@ -283,7 +283,7 @@ describe('in a cluster', () => {
     expect(await own.keysAt()).toEqual(['a', 'b'])
   })
 
-  test('only the former writer begins the series of its cluster, also if it does not lead', async () => {
+  test('only the former writer begins the timeline of its cluster, also if it does not lead', async () => {
     const world = await archiveWorld()
     const path = await filled(world, 'a')
     const stranger = await memberOf(world)

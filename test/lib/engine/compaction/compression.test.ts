@@ -77,17 +77,17 @@ describe('compression', () => {
   })
 
   test('checkpoints, backups and repairs have the same content', async () => {
-    const [path, copy, vault, restored, repaired] = [scratch(), scratch(), scratch(), scratch(), scratch()]
+    const [path, copy, repository, restored, repaired] = [scratch(), scratch(), scratch(), scratch(), scratch()]
     const db = await open(path, { compression: 'lz4' })
     await fill(db)
     await db.checkpoint(copy)
-    await db.backup(vault)
+    await db.backup(repository)
     await db.close()
     await expectAll(copy)
     expect(formatOf(copy)).toBe(2)
-    expect(await verifyBackup(vault)).toMatchObject({ ok: true })
-    expect(statedFormat(readFileSync(join(vault, 'backups', '000001.catalogue')))).toBe(2)
-    await restore(vault, restored)
+    expect(await verifyBackup(repository)).toMatchObject({ ok: true })
+    expect(statedFormat(readFileSync(join(repository, 'backups', '000001.catalogue')))).toBe(2)
+    await restore(repository, restored)
     await expectAll(restored)
     {
       await using again = await open(path, { createIfMissing: false })

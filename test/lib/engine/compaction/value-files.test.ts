@@ -175,15 +175,15 @@ test('cached values stay within memoryBytes', async () => {
 test('a backup copies no value file again after its tables were compacted', async () => {
   await using world = await ValueWorld.open()
   world.put(0, 40)
-  expect((await world.run(world.db.backup('/vault'))).bytesCopied).toBeGreaterThan(40 * valueBytes)
+  expect((await world.run(world.db.backup('/repository'))).bytesCopied).toBeGreaterThan(40 * valueBytes)
   for (let i = 0; i < 3; i++) {
     world.put(i, i + 1)
     await world.flush()
   }
   await world.run(world.db.drain())
   expect(world.db.stats().values.garbageBytes).toBeGreaterThan(0)
-  expect((await world.run(world.db.backup('/vault'))).bytesCopied).toBeLessThan(5 * valueBytes)
-  await world.run(restoreIn('/vault', '/restored', {}, world.machine.environment))
+  expect((await world.run(world.db.backup('/repository'))).bytesCopied).toBeLessThan(5 * valueBytes)
+  await world.run(restoreIn('/repository', '/restored', {}, world.machine.environment))
   expect(await contentOf(world.machine, '/restored')).toEqual(world.entries)
 })
 

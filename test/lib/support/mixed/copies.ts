@@ -24,14 +24,14 @@ export type User = 'library' | 'command line'
 
 export class Copies {
   readonly #world: World
-  #vault: string
+  #repository: string
   readonly #backups: (Moment & { readonly id: number })[] = []
   #checkpoint: (Moment & { readonly path: string }) | undefined
   #image: (Moment & { readonly image: Image }) | undefined
 
   constructor(world: World) {
     this.#world = world
-    this.#vault = world.host.newPath()
+    this.#repository = world.host.newPath()
   }
 
   /** `sequence`: the only position that the copy knows. */
@@ -77,14 +77,14 @@ export class Copies {
   async backup(user: User): Promise<void> {
     const { host, db } = this.#world
     const byTool = async (directory: string): Promise<{ id: number; sequence: number }> => {
-      const vault = host.realPath(this.#backups.length > 0 ? await host.imageOf(this.#vault) : undefined)
-      const made = await this.#varve(['backup', directory, vault, '--keep', '3', '--json'])
-      await this.#varve(['verify', vault])
-      this.#vault = await host.takeBack(vault)
+      const repository = host.realPath(this.#backups.length > 0 ? await host.imageOf(this.#repository) : undefined)
+      const made = await this.#varve(['backup', directory, repository, '--keep', '3', '--json'])
+      await this.#varve(['verify', repository])
+      this.#repository = await host.takeBack(repository)
       this.#backups.splice(0, this.#backups.length - 2)
       return JSON.parse(made)
     }
-    const { id, sequence } = await (user === 'library' ? host.run(db.backup(this.#vault)) : this.#withTool(byTool))
+    const { id, sequence } = await (user === 'library' ? host.run(db.backup(this.#repository)) : this.#withTool(byTool))
     this.#backups.push({ id, ...this.#moment(sequence) })
   }
 
@@ -97,9 +97,15 @@ export class Copies {
     let path = user === 'library' ? host.newPath() : host.realPath()
     world.tell(`restore backup ${backup.id}`)
     if (user === 'library')
-      await host.run(restoreIn(this.#vault, path, { backup: backup.id }, host.machine.environment))
+      await host.run(restoreIn(this.#repository, path, { backup: backup.id }, host.machine.environment))
     else {
-      await this.#varve(['restore', host.realPath(await host.imageOf(this.#vault)), path, '--backup', `${backup.id}`])
+      await this.#varve([
+        'restore',
+        host.realPath(await host.imageOf(this.#repository)),
+        path,
+        '--backup',
+        `${backup.id}`
+      ])
       path = await host.takeBack(path)
     }
     await this.#continueWith(path, backup, 'a restore')
