@@ -123,7 +123,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   }
 
   /** Calls `decide` when all earlier writes are visible. What it writes is the next record of the log. @internal */
-  inTurn<Result>(decide: () => Result): Promise<Result> {
+  runDecision<Result>(decide: () => Result): Promise<Result> {
     this.components.checkWritable()
     return this.components.decisions.run(undefined, decide)
   }

@@ -20,7 +20,7 @@ import { SharedComponents } from '../sharing/processes/components.ts'
 import { FollowingComponents } from '../sharing/readers/components.ts'
 import { sharedName } from '../sharing/rpc/messages.ts'
 import { AttachedComponents } from '../sharing/threads/components.ts'
-import { Host } from '../sharing/threads/owner.ts'
+import { ThreadOwner } from '../sharing/threads/owner.ts'
 import { Database } from './database.ts'
 
 const openLogs = new OpenLogs()
@@ -149,7 +149,7 @@ async function createComponents(
   role: Role
 ): Promise<Components> {
   if (settings.attach) return AttachedComponents.open(directory, settings, environment)
-  const follows = !settings.lock && !settings.errorIfExists && (role === 'standalone' || role === 'observer')
+  const follows = !settings.lock && !settings.errorIfExists && (role === 'standalone' || role === 'inspector')
   const following = follows ? await FollowingComponents.open(directory, settings, environment, role) : undefined
   return (
     following ?? new Components(directory, settings, environment, await recover(directory, settings, environment, role))
@@ -167,8 +167,8 @@ async function load(components: Components): Promise<void> {
 // Lets other threads attach, and counts the log among those of this thread.
 async function share(components: Components): Promise<void> {
   components.log.shareDescriptors(openLogs)
-  const host = new Host(components, await sharedName(components.recovered.disk, components.directory))
-  components.endSharing = () => host.close()
+  const owner = new ThreadOwner(components, await sharedName(components.recovered.disk, components.directory))
+  components.endSharing = () => owner.close()
 }
 
 async function closingOnError(components: Components, step: (components: Components) => Promise<void>): Promise<void> {

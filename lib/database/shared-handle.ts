@@ -1,4 +1,4 @@
-// Loan: the use of a database by a server, while the program that has opened it goes on using it. The database keeps its
+// SharedHandle: the use of a database by a server, while the program that has opened it goes on using it. The database keeps its
 // encodings, its indexes keep refusing writes, and only the program closes it.
 
 import { invalid, VarveError } from '../base/errors.ts'
@@ -8,20 +8,20 @@ import type { Components } from '../components/components.ts'
 import type { TapListener } from '../engine/write/observer.ts'
 import { Database } from './database.ts'
 
-export class Loan {
+export class SharedHandle {
   /** The same database with keys and values as bytes. */
   readonly database: Database<Buffer, Buffer>
   readonly waiters: Waiters
   readonly #components: Components
 
   /** Throws if the database cannot be served. */
-  constructor(lender: unknown, listener: TapListener) {
-    if (!(lender instanceof Database)) {
+  constructor(database: unknown, listener: TapListener) {
+    if (!(database instanceof Database)) {
       throw invalid(
         "db must be a result of open() from the same copy of varve. Load 'varve' and 'varve/server' both by import or both by require."
       )
     }
-    const components = Database.componentsOf(lender)
+    const components = Database.componentsOf(database)
     if (components.settings.attach) {
       const text = components.settings.shared
         ? 'A database that was opened with shared cannot be served. Open it without shared, and let the other processes connect to the server.'

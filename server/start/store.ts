@@ -54,7 +54,7 @@ async function share(db: unknown): Promise<ServedStore> {
   const { DatabaseStore } = await import('../store/stand-alone.ts')
   const store = DatabaseStore.sharing(db)
   const { promise: failed, reject } = rejectable()
-  const closing = store.library?.loan.closing
+  const closing = store.library?.handle.closing
   const onClosing = (): void =>
     reject(
       new VarveError('VARVE_CLOSED', 'The database was closed, so its server has stopped. Close the server first.')

@@ -65,7 +65,7 @@ export class DatabaseWrites implements QueuedDatabase {
   }
 
   async decide(run: (source: Source) => DecidedBatch, options: { sync: boolean; mayBlock: boolean }): Promise<void> {
-    const { written } = await this.#engine.inTurn(() => {
+    const { written } = await this.#engine.runDecision(() => {
       const source = this.databases.source(false, options.mayBlock ? 'blocking' : undefined)
       const batch = run(source)
       if (batch.order !== undefined) return { written: this.#swap(batch, batch.order, options.sync) }
@@ -87,7 +87,7 @@ export class DatabaseWrites implements QueuedDatabase {
       return writes
     }
     const batch = await this.databases.encodeDraft(draft, () => this.#idOf(prepared.idOf), noteLong)
-    const { written } = await this.#engine.inTurn(() => {
+    const { written } = await this.#engine.runDecision(() => {
       check()
       const stored = this.#own(() => prepared.write(batch, sync))
       if (!draft.isRead) this.#free(long)
@@ -106,7 +106,7 @@ export class DatabaseWrites implements QueuedDatabase {
   }
 
   #own(write: () => Promise<void>): Promise<void> {
-    return this.#library === undefined ? write() : this.#library.loan.own(write)
+    return this.#library === undefined ? write() : this.#library.handle.own(write)
   }
 
   /** A delete must not create a space: that would be a put, which a full disk refuses. */

@@ -6,7 +6,7 @@
 import type { Source } from '../../lib/base/source.ts'
 import type { LoggedOperation } from '../../lib/bytes/batch-reader.ts'
 import type { Waiters } from '../../lib/collections/waits/waiters.ts'
-import { Loan } from '../../lib/database/shared-handle.ts'
+import { SharedHandle } from '../../lib/database/shared-handle.ts'
 import type { TapListener } from '../../lib/engine/write/observer.ts'
 import { type Change, Changes } from './changes.ts'
 import { spaceNameOf, systemSpace } from './databases.ts'
@@ -17,7 +17,7 @@ import { Watches } from './watches.ts'
 const spaceNames = databaseIndexes.map((slot) => (slot === 0 ? '' : spaceNameOf(slot)))
 
 export class LibraryWrites implements TapListener {
-  readonly loan: Loan
+  readonly handle: SharedHandle
   readonly watches = new Watches()
   readonly allChanges = new Changes()
   /** Only the writes of the program, without its records of expiries. */
@@ -27,11 +27,11 @@ export class LibraryWrites implements TapListener {
   #slots = databaseIndexes
 
   constructor(database: unknown) {
-    this.loan = new Loan(database, this)
+    this.handle = new SharedHandle(database, this)
   }
 
   get waiters(): Waiters {
-    return this.loan.waiters
+    return this.handle.waiters
   }
 
   setSlots(slots: readonly number[]): void {
@@ -44,11 +44,11 @@ export class LibraryWrites implements TapListener {
   }
 
   get hasIndexes(): boolean {
-    return this.loan.hasIndexes(spaceNames)
+    return this.handle.hasIndexes(spaceNames)
   }
 
   hasIndexesIn(database: number): boolean {
-    return this.loan.hasIndexes([this.spaceOf(database)])
+    return this.handle.hasIndexes([this.spaceOf(database)])
   }
 
   get isListening(): boolean {
@@ -79,7 +79,7 @@ export class LibraryWrites implements TapListener {
     return operations.flatMap((operation) => {
       const { space } = operation
       const database =
-        databases.get(space) ?? this.#slots.indexOf(spaceNames.findIndex((name) => this.loan.isSpace(name, space)))
+        databases.get(space) ?? this.#slots.indexOf(spaceNames.findIndex((name) => this.handle.isSpace(name, space)))
       databases.set(space, database)
       return database < 0 ? [] : { ...operation, database, timeMs }
     })

@@ -101,11 +101,11 @@ export class DatabaseStore implements Store {
   /** A store on a database that its program goes on using, and closes itself. */
   static sharing(database: unknown): DatabaseStore {
     const library = new LibraryWrites(database)
-    const { loan } = library
+    const { handle } = library
     try {
-      return new DatabaseStore(loan.database, loan.isAlwaysSynced, library)
+      return new DatabaseStore(handle.database, handle.isAlwaysSynced, library)
     } catch (error) {
-      loan.end()
+      handle.end()
       throw error
     }
   }
@@ -157,7 +157,7 @@ export class DatabaseStore implements Store {
   async close(): Promise<void> {
     await this.#queue.idle()
     if (this.library === undefined) await this.database.close()
-    else this.library.loan.end()
+    else this.library.handle.end()
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -26,7 +26,7 @@ import { DeclaredIndexes } from './declared-indexes.ts'
 import type { News, Task, TaskCall } from './messages.ts'
 import { Mirror } from './mirror.ts'
 import { Outbox } from './outbox.ts'
-import { type Candidacy, Succession } from './owner-election.ts'
+import { type Candidacy, OwnerElection } from './owner-election.ts'
 import type { Wire } from './wire.ts'
 
 /** The mirror also follows between reads, so that a read has little to apply, and removed files are released. */
@@ -37,7 +37,7 @@ export class SharedComponents extends LinkedComponents {
   readonly outbox: Outbox
   readonly declarations: DeclaredIndexes
   readonly #mirror = new Mirror(this)
-  readonly #succession: Succession
+  readonly #election: OwnerElection
   readonly #alarm = new Alarm(() => void this.#tick())
   readonly #compressions = new WeakMap<KnownSpace, CompressionName>()
   #followMs: number = followMs.busy
@@ -60,7 +60,7 @@ export class SharedComponents extends LinkedComponents {
         await enter(outside, directory, settings),
         candidacy
       )
-      await components.#succession.start()
+      await components.#election.start()
       await components.source.greet()
       await components.#followInSlices()
       components.#alarm.set(followMs.busy)
@@ -84,15 +84,15 @@ export class SharedComponents extends LinkedComponents {
       timeoutMs: settings.ownerTimeoutMs,
       onAnswer: (message, bytes) => this.link.receive(message, bytes),
       onNews: (news) => this.#noteNews(news),
-      onVacant: (defers) => this.#succession.search(defers),
-      obstacle: () => this.#succession.obstacle
+      onVacant: (defers) => this.#election.search(defers),
+      obstacle: () => this.#election.obstacle
     })
     super(directory, { ...settings, attach: true }, environment, emptyState(disk, createEngine(disk, settings)), outbox)
     this.outbox = outbox
     this.declarations = new DeclaredIndexes(this, (functions) => outbox.notify({ notice: 'functions', functions }))
-    this.#succession = new Succession(this, candidacy)
+    this.#election = new OwnerElection(this, candidacy)
     this.endSharing = () =>
-      this.#succession.close().finally(() => {
+      this.#election.close().finally(() => {
         this.#hasMirror = false
         this.#alarm.end()
         this.#mirror.close()
@@ -100,13 +100,13 @@ export class SharedComponents extends LinkedComponents {
   }
 
   get isOwner(): boolean {
-    return this.#succession.owned !== undefined
+    return this.#election.owned !== undefined
   }
 
   noteOwner(wire: Wire, isOwner: boolean): void {
     const ownership = { isOwner, ownerPid: wire.peerPid }
     const { functions } = this.declarations
-    const { rank } = this.#succession
+    const { rank } = this.#election
     const isOpening = this.#ownership.ownerPid === 0
     this.#ownership = ownership
     this.#mirror.closePosition()
@@ -162,7 +162,7 @@ export class SharedComponents extends LinkedComponents {
 
   protected override checkView(): void {
     if (!this.#hasMirror) super.checkOpen()
-    if (this.#succession.refusal !== undefined) throw this.#succession.refusal
+    if (this.#election.refusal !== undefined) throw this.#election.refusal
     this.#mirror.catchUp()
     this.#followSystem()
   }
@@ -177,7 +177,7 @@ export class SharedComponents extends LinkedComponents {
     super.checkOpen()
   }
 
-  override async inTurn<Result>(attempt: () => Promise<Result>): Promise<Result> {
+  override async withCommitLease<Result>(attempt: () => Promise<Result>): Promise<Result> {
     await this.ask({ type: 'takeTurn' })
     return attempt().finally(() => void this.ask({ type: 'endTurn' }).catch(noop))
   }
@@ -243,12 +243,12 @@ export class SharedComponents extends LinkedComponents {
   }
 
   override get healthState(): HealthState {
-    return this.#succession.owned?.healthState ?? this.#ownerStats.health
+    return this.#election.owned?.healthState ?? this.#ownerStats.health
   }
 
   /** The reads and transactions are those of this process, and the rest is the owner's. */
   stats(): Stats {
-    const { owned } = this.#succession
+    const { owned } = this.#election
     const owner = owned === undefined ? structuredClone(this.#ownerStats) : statsOf(owned)
     const { reads, levels, values, spaces, transactions, snapshots, iterators } = statsOf(this)
     const { walBytesAppended, walSyncs } = owner.reads

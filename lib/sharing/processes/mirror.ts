@@ -89,7 +89,7 @@ export class Mirror {
     return true
   }
 
-  /** Does a short piece of the work. Returns whether there is more. */
+  /** Does a short slice of the work. Returns whether there is more. */
   step(): boolean {
     const steps = this.#steps
     if (steps === undefined) return false

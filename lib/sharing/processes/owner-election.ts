@@ -1,4 +1,4 @@
-// Succession: connects a process to the owner of a shared database, or makes it the owner. Only the lock of the directory
+// OwnerElection: connects a process to the owner of a shared database, or makes it the owner. Only the lock of the directory
 // decides that, so there is never a second writer.
 
 import { noop } from '../../base/empty.ts'
@@ -40,7 +40,7 @@ const connectMsMax = 2_000
 
 const isTaken = ({ code }: VarveError): boolean => code === 'VARVE_LOCKED' || code === 'VARVE_OWNER_TIMEOUT'
 
-export class Succession {
+export class OwnerElection {
   /** Why the last attempt to find an owner has failed. */
   obstacle: VarveError | undefined
   /** Is set while a writer without `shared` has the directory, whose writes the mirror does not see. */

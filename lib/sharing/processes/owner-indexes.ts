@@ -1,4 +1,4 @@
-// HostedIndexes: declares the indexes of all processes in the owner of a shared database.
+// OwnerIndexes: declares the indexes of all processes in the owner of a shared database.
 //
 // A function cannot be sent, so the owner uses the one that its own program has declared. If it has none, it waits until
 // it has, or until the other process has declared all functions of the owner. That process then becomes the owner.
@@ -23,7 +23,7 @@ export interface Declarer {
 /** Processes that start together declare their indexes within this time. */
 const pauseMs = 50
 
-export class HostedIndexes {
+export class OwnerIndexes {
   readonly #components: Components
   readonly #own: DeclaredIndexes
   readonly #announce: (news: News) => void

@@ -14,11 +14,11 @@ import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { bytesOf } from '../../engine/write/transactions/pending.ts'
 import type { Durability } from '../../options/options.ts'
 import { type Question, type Requests, sentError } from '../rpc/messages.ts'
-import { HostedRequests } from '../rpc/owner-requests.ts'
-import { Turns } from './commit-leases.ts'
+import { OwnerRequests } from '../rpc/owner-requests.ts'
+import { CommitLeases } from './commit-leases.ts'
 import type { DeclaredIndexes } from './declared-indexes.ts'
 import type { FromOwner, News, NoticeToOwner, SentIndex, Task, ToOwner } from './messages.ts'
-import { type Declarer, HostedIndexes } from './owner-indexes.ts'
+import { type Declarer, OwnerIndexes } from './owner-indexes.ts'
 import { PositionFile } from './position-file.ts'
 import { type Listener, listen } from './socket.ts'
 import type { Wire } from './wire.ts'
@@ -44,10 +44,10 @@ const checkMs = 1_000
 
 export class Owner {
   readonly components: Components
-  readonly #requests: HostedRequests<Peer>
-  readonly #indexes: HostedIndexes
+  readonly #requests: OwnerRequests<Peer>
+  readonly #indexes: OwnerIndexes
   readonly #rank: number
-  readonly #turns = new Turns()
+  readonly #commitLeases = new CommitLeases()
   readonly #peers = new Set<Peer>()
   /** An unwritten space keeps its id, and so its compression, only while it is referenced. */
   readonly #compressed = new Map<string, KnownSpace>()
@@ -60,14 +60,14 @@ export class Owner {
   constructor(components: Components, declared: DeclaredIndexes, rank: number) {
     this.#rank = rank
     this.components = components
-    this.#indexes = new HostedIndexes(components, declared, (news) => this.announce(news))
-    this.#requests = new HostedRequests(components, {
+    this.#indexes = new OwnerIndexes(components, declared, (news) => this.announce(news))
+    this.#requests = new OwnerRequests(components, {
       post: (peer, message, bytes) => {
         if (peer.durability === 'interval' && components.settings.durability === 'os') components.log.syncSoon()
         send(peer, message, bytes)
       },
       dismiss: ({ wire }) => wire.destroy(),
-      beforeCommit: (peer) => this.#turns.wait(peer),
+      beforeCommit: (peer) => this.#commitLeases.wait(peer),
       watchWait: (peer, wait) => (peer.isLocal ? undefined : (isIdle) => noteIdle(peer, wait, isIdle))
     })
   }
@@ -227,9 +227,9 @@ export class Owner {
       case 'prepareCollections':
         return components[task.type]()
       case 'takeTurn':
-        return this.#turns.take(peer)
+        return this.#commitLeases.take(peer)
       case 'endTurn':
-        return this.#turns.end(peer)
+        return this.#commitLeases.end(peer)
       case 'compact':
         return components.compact({ first: bytesOf(task.first), last: bytesOf(task.last) })
       case 'compress': {
@@ -262,7 +262,7 @@ export class Owner {
 
   #forget(peer: Peer): void {
     peer.isGone = true
-    this.#turns.end(peer)
+    this.#commitLeases.end(peer)
     this.#requests.forget(peer)
     for (const copy of peer.pinned.keys()) void this.#unpin(peer, copy)
   }

@@ -42,7 +42,7 @@ export class FollowingComponents extends Components {
   /** The refresh that has not begun yet. All calls until then share it. */
   #next: Promise<void> | undefined
 
-  /** Resolves to undefined for the directory of a cluster member, which only an observer reads without its lock. */
+  /** Resolves to undefined for the directory of a cluster member, which only an inspector reads without its lock. */
   static async open(
     directory: string,
     settings: Settings,
@@ -57,7 +57,7 @@ export class FollowingComponents extends Components {
       settings,
       engine,
       manifests: new ManifestTail(),
-      followsMember: role === 'observer'
+      followsMember: role === 'inspector'
     }
     let components: Components | undefined
     try {

@@ -1,4 +1,4 @@
-// Observation: a directory as a tool sees it that knows nothing of the program: all spaces as bytes, and the stored
+// ReadOnlyInspector: a directory as a tool sees it that knows nothing of the program: all spaces as bytes, and the stored
 // indexes. It takes no lock and writes nothing. Unlike `readOnly`, it also follows a cluster member, whose log may end
 // with writes that the cluster has not committed.
 
@@ -26,7 +26,7 @@ const asBytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
 /** A tool reads little twice, and shares the memory of the machine with the program. */
 const blockCacheBytes = 16 * 2 ** 20
 
-export class Observation {
+export class ReadOnlyInspector {
   readonly database: Database<Buffer, Buffer>
   readonly #components: Components
   readonly #source: FollowedSource
@@ -37,9 +37,9 @@ export class Observation {
     this.#source = new FollowedSource(components.history, () => this.database.refresh())
   }
 
-  static async open(path: string): Promise<Observation> {
+  static async open(path: string): Promise<ReadOnlyInspector> {
     const options = { ...asBytes, readOnly: true, blockCacheBytes }
-    return new Observation(await openComponents(path, options, realEnvironment, 'observer'))
+    return new ReadOnlyInspector(await openComponents(path, options, realEnvironment, 'inspector'))
   }
 
   get member(): Version['member'] {

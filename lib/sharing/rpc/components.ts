@@ -10,7 +10,7 @@ import { Transactions } from '../../engine/write/transactions/transactions.ts'
 import type { Environment, Settings } from '../../options/options.ts'
 import { unlocked } from '../readers/live-recovery.ts'
 import { type Carrier, Link } from './link.ts'
-import { AttachedCalls } from './remote-collections.ts'
+import { RemoteCollectionCalls } from './remote-collections.ts'
 import { commitRemotely, RemoteConditional } from './remote-decisions.ts'
 import { RemoteSource } from './remote-source.ts'
 import { RemoteSpaces, RemoteWriter } from './remote-writes.ts'
@@ -39,13 +39,13 @@ export abstract class LinkedComponents extends Components {
     this.conditional = new RemoteConditional(this)
     this.transactions = new Transactions({
       ...this.transactionsContext(),
-      inTurn: (attempt) => this.inTurn(attempt),
+      withCommitLease: (attempt) => this.withCommitLease(attempt),
       commit: (attempt, sync, prepared) => commitRemotely(this.spaces, attempt, sync, prepared)
     })
   }
 
   /** Runs the attempt of a transaction or decision that has had several conflicts. */
-  inTurn<Result>(attempt: () => Promise<Result>): Promise<Result> {
+  withCommitLease<Result>(attempt: () => Promise<Result>): Promise<Result> {
     return attempt()
   }
 
@@ -55,8 +55,8 @@ export abstract class LinkedComponents extends Components {
   /** Precedes the reads that have waited for writes. Throws if the engine cannot show these. */
   protected abstract checkView(): void
 
-  protected override makeCollections(): AttachedCalls {
-    return new AttachedCalls(this)
+  protected override makeCollections(): RemoteCollectionCalls {
+    return new RemoteCollectionCalls(this)
   }
 
   protected override changeSource(): ChangeSource {

@@ -1,4 +1,4 @@
-// HostedCalls: runs a request of an attached thread through the owner's write path, which creates spaces and maintains
+// OwnerCalls: runs a request of an attached thread through the owner's write path, which creates spaces and maintains
 // indexes as it does for the owner's own writes.
 
 import { VarveError } from '../../base/errors.ts'
@@ -22,7 +22,7 @@ interface WaitLimits {
   readonly onIdle: ((isIdle: boolean) => void) | undefined
 }
 
-export interface HostedCallsContext {
+export interface OwnerCallsContext {
   readonly writer: Writer
   readonly spaces: Spaces
   readonly conditional: Conditional
@@ -38,7 +38,7 @@ export interface HostedCallsContext {
   prepareCollections(): Promise<void>
 }
 
-export interface Request {
+export interface ReceivedRequest {
   readonly call: Exclude<Call, { type: 'endWait' | 'singles' }>
   readonly sync: boolean
   readonly isShrinking: boolean
@@ -55,16 +55,21 @@ interface Copied {
 type Put = Extract<LoggedOperation, { type: 'put' }> & { readonly value: Uint8Array }
 type Del = Extract<LoggedOperation, { type: 'del' }>
 
-export class HostedCalls {
-  readonly #context: HostedCallsContext
+export class OwnerCalls {
+  readonly #context: OwnerCallsContext
   #spacesById = new Map<number, KnownSpace>()
 
-  constructor(context: HostedCallsContext) {
+  constructor(context: OwnerCallsContext) {
     this.#context = context
   }
 
   /** May throw instead of rejecting. */
-  run(request: Request, copied: Copied | undefined, operands?: Operands, limits?: WaitLimits): Promise<unknown> {
+  run(
+    request: ReceivedRequest,
+    copied: Copied | undefined,
+    operands?: Operands,
+    limits?: WaitLimits
+  ): Promise<unknown> {
     const { writer, spaces, conditional } = this.#context
     const { call, sync } = request
     this.#context.checkWritable()
@@ -108,7 +113,7 @@ export class HostedCalls {
   }
 
   /** Prepares a long batch without holding the event loop. */
-  async copy(request: Request): Promise<Copied> {
+  async copy(request: ReceivedRequest): Promise<Copied> {
     const copied = { batch: new Batch(), spaces: new Set<KnownSpace>() }
     copied.batch.beginBatch()
     for (const operation of operationsOf(request.payload, true)) {
@@ -121,7 +126,7 @@ export class HostedCalls {
     return copied
   }
 
-  #write(request: Request, copied: Copied | undefined): Promise<void> {
+  #write(request: ReceivedRequest, copied: Copied | undefined): Promise<void> {
     const { spaces } = this.#context
     if (copied !== undefined) return spaces.write((_, into) => copied.spaces.forEach(into), request.sync, copied.batch)
     return spaces.write((batch, into) => {
@@ -135,7 +140,7 @@ export class HostedCalls {
 
   // Resolves to false after a conflict.
   async #commit(
-    request: Request,
+    request: ReceivedRequest,
     call: Extract<Call, { type: 'commit' }>,
     copied: Copied | undefined
   ): Promise<boolean> {
@@ -152,11 +157,11 @@ export class HostedCalls {
   }
 
   // A check may also concern the space of an index, or the system space.
-  #idOf(id: number, request: Request): number {
+  #idOf(id: number, request: ReceivedRequest): number {
     return id in request.names ? this.#spaceOf(id, request).id : id
   }
 
-  #spaceOf(id: number, { names }: Request): KnownSpace {
+  #spaceOf(id: number, { names }: ReceivedRequest): KnownSpace {
     const name = names[id]
     return name === undefined ? this.#storedSpace(id) : this.#context.spaces.of(name)
   }

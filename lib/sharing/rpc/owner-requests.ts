@@ -1,4 +1,4 @@
-// HostedRequests: runs the requests of other threads or processes in the order of their arrival, and answers them.
+// OwnerRequests: runs the requests of other threads or processes in the order of their arrival, and answers them.
 
 import { noBytes } from '../../base/empty.ts'
 import { operationsOf } from '../../bytes/batch-reader.ts'
@@ -14,10 +14,10 @@ import {
   type SentWait,
   sentError
 } from './messages.ts'
-import { HostedCalls, type HostedCallsContext, type Request } from './owner-calls.ts'
-import { HostedSource } from './owner-source.ts'
+import { OwnerCalls, type OwnerCallsContext, type ReceivedRequest } from './owner-calls.ts'
+import { OwnerSource } from './owner-source.ts'
 
-export interface HostedRequestsContext extends HostedCallsContext {
+export interface OwnerRequestsContext extends OwnerCallsContext {
   readonly history: History
 }
 
@@ -39,11 +39,11 @@ const tooLong: SentError = {
   message: 'The owner has executed this call, but its answer is too long for a message. Take fewer elements at once.'
 }
 
-export class HostedRequests<Sender> {
-  readonly #context: HostedRequestsContext
+export class OwnerRequests<Sender> {
+  readonly #context: OwnerRequestsContext
   readonly #senders: Senders<Sender>
-  readonly #calls: HostedCalls
-  readonly #source: HostedSource<Sender>
+  readonly #calls: OwnerCalls
+  readonly #source: OwnerSource<Sender>
   readonly #attached = new Set<Sender>()
   readonly #replying = new Set<Promise<void>>()
   /** The waits of each sender, by their questions. */
@@ -51,11 +51,11 @@ export class HostedRequests<Sender> {
   #starting: Promise<void> = Promise.resolve()
   #isClosed = false
 
-  constructor(context: HostedRequestsContext, senders: Senders<Sender>) {
+  constructor(context: OwnerRequestsContext, senders: Senders<Sender>) {
     this.#context = context
     this.#senders = senders
-    this.#calls = new HostedCalls(context)
-    this.#source = new HostedSource(context.history)
+    this.#calls = new OwnerCalls(context)
+    this.#source = new OwnerSource(context.history)
   }
 
   get hasSenders(): boolean {
@@ -118,10 +118,10 @@ export class HostedRequests<Sender> {
         const copied = long === 'write' || long === 'commit' ? await this.#calls.copy(request) : undefined
         const operands = long === 'collection' ? await operandsInSlices(request.payload, this.#context.turn) : undefined
         const wait = call.type === 'collection' ? call.wait : undefined
-        const turn = call.type === 'commit' ? this.#senders.beforeCommit?.(from) : undefined
+        const leaseEnded = call.type === 'commit' ? this.#senders.beforeCommit?.(from) : undefined
         const run = (): Promise<unknown> =>
           wait === undefined ? this.#calls.run(request, copied, operands) : this.#wait(from, wait, request, operands)
-        results.add(turn?.then(run) ?? run())
+        results.add(leaseEnded?.then(run) ?? run())
       } catch (error) {
         results.add(Promise.reject(error))
       }
@@ -149,8 +149,13 @@ export class HostedRequests<Sender> {
     }
   }
 
-  /** Resolves when the first run of the call is visible. */
-  async #wait(from: Sender, { question, waitMs }: SentWait, request: Request, operands?: Operands): Promise<void> {
+  /** Resolves when the first attempt of the call is visible. */
+  async #wait(
+    from: Sender,
+    { question, waitMs }: SentWait,
+    request: ReceivedRequest,
+    operands?: Operands
+  ): Promise<void> {
     if (!this.#attached.has(from)) return
     const ending = new AbortController()
     const waits = this.#waits.get(from) ?? new Map<number, AbortController>()

@@ -1,4 +1,4 @@
-// HostedSource: reads the owner's log for the change feeds of other threads and processes.
+// OwnerSource: reads the owner's log for the change feeds of other threads and processes.
 
 import { noBytes } from '../../base/empty.ts'
 import { Batch } from '../../bytes/batch.ts'
@@ -12,7 +12,7 @@ import { addOperation } from './owner-calls.ts'
 
 type Outcome = Pick<Answer, 'result'> & { readonly bytes?: Uint8Array }
 
-export class HostedSource<Sender> {
+export class OwnerSource<Sender> {
   readonly #source: LocalSource
   /** By the sender, and the id that it has given to the reader. */
   readonly #readers = new Map<Sender, Map<number, LogReader>>()

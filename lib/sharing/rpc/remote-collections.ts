@@ -1,4 +1,4 @@
-// AttachedCalls: the calls of collections in an attached thread. It reads from snapshots. The owner runs its writes, so
+// RemoteCollectionCalls: the calls of collections in an attached thread. It reads from snapshots. The owner runs its writes, so
 // they have no conflicts, however many threads use a collection.
 import { abortedError, checkSignal, onAbort } from '../../base/abort.ts'
 import { noop } from '../../base/empty.ts'
@@ -13,7 +13,7 @@ import { addItem, addKeys, receivedAnswer } from './collection-messages.ts'
 import type { SentWait } from './messages.ts'
 import type { RemoteSpaces } from './remote-writes.ts'
 
-export class AttachedCalls extends CollectionCalls {
+export class RemoteCollectionCalls extends CollectionCalls {
   /** They ask the owner to end the waits of this thread. */
   readonly #ends = new Set<() => void>()
 

@@ -23,7 +23,7 @@ interface RemoteContext extends ConditionalContext {
   readonly spaces: RemoteSpaces
   readonly writer: Writer
   checkOpen(): void
-  inTurn<Result>(attempt: () => Promise<Result>): Promise<Result>
+  withCommitLease<Result>(attempt: () => Promise<Result>): Promise<Result>
 }
 
 type Into = (space: KnownSpace) => void
@@ -139,7 +139,7 @@ export class RemoteConditional extends Conditional {
     const decided = this.#deciding.then(async () => {
       await spaces.parked.lastOf()
       for (let conflicts = 0; ; conflicts++) {
-        const outcome = await (conflicts < conflictsMax ? once() : this.#context.inTurn(once))
+        const outcome = await (conflicts < conflictsMax ? once() : this.#context.withCommitLease(once))
         if (outcome !== undefined) return outcome.result
       }
     })

@@ -1,4 +1,4 @@
-// Host: the owner's side of a database to which threads may attach. It receives their requests, and reports their
+// ThreadOwner: the owner's side of a database to which threads may attach. It receives their requests, and reports their
 // snapshots to flush and compaction.
 
 import native from '#native'
@@ -6,9 +6,9 @@ import type { IdleMaintenance } from '../../engine/compaction/idle-maintenance.t
 import type { Pins } from '../../engine/read/pins.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 import type { Sweeper } from '../../engine/tree/file-gc.ts'
-import { HostedRequests, type HostedRequestsContext } from '../rpc/owner-requests.ts'
+import { OwnerRequests, type OwnerRequestsContext } from '../rpc/owner-requests.ts'
 
-export interface HostContext extends HostedRequestsContext {
+export interface ThreadOwnerContext extends OwnerRequestsContext {
   readonly engine: native.Engine
   readonly pins: Pins
   readonly sweeper: Sweeper
@@ -18,15 +18,15 @@ export interface HostContext extends HostedRequestsContext {
 
 const tickMs = 1_000
 
-export class Host {
-  readonly #context: HostContext
+export class ThreadOwner {
+  readonly #context: ThreadOwnerContext
   readonly #port: native.Port
   readonly #alarm = new Alarm(() => this.#tick())
   /** It is created with the first message, which loads its code. */
-  #requests: HostedRequests<number> | undefined
+  #requests: OwnerRequests<number> | undefined
   #isClosed = false
 
-  constructor(context: HostContext, name: string) {
+  constructor(context: ThreadOwnerContext, name: string) {
     this.#context = context
     this.#port = native.openPort(context.engine, name, true, () => this.#receive()) as native.Port
     context.pins.ofOtherThreads = () => native.sharedPins(this.#port, context.position().timeMs)
@@ -34,7 +34,7 @@ export class Host {
 
   #receive(): void {
     if (this.#isClosed) return
-    this.#requests ??= new HostedRequests(this.#context, {
+    this.#requests ??= new OwnerRequests(this.#context, {
       post: (to, message, bytes) => native.postMessage(this.#port, to, JSON.stringify(message), bytes)
     })
     for (const { from, text, bytes } of native.takeMessages(this.#port)) {

@@ -43,32 +43,32 @@ export class DirectoryApi {
   }
 
   #state(): object {
-    const { path, observation, spaces, counts, history, fault, readMs, freeBytes } = this.#follower
+    const { path, inspector, spaces, counts, history, fault, readMs, freeBytes } = this.#follower
     const ids = new Map(spaces.map(({ id, storedName }) => [storedName, id]))
-    const indexes = observation
+    const indexes = inspector
       .indexes()
       .map((index) => ({ space: ids.get(index.space), ...descriptionOf(index), ...counts.of(index.entries) }))
     return {
       title: path,
       visitor,
       problem: fault && `The directory cannot be read, so the page shows an earlier state. ${fault}`,
-      directory: { isMember: observation.member !== undefined, fault, readMs, indexes },
+      directory: { isMember: inspector.member !== undefined, fault, readMs, indexes },
       spaces: spaces.map(({ id, name, entries }) => ({ id, name, ...counts.of(entries) })),
       keyCount: counts.totalOf(spaces.map(({ entries }) => entries)),
       historyMs: history.lastMs,
-      tree: { levels: observation.database.stats().levels, logBytes: observation.logBytes, disk: { freeBytes } }
+      tree: { levels: inspector.database.stats().levels, logBytes: inspector.logBytes, disk: { freeBytes } }
     }
   }
 
   async #data(): Promise<DirectoryData> {
     await this.#follower.catchUp()
-    return new DirectoryData(this.#follower.observation.database, this.#follower.spaces)
+    return new DirectoryData(this.#follower.inspector.database, this.#follower.spaces)
   }
 
   #indexPage({ storedName, entries }: ShownSpace, fields: Fields): Promise<object> {
-    const { observation } = this.#follower
-    const index = observation.indexes().find(({ space, name }) => space === storedName && name === fields['name'])
+    const { inspector } = this.#follower
+    const index = inspector.indexes().find(({ space, name }) => space === storedName && name === fields['name'])
     if (index === undefined) throw new Refusal(404, 'The space has no such index.')
-    return indexPageOf(observation.database, entries, index, fields)
+    return indexPageOf(inspector.database, entries, index, fields)
   }
 }

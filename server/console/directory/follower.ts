@@ -1,9 +1,9 @@
-// Follower: keeps the observation of a directory up to date, and records its history. It polls once a second while a
+// Follower: keeps the inspector of a directory up to date, and records its history. It polls once a second while a
 // page is open, and otherwise at each step of the history, which also frees the tables that the writer has removed.
 import { stat, statfs } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Observation } from '../../../lib/sharing/readers/inspector.ts'
+import { ReadOnlyInspector } from '../../../lib/sharing/readers/inspector.ts'
 import type { Clock } from '../../net/server-clock.ts'
 import { History } from '../../services/statistics/history.ts'
 import { tableBytesOf } from '../../services/statistics/trends.ts'
@@ -20,11 +20,11 @@ const pauseMsMax = 4_000
 export class Follower {
   readonly path: string
   readonly history = new History()
-  observation: Observation
+  inspector: ReadOnlyInspector
   counts = new Counts()
   /** The time of the last poll that has succeeded. */
   readMs: number
-  /** Why the last poll has failed. The observation keeps its earlier state meanwhile. */
+  /** Why the last poll has failed. The inspector keeps its earlier state meanwhile. */
   fault: string | undefined
   freeBytes: number | undefined
   readonly #clock: Clock
@@ -36,10 +36,10 @@ export class Follower {
   #watchedUntilMs = 0
   #recorded: { readonly atMs: number; readonly sequence: number } | undefined
 
-  private constructor(path: string, identity: string, observation: Observation, clock: Clock) {
+  private constructor(path: string, identity: string, inspector: ReadOnlyInspector, clock: Clock) {
     this.path = path
     this.#identity = identity
-    this.observation = observation
+    this.inspector = inspector
     this.#clock = clock
     this.readMs = clock.nowMs()
     this.#stopTicks = clock.everySecond(() => this.#tick())
@@ -47,14 +47,14 @@ export class Follower {
 
   static async open(given: string, clock: Clock): Promise<Follower> {
     const path = resolve(given)
-    const follower = new Follower(path, await identityOf(path), await Observation.open(path), clock)
+    const follower = new Follower(path, await identityOf(path), await ReadOnlyInspector.open(path), clock)
     await follower.#lookAround()
     follower.#count()
     return follower
   }
 
   get spaces(): ShownSpace[] {
-    return spacesOf(this.observation.database, this.#isServed || this.observation.member !== undefined)
+    return spacesOf(this.inspector.database, this.#isServed || this.inspector.member !== undefined)
   }
 
   /** A page is open. */
@@ -75,7 +75,7 @@ export class Follower {
   async close(): Promise<void> {
     this.#stopTicks()
     await this.#polling
-    await this.#end(this.observation, this.counts)
+    await this.#end(this.inspector, this.counts)
   }
 
   #tick(): void {
@@ -98,7 +98,7 @@ export class Follower {
   async #poll(): Promise<void> {
     const identity = await identityOf(this.path)
     if (identity !== this.#identity) await this.#reopen(identity)
-    const pauseMs = await this.observation.poll()
+    const pauseMs = await this.inspector.poll()
     this.#pauseMs = pauseMs > freshMs ? Math.min(pauseMs, pauseMsMax) : 0
     await this.#lookAround()
     this.fault = undefined
@@ -109,17 +109,17 @@ export class Follower {
 
   /** The path names another database, as after a test run that removes its data and begins again. */
   async #reopen(identity: string): Promise<void> {
-    const { observation, counts } = this
-    this.observation = await Observation.open(this.path)
+    const { inspector, counts } = this
+    this.inspector = await ReadOnlyInspector.open(this.path)
     this.counts = new Counts()
     this.#identity = identity
     this.#recorded = undefined
-    await this.#end(observation, counts)
+    await this.#end(inspector, counts)
   }
 
-  async #end(observation: Observation, counts: Counts): Promise<void> {
+  async #end(inspector: ReadOnlyInspector, counts: Counts): Promise<void> {
     await counts.close()
-    await observation.database.close()
+    await inspector.database.close()
   }
 
   async #lookAround(): Promise<void> {
@@ -130,20 +130,20 @@ export class Follower {
   }
 
   #count(): void {
-    const { database } = this.observation
-    const all = [...this.spaces, ...this.observation.indexes()].map(({ entries }) => entries)
+    const { database } = this.inspector
+    const all = [...this.spaces, ...this.inspector.indexes()].map(({ entries }) => entries)
     this.counts.update(database, all, this.#clock.nowMs())
   }
 
   #record(): void {
-    const stats = this.observation.database.stats()
+    const stats = this.inspector.database.stats()
     const [before, now] = [this.#recorded, { atMs: this.readMs, sequence: stats.log.lastSequence }]
     const hasRate = before !== undefined && now.atMs > before.atMs && now.sequence >= before.sequence
     this.history.add(now.atMs, {
       writes: hasRate ? (1_000 * (now.sequence - before.sequence)) / (now.atMs - before.atMs) : undefined,
       keys: this.counts.totalOf(this.spaces.map(({ entries }) => entries)).keys,
       tableBytes: tableBytesOf(stats),
-      logBytes: this.observation.logBytes
+      logBytes: this.inspector.logBytes
     })
     this.#recorded = now
   }

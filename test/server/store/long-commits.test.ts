@@ -22,7 +22,7 @@ async function on(store: Store) {
 
 const alone = async () => on(await databaseStore())
 
-async function lent() {
+async function withSharedHandle() {
   const db = await open(temporaryDirectory())
   atEnd(() => db.close())
   const store = DatabaseStore.sharing(db)
@@ -56,7 +56,7 @@ function stateOf(store: Store): string | undefined {
 
 describe.each([
   ['a single server', alone],
-  ['a lent database', lent],
+  ['a database with a shared handle', withSharedHandle],
   ['a cluster', inCluster]
 ])('%s', (_, start) => {
   test('the writes are encoded and applied in slices, and become visible together', async () => {
@@ -107,7 +107,7 @@ describe.each([
 })
 
 test('a request begins again if the program changes what it has read while its writes are encoded', async () => {
-  const { db, stores, connect } = await lent()
+  const { db, stores, connect } = await withSharedHandle()
   const { databases } = stores[0] as DatabaseStore
   const encode = databases.encodeDraft.bind(databases)
   vi.spyOn(databases, 'encodeDraft').mockImplementationOnce((...args) =>

@@ -41,7 +41,7 @@ export interface TransactionsContext {
   /** In an attached thread: lets the owner check and write an attempt. Resolves to false after a conflict. */
   readonly commit?: (attempt: Attempt, sync: boolean, prepared: Batch | undefined) => Promise<boolean>
   /** Runs an exclusive attempt while other processes do not commit. */
-  readonly inTurn?: <Result>(attempt: () => Promise<Result>) => Promise<Result>
+  readonly withCommitLease?: <Result>(attempt: () => Promise<Result>) => Promise<Result>
 }
 
 /** @internal */
@@ -72,7 +72,7 @@ export class Transactions {
     return this.#admission.alone(async () => {
       for (let conflicts = conflictsMax; ; conflicts++) {
         const once = () => this.#once(work, options.sync === true, undefined)
-        const outcome = await (this.#context.inTurn?.(once) ?? once())
+        const outcome = await (this.#context.withCommitLease?.(once) ?? once())
         if (outcome !== undefined) return outcome.result
         if (conflicts >= retriesMax) throw conflict(conflicts)
       }
