@@ -8,7 +8,7 @@ import type { Logged } from './cursor.ts'
 
 /** One change of a space. */
 export type Change<Key = string, Value = string> = {
-  /** Pass it as `since` to continue after this change. The `token` of the feed also names the line of history. */
+  /** Pass it as `since` to continue after this change. The `token` of the feed also names the lineage. */
   readonly sequence: number
   /** When the change was written, in milliseconds since 1970. */
   readonly timeMs: number

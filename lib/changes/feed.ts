@@ -109,7 +109,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
   }
 
   /**
-   * `position` together with the line of history. A feed that begins with it as `since` fails with VARVE_HISTORY_GONE if
+   * `position` together with the lineage. A feed that begins with it as `since` fails with VARVE_HISTORY_GONE if
    * the database was restored, repaired or replaced by a copy meanwhile.
    */
   get token(): string {

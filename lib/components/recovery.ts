@@ -211,8 +211,8 @@ async function newSegment(
   }
 }
 
-// Adds the given options to the stored ones, and begins a new line of history in a copy or after a repair. The manifest
-// records the new line before the log continues at its sequences. `names` gets the name of that manifest.
+// Adds the given options to the stored ones, and begins a new lineage in a copy or after a repair. The manifest
+// records the new lineage before the log continues at its sequences. `names` gets the name of that manifest.
 async function stateForWriting(
   { disk, directory, names }: { readonly disk: Disk; readonly directory: string; readonly names: string[] },
   state: State,

@@ -5,24 +5,24 @@ import { invalid } from '../base/errors.ts'
 import { shown } from '../bytes/explained.ts'
 
 /** `term` is '' in the order of the primary keys. */
-export interface Place {
+export interface IndexPosition {
   readonly term: string
   readonly primary: string
 }
 
 /** `order` identifies the order of the query. */
-export const cursorOf = (order: string, { term, primary }: Place): string =>
+export const cursorOf = (order: string, { term, primary }: IndexPosition): string =>
   Buffer.from(JSON.stringify([order, term, primary])).toString('base64url')
 
-export function placeOf(order: string, cursor: unknown): Place {
-  const [found, term, primary] = partsOf(cursor)
+export function placeOf(order: string, cursor: unknown): IndexPosition {
+  const [found, term, primary] = decodeFields(cursor)
   if (found === order && typeof term === 'string' && typeof primary === 'string') return { term, primary }
   throw invalid(
     `The cursor ${shown(cursor)} does not belong to this query. Pass what page() has returned for the same orderBy and reverse.`
   )
 }
 
-function partsOf(cursor: unknown): unknown[] {
+function decodeFields(cursor: unknown): unknown[] {
   try {
     return typeof cursor === 'string' ? [...JSON.parse(Buffer.from(cursor, 'base64url').toString())] : []
   } catch {

@@ -11,10 +11,10 @@ import { Build } from './build.ts'
 import type { Definition } from './definition.ts'
 import { derive, type Effect } from './derive.ts'
 import { findDuplicates, oldDuplicatesError } from './duplicates.ts'
+import { IndexOrphanGc } from './orphan-gc.ts'
 import { deleteMark, hasMark, type IndexRecord, markedAt, noteDuplicates, putMark } from './records.ts'
 import { report, Steps } from './steps.ts'
 import type { IndexStore } from './store.ts'
-import { Sweep } from './sweep.ts'
 import type { Target } from './target.ts'
 
 export class LiveIndex implements Target {
@@ -34,12 +34,12 @@ export class LiveIndex implements Target {
   refusal: Error | undefined
   /** The sequence of the mark 'complete'. Snapshots from this sequence on show the whole index. */
   completeSequence = 0
-  readonly #sweep: Sweep
+  readonly #orphanGc: IndexOrphanGc
   readonly #steps: Steps
   #ready: Promise<void> | undefined
   #hasReported = false
   /** Only for an index that another thread or process maintains. */
-  #isSweptByWriter = true
+  #isMarkedOrphanFree = true
 
   constructor(store: IndexStore, space: KnownSpace, record: IndexRecord, definition: Definition) {
     const { context } = store
@@ -49,7 +49,7 @@ export class LiveIndex implements Target {
     this.definition = definition
     this.indexReader = store.reader(record.id)
     this.spaceReader = store.reader(space.id)
-    this.#sweep = new Sweep(this, () => this.#checkMaintained())
+    this.#orphanGc = new IndexOrphanGc(this, () => this.#checkMaintained())
     this.#steps = new Steps(context, () => {
       // Closing finishes all accepted writes, and so the builds for which they wait.
       if (context.spaces.parked.lastOf() === undefined) context.checkOpen()
@@ -57,8 +57,8 @@ export class LiveIndex implements Target {
     })
   }
 
-  get isSwept(): boolean {
-    return this.#sweep.isDone && this.#isSweptByWriter
+  get isOrphanFree(): boolean {
+    return this.#orphanGc.isDone && this.#isMarkedOrphanFree
   }
 
   /** `built`, but it also rejects if a unique index has duplicates. */
@@ -102,7 +102,7 @@ export class LiveIndex implements Target {
       return
     }
     this.completeSequence = markedAt(store, record.id, 'complete') as number
-    if (!hasMark(store, record.id, 'swept')) this.#sweep.addWholeIndex()
+    if (!hasMark(store, record.id, 'swept')) this.#orphanGc.addWholeIndex()
     if (record.duplicates === 'found') this.#reportFailure()
   }
 
@@ -110,7 +110,7 @@ export class LiveIndex implements Target {
   follow(): void {
     const { id, name } = this.record
     const sequence = markedAt(this.store, id, 'complete')
-    this.#isSweptByWriter = hasMark(this.store, id, 'swept')
+    this.#isMarkedOrphanFree = hasMark(this.store, id, 'swept')
     if (sequence !== undefined) this.completeSequence = sequence
     else
       this.failure ??= new VarveError(
@@ -133,7 +133,7 @@ export class LiveIndex implements Target {
     }
     if (effect.ranges.length === 0) return
     deleteMark(batch, this.record.id, 'swept')
-    for (const span of effect.ranges) this.#sweep.addRange(span, effect.nowMs)
+    for (const span of effect.ranges) this.#orphanGc.addRange(span, effect.nowMs)
   }
 
   /** Starts the build after `begun`, the write of the record. */
@@ -193,8 +193,8 @@ export class LiveIndex implements Target {
     if (store.isWriter) await this.#steps.write((batch) => noteDuplicates(batch, record, 'removed')).catch(noop)
   }
 
-  /** Resolves when the build and the sweep have ended, whether they have succeeded or not. */
+  /** Resolves when the build and the orphan GC have ended, whether they have succeeded or not. */
   async idle(): Promise<void> {
-    await Promise.allSettled([this.built, this.#sweep.running])
+    await Promise.allSettled([this.built, this.#orphanGc.running])
   }
 }

@@ -121,7 +121,7 @@ class Run {
   /** Runs the query on the entries of the snapshot. */
   async explanation(): Promise<Explanation> {
     const { sources, inOrder } = this.#plans
-    const ordered = `Reading ${nameOf(inOrder)} gives the order of the result`
+    const ordered = `Reading ${describeSources(inOrder)} gives the order of the result`
     if (sources.length === inOrder.length) return this.#finishInOrder(`${ordered}, and no other range can be smaller.`)
     for (let bound = firstBound; ; bound *= 4) {
       const smallest = await this.#plans.smallest(bound)
@@ -164,7 +164,7 @@ class Run {
     const tried =
       this.#entriesRead === 0
         ? ''
-        : ` Reading ${nameOf(this.#plans.inOrder)} in order had not ended after ${this.#entriesRead} entries.`
+        : ` Reading ${describeSources(this.#plans.inOrder)} in order had not ended after ${this.#entriesRead} entries.`
     const ranking = this.#matches && new Ranking(this.selection)
     let found = 0
     for await (const candidate of this.#plans.candidates([source], () => keys)) {
@@ -175,7 +175,10 @@ class Run {
     }
     this.#found = Math.min(found, this.selection.limit)
     this.#matches = await ranking?.matches(this.#reading.store.context.turn)
-    return this.#explained([source], `The range of ${nameOf([source])} is the smallest (keys: ${keys}).${tried}`)
+    return this.#explained(
+      [source],
+      `The range of ${describeSources([source])} is the smallest (keys: ${keys}).${tried}`
+    )
   }
 
   async #test(candidate: Candidate): Promise<Match | undefined> {
@@ -202,7 +205,7 @@ class Run {
 const indexesOf = (sources: readonly Source[]): string[] =>
   sources.flatMap(({ condition }) => condition?.live.record.name ?? [])
 
-function nameOf(sources: readonly Source[]): string {
+function describeSources(sources: readonly Source[]): string {
   const names = indexesOf(sources).map((name) => `'${name}'`)
   if (names.length === 0) return 'the space'
   return `${names.length === 1 ? 'the index' : 'the intersection of'} ${names.join(' and ')}`

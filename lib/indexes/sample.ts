@@ -18,8 +18,8 @@ const bytesMax = 1 << 20
 /** A program may declare an index again for each lookup, so the sample for that is kept, and shrinks with each use. */
 const keptSamples = new WeakMap<Target, { primary: string; entry: StoredEntry; terms: ReadonlySet<string> }[]>()
 
-/** Whether the index has the terms of the sampled entries, and with `isSwept` only those. */
-export function agreesWithIndex(target: Target, isSwept: boolean): boolean {
+/** Whether the index has the terms of the sampled entries, and with `isOrphanFree` only those. */
+export function agreesWithIndex(target: Target, isOrphanFree: boolean): boolean {
   const { store, record, definition } = target
   const nowMs = store.context.time.now()
   for (const [primary, entry] of entriesOf(store, record.spaceId, nowMs)) {
@@ -32,7 +32,7 @@ export function agreesWithIndex(target: Target, isSwept: boolean): boolean {
       return false
     }
   }
-  if (!isSwept) return true
+  if (!isOrphanFree) return true
   return [...entriesOf(store, record.id, nowMs)].every(([key, { value }]) =>
     isBacked(target, key, textOf(value), nowMs)
   )

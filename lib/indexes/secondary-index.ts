@@ -72,7 +72,7 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     const live = this.#live
     const { store } = live
     live.check()
-    if (!live.isComplete || !live.isSwept || live.space.parked !== undefined) return diskNeeded
+    if (!live.isComplete || !live.isOrphanFree || live.space.parked !== undefined) return diskNeeded
     if (store.context.writer.settle() !== undefined) return diskNeeded
     const term = this.#termOf(key)
     if (term === undefined) return diskNeeded

@@ -12,7 +12,7 @@ import {
 } from '../bytes/encodings.ts'
 import { limitOf } from '../engine/read/bounds.ts'
 import { Condition } from './condition.ts'
-import { cursorOf, type Place, placeOf } from './cursor.ts'
+import { cursorOf, type IndexPosition, placeOf } from './cursor.ts'
 import { ReadEntry, type Stored } from './entry.ts'
 import type { Scope } from './reading.ts'
 import { beyond, boundNames, contains, everything, intersection, keySpanOf, type Span } from './spans.ts'
@@ -47,7 +47,7 @@ export class Selection {
   readonly reverse: boolean
   readonly limit: number
   /** The result begins behind this place. */
-  readonly after: Place | undefined
+  readonly after: IndexPosition | undefined
   readonly filter: AnyQuery['filter']
   readonly encodings: Encodings
 

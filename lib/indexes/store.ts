@@ -32,7 +32,7 @@ export interface IndexContext {
   readonly turn: Turn
   readonly slabs: Slabs
   readonly pins: Pins
-  /** The running sweeps, for which closing waits. */
+  /** The running passes of the orphan GC, for which closing waits. */
   readonly sweeps: Set<Promise<void>>
   readonly isClosed: boolean
   readonly acceptsAllWrites: boolean

@@ -18,7 +18,7 @@ export async function verifyIndex(
   snapshot: Snapshot,
   keyEncoding: Encoding
 ): Promise<IndexVerification> {
-  const { store, definition, isSwept } = live
+  const { store, definition, isOrphanFree } = live
   let [entries, missing, extra] = [0, 0, 0]
   for await (const page of store.pages({ space: live.space.id, span: everything, values: false, snapshot })) {
     entries += page.length
@@ -33,8 +33,8 @@ export async function verifyIndex(
   }
   for await (const page of store.pages({ space: live.record.id, span: everything, values: false, snapshot }))
     extra += page.length
-  // Until a sweep has ended, extra index entries are expected, and reads skip them.
-  const result = { ok: missing === 0 && (extra === 0 || !isSwept), entries, missing, extra }
+  // Until the orphan GC has ended, extra index entries are expected, and reads skip them.
+  const result = { ok: missing === 0 && (extra === 0 || !isOrphanFree), entries, missing, extra }
   const found = live.record.duplicates === 'found' ? [...(await findDuplicates(live, snapshot))] : []
   const duplicates = found.map(([term, primaries]) => ({
     indexKey: decodeOrdered(bytesOf(term)),

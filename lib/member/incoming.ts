@@ -35,7 +35,7 @@ export interface IncomingSnapshot {
   readonly lineage?: Lineage | undefined
 }
 
-/** The size of the parts in which entries are read from the log. */
+/** The size of the batches in which entries are read from the log. */
 const appliedBytes = 1 << 20
 
 /** Replaces all tables and the log by the snapshot. REQUIRES: no entry is applied meanwhile. */

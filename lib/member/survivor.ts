@@ -31,7 +31,7 @@ export class Survivor {
     return new Survivor(await openComponents(path, { ...options, ...fixed }, environmentOf, 'member'))
   }
 
-  /** The entries that are not applied, in parts of limited size. */
+  /** The entries that are not applied, in batches of limited size. */
   *unapplied(): Generator<readonly LogEntry[], void> {
     const { log, applied } = this.member
     for (let next = applied.index + 1; ; ) {

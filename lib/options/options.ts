@@ -196,7 +196,7 @@ export interface Settings extends Encodings {
   readonly readThreads: number
   readonly readOnly: boolean
   readonly lock: boolean
-  /** Whether writes go to an owner. It is also true in the parts that the user of a shared database holds. */
+  /** Whether writes go to an owner. It is also true in the components that the user of a shared database holds. */
   readonly attach: boolean
   readonly shared: boolean
   readonly ownerTimeoutMs: number

@@ -51,7 +51,7 @@ const rules = [
   ['copies', /^lib\/(backup\/|repair\/|database\/other-stores$)/],
   ['processes', /^lib\/sharing\/processes\//],
   ['sharing', /^lib\/(sharing\/|engine\/(read\/kept-view|tree\/manifest-tail)$)/],
-  ['replica', /^lib\/(member\/|engine\/(log\/entry-log|write\/applier)$)/],
+  ['member', /^lib\/(member\/|engine\/(log\/entry-log|write\/applier)$)/],
   ['level', /^lib\/adapters\/level\//],
   ['adapters', /^lib\/adapters\//],
   ['database', /^lib\//],

@@ -30,8 +30,8 @@ import {
   type CallOptions,
   type Data,
   type Format,
+  type LevelOperation,
   LevelSnapshot,
-  type Operation,
   openOptionsOf,
   operationOf,
   putOptionsOf,
@@ -176,7 +176,7 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
     return super.batch(operations as [], options as object)
   }
 
-  #arePlain(operations: unknown): operations is Operation[] {
+  #arePlain(operations: unknown): operations is LevelOperation[] {
     if (!Array.isArray(operations) || operations.length === 0) return false
     for (const one of operations as (AbstractBatchOperation<this, unknown, unknown> | undefined)[]) {
       if (!one || one.sublevel || one.keyEncoding !== undefined || !hasFormat(one.key, this.#keyFormat)) return false
@@ -348,7 +348,7 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
   }
 
   /** @internal */
-  _batch(operations: readonly Operation[], options?: CallOptions): Promise<void> {
+  _batch(operations: readonly LevelOperation[], options?: CallOptions): Promise<void> {
     const converted = operations.map(operationOf) as []
     return this.#run((db) => db.batch(converted, { sync: options?.sync === true })).catch(rethrow)
   }

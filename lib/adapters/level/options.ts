@@ -118,7 +118,7 @@ export interface ScanOptions extends CallOptions {
 }
 
 /** @internal */
-export interface Operation extends Formats, ExpiryOptions {
+export interface LevelOperation extends Formats, ExpiryOptions {
   readonly type: 'put' | 'del'
   readonly key: Data
   readonly value: Data
@@ -157,7 +157,15 @@ export function scanOptionsOf(options: ScanOptions): Omit<ScanOptions, 'snapshot
 }
 
 /** @internal */
-export function operationOf({ type, key, value, keyEncoding, valueEncoding, ttl, expiresAt }: Operation): AnyOperation {
+export function operationOf({
+  type,
+  key,
+  value,
+  keyEncoding,
+  valueEncoding,
+  ttl,
+  expiresAt
+}: LevelOperation): AnyOperation {
   if (type === 'del') return { type, key: storable(key), keyEncoding }
   const put = { type, key: storable(key), value: storable(value), keyEncoding, valueEncoding, ttl, expiresAt }
   return putOptionsOf(put as ExpiryOptions) as AnyOperation

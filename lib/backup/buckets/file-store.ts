@@ -28,7 +28,7 @@ export class FileStore implements ObjectStore {
   readonly #disk: Disk
   readonly #root: string
   readonly #random: Environment['random']
-  #isSwept = false
+  #hasRemovedStale = false
 
   constructor(disk: Disk, root: string, random: Environment['random']) {
     this.#disk = disk
@@ -122,7 +122,7 @@ export class FileStore implements ObjectStore {
     }
     try {
       await writeChunks({ append }, upload, chunks)
-      if (!this.#isSwept) await this.#sweep(upload).catch(() => undefined)
+      if (!this.#hasRemovedStale) await this.#removeStaleUploads(upload).catch(() => undefined)
       signal.throwIfAborted()
       const result = await this.#withFolder(path, () => publish(upload, path)).catch(fail)
       // Another writer may have made one of the folders without having synced its name yet.
@@ -148,8 +148,8 @@ export class FileStore implements ObjectStore {
   }
 
   // The new file `upload` tells the time of the file system, which may be that of another machine.
-  async #sweep(upload: string): Promise<void> {
-    this.#isSwept = true
+  async #removeStaleUploads(upload: string): Promise<void> {
+    this.#hasRemovedStale = true
     const { modifiedMs: nowMs } = await this.#disk.stat(upload)
     for (const name of await this.#disk.list(dirname(upload))) {
       const path = join(dirname(upload), name)

@@ -1,4 +1,4 @@
-// CopySource: the parts of an open database that a checkpoint or backup uses.
+// CopySource: the components of an open database that a checkpoint or backup uses.
 
 import type native from '#native'
 import type { Disk } from '../../disk/fs.ts'

@@ -3,14 +3,14 @@
 //
 // 1. `position` describes the last applied entry, with the membership at that entry. Memtables are frozen at such a
 //    position, so a flushed table always ends with a complete entry.
-// 2. A record becomes visible as a whole. Between slices of records, and between the parts of a long one, the event loop
+// 2. A record becomes visible as a whole. Between slices of records, and between the sub-batches of a long one, the event loop
 //    may continue. Applying waits while flushes do not keep up. Committed entries are never refused.
 
 import native from '#native'
 import { assert } from '../../base/assert.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
-import { partOperationsMax, partsOf } from '../../bytes/batch-parts.ts'
+import { subBatchesOf, subBatchOperationsMax } from '../../bytes/sub-batches.ts'
 import { attempt } from '../../disk/fs.ts'
 import { limits } from '../../options/options.ts'
 import type { IdleMaintenance } from '../compaction/idle-maintenance.ts'
@@ -126,8 +126,8 @@ export class Applier {
       await this.#relief()
       const changed = at === entries.length ? membership : undefined
       const operations = countOf(slice)
-      if (operations <= partOperationsMax) this.#applySlice(slice, changed)
-      else await this.#context.occupy(() => this.#applyParts(slice[0] as Applicable, changed))
+      if (operations <= subBatchOperationsMax) this.#applySlice(slice, changed)
+      else await this.#context.occupy(() => this.#applySubBatches(slice[0] as Applicable, changed))
       const pause = turn.spend(operations)
       if (pause !== undefined && at < entries.length) await pause
     }
@@ -150,10 +150,10 @@ export class Applier {
   }
 
   // It does not end with the database, whose close may flush the memtable.
-  async #applyParts(entry: Applicable, membership: unknown): Promise<void> {
+  async #applySubBatches(entry: Applicable, membership: unknown): Promise<void> {
     const { engine } = this.#context
     let before = 0
-    for (const { payload, operations } of partsOf(entry.payload)) {
+    for (const { payload, operations } of subBatchesOf(entry.payload)) {
       const after = entry.operations - before - operations
       const apply = () => native.applyRecords(engine, entry.index, entry.index, payload, before, after)
       if (after === 0) return this.#applySlice([entry], membership, apply)
@@ -172,7 +172,7 @@ export class Applier {
     }
   }
 
-  /** `applyRest` completes an entry whose first parts are applied. */
+  /** `applyRest` completes an entry whose first sub-batches are applied. */
   #applySlice(slice: readonly Applicable[], membership: unknown, applyRest?: () => number): void {
     const { engine, scheduler, time, idleMaintenance } = this.#context
     const next = positionAfter(this.#position, slice)

@@ -92,7 +92,8 @@ export class DeclaredIndexes implements Declarations {
         if (record === undefined || live.failure !== undefined) throw droppedIndexError(live.record.name)
       } while (!this.#isComplete(record))
       use(record)
-      if (live.definition.fields !== undefined || this.#context.isOwner || agreesWithIndex(live, live.isSwept)) return
+      if (live.definition.fields !== undefined || this.#context.isOwner || agreesWithIndex(live, live.isOrphanFree))
+        return
       throw invalid(
         `The function of the index '${record.name}' returns other keys here than in the process that owns the database. Give each variant of the function its own version.`
       )

@@ -17,7 +17,7 @@ export interface StoredIndex extends Readonly<IndexRecord> {
   /** False during its build, and after writes of a program that has not declared it. */
   readonly isComplete: boolean
   /** False while it has entries that are left over from a deleted range. */
-  readonly isSwept: boolean
+  readonly isOrphanFree: boolean
   /** The index entries, as lib/indexes/records.ts specifies them. */
   readonly entries: Space<Buffer, Buffer>
 }
@@ -68,7 +68,7 @@ export class ReadOnlyInspector {
       .map((record) => ({
         ...record,
         isComplete: hasMark(store, record.id, 'complete'),
-        isSwept: hasMark(store, record.id, 'swept'),
+        isOrphanFree: hasMark(store, record.id, 'swept'),
         entries: new Space(components, { ...spaces.system, id: record.id }, encodings)
       }))
   }

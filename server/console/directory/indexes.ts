@@ -11,9 +11,16 @@ import { decodedKey, decodedValue, orderedTextOf } from './encodings.ts'
 const pageEntries = 50
 const shownBytes = 200
 
-export function descriptionOf({ name, definition, isComplete, isSwept, duplicates }: StoredIndex): object {
+export function descriptionOf({ name, definition, isComplete, isOrphanFree, duplicates }: StoredIndex): object {
   const fields = definition && [definition.fields].flat()
-  return { name, fields, isUnique: definition?.unique, isComplete, isSwept, hasDuplicates: duplicates === 'found' }
+  return {
+    name,
+    fields,
+    isUnique: definition?.unique,
+    isComplete,
+    isSwept: isOrphanFree,
+    hasDuplicates: duplicates === 'found'
+  }
 }
 
 /** The entries whose index keys begin with `search`, and that follow the entry `after`. */

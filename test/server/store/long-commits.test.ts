@@ -1,7 +1,7 @@
 // Tests long runs that end with many writes: they are stored in slices, and atomically.
 import { describe, expect, test, vi } from 'vitest'
 import { Batch } from '../../../lib/bytes/batch.ts'
-import { partOperationsMax } from '../../../lib/bytes/batch-parts.ts'
+import { subBatchOperationsMax } from '../../../lib/bytes/sub-batches.ts'
 import type { Write } from '../../../lib/engine/write/workspace/write-set.ts'
 import { Writer } from '../../../lib/engine/write/writer.ts'
 import { open } from '../../../lib/index.ts'
@@ -92,7 +92,7 @@ describe.each([
     for (const store of stores) await store.reads.barrier()
     for (const lengths of seen) {
       expect(lengths.reduce((sum, length) => sum + length)).toBe(count)
-      expect(Math.max(...lengths)).toBeLessThanOrEqual(partOperationsMax)
+      expect(Math.max(...lengths)).toBeLessThanOrEqual(subBatchOperationsMax)
     }
     await ask(`DEL k${count - 1}`)
     for (const line of ['MULTI', 'SET other 1']) await watcher(line)

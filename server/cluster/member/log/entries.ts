@@ -7,7 +7,13 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { isSubEntryKey } from '../../../../lib/collections/structures/sub-entries.ts'
-import { type EntryBody, emptyBody, type LogEntry, partOperationsMax, partsOf } from '../../../../lib/member/member.ts'
+import {
+  type EntryBody,
+  emptyBody,
+  type LogEntry,
+  subBatchesOf,
+  subBatchOperationsMax
+} from '../../../../lib/member/member.ts'
 import type { Entry, MembershipChange, Payload } from '../../raft/types.ts'
 
 /** Creates the payload of a normal entry: batches, or an empty entry that carries only its time. */
@@ -57,7 +63,7 @@ export function decodeChange(bytes: Uint8Array): MembershipChange {
 
 /** Whether an entry has too many operations to be examined in one turn of the event loop. */
 export const isLong = (entry: Entry): boolean =>
-  entry.kind === 'normal' && bodyOfPayload(entry.payload).operations > partOperationsMax
+  entry.kind === 'normal' && bodyOfPayload(entry.payload).operations > subBatchOperationsMax
 
 /** Visits the entries in order. A long one is visited as several entries with its index, each in a turn of its own. */
 export async function eachPart(entries: readonly Entry[], visit: (entry: Entry) => void): Promise<void> {
@@ -67,7 +73,7 @@ export async function eachPart(entries: readonly Entry[], visit: (entry: Entry) 
       continue
     }
     const body = bodyOfPayload(entry.payload)
-    for (const part of partsOf(body.payload)) {
+    for (const part of subBatchesOf(body.payload)) {
       await setImmediate()
       visit({ ...entry, payload: payloadOf({ ...body, ...part, frame: undefined }) })
     }

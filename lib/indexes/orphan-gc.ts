@@ -1,5 +1,5 @@
-// Sweep: removes the index entries of large deleted ranges in the background. A snapshot from before each delete shows
-// the deleted entries, and so their terms. Where a crash has lost that snapshot, the sweep passes over the whole index.
+// IndexOrphanGc: removes the index entries of large deleted ranges in the background. A snapshot from before each delete shows
+// the deleted entries, and so their terms. Where a crash has lost that snapshot, the orphan GC passes over the whole index.
 
 import native from '#native'
 import type { Batch } from '../bytes/batch.ts'
@@ -21,8 +21,8 @@ interface Task {
 const closingEntriesMax = 50_000
 const wholeIndex: Task = { span: everything }
 
-export class Sweep {
-  /** Resolves when the sweep has ended, whether it has succeeded or not; undefined if it is not running. */
+export class IndexOrphanGc {
+  /** Resolves when the orphan GC has ended, whether it has succeeded or not; undefined if it is not running. */
   running: Promise<void> | undefined
   readonly #target: Target
   readonly #steps: Steps
@@ -61,7 +61,7 @@ export class Sweep {
     const { sweeps } = this.#target.store.context
     this.#tasks.push(task)
     if (this.running !== undefined) return
-    // The sweep must not begin inside the write that asks for it.
+    // The orphan GC must not begin inside the write that asks for it.
     this.running = Promise.resolve().then(() => this.#run())
     sweeps.add(this.running)
   }
