@@ -44,10 +44,10 @@ describe('layers', () => {
   test('finds an arrow that points up, in every form of import', () => {
     const forms = [
       `import { tree } from '../engine/tree/lsm-tree.ts'`,
-      `import type { Tree } from '../engine/tree/lsm-tree.ts'`,
+      `import type { LsmTree } from '../engine/tree/lsm-tree.ts'`,
       `export * from '../engine/tree/lsm-tree.ts'`,
       `const tree = await import('../engine/tree/lsm-tree.ts')`,
-      `let tree: import('../engine/tree/lsm-tree.ts').Tree`
+      `let tree: import('../engine/tree/lsm-tree.ts').LsmTree`
     ]
     for (const form of forms) expect(layerFaults([file('lib/bytes/batch.ts', form)])).toHaveLength(1)
     expect(layerFaults([file('lib/engine/tree/lsm-tree.ts', `import { batch } from '../../bytes/batch.ts'`)])).toEqual(
@@ -64,7 +64,7 @@ describe('layers', () => {
     expect(layerFaults([file('lib/somewhere/new.ts', '')])).toHaveLength(1)
     expect(
       layerFaults([
-        file('server/connection/client-connection.ts', `import { Tree } from '../lib/engine/tree/lsm-tree.ts'`)
+        file('server/connection/client-connection.ts', `import { LsmTree } from '../lib/engine/tree/lsm-tree.ts'`)
       ])
     ).toHaveLength(1)
   })

@@ -21,7 +21,7 @@ export async function withCopiesOf<Result>(path: string, use: (copies: Copies) =
       components.now().sequence === components.tree.version.flushed.sequence,
       'a checkpoint has all its entries in tables'
     )
-    const source: CopySource = { ...copySourceOf(components), flush: async () => {}, sweep: () => {} }
+    const source: CopySource = { ...copySourceOf(components), flush: async () => {}, collectFiles: () => {} }
     return await use({
       backup: (dest, options) => backup(source, dest, options),
       checkpoint: (target, options) => checkpoint(source, target, options)

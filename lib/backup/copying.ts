@@ -5,7 +5,7 @@ import { Disk } from '../disk/fs.ts'
 import type { CopySource } from './copies/source.ts'
 
 export function copySourceOf(components: Components): CopySource {
-  const { directory, recovered, engine, tree, environment, settings, sweeper, closing } = components
+  const { directory, recovered, engine, tree, environment, settings, fileGc, closing } = components
   return {
     directory,
     disk: recovered.disk,
@@ -15,14 +15,14 @@ export function copySourceOf(components: Components): CopySource {
     random: environment.random,
     clock: settings.clock,
     flush: () => flushVisible(components),
-    sweep: () => void sweeper.sweep(),
+    collectFiles: () => void fileGc.collect(),
     closing: closing.signal
   }
 }
 
 /** Like `Components.flush`, but waits only for writes that were made before the call. */
 export async function flushVisible(components: Components): Promise<void> {
-  await components.writer.settle()
+  await components.writer.drain()
   await components.writer.whenFree(() => components.rotate())
   const [newest] = components.tree.frozen
   await components.spaceCompressions.store()

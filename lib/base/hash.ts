@@ -5,9 +5,9 @@ export function fnv1a(bytes: Uint8Array, start: number, end: number): number {
   return hash
 }
 
-export const slotCount = 64
+export const cacheBuckets = 64
 
 /** The place of a key in a small cache. Related keys differ in their length or at their end. */
-export function slotOf(key: Uint8Array): number {
-  return (fnv1a(key, Math.max(0, key.length - 4), key.length) + key.length) & (slotCount - 1)
+export function cacheBucketOf(key: Uint8Array): number {
+  return (fnv1a(key, Math.max(0, key.length - 4), key.length) + key.length) & (cacheBuckets - 1)
 }

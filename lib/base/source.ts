@@ -1,5 +1,5 @@
 // Source: entries in numbered spaces, at one moment, with synchronous reads. A read that would have to wait throws a
-// Fetch. Its caller undoes what it has done, awaits the fetch and begins again.
+// CacheMiss. Its caller undoes what it has done, awaits the fetch and begins again.
 
 export interface Entry {
   readonly value: Buffer
@@ -75,7 +75,7 @@ export interface Source {
   forget(): void
 }
 
-export class Fetch {
+export class CacheMiss {
   readonly fetch: () => Promise<unknown>
   /** The fetch may take long or much memory, and only a snapshot is sure to keep its result. */
   readonly isLong: boolean
@@ -87,7 +87,7 @@ export class Fetch {
 }
 
 /** Long work as a generator. It yields nothing between two slices, or what it has to wait for. */
-export type Steps<Result> = Generator<Fetch | Promise<unknown> | undefined, Result, void>
+export type Steps<Result> = Generator<CacheMiss | Promise<unknown> | undefined, Result, void>
 
 /** The next possible key after `key`. */
 export function keyAfter(key: Uint8Array): Buffer {
@@ -107,7 +107,7 @@ export const contains = ({ gte, lt }: Range, key: Uint8Array): boolean =>
 export const isEmpty = ({ gte, lt }: Range): boolean =>
   lt !== undefined && (lt.length === 0 || (gte !== undefined && Buffer.compare(gte, lt) >= 0))
 
-/** Takes all steps without a pause. REQUIRES: none of them waits for a Fetch. */
+/** Takes all steps without a pause. REQUIRES: none of them waits for a CacheMiss. */
 export function atOnce<Result>(steps: Steps<Result>): Result {
   for (let step = steps.next(); ; step = steps.next()) if (step.done === true) return step.value
 }

@@ -119,7 +119,7 @@ export class ExpiryLogger {
   #step(cursor: Cursor, due: readonly Pair[]): Promise<void>[] {
     const store = this.#store
     const writes: Promise<void>[] = []
-    store.context.writer.settleSync()
+    store.context.writer.drainSync()
     for (const endMs = timers.nowMs() + stepMs; !cursor.isAtEnd; ) {
       const slice = cursor.take().filter((logged) => this.#concerns(logged))
       if (slice.length > 0) {

@@ -31,7 +31,7 @@ export async function formerIdsOf(
 ): Promise<Set<number>> {
   const ids = new Set<number>()
   const nameKey = `${namePrefix}${name}`
-  await writer.settle()
+  await writer.drain()
   source.checkOpen()
   // No drop follows the entry that stores the name. So the log is read only for a feed that begins before that entry.
   const stored = await entries.getFromDisk(systemSpace, nameKey, -1, 0)

@@ -12,7 +12,7 @@ import { entriesOf, firstSequenceOf, type LogEntry } from '../engine/log/entry.t
 import type { Log } from '../engine/log/log.ts'
 import type { Turn } from '../engine/read/turn.ts'
 import { type Lineage, lineageOf, sequenceOf, tokenAt } from '../engine/tree/lineage.ts'
-import type { Tree } from '../engine/tree/lsm-tree.ts'
+import type { LsmTree } from '../engine/tree/lsm-tree.ts'
 import type { Writer } from '../engine/write/writer.ts'
 
 export interface HistoryContext {
@@ -21,7 +21,7 @@ export interface HistoryContext {
   readonly settings: { readonly readOnly: boolean }
   readonly recovered: { readonly disk: Disk }
   readonly log: Log
-  readonly tree: Pick<Tree, 'version'>
+  readonly tree: Pick<LsmTree, 'version'>
   readonly writer: Writer
   readonly turn: Turn
   readonly emit: Emit

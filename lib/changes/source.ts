@@ -101,12 +101,12 @@ class LocalReader implements LogReader {
   async next(keptIndex?: number): Promise<Slice> {
     const { context } = this.#history
     context.checkOpen()
-    const written = context.writer.settle()
+    const written = context.writer.drain()
     if (written !== undefined && this.#cursor.isAtEnd) await written
     return context.writer.whenFree(() => this.#take(keptIndex, written === undefined))
   }
 
-  #take(keptIndex: number | undefined, wasSettled: boolean): Slice {
+  #take(keptIndex: number | undefined, wasDrained: boolean): Slice {
     const history = this.#history
     const { writer } = history.context
     history.context.checkOpen()
@@ -125,7 +125,7 @@ class LocalReader implements LogReader {
     const isAtEnd = cursor.hasReached(end)
     // The log may end with the skipped sequences of a write that has failed.
     const sequence = isAtEnd ? Math.max(cursor.sequence, end.sequence) : cursor.sequence
-    const isLast = isAtEnd && (wasSettled || writer.settle() === undefined)
+    const isLast = isAtEnd && (wasDrained || writer.drain() === undefined)
     return { operations, sequence, lineage: this.#lineage, isLast }
   }
 

@@ -34,7 +34,7 @@ async function closeOnce(components: Components): Promise<void> {
   await health.close()
   components.applier?.end()
   scheduler.end()
-  await components.spaces.parked.lastOf()
+  await components.spaces.blocked.lastOf()
   await Promise.all(components.sweeps)
   await writer.close()
   let failure = components.endSharing && (await components.endSharing().catch((error: unknown) => error))
@@ -55,7 +55,7 @@ async function closeOnce(components: Components): Promise<void> {
 
 // Returns the first error.
 async function closeFiles(components: Components, manifest: Manifest): Promise<unknown> {
-  const { writer, scheduler, idleMaintenance, tree, log, sweeper, recovered } = components
+  const { writer, scheduler, idleMaintenance, tree, log, fileGc, recovered } = components
   const isOwner = await recovered.disk.renewLock(recovered.lock as native.Lock).then(
     () => true,
     () => false
@@ -85,7 +85,7 @@ async function closeFiles(components: Components, manifest: Manifest): Promise<u
     failure ??= error
   }
   await manifest.close()
-  await sweeper.sweep()
+  await fileGc.collect()
   return failure
 }
 

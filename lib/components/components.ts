@@ -25,10 +25,10 @@ import { Slabs } from '../engine/read/slabs.ts'
 import { Snapshot } from '../engine/read/snapshot.ts'
 import { Turn } from '../engine/read/turn.ts'
 import { CacheSize, type CacheSizing } from '../engine/tree/cache-size.ts'
-import { Sweeper } from '../engine/tree/file-gc.ts'
+import { FileGc } from '../engine/tree/file-gc.ts'
 import { Health } from '../engine/tree/health.ts'
 import { Installer } from '../engine/tree/installer.ts'
-import { Tree } from '../engine/tree/lsm-tree.ts'
+import { LsmTree } from '../engine/tree/lsm-tree.ts'
 import type { Manifest } from '../engine/tree/manifest.ts'
 import { MemtableSize } from '../engine/tree/memtable-size.ts'
 import { type FlushedState, withoutMembership } from '../engine/tree/version.ts'
@@ -52,7 +52,7 @@ export class Components {
   readonly environment: Environment
   readonly recovered: Recovered
   readonly engine: native.Engine
-  readonly tree: Tree
+  readonly tree: LsmTree
   readonly cacheSize: CacheSizing
   readonly layout: Layout
   readonly spaceCompressions: SpaceCompressions
@@ -61,7 +61,7 @@ export class Components {
   readonly installer: Installer
   readonly scheduler: Scheduler
   readonly idleMaintenance: IdleMaintenance
-  readonly sweeper: Sweeper
+  readonly fileGc: FileGc
   readonly writer: Writer
   /** Only in a cluster member: applies entries that the group has committed. Direct writes are refused there. */
   readonly applier: Applier | undefined
@@ -112,7 +112,7 @@ export class Components {
       (settings.attach && !settings.shared ? undefined : budgetOf(settings)?.join(this)) ??
       new CacheSize(this.engine, settings)
     const memtableSize = new MemtableSize(settings, () => this.health.freeBytes)
-    this.tree = new Tree(
+    this.tree = new LsmTree(
       { engine: this.engine, directory, memtableBytes, tableBytes, memtableSize, cacheSize: this.cacheSize },
       recovered.version,
       recovered.tables,
@@ -131,9 +131,9 @@ export class Components {
       ageMsMax: settings.limits.snapshotAgeMaxMs,
       emit: this.emit,
       onClosed: () => this.idleMaintenance.noteClosed(),
-      onRefreshed: () => void this.sweeper.sweep()
+      onRefreshed: () => void this.fileGc.collect()
     })
-    this.sweeper = new Sweeper(recovered.disk, directory, this.tree)
+    this.fileGc = new FileGc(recovered.disk, directory, this.tree)
     this.installer = this.#makeInstaller()
     this.spaceCompressions = new SpaceCompressions(this.layout, recovered.manifest && this.installer)
     this.scheduler = this.#makeScheduler()
@@ -143,7 +143,7 @@ export class Components {
     this.entries = new EntryReader(this.engine)
     this.spaces = new Spaces(this.spacesContext())
     const { engine, writer, spaces, entries, time } = this
-    this.decisions = new Decisions(writer, spaces.parked, new Checker(engine, entries, time))
+    this.decisions = new Decisions(writer, spaces.blocked, new Checker(engine, entries, time))
     this.conditional = new Conditional({ spaces, decisions: this.decisions, entries, time, turn: this.turn })
     this.transactions = new Transactions(this.transactionsContext())
     if (recovered.manifest !== undefined) {
@@ -198,18 +198,18 @@ export class Components {
   }
 
   #makeInstaller(): Installer {
-    const { directory, tree, sweeper, recovered } = this
+    const { directory, tree, fileGc, recovered } = this
     return new Installer({
       disk: recovered.disk,
       directory,
       tree,
-      sweeper,
+      fileGc,
       manifest: recovered.manifest as Manifest,
       nextNumber: this.nextNumber,
       currentNumber: () => this.#nextNumber,
       provableIndex: this.provableIndex,
       onPoison: this.#onPoison,
-      onSwept: () => {
+      onFilesRemoved: () => {
         this.pins.noteView()
         this.health.noteFreedSpace()
         this.idleMaintenance.wake()
@@ -450,14 +450,14 @@ export class Components {
   /** Writes the memtable to a table. Resolves when the table is on disk. */
   async flush(): Promise<void> {
     this.checkOwner()
-    await this.writer.settle()
+    await this.writer.drain()
     await this.writer.whenFree(() => this.rotate())
     await this.scheduler.drainFlushes()
   }
 
   async drain(): Promise<void> {
     await this.scheduler.drain()
-    await this.sweeper.sweep()
+    await this.fileGc.collect()
   }
 
   /** Merges the tables of a span of stored keys. */
@@ -486,7 +486,7 @@ export class Components {
     this.checkOwner()
     const { archiver, writer } = this
     if (archiver === undefined) throw invalid('flushArchive needs a database that was opened with the option archive.')
-    await writer.settle()
+    await writer.drain()
     await archiver.flush()
     if (writer.failure !== undefined) throw writer.failure
   }

@@ -9,7 +9,7 @@ import { checkOptions } from '../base/known-options.ts'
 import type { Disk } from '../disk/fs.ts'
 import { Alarm } from '../engine/tree/alarm.ts'
 import { type CacheSizing, capacityBytesMin } from '../engine/tree/cache-size.ts'
-import type { Tree } from '../engine/tree/lsm-tree.ts'
+import type { LsmTree } from '../engine/tree/lsm-tree.ts'
 import {
   budgetBrand,
   limits,
@@ -22,7 +22,7 @@ import {
 /** A database, as its budget sees it. @internal */
 export interface BudgetUser {
   readonly engine: native.Engine
-  readonly tree: Tree
+  readonly tree: LsmTree
   /** Starts a flush of the memtable. Returns false if the database cannot flush. */
   flushSoon(): boolean
 }

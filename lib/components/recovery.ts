@@ -25,7 +25,7 @@ import { firstReservedBytes } from '../engine/log/log.ts'
 import { type Applies, replay } from '../engine/log/replay.ts'
 import { mergingOf, trimReplayed } from '../engine/log/replayed-segments.ts'
 import { Retention } from '../engine/log/retention.ts'
-import { withNewLine, withSession } from '../engine/tree/lineage.ts'
+import { withNewLineage, withSession } from '../engine/tree/lineage.ts'
 import { mayClose, type OpenedTable } from '../engine/tree/lsm-tree.ts'
 import { currentManifest, Manifest, readManifest } from '../engine/tree/manifest.ts'
 import { emptyVersion, type TableFile, type Version } from '../engine/tree/version.ts'
@@ -225,7 +225,7 @@ async function stateForWriting(
   const staysEmpty = role === 'joining' && version.flushed.index === 0
   if (version.lineage?.ended === undefined || staysEmpty) return { ...state, version }
   const number = Math.max(state.nextNumber, ...names.map((name) => parseName(name).number + 1))
-  const next = { version: withNewLine(version, random), nextNumber: number + 1 }
+  const next = { version: withNewLineage(version, random), nextNumber: number + 1 }
   await (await Manifest.create(disk, directory, number, next.version, next.nextNumber)).close()
   names.push(manifestName(number))
   return next

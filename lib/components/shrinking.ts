@@ -6,17 +6,17 @@
 
 import type { Scheduler } from '../engine/compaction/scheduler.ts'
 import type { Log } from '../engine/log/log.ts'
-import type { Sweeper } from '../engine/tree/file-gc.ts'
-import type { Tree } from '../engine/tree/lsm-tree.ts'
+import type { FileGc } from '../engine/tree/file-gc.ts'
+import type { LsmTree } from '../engine/tree/lsm-tree.ts'
 import { bytesOf } from '../engine/tree/version.ts'
 import type { Writer } from '../engine/write/writer.ts'
 
 export interface ShrinkingContext {
   readonly log: Log
-  readonly tree: Tree
+  readonly tree: LsmTree
   readonly writer: Writer
   readonly scheduler: Scheduler
-  readonly sweeper: Sweeper
+  readonly fileGc: FileGc
   /** Freezes the memtable unless it is empty. */
   rotate(): void
 }
@@ -55,7 +55,7 @@ async function dropFlushed({ log, tree }: ShrinkingContext): Promise<void> {
 async function finishQuickCompactions(components: ShrinkingContext): Promise<void> {
   if (!hasQuickCompactions(components)) return
   await components.scheduler.finishCompactions()
-  await components.sweeper.sweep()
+  await components.fileGc.collect()
 }
 
 /** Never rejects: the scheduler reports a failed flush, and tries it again. */

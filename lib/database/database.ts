@@ -109,7 +109,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    */
   acceptAllWrites(): void {
     this.components.acceptsAllWrites = true
-    this.components.spaces.parked.unguard()
+    this.components.spaces.blocked.unguard()
   }
 
   /** @internal */

@@ -1,7 +1,7 @@
 // Changes entries and collections that nothing else writes meanwhile, for a repair or an import. The writes
 // go straight into a batch. A workspace holds those that may be read before the batch is stored.
 import native from '#native'
-import { Fetch, type Range, type Source, type Steps } from '../base/source.ts'
+import { CacheMiss, type Range, type Source, type Steps } from '../base/source.ts'
 import { Batch } from '../bytes/batch.ts'
 import type { CollectionsContext } from '../collections/calls/context.ts'
 import { finish } from '../collections/calls/running.ts'
@@ -53,7 +53,7 @@ class FlushingStore extends LocalStore {
   }
 
   override *flush(): Steps<void> {
-    yield new Fetch(() => this.#writer.commit())
+    yield new CacheMiss(() => this.#writer.commit())
   }
 }
 
@@ -73,7 +73,7 @@ export class ExclusiveWriter {
   /** A snapshot of the state after the last commit, taken by the first read. */
   #stored: StoredSource | undefined
   /** While a batch is being stored. */
-  #storing: Fetch | undefined
+  #storing: CacheMiss | undefined
   #unreturnedBytes = 0
 
   /** `checkGoesOn` throws to end the work. */
@@ -130,7 +130,7 @@ export class ExclusiveWriter {
     this.#workspace.rollback({ writes: 0, calls: 0, bytes: 0, order: undefined })
     this.close()
     const written = this.#components.spaces.write((_, into) => spaces.forEach(into), false, batch)
-    this.#storing = new Fetch(() => written)
+    this.#storing = new CacheMiss(() => written)
     await written
     this.#storing = undefined
     await this.#limitMemory(bytes)

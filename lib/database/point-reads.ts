@@ -21,7 +21,7 @@ import { diskNeeded, type Framed, isHead, ManyRead, Reader, tiers } from '../eng
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import { checkTarget, copyInto, fitting } from '../engine/read/target.ts'
 import { weightOf } from '../engine/read/turn.ts'
-import { parkedAt } from '../engine/write/blocked-writes.ts'
+import { blockedAt } from '../engine/write/blocked-writes.ts'
 import { never } from '../engine/write/expiry.ts'
 import { firstProvisionalId } from '../engine/write/spaces/space-records.ts'
 import { checkNotDropped, type KnownSpace } from '../engine/write/spaces/spaces.ts'
@@ -69,10 +69,10 @@ export class PointReads {
       const snapshot = options?.snapshot
       const sequence = snapshot === undefined ? -1 : snapshot.check()
       const nowMs = snapshot === undefined ? 0 : snapshot.timeMs
-      const parked = snapshot === undefined ? parkedAt(this.#space, keyed) : undefined
-      if (parked !== undefined) return parked.then(() => this.get(key, options))
+      const blocked = snapshot === undefined ? blockedAt(this.#space, keyed) : undefined
+      if (blocked !== undefined) return blocked.then(() => this.get(key, options))
       const { writer } = this.#components
-      if (writer.settle() !== undefined) {
+      if (writer.drain() !== undefined) {
         return writer.inOrder(() => this.#getSettled(snapshot, keyed, valueEncoding, sequence, nowMs), snapshot)
       }
       return this.#getSettled(snapshot, keyed, valueEncoding, sequence, nowMs)
@@ -82,8 +82,8 @@ export class PointReads {
   }
 
   // Waits for the writes to the space that wait for the build of a unique index.
-  async #afterParked(): Promise<void> {
-    await this.#space.parked?.last
+  async #afterBlocked(): Promise<void> {
+    await this.#space.blocked?.last
     this.checkReadable()
   }
 
@@ -140,7 +140,7 @@ export class PointReads {
     const snapshot = options?.snapshot
     const sequence = snapshot === undefined ? -1 : snapshot.check()
     const nowMs = snapshot === undefined ? 0 : snapshot.timeMs
-    this.#components.writer.settleSync()
+    this.#components.writer.drainSync()
     const value = this.#readerAt(snapshot).get(keyed, valueEncoding, sequence, nowMs, tiers.mayBlock)
     if (value !== isHead) return value as Found | undefined
     const atMs = snapshot?.timeMs ?? this.#components.time.now()
@@ -155,8 +155,8 @@ export class PointReads {
       checkTarget(target)
       const snapshot = options?.snapshot
       const { sequence, nowMs } = pointOf(options)
-      const parked = snapshot === undefined ? parkedAt(this.#space, keyed) : undefined
-      if (parked !== undefined) return parked.then(() => this.getInto(key, target, options))
+      const blocked = snapshot === undefined ? blockedAt(this.#space, keyed) : undefined
+      if (blocked !== undefined) return blocked.then(() => this.getInto(key, target, options))
       const { writer, turn } = this.#components
       const read = (): Promise<number | undefined> => {
         checkTarget(target)
@@ -167,7 +167,7 @@ export class PointReads {
         const value = this.#getSlowly(size, snapshot, keyed, valueEncodingOf('buffer'))
         return value.then((bytes) => copyInto(keyed, bytes as Buffer | undefined, target))
       }
-      return writer.settle() === undefined ? read() : writer.inOrder(read, snapshot)
+      return writer.drain() === undefined ? read() : writer.inOrder(read, snapshot)
     } catch (error) {
       return Promise.reject(error)
     }
@@ -178,7 +178,7 @@ export class PointReads {
     const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
     checkTarget(target)
     const { sequence, nowMs } = pointOf(options)
-    this.#components.writer.settleSync()
+    this.#components.writer.drainSync()
     const size = this.#readerAt(options?.snapshot).getInto(keyed, target, sequence, nowMs, tiers.mayBlock)
     if (typeof size !== 'symbol') return fitting(keyed, size, target)
     return copyInto(keyed, this.getSync<Buffer>(key, { ...options, valueEncoding: 'buffer' }), target)
@@ -211,7 +211,7 @@ export class PointReads {
 
   /** Reads the other keys at the present state, whatever is written or closed in the pauses. */
   async #getAfter(first: Promise<void>, many: ManyRead, snapshot: Snapshot | undefined): Promise<unknown[]> {
-    const { time, tree, sweeper } = this.#components
+    const { time, tree, fileGc } = this.#components
     many.nowMs ||= time.now()
     const engine = attempt(() => native.holdView(snapshot?.engine ?? this.#components.engine))
     try {
@@ -221,7 +221,7 @@ export class PointReads {
       return await this.#completed(many, { engine, timeMs: many.nowMs, check: () => many.sequence })
     } finally {
       native.release(engine)
-      if (tree.obsolete.size > 0 && !this.#components.isClosed) void sweeper.sweep()
+      if (tree.obsolete.size > 0 && !this.#components.isClosed) void fileGc.collect()
     }
   }
 
@@ -253,12 +253,12 @@ export class PointReads {
     // The caller may change the array after the call, so it is copied here. The keys of a long array are encoded later.
     const slices = isLong ? slicesOf(keys) : [encodeKeys(keyEncoding, keys)]
     const at = pointOf(options)
-    if (this.#space.parked !== undefined && at === latest) {
-      const isParked = isLong || (slices[0] as (string | Uint8Array)[]).some((key) => parkedAt(this.#space, key))
-      if (isParked) await this.#afterParked()
+    if (this.#space.blocked !== undefined && at === latest) {
+      const isBlocked = isLong || (slices[0] as (string | Uint8Array)[]).some((key) => blockedAt(this.#space, key))
+      if (isBlocked) await this.#afterBlocked()
     }
     const { turn, writer } = this.#components
-    const waiting = writer.settle()
+    const waiting = writer.drain()
     if (waiting !== undefined) {
       if (!isLong) return this.#sliceInOrder(slices[0] as (string | Uint8Array)[], options?.snapshot, at, read)
       await waiting
@@ -303,14 +303,14 @@ export class PointReads {
    */
   getFramed(keys: Spans, framed: Framed): number | undefined {
     this.checkReadable()
-    if (this.#components.writer.settle() !== undefined) return undefined
+    if (this.#components.writer.drain() !== undefined) return undefined
     return this.#reader.getFramed(keys, framed)
   }
 
   async has(key: unknown, options: AnyReadOptions | undefined): Promise<boolean> {
     this.checkReadable()
     const keyed = encodeKey(encodingsOf(options, this.#encodings).keyEncoding, key)
-    if (options?.snapshot === undefined && parkedAt(this.#space, keyed) !== undefined) await this.#afterParked()
+    if (options?.snapshot === undefined && blockedAt(this.#space, keyed) !== undefined) await this.#afterBlocked()
     const { sequence, nowMs } = pointOf(options)
     const { writer, turn } = this.#components
     const read = (): Promise<boolean> => {
@@ -318,7 +318,7 @@ export class PointReads {
       const answer = reader.has(keyed, sequence, nowMs, tiers.noWait)
       return answer === diskNeeded ? reader.hasOnDisk(keyed, sequence, nowMs) : turn.answer(answer)
     }
-    return writer.settle() === undefined ? read() : writer.inOrder(read, options?.snapshot)
+    return writer.drain() === undefined ? read() : writer.inOrder(read, options?.snapshot)
   }
 
   hasMany(keys: readonly unknown[], options: AnyReadOptions | undefined): Promise<boolean[]> {
@@ -340,7 +340,7 @@ export class PointReads {
   ): Promise<StoredEntry | undefined> {
     const { writer, time, turn } = this.#components
     this.checkReadable()
-    if (snapshot === undefined && parkedAt(this.#space, key) !== undefined) await this.#afterParked()
+    if (snapshot === undefined && blockedAt(this.#space, key) !== undefined) await this.#afterBlocked()
     const sequence = snapshot === undefined ? -1 : snapshot.check()
     const read = (): Promise<StoredEntry | undefined> => {
       const { id } = this.#space
@@ -352,7 +352,7 @@ export class PointReads {
       if (entry !== diskNeeded) return whole(entry) ?? turn.answer(entry, 1 + weightOf(entry?.value.length ?? 0))
       return entries.getFromDisk(id, key, sequence, nowMs, wantsValue).then((found) => whole(found) ?? found)
     }
-    return writer.settle() === undefined ? read() : writer.inOrder(read, snapshot)
+    return writer.drain() === undefined ? read() : writer.inOrder(read, snapshot)
   }
 }
 

@@ -61,7 +61,7 @@ export class RangeReads {
         withHeads: options.collections === true
       })
     }
-    const counting = writer.settle() === undefined ? read() : writer.inOrder(read, options.snapshot)
+    const counting = writer.drain() === undefined ? read() : writer.inOrder(read, options.snapshot)
     return unlessAborted('The count', options.signal, counting)
   }
 
@@ -69,7 +69,7 @@ export class RangeReads {
     this.#components.checkNotAttached()
     const { engine, writer, time, tree } = this.#components
     this.#checkReadable()
-    writer.settleSync()
+    writer.drainSync()
     const bounds = boundsOf(range, this.#encodings.keyEncoding)
     const some = { space: this.#space.id, ...bounds, nowMs: time.now(), entriesMax: limits.slicedOperations }
     const counted = countIn(engine, { ...some, withHeads: range.collections === true }, tiers.noWait)
@@ -101,7 +101,7 @@ export class RangeReads {
     shape: Shape = 'entry'
   ): EntryIterator<Item> {
     const components = this.#components
-    const { turn, slabs, writer, tree, pins, sweeper, time } = components
+    const { turn, slabs, writer, tree, pins, fileGc, time } = components
     this.#checkReadable()
     const { snapshot } = options
     snapshot?.check()
@@ -118,11 +118,11 @@ export class RangeReads {
         view: own === undefined ? () => components.viewNumber : () => 0,
         turn,
         slabs,
-        settle: () => writer.settle(),
-        settleSync: () => writer.settleSync(),
+        drain: () => writer.drain(),
+        drainSync: () => writer.drainSync(),
         onClose: ({ pin }) => {
           if (pin !== undefined) pins.delete(pin)
-          if (tree.obsolete.size > 0) timers.nextTurn(() => void sweeper.sweep())
+          if (tree.obsolete.size > 0) timers.nextTurn(() => void fileGc.collect())
         }
       },
       options,

@@ -5,7 +5,7 @@ import { invalid, VarveError } from '../base/errors.ts'
 import { encodingsOf } from '../bytes/encodings.ts'
 import type { Waiters } from '../collections/waits/waiters.ts'
 import type { Components } from '../components/components.ts'
-import type { TapListener } from '../engine/write/observer.ts'
+import type { WriteListener } from '../engine/write/observer.ts'
 import { Database } from './database.ts'
 
 export class SharedHandle {
@@ -15,7 +15,7 @@ export class SharedHandle {
   readonly #components: Components
 
   /** Throws if the database cannot be served. */
-  constructor(database: unknown, listener: TapListener) {
+  constructor(database: unknown, listener: WriteListener) {
     if (!(database instanceof Database)) {
       throw invalid(
         "db must be a result of open() from the same copy of varve. Load 'varve' and 'varve/server' both by import or both by require."
@@ -29,11 +29,11 @@ export class SharedHandle {
       throw new VarveError('VARVE_OWNER_ONLY', text)
     }
     components.checkWritable()
-    if (components.writer.tap.listener !== undefined) {
+    if (components.writer.observers.listener !== undefined) {
       const text = `The database in ${components.directory} has a server already. Use that one, or close it first.`
       throw new VarveError('VARVE_LOCKED', text)
     }
-    components.writer.tap.listener = listener
+    components.writer.observers.listener = listener
     this.#components = components
     this.waiters = components.collections.waits.open()
     this.database = new Database(
@@ -66,6 +66,6 @@ export class SharedHandle {
   }
 
   end(): void {
-    this.#components.writer.tap.listener = undefined
+    this.#components.writer.observers.listener = undefined
   }
 }

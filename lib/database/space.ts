@@ -572,9 +572,9 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     if (limitOf(limit) === Number.MAX_SAFE_INTEGER) {
       return this.#write((batch) => batch.deleteRange(id, start ?? noBytes, end), sync === true)
     }
-    if (this.knownSpace.parked !== undefined) await this.knownSpace.parked.last
+    if (this.knownSpace.blocked !== undefined) await this.knownSpace.blocked.last
     // An iterator of an attached thread sees only the writes that the owner has answered.
-    if (this.components.settings.attach) await this.components.writer.settle()
+    if (this.components.settings.attach) await this.components.writer.drain()
     const scan = this.scan({ start, end }, reverse === true, undefined, true)
     try {
       for (let left = limitOf(limit); left > 0; ) {

@@ -156,7 +156,7 @@ export class IndexedSpace implements Derived {
       known.redeclare(definition)
       return known
     }
-    store.context.writer.settleSync()
+    store.context.writer.drainSync()
     if (!hasMark(store, record.id, 'complete')) return this.#create(definition, 'it lacks entries')
     const live = new LiveIndex(store, space, record, definition)
     if (!agreesWithIndex(live, hasMark(store, record.id, 'swept'))) return this.#create(definition, disagrees)
@@ -167,7 +167,7 @@ export class IndexedSpace implements Derived {
 
   #isSame(known: LiveIndex, definition: Definition): boolean {
     if (definition.fields !== undefined || definition.keysOf === known.definition.keysOf) return true
-    this.store.context.writer.settleSync()
+    this.store.context.writer.drainSync()
     return agreesWithFunction(known, definition)
   }
 
@@ -194,7 +194,7 @@ export class IndexedSpace implements Derived {
     this.#live.set(name, live)
     // In an empty space, the index sees the write of every entry.
     if (isUnique && store.pageNow({ space: space.id, span: everything, values: false }, 1).length > 0)
-      space.owner.parked.guard(space, live.built)
+      space.owner.blocked.guard(space, live.built)
     return live
   }
 

@@ -52,7 +52,7 @@ export class LiveIndex implements Target {
     this.#orphanGc = new IndexOrphanGc(this, () => this.#checkMaintained())
     this.#steps = new Steps(context, () => {
       // Closing finishes all accepted writes, and so the builds for which they wait.
-      if (context.spaces.parked.lastOf() === undefined) context.checkOpen()
+      if (context.spaces.blocked.lastOf() === undefined) context.checkOpen()
       this.#checkMaintained()
     })
   }

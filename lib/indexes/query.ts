@@ -103,7 +103,7 @@ class Run {
     const [{ space, spans, condition }] = this.#plans.inOrder as [Source]
     if (isInTransaction || filter !== undefined || conditions.length !== 1 || condition?.term === undefined)
       return undefined
-    await store.context.writer.settle()
+    await store.context.writer.drain()
     condition.live.check()
     if (!(await isMarkedAt(store, space, 'swept', snapshot))) return undefined
     return spans[0] === undefined ? 0 : store.countAt(space, spans[0], snapshot, signal)

@@ -46,7 +46,7 @@ export async function pageAhead(target: Target, request: AheadRequest): Promise<
   const { context } = store
   const pause = context.turn.spend(pageWeight)
   if (pause !== undefined) await pause
-  const applied = context.writer.settle()
+  const applied = context.writer.drain()
   if (applied !== undefined) await applied
   context.checkOpen()
   const page = pageNow(target, request)

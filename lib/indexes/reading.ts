@@ -54,10 +54,10 @@ export class Reading {
       throw invalid('A transaction reads at its own snapshot. Leave out the option snapshot.')
     const given = transaction?.attempt.snapshot ?? options.snapshot
     const own = transaction?.attempt.pendingOf(space).copy()
-    if (given === undefined && space.parked !== undefined) await space.parked.last
+    if (given === undefined && space.blocked !== undefined) await space.blocked.last
     for (const live of indexes) if (!live.isComplete) await live.built
     // A snapshot of an attached thread shows only the writes that the owner has answered.
-    if (store.context.settings.attach) await store.context.writer.settle()
+    if (store.context.settings.attach) await store.context.writer.drain()
     if (transaction !== undefined) for (const live of indexes) noteIndex(transaction.attempt, live)
     for (const live of indexes) live.check(given)
     return new Reading(scope, given, options.signal, own)

@@ -72,8 +72,8 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     const live = this.#live
     const { store } = live
     live.check()
-    if (!live.isComplete || !live.isOrphanFree || live.space.parked !== undefined) return diskNeeded
-    if (store.context.writer.settle() !== undefined) return diskNeeded
+    if (!live.isComplete || !live.isOrphanFree || live.space.blocked !== undefined) return diskNeeded
+    if (store.context.writer.drain() !== undefined) return diskNeeded
     const term = this.#termOf(key)
     if (term === undefined) return diskNeeded
     const primary = isKeyedByTerm(live) ? this.#holderOf(term) : store.firstValue(live.record.id, term)

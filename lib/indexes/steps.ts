@@ -47,9 +47,9 @@ export class Steps {
 
   async write(each: (batch: Batch) => void): Promise<void> {
     const { writer } = this.store.context
-    await writer.settle()
+    await writer.drain()
     this.#check()
-    writer.settleSync()
+    writer.drainSync()
     await writer.batch(each, false)
   }
 }

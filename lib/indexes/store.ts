@@ -132,7 +132,7 @@ export class IndexStore {
 
   /** Resolves to the first entries of a scan. */
   async page(scan: Scan, limit: number): Promise<Pair[]> {
-    await this.context.writer.settle()
+    await this.context.writer.drain()
     this.#checkOpen()
     return this.#iterator(scan, limit).all()
   }
@@ -165,8 +165,8 @@ export class IndexStore {
         slabs,
         clock: time.now,
         view: () => 0,
-        settle: noop,
-        settleSync: noop,
+        drain: noop,
+        drainSync: noop,
         onClose: noop
       },
       { gte: span.start, lt: span.end, reverse, values, limit, heads: collections === true ? 'included' : 'none' },
@@ -177,7 +177,7 @@ export class IndexStore {
   /** Counts the entries of the latest state in C++, but stops at `entriesMax + 1`. */
   async count(space: number, span: Span, entriesMax: number): Promise<number> {
     const { engine, turn, writer } = this.context
-    await writer.settle()
+    await writer.drain()
     this.#checkOpen()
     const range = this.#rangeOf(space, span, entriesMax)
     const counted = countIn(engine, range, tiers.noWait)
@@ -199,10 +199,10 @@ export class IndexStore {
   } {
     const { engine, writer, spaces } = this.context
     this.context.checkWritable()
-    writer.settleSync()
+    writer.drainSync()
     const before = native.visibleSequence(engine)
-    const done = spaces.parked.pass(() => spaces.write(each, false))
-    writer.settleSync()
+    const done = spaces.blocked.pass(() => spaces.write(each, false))
+    writer.drainSync()
     return { isWritten: native.visibleSequence(engine) > before, done }
   }
 }

@@ -105,7 +105,7 @@ async function switchTo(
 
 /** Lets open snapshots and iterators read the old view, because the new view may lack entries that they see. */
 function keepForReaders(components: Components): void {
-  const { engine, recovered, tree, pins, sweeper } = components
+  const { engine, recovered, tree, pins, fileGc } = components
   const live = pins.live()
   if (live.length === 0) return
   const own = native.createEngine(recovered.disk.executor, recovered.disk.fs, 0)
@@ -114,7 +114,7 @@ function keepForReaders(components: Components): void {
   const at = { index, term, timeMs, sequence, hardTerm: term, hardVote: 0, hardCommit: 0, syncedIndex: 0 }
   native.openWal(own, at, new Uint8Array(0))
   tree.showTo(own)
-  const view = new KeptView(own, () => void sweeper.sweep())
+  const view = new KeptView(own, () => void fileGc.collect())
   for (const pin of live) pin.keep(view)
   view.endIfFree()
 }

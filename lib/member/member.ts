@@ -359,7 +359,7 @@ export class Member {
    * snapshots and iterators keep reading the old state.
    */
   install(incoming: IncomingSnapshot): Promise<void> {
-    return this.#applier.alone(() => installSnapshot(this.#components, this.log, incoming))
+    return this.#applier.exclusively(() => installSnapshot(this.#components, this.log, incoming))
   }
 
   /**

@@ -8,7 +8,7 @@ import { noDatabase } from '../disk/directory.ts'
 import { join, parseName, tableName } from '../disk/files.ts'
 import { type Disk, isNotFound } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'
-import type { Tree } from '../engine/tree/lsm-tree.ts'
+import type { LsmTree } from '../engine/tree/lsm-tree.ts'
 import { currentManifest, formatOf, readManifest } from '../engine/tree/manifest.ts'
 import { bytesOf, type TableFile, type Version, valueLevel } from '../engine/tree/version.ts'
 
@@ -65,7 +65,7 @@ function describeSpaces(spaces: NamedSpaces): string[] {
 }
 
 /** @internal */
-export function describeTree(tree: Tree, log: native.LogState, spaces: NamedSpaces): string {
+export function describeTree(tree: LsmTree, log: native.LogState, spaces: NamedSpaces): string {
   const stats = native.memtableStats(tree.memtable)
   const lines = [
     `log: index ${log.index}, term ${log.term}, sequence ${log.sequence}, synced index ${log.syncedIndex}`,

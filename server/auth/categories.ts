@@ -1,6 +1,6 @@
 // The ACL categories of Redis, and the role that a command needs. Both follow from the description of the command, so the
 // rules of a user also cover commands that are added later.
-import type { Category, CommandDescription, Flag, Group } from '../protocol/description.ts'
+import type { Category, CommandDescription, CommandGroup, Flag } from '../protocol/description.ts'
 import { categories } from '../protocol/description.ts'
 
 export const roles = ['none', 'read', 'write', 'admin'] as const
@@ -14,7 +14,7 @@ export function roleFor({ flags }: CommandDescription): Role {
   return flags.includes('read') || flags.includes('script') ? 'read' : 'none'
 }
 
-const groupCategories: Readonly<Record<Group, Category | undefined>> = {
+const groupCategories: Readonly<Record<CommandGroup, Category | undefined>> = {
   generic: 'keyspace',
   string: 'string',
   bitmap: 'bitmap',

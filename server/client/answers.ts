@@ -1,6 +1,6 @@
 // Converts replies of the server to the expected types. A reply of another type is a PROTOCOL error.
 import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
-import type { RequestPart } from '../protocol/resp-requests.ts'
+import type { RequestArgument } from '../protocol/resp-requests.ts'
 import type { Entry as StoredEntry } from '../store/store.ts'
 import { ClientError, errorOfReply } from './errors.ts'
 
@@ -14,7 +14,7 @@ export interface ServerStatus {
 }
 
 /** A request with the conversion of its reply. @internal */
-export type Command<Answer> = readonly [parts: readonly RequestPart[], answerOf: (reply: ReplyValue) => Answer]
+export type Command<Answer> = readonly [parts: readonly RequestArgument[], answerOf: (reply: ReplyValue) => Answer]
 
 /** @internal */
 export function bytesOrNone(reply: ReplyValue | undefined): Buffer | undefined {

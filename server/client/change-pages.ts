@@ -3,15 +3,15 @@
 import { onAbort } from '../../lib/base/abort.ts'
 import { encodeToken, type ResumePoint } from '../../lib/base/resume-token.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
-import { encodeRequest, type RequestPart } from '../protocol/resp-requests.ts'
+import { encodeRequest, type RequestArgument } from '../protocol/resp-requests.ts'
 import { type ClientError, isTransient } from './errors.ts'
 import type { Settings } from './options.ts'
 import { Pool } from './pool.ts'
 
 export interface FeedRequest {
-  readonly range: readonly RequestPart[]
+  readonly range: readonly RequestArgument[]
   /** The words of CHANGES that a server of version 0.2.0 refuses. */
-  readonly newerWords: readonly RequestPart[]
+  readonly newerWords: readonly RequestArgument[]
   readonly follows: boolean
   /** Ends the feed, and closes its connections. */
   readonly signal: AbortSignal
@@ -36,7 +36,7 @@ export class ChangePages {
     const { signal, range, newerWords, follows } = this.#request
     const { timeoutMs, silenceMs, targets, environment } = this.#settings
     const block = follows ? ['BLOCK', Math.ceil(Math.min(isBrief ? 1 : blockMsMax, timeoutMs / 4, silenceMs / 4))] : []
-    const request = (since: RequestPart | undefined, ...more: RequestPart[]) =>
+    const request = (since: RequestArgument | undefined, ...more: RequestArgument[]) =>
       encodeRequest(['CHANGES', 'SINCE', since ?? 'START', ...range, ...block, ...more])
     const [token, sequence] = typeof point === 'object' ? [encodeToken(point), point.sequence] : [point, point]
     const endMs = environment.nowMs() + timeoutMs

@@ -139,7 +139,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
   }
 
   /**
-   * `position` together with the line of history. A feed that begins with it as `since` fails with HISTORY_GONE if the
+   * `position` together with the lineage. A feed that begins with it as `since` fails with HISTORY_GONE if the
    * data was restored, repaired or recovered meanwhile.
    */
   get token(): string | undefined {
@@ -198,7 +198,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
       }
       if (since === 'now') this.#point = barePoint(now)
       const last = follows ? Number.POSITIVE_INFINITY : now
-      // The first page is read even if it cannot have changes, because its reply checks or names the line of history.
+      // The first page is read even if it cannot have changes, because its reply checks or names the lineage.
       do {
         // `varve shards check` reports a sequence that the program has given.
         const isGiven = since !== 'now' && since !== 'start' && this.#point?.line === unnamed

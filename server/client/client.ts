@@ -7,7 +7,7 @@ import { MemberSet } from '../../lib/collections/api/set.ts'
 import { SortedSet } from '../../lib/collections/api/sorted-set.ts'
 import { Stream } from '../../lib/collections/api/streams/stream.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
-import type { RequestPart } from '../protocol/resp-requests.ts'
+import type { RequestArgument } from '../protocol/resp-requests.ts'
 import {
   appliedOf,
   bytesOrNone,
@@ -87,7 +87,7 @@ const stateful =
 const blocking = /^B(LPOP|RPOP|LMOVE|RPOPLPUSH|LMPOP|ZPOPMIN|ZPOPMAX|ZMPOP)$/i
 
 /** Whether it is XREAD or XREADGROUP with BLOCK. */
-function isBlockingRead([name, ...args]: readonly RequestPart[]): boolean {
+function isBlockingRead([name, ...args]: readonly RequestArgument[]): boolean {
   if (!/^XREAD(GROUP)?$/i.test(String(name))) return false
   for (let at = 0; at < args.length; at++) {
     const word = Buffer.from(typeof args[at] === 'number' ? '' : (args[at] as string | Uint8Array))
@@ -433,7 +433,7 @@ export class Client<Key = string, Value = string> {
    * @example
    * const encoding = await client.call(['OBJECT', 'ENCODING', 'hello'])
    */
-  async call(parts: readonly RequestPart[], options?: CallOptions): Promise<ReplyValue> {
+  async call(parts: readonly RequestArgument[], options?: CallOptions): Promise<ReplyValue> {
     const [name, word] = parts
     if (typeof name !== 'string' || stateful.test(/^CLIENT$/i.test(name) ? `${name} ${word}` : name)) {
       throw invalid(`call takes a command that leaves its connection as it was, not ${String(name)}.`)
@@ -460,7 +460,7 @@ export class Client<Key = string, Value = string> {
    * @internal
    */
   readonly send = (
-    parts: readonly RequestPart[],
+    parts: readonly RequestArgument[],
     isRead: boolean,
     options: CallOptions = {},
     key?: Uint8Array
@@ -473,7 +473,7 @@ export class Client<Key = string, Value = string> {
   }
 
   async #apply(
-    checks: readonly RequestPart[],
+    checks: readonly RequestArgument[],
     operations: readonly Operation<Key, Value>[],
     { sync = false, ...options }: WriteOptions
   ): Promise<boolean> {
@@ -509,7 +509,7 @@ export class Client<Key = string, Value = string> {
   #rewrite(key: Input<Key>, expiry: ReturnType<typeof expiryOf>, options: DecideOptions): Promise<boolean> {
     const keyed = this.#key(key)
     const { timeoutMs = this.#settings.timeoutMs } = options
-    const words = ({ entries: [entry] }: Entries): readonly RequestPart[] => {
+    const words = ({ entries: [entry] }: Entries): readonly RequestArgument[] => {
       if (entry === undefined) return []
       return expiry === undefined ? ['PUT', keyed, entry.value] : [`PUT${expiry.word}`, keyed, entry.value, expiry.ms]
     }

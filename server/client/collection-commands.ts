@@ -1,7 +1,7 @@
 // The commands of Redis for the operations of lib/collections/api/backend.ts, and their replies as the answers of these operations.
 import type { Answers, CollectionRequest, Elements, Item, KeyType } from '../../lib/collections/api/backend.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
-import type { RequestPart } from '../protocol/resp-requests.ts'
+import type { RequestArgument } from '../protocol/resp-requests.ts'
 import { bytesOrNone, type Command, listOf, numberOf } from './answers.ts'
 import { streamCommands, streamRange, waitingStreamCommandOf } from './stream-commands.ts'
 import type { WaitingParts } from './waits.ts'
@@ -22,14 +22,14 @@ const words = { new: 'NX', existing: 'XX', up: 'GT', down: 'LT' } as const
 export const commandOf = <Name extends keyof Answers>(request: CollectionRequest<Name>): Command<Answers[Name]> =>
   commands[request.name](request)
 
-function partOf(item: Item | undefined): RequestPart {
+function partOf(item: Item | undefined): RequestArgument {
   if (typeof item !== 'number') return item as Buffer
   if (!Number.isFinite(item)) return item < 0 ? '-inf' : '+inf'
   return Object.is(item, -0) ? '-0' : item
 }
 
 /** A command with the key, these words, and all items. */
-function withItems(name: string, { keys, items }: CollectionRequest, ...before: RequestPart[]): RequestPart[] {
+function withItems(name: string, { keys, items }: CollectionRequest, ...before: RequestArgument[]): RequestArgument[] {
   const parts = [name, keys[0], ...before]
   for (let i = 0; i < items.length; i++) parts.push(partOf(items.at(i)))
   return parts
@@ -48,13 +48,13 @@ export function elementsOf({ type }: Pick<CollectionRequest, 'type'>, reply: Rep
   return all.map((item, i) => (type === 'sortedSet' && i % 2 === 1 ? scoreOf(item) : (bytesOrNone(item) as Buffer)))
 }
 
-const elements = (request: CollectionRequest, parts: readonly RequestPart[]): Command<Elements> => [
+const elements = (request: CollectionRequest, parts: readonly RequestArgument[]): Command<Elements> => [
   parts,
   (reply) => elementsOf(request, reply)
 ]
 
-function boundsOf({ items, flags }: CollectionRequest): [RequestPart, RequestPart] {
-  const bound = (item: Item | undefined, isExclusive = false): RequestPart => {
+function boundsOf({ items, flags }: CollectionRequest): [RequestArgument, RequestArgument] {
+  const bound = (item: Item | undefined, isExclusive = false): RequestArgument => {
     if (flags.by !== 'member') return isExclusive ? `(${partOf(item)}` : partOf(item)
     if (typeof item === 'number') return item < 0 ? '-' : '+'
     return Buffer.concat([Buffer.from(isExclusive ? '(' : '['), item as Buffer])

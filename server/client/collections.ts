@@ -17,7 +17,7 @@ import type {
 } from '../../lib/collections/api/backend.ts'
 import type { Row } from '../../lib/collections/api/streams/requests.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
-import type { RequestPart } from '../protocol/resp-requests.ts'
+import type { RequestArgument } from '../protocol/resp-requests.ts'
 import { listOf } from './answers.ts'
 import { commandOf, elementsOf, waitingCommandOf } from './collection-commands.ts'
 import { decodeValue, encodeValue, type ValueEncoding } from './encoding.ts'
@@ -26,7 +26,7 @@ import { afterRefusal, rangeAfter } from './stream-commands.ts'
 import type { Waits } from './waits.ts'
 
 type Send = (
-  parts: readonly RequestPart[],
+  parts: readonly RequestArgument[],
   isRead: boolean,
   options?: CollectionCallOptions,
   key?: Buffer

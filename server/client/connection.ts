@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { endpointText } from '../net/addresses.ts'
 import { withKeepAlive } from '../net/keep-alive.ts'
 import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
-import { encodeRequest, type RequestPart } from '../protocol/resp-requests.ts'
+import { encodeRequest, type RequestArgument } from '../protocol/resp-requests.ts'
 import { Call } from './call.ts'
 import { Channel, ChannelError, type EndReason } from './channel.ts'
 import { type Target, unshardedId } from './endpoints.ts'
@@ -175,7 +175,7 @@ export class Connection {
   }
 
   /** Sends a request of the handshake. The promise resolves with the reply, even if that is an error. */
-  #ask(parts: readonly RequestPart[]): Promise<ReplyValue> {
+  #ask(parts: readonly RequestArgument[]): Promise<ReplyValue> {
     const call = new Call(encodeRequest(parts), false)
     this.send(call)
     return call.promise

@@ -2,19 +2,19 @@
 // unchanged; otherwise it starts again. A retry means that another write succeeded, so the system as a whole makes
 // progress.
 import type { ReplyValue } from '../protocol/resp-replies.ts'
-import type { RequestPart } from '../protocol/resp-requests.ts'
+import type { RequestArgument } from '../protocol/resp-requests.ts'
 import { ifWithEpoch } from '../protocol/shard-scopes.ts'
 import { appliedOf, type Entries, entriesOf } from './answers.ts'
 import type { CallOptions } from './call.ts'
 import { ClientError } from './errors.ts'
 
 /** @internal */
-export type Send = (parts: readonly RequestPart[], isRead: boolean, options: CallOptions) => Promise<ReplyValue>
+export type Send = (parts: readonly RequestArgument[], isRead: boolean, options: CallOptions) => Promise<ReplyValue>
 
 /** @internal */
 export interface Made<Result> {
   /** The arguments of APPLY; empty if nothing is to be written. */
-  readonly words: readonly RequestPart[]
+  readonly words: readonly RequestArgument[]
   readonly result: Result
 }
 

@@ -1,7 +1,7 @@
 // Group: the connections to one server, or to the members of one Raft group. It sends each request to the leader's pool or to
 // that of a follower, and gives each wait a pool of its own.
 import type { ReplyValue } from '../protocol/resp-replies.ts'
-import type { RequestPart } from '../protocol/resp-requests.ts'
+import type { RequestArgument } from '../protocol/resp-requests.ts'
 import type { CallOptions } from './call.ts'
 import { collectionReads } from './collection-commands.ts'
 import type { Settings } from './options.ts'
@@ -10,7 +10,7 @@ import { windowOf } from './session.ts'
 import { Waits } from './waits.ts'
 
 export interface Request {
-  readonly parts: readonly RequestPart[]
+  readonly parts: readonly RequestArgument[]
   readonly bytes: Buffer
   readonly isRead: boolean
   /** It goes to the leader in one piece, even if it is a read. */
@@ -23,7 +23,7 @@ export interface Request {
   readonly startMs: number
 }
 
-const followerCommands: ReadonlySet<RequestPart | undefined> = new Set([
+const followerCommands: ReadonlySet<RequestArgument | undefined> = new Set([
   'GET',
   'MGET',
   'EXISTS',

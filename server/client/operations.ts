@@ -1,5 +1,5 @@
 // The types of operations and conditions, and their encoding as arguments of APPLY.
-import type { RequestPart } from '../protocol/resp-requests.ts'
+import type { RequestArgument } from '../protocol/resp-requests.ts'
 import { ifWithEpoch } from '../protocol/shard-scopes.ts'
 import { encodeKey, encodeValue, type Input, type KeyEncoding, type ValueEncoding } from './encoding.ts'
 import { invalid } from './errors.ts'
@@ -30,7 +30,7 @@ export interface Encodings {
 }
 
 /** @internal */
-export function wordsOf(operation: Operation<unknown, unknown>, encodings: Encodings): RequestPart[] {
+export function wordsOf(operation: Operation<unknown, unknown>, encodings: Encodings): RequestArgument[] {
   const { keyEncoding, valueEncoding } = encodings
   if (operation.type === 'del') return ['DEL', encodeKey(keyEncoding, operation.key)]
   if (operation.type === 'deleteRange') {
@@ -47,7 +47,7 @@ export function wordsOf(operation: Operation<unknown, unknown>, encodings: Encod
 }
 
 /** @internal */
-export function conditionOf(key: unknown, condition: Condition<unknown>, encodings: Encodings): RequestPart[] {
+export function conditionOf(key: unknown, condition: Condition<unknown>, encodings: Encodings): RequestArgument[] {
   const { epoch, ...given } = (typeof condition === 'object' && condition !== null ? condition : {}) as Record<
     string,
     unknown

@@ -1,6 +1,6 @@
 // Reads a range page by page and requests the next page while the current one is being used. The pages are not one
 // snapshot: concurrent writes may or may not be included, but no key appears twice.
-import type { RequestPart } from '../protocol/resp-requests.ts'
+import type { RequestArgument } from '../protocol/resp-requests.ts'
 import type { Range } from '../store/store.ts'
 import { bytesOrNone, listOf, numberOf } from './answers.ts'
 import type { CallOptions } from './call.ts'
@@ -29,7 +29,7 @@ export interface Page {
 
 export async function pageOf(send: Send, range: Range, pages: Pages): Promise<Page> {
   const { reverse, values, collections, count, bytes, ...options } = pages
-  const words: RequestPart[] = ['PAGE', ...boundsOf(range)]
+  const words: RequestArgument[] = ['PAGE', ...boundsOf(range)]
   if (reverse) words.push('REV')
   if (!values) words.push('KEYS')
   if (collections === true) words.push('COLLECTIONS')

@@ -1,7 +1,7 @@
 // Router: sends the requests of a client to the group at its addresses. Once a server has said that it belongs to a shard,
 // `Shards` takes over, also for the calls that are under way.
 import type { ReplyValue } from '../protocol/resp-replies.ts'
-import { encodeRequest, type RequestPart } from '../protocol/resp-requests.ts'
+import { encodeRequest, type RequestArgument } from '../protocol/resp-requests.ts'
 import { forEachShard, forOneShard } from '../protocol/shard-scopes.ts'
 import type { CallOptions } from './call.ts'
 import type { Target } from './endpoints.ts'
@@ -48,17 +48,22 @@ export class Router {
     return this.#first.openConnections + (this.shards?.openConnections ?? 0)
   }
 
-  send(parts: readonly RequestPart[], isRead: boolean, options: CallOptions, key?: Uint8Array): Promise<ReplyValue> {
+  send(
+    parts: readonly RequestArgument[],
+    isRead: boolean,
+    options: CallOptions,
+    key?: Uint8Array
+  ): Promise<ReplyValue> {
     return this.#send(this.#requestOf(parts, isRead, options, false, key))
   }
 
   /** Sends a command of the user. No reply would tell that it has covered only one shard, so the server is asked first. */
-  call(parts: readonly RequestPart[], options: CallOptions = {}): Promise<ReplyValue> {
+  call(parts: readonly RequestArgument[], options: CallOptions = {}): Promise<ReplyValue> {
     if (this.shards === undefined && concernsAllShards(parts)) this.#first.leader.probeBeforeNext()
     return this.send(parts, false, options)
   }
 
-  readonly toLeader = (parts: readonly RequestPart[], isRead: boolean, options: CallOptions): Promise<ReplyValue> =>
+  readonly toLeader = (parts: readonly RequestArgument[], isRead: boolean, options: CallOptions): Promise<ReplyValue> =>
     this.#send(this.#requestOf(parts, isRead, options, true))
 
   async wait(partsOf: WaitingParts, isRead: boolean, options: WaitOptions): Promise<ReplyValue> {
@@ -81,7 +86,7 @@ export class Router {
   }
 
   #requestOf(
-    parts: readonly RequestPart[],
+    parts: readonly RequestArgument[],
     isRead: boolean,
     options: CallOptions,
     needsLeader: boolean,
@@ -108,7 +113,7 @@ export class Router {
   }
 }
 
-function concernsAllShards([first, second = '']: readonly RequestPart[]): boolean {
+function concernsAllShards([first, second = '']: readonly RequestArgument[]): boolean {
   const name = String(first).toUpperCase()
   const word = (): string => String(typeof second === 'object' ? Buffer.from(second) : second)
   // A shard refuses the cursors from before it became one.

@@ -1,6 +1,11 @@
 // ClientSession: the numbers of the writes that a client sends in one session of the server
 // (docs/server/client-sessions.md).
-import { type EncodedParts, encodeParts, prefixRequest, type RequestPart } from '../protocol/resp-requests.ts'
+import {
+  type EncodedArguments,
+  encodeArguments,
+  prefixRequest,
+  type RequestArgument
+} from '../protocol/resp-requests.ts'
 import { sessionWindow } from '../protocol/sessions.ts'
 
 /** The commands that are sent in a session. A test compares them with the server's table. */
@@ -25,7 +30,7 @@ const scriptWindow = 64
 const scriptCommands: ReadonlySet<string> = new Set(['EVAL', 'EVALSHA', 'FCALL'])
 
 /** How many writes of a session may be unanswered together with this command; 0 if it is sent without a session. */
-export function windowOf(command: RequestPart | undefined): number {
+export function windowOf(command: RequestArgument | undefined): number {
   if (command === 'SET') return sessionWindow
   const name = String(command).toUpperCase()
   if (!sessionCommands.has(name)) return 0
@@ -34,7 +39,7 @@ export function windowOf(command: RequestPart | undefined): number {
 
 export class ClientSession {
   readonly id: string
-  readonly #head: EncodedParts
+  readonly #head: EncodedArguments
   /** The released numbers above the floor. */
   readonly #released = new Set<number>()
   #next = 1
@@ -42,7 +47,7 @@ export class ClientSession {
 
   constructor(id: string) {
     this.id = id
-    this.#head = encodeParts(['VARVE.ONCE', id])
+    this.#head = encodeArguments(['VARVE.ONCE', id])
   }
 
   /** Returns the next number; undefined if it would be outside of the window. */

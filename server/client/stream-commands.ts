@@ -9,7 +9,7 @@ import {
   type StreamWrites
 } from '../../lib/collections/api/streams/requests.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
-import type { RequestPart } from '../protocol/resp-requests.ts'
+import type { RequestArgument } from '../protocol/resp-requests.ts'
 import { bytesOrNone, type Command, listOf, mapOf, numberOf } from './answers.ts'
 import { ClientError } from './errors.ts'
 import type { WaitingParts } from './waits.ts'
@@ -42,7 +42,7 @@ function rowsUnderKey(reply: ReplyValue): Row[] {
   return rowsOf(reply instanceof Map ? [...reply.values()][0] : listOf(listOf(reply)[0])[1])
 }
 
-function readParts(request: CollectionRequest, ...more: RequestPart[]): RequestPart[] {
+function readParts(request: CollectionRequest, ...more: RequestArgument[]): RequestArgument[] {
   const { group, consumer, after = '>', limit = all } = argumentsOf(request)
   const start = request.name === 'deliver' ? ['XREADGROUP', 'GROUP', group, consumer as string] : ['XREAD']
   return [...start, 'COUNT', limit, ...more, 'STREAMS', request.keys[0], after]
@@ -72,14 +72,14 @@ export function rangeAfter(
   return { ...request, flags: { ...request.flags, stream } }
 }
 
-function trimParts(request: CollectionRequest): RequestPart[] {
+function trimParts(request: CollectionRequest): RequestArgument[] {
   const { keep, isApproximate } = argumentsOf(request)
   if (keep === undefined) return []
   const word = typeof keep === 'number' ? 'MAXLEN' : 'MINID'
   return isApproximate ? [word, '~', keep, 'LIMIT', 0] : [word, keep]
 }
 
-const groupParts = (word: string, request: CollectionRequest): RequestPart[] => [
+const groupParts = (word: string, request: CollectionRequest): RequestArgument[] => [
   'XGROUP',
   word,
   request.keys[0],
@@ -87,7 +87,8 @@ const groupParts = (word: string, request: CollectionRequest): RequestPart[] => 
 ]
 
 /** Redis has no commands without ids. No entry has this one, so the command still checks the key and the group. */
-const idsOf = (request: CollectionRequest): RequestPart[] => (request.items.length === 0 ? ['0-0'] : itemsOf(request))
+const idsOf = (request: CollectionRequest): RequestArgument[] =>
+  request.items.length === 0 ? ['0-0'] : itemsOf(request)
 
 export const streamCommands: Commands = {
   readAfter: (request) => [readParts(request), rowsUnderKey],

@@ -5,7 +5,7 @@
 // without time to wait, so an element that the server had just taken is not lost.
 import { onAbort } from '../../lib/base/abort.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
-import { encodeRequest, type RequestPart } from '../protocol/resp-requests.ts'
+import { encodeRequest, type RequestArgument } from '../protocol/resp-requests.ts'
 import type { CallOptions } from './call.ts'
 import { ClientError } from './errors.ts'
 import type { Settings } from './options.ts'
@@ -13,7 +13,7 @@ import { Pool } from './pool.ts'
 import { windowOf } from './session.ts'
 
 /** The request for a wait of so many milliseconds, at least 1. Its reply is nil when the time is over. */
-export type WaitingParts = (ms: number) => readonly RequestPart[]
+export type WaitingParts = (ms: number) => readonly RequestArgument[]
 
 export interface WaitOptions extends CallOptions {
   readonly waitMs: number

@@ -8,8 +8,8 @@
 import type { Source } from '../../lib/base/source.ts'
 import { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
-import type { RequestPart } from '../protocol/resp-requests.ts'
-import { type Outcome, runDecision, writeDecision } from '../store/decisions.ts'
+import type { RequestArgument } from '../protocol/resp-requests.ts'
+import { type DecisionOutcome, runDecision, writeDecision } from '../store/decisions.ts'
 import { type Decision, type Key, keyBytesMax, type Operation } from '../store/store.ts'
 import { appliedOf, type Entries } from './answers.ts'
 import { type Deciding, decide } from './decide.ts'
@@ -94,7 +94,7 @@ export class Writes {
     }
   }
 
-  async #outcomes(group: readonly Waiting[]): Promise<readonly Outcome[]> {
+  async #outcomes(group: readonly Waiting[]): Promise<readonly DecisionOutcome[]> {
     const sync = group.some((waiting) => waiting.sync)
     const plain = group.flatMap(({ operations }) => operations ?? [])
     if (group.every(({ operations }) => operations !== undefined)) {
@@ -109,7 +109,7 @@ export class Writes {
       keys,
       (seen) => {
         const workspace = new Workspace(sourceOf(keys, seen))
-        const result = group.map(({ decision }) => runDecision(workspace, decision) as Outcome)
+        const result = group.map(({ decision }) => runDecision(workspace, decision) as DecisionOutcome)
         return { words: workspace.writes.flatMap(wordsOf), result }
       },
       { sync }
@@ -126,7 +126,7 @@ function sourceOf(keys: readonly Key[], { nowMs, entries }: Entries): Source {
   return { nowMs, get, page: refuse, prefetch: refuse, forget: refuse }
 }
 
-function wordsOf(operation: Operation | Write): readonly RequestPart[] {
+function wordsOf(operation: Operation | Write): readonly RequestArgument[] {
   if (operation.type === 'del') return ['DEL', operation.key]
   if (operation.type === 'deleteRange') {
     // In requests an empty end means "no end", but here it means an empty range.

@@ -6,11 +6,11 @@ import { performance } from 'node:perf_hooks'
 import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { dispatch } from '../execute/dispatch.ts'
-import { admitRun, answerGets, oks, refusedSets, refuseRun } from '../execute/fast-path.ts'
+import { admitBurst, answerGets, oks, refuseBurst, refusedSets } from '../execute/fast-path.ts'
 import type { Output } from '../execute/sliced-execution.ts'
 import type { CommandDescription } from '../protocol/description.ts'
 import { type Reply, sizeOf } from '../protocol/reply.ts'
-import type { Run } from '../protocol/resp-bursts.ts'
+import type { Burst } from '../protocol/resp-bursts.ts'
 import type { Limits } from './limits.ts'
 import { type Asker, lookahead } from './lookahead.ts'
 import type { Holder, Memory } from './memory.ts'
@@ -22,7 +22,7 @@ import type { Requests } from './requests.ts'
 const longReadsMax = 4
 /** The largest factor by which a group may have more reads than the one before it. */
 const growthMax = 8
-/** So many GETs leave a run together, so that their keys are loaded from the disk at the same time. */
+/** So many GETs leave a burst together, so that their keys are loaded from the disk at the same time. */
 const singlesMax = 32
 
 /** During CLIENT PAUSE the connection checks each request before it is admitted. */
@@ -57,7 +57,7 @@ export class Answering implements Output, Asker {
   /** The requests whose next GETs are part of the turn's common lookup. */
   #prepared: Requests | undefined
   /** The GETs that wait for a read barrier, and how that barrier ended. */
-  #waitingRun: Run | undefined
+  #waitingBurst: Burst | undefined
   #barrierOutcome: BarrierOutcome | undefined
 
   constructor(caller: Caller, context: AnsweringContext) {
@@ -78,7 +78,7 @@ export class Answering implements Output, Asker {
   /** The time of the next requests counts from this call, or from before their wait for a read barrier. */
   begin(): void {
     this.#prepared = undefined
-    if (this.#waitingRun === undefined) this.#beganMs = performance.now()
+    if (this.#waitingBurst === undefined) this.#beganMs = performance.now()
   }
 
   barrierCompleted(outcome: BarrierOutcome): void {
@@ -88,20 +88,20 @@ export class Answering implements Output, Asker {
   /** Adds the GETs that come next to the turn's common lookup, unless they have to wait. */
   prepare(requests: Requests): void {
     const { next } = requests
-    if (next?.kind !== 'run' || next.name !== 'GET' || this.expectsLong) return
+    if (next?.kind !== 'burst' || next.name !== 'GET' || this.expectsLong) return
     const caller = this.#caller
     const { activity } = caller.server
-    const isCurrent = caller.reads.isCurrent || (next === this.#waitingRun && this.#barrierOutcome === 'passed')
+    const isCurrent = caller.reads.isCurrent || (next === this.#waitingBurst && this.#barrierOutcome === 'passed')
     if (!isCurrent || activity.pause.mode !== undefined || caller.repliesToDrop !== 0) return
-    if (admitRun(next, caller) && lookahead.add(next, caller.reads, caller.version, this)) this.#prepared = requests
+    if (admitBurst(next, caller) && lookahead.add(next, caller.reads, caller.version, this)) this.#prepared = requests
   }
 
-  lookedUp(run: Run, count: number, bytes: Buffer, micros: number): void {
+  lookedUp(burst: Burst, count: number, bytes: Buffer, micros: number): void {
     try {
       this.#prepared?.skip(count)
-      const waitedMicros = this.#waitingRun === undefined ? undefined : this.#share(count)
-      this.#prepared = this.#waitingRun = this.#barrierOutcome = undefined
-      this.#settleRun(run, count, [{ kind: 'encoded', bytes, count }], waitedMicros ?? micros)
+      const waitedMicros = this.#waitingBurst === undefined ? undefined : this.#share(count)
+      this.#prepared = this.#waitingBurst = this.#barrierOutcome = undefined
+      this.#finishBurst(burst, count, [{ kind: 'encoded', bytes, count }], waitedMicros ?? micros)
       this.#adapt(count)
       this.#context.writer.addBorrowed(bytes, count)
     } catch (error) {
@@ -118,15 +118,15 @@ export class Answering implements Output, Asker {
     const group = requests.take(
       isPause ? oneByOne : { readsMax: this.#readsMax, writesMax: this.#context.limits.batchMax }
     )
-    const outcome = group === this.#waitingRun ? this.#barrierOutcome : undefined
-    this.#waitingRun = this.#barrierOutcome = undefined
+    const outcome = group === this.#waitingBurst ? this.#barrierOutcome : undefined
+    this.#waitingBurst = this.#barrierOutcome = undefined
     this.isRead = false
     if (!Array.isArray(group)) {
       return group.name === 'GET' ? this.#startGets(group, requests, outcome) : this.#writeSets(group)
     }
     const replies = dispatch(group, this.#caller, this)
-    if (Array.isArray(replies)) return this.#settle(group, replies, requests)
-    return replies.then((late) => this.#settle(group, late, requests))
+    if (Array.isArray(replies)) return this.#finish(group, replies, requests)
+    return replies.then((late) => this.#finish(group, late, requests))
   }
 
   async lookUp<Result>(isLong: boolean, read: () => Promise<Result>): Promise<Result> {
@@ -142,10 +142,10 @@ export class Answering implements Output, Asker {
     }
   }
 
-  send(pieces: Reply[]): Promise<void> {
+  send(chunks: Reply[]): Promise<void> {
     // A client that takes its reply slowly must not keep others from reading.
     this.#endLookup()
-    return this.#context.writer.stream(pieces)
+    return this.#context.writer.stream(chunks)
   }
 
   async wait<Result>(ended: Promise<Result>): Promise<Result> {
@@ -168,7 +168,7 @@ export class Answering implements Output, Asker {
     this.#isLookingUp = this.#isLongNext = false
   }
 
-  #settle(group: readonly AdmittedRequest[], replies: Reply[], requests: Requests): Reply[] {
+  #finish(group: readonly AdmittedRequest[], replies: Reply[], requests: Requests): Reply[] {
     if (replies.length < group.length) requests.putBack(group.slice(replies.length))
     const caller = this.#caller
     const micros = this.#share(replies.length)
@@ -181,12 +181,12 @@ export class Answering implements Output, Asker {
     return replies
   }
 
-  #settleRun(run: Run, count: number, replies: Reply[], micros = this.#share(count)): Reply[] {
+  #finishBurst(burst: Burst, count: number, replies: Reply[], micros = this.#share(count)): Reply[] {
     const caller = this.#caller
-    const command = caller.server.commands.get(run.name) as CommandDescription
-    const answered = { command, run, count, replies }
+    const command = caller.server.commands.get(burst.name) as CommandDescription
+    const answered = { command, burst, count, replies }
     caller.lastCommand = command
-    for (const observer of caller.server.observers.answeredRun) observer.answeredRun(answered, caller, micros)
+    for (const observer of caller.server.observers.answeredBurst) observer.answeredBurst(answered, caller, micros)
     this.bytes = sizeOf(replies)
     return replies
   }
@@ -198,41 +198,44 @@ export class Answering implements Output, Asker {
     return ((this.#beganMs - beganMs) * 1_000) / Math.max(count, 1)
   }
 
-  #writeSets(run: Run): Promise<Reply[]> {
-    const count = run.count - run.from
-    const refused = async (error: unknown) => this.#settleRun(run, count, await refusedSets(run, error, this.#caller))
+  #writeSets(burst: Burst): Promise<Reply[]> {
+    const count = burst.count - burst.from
+    const refused = async (error: unknown) =>
+      this.#finishBurst(burst, count, await refusedSets(burst, error, this.#caller))
     try {
-      return this.#caller.server.store.putPlaced(run).then(() => this.#settleRun(run, count, [oks(count)]), refused)
+      return this.#caller.server.store
+        .putPlaced(burst)
+        .then(() => this.#finishBurst(burst, count, [oks(count)]), refused)
     } catch (error) {
       return refused(error)
     }
   }
 
-  #startGets(run: Run, requests: Requests, outcome: BarrierOutcome | undefined): Reply[] | BarrierNeeded {
+  #startGets(burst: Burst, requests: Requests, outcome: BarrierOutcome | undefined): Reply[] | BarrierNeeded {
     if (typeof outcome === 'object')
-      return this.#settleRun(run, run.count - run.from, refuseRun(run, outcome.error, this.#caller))
+      return this.#finishBurst(burst, burst.count - burst.from, refuseBurst(burst, outcome.error, this.#caller))
     const barrier = outcome === undefined ? this.#caller.reads.barrier() : undefined
-    if (barrier === undefined) return this.#runGets(run, requests)
-    this.#waitingRun = run
-    requests.putBackRun(run)
+    if (barrier === undefined) return this.#runGets(burst, requests)
+    this.#waitingBurst = burst
+    requests.putBackBurst(burst)
     return { barrier }
   }
 
-  /** A GET that has to wait for the disk, or whose value is long, is taken out of the run and becomes a request. */
-  #runGets(run: Run, requests: Requests): Reply[] {
+  /** A GET that has to wait for the disk, or whose value is long, is taken out of the burst and becomes a request. */
+  #runGets(burst: Burst, requests: Requests): Reply[] {
     const { reads, version } = this.#caller
     // The store reads all keys of a call before it knows which values fit, so the call gets no more keys than a group.
-    const bounded = { ...run, count: Math.min(run.count, run.from + this.#readsMax) }
+    const bounded = { ...burst, count: Math.min(burst.count, burst.from + this.#readsMax) }
     const answered = this.expectsLong ? undefined : answerGets(bounded, reads, version)
     if (answered === undefined) {
       this.bytes = 0
-      requests.putBackRun(run, Math.min(this.#readsMax, singlesMax))
+      requests.putBackBurst(burst, Math.min(this.#readsMax, singlesMax))
       return []
     }
     const { reply, next } = answered
-    if (next < run.count) requests.putBackRun({ ...run, from: next })
-    const replies = this.#settleRun(run, next - run.from, [reply])
-    this.#adapt(next - run.from)
+    if (next < burst.count) requests.putBackBurst({ ...burst, from: next })
+    const replies = this.#finishBurst(burst, next - burst.from, [reply])
+    this.#adapt(next - burst.from)
     return replies
   }
 

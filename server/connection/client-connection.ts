@@ -85,10 +85,10 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
 
   constructor(socket: Connection, context: ConnectionContext) {
     const { socketPath, limits, memory } = context
-    const textOf = (host = '', port = 0) =>
+    const formatAddress = (host = '', port = 0) =>
       socketPath === undefined ? endpointText({ host, port }) : `${socketPath}:0`
-    this.address = textOf(socket.remoteAddress, socket.remotePort)
-    this.localAddress = textOf(socket.localAddress, socket.localPort)
+    this.address = formatAddress(socket.remoteAddress, socket.remotePort)
+    this.localAddress = formatAddress(socket.localAddress, socket.localPort)
     this.remoteHost = socketPath ?? socket.remoteAddress ?? ''
     this.socketPath = socketPath
     this.isOnClusterPort = context.isOnClusterPort
@@ -325,7 +325,7 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
   #answerNow(): Wait | undefined {
     const writer = this.#writer
     const requests = this.#requests
-    if (writer.isInPieces) {
+    if (writer.isInChunks) {
       const full = writer.write()
       if (full !== undefined) return full
     }

@@ -1,4 +1,4 @@
-// Inbox: received bytes that are not decoded yet. They are decoded in pieces, because decoded requests that wait to run
+// Inbox: received bytes that are not decoded yet. They are decoded in chunks, because decoded requests that wait to run
 // take several times the memory of their bytes.
 
 const lineFeed = 0x0a

@@ -35,7 +35,7 @@ export interface Limits extends RequestLimits {
    * The number of input bytes that are decoded at a time. Decoded requests take several times the memory of their
    * bytes.
    */
-  readonly pieceBytesMax: number
+  readonly chunkBytesMax: number
   /** The time from the connection to a successful login, with the TLS handshake. Applies where a login is required. */
   readonly handshakeMs: number
   /** The time for a request to arrive completely, plus one millisecond for each byte of it that has arrived. */
@@ -78,7 +78,7 @@ export const defaultLimits: Limits = {
   lookupMax: 128,
   firstLookupMax: 16,
   lingerMs: 1_000,
-  pieceBytesMax: 16 * 2 ** 10,
+  chunkBytesMax: 16 * 2 ** 10,
   handshakeMs: 10_000,
   requestMs: 30_000,
   stalledMs: 30_000,

@@ -1,7 +1,7 @@
 // Lookahead: reads the short GETs of all connections of a turn in one call of the store, before any of these connections is
 // served. The call overlaps the memory latency of many keys; a call for a single key waits for each access to memory.
 //
-//   turn ─▶ prepare() of each connection ─▶ add(run) ─▶ lookUp() ─▶ lookedUp() of each ─▶ serve() of each, for what is left
+//   turn ─▶ prepare() of each connection ─▶ add(burst) ─▶ lookUp() ─▶ lookedUp() of each ─▶ serve() of each, for what is left
 //
 // Such a reply is as correct as one that is read when the connection is served: it is read after the request has
 // arrived and before the reply is sent, and the connection runs no other request in between.
@@ -11,7 +11,7 @@ import { SlabBuffer } from '../../lib/base/slab-buffer.ts'
 import { framings } from '../execute/fast-path.ts'
 import { copyShort } from '../net/copy-short.ts'
 import { turn } from '../net/turn.ts'
-import type { Run } from '../protocol/resp-bursts.ts'
+import type { Burst } from '../protocol/resp-bursts.ts'
 import type { Reads } from '../store/store.ts'
 
 /** Limits of one common lookup: bytes of its keys, bytes of its replies, and number of keys. */
@@ -21,10 +21,10 @@ const keysMax = 1_024
 
 export interface Asker {
   /**
-   * Takes the replies to the first `count` GETs of a run, each of which took `micros`. `bytes` changes after the call.
+   * Takes the replies to the first `count` GETs of a burst, each of which took `micros`. `bytes` changes after the call.
    * Must not throw.
    */
-  lookedUp(run: Run, count: number, bytes: Buffer, micros: number): void
+  lookedUp(burst: Burst, count: number, bytes: Buffer, micros: number): void
 }
 
 export class Lookahead {
@@ -33,7 +33,7 @@ export class Lookahead {
   readonly #ends = new Uint32Array(keysMax)
   readonly #memory = Buffer.allocUnsafeSlow(replyBytesMax).buffer
   readonly #target = new SlabBuffer(this.#memory, 0, replyBytesMax)
-  readonly #runs: Run[] = []
+  readonly #bursts: Burst[] = []
   readonly #askers: Asker[] = []
   #store: Reads | undefined
   #version: 2 | 3 = 2
@@ -48,11 +48,11 @@ export class Lookahead {
   }
 
   /**
-   * Adds the keys of a run. Returns false if they do not fit, or if earlier keys were added for another store or
+   * Adds the keys of a burst. Returns false if they do not fit, or if earlier keys were added for another store or
    * protocol version.
    */
-  add(run: Run, store: Reads, version: 2 | 3, asker: Asker): boolean {
-    const { source, spans, from, count } = run
+  add(burst: Burst, store: Reads, version: 2 | 3, asker: Asker): boolean {
+    const { source, spans, from, count } = burst
     if (this.#keys > 0 && (store !== this.#store || version !== this.#version)) return false
     let keys = this.#keys
     let used = this.#used
@@ -72,7 +72,7 @@ export class Lookahead {
     this.#version = version
     this.#keys = keys
     this.#used = used
-    this.#runs.push(run)
+    this.#bursts.push(burst)
     this.#askers.push(asker)
     return true
   }
@@ -83,14 +83,14 @@ export class Lookahead {
     const answered = this.#read()
     const micros = ((performance.now() - beganMs) * 1_000) / Math.max(answered, 1)
     for (let i = 0, first = 0, start = 0; first < answered; i++) {
-      const run = this.#runs[i] as Run
-      const count = Math.min(run.count - run.from, answered - first)
+      const burst = this.#bursts[i] as Burst
+      const count = Math.min(burst.count - burst.from, answered - first)
       first += count
       const end = this.#ends[first - 1] as number
-      this.#askers[i]?.lookedUp(run, count, new SlabBuffer(this.#memory, start, end - start), micros)
+      this.#askers[i]?.lookedUp(burst, count, new SlabBuffer(this.#memory, start, end - start), micros)
       start = end
     }
-    this.#runs.length = this.#askers.length = this.#keys = this.#used = 0
+    this.#bursts.length = this.#askers.length = this.#keys = this.#used = 0
     this.#store = undefined
   }
 

@@ -14,8 +14,8 @@ import type { Store } from '../store/store.ts'
 const longBytes = 64 * 2 ** 10
 /** Replies up to this size are held here until the end of the turn; that costs less than corking the socket. */
 const shortBytes = 4 * 2 ** 10
-/** Replies longer than this are encoded and sent in pieces of about this size. */
-const pieceBytes = 128 * 2 ** 10
+/** Replies longer than this are encoded and sent in chunks of about this size. */
+const chunkBytes = 128 * 2 ** 10
 
 export interface OutboxOwner {
   readonly store: Store
@@ -35,8 +35,8 @@ export class Outbox implements HeldOutput {
   readonly #socket: Connection
   readonly #owner: OutboxOwner
   #replies: Reply[] = []
-  /** The rest of a long reply that is being sent in pieces. */
-  #pieces: Iterator<Buffer, void> | undefined
+  /** The rest of a long reply that is being sent in chunks. */
+  #chunks: Iterator<Buffer, void> | undefined
   /** Long values among the replies whose memory has no other user. They are freed once they are encoded. */
   #owned: Uint8Array[] = []
   #bytes = 0
@@ -77,7 +77,7 @@ export class Outbox implements HeldOutput {
 
   /** Lets the socket copy short replies. Returns false, without an effect, if it cannot or other output comes first. */
   sendCopy(bytes: Buffer): boolean {
-    const isFirst = this.#replies.length === 0 && this.#pieces === undefined && !this.#isHeld
+    const isFirst = this.#replies.length === 0 && this.#chunks === undefined && !this.#isHeld
     if (!isFirst || this.#socket.copies?.(bytes.length) !== true) return false
     if (this.#owner.maySend(bytes.length)) this.#socket.write(bytes)
     return true
@@ -104,25 +104,25 @@ export class Outbox implements HeldOutput {
     else if (reply.kind === 'array') for (const item of reply.items) this.#own(item)
   }
 
-  /** A long reply is being sent in pieces. */
-  get isInPieces(): boolean {
-    return this.#pieces !== undefined
+  /** A long reply is being sent in chunks. */
+  get isInChunks(): boolean {
+    return this.#chunks !== undefined
   }
 
   /** Writes everything to the socket. Returns false if the socket is full; replies may then be left. */
   flush(): boolean {
     const replies = this.#replies
     const { codec } = this.#owner
-    if (this.#pieces !== undefined && !this.#sendPieces()) return false
+    if (this.#chunks !== undefined && !this.#sendChunks()) return false
     if (replies.length === 0 || this.#socket.destroyed || codec === undefined) return true
     this.#replies = []
-    if (this.#bytes > pieceBytes) {
+    if (this.#bytes > chunkBytes) {
       const owned = new Set(this.#owned)
       this.#owned = []
-      this.#pieces = codec.pieces(replies, pieceBytes, (part) => {
+      this.#chunks = codec.chunks(replies, chunkBytes, (part) => {
         if (part.kind === 'value' && owned.delete(part.value)) this.#owner.store.discard(part.value)
       })
-      return this.#sendPieces()
+      return this.#sendChunks()
     }
     this.#bytes = 0
     const bytes = codec.encode(replies)
@@ -130,22 +130,22 @@ export class Outbox implements HeldOutput {
     return this.#send(bytes)
   }
 
-  /** Returns true when all pieces are written and the socket has room for more. */
-  #sendPieces(): boolean {
-    while (this.#pieces !== undefined && !this.#socket.destroyed) {
-      const { value: bytes } = this.#pieces.next()
+  /** Returns true when all chunks are written and the socket has room for more. */
+  #sendChunks(): boolean {
+    while (this.#chunks !== undefined && !this.#socket.destroyed) {
+      const { value: bytes } = this.#chunks.next()
       if (bytes === undefined) break
       this.#bytes = Math.max(0, this.#bytes - bytes.length)
       if (!this.#send(bytes)) return false
     }
-    this.#pieces = undefined
+    this.#chunks = undefined
     this.#bytes = 0
     return true
   }
 
   /** Writes everything that is left, even if the socket is full. */
   finish(): void {
-    for (let flushed = this.flush(); !flushed && this.#pieces !== undefined; ) flushed = this.flush()
+    for (let flushed = this.flush(); !flushed && this.#chunks !== undefined; ) flushed = this.flush()
     this.release()
   }
 

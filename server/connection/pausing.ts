@@ -12,7 +12,7 @@ import type { PauseMode } from '../services/pause.ts'
 const neverPaused = ['AUTH', 'HELLO', 'CLIENT UNPAUSE']
 
 export function isPaused(next: Decoded | AdmittedRequest | undefined, mode: PauseMode, caller: Caller): boolean {
-  if (next?.kind === 'run') return mode === 'ALL' || next.name === 'SET'
+  if (next?.kind === 'burst') return mode === 'ALL' || next.name === 'SET'
   if (next === undefined || !('args' in next)) return mode === 'ALL'
   const command = commandOf(next.name, next.args, caller) ?? lineCommands.get(next.name) ?? unknown
   if (neverPaused.includes(command.name)) return false

@@ -71,9 +71,9 @@ export class ReplyWriter implements OutboxOwner {
     return this.#outbox.bytes >= this.#limits.replyBytesMax || this.#outbox.count >= this.#limits.batchMax
   }
 
-  /** A long reply is being sent piece by piece. */
-  get isInPieces(): boolean {
-    return this.#outbox.isInPieces
+  /** A long reply is being sent chunk by chunk. */
+  get isInChunks(): boolean {
+    return this.#outbox.isInChunks
   }
 
   /** `isOwned`: the memory of the values has no other user, so it can be freed once they are sent. */
@@ -92,13 +92,13 @@ export class ReplyWriter implements OutboxOwner {
     this.add([{ kind: 'encoded', bytes: Buffer.from(bytes), count }], bytes.length, false)
   }
 
-  /** Sends the replies so far, and then the next pieces of one that `add` will complete. */
-  async stream(pieces: Reply[]): Promise<void> {
-    if (pieces.length > 0) {
-      const bytes = sizeOf(pieces)
+  /** Sends the replies so far, and then the next chunks of one that `add` will complete. */
+  async stream(chunks: Reply[]): Promise<void> {
+    if (chunks.length > 0) {
+      const bytes = sizeOf(chunks)
       this.#delayed ??= { messages: [], bytes: 0 }
       this.#memory.output(this.#connection, bytes)
-      this.#outbox.add(pieces, bytes, true)
+      this.#outbox.add(chunks, bytes, true)
     }
     for (let full = this.write(); full !== undefined; full = this.write()) await full
   }
@@ -140,9 +140,9 @@ export class ReplyWriter implements OutboxOwner {
   /** The socket has room again. */
   drained(): void {
     if (this.#wake !== undefined) {
-      // A socket that takes every piece at once drains within the same turn of the event loop. The next piece of a long
-      // reply waits for the next turn, so that other connections are served between two pieces.
-      if (this.#outbox.isInPieces) setImmediate(this.#wake)
+      // A socket that takes every chunk at once drains within the same turn of the event loop. The next chunk of a long
+      // reply waits for the next turn, so that other connections are served between two chunks.
+      if (this.#outbox.isInChunks) setImmediate(this.#wake)
       else this.#wake()
       return
     }

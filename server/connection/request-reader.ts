@@ -1,5 +1,5 @@
 // RequestReader: the input side of a connection. It keeps received bytes, detects the protocol by the first byte (RESP or
-// plain text, see text-input.ts), and decodes the bytes piece by piece, because decoded requests take several times the
+// plain text, see text-input.ts), and decodes the bytes chunk by chunk, because decoded requests take several times the
 // memory of their bytes. It reports the memory of undecoded input and unfinished requests to `Memory`.
 import type { Caller } from '../commands/base/caller.ts'
 import { type Codec, type Decoded, ownCopies } from '../protocol/request.ts'
@@ -28,7 +28,7 @@ export class RequestReader {
   /** The input with which a connection changes from plain text to RESP. */
   #afterText: Buffer | undefined
   #codec: Codec | undefined
-  #pieceBytes = 0
+  #chunkBytes = 0
   #requestCount = 0
 
   constructor(caller: Caller, holder: Holder, { limits, memory }: ReaderContext) {
@@ -36,7 +36,7 @@ export class RequestReader {
     this.#holder = holder
     this.#limits = limits
     this.#memory = memory
-    this.#resp = new RespCodec(limits, { findsRuns: true })
+    this.#resp = new RespCodec(limits, { findsBursts: true })
   }
 
   /** The codec that holds the unfinished request. */
@@ -46,7 +46,7 @@ export class RequestReader {
 
   /** The size of the input that is being served or is unfinished. */
   get heldBytes(): number {
-    return this.decoder.heldBytes + this.#pieceBytes
+    return this.decoder.heldBytes + this.#chunkBytes
   }
 
   get undecodedBytes(): number {
@@ -78,14 +78,14 @@ export class RequestReader {
     this.#inbox.clear()
   }
 
-  /** Decodes the next piece of input; undefined if there is none. REQUIRES: all earlier replies are encoded. */
+  /** Decodes the next chunk of input; undefined if there is none. REQUIRES: all earlier replies are encoded. */
   next(): Requests | undefined {
     const segment = this.#text && this.#nextSegment(this.#text)
     if (segment !== undefined) return segment
-    this.#pieceBytes = 0
+    this.#chunkBytes = 0
     // Before a login the input is decoded line by line, because other limits apply to what follows a successful AUTH.
-    const piece = this.#inbox.next(this.#limits.pieceBytesMax, !this.#caller.isAuthenticated)
-    return piece && this.#decode(piece)
+    const chunk = this.#inbox.next(this.#limits.chunkBytesMax, !this.#caller.isAuthenticated)
+    return chunk && this.#decode(chunk)
   }
 
   /** Decodes the input if it is a single chunk of RESP with at most `bytesMax` bytes; undefined otherwise. */
@@ -94,25 +94,25 @@ export class RequestReader {
     return chunk && this.#decode(chunk)
   }
 
-  #decode(piece: Buffer): Requests {
-    if (this.#codec === undefined && piece[0] !== star) {
-      this.#text = new TextInput(this.#limits, piece)
+  #decode(chunk: Buffer): Requests {
+    if (this.#codec === undefined && chunk[0] !== star) {
+      this.#text = new TextInput(this.#limits, chunk)
       this.#codec = this.#text.codec
     }
     const { decoder } = this
     decoder.limits = this.#caller.isAuthenticated ? this.#limits : earlyLimits
-    this.#pieceBytes = piece.length
+    this.#chunkBytes = chunk.length
     const requests =
       this.#text === undefined
-        ? this.#requestsOf(this.#resp.push(piece), this.#resp)
-        : this.#decodeText(piece, this.#text)
+        ? this.#requestsOf(this.#resp.push(chunk), this.#resp)
+        : this.#decodeText(chunk, this.#text)
     const held = decoder.heldBytes + this.#inbox.bytes
     if (held !== this.#holder.inputBytes) this.#memory.input(this.#holder, held)
     return requests
   }
 
-  #decodeText(piece: Buffer, text: TextInput): Requests {
-    this.#afterText = text.push(piece)
+  #decodeText(chunk: Buffer, text: TextInput): Requests {
+    this.#afterText = text.push(chunk)
     return this.#nextSegment(text) ?? new Requests([], this.#caller, 'line')
   }
 
@@ -120,15 +120,15 @@ export class RequestReader {
     const segment = text.segments.shift()
     if (segment !== undefined)
       return this.#requestsOf(segment.requests, segment.language === 'line' ? text.codec : this.#resp)
-    const piece = this.#afterText
-    if (piece === undefined) return undefined
+    const chunk = this.#afterText
+    if (chunk === undefined) return undefined
     this.#text = this.#afterText = undefined
-    return this.#decode(piece)
+    return this.#decode(chunk)
   }
 
   #requestsOf(decoded: Decoded[], codec: Codec): Requests {
     this.#codec = codec
-    for (const item of decoded) this.#requestCount += item.kind === 'run' ? item.count - item.from : 1
+    for (const item of decoded) this.#requestCount += item.kind === 'burst' ? item.count - item.from : 1
     return new Requests(decoded, this.#caller, codec.name)
   }
 }

@@ -1,20 +1,20 @@
-// Requests: the decoded requests of a piece of input, taken group by group. A group is a run for the fast path, or
+// Requests: the decoded requests of a chunk of input, taken group by group. A group is a burst for the fast path, or
 // consecutive requests that one job can execute. Requests are never reordered, so a client reads its own writes.
 import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { accept } from '../execute/accept.ts'
 import { joins, standsAlone } from '../execute/dispatch.ts'
-import { admitRun } from '../execute/fast-path.ts'
+import { admitBurst } from '../execute/fast-path.ts'
 import { type Decoded, ownCopies } from '../protocol/request.ts'
-import { type Run, requestsOf } from '../protocol/resp-bursts.ts'
+import { type Burst, requestsOf } from '../protocol/resp-bursts.ts'
 
 export interface GroupSizes {
   readonly readsMax: number
   readonly writesMax: number
 }
 
-/** A SET run up to this length joins the writes before it, which saves a batch. */
-const joiningRunMax = 16
+/** A SET burst up to this length joins the writes before it, which saves a batch. */
+const joiningBurstMax = 16
 
 export class Requests {
   readonly #decoded: Decoded[]
@@ -39,17 +39,17 @@ export class Requests {
     return this.#ahead[0] ?? this.#decoded[this.#at]
   }
 
-  /** Drops the first requests of the run that comes next. */
+  /** Drops the first requests of the burst that comes next. */
   skip(count: number): void {
-    const run = this.#decoded[this.#at] as Run
-    if (run.from + count === run.count) this.#at++
-    else this.#decoded[this.#at] = { ...run, from: run.from + count }
+    const burst = this.#decoded[this.#at] as Burst
+    if (burst.from + count === burst.count) this.#at++
+    else this.#decoded[this.#at] = { ...burst, from: burst.from + count }
   }
 
   /** Takes the longest group that begins with the next request. REQUIRES: the requests are not at their end. */
-  take({ readsMax, writesMax }: GroupSizes): AdmittedRequest[] | Run {
+  take({ readsMax, writesMax }: GroupSizes): AdmittedRequest[] | Burst {
     const { next } = this
-    if (next?.kind === 'run' && admitRun(next, this.#caller)) return this.#decoded[this.#at++] as Run
+    if (next?.kind === 'burst' && admitBurst(next, this.#caller)) return this.#decoded[this.#at++] as Burst
     const first = this.#ahead[0] ?? this.#accept()
     const countMax = standsAlone(first) ? 1 : first.kind === 'read' ? readsMax : writesMax
     let count = 1
@@ -68,7 +68,7 @@ export class Requests {
     this.#isOwn = true
     const rest = this.#decoded
       .slice(this.#at)
-      .flatMap<Decoded>((item) => (item.kind === 'run' ? requestsOf(item) : item))
+      .flatMap<Decoded>((item) => (item.kind === 'burst' ? requestsOf(item) : item))
     this.#decoded.length = this.#at = 0
     for (const item of rest)
       this.#decoded.push(item.kind === 'request' ? { ...item, args: ownCopies(item.args) } : item)
@@ -79,28 +79,28 @@ export class Requests {
     this.#ahead = [...requests, ...this.#ahead]
   }
 
-  /** Returns the rest of the run that was taken last. Its first `singles` requests leave the run. */
-  putBackRun(run: Run, singles = 0): void {
-    if (singles === 0) this.#decoded[--this.#at] = run
+  /** Returns the rest of the burst that was taken last. Its first `singles` requests leave the burst. */
+  putBackBurst(burst: Burst, singles = 0): void {
+    if (singles === 0) this.#decoded[--this.#at] = burst
     else {
-      const end = Math.min(run.from + singles, run.count)
-      const rest = end < run.count ? [{ ...run, from: end }] : []
-      this.#decoded.splice(--this.#at, 1, ...requestsOf({ ...run, count: end }), ...rest)
+      const end = Math.min(burst.from + singles, burst.count)
+      const rest = end < burst.count ? [{ ...burst, from: end }] : []
+      this.#decoded.splice(--this.#at, 1, ...requestsOf({ ...burst, count: end }), ...rest)
     }
   }
 
   #mayJoin({ kind }: AdmittedRequest): boolean {
     const next = this.#decoded[this.#at]
-    if (next?.kind !== 'run') return next !== undefined
+    if (next?.kind !== 'burst') return next !== undefined
     return (
-      (kind === 'write' && next.name === 'SET' && next.count - next.from <= joiningRunMax) ||
-      !admitRun(next, this.#caller)
+      (kind === 'write' && next.name === 'SET' && next.count - next.from <= joiningBurstMax) ||
+      !admitBurst(next, this.#caller)
     )
   }
 
   #accept(): AdmittedRequest {
     const decoded = this.#decoded[this.#at] as Decoded
-    if (decoded.kind === 'run') {
+    if (decoded.kind === 'burst') {
       this.#decoded.splice(this.#at, 1, ...requestsOf(decoded))
       return this.#accept()
     }

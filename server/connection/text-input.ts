@@ -37,10 +37,10 @@ export class TextInput {
     this.codec = new LineCodec(limits, (name) => lineCommands.get(name))
   }
 
-  /** Decodes a piece of input. If the connection changes to the Redis protocol, returns the input from there on. */
-  push(piece: Buffer): Buffer | undefined {
+  /** Decodes a chunk of input. If the connection changes to the Redis protocol, returns the input from there on. */
+  push(chunk: Buffer): Buffer | undefined {
     let first: Buffer | undefined
-    const end = this.codec.read(piece, (decoded, line) => {
+    const end = this.codec.read(chunk, (decoded, line) => {
       if (line === undefined && this.#isOutOfStep) this.#add('resp', inlineTooBig)
       else if (line === undefined || isOfLineProtocol(decoded, line)) this.#add('line', decoded)
       else if (changesProtocol.test(headOf(line))) first = line
@@ -51,7 +51,7 @@ export class TextInput {
       this.#isOutOfStep = false
       return first === undefined
     })
-    return first && Buffer.concat([first, lineBreak, piece.subarray(end)])
+    return first && Buffer.concat([first, lineBreak, chunk.subarray(end)])
   }
 
   #add(language: Segment['language'], request: Decoded | undefined): void {

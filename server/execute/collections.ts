@@ -1,8 +1,8 @@
 // CommandCollections: the store of the collections in one database, for the commands of one client. Grants and observers
 // concern only heads. Sub-entries can be reached only through a head, and each change of them writes it.
 import {
+  CacheMiss,
   type Entry,
-  Fetch,
   type Page,
   type PageLimits,
   type PageRange,
@@ -76,7 +76,7 @@ export class CommandCollections implements CollectionStore {
     const { databases, cluster } = this.#db.caller.server.store
     if (databases.allowsCollections) return
     if ((cluster?.version ?? 3) < 3) throw new CommandRefusal(notFinalized)
-    throw new Fetch(() => databases.prepareCollections())
+    throw new CacheMiss(() => databases.prepareCollections())
   }
 
   get(key: Key, wantsValue?: boolean): Entry | undefined {

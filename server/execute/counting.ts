@@ -1,11 +1,11 @@
 // countKeys: the number of keys as a command sees them. A snapshot knows the number of its own keys, and the writes of a
 // transaction or script correct it.
-import { Fetch, type Steps } from '../../lib/base/source.ts'
+import { CacheMiss, type Steps } from '../../lib/base/source.ts'
 import { textOf } from '../../lib/engine/write/transactions/pending.ts'
 import { canAccessKey, grantedRanges } from '../auth/access.ts'
 import { eachKey, eachPage, type Keyspace } from '../commands/base/keyspace.ts'
 
-/** A short attempt has no snapshot. It counts up to this many keys itself, and leaves more to a long run. */
+/** A short attempt has no snapshot. It counts up to this many keys itself, and leaves more to a sliced execution. */
 const fewKeys = 1_000
 
 export function* countKeys(db: Keyspace, execution: { readonly mode: string; units: number }): Steps<number> {
@@ -23,7 +23,7 @@ export function* countKeys(db: Keyspace, execution: { readonly mode: string; uni
     if (canAccessKey(access, write.key)) written.set(textOf(write.key), Buffer.from(write.key))
   }
   let count = 0
-  yield new Fetch(async () => {
+  yield new CacheMiss(async () => {
     for (const range of access.isEveryKey ? [{}] : grantedRanges(access))
       count += (await source.count?.(space, range)) as number
   }, true)

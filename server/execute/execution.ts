@@ -5,8 +5,8 @@
 // after a few slices of work, and the request is then run as a *long* one (sliced-execution.ts). Work is counted in units of
 // about a microsecond, so the choice does not depend on the speed of the machine.
 
-import { slotCount } from '../../lib/base/hash.ts'
-import { Fetch, type Page, type PageLimits, type PageRange } from '../../lib/base/source.ts'
+import { cacheBuckets } from '../../lib/base/hash.ts'
+import { CacheMiss, type Page, type PageLimits, type PageRange } from '../../lib/base/source.ts'
 import { isPaged } from '../../lib/collections/structures/head.ts'
 import type { CollectionStore } from '../../lib/collections/structures/store.ts'
 import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
@@ -46,14 +46,14 @@ import { abortMove } from './slots.ts'
 export type Mode = 'short' | 'snapshot' | 'streaming' | 'locked'
 
 /** These end an attempt, and ask for one in another mode. */
-export const tooLong = new Error('The request needs a long run.')
+export const tooLong = new Error('The request needs a sliced execution.')
 export const needsLock = new Error('The request needs the write lock.')
 export const wantsWrite = new Error('The read would like to refresh a value.')
-export const needsStreaming = new Error('The reply has to be sent in pieces.')
+export const needsStreaming = new Error('The reply has to be sent in chunks.')
 
 const sliceUnits = 1_000
 const shortSlicesMax = 4
-/** A longer array is sent in pieces where that is possible. */
+/** A longer array is sent in chunks where that is possible. */
 const streamedBytesMin = 2 ** 20
 /** The limit for an array that is kept in memory, and for the effects of a script. */
 export const heldBytesMax = 64 * 2 ** 20
@@ -73,7 +73,7 @@ const keptDrawsMax = 1_000
 export interface Runner {
   readonly caller: Caller
   readonly first: AdmittedRequest
-  /** Whether pieces of a reply can be sent before it is complete. */
+  /** Whether chunks of a reply can be sent before it is complete. */
   readonly canStream: boolean
   /** The request has run as a write because of `wantsWrite`, and that has failed. */
   readonly isWriteRefused: boolean
@@ -111,7 +111,7 @@ function replyOf(error: unknown): Reply {
   throw error
 }
 
-/** Runs a command, and again after each Fetch. A short attempt does not go on then; it ends with the Fetch. */
+/** Runs a command, and again after each CacheMiss. A short attempt does not go on then; it ends with the CacheMiss. */
 export function* retrying<Result = Reply>(
   { execution }: Pick<DatabaseView, 'execution'>,
   attempt: () => Reply | Steps<Result>
@@ -125,7 +125,7 @@ export function* retrying<Result = Reply>(
       execution.forget()
       return reply
     } catch (error) {
-      if (!(error instanceof Fetch)) throw error
+      if (!(error instanceof CacheMiss)) throw error
       workspace.rollback(savepoint)
       Object.assign(execution, { hits, misses, bytes })
       yield error
@@ -142,7 +142,7 @@ export class Execution implements Executed {
   /** Stores the workspace and replaces it. Only a `locked` attempt has it. */
   flush: (() => Promise<void>) | undefined
   /** The items of a streamed array that are not sent yet. */
-  pieces: Reply[] = []
+  chunks: Reply[] = []
   /** The work since the last slice. */
   units = 0
   // The following concern the present request of the client.
@@ -193,7 +193,7 @@ export class Execution implements Executed {
   /** @see Keyspace.whole */
   whole(key: Key, entry: Entry): Entry {
     if (!isPaged(entry)) return entry
-    // A script that runs briefly is undone before its Fetch, which would then miss the bitmap pages that it has written.
+    // A script that runs briefly is undone before its CacheMiss, which would then miss the bitmap pages that it has written.
     if (isLongPaged(entry) && this.#slicesMax !== Number.POSITIVE_INFINITY) throw tooLong
     this.#strings ??= new WholeStrings()
     const whole = this.#strings.of(this.workspace, key, entry)
@@ -244,7 +244,7 @@ export class Execution implements Executed {
   finish<Result>(steps: Steps<Result>): Result {
     for (let step = steps.next(); ; ) {
       if (step.done === true) return step.value
-      let obstacle: unknown = step.value instanceof Fetch && !step.value.isLong ? step.value : tooLong
+      let obstacle: unknown = step.value instanceof CacheMiss && !step.value.isLong ? step.value : tooLong
       if (step.value === undefined) obstacle = this.#obstacleOfSlice()
       step = obstacle === undefined ? steps.next() : steps.throw(obstacle)
     }
@@ -291,7 +291,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   get opened(): Keyspace['opened'] {
-    this.#opened ??= new Array(slotCount)
+    this.#opened ??= new Array(cacheBuckets)
     return this.#opened
   }
 
@@ -410,7 +410,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     const { server, tracking } = this.caller
     // The write would end the tracking of the key before the client has its reply.
     if (this.isReadOnly || tracking !== undefined || server.activity.pause.mode !== undefined) return false
-    // A long run learns of a full disk only at its end, and must not fail because of this write.
+    // A sliced execution learns of a full disk only at its end, and must not fail because of this write.
     if (runner.first.kind === 'write') return mode === 'short' || this.workspace.grows
     if (mode !== 'short' || runner.isWriteRefused || server.store.isLocked === true) return false
     if (server.store.status().role === 'LEADER') throw wantsWrite
@@ -422,7 +422,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       this.putSilently(key, value, expiresAt, 0)
     } catch (error) {
       // Any other error is the refusal of a store that has no room.
-      if (error instanceof Fetch) throw error
+      if (error instanceof CacheMiss) throw error
     }
   }
 
@@ -489,9 +489,9 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     const { execution } = this
     const shape = this.version === 2 ? 'array' : asked
     if (execution.mode === 'streaming') {
-      execution.pieces.push(headOf(count, shape))
-      const end = (): Reply => ({ kind: 'many', replies: execution.pieces.splice(0) })
-      return { add: (item) => void execution.pieces.push(item), end }
+      execution.chunks.push(headOf(count, shape))
+      const end = (): Reply => ({ kind: 'many', replies: execution.chunks.splice(0) })
+      return { add: (item) => void execution.chunks.push(item), end }
     }
     const mayStream = this.#mayStream
     const bytesMax = this.within === 'transaction' ? transactionBytesMax(this.caller) : heldBytesMax
@@ -509,12 +509,12 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
 
   value(length: number): ValueReply {
     const { execution } = this
-    const add = (bytes: Buffer): void => void execution.pieces.push({ kind: 'encoded', bytes, count: 0 })
+    const add = (bytes: Buffer): void => void execution.chunks.push({ kind: 'encoded', bytes, count: 0 })
     if (execution.mode === 'streaming') {
       add(Buffer.from(`$${length}\r\n`))
       const end = (): Reply => {
         add(Buffer.from('\r\n'))
-        return { kind: 'many', replies: execution.pieces.splice(0) }
+        return { kind: 'many', replies: execution.chunks.splice(0) }
       }
       return { next: (bytes) => Buffer.alloc(bytes), add, end }
     }

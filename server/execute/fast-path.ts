@@ -1,9 +1,9 @@
-// The fast path: answers a run of plain GET or SET requests (protocol/resp-bursts.ts) with one call of the store and one
+// The fast path: answers a burst of plain GET or SET requests (protocol/resp-bursts.ts) with one call of the store and one
 // buffer of replies. Whether it applies follows from `admit` and the observers, so it knows no single feature.
 
 import type { Caller } from '../commands/base/caller.ts'
 import { missing, ok, type Reply } from '../protocol/reply.ts'
-import { type Run, requestsOf, runItemsMax } from '../protocol/resp-bursts.ts'
+import { type Burst, burstItemsMax, requestsOf } from '../protocol/resp-bursts.ts'
 import { encodeResp } from '../protocol/resp-encoder.ts'
 import { notServed } from '../store/shard-state.ts'
 import type { Reads } from '../store/store.ts'
@@ -17,39 +17,39 @@ const samples = {
   SET: { name: 'SET', spelt: undefined, args: [noBytes, noBytes] }
 }
 
-/** False if the requests of the run have to be accepted one by one. */
-export function admitRun({ name }: Run, caller: Caller): boolean {
+/** False if the requests of the burst have to be accepted one by one. */
+export function admitBurst({ name }: Burst, caller: Caller): boolean {
   // One request stands for all if the keys make no difference, and if each would be executed and answered at once.
   if (!caller.access.isEveryKey || caller.database !== 0) return false
   if (caller.transaction !== undefined || caller.repliesToDrop === 1) return false
   const { command, kind } = admit(samples[name], caller, 'resp')
   if (kind === 'answered' || (kind === 'write' && caller.forwardsWrites)) return false
-  return caller.server.observers.allowRun(caller, command)
+  return caller.server.observers.allowBurst(caller, command)
 }
 
 /** The largest total size of the replies of one call. Longer values are read one by one. */
 const targetBytes = 64 * 2 ** 10
 const target = Buffer.allocUnsafeSlow(targetBytes)
-/** As many entries as a run can have requests. */
-const ends = new Uint32Array(runItemsMax)
+/** As many entries as a burst can have requests. */
+const ends = new Uint32Array(burstItemsMax)
 export const framings = {
   2: { target, missing: encodeResp([missing], 2), ends },
   3: { target, missing: encodeResp([missing], 3), ends }
 }
 
 /**
- * Answers the GETs of a run from `from` up to `next`. Returns undefined, without an effect, if the first value is not
+ * Answers the GETs of a burst from `from` up to `next`. Returns undefined, without an effect, if the first value is not
  * in memory, is too long or is unreadable. REQUIRES: a barrier has passed.
  */
 export function answerGets(
-  run: Run,
+  burst: Burst,
   reads: Reads,
   version: 2 | 3
 ): { readonly reply: Reply; readonly next: number } | undefined {
-  const { from } = run
+  const { from } = burst
   let next: number | undefined
   try {
-    next = reads.getFramed(run, framings[version])
+    next = reads.getFramed(burst, framings[version])
   } catch {
     // The error is reported when the requests are answered one by one.
   }
@@ -60,25 +60,25 @@ export function answerGets(
   return { reply: { kind: 'encoded', bytes, count: next - from }, next }
 }
 
-/** Returns a reply for each SET of a run that the store has refused. */
-export function refusedSets(run: Run, error: unknown, caller: Caller): Reply[] | Promise<Reply[]> {
+/** Returns a reply for each SET of a burst that the store has refused. */
+export function refusedSets(burst: Burst, error: unknown, caller: Caller): Reply[] | Promise<Reply[]> {
   if (error === notServed)
     return dispatchAll(
-      requestsOf(run).map((request) => admit(request, caller, 'resp')),
+      requestsOf(burst).map((request) => admit(request, caller, 'resp')),
       caller
     )
-  const requests = requestsOf(run).map((request) => ({ ...admit(request, caller, 'resp'), reply: undefined }))
-  return forwardRefused(refuseRun(run, error, caller), () => requests, caller)
+  const requests = requestsOf(burst).map((request) => ({ ...admit(request, caller, 'resp'), reply: undefined }))
+  return forwardRefused(refuseBurst(burst, error, caller), () => requests, caller)
 }
 
-export const refuseRun = (run: Run, error: unknown, caller: Caller): Reply[] =>
-  requestsOf(run).map((request) => errorReplyTo(admit(request, caller, 'resp'), error, caller))
+export const refuseBurst = (burst: Burst, error: unknown, caller: Caller): Reply[] =>
+  requestsOf(burst).map((request) => errorReplyTo(admit(request, caller, 'resp'), error, caller))
 
 const okBytes = encodeResp([ok], 2)
-const allOks = Buffer.alloc(runItemsMax * okBytes.length, okBytes)
+const allOks = Buffer.alloc(burstItemsMax * okBytes.length, okBytes)
 const okReplies: Reply[] = []
 
-/** One reply for all SETs of a run. */
+/** One reply for all SETs of a burst. */
 export function oks(count: number): Reply {
   okReplies[count] ??= { kind: 'encoded', bytes: allOks.subarray(0, count * okBytes.length), count }
   return okReplies[count]

@@ -10,7 +10,7 @@
 // move in the same way.
 
 import { setImmediate } from 'node:timers/promises'
-import { Fetch, type Source } from '../../lib/base/source.ts'
+import { CacheMiss, type Source } from '../../lib/base/source.ts'
 import { fetchesMax } from '../../lib/engine/write/decisions.ts'
 import { compareKeys } from '../../lib/engine/write/workspace/key-index.ts'
 import { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
@@ -26,17 +26,17 @@ import { type Decision, type DecisionView, type Key, StoreError } from '../store
 import { errorReplyTo } from './errors.ts'
 import { DatabaseView, Execution, execute, tooLong, wantsWrite } from './execution.ts'
 import { runScript } from './scripts.ts'
-import { checkConnected, type LongJob, type Output, runLong } from './sliced-execution.ts'
+import { checkConnected, executeInSlices, type Output, type SlicedJob } from './sliced-execution.ts'
 
 /** The keys of so many requests are prefetched when the first of them needs the disk. */
 const prefetchedRequests = 32
 /** A lookup of a member is done together with those of so many further requests. */
 const readAheadMax = 31
-/** A script that only reads is tried again so often after a Fetch, because long scripts wait for each other. */
+/** A script that only reads is tried again so often after a CacheMiss, because long scripts wait for each other. */
 const scriptFetchesMax = 8
 
 /**
- * A write becomes a long run once its attempts before fetches have done this much work. A fetch counts as `fetchUnits`,
+ * A write becomes a sliced execution once its attempts before fetches have done this much work. A fetch counts as `fetchUnits`,
  * so that there are a few hundred at most.
  */
 const repeatedUnitsMax = 100_000
@@ -71,7 +71,7 @@ function refuse(): never {
 
 const noSource: Source = { nowMs: 0, get: refuse, page: refuse, prefetch: refuse, forget: () => {} }
 
-export class Job implements Decision<Reply[]>, LongJob {
+export class Job implements Decision<Reply[]>, SlicedJob {
   readonly caller: Caller
   readonly database: number
   readonly first: AdmittedRequest
@@ -136,7 +136,7 @@ export class Job implements Decision<Reply[]>, LongJob {
     try {
       return this.attempt(workspace, share)
     } catch (error) {
-      if (!(error instanceof Fetch)) throw error
+      if (!(error instanceof CacheMiss)) throw error
       throw !error.isLong && this.#beginFetch(error, workspace) ? needsFetch : tooLong
     }
   }
@@ -263,15 +263,15 @@ export class Job implements Decision<Reply[]>, LongJob {
       if (obstacle === fenced) return Promise.reject(fenced)
       if (obstacle === wantsWrite) return this.#readAsWrite()
       const mayRetry = first.command.flags.includes('script') && fetches < scriptFetchesMax
-      if (mayRetry && obstacle instanceof Fetch && !obstacle.isLong) {
+      if (mayRetry && obstacle instanceof CacheMiss && !obstacle.isLong) {
         const fetched = [obstacle.fetch(), this.caller.reads.latest().prefetch(this.database, keysIn([first]))]
         return Promise.allSettled(fetched).then(() => this.#read(fetches + 1))
       }
       // Whatever the obstacle was, a snapshot overcomes it or meets it again.
-      const ahead = obstacle instanceof Fetch ? keysIn(this.#requests.slice(1, prefetchedRequests)) : []
-      const read = () => runLong(this, ahead)
+      const ahead = obstacle instanceof CacheMiss ? keysIn(this.#requests.slice(1, prefetchedRequests)) : []
+      const read = () => executeInSlices(this, ahead)
       const isLookup = first.command.keys !== undefined && !isHeavy(first)
-      const isLong = obstacle === tooLong || (obstacle instanceof Fetch && obstacle.isLong)
+      const isLong = obstacle === tooLong || (obstacle instanceof CacheMiss && obstacle.isLong)
       return output === undefined || !isLookup ? read() : output.lookUp(isLong, read)
     }
   }
@@ -293,12 +293,12 @@ export class Job implements Decision<Reply[]>, LongJob {
     const decided = this.caller.server.store.decide(this, this)
     return decided.catch((error: unknown) => {
       if (error === needsFetch) return this.#writeAfterFetch()
-      return error === tooLong ? runLong(this, []) : Promise.reject(error)
+      return error === tooLong ? executeInSlices(this, []) : Promise.reject(error)
     })
   }
 
   /** Returns false if fetches do not help, because the cache drops what they load. A snapshot keeps it. */
-  #beginFetch({ fetch }: Fetch, source: Source): boolean {
+  #beginFetch({ fetch }: CacheMiss, source: Source): boolean {
     this.#fetches ??= { last: undefined, units: 0, furthest: -1, stalls: 0 }
     const fetches = this.#fetches
     fetches.units += this.units + fetchUnits

@@ -1,6 +1,6 @@
 // The script of a job queue pops an id, and reads the key that ends with it. In a backlog that key is on disk, so each job
 // would wait for a read of its own and run twice. When such a script needs the disk, the keys of the next ids are read with it.
-import { Fetch, type Source } from '../../lib/base/source.ts'
+import { CacheMiss, type Source } from '../../lib/base/source.ts'
 import { idOf, typeOf } from '../../lib/collections/structures/head.ts'
 import { StoredList } from '../../lib/collections/structures/list.ts'
 import { StoredSortedSet } from '../../lib/collections/structures/sorted-set.ts'
@@ -26,8 +26,13 @@ const partLimits = { entriesMax: fewSubEntriesMax, bytesMax: 64 * 2 ** 10 }
 const running = new WeakMap<Reads, Map<string, Promise<unknown>>>()
 const queuesMax = 16
 
-/** `obstacle` has ended a call on `key` in a short attempt. Returns the Fetch to throw instead. */
-export function withNextKeys(obstacle: Fetch, db: DatabaseView, key: Buffer, { request, reply }: Popped): Fetch {
+/** `obstacle` has ended a call on `key` in a short attempt. Returns the CacheMiss to throw instead. */
+export function withNextKeys(
+  obstacle: CacheMiss,
+  db: DatabaseView,
+  key: Buffer,
+  { request, reply }: Popped
+): CacheMiss {
   const first = reply.kind === 'array' ? reply.items[0] : reply
   if (obstacle.isLong || first?.kind !== 'value' || key.length > keyBytesMax) return obstacle
   const prefix = key.subarray(0, Math.max(0, key.length - first.value.length))
@@ -37,7 +42,7 @@ export function withNextKeys(obstacle: Fetch, db: DatabaseView, key: Buffer, { r
   const queues = running.get(reads) ?? new Map<string, Promise<unknown>>()
   running.set(reads, queues)
   const name = `${database} ${argument(request.args, 0).toString('latin1')}`
-  // The reads begin now, because a job that has other replies drops the Fetch.
+  // The reads begin now, because a job that has other replies drops the CacheMiss.
   if (!queues.has(name) && queues.size < queuesMax) {
     const keys = nextIds(db, request).map((id) => Buffer.concat([prefix, id]))
     const loadAll = () => Promise.allSettled(keys.map((one) => load(reads, database, one)))
@@ -45,7 +50,7 @@ export function withNextKeys(obstacle: Fetch, db: DatabaseView, key: Buffer, { r
     queues.set(name, Promise.resolve().then(loadAll).then(end))
   }
   const next = queues.get(name)
-  return new Fetch(() => Promise.all([obstacle.fetch(), next]))
+  return new CacheMiss(() => Promise.all([obstacle.fetch(), next]))
 }
 
 /** The elements that the same pop would take next, as far as they can be read at once. */
@@ -79,7 +84,7 @@ async function load(reads: Reads, database: number, key: Buffer): Promise<void> 
     try {
       return read(reads.latest())
     } catch (error) {
-      if (!(error instanceof Fetch)) throw error
+      if (!(error instanceof CacheMiss)) throw error
       await error.fetch()
     }
   }

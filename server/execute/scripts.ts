@@ -2,7 +2,7 @@
 // scripts without code here. A short attempt runs the interpreter on this thread, a long one on the worker thread.
 // A long transaction chooses for each of its scripts, because a call from the worker thread costs two switches of threads.
 
-import { Fetch } from '../../lib/base/source.ts'
+import { CacheMiss } from '../../lib/base/source.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { isSteps, type ReplyOrSteps, type Steps } from '../commands/base/keyspace.ts'
@@ -26,7 +26,7 @@ const callUnits = { short: 1, long: 5 }
 /** A script of a long transaction begins again after each read from disk. After so many attempts it moves to the worker. */
 const shortAttemptsMax = 8
 /** Makes `retrying` undo an attempt, and lets other clients have a turn. */
-const needsWorker = new Fetch(async () => {}, true)
+const needsWorker = new CacheMiss(async () => {}, true)
 
 export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnly: boolean): ReplyOrSteps {
   const bytes = bytesOf(invocation.keys) + bytesOf(invocation.args)
@@ -77,7 +77,7 @@ function runShort(calls: Calls, invocation: Invocation): Reply {
     return calls.ended(result)
   } catch (error) {
     const key = calls.last?.args[0]
-    if (error instanceof Fetch && popped !== undefined && key !== undefined)
+    if (error instanceof CacheMiss && popped !== undefined && key !== undefined)
       throw withNextKeys(error, calls.db, key, popped)
     throw error instanceof Exhausted ? tooLong : error
   } finally {

@@ -1,12 +1,12 @@
-// runLong: runs one request on a snapshot, in slices between which other clients are served.
+// executeInSlices: runs one request on a snapshot, in slices between which other clients are served.
 //
 // A snapshot is enough as long as the request only reads. At its first write it begins again under the write lock: its new
 // snapshot then stays the state of the store until its workspace is stored. Reads of other clients go on meanwhile. A
-// request whose reply turns out long begins again too, and sends it in pieces. A program that shares the database ignores
+// request whose reply turns out long begins again too, and sends it in chunks. A program that shares the database ignores
 // the lock: if it changes what the request has read, the request begins again.
 
 import { setImmediate } from 'node:timers/promises'
-import { Fetch, type Source } from '../../lib/base/source.ts'
+import { CacheMiss, type Source } from '../../lib/base/source.ts'
 import { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import { isHeavy } from '../commands/base/command.ts'
 import type { Steps } from '../commands/base/keyspace.ts'
@@ -15,7 +15,7 @@ import type { Supervision } from '../lua/scripts.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { Conflict, type Isolation } from '../store/isolation.ts'
 import { onSnapshot } from '../store/reading.ts'
-import { checkDraft } from '../store/sliced-commit.ts'
+import { checkCommitSize } from '../store/sliced-commit.ts'
 import { type Key, type Snapshot, StoreError, systemDatabase } from '../store/store.ts'
 import { WriteLock } from '../store/write-lock.ts'
 import { Execution, needsLock, needsStreaming, type Runner, retrying } from './execution.ts'
@@ -27,12 +27,12 @@ export interface Output {
   /** Runs a read that does not complete within the call, once the memory allows it. */
   lookUp<Result>(isLong: boolean, read: () => Promise<Result>): Promise<Result>
   /** Sends the next parts of a reply. Resolves when the client is ready for more. */
-  send(pieces: Reply[]): Promise<void>
+  send(chunks: Reply[]): Promise<void>
   /** Sends the replies so far, and resolves like `ended`. The connection counts as blocked meanwhile. */
   wait<Result>(ended: Promise<Result>): Promise<Result>
 }
 
-export interface LongJob extends Runner {
+export interface SlicedJob extends Runner {
   readonly database: number
   readonly sync: boolean
   readonly output: Output | undefined
@@ -46,7 +46,7 @@ let calculating: Promise<unknown> = Promise.resolve()
 const attemptsMax = 5
 
 /** `ahead` are the keys of the next requests, which are prefetched meanwhile. */
-export async function runLong(job: LongJob, ahead: readonly Key[]): Promise<Reply[]> {
+export async function executeInSlices(job: SlicedJob, ahead: readonly Key[]): Promise<Reply[]> {
   for (let attempts = 1; ; attempts++) {
     try {
       return await attempt(job, ahead)
@@ -61,9 +61,9 @@ export function checkConnected({ link }: Runner['caller']): void {
   if (link.isGone) throw new Error('The request did not run, because its connection is closed.')
 }
 
-function attempt(job: LongJob, ahead: readonly Key[]): Promise<Reply[]> {
+function attempt(job: SlicedJob, ahead: readonly Key[]): Promise<Reply[]> {
   const { caller, first } = job
-  const run = (supervision?: Supervision) => new LongRun(job, supervision).run(ahead)
+  const run = (supervision?: Supervision) => new SlicedExecution(job, supervision).run(ahead)
   if (first.command.flags.includes('script')) return caller.server.scripts.supervise(caller.user, first, run)
   if (!isHeavy(first)) return run()
   const result = calculating.then(() => run())
@@ -71,12 +71,12 @@ function attempt(job: LongJob, ahead: readonly Key[]): Promise<Reply[]> {
   return result
 }
 
-class LongRun {
-  readonly #job: LongJob
+class SlicedExecution {
+  readonly #job: SlicedJob
   readonly #supervision: Supervision | undefined
   #isPartlyStored = false
 
-  constructor(job: LongJob, supervision: Supervision | undefined) {
+  constructor(job: SlicedJob, supervision: Supervision | undefined) {
     this.#job = job
     this.#supervision = supervision
   }
@@ -131,15 +131,15 @@ class LongRun {
     }
     try {
       const term = await store.decide({ keys: [], lock, decide: () => store.status().term })
-      const commit = ({ workspace: draft }: Execution): Promise<void> => {
+      const commit = ({ workspace }: Execution): Promise<void> => {
         const decide = (): void => {
           // The lock does not hold back the writes of another leader.
           if (store.status().term !== term)
             throw new StoreError('NO_LEADER', 'The leader changed while the request ran. Send it again.')
           checkIsolation()
         }
-        checkDraft(draft)
-        return store.decide({ keys: [], lock, draft, bytes: draft.bytes, decide }, { sync: this.#job.sync })
+        checkCommitSize(workspace)
+        return store.decide({ keys: [], lock, workspace, bytes: workspace.bytes, decide }, { sync: this.#job.sync })
       }
       return await onSnapshot(store.reads, async (source) => {
         const execution = new Execution(this.#job, workspaceOn(source), 'locked')
@@ -188,14 +188,14 @@ class LongRun {
     }
   }
 
-  async #await(awaited: Fetch | Promise<unknown> | undefined, execution: Execution): Promise<void> {
+  async #await(awaited: CacheMiss | Promise<unknown> | undefined, execution: Execution): Promise<void> {
     const { caller, first, output } = this.#job
-    if (awaited instanceof Fetch) await Promise.all([awaited.fetch(), awaited.isLong && setImmediate()])
+    if (awaited instanceof CacheMiss) await Promise.all([awaited.fetch(), awaited.isLong && setImmediate()])
     else if (awaited !== undefined) await awaited
     else {
       execution.endSlice()
-      checkDraft(execution.workspace)
-      if (execution.pieces.length > 0) await output?.send(execution.pieces.splice(0))
+      checkCommitSize(execution.workspace)
+      if (execution.chunks.length > 0) await output?.send(execution.chunks.splice(0))
       await setImmediate()
     }
     this.#supervision?.signal.throwIfAborted()

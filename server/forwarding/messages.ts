@@ -3,7 +3,7 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { decodePeerMessage, encodePeerMessage } from '../peers/messages.ts'
-import { piecesOf, respPartsOf } from '../protocol/chunks.ts'
+import { encodeInChunks, splitReplies } from '../protocol/chunks.ts'
 import type { CommandRequest } from '../protocol/description.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
 import { encodeResp } from '../protocol/resp-encoder.ts'
@@ -52,7 +52,7 @@ export interface ForwardResponse extends Pick<ForwardRequest, 'id' | 'run'> {
 
 /** The reply as plain data, which is all that a message can hold. */
 export function plain(reply: Reply): Reply {
-  if (reply.kind === 'bulk-strings') return { kind: 'many', replies: [...respPartsOf([reply])] }
+  if (reply.kind === 'bulk-strings') return { kind: 'many', replies: [...splitReplies([reply])] }
   return reply.kind === 'array' ? { ...reply, items: reply.items.map(plain) } : reply
 }
 
@@ -82,7 +82,7 @@ export async function encodeLongArrays(
       all.push({ ...reply, items: await encodeLongArrays(reply.items, version) })
     else {
       const pieces: Reply[] = []
-      for (const bytes of piecesOf(respPartsOf([reply]), pieceBytesMax, (parts) => encodeResp(parts, version)))
+      for (const bytes of encodeInChunks(splitReplies([reply]), pieceBytesMax, (parts) => encodeResp(parts, version)))
         pieces.push(await setImmediate<Reply>({ kind: 'encoded', bytes, count: 0 }))
       all.push({ kind: 'many', replies: pieces })
     }

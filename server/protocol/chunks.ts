@@ -1,18 +1,18 @@
-// Encodes long replies in pieces. Each piece is encoded when the client has taken the one before, so a long reply
+// Encodes long replies in chunks. Each chunk is encoded when the client has taken the one before, so a long reply
 // neither blocks the event loop nor takes memory for all its encoded bytes.
 import { type Reply, sizeOf } from './reply.ts'
 
-/** Encodes the parts in pieces of about `bytesMax` bytes. */
-export function* piecesOf(
+/** Encodes the parts in chunks of about `bytesMax` bytes. */
+export function* encodeInChunks(
   parts: Iterable<Reply>,
   bytesMax: number,
   encode: (parts: readonly Reply[]) => Buffer,
   onEncoded?: (part: Reply) => void
 ): Generator<Buffer, void> {
   const encoded = (some: readonly Reply[]): Buffer => {
-    const piece = encode(some)
+    const chunk = encode(some)
     if (onEncoded !== undefined) for (const part of some) onEncoded(part)
-    return piece
+    return chunk
   }
   let some: Reply[] = []
   let bytes = 0
@@ -31,7 +31,7 @@ export function* piecesOf(
  * Splits replies into parts that are encoded separately: the header of an array, then its items. The result is valid in
  * RESP2 and RESP3.
  */
-export function* respPartsOf(replies: Reply[]): Generator<Reply, void> {
+export function* splitReplies(replies: Reply[]): Generator<Reply, void> {
   for (const reply of consume(replies)) {
     if (reply.kind === 'array') {
       yield headOf(reply.items.length)
@@ -45,7 +45,7 @@ export function* respPartsOf(replies: Reply[]): Generator<Reply, void> {
     } else if (reply.kind === 'bulk-strings') {
       yield headOf(reply.values.count)
       for (const bytes of consume(reply.values.chunks)) yield { kind: 'encoded', bytes, count: 0 }
-    } else if (reply.kind === 'many') yield* respPartsOf([...reply.replies])
+    } else if (reply.kind === 'many') yield* splitReplies([...reply.replies])
     else yield reply
   }
 }

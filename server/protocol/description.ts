@@ -59,7 +59,7 @@ export interface CommandDescription {
   readonly summary: string
   /** The syntax of the arguments. */
   readonly usage?: string
-  readonly group: Group
+  readonly group: CommandGroup
   /** Takes the place of the ACL category of its group. */
   readonly category?: Category | readonly Category[] | undefined
 }
@@ -108,10 +108,10 @@ export type Flag =
   | 'allow_busy'
   /** It does not reset the idle time of its keys. */
   | 'no_touch'
-  /** A long run of it takes so much memory that only one runs at a time. */
+  /** A sliced execution of it takes so much memory that only one runs at a time. */
   | 'heavy'
 
-export type Group =
+export type CommandGroup =
   | 'generic'
   | 'string'
   | 'bitmap'
@@ -213,7 +213,7 @@ export const wordOf = (bytes: Buffer): string => spellingOf(bytes).name
 
 /** An argument as errors show it: the text up to its first zero byte. */
 export function shownText(bytes: Buffer, bytesMax = bytes.length): string {
-  const piece = bytes.subarray(0, bytesMax)
-  const zero = piece.indexOf(0)
-  return (zero === -1 ? piece : piece.subarray(0, zero)).toString()
+  const start = bytes.subarray(0, bytesMax)
+  const zero = start.indexOf(0)
+  return (zero === -1 ? start : start.subarray(0, zero)).toString()
 }

@@ -14,11 +14,11 @@ export type Decoded =
     }
   /** Consecutive requests `GET key` or `SET key value` that are not decoded one by one: items `from` to `count` - 1. */
   | {
-      readonly kind: 'run'
+      readonly kind: 'burst'
       readonly name: 'GET' | 'SET'
       readonly source: Buffer
       /**
-       * The spans of each item in `source`: offset and length of the key, and for SET also of the value. Several runs
+       * The spans of each item in `source`: offset and length of the key, and for SET also of the value. Several bursts
        * share the array, so it must not be changed.
        */
       readonly spans: Uint32Array
@@ -35,7 +35,7 @@ export type Decoded =
   | { readonly kind: 'foreign' }
 
 /** A decoded item that is a single request. */
-export type Single = Exclude<Decoded, { readonly kind: 'run' }>
+export type Single = Exclude<Decoded, { readonly kind: 'burst' }>
 
 /** Limits for one request. */
 export interface RequestLimits {
@@ -57,10 +57,10 @@ export interface Codec {
   /** Encodes replies in order. */
   encode(replies: readonly Reply[]): Buffer
   /**
-   * Encodes replies in pieces of about `bytes` bytes, each when it is requested. `onEncoded` is called for each part
+   * Encodes replies in chunks of about `bytes` bytes, each when it is requested. `onEncoded` is called for each part
    * when its memory is no longer needed. The array of replies is emptied.
    */
-  pieces(replies: Reply[], bytes: number, onEncoded?: (part: Reply) => void): Iterator<Buffer, void>
+  chunks(replies: Reply[], bytes: number, onEncoded?: (part: Reply) => void): Iterator<Buffer, void>
   /** Whether the input ends within a request. */
   readonly isUnfinished: boolean
   /** The approximate memory that the unfinished request takes, in bytes. */

@@ -1,4 +1,4 @@
-// Runs: finds consecutive requests `GET key` or `SET key value` in a chunk and records only the spans of their keys and
+// Bursts: finds consecutive requests `GET key` or `SET key value` in a chunk and records only the spans of their keys and
 // values. Most requests of a busy server have this form, and creating objects for each of them would cost more than
 // answering it.
 //
@@ -8,7 +8,7 @@
 import { keyBytesMax } from '../../lib/base/keys.ts'
 import type { Decoded, RequestLimits } from './request.ts'
 
-export type Run = Extract<Decoded, { kind: 'run' }>
+export type Burst = Extract<Decoded, { kind: 'burst' }>
 type Plain = Extract<Decoded, { kind: 'request' }>
 
 /** The length of "*2\r\n$3\r\nGET\r\n$", which comes before the length of the key. */
@@ -28,20 +28,20 @@ const shortestEnd = 5
 /** Arguments with longer length fields are left to the codec. */
 const digitsMax = 8
 /**
- * The length of the array that runs share for their spans. A new array is begun when fewer than `roomMin` numbers are
+ * The length of the array that bursts share for their spans. A new array is begun when fewer than `roomMin` numbers are
  * free.
  */
 const poolLength = 8_192
 const roomMin = 512
-/** The largest number of requests in a run. */
-export const runItemsMax = poolLength / 2
-/** The spans of a run begin at a multiple of this, so that both forms can index the array by item. */
+/** The largest number of requests in a burst. */
+export const burstItemsMax = poolLength / 2
+/** The spans of a burst begin at a multiple of this, so that both forms can index the array by item. */
 const alignment = 4
 let pool = new Uint32Array(poolLength)
 let used = 0
 
-/** Finds the run that begins at `at`. Returns it with the position where it ends. */
-export function runAt(chunk: Buffer, at: number, limits: RequestLimits): { run: Run; end: number } | undefined {
+/** Finds the burst that begins at `at`. Returns it with the position where it ends. */
+export function burstAt(chunk: Buffer, at: number, limits: RequestLimits): { burst: Burst; end: number } | undefined {
   const fields = fieldsAt(chunk, at)
   if (fields === 0) return undefined
   if (poolLength - used < roomMin) {
@@ -60,7 +60,7 @@ export function runAt(chunk: Buffer, at: number, limits: RequestLimits): { run: 
   } while (++count < countMax && fieldsAt(chunk, end) === fields)
   if (count === from) return undefined
   used = Math.ceil((count * width) / alignment) * alignment
-  return { run: { kind: 'run', name: fields === 1 ? 'GET' : 'SET', source: chunk, spans: pool, from, count }, end }
+  return { burst: { kind: 'burst', name: fields === 1 ? 'GET' : 'SET', source: chunk, spans: pool, from, count }, end }
 }
 
 /** Returns 1 if the head of a GET with one argument is at `at`, 2 for a SET with two, and otherwise 0. */
@@ -88,7 +88,7 @@ function fieldsAt(chunk: Buffer, at: number): 0 | 1 | 2 {
  * Records the spans of the arguments that follow the head of a request. Returns the position where they end, or -1 if
  * they do not have the plain form or are incomplete.
  */
-function spansOf(fields: 1 | 2, chunk: Buffer, from: number, slot: number, limits: RequestLimits): number {
+function spansOf(fields: 1 | 2, chunk: Buffer, from: number, position: number, limits: RequestLimits): number {
   let at = from
   // The chunk may end anywhere within its last request, so every read is checked against its length.
   if (at + shortestEnd * fields > chunk.length) return -1
@@ -109,27 +109,27 @@ function spansOf(fields: 1 | 2, chunk: Buffer, from: number, slot: number, limit
     at += 2
     const end = at + length
     if (end + 2 > chunk.length || chunk[end] !== carriageReturn || chunk[end + 1] !== lineFeed) return -1
-    pool[slot + 2 * field] = at
-    pool[slot + 2 * field + 1] = length
+    pool[position + 2 * field] = at
+    pool[position + 2 * field + 1] = length
     at = end + 2
     bytesMax = Math.min(limits.bulkBytesMax, limits.requestBytesMax - length)
   }
   return at
 }
 
-/** The requests of a run from `from` on, as the codec would have decoded them. */
-export function requestsOf(run: Run): Plain[] {
+/** The requests of a burst from `from` on, as the codec would have decoded them. */
+export function requestsOf(burst: Burst): Plain[] {
   const requests: Plain[] = []
-  for (let item = run.from; item < run.count; item++) {
-    const key = fieldOf(run, item, 0)
-    const args = run.name === 'GET' ? [key] : [key, fieldOf(run, item, 1)]
-    requests.push({ kind: 'request', name: run.name, spelt: spellingOf(run, item), args })
+  for (let item = burst.from; item < burst.count; item++) {
+    const key = fieldOf(burst, item, 0)
+    const args = burst.name === 'GET' ? [key] : [key, fieldOf(burst, item, 1)]
+    requests.push({ kind: 'request', name: burst.name, spelt: spellingOf(burst, item), args })
   }
   return requests
 }
 
 /** The name as the client wrote it, if that differs. It stands before the header of the key. */
-function spellingOf({ name, source, spans }: Run, item: number): string | undefined {
+function spellingOf({ name, source, spans }: Burst, item: number): string | undefined {
   const at = (name === 'GET' ? 2 : 4) * item
   const end = (spans[at] as number) - String(spans[at + 1]).length - '\r\n$\r\n'.length
   const spelt = String.fromCharCode(source[end - 3] as number, source[end - 2] as number, source[end - 1] as number)
@@ -137,7 +137,7 @@ function spellingOf({ name, source, spans }: Run, item: number): string | undefi
 }
 
 /** The bytes of the key (field 0) or the value (field 1). */
-export function fieldOf({ name, source, spans }: Run, item: number, field: 0 | 1): Buffer {
+export function fieldOf({ name, source, spans }: Burst, item: number, field: 0 | 1): Buffer {
   const at = (name === 'GET' ? 2 : 4) * item + 2 * field
   const start = spans[at] as number
   return source.subarray(start, start + (spans[at + 1] as number))

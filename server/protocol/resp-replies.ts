@@ -176,10 +176,10 @@ export class ReplyParser {
       return -1
     }
     // The decoded blob is a view of this buffer, so the next one needs a new buffer.
-    const piece = this.#held.subarray(0, this.#heldBytes)
+    const held = this.#held.subarray(0, this.#heldBytes)
     this.#held = Buffer.alloc(0)
     this.#heldBytes = 0
-    this.#decode(piece, 0)
+    this.#decode(held, 0)
     return missing
   }
 

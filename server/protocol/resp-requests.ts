@@ -1,6 +1,6 @@
 // Encodes RESP requests on the client's side, as arrays of bulk strings. The server decodes them in resp.ts.
 
-export type RequestPart = string | number | Uint8Array
+export type RequestArgument = string | number | Uint8Array
 
 const carriageReturn = 0x0d
 const lineFeed = 0x0a
@@ -12,25 +12,25 @@ const zero = 0x30
  * Encodes strings in UTF-8 and numbers in decimal.
  * @internal
  */
-export function encodeRequest(parts: readonly RequestPart[]): Buffer {
+export function encodeRequest(args: readonly RequestArgument[]): Buffer {
   let bytes = headBytesMax
-  for (const part of parts) bytes += headBytesMax + 2 + lengthMaxOf(part)
+  for (const argument of args) bytes += headBytesMax + 2 + lengthMaxOf(argument)
   const request = Buffer.allocUnsafe(bytes)
-  let at = writeHead(request, 0, star, parts.length)
-  for (const part of parts) at = write(request, at, part)
+  let at = writeHead(request, 0, star, args.length)
+  for (const argument of args) at = write(request, at, argument)
   return request.subarray(0, at)
 }
 
 /** "$", a number of at most 16 digits, CRLF. */
 const headBytesMax = 20
 
-function lengthMaxOf(part: RequestPart): number {
-  if (typeof part === 'number') return 24
-  return typeof part === 'string' ? Buffer.byteLength(part) : part.length
+function lengthMaxOf(argument: RequestArgument): number {
+  if (typeof argument === 'number') return 24
+  return typeof argument === 'string' ? Buffer.byteLength(argument) : argument.length
 }
 
-function write(request: Buffer, from: number, part: RequestPart): number {
-  const bytes = typeof part === 'number' ? String(part) : part
+function write(request: Buffer, from: number, argument: RequestArgument): number {
+  const bytes = typeof argument === 'number' ? String(argument) : argument
   const length = typeof bytes === 'string' ? Buffer.byteLength(bytes) : bytes.length
   const at = writeHead(request, from, dollar, length)
   if (typeof bytes === 'string') request.utf8Write(bytes, at)
@@ -39,10 +39,10 @@ function write(request: Buffer, from: number, part: RequestPart): number {
 }
 
 /**
- * Puts parts in front of an encoded request: `head.count` encoded ones, and then some whole numbers.
+ * Puts arguments in front of an encoded request: `head.count` encoded ones, and then some whole numbers.
  * @internal
  */
-export function prefixRequest(head: EncodedParts, numbers: readonly number[], request: Buffer): Buffer {
+export function prefixRequest(head: EncodedArguments, numbers: readonly number[], request: Buffer): Buffer {
   let count = 0
   let lineEnd = 1
   for (; request[lineEnd] !== carriageReturn; lineEnd++) count = count * 10 + (request[lineEnd] as number) - zero
@@ -50,7 +50,7 @@ export function prefixRequest(head: EncodedParts, numbers: readonly number[], re
   let added = 1 + digitsOf(count) - lineEnd + head.bytes.length
   for (const number of numbers) added += digitsOf(digitsOf(number)) + digitsOf(number) + 5
   const bytes = Buffer.allocUnsafe(added + request.length)
-  // Copying the whole request needs no view of it. The new parts overwrite its first line.
+  // Copying the whole request needs no view of it. The new arguments overwrite its first line.
   bytes.set(request, added)
   let at = writeHead(bytes, 0, star, count)
   bytes.set(head.bytes, at)
@@ -60,15 +60,15 @@ export function prefixRequest(head: EncodedParts, numbers: readonly number[], re
 }
 
 /** @internal */
-export interface EncodedParts {
+export interface EncodedArguments {
   readonly count: number
   readonly bytes: Buffer
 }
 
 /** @internal */
-export function encodeParts(parts: readonly RequestPart[]): EncodedParts {
-  const request = encodeRequest(parts)
-  return { count: parts.length, bytes: request.subarray(request.indexOf(lineFeed) + 1) }
+export function encodeArguments(args: readonly RequestArgument[]): EncodedArguments {
+  const request = encodeRequest(args)
+  return { count: args.length, bytes: request.subarray(request.indexOf(lineFeed) + 1) }
 }
 
 function digitsOf(number: number): number {

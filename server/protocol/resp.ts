@@ -10,13 +10,13 @@
 // 3. Malformed input gets an error reply and ends the connection, because nothing after it can be decoded reliably.
 
 import { SlabBuffer } from '../../lib/base/slab-buffer.ts'
-import { piecesOf, respPartsOf } from './chunks.ts'
+import { encodeInChunks, splitReplies } from './chunks.ts'
 import { decodeInline, inlineTooBig } from './inline.ts'
 import { LineSplitter } from './lines.ts'
 import { noteOwnBuffer } from './long-arguments.ts'
 import type { Reply } from './reply.ts'
 import { type Codec, type Decoded, ownCopies, type RequestLimits, spells } from './request.ts'
-import { runAt } from './resp-bursts.ts'
+import { burstAt } from './resp-bursts.ts'
 import { encodeResp } from './resp-encoder.ts'
 
 const star = 0x2a
@@ -54,12 +54,12 @@ export class RespCodec implements Codec {
   readonly #inline = new LineSplitter(0)
   #decoded: Decoded[] = []
 
-  readonly #findsRuns: boolean
+  readonly #findsBursts: boolean
 
-  /** With `findsRuns`, consecutive plain requests are returned as one run (resp-bursts.ts). */
-  constructor(limits: RequestLimits, { findsRuns = false }: { readonly findsRuns?: boolean } = {}) {
+  /** With `findsBursts`, consecutive plain requests are returned as one burst (resp-bursts.ts). */
+  constructor(limits: RequestLimits, { findsBursts = false }: { readonly findsBursts?: boolean } = {}) {
     this.limits = limits
-    this.#findsRuns = findsRuns
+    this.#findsBursts = findsBursts
   }
 
   get isUnfinished(): boolean {
@@ -92,9 +92,9 @@ export class RespCodec implements Codec {
     return encodeResp(replies, this.version)
   }
 
-  pieces(replies: Reply[], bytes: number, onEncoded?: (part: Reply) => void): Generator<Buffer, void> {
+  chunks(replies: Reply[], bytes: number, onEncoded?: (part: Reply) => void): Generator<Buffer, void> {
     const { version } = this
-    return piecesOf(respPartsOf(replies), bytes, (parts) => encodeResp(parts, version), onEncoded)
+    return encodeInChunks(splitReplies(replies), bytes, (parts) => encodeResp(parts, version), onEncoded)
   }
 
   /** Copies the arguments of the unfinished request, so that they do not keep the chunk in memory. */
@@ -129,11 +129,11 @@ export class RespCodec implements Codec {
       if (found === -1 || fault !== undefined) return -1
     }
     // Decoded arguments are views of this buffer, so the next one needs a new buffer.
-    const piece = this.#held.subarray(0, this.#heldBytes)
+    const held = this.#held.subarray(0, this.#heldBytes)
     this.#held = Buffer.alloc(0)
     this.#heldBytes = 0
-    if (this.#bulk >= 0) noteOwnBuffer(piece.subarray(0, this.#bulk))
-    this.#decode(piece, 0)
+    if (this.#bulk >= 0) noteOwnBuffer(held.subarray(0, this.#bulk))
+    this.#decode(held, 0)
     // These arguments do not lie in the chunk and need no copy.
     this.#firstInChunk = this.#args.length
     return this.#isBroken ? -1 : at
@@ -160,9 +160,9 @@ export class RespCodec implements Codec {
         if (--this.#missing === 0) this.#finish()
         continue
       }
-      const found = this.#findsRuns && this.#missing === 0 ? runAt(chunk, at, this.limits) : undefined
+      const found = this.#findsBursts && this.#missing === 0 ? burstAt(chunk, at, this.limits) : undefined
       if (found !== undefined) {
-        this.#decoded.push(found.run)
+        this.#decoded.push(found.burst)
         at = found.end
         continue
       }

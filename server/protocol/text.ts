@@ -14,7 +14,7 @@
 // value that equals "-NOT_FOUND" or begins with "-ERR " cannot be distinguished from an error reply; RESP has no such
 // ambiguity.
 
-import { consume, piecesOf } from './chunks.ts'
+import { consume, encodeInChunks } from './chunks.ts'
 import { LineSplitter } from './lines.ts'
 import type { Reply } from './reply.ts'
 import type { Codec, Decoded, RequestLimits } from './request.ts'
@@ -71,9 +71,9 @@ export class LineCodec implements Codec {
     return encodeReplies(replies, this.#lines.endsWithCrlf ? crlf : lf)
   }
 
-  pieces(replies: Reply[], bytes: number, onEncoded?: (part: Reply) => void): Generator<Buffer, void> {
+  chunks(replies: Reply[], bytes: number, onEncoded?: (part: Reply) => void): Generator<Buffer, void> {
     const lineEnd = this.#lines.endsWithCrlf ? crlf : lf
-    return piecesOf(partsOf(replies), bytes, (parts) => encodeReplies(parts, lineEnd), onEncoded)
+    return encodeInChunks(partsOf(replies), bytes, (parts) => encodeReplies(parts, lineEnd), onEncoded)
   }
 
   /** An unfinished line is never executed, because the client may have failed while sending it. */

@@ -1,5 +1,5 @@
 import { argument, keysOf, oneKey } from '../protocol/description.ts'
-import type { AnsweredRun, ObservedRequest, Observer } from './observers.ts'
+import type { AnsweredBurst, ObservedRequest, Observer } from './observers.ts'
 
 const cellBits = 16
 /** Redis reports longer values as `raw` in any case. */
@@ -37,7 +37,7 @@ export class KeyUsage implements Observer {
     this.#accessed[cellOf(key, 0, key.length)] = this.#now
   }
 
-  answeredRun({ run: { name, source, spans, from }, count }: AnsweredRun): void {
+  answeredBurst({ burst: { name, source, spans, from }, count }: AnsweredBurst): void {
     if (count > 1 && !this.#isAsked) {
       this.#allAccessed = this.#now
       return

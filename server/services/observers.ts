@@ -1,12 +1,12 @@
 // Observers: the one list of everything that watches the requests of clients: MONITOR, tracking, keyspace notifications,
 // idle times, statistics and the slow log.
 //
-// Runs of plain GET and SET take a fast path that creates no requests. An observer has to say how it goes with that:
-// it accounts for a run in `answeredRun`, or it `ignores` the command. Otherwise the fast path is off.
+// Bursts of plain GET and SET take a fast path that creates no requests. An observer has to say how it goes with that:
+// it accounts for a burst in `answeredBurst`, or it `ignores` the command. Otherwise the fast path is off.
 import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
 import type { CommandDescription, CommandRequest } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
-import type { Run } from '../protocol/resp-bursts.ts'
+import type { Burst } from '../protocol/resp-bursts.ts'
 import type { Key } from '../store/store.ts'
 
 export interface ObservedRequest extends CommandRequest {
@@ -42,10 +42,10 @@ export interface Executed {
   readonly firstWrite: number
 }
 
-export interface AnsweredRun {
+export interface AnsweredBurst {
   readonly command: CommandDescription
   /** Its first `count` requests were answered. */
-  readonly run: Run
+  readonly burst: Burst
   readonly count: number
   /** One encoded reply for all of them, or one reply for each. */
   readonly replies: readonly Reply[]
@@ -64,20 +64,20 @@ export interface Observer {
   executed?(executed: Executed, client: ObservedClient): void
   /** The time is measured for a group of requests, and divided equally among them. */
   answered?(request: ObservedRequest, client: ObservedClient, reply: Reply, micros: number): void
-  answeredRun?(answered: AnsweredRun, client: ObservedClient, micros: number): void
+  answeredBurst?(answered: AnsweredBurst, client: ObservedClient, micros: number): void
 }
 
 type Hook = Exclude<keyof Observer, 'ignores'>
 
 /** For each hook, the observers that have it. */
 export type Observers = { readonly [Name in Hook]: readonly Required<Pick<Observer, Name>>[] } & {
-  allowRun(client: ObservedClient, command: CommandDescription): boolean
+  allowBurst(client: ObservedClient, command: CommandDescription): boolean
 }
 
 export function observersOf(all: readonly Observer[]): Observers {
   const having = <Name extends Hook>(name: Name) =>
     all.filter((observer) => observer[name] !== undefined) as Required<Pick<Observer, Name>>[]
-  const demanding = all.filter(({ answeredRun }) => answeredRun === undefined)
+  const demanding = all.filter(({ answeredBurst }) => answeredBurst === undefined)
   return {
     admitted: having('admitted'),
     executing: having('executing'),
@@ -85,8 +85,8 @@ export function observersOf(all: readonly Observer[]): Observers {
     notified: having('notified'),
     executed: having('executed'),
     answered: having('answered'),
-    answeredRun: having('answeredRun'),
-    allowRun: (client, command) => {
+    answeredBurst: having('answeredBurst'),
+    allowBurst: (client, command) => {
       for (const observer of demanding) if (observer.ignores?.(client, command) !== true) return false
       return true
     }

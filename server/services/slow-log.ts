@@ -6,7 +6,7 @@ import { excerptOf } from '../protocol/long-arguments.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { requestsOf } from '../protocol/resp-bursts.ts'
 import { LatencySpikes } from './latency-spikes.ts'
-import type { AnsweredRun, ObservedClient, ObservedRequest, Observer } from './observers.ts'
+import type { AnsweredBurst, ObservedClient, ObservedRequest, Observer } from './observers.ts'
 
 export interface SlowEntry {
   readonly id: number
@@ -56,10 +56,10 @@ export class SlowLog implements Observer {
     if (this.#isSlow(micros) && reply?.kind !== 'error' && command.name !== '') this.#add(command, args, client, micros)
   }
 
-  answeredRun({ command, run, count }: AnsweredRun, client: ObservedClient, micros: number): void {
+  answeredBurst({ command, burst, count }: AnsweredBurst, client: ObservedClient, micros: number): void {
     this.spikes.note(micros)
     if (!this.#isSlow(micros)) return
-    for (const { args } of requestsOf({ ...run, count: run.from + count })) this.#add(command, args, client, micros)
+    for (const { args } of requestsOf({ ...burst, count: burst.from + count })) this.#add(command, args, client, micros)
   }
 
   #isSlow(micros: number): boolean {

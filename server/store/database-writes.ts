@@ -51,14 +51,14 @@ export class DatabaseWrites implements QueuedDatabase {
     return this.#library?.hasIndexes === true ? 1 : batchBytesMax
   }
 
-  putPlaced(runs: readonly Spans[]): Promise<unknown> {
+  putPlaced(bursts: readonly Spans[]): Promise<unknown> {
     try {
       const space = this.databases.spaceOf(0)
       const written =
-        runs.length === 1
-          ? space.putPlaced(runs[0] as Spans, false)
-          : Promise.all(runs.map((puts) => space.putPlaced(puts, false)))
-      return this.#reports ? this.#report(written, changesOf(runs.flatMap(writesAt), Date.now())) : written
+        bursts.length === 1
+          ? space.putPlaced(bursts[0] as Spans, false)
+          : Promise.all(bursts.map((puts) => space.putPlaced(puts, false)))
+      return this.#reports ? this.#report(written, changesOf(bursts.flatMap(writesAt), Date.now())) : written
     } catch (error) {
       return Promise.reject(error)
     }
@@ -79,19 +79,19 @@ export class DatabaseWrites implements QueuedDatabase {
     await written
   }
 
-  async storeDraft(draft: Workspace, check: () => void, sync: boolean): Promise<void> {
+  async commitInSlices(workspace: Workspace, check: () => void, sync: boolean): Promise<void> {
     const prepared = this.#engine.prepareBatch()
     const long: Write[] = []
     const noteLong = (writes: readonly Write[]): readonly Write[] => {
       for (const write of writes) if (write.type === 'put' && isLongArgument(write.value)) long.push(write)
       return writes
     }
-    const batch = await this.databases.encodeDraft(draft, () => this.#idOf(prepared.idOf), noteLong)
+    const batch = await this.databases.encodeInSlices(workspace, () => this.#idOf(prepared.idOf), noteLong)
     const { written } = await this.#engine.runDecision(() => {
       check()
       const stored = this.#own(() => prepared.write(batch, sync))
-      if (!draft.isRead) this.#free(long)
-      const emit = () => eachLogged(draft, (writes) => this.changes.emit(changesOf(writes, draft.nowMs)))
+      if (!workspace.isRead) this.#free(long)
+      const emit = () => eachLogged(workspace, (writes) => this.changes.emit(changesOf(writes, workspace.nowMs)))
       return { written: this.#reports ? this.#report(stored, emit) : stored }
     })
     await written

@@ -194,18 +194,18 @@ export class Databases {
   }
 
   /**
-   * Encodes a draft without a swap as one batch, in slices. `idOfIn` is called before the first write is added. `convert`
+   * Encodes a workspace without a swap as one batch, in slices. `idOfIn` is called before the first write is added. `convert`
    * may replace the writes of each slice.
    */
-  async encodeDraft(
-    draft: Workspace,
+  async encodeInSlices(
+    workspace: Workspace,
     idOfIn: (batch: Batch) => IdOf,
     convert = (writes: readonly Write[]): readonly Write[] => writes
   ): Promise<Batch> {
     const hasPuts: boolean[] = []
     let bytes = 4 << 10
     let record: Write | undefined
-    await eachLogged(draft, (writes) => {
+    await eachLogged(workspace, (writes) => {
       for (const write of writes) {
         hasPuts[write.space] ||= write.type === 'put'
         bytes += encodedBytesOf(write)
@@ -218,7 +218,7 @@ export class Databases {
     if (record !== undefined) addWrite(batch, systemSpace, record)
     const idOf = idOfIn(batch)
     const ids = hasPuts.map((isPut, database) => this.#idOf(database, isPut, idOf))
-    await eachLogged(draft, (writes) => {
+    await eachLogged(workspace, (writes) => {
       for (const write of convert(writes)) if (!isRecordWrite(write)) addWrite(batch, ids[write.space], write)
     })
     return batch

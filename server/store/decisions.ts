@@ -1,5 +1,5 @@
 // Runs decisions on the workspace of their batch.
-import { Fetch } from '../../lib/base/source.ts'
+import { CacheMiss } from '../../lib/base/source.ts'
 import type { Spans } from '../../lib/base/spans.ts'
 import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import { type Write, writeBytes } from '../../lib/engine/write/workspace/write-set.ts'
@@ -14,18 +14,18 @@ import {
   StoreError
 } from './store.ts'
 
-export type Outcome = { readonly result: unknown } | { readonly error: unknown }
+export type DecisionOutcome = { readonly result: unknown } | { readonly error: unknown }
 
-/** A decision that throws leaves no trace. If it threw a Fetch, it has to run again. */
-export function runDecision(workspace: Workspace, decision: Decision, share = 0): Outcome | Fetch {
+/** A decision that throws leaves no trace. If it threw a CacheMiss, it has to run again. */
+export function runDecision(workspace: Workspace, decision: Decision, share = 0): DecisionOutcome | CacheMiss {
   const savepoint = workspace.savepoint()
   try {
     const result = decision.decide(new View(workspace, decision.database ?? 0, share))
-    if (decision.draft !== undefined) workspace.absorb(decision.draft)
+    if (decision.workspace !== undefined) workspace.absorb(decision.workspace)
     return { result }
   } catch (error) {
     workspace.rollback(savepoint)
-    return error instanceof Fetch ? error : { error }
+    return error instanceof CacheMiss ? error : { error }
   }
 }
 

@@ -7,7 +7,7 @@ import type { Source } from '../../lib/base/source.ts'
 import type { LoggedOperation } from '../../lib/bytes/batch-reader.ts'
 import type { Waiters } from '../../lib/collections/waits/waiters.ts'
 import { SharedHandle } from '../../lib/database/shared-handle.ts'
-import type { TapListener } from '../../lib/engine/write/observer.ts'
+import type { WriteListener } from '../../lib/engine/write/observer.ts'
 import { type Change, Changes } from './changes.ts'
 import { spaceNameOf, systemSpace } from './databases.ts'
 import { Isolation } from './isolation.ts'
@@ -16,7 +16,7 @@ import { Watches } from './watches.ts'
 
 const spaceNames = databaseIndexes.map((slot) => (slot === 0 ? '' : spaceNameOf(slot)))
 
-export class LibraryWrites implements TapListener {
+export class LibraryWrites implements WriteListener {
   readonly handle: SharedHandle
   readonly watches = new Watches()
   readonly allChanges = new Changes()

@@ -13,16 +13,16 @@
 // An observer may put an urgent decision before the next one, unless the write lock is held by then.
 
 import { noop } from '../../lib/base/empty.ts'
-import { Fetch, type Source } from '../../lib/base/source.ts'
+import { CacheMiss, type Source } from '../../lib/base/source.ts'
 import type { Spans } from '../../lib/base/spans.ts'
 import { fetchesMax } from '../../lib/engine/write/decisions.ts'
 import { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
 import type { Ownership } from '../topology/shards/ownership.ts'
 import { writesAt } from './databases.ts'
-import { bytesOf, type Outcome, runDecision, View, writeDecision } from './decisions.ts'
+import { bytesOf, type DecisionOutcome, runDecision, View, writeDecision } from './decisions.ts'
 import { checkServed, ownershipIn } from './shard-state.ts'
-import { draftWritten, eachSlice, isLong } from './sliced-commit.ts'
+import { eachSlice, isLong, writtenInSlices } from './sliced-commit.ts'
 import {
   type Decision,
   databaseIndexes,
@@ -36,7 +36,7 @@ import type { WriteLock } from './write-lock.ts'
 /** The operations that the queue needs of a database. */
 export interface QueuedDatabase {
   /** Puts of keys and values that lie in chunks of bytes, each of them a write of its own. */
-  putPlaced(runs: readonly Spans[]): Promise<unknown>
+  putPlaced(bursts: readonly Spans[]): Promise<unknown>
   /**
    * Calls `run` once, on a source that shows all earlier batches, and writes the result. With `mayBlock`, the reads of the
    * source wait for the disk.
@@ -45,8 +45,8 @@ export interface QueuedDatabase {
     run: (source: Source) => DecidedBatch,
     options: { readonly sync: boolean; readonly mayBlock: boolean }
   ): Promise<unknown>
-  /** Encodes a long draft in slices, calls `check` when all earlier batches are visible, and writes it unless that throws. */
-  storeDraft(draft: Workspace, check: () => void, sync: boolean): Promise<unknown>
+  /** Encodes a long workspace in slices, calls `check` when all earlier batches are visible, and writes it unless that throws. */
+  commitInSlices(workspace: Workspace, check: () => void, sync: boolean): Promise<unknown>
   /** The error for puts of this total size; undefined if the disk has room for them. Removals are never refused. */
   refusalOf(bytes: number): Error | undefined
   /** Once a batch has this size, further decisions are postponed. */
@@ -161,8 +161,8 @@ export class DecisionQueue {
     if (this.#lock?.isReleased === false && decision.lock !== this.#lock)
       return this.#after(this.#lock, decision.bytes ?? 0, () => this.decide(decision, sync))
     this.#lock = decision.lock
-    if (decision.draft !== undefined && isLong(decision.draft))
-      return this.#track(this.#storeDraft(decision, decision.draft, sync))
+    if (decision.workspace !== undefined && isLong(decision.workspace))
+      return this.#track(this.#commitInSlices(decision, decision.workspace, sync))
     this.#separate(sync)
     return new Promise((resolve, reject) => {
       this.#waiting.push({ decision, resolve: resolve as (result: unknown) => void, reject })
@@ -253,19 +253,19 @@ export class DecisionQueue {
   }
 
   /** REQUIRES: the decision holds the lock, and its earlier decisions have run. So the queue is empty. */
-  async #storeDraft<Result>(decision: Decision<Result>, draft: Workspace, sync: boolean): Promise<Result> {
-    const refusal = draft.grows ? this.#database.refusalOf(draft.bytes) : undefined
+  async #commitInSlices<Result>(decision: Decision<Result>, workspace: Workspace, sync: boolean): Promise<Result> {
+    const refusal = workspace.grows ? this.#database.refusalOf(workspace.bytes) : undefined
     if (refusal !== undefined) throw refusal
     let decided: { readonly result: Result } | undefined
     const check = (): void => {
-      decided = { result: decision.decide(new View(draft, decision.database ?? 0)) }
+      decided = { result: decision.decide(new View(workspace, decision.database ?? 0)) }
     }
     try {
-      await this.#database.storeDraft(draft, check, sync)
+      await this.#database.commitInSlices(workspace, check, sync)
     } finally {
-      if (decided !== undefined) await eachSlice(draft, (start, end) => this.#show(draft.writes, start, end))
+      if (decided !== undefined) await eachSlice(workspace, (start, end) => this.#show(workspace.writes, start, end))
     }
-    await draftWritten(draft)
+    await writtenInSlices(workspace)
     return decided?.result as Result
   }
 
@@ -328,7 +328,7 @@ export class DecisionQueue {
   #runAll(source: Source, waiting: Waiting[], unitsLeft: number): Ran {
     const workspace = new Workspace(source, { checkRoom: roomCheckOf(this.#database) })
     const roomBytes = this.#database.roomBytes()
-    const outcomes: Outcome[] = []
+    const outcomes: DecisionOutcome[] = []
     const ends: number[] = []
     let fetched: Ran['fetched']
     let isSpent = false
@@ -336,7 +336,7 @@ export class DecisionQueue {
     for (const { decision } of waiting) {
       const from = workspace.writes.length
       const outcome = runDecision(workspace, decision, Math.floor(unitsLeft / (waiting.length - outcomes.length)))
-      if (outcome instanceof Fetch) {
+      if (outcome instanceof CacheMiss) {
         fetched = fetchFor(outcome, workspace, waiting.slice(outcomes.length))
         break
       }
@@ -362,7 +362,7 @@ export class DecisionQueue {
 
   #insertUrgent(waiting: Waiting[], at: number): void {
     const next = waiting[at]
-    if (next?.isUrgent === true || next?.decision.draft !== undefined) return
+    if (next?.isUrgent === true || next?.decision.workspace !== undefined) return
     for (const observer of this.#observers) {
       const decision = observer.urgent?.()
       if (decision !== undefined) waiting.splice(at, 0, { decision, resolve: noop, reject: noop, isUrgent: true })
@@ -400,7 +400,7 @@ interface Ran {
   readonly workspace: Workspace
   readonly batch: DecidedBatch
   /** Those of the first decisions. */
-  readonly outcomes: readonly Outcome[]
+  readonly outcomes: readonly DecisionOutcome[]
   /** The batch has ended only because it has done enough work for one turn. */
   readonly isSpent: boolean
   /** Resolves when the next decision has what it needs from the disk, or with the reason why it does not. */
@@ -421,7 +421,11 @@ function placedDecision(puts: Spans): Decision<void> {
 const bytesIn = (waiting: readonly Waiting[]): number =>
   waiting.reduce((sum, { decision }) => sum + (decision.bytes ?? 0), 0)
 
-async function fetchFor({ fetch }: Fetch, source: Source, rest: readonly Waiting[]): Promise<Awaited<Ran['fetched']>> {
+async function fetchFor(
+  { fetch }: CacheMiss,
+  source: Source,
+  rest: readonly Waiting[]
+): Promise<Awaited<Ran['fetched']>> {
   const loads: Promise<unknown>[] = []
   try {
     loads.push(fetch())

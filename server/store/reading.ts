@@ -2,7 +2,7 @@
 
 import { setImmediate } from 'node:timers/promises'
 import {
-  Fetch,
+  CacheMiss,
   type Page,
   type PageLimits,
   type PageRange,
@@ -35,7 +35,7 @@ export async function onSnapshot<Result>(reads: Reads, read: (source: Source) =>
   }
 }
 
-/** Repeats a read after each Fetch. */
+/** Repeats a read after each CacheMiss. */
 export async function fetched<Result>(source: Pick<Source, 'forget'>, read: () => Result): Promise<Result> {
   for (;;) {
     try {
@@ -43,7 +43,7 @@ export async function fetched<Result>(source: Pick<Source, 'forget'>, read: () =
       source.forget()
       return result
     } catch (error) {
-      if (!(error instanceof Fetch)) throw error
+      if (!(error instanceof CacheMiss)) throw error
       await error.fetch()
     }
   }

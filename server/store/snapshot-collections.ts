@@ -1,6 +1,6 @@
 // Reads collections from a snapshot, outside of a command's execution: for MIGRATE and for exports.
 import { setImmediate } from 'node:timers/promises'
-import { type Entry, Fetch, type Source, type Steps } from '../../lib/base/source.ts'
+import { CacheMiss, type Entry, type Source, type Steps } from '../../lib/base/source.ts'
 import { type CollectionStore, defaultThresholds } from '../../lib/collections/structures/store.ts'
 import { systemDatabase } from './store.ts'
 import { WholeStrings } from './whole-strings.ts'
@@ -58,6 +58,6 @@ export function collectionsIn(source: Source, database: number): SnapshotStore {
 export async function inTurns<Result>(steps: Steps<Result>): Promise<Result> {
   for (let step = steps.next(); ; step = steps.next()) {
     if (step.done === true) return step.value
-    await (step.value instanceof Fetch ? step.value.fetch() : (step.value ?? setImmediate()))
+    await (step.value instanceof CacheMiss ? step.value.fetch() : (step.value ?? setImmediate()))
   }
 }

@@ -77,7 +77,7 @@ export class DatabaseStore implements Store {
       history,
       dispatcher,
       databases: this.databases,
-      refresh: () => history.context.writer.settle()
+      refresh: () => history.context.writer.drain()
     })
     this.#queue = new DecisionQueue(writes, {
       atEnd: (call) => turn.atEnd(call),

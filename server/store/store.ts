@@ -80,7 +80,7 @@ export interface Decision<Result = unknown> extends InDatabase {
   /** Takes this lock, or passes it if it is held. @internal */
   readonly lock?: WriteLock | undefined
   /** Writes that were made under `lock`. They are stored if `decide` returns, which must not write itself. @internal */
-  readonly draft?: Workspace
+  readonly workspace?: Workspace
   /** The size of the arguments that it holds until it has run. @internal */
   readonly bytes?: number
   /** About how many writes it makes; 1 if it is missing. @internal */
@@ -180,7 +180,7 @@ export interface Reads {
    * item can be answered.
    */
   getFramed(keys: Spans, framed: Framed): number | undefined
-  /** Valid until the event loop continues. With `isShortOnly`, a long value is a Fetch. */
+  /** Valid until the event loop continues. With `isShortOnly`, a long value is a CacheMiss. */
   latest(isShortOnly?: boolean): Source
   /** Its reads may fail with errors from which `recover` recovers. */
   snapshot(): Snapshot
@@ -270,7 +270,7 @@ export interface Store extends BasicStore {
   readonly shard?: ShardState | undefined
   /** Only if a program also writes to the database, through the library. */
   readonly library?: Library | undefined
-  /** A long run holds the write lock, so a write would have to wait. */
+  /** A sliced execution holds the write lock, so a write would have to wait. */
   readonly isLocked?: boolean
   /** Linearizable reads. */
   readonly reads: Reads

@@ -1,7 +1,7 @@
 // WholeStrings: gives the readers of a source a paged string (lib/collections/structures/bitmaps/pages.ts) as a plain
-// entry. A long one is joined by a Fetch, in slices, and is kept for the repeated read.
+// entry. A long one is joined by a CacheMiss, in slices, and is kept for the repeated read.
 import { setImmediate } from 'node:timers/promises'
-import { type Entry, Fetch, type PageRange, type Source } from '../../lib/base/source.ts'
+import { CacheMiss, type Entry, type PageRange, type Source } from '../../lib/base/source.ts'
 import { allBitmapPagesOf, BitmapPageCheck, positionOf } from '../../lib/collections/structures/bitmaps/pages.ts'
 import { isPaged, sizeOf } from '../../lib/collections/structures/head.ts'
 import { systemDatabase } from './store.ts'
@@ -17,7 +17,7 @@ export class WholeStrings {
   /** By their heads. */
   readonly #kept = new Map<string, { readonly value: Buffer; isTaken: boolean }>()
 
-  /** Returns any other entry as it is. REQUIRES: the source does not change between a Fetch and the repeated read. */
+  /** Returns any other entry as it is. REQUIRES: the source does not change between a CacheMiss and the repeated read. */
   of(source: Source, key: Uint8Array, entry: Entry): Entry {
     if (!isPaged(entry)) return entry
     const { value: head, sequence, expiresAt } = entry
@@ -29,7 +29,7 @@ export class WholeStrings {
     }
     if (isLongPaged(entry)) {
       const join = async () => this.#kept.set(name, { value: await joinInTurns(source, key, head), isTaken: false })
-      throw new Fetch(join, true)
+      throw new CacheMiss(join, true)
     }
     const join = new Join(source, key, head)
     while (join.readPage());
@@ -55,7 +55,7 @@ class Join {
     this.#rest = allBitmapPagesOf(head)
   }
 
-  /** Returns whether there are more. It can be repeated after a Fetch. */
+  /** Returns whether there are more. It can be repeated after a CacheMiss. */
   readPage(): boolean {
     const { entries, rest } = this.#source.page(systemDatabase, this.#rest, pageLimits)
     for (const [key, bytes] of entries) {
@@ -75,7 +75,7 @@ async function joinInTurns(source: Source, key: Uint8Array, head: Buffer): Promi
       if (!join.readPage()) return join.value
       source.forget()
     } catch (error) {
-      if (!(error instanceof Fetch)) throw error
+      if (!(error instanceof CacheMiss)) throw error
       await error.fetch()
     }
     if (pages % pagesPerTurn === 0) await setImmediate()

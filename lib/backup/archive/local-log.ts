@@ -7,14 +7,14 @@ import { isFull } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 import type { Log } from '../../engine/log/log.ts'
 import { isInHistory, type Lineage, pointAt } from '../../engine/tree/lineage.ts'
-import type { Tree } from '../../engine/tree/lsm-tree.ts'
+import type { LsmTree } from '../../engine/tree/lsm-tree.ts'
 import { type FlushedState, type Version, withoutMembership } from '../../engine/tree/version.ts'
 import { headerBytesMax, type Link, type LogObjectHeader, type Position } from './log-object.ts'
 
 export interface LocalLogContext {
   readonly engine: native.Engine
   readonly log: Log
-  readonly tree: Pick<Tree, 'version'>
+  readonly tree: Pick<LsmTree, 'version'>
   readonly history: Pick<History, 'lineage' | 'start' | 'locate'>
   readonly writer: { readonly failure: Error | undefined }
   position(): FlushedState

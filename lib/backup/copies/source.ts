@@ -2,7 +2,7 @@
 
 import type native from '#native'
 import type { Disk } from '../../disk/fs.ts'
-import type { PinnedVersion, Tree } from '../../engine/tree/lsm-tree.ts'
+import type { LsmTree, PinnedVersion } from '../../engine/tree/lsm-tree.ts'
 import type { Cancellation } from './cancellation.ts'
 
 export interface CopySource {
@@ -12,14 +12,14 @@ export interface CopySource {
   /** The disk for all other paths. */
   readonly outside: Disk
   readonly engine: native.Engine
-  readonly tree: Pick<Tree, 'pin'>
+  readonly tree: Pick<LsmTree, 'pin'>
   readonly random: (bytes: number) => Uint8Array
   /** Milliseconds since 1970. */
   readonly clock: () => number
   /** Resolves when everything that is visible at the call is in tables. */
   readonly flush: () => Promise<void>
   /** Removes table files that are no longer needed. */
-  readonly sweep: () => void
+  readonly collectFiles: () => void
   /** Aborted when the database is closed. */
   readonly closing: AbortSignal
 }
@@ -40,6 +40,6 @@ export async function withPinned<Result>(
     return await use(pinned, Math.max(0, source.clock() - start))
   } finally {
     pinned.unpin()
-    source.sweep()
+    source.collectFiles()
   }
 }

@@ -1,15 +1,15 @@
 // CollectionCalls: runs the calls of collections outside of transactions, in the order of all reads and writes.
 //
 // 1. A short call runs at once, and the writes of consecutive calls share a batch.
-// 2. It takes its place in the write lane if earlier writes are not applied yet, if many calls have used up the turn of
+// 2. It takes its place in the write queue if earlier writes are not applied yet, if many calls have used up the turn of
 //    the event loop, or if it writes and needs the disk.
-// 3. A long write is parked. It runs on a snapshot, and later writes of its key wait for it, so it rarely has a conflict.
+// 3. A long write is blocked. It runs on a snapshot, and later writes of its key wait for it, so it rarely has a conflict.
 // 4. A read that is long or needs the disk continues on a snapshot, and delays nothing.
 // 5. The waiters whose keys were written are served before the next call runs.
 import { noBytes, noop } from '../../base/empty.ts'
-import { Fetch } from '../../base/source.ts'
+import { CacheMiss } from '../../base/source.ts'
 import { Snapshot } from '../../engine/read/snapshot.ts'
-import { parkedAt } from '../../engine/write/blocked-writes.ts'
+import { blockedAt } from '../../engine/write/blocked-writes.ts'
 import { fetchesMax } from '../../engine/write/decisions.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { textOf } from '../../engine/write/transactions/pending.ts'
@@ -52,8 +52,8 @@ export class CollectionCalls {
   #batch: SharedBatch | undefined
   /** The last calls in the lane, while further ones may join them. */
   #deferred: Call[] | undefined
-  /** The last parked calls, until they begin. */
-  #parked: { readonly calls: Call[]; readonly ended: Promise<void> } | undefined
+  /** The last blocked calls, until they begin. */
+  #blocked: { readonly calls: Call[]; readonly ended: Promise<void> } | undefined
   /** The next turn of the event loop, and the number of calls since it was requested. */
   #pause: Promise<void> | undefined
   #lateCalls = 0
@@ -87,7 +87,7 @@ export class CollectionCalls {
     this.waits.close()
   }
 
-  /** Serves the ready waiters, before later calls and ahead of parked ones. */
+  /** Serves the ready waiters, before later calls and ahead of blocked ones. */
   serveWaiters(): void {
     const request: CollectionRequest = { name: 'size', type: 'list', keys: [noBytes], items: [], flags: {} }
     const space = this.parts.spaces.default
@@ -104,7 +104,7 @@ export class CollectionCalls {
     return this.#cursorAt(space, request, this.#call('snapshot', space, request, false) as Promise<Snapshot>, true)
   }
 
-  /** Begins a call that no parked write precedes. Returns false, without any effect, for a long write. */
+  /** Begins a call that no blocked write precedes. Returns false, without any effect, for a long write. */
   protected start(call: Call): boolean {
     const { parts } = this
     const isWrite = call.kind === 'write'
@@ -112,7 +112,7 @@ export class CollectionCalls {
     const mayBeLong = isWrite && !isBounded(call.request)
     if (mayBeLong && !Array.isArray(call.request.items)) return false
     const mayRun = this.#deferred === undefined && (mayBeLong || !this.#isTurnSpent())
-    if (mayRun && ((isWrite && this.#batch !== undefined) || parts.writer.settle() === undefined)) {
+    if (mayRun && ((isWrite && this.#batch !== undefined) || parts.writer.drain() === undefined)) {
       const obstacle = this.#run(call, mayBeLong ? slicesAtOnceMax : Number.POSITIVE_INFINITY, false)
       if (obstacle === undefined) return true
     }
@@ -124,7 +124,7 @@ export class CollectionCalls {
   protected async startLong(call: Call): Promise<void> {
     const { parts } = this
     if (creates(call.request)) await parts.prepareCollections()
-    await parts.writer.settle()
+    await parts.writer.drain()
     if (this.start(call)) return
     const snapshot = (): Promise<unknown> =>
       new Promise((resolve, reject) => this.start({ ...call, kind: 'snapshot', resolve, reject }))
@@ -177,29 +177,29 @@ export class CollectionCalls {
     return new Promise((resolve, reject) => {
       const call: Call = { kind, space, request, sync, resolve, reject }
       if (more !== undefined) Object.assign(call, more)
-      const { parked } = space
+      const { blocked } = space
       const isBehind =
-        parked !== undefined &&
-        ((kind === 'write' && parked.write !== undefined) ||
-          request.keys.some((key) => parkedAt(space, key) !== undefined))
-      if (isBehind || !this.start(call)) this.#park(call)
+        blocked !== undefined &&
+        ((kind === 'write' && blocked.write !== undefined) ||
+          request.keys.some((key) => blockedAt(space, key) !== undefined))
+      if (isBehind || !this.start(call)) this.#block(call)
     })
   }
 
-  #park(call: Call): void {
-    const { parked } = this.parts.spaces
-    if (this.#parked === undefined || !parked.isJoinable(this.#parked.ended)) {
+  #block(call: Call): void {
+    const { blocked } = this.parts.spaces
+    if (this.#blocked === undefined || !blocked.isJoinable(this.#blocked.ended)) {
       const calls: Call[] = []
-      this.#parked = { calls, ended: parked.hold(() => this.#startParked(calls)) }
+      this.#blocked = { calls, ended: blocked.hold(() => this.#startBlocked(calls)) }
     }
-    this.#parked.calls.push(call)
-    parked.claim(call.space, call.request.keys.map(textOf))
+    this.#blocked.calls.push(call)
+    blocked.claim(call.space, call.request.keys.map(textOf))
     // This has to begin before the database is closed. `startLong` reports its error.
     if (call.kind === 'write' && creates(call.request)) this.parts.prepareCollections().catch(() => undefined)
   }
 
-  async #startParked(calls: readonly Call[]): Promise<void> {
-    if (this.#parked?.calls === calls) this.#parked = undefined
+  async #startBlocked(calls: readonly Call[]): Promise<void> {
+    if (this.#blocked?.calls === calls) this.#blocked = undefined
     for (const call of calls) {
       try {
         if (!this.start(call)) await this.startLong(call)
@@ -212,7 +212,7 @@ export class CollectionCalls {
   }
 
   /** Returns why a write has not run. REQUIRES: all earlier writes are applied, or are in the shared batch. */
-  #run(call: Call, slicesMax: number, mayBlock: boolean): Fetch | typeof tooLong | undefined {
+  #run(call: Call, slicesMax: number, mayBlock: boolean): CacheMiss | typeof tooLong | undefined {
     try {
       checkNotDropped(call.space)
       if (call.kind === 'write') return this.#write(call, slicesMax, mayBlock)
@@ -227,7 +227,7 @@ export class CollectionCalls {
   /** Returns whether all is served and visible. */
   #serveBeforeRead(mayBlock: boolean): boolean {
     const isServed = this.waits.serve(this.#batch ?? this.#openBatch(false, mayBlock))
-    return this.parts.writer.settle() === undefined && isServed
+    return this.parts.writer.drain() === undefined && isServed
   }
 
   #read(call: Call): void {
@@ -236,7 +236,7 @@ export class CollectionCalls {
     if (kind !== 'snapshot' && Array.isArray(request.items)) {
       const store = new LocalStore(parts, space, new Workspace(sourceOf(parts, undefined, 'short')))
       const answer = runAtOnce(store, () => begin(store, request), slicesAtOnceMax)
-      if (answer !== tooLong && !(answer instanceof Fetch)) {
+      if (answer !== tooLong && !(answer instanceof CacheMiss)) {
         const pause = parts.turn.spend(store.units)
         call.resolve(pause === undefined ? answer : pause.then(() => answer))
         return
@@ -245,18 +245,18 @@ export class CollectionCalls {
     this.answerFromSnapshot(call)
   }
 
-  #write(call: Call, slicesMax: number, mayBlock: boolean): Fetch | typeof tooLong | undefined {
+  #write(call: Call, slicesMax: number, mayBlock: boolean): CacheMiss | typeof tooLong | undefined {
     const { parts } = this
     const { space, request, sync } = call
     const isOther = this.#batch !== undefined && (this.#batch.sync !== sync || this.#batch.mayBlock !== mayBlock)
-    if (isOther && parts.writer.settle() !== undefined) return tooLong
+    if (isOther && parts.writer.drain() !== undefined) return tooLong
     const batch = this.#batch ?? this.#openBatch(sync, mayBlock)
     const { waits } = this
     if (waits.isReady && !waits.serve(batch)) return tooLong
     const { length } = batch.workspace.writes
     const store = new LocalStore(parts, space, batch.workspace)
     const answer = runAtOnce(store, () => (call.begin ?? begin)(store, request), slicesMax, mayBlock)
-    if (answer === tooLong || answer instanceof Fetch) return answer
+    if (answer === tooLong || answer instanceof CacheMiss) return answer
     batch.answerLater(call.resolve, call.reject, answer)
     if (batch.workspace.writes.length > length) batch.spaces.add(space)
     waits.serveAfter(batch, space, length)
@@ -291,7 +291,7 @@ export class CollectionCalls {
         const obstacle = this.#run(first, Number.POSITIVE_INFINITY, isForced || fetches >= fetchesMaxOf(first.request))
         fetches = obstacle === undefined ? 0 : fetches + 1
         // The last attempt blocks, and so reports the error of a fetch.
-        if (obstacle instanceof Fetch && !isForced) return obstacle.fetch().catch(() => undefined)
+        if (obstacle instanceof CacheMiss && !isForced) return obstacle.fetch().catch(() => undefined)
         if (obstacle !== undefined) writer.interrupt()
         else next++
         const pause = isForced ? undefined : turn.spend(callWeight)

@@ -1,5 +1,5 @@
 // A long write runs in slices on a snapshot, and commits like a transaction that has read its head.
-import { Fetch } from '../../base/source.ts'
+import { CacheMiss } from '../../base/source.ts'
 import { Batch } from '../../bytes/batch.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import type { KeyCheck } from '../../engine/write/checks.ts'
@@ -21,7 +21,7 @@ interface LongWrite {
 
 const sliceWrites = 256
 
-/** Resolves when the batch is submitted. `written` resolves to the answer. REQUIRES: the call is parked. */
+/** Resolves when the batch is submitted. `written` resolves to the answer. REQUIRES: the call is blocked. */
 export async function writeLong(
   parts: CollectionsContext,
   { space, request, sync }: LongWrite,
@@ -41,10 +41,10 @@ export async function writeLong(
       const answer = await runInSlices(store, turn, () => begin(store, request))
       if (store.workspace.writes.length === 0) return { written: Promise.resolve(answer) }
       const batch = await batchOf(store.workspace, parts)
-      // It names no space, because the parked writes of its space wait for this one.
+      // It names no space, because the blocked writes of its space wait for this one.
       const committed = await decisions.run([], (tier) => {
         const failed = decisions.firstFailed([check], tier)
-        if (failed !== undefined) return failed instanceof Fetch ? failed : undefined
+        if (failed !== undefined) return failed instanceof CacheMiss ? failed : undefined
         checkNotDropped(space)
         // No index has anything to derive from a collection, and looking through the batch would take long.
         const written = spaces.write((_, into) => space.state !== 'stored' && into(space), sync, batch)

@@ -1,4 +1,4 @@
-// The operations of api/backend.ts on a store. An operation may throw a Fetch until its first step has succeeded, and is
+// The operations of api/backend.ts on a store. An operation may throw a CacheMiss until its first step has succeeded, and is
 // then run again. Later it yields its Fetches.
 import { invalid } from '../../base/errors.ts'
 import type { Steps } from '../../base/source.ts'

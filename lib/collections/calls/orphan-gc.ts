@@ -1,7 +1,7 @@
 // OrphanGc: deletes the sub-entries of collections that have no head any more (structures/orphans.ts). It runs in the
 // owner of a stand-alone database, once that has the format for collections.
 import { toVarveError } from '../../base/errors.ts'
-import { Fetch } from '../../base/source.ts'
+import { CacheMiss } from '../../base/source.ts'
 import { timers } from '../../base/timers.ts'
 import { tiers } from '../../engine/read/reader.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
@@ -80,7 +80,7 @@ export class OrphanGc {
       try {
         return { records, ...this.#decide(tier === tiers.mayBlock) }
       } catch (error) {
-        if (error instanceof Fetch) return error
+        if (error instanceof CacheMiss) return error
         throw error
       } finally {
         spentMs += timers.nowMs() - startMs

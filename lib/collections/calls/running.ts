@@ -1,5 +1,5 @@
 // Runs an operation: at once if it is short and needs no disk, or else on a snapshot, in slices.
-import { Fetch, type Steps } from '../../base/source.ts'
+import { CacheMiss, type Steps } from '../../base/source.ts'
 import type { Turn } from '../../engine/read/turn.ts'
 import { isSteps } from './operations.ts'
 import type { LocalStore } from './store.ts'
@@ -12,7 +12,7 @@ export const slicesAtOnceMax = 4
 /** A slice in point reads. */
 const sliceWeight = 150
 
-/** Returns the answer, a Fetch or `tooLong`. Unless it returns the answer, it leaves no trace in the workspace. */
+/** Returns the answer, a CacheMiss or `tooLong`. Unless it returns the answer, it leaves no trace in the workspace. */
 export function runAtOnce(store: LocalStore, begin: () => unknown, slicesMax: number, mayBlock = false): unknown {
   const savepoint = store.workspace.savepoint()
   try {
@@ -20,14 +20,14 @@ export function runAtOnce(store: LocalStore, begin: () => unknown, slicesMax: nu
     if (!isSteps(steps)) return steps
     for (let slices = 1, step = steps.next(); ; step = steps.next()) {
       if (step.done === true) return step.value
-      // Where reads may block, a Fetch only divides the sorting of the workspace.
-      if (step.value instanceof Fetch && !mayBlock) throw step.value
+      // Where reads may block, a CacheMiss only divides the sorting of the workspace.
+      if (step.value instanceof CacheMiss && !mayBlock) throw step.value
       if (++slices > slicesMax) throw tooLong
       store.units = 0
     }
   } catch (error) {
     store.workspace.rollback(savepoint)
-    if (error instanceof Fetch || error === tooLong) return error
+    if (error instanceof CacheMiss || error === tooLong) return error
     throw error
   }
 }
@@ -41,7 +41,7 @@ export async function runInSlices(store: LocalStore, turn: Turn, begin: () => un
       return isSteps(outcome) ? await finish(store, turn, outcome) : outcome
     } catch (error) {
       store.workspace.rollback(savepoint)
-      if (!(error instanceof Fetch)) throw error
+      if (!(error instanceof CacheMiss)) throw error
       await error.fetch()
     }
   }
@@ -56,7 +56,7 @@ export async function finish(
 ): Promise<unknown> {
   for (let step = latest; ; step = steps.next()) {
     if (step.done === true) return step.value
-    if (step.value instanceof Fetch) await step.value.fetch()
+    if (step.value instanceof CacheMiss) await step.value.fetch()
     store.units = 0
     const pause = turn.spend(sliceWeight)
     if (pause !== undefined) await pause

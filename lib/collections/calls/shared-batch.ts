@@ -57,7 +57,7 @@ export class SharedBatch {
     const { spaces, turn } = this.#parts
     if (this.workspace.writes.length === 0) return turn.answer(undefined, 2 * this.#waiting.length)
     try {
-      return spaces.parked.pass(() =>
+      return spaces.blocked.pass(() =>
         spaces.write((batch, into) => {
           for (const space of this.spaces) into(space)
           for (const write of this.workspace.logged()) addWrite(batch, write.space, write)

@@ -1,8 +1,8 @@
 // LocalStore: the CollectionStore of one call of the library. Its workspace has the ids of spaces as their numbers.
 import { noBytes } from '../../base/empty.ts'
 import {
+  CacheMiss,
   type Entry,
-  Fetch,
   type Page,
   type PageLimits,
   type PageRange,
@@ -76,7 +76,7 @@ export class LocalStore implements CollectionStore {
   }
 
   checkCreatable(): void {
-    if (!this.#parts.allowsCollections) throw new Fetch(() => this.#parts.prepareCollections())
+    if (!this.#parts.allowsCollections) throw new CacheMiss(() => this.#parts.prepareCollections())
   }
 
   get(key: Uint8Array, wantsValue = true): Entry | undefined {

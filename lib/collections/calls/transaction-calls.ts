@@ -4,7 +4,7 @@
 // Sub-entries stay in a workspace until the attempt ends. A call sees a key as it was at the call, even if it has to
 // wait for the disk.
 import { noop } from '../../base/empty.ts'
-import { type Entry, Fetch } from '../../base/source.ts'
+import { CacheMiss, type Entry } from '../../base/source.ts'
 import { never } from '../../engine/write/expiry.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
@@ -61,7 +61,7 @@ export class TransactionCalls {
     if (this.#last === undefined && Array.isArray(request.items)) {
       const [store, keep] = attempt()
       const answer = runAtOnce(store, () => begin(store, request), slicesAtOnceMax)
-      if (answer !== tooLong && !(answer instanceof Fetch)) return turn.answer(keep(answer), 4 + store.units)
+      if (answer !== tooLong && !(answer instanceof CacheMiss)) return turn.answer(keep(answer), 4 + store.units)
     }
     return this.#queue(drafts, async () => {
       const [store, keep] = attempt()

@@ -4,11 +4,11 @@ import { abortedError, checkSignal, onAbort } from '../../base/abort.ts'
 import { afterAnyTime } from '../../base/deadline.ts'
 import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
-import { Fetch, type Steps } from '../../base/source.ts'
+import { CacheMiss, type Steps } from '../../base/source.ts'
 import { timers } from '../../base/timers.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import type { KeyFilter, LoggedOperation } from '../../bytes/batch-reader.ts'
-import type { TapWatcher } from '../../engine/write/observer.ts'
+import type { KeyWatcher } from '../../engine/write/observer.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { isHead, type Write } from '../../engine/write/workspace/write-set.ts'
@@ -53,7 +53,7 @@ export function after(ms: number, call: () => void, keepsAlive = true): () => vo
   return () => timers.cancel(timer)
 }
 
-export class LibraryWaits implements TapWatcher {
+export class LibraryWaits implements KeyWatcher {
   readonly #waiters = new Waiters()
   readonly #parts: CollectionsContext
   readonly #calls: Calls
@@ -74,7 +74,7 @@ export class LibraryWaits implements TapWatcher {
   /** Returns the waiters, which see the writes of the library from then on. */
   open(): Waiters {
     const { writer, spaces } = this.#parts
-    writer.tap.watcher = this
+    writer.observers.watcher = this
     spaces.onDrop ??= (name) => {
       this.#waiters.rangeWritten((space) => space === name, {})
       this.#plan()
@@ -207,7 +207,7 @@ export class LibraryWaits implements TapWatcher {
         if (!needsKey && (head === undefined || typeOf(head) !== request.type)) return undefined
         const answer = runAtOnce(store, () => begin(store, request), slicesAtOnceMax)
         work.units += store.units + (Array.isArray(answer) ? answer.length : 0)
-        if (answer === tooLong || answer instanceof Fetch) throw answer
+        if (answer === tooLong || answer instanceof CacheMiss) throw answer
         if (somethingOf(answer) !== undefined) onIdle?.(false)
         return somethingOf(answer)
       },

@@ -119,7 +119,7 @@ export class BTree {
     this.#level = isPacked ? 0 : (content[0] as number)
   }
 
-  /** Makes changes all or none, because each of them may throw a Fetch. Every change has to be part of a step. */
+  /** Makes changes all or none, because each of them may throw a CacheMiss. Every change has to be part of a step. */
   step<Result>(change: () => Result): Result {
     const { content, size, isPacked } = this
     const level = this.#level

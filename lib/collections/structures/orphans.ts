@@ -1,7 +1,7 @@
 // Finds and deletes orphans: sub-entries whose head was overwritten, was deleted without being read, has expired or was
 // never written. An orphan stays one, because an id is never used again.
 import { isCorruption } from '../../base/errors.ts'
-import { type Entry, Fetch } from '../../base/source.ts'
+import { CacheMiss, type Entry } from '../../base/source.ts'
 import { idOf } from './head.ts'
 import type { CollectionStore } from './store.ts'
 import { allOwners, allSubEntriesOf, deleteAllSubEntries, fewSubEntriesMax, ownerKey, ownerOf } from './sub-entries.ts'
@@ -23,7 +23,7 @@ export interface OrphanStep {
 }
 
 /**
- * Visits up to `ownersMax` large collections. It reads before it deletes, so it may be repeated after a Fetch.
+ * Visits up to `ownersMax` large collections. It reads before it deletes, so it may be repeated after a CacheMiss.
  * REQUIRES: no collection is being built in several batches, and no write comes between the reads and the deletes.
  */
 export function orphanGcStep(store: OrphanStore, from: Uint8Array | undefined, ownersMax: number): OrphanStep {
@@ -62,7 +62,7 @@ function fewSubEntries(store: SubEntryStore, id: Buffer): Buffer[] | undefined {
     )
     return rest === undefined ? entries.map(([key]) => key) : undefined
   } catch (error) {
-    if (error instanceof Fetch || isCorruption(error)) return undefined
+    if (error instanceof CacheMiss || isCorruption(error)) return undefined
     throw error
   }
 }

@@ -1,8 +1,8 @@
 // CollectionStore: what collections need of their host, which is a command of the server or a call of the library. All of
-// it is synchronous. A read that would have to wait throws a Fetch.
+// it is synchronous. A read that would have to wait throws a CacheMiss.
 import {
+  CacheMiss,
   type Entry,
-  Fetch,
   type Page,
   type PageLimits,
   type PageRange,
@@ -44,7 +44,7 @@ export interface CollectionStore {
   random(): number
   /** Bytes that no other call returns, in any database. */
   randomBytes(count: number): Uint8Array
-  /** Is called before a collection is created. It throws a Fetch until the directory has the format for that. */
+  /** Is called before a collection is created. It throws a CacheMiss until the directory has the format for that. */
   checkCreatable(): void
   get(key: Uint8Array, wantsValue?: boolean): Entry | undefined
   putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void
@@ -74,14 +74,14 @@ export function announce(store: CollectionStore, elements: number): void {
   if (elements > 4_000) store.spend(5_000)
 }
 
-/** Calls `step` until it returns false. A step is repeated after a Fetch, so it has to read before it has any effect. */
+/** Calls `step` until it returns false. A step is repeated after a CacheMiss, so it has to read before it has any effect. */
 export function* repeat(store: CollectionStore, step: () => boolean): Steps<void> {
   for (let goesOn = true; goesOn; ) {
     try {
       goesOn = step()
       store.forget()
     } catch (error) {
-      if (!(error instanceof Fetch)) throw error
+      if (!(error instanceof CacheMiss)) throw error
       yield error
     }
     if (goesOn && store.isSliceOver) yield
@@ -110,7 +110,7 @@ export function* fetched<Result>(store: CollectionStore, read: () => Result): St
       store.forget()
       return result
     } catch (error) {
-      if (!(error instanceof Fetch)) throw error
+      if (!(error instanceof CacheMiss)) throw error
       yield error
     }
     if (store.isSliceOver) yield
@@ -126,7 +126,7 @@ export interface Scanned<Element> {
 /** Each call returns the next elements, which may be none; undefined at the end. It waits for the disk by itself. */
 export type Reader<Element> = () => Steps<readonly Element[] | undefined>
 
-/** `read` returns the next elements. It may throw a Fetch before it has moved on. */
+/** `read` returns the next elements. It may throw a CacheMiss before it has moved on. */
 export const readerOf =
   <Element>(store: CollectionStore, read: () => readonly Element[] | undefined): Reader<Element> =>
   () =>

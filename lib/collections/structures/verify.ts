@@ -47,7 +47,7 @@ function* verifyOwner(store: CollectionStore, key: Uint8Array, id: Uint8Array): 
     throw damaged(key, 'the record of its owner is missing or names another key')
 }
 
-/** Returns the fault of an item, if it has one. It may be repeated after a Fetch. */
+/** Returns the fault of an item, if it has one. It may be repeated after a CacheMiss. */
 type Check = (item: Buffer, before: Buffer | undefined, rank: number) => string | undefined
 
 /** Returns the number of pages. */

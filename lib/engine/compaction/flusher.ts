@@ -8,7 +8,7 @@ import { tableOptions } from '../../options/options.ts'
 import type { Log } from '../log/log.ts'
 import type { Health } from '../tree/health.ts'
 import type { Installer } from '../tree/installer.ts'
-import type { FrozenMemtable, Tree } from '../tree/lsm-tree.ts'
+import type { FrozenMemtable, LsmTree } from '../tree/lsm-tree.ts'
 import { newFile, writtenTables } from '../tree/new-files.ts'
 import { isValueFile, overlaps, type TableFile, valueLevel } from '../tree/version.ts'
 import type { Layout } from './layout.ts'
@@ -16,7 +16,7 @@ import type { Layout } from './layout.ts'
 export interface FlusherContext {
   readonly engine: native.Engine
   readonly directory: string
-  readonly tree: Tree
+  readonly tree: LsmTree
   readonly layout: Layout
   readonly log: Log
   readonly installer: Installer

@@ -14,7 +14,7 @@ import { outcome } from '../../disk/jobs.ts'
 import { limits } from '../../options/options.ts'
 import { Alarm } from '../tree/alarm.ts'
 import type { Health } from '../tree/health.ts'
-import type { Tree } from '../tree/lsm-tree.ts'
+import type { LsmTree } from '../tree/lsm-tree.ts'
 import { bytesOf, type TableFile, type Version, valueSizesOf, weightOf } from '../tree/version.ts'
 import { type Compaction, outputBytesOf, type Picker } from './picker.ts'
 import type { Scheduler } from './scheduler.ts'
@@ -30,7 +30,7 @@ export interface IdleMaintenanceCounts {
 
 export interface IdleMaintenanceContext {
   readonly engine: native.Engine
-  readonly tree: Tree
+  readonly tree: LsmTree
   readonly health: Health
   readonly scheduler: Scheduler
   readonly picker: Picker

@@ -20,7 +20,7 @@ import {
 } from '../tree/version.ts'
 import { type Compaction, outputBytesOf, type Picker, type PickerOptions, valueFileBytesOf } from './picker.ts'
 import { type Garbage, inShortSteps, isLevel0Worth, nextExpiryMs, pickGarbage } from './reclaim.ts'
-import { pickCollection } from './value-gc.ts'
+import { pickValueGc } from './value-gc.ts'
 
 const lastLevel = limits.levels - 1
 /** Tables below this share of `tableBytes` are small. */
@@ -125,21 +125,21 @@ function mergedFurther(picked: Compaction, version: Version, busy: ReadonlySet<n
   return mergedFurther(further, version, busy, targets)
 }
 
-/** The most outputs when level 0 is compacted in pieces. */
-const piecesMax = 64
+/** The most outputs when level 0 is split. */
+const splitOutputsMax = 64
 
-// If there is no room to merge level 0 into the base level, it goes to the level above, in pieces that each overlap
+// If there is no room to merge level 0 into the base level, it goes to the level above, in tables that each overlap
 // little of the base level. They are then merged down one at a time.
-function pickLevel0InPieces(version: Version, busy: ReadonlySet<number>, base: number): Compaction | undefined {
+function pickLevel0Split(version: Version, busy: ReadonlySet<number>, base: number): Compaction | undefined {
   const level0 = version.levels[0] ?? []
   if (base < 2 || level0.some((table) => busy.has(table.number))) return undefined
-  const pieces = Math.min(piecesMax, Math.max(1, version.levels[base]?.length ?? 0))
+  const outputs = Math.min(splitOutputsMax, Math.max(1, version.levels[base]?.length ?? 0))
   return {
     reason: 'level0',
     inputs: [{ level: 0, tables: level0 }],
     outputLevel: base - 1,
     isMove: false,
-    outputBytesMax: Math.ceil(level0.reduce((sum, table) => sum + (table.plainBytes ?? table.fileBytes), 0) / pieces)
+    outputBytesMax: Math.ceil(level0.reduce((sum, table) => sum + (table.plainBytes ?? table.fileBytes), 0) / outputs)
   }
 }
 
@@ -155,7 +155,7 @@ function pickLevel0Within(
 ): Compaction | undefined {
   const picked = pickLevel0(version, busy, targets)
   if (picked === undefined) return undefined
-  const ways = [mergedFurther(picked, version, busy, targets), picked, pickLevel0InPieces(version, busy, targets.base)]
+  const ways = [mergedFurther(picked, version, busy, targets), picked, pickLevel0Split(version, busy, targets.base)]
   return ways.find((way) => fits(way, spaceBytes))
 }
 
@@ -216,7 +216,7 @@ export class LeveledPicker implements Picker {
     for (const { level } of scores) {
       const picked =
         level === valueLevel
-          ? this.#collect(version, busy, garbageMax.busy, spaceBytes)
+          ? this.#pickValueGc(version, busy, garbageMax.busy, spaceBytes)
           : level === 0
             ? pickLevel0Within(version, busy, targets, spaceBytes)
             : pickTable(version, busy, level)
@@ -230,8 +230,13 @@ export class LeveledPicker implements Picker {
     return deleted !== undefined && bytesOf(inputs) <= spaceBytes ? inShortSteps(deleted) : undefined
   }
 
-  #collect(version: Version, busy: ReadonlySet<number>, garbage: number, spaceBytes: number): Compaction | undefined {
-    return pickCollection(version, busy, { garbage, outputBytes: valueFileBytesOf(this.#options), spaceBytes })
+  #pickValueGc(
+    version: Version,
+    busy: ReadonlySet<number>,
+    garbage: number,
+    spaceBytes: number
+  ): Compaction | undefined {
+    return pickValueGc(version, busy, { garbage, outputBytes: valueFileBytesOf(this.#options), spaceBytes })
   }
 
   reclaim(
@@ -245,7 +250,7 @@ export class LeveledPicker implements Picker {
     // Tables come first, because their compaction reveals more garbage in the value files.
     const picked = this.#reclaimTables(version, busy, timeMs, oldestSnapshot)
     if (fits(picked, spaceBytes)) return picked
-    return this.#collect(version, busy, isDiskFull ? garbageMax.diskFull : garbageMax.idle, spaceBytes) ?? picked
+    return this.#pickValueGc(version, busy, isDiskFull ? garbageMax.diskFull : garbageMax.idle, spaceBytes) ?? picked
   }
 
   #reclaimTables(
@@ -270,7 +275,7 @@ export class LeveledPicker implements Picker {
     if (highest < 0 || highest === lastLevel) return undefined
     const choices =
       highest === 0
-        ? [pickLevel0(version, busy, targets), pickLevel0InPieces(version, busy, targets.base)]
+        ? [pickLevel0(version, busy, targets), pickLevel0Split(version, busy, targets.base)]
         : [pickTable(version, busy, highest)]
     const picked = choices.find((choice) => fits(choice, spaceBytes))
     return picked === undefined ? undefined : { ...picked, reason: 'garbage' }

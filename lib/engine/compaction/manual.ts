@@ -1,7 +1,7 @@
 // The compaction that a user requests: it merges the tables of a key range, and then rewrites its value files.
 
-import type { Sweeper } from '../tree/file-gc.ts'
-import type { Tree } from '../tree/lsm-tree.ts'
+import type { FileGc } from '../tree/file-gc.ts'
+import type { LsmTree } from '../tree/lsm-tree.ts'
 import { overlaps, type TableFile, valueFilesOf } from '../tree/version.ts'
 import { pickManual } from './leveled.ts'
 import { type PickerOptions, valueFileBytesOf } from './picker.ts'
@@ -9,9 +9,9 @@ import type { Scheduler } from './scheduler.ts'
 import { pickWanted } from './value-gc.ts'
 
 export interface ManualContext {
-  readonly tree: Tree
+  readonly tree: LsmTree
   readonly scheduler: Scheduler
-  readonly sweeper: Sweeper
+  readonly fileGc: FileGc
   readonly settings: PickerOptions
 }
 
@@ -20,7 +20,7 @@ export const everySpace = { first: Buffer.alloc(1), last: Buffer.alloc(10, 255) 
 
 /** `first` and the exclusive `last` are stored keys. */
 export async function compactSpan(
-  { tree, scheduler, sweeper, settings }: ManualContext,
+  { tree, scheduler, fileGc, settings }: ManualContext,
   { first, last }: { readonly first: Buffer; readonly last: Buffer }
 ): Promise<void> {
   await scheduler.runExclusive(() => pickManual(tree.version, first, last))
@@ -42,5 +42,5 @@ export async function compactSpan(
       return picked
     })
   }
-  await sweeper.sweep()
+  await fileGc.collect()
 }

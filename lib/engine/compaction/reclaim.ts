@@ -12,10 +12,10 @@ import { bytesOf, keyLevelsOf, overlaps, referredBytesOf, type TableFile, type V
 import type { Compaction } from './picker.ts'
 
 const lastLevel = limits.levels - 1
-/** A piece of a table overlaps about this many tables of the next level. */
-const tablesPerPiece = 8
+/** An output of a split table overlaps about this many tables of the next level. */
+const tablesPerOutput = 8
 /** A table of a few blocks might not get smaller when it is cut, and would be selected for ever. */
-const pieceBytesMin = 32 << 10
+const outputBytesMin = 32 << 10
 
 export interface Garbage {
   /** A merge is worthwhile if at least one in this many of the entries that it reads is garbage. */
@@ -88,18 +88,18 @@ function inPlace(table: TableFile, level: number, reason: Compaction['reason']):
 
 /**
  * A table of tombstones can cover most of the next level, and level 0 would wait for all of that merge. So the table is
- * first cut into pieces on its own level, which are then selected one at a time.
+ * first split into smaller tables on its own level, which are then selected one at a time.
  */
 export function inShortSteps(picked: Compaction): Compaction {
   const [upper, lower] = picked.inputs
   const table = upper?.tables[0]
-  if (upper === undefined || table === undefined || (lower?.tables.length ?? 0) <= 2 * tablesPerPiece) return picked
-  const pieces = Math.min(
-    Math.ceil((lower?.tables.length ?? 0) / tablesPerPiece),
-    Math.floor(table.fileBytes / pieceBytesMin)
+  if (upper === undefined || table === undefined || (lower?.tables.length ?? 0) <= 2 * tablesPerOutput) return picked
+  const outputs = Math.min(
+    Math.ceil((lower?.tables.length ?? 0) / tablesPerOutput),
+    Math.floor(table.fileBytes / outputBytesMin)
   )
-  if (pieces < 2) return picked
-  return { ...inPlace(table, upper.level, picked.reason), outputBytesMax: Math.ceil(table.fileBytes / pieces) }
+  if (outputs < 2) return picked
+  return { ...inPlace(table, upper.level, picked.reason), outputBytesMax: Math.ceil(table.fileBytes / outputs) }
 }
 
 /** Whether level 0 as a whole has enough garbage. */

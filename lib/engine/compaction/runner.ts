@@ -1,4 +1,4 @@
-// CompactionRunner: carries out a chosen compaction and installs its result: a native merge or collection, or only an
+// CompactionRunner: carries out a chosen compaction and installs its result: a native merge or value GC, or only an
 // edit if tables move to another level. A table that cannot be read is set aside until the next open: it stays in place
 // and is still read, but is not compacted.
 
@@ -8,7 +8,7 @@ import type { Emit } from '../../base/events.ts'
 import { nameOf, tableName } from '../../disk/files.ts'
 import { outcome } from '../../disk/jobs.ts'
 import type { Installer } from '../tree/installer.ts'
-import type { Tree } from '../tree/lsm-tree.ts'
+import type { LsmTree } from '../tree/lsm-tree.ts'
 import { type NewFile, newFile, outputsNeeded, writtenTables } from '../tree/new-files.ts'
 import type { Pacing } from '../tree/pacing.ts'
 import { bytesOf, keyLevelsOf, referredBytesOf, type VersionEdit, valueLevel } from '../tree/version.ts'
@@ -19,7 +19,7 @@ import { searchedBy } from './value-gc.ts'
 export interface CompactionRunnerContext {
   readonly engine: native.Engine
   readonly directory: string
-  readonly tree: Tree
+  readonly tree: LsmTree
   readonly tableBytes: number
   readonly layout: Layout
   readonly nextNumber: () => number
@@ -63,8 +63,8 @@ export class CompactionRunner {
     const options = this.#context.layout.lastingOptions()
     if (options.compression !== undefined) await this.#context.installer.requireFormat2()
     if (this.#isClosed) throw new VarveError('VARVE_CLOSED', 'The database is closing.')
-    const isCollection = compaction.outputLevel === valueLevel
-    const { job, files } = (isCollection ? startCollection : startMerge)(compaction, options, this.#context)
+    const isValueGc = compaction.outputLevel === valueLevel
+    const { job, files } = (isValueGc ? startValueGc : startMerge)(compaction, options, this.#context)
     const done = outcome(job)
     this.#pacing.begin(job)
     const result = await done
@@ -72,11 +72,11 @@ export class CompactionRunner {
     const tables = writtenTables(files, result)
     const add = tables.map((table) => ({ level: compaction.outputLevel, table }))
     const edit = { add, remove: removals(compaction), ...(Object.keys(garbage).length > 0 ? { garbage } : {}) }
-    const bytesRead = isCollection ? bytesIn : bytesOf(compaction.inputs.flatMap((input) => input.tables))
+    const bytesRead = isValueGc ? bytesIn : bytesOf(compaction.inputs.flatMap((input) => input.tables))
     const bytesWritten = bytesOf(tables)
     await this.#context.installer.install(edit, tables, [])
     this.counts.compactions++
-    if (isCollection) this.counts.collections++
+    if (isValueGc) this.counts.collections++
     this.counts.compactionBytesRead += bytesRead
     this.counts.compactionBytesWritten += bytesWritten
     const { reason, outputLevel: level } = compaction
@@ -120,7 +120,7 @@ function moveEdit(compaction: Compaction): VersionEdit {
 }
 
 /** Each table of level 0 is a sorted run of its own. On deeper levels all tables of a level form one run. */
-function runsOf(inputs: Compaction['inputs'], tree: Tree): native.Table[][] {
+function runsOf(inputs: Compaction['inputs'], tree: LsmTree): native.Table[][] {
   return inputs.flatMap(({ level, tables }) => {
     const handles = tables.map((table) => tree.table(table.number).handle)
     return level === 0 ? handles.map((handle) => [handle]) : [handles]
@@ -163,16 +163,12 @@ function startMerge(compaction: Compaction, table: native.TableOptions, context:
   return { job, files }
 }
 
-function startCollection(
-  collection: Compaction,
-  table: native.TableOptions,
-  context: CompactionRunnerContext
-): Started {
+function startValueGc(valueGc: Compaction, table: native.TableOptions, context: CompactionRunnerContext): Started {
   const { engine, tree } = context
   const output = newFile(context)
   const job = native.collectJob(engine, {
-    files: runsOf(collection.inputs, tree).flat(),
-    runs: runsOf(searchedBy(collection, tree), tree),
+    files: runsOf(valueGc.inputs, tree).flat(),
+    runs: runsOf(searchedBy(valueGc, tree), tree),
     output,
     table
   })

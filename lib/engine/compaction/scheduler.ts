@@ -35,7 +35,7 @@ const retryMsFirst = 20
 const retryMsMax = 5_000
 /** After this many failures (more than a second), the calls that wait for a flush reject with the error. */
 const toldTries = 7
-/** A merge of level 0 may be followed by that of another level, and by a collection. */
+/** A merge of level 0 may be followed by that of another level, and by a value GC. */
 const followingMax = 3
 const firstWakeMs = 50
 

@@ -1,11 +1,11 @@
-// Selects value files to be rewritten without their garbage. Such a compaction is called a collection. All functions
+// Selects value files to be rewritten without their garbage. Such a compaction is called a value GC. All functions
 // are pure.
 //
 // A value becomes garbage when a compaction drops its reference, and that compaction adds its size to `garbageBytes` of
-// the file. These sums only choose the files: the collection itself looks for the reference of each value.
+// the file. These sums only choose the files: the value GC itself looks for the reference of each value.
 
 import { garbageShareOf, shareOf } from '../tree/garbage.ts'
-import type { Tree } from '../tree/lsm-tree.ts'
+import type { LsmTree } from '../tree/lsm-tree.ts'
 import {
   keyLevelsOf,
   liveBytesOf,
@@ -23,7 +23,7 @@ const cheapShare = 0.8
 const smallFiles = 8
 const filesMax = 64
 
-export interface CollectionLimits {
+export interface ValueGcLimits {
   /** One of `garbageMax`. */
   readonly garbage: number
   /** Neighbours are merged up to this size. */
@@ -39,19 +39,19 @@ export const mayReferTo = (table: TableFile, file: TableFile): boolean =>
   file.sequenceFirst <= table.sequenceLast &&
   overlaps(table, file.keyFirst, file.keyLast)
 
-/** The tables in which a collection searches for references: all but the damaged ones that cannot have any. */
-export function searchedBy({ inputs }: Compaction, { version, aside }: Tree): Compaction['inputs'] {
+/** The tables in which a value GC searches for references: all but the damaged ones that cannot have any. */
+export function searchedBy({ inputs }: Compaction, { version, aside }: LsmTree): Compaction['inputs'] {
   const files = inputs.flatMap(({ tables }) => tables)
   const isSearched = (table: TableFile): boolean =>
     !aside.has(table.number) || files.some((file) => mayReferTo(table, file))
   return keyLevelsOf(version).map((tables, level) => ({ level, tables: tables.filter(isSearched) }))
 }
 
-/** Returns undefined if no collection is due. `busy` has the files that are set aside as damaged. */
-export function pickCollection(
+/** Returns undefined if no value GC is due. `busy` has the files that are set aside as damaged. */
+export function pickValueGc(
   version: Version,
   busy: ReadonlySet<number>,
-  limits: CollectionLimits
+  limits: ValueGcLimits
 ): Compaction | undefined {
   const files = valueFilesOf(version)
   if (files.length === 0) return undefined

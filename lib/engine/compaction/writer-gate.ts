@@ -1,13 +1,13 @@
 // WriterGate: lets writers wait while flushes and compactions do not keep up.
 
-import type { Tree } from '../tree/lsm-tree.ts'
+import type { LsmTree } from '../tree/lsm-tree.ts'
 
 export class WriterGate {
-  readonly #tree: Tree
+  readonly #tree: LsmTree
   #waiting: (() => void)[] = []
   #isDisabled = false
 
-  constructor(tree: Tree) {
+  constructor(tree: LsmTree) {
     this.#tree = tree
   }
 

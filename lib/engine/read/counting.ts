@@ -4,7 +4,7 @@ import native from '#native'
 import { checkSignal } from '../../base/abort.ts'
 import { attempt } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
-import type { Tree } from '../tree/lsm-tree.ts'
+import type { LsmTree } from '../tree/lsm-tree.ts'
 import type { Bounds } from './bounds.ts'
 import { diskNeeded, type Tier, tiers, wouldBlock } from './reader.ts'
 import type { Turn } from './turn.ts'
@@ -106,7 +106,7 @@ export function countInFromDisk(engine: native.Engine, range: CountedRange): Pro
  * Estimates the number of entries between two stored keys. Each table contributes its entries in proportion to the
  * bytes in the range. The memtables are assumed to have the same share of their entries in the range as the tables.
  */
-export function estimateEntries(tree: Tree, first: Buffer, last: Buffer): number {
+export function estimateEntries(tree: LsmTree, first: Buffer, last: Buffer): number {
   let inRange = 0
   let inTables = 0
   for (const file of tree.openTables()) {

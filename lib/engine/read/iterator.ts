@@ -59,8 +59,8 @@ export interface IteratorContext extends PageContext {
   readonly keyEncoding: Encoding
   readonly valueEncoding: Encoding
   readonly turn: Turn
-  readonly settle: () => Promise<unknown> | undefined
-  readonly settleSync: () => void
+  readonly drain: () => Promise<unknown> | undefined
+  readonly drainSync: () => void
   readonly onClose: (iterator: { readonly pin: Pin | undefined }) => void
 }
 
@@ -106,7 +106,7 @@ export class EntryIterator<Item = Entry> implements Pinned {
 
   // The scan sees only what is applied when it is opened. Returns a promise if earlier writes are not applied yet.
   #whenApplied(): Promise<unknown> | undefined {
-    return this.#pages.isOpen ? undefined : this.#context.settle()
+    return this.#pages.isOpen ? undefined : this.#context.drain()
   }
 
   get isClosed(): boolean {
@@ -264,7 +264,7 @@ export class EntryIterator<Item = Entry> implements Pinned {
           'A for…of loop cannot wait for pending calls of the iterator. Await them first, or use for await.'
         )
       if (this.#isClosing) throw closedError()
-      this.#context.settleSync()
+      this.#context.drainSync()
       for (;;) {
         this.#check()
         if (pages.hasItem) yield pages.take() as Item

@@ -1,4 +1,4 @@
-// LongAnswer: collects the items of an answer in pieces and joins them at the end. If one array grew item by item, each
+// LongAnswer: collects the items of an answer in chunks and joins them at the end. If one array grew item by item, each
 // growth would copy all items at once, which blocks the event loop for many milliseconds from 100 000 items on.
 
 import type { Turn } from './turn.ts'
@@ -16,7 +16,7 @@ export function reserve<Item>(length: number): Item[] {
 }
 
 export class LongAnswer<Item> {
-  readonly #pieces: Item[][] = []
+  readonly #chunks: Item[][] = []
   #length = 0
 
   get length(): number {
@@ -24,27 +24,27 @@ export class LongAnswer<Item> {
   }
 
   /** Adds items. The array belongs to the answer from then on. */
-  add(piece: Item[]): void {
-    this.#pieces.push(piece)
-    this.#length += piece.length
+  add(chunk: Item[]): void {
+    this.#chunks.push(chunk)
+    this.#length += chunk.length
   }
 
   /** Returns all items in one array, or a promise of it if there are many. To be called once. */
   join(turn: Turn): Item[] | Promise<Item[]> {
-    const [only = []] = this.#pieces
-    if (this.#pieces.length <= 1) return only
-    return this.#length > shortMax ? this.#joinSlowly(turn) : only.concat(...this.#pieces.slice(1))
+    const [only = []] = this.#chunks
+    if (this.#chunks.length <= 1) return only
+    return this.#length > shortMax ? this.#joinSlowly(turn) : only.concat(...this.#chunks.slice(1))
   }
 
   async #joinSlowly(turn: Turn): Promise<Item[]> {
     const joined = reserve<Item>(this.#length)
     let at = 0
-    for (let i = 0; i < this.#pieces.length; i++) {
-      const piece = this.#pieces[i] as Item[]
-      for (const item of piece) joined[at++] = item
-      // The joined pieces can be garbage-collected before the end.
-      this.#pieces[i] = []
-      const pause = turn.spend(1 + piece.length / copiedPerRead)
+    for (let i = 0; i < this.#chunks.length; i++) {
+      const chunk = this.#chunks[i] as Item[]
+      for (const item of chunk) joined[at++] = item
+      // The joined chunks can be garbage-collected before the end.
+      this.#chunks[i] = []
+      const pause = turn.spend(1 + chunk.length / copiedPerRead)
       if (pause !== undefined) await pause
     }
     return joined

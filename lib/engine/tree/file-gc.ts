@@ -1,30 +1,30 @@
-// Sweeper: removes the files of tables that no version, view or pin uses any more. The edit that removed them is
+// FileGc: removes the files of tables that no version, view or pin uses any more. The edit that removed them is
 // durable by then.
 
 import native from '#native'
 import { join, tableName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
-import type { Tree } from './lsm-tree.ts'
+import type { LsmTree } from './lsm-tree.ts'
 
-export class Sweeper {
+export class FileGc {
   readonly #disk: Disk
   readonly #directory: string
-  readonly #tree: Tree
+  readonly #tree: LsmTree
   #running: Promise<void> = Promise.resolve()
 
-  constructor(disk: Disk, directory: string, tree: Tree) {
+  constructor(disk: Disk, directory: string, tree: LsmTree) {
     this.#disk = disk
     this.#directory = directory
     this.#tree = tree
   }
 
   /** Removes the files that are unused. Others remain for a later call. */
-  sweep(): Promise<void> {
-    this.#running = this.#running.then(() => this.#sweepOnce())
+  collect(): Promise<void> {
+    this.#running = this.#running.then(() => this.#collectOnce())
     return this.#running
   }
 
-  async #sweepOnce(): Promise<void> {
+  async #collectOnce(): Promise<void> {
     for (const [number, { opened }] of [...this.#tree.obsolete]) {
       if (this.#tree.isPinned(number) || native.tableUses(opened.handle) > 0) continue
       this.#tree.obsolete.delete(number)

@@ -23,7 +23,7 @@ import { VarveError } from '../../base/errors.ts'
 import type { Emit, HealthState } from '../../base/events.ts'
 import { type Disk, isPermanent } from '../../disk/fs.ts'
 import { Alarm } from './alarm.ts'
-import type { Tree } from './lsm-tree.ts'
+import type { LsmTree } from './lsm-tree.ts'
 import { bytesOf, liveBytesOf, valueFilesOf } from './version.ts'
 
 export interface HealthContext {
@@ -31,7 +31,7 @@ export interface HealthContext {
   /** The lock shows whether the directory still belongs to this database. */
   readonly lock: native.Lock
   readonly directory: string
-  readonly tree: Tree
+  readonly tree: LsmTree
   /**
    * Bytes to keep free. undefined: a share of the disk space that is free or used by the database, at most
    * `reserveBytesMax`.

@@ -5,16 +5,16 @@
 import { poisoned, type VarveError } from '../../base/errors.ts'
 import { join, tableName } from '../../disk/files.ts'
 import { attempt, type Disk, isFull, isOutOfDescriptors } from '../../disk/fs.ts'
-import type { Sweeper } from './file-gc.ts'
-import type { FrozenMemtable, Tree } from './lsm-tree.ts'
+import type { FileGc } from './file-gc.ts'
+import type { FrozenMemtable, LsmTree } from './lsm-tree.ts'
 import { type Format, formatOf, type Manifest } from './manifest.ts'
 import { applyEdit, type TableFile, type VersionEdit } from './version.ts'
 
 export interface InstallerContext {
   readonly disk: Disk
   readonly directory: string
-  readonly tree: Tree
-  readonly sweeper: Sweeper
+  readonly tree: LsmTree
+  readonly fileGc: FileGc
   readonly manifest: Manifest
   readonly nextNumber: () => number
   readonly currentNumber: () => number
@@ -22,7 +22,7 @@ export interface InstallerContext {
   readonly provableIndex: () => number
   readonly onPoison: (error: Error) => void
   /** Files that were no longer needed have been removed. */
-  readonly onSwept: () => void
+  readonly onFilesRemoved: () => void
 }
 
 export interface AroundInstall {
@@ -54,7 +54,7 @@ export class Installer {
     flushed: readonly FrozenMemtable[],
     around?: AroundInstall
   ): Promise<void> {
-    const { disk, directory, tree, sweeper } = this.#context
+    const { disk, directory, tree, fileGc } = this.#context
     try {
       if (tables.length > 0) await disk.syncDirectory(directory)
       for (const table of tables) await tree.open(table)
@@ -65,7 +65,7 @@ export class Installer {
       throw error
     }
     await this.#append(edit, tables, flushed, around)
-    void sweeper.sweep().then(this.#context.onSwept)
+    void fileGc.collect().then(this.#context.onFilesRemoved)
   }
 
   async #append(

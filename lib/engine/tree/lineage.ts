@@ -1,9 +1,9 @@
 // Lineage: tells whether a position of a change feed belongs to the history of this database. A sequence alone does not,
 // because a copy of the database gives out the same sequences for other writes.
 //
-// 1. A *line* of history has a random id. A checkpoint, a restored backup and a repaired database begin a new line when
-//    they are first opened for writing. The line of a cluster is named after the cluster's id, which a recovery changes.
-// 2. A new line skips a wide, random range of sequences. So a bare sequence of another line is almost certainly before
+// 1. A *lineage* is one history of writes. Its random id is stored as `line`. A checkpoint, a restored backup and a repaired database begin a new lineage when
+//    they are first opened for writing. The lineage of a cluster is named after the cluster's id, which a recovery changes.
+// 2. A new lineage skips a wide, random range of sequences. So a bare sequence of another lineage is almost certainly before
 //    the start of the log or after its end.
 // 3. Each open for writing begins a *session* with a random id. A position names the session that has written its
 //    sequence. That reveals a directory that was copied or rolled back without varve, and writes that a crash has lost.
@@ -24,7 +24,7 @@ const originsMax = 64
 /** Above this sequence no more are skipped, so that they stay safe integers. That takes over 4 000 copies of copies. */
 const skippingSequenceMax = 2 ** 52
 
-/** The fewest sequences that a new line skips. */
+/** The fewest sequences that a new lineage skips. */
 export const gapMin: number = 2 ** 32
 
 const idOf = (random: Random, bytes: number): string => Buffer.from(random(bytes)).toString('hex')
@@ -38,17 +38,17 @@ export function lineageOf({ member, lineage = ofEarlierVersions }: Version): Lin
   return { line: `c${(native.crc32c(Buffer.from(member.clusterId)) >>> 0).toString(16)}`, sessions: [] }
 }
 
-/** The line itself, and the known lines that its data has come from. */
+/** The lineage itself, and the known lineages that its data has come from. */
 export function ancestryOf({ line, fork, origins = [] }: Lineage = ofEarlierVersions): string[] {
   return [line, fork?.origin.line ?? unnamed, ...origins].filter((one) => one !== unnamed)
 }
 
-export function withOrigins(lineage: Lineage | undefined, lines: readonly string[]): Lineage {
-  const origins = [...new Set([...lines, ...(lineage?.origins ?? [])])].slice(0, originsMax)
+export function withOrigins(lineage: Lineage | undefined, ids: readonly string[]): Lineage {
+  const origins = [...new Set([...ids, ...(lineage?.origins ?? [])])].slice(0, originsMax)
   return { ...(lineage ?? ofEarlierVersions), origins }
 }
 
-/** A copy of a member does not share the cluster's line, because it may have entries that were never committed. */
+/** A copy of a member does not share the cluster's lineage, because it may have entries that were never committed. */
 export function lineageOfCopy(version: Version): Lineage {
   const { member, lineage = ofEarlierVersions } = version
   const kept =
@@ -56,14 +56,14 @@ export function lineageOfCopy(version: Version): Lineage {
   return { ...kept, ended: lineage.ended ?? 'copied' }
 }
 
-/** The position at which a new line begins. It has the next index, so recovery discards a log that ends before it. */
+/** The position at which a new lineage begins. It has the next index, so recovery discards a log that ends before it. */
 export function skipped(flushed: FlushedState, random: Random): FlushedState {
   const gap = flushed.sequence > skippingSequenceMax ? 0 : gapMin + Buffer.from(random(5)).readUIntLE(0, 5)
   return { ...flushed, index: flushed.index + 1, term: Math.max(1, flushed.term), sequence: flushed.sequence + gap }
 }
 
-/** REQUIRES: the line of the version has ended, so all of its entries are in tables. */
-export function withNewLine(version: Version, random: Random): Version {
+/** REQUIRES: the lineage of the version has ended, so all of its entries are in tables. */
+export function withNewLineage(version: Version, random: Random): Version {
   const before = lineageOf(version)
   const flushed = skipped(version.flushed, random)
   const origin = pointAt(before, version.flushed.sequence)
@@ -90,7 +90,7 @@ function names(point: ResumePoint, { line, session, sequence }: ResumePoint): bo
   return point.line === unnamed || (point.line === line && (point.session === session || session === unnamed))
 }
 
-/** Whether the position is a state of this line, which ends at `lastSequence`. */
+/** Whether the position is a state of this lineage, which ends at `lastSequence`. */
 export function isInHistory(point: ResumePoint, lineage: Lineage, lastSequence: number): boolean {
   return point.sequence <= lastSequence && names(point, pointAt(lineage, point.sequence))
 }

@@ -1,4 +1,4 @@
-// Tree: the current view of the database: the memtable, the frozen memtables and the version. Each change is one
+// LsmTree: the current view of the database: the memtable, the frozen memtables and the version. Each change is one
 // synchronous step that also passes the new view to the native code. Readers hold a view natively and never wait.
 //
 // Invariants
@@ -49,7 +49,7 @@ export interface PinnedVersion {
   readonly unpin: () => void
 }
 
-export interface TreeOptions {
+export interface LsmTreeOptions {
   readonly engine: native.Engine
   readonly directory: string
   readonly memtableBytes: number
@@ -62,10 +62,10 @@ export interface TreeOptions {
 export const mayClose = ({ fileBytes }: TableFile, tableBytes: number): boolean =>
   fileBytes < Math.min(1 << 20, tableBytes / 8)
 
-export class Tree {
-  readonly #options: TreeOptions
+export class LsmTree {
+  readonly #options: LsmTreeOptions
   readonly #tables = new Map<number, OpenedTable>()
-  /** Tables that are no longer part of the version. The sweeper removes their files when no view uses them. */
+  /** Tables that are no longer part of the version. The file GC removes their files when no view uses them. */
   readonly obsolete = new Map<number, { readonly file: TableFile; readonly opened: OpenedTable }>()
   /** Inputs of running compactions. No other compaction takes them, so the edit can be applied to any later version. */
   readonly busy = new Set<number>()
@@ -82,7 +82,7 @@ export class Tree {
   onView: (() => void) | undefined
 
   constructor(
-    options: TreeOptions,
+    options: LsmTreeOptions,
     version: Version,
     tables: ReadonlyMap<number, OpenedTable>,
     memtable: native.Memtable,

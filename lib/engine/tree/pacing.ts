@@ -9,7 +9,7 @@
 import native from '#native'
 import { limits } from '../../options/options.ts'
 import { Alarm } from './alarm.ts'
-import type { Tree } from './lsm-tree.ts'
+import type { LsmTree } from './lsm-tree.ts'
 
 /** A compaction stays slow for at least this long after the last write, and for at most twice as long. */
 const paceMs = 20
@@ -18,7 +18,7 @@ const paceMs = 20
 const restUs = { writes: 500, syncs: 2000 } as const
 
 export class Pacing {
-  readonly #tree: Tree
+  readonly #tree: LsmTree
   readonly #alarm = new Alarm(() => this.#goOn())
   #job: number | undefined
   /** The longest rest that was requested since the alarm was set, and the rest that was last applied. */
@@ -29,7 +29,7 @@ export class Pacing {
   /** How often a compaction was slowed down for syncs. */
   yields = 0
 
-  constructor(tree: Tree) {
+  constructor(tree: LsmTree) {
     this.#tree = tree
   }
 

@@ -71,13 +71,13 @@ export interface Lineage {
   readonly line: string
   /** The latest sessions that have written, oldest first, each with the last sequence before it. */
   readonly sessions: readonly (readonly [id: string, after: number])[]
-  /** In a copy: the position at which it left the original, and the sequence of the same state in this line. */
+  /** In a copy: the position at which it left the original, and the sequence of the same state in this lineage. */
   readonly fork?: { readonly origin: ResumePoint; readonly sequence: number; readonly seal?: number }
-  /** In a copy that `restoreIfMissing` has made: the chunk that has sealed the archive. The new line keeps it in `fork`. */
+  /** In a copy that `restoreIfMissing` has made: the chunk that has sealed the archive. The new lineage keeps it in `fork`. */
   readonly seal?: number
-  /** If the data has been in a cluster: the lines that it has come from, the newest first. */
+  /** If the data has been in a cluster: the lineages that it has come from, the newest first. */
   readonly origins?: readonly string[]
-  /** Why the next open for writing begins a new line. */
+  /** Why the next open for writing begins a new lineage. */
   readonly ended?: 'copied' | 'repaired'
 }
 

@@ -18,12 +18,12 @@ import type { Scheduler } from '../compaction/scheduler.ts'
 import type { LogEntry } from '../log/entry.ts'
 import type { Time } from '../log/time.ts'
 import type { Turn } from '../read/turn.ts'
-import type { Tree } from '../tree/lsm-tree.ts'
+import type { LsmTree } from '../tree/lsm-tree.ts'
 import type { FlushedState } from '../tree/version.ts'
 
 export interface ApplierContext {
   readonly engine: native.Engine
-  readonly tree: Tree
+  readonly tree: LsmTree
   readonly scheduler: Scheduler
   readonly idleMaintenance: IdleMaintenance
   readonly turn: Turn
@@ -74,7 +74,7 @@ export class Applier {
    * Runs `work` after all earlier entries were applied, and delays later entries until it ends. `work` may change the
    * position.
    */
-  alone(work: () => Promise<void>): Promise<void> {
+  exclusively(work: () => Promise<void>): Promise<void> {
     const done = this.#queue.then(work)
     this.#queue = done.catch(() => undefined)
     return done
@@ -86,7 +86,7 @@ export class Applier {
    */
   pause(): Promise<() => void> {
     return new Promise((resolve, reject) => {
-      const paused = this.alone(() => {
+      const paused = this.exclusively(() => {
         this.#checkGoingOn()
         return new Promise<void>((resume) => {
           this.#resume = resume

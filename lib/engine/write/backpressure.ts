@@ -6,11 +6,11 @@ import { sleep, timers } from '../../base/timers.ts'
 import { limits } from '../../options/options.ts'
 import type { Scheduler } from '../compaction/scheduler.ts'
 import type { Turn } from '../read/turn.ts'
-import type { Tree } from '../tree/lsm-tree.ts'
-import type { Group } from './group.ts'
+import type { LsmTree } from '../tree/lsm-tree.ts'
+import type { WriteGroup } from './group.ts'
 
 export interface BackpressureContext {
-  readonly tree: Tree
+  readonly tree: LsmTree
   readonly scheduler: Scheduler
   readonly turn: Turn
   readonly memtableBytes: number
@@ -66,14 +66,14 @@ export class Backpressure {
   }
 
   /** Resolves the promise of the group's writers, at once or later. */
-  admit(group: Group): void {
+  admit(group: WriteGroup): void {
     const delay = this.#delay() ?? this.#context.turn.spend(group.weight)
     if (delay === undefined) group.resolve()
     else void delay.then(group.resolve)
   }
 
   /** The same for the writers that have waited for a sync. */
-  admitDurable(group: Group): void {
+  admitDurable(group: WriteGroup): void {
     const delay = this.#delay()
     if (delay === undefined) group.resolveDurable()
     else void delay.then(group.resolveDurable)

@@ -1,10 +1,10 @@
-// ParkedWrites: the writes that wait for the build of a unique index, which cannot recognise a duplicate before its end.
-// They wait here and not in the write lane, because the build itself writes, and so that reads and other spaces go on.
+// BlockedWrites: the writes that wait for the build of a unique index, which cannot recognise a duplicate before its end.
+// They wait here and not in the write queue, because the build itself writes, and so that reads and other spaces go on.
 //
-// 1. A write is parked if it puts something and touches a guarded space, or if it touches a space of a parked write.
+// 1. A write is blocked if it puts something and touches a guarded space, or if it touches a space of a blocked write.
 //    So the writes of each space keep their order.
-// 2. The write of a decision is never parked: the decision waits before it reads (decisions.ts).
-// 3. Long calls of collections wait and run here, too (`hold`). A write is also parked if it touches one of their keys.
+// 2. The write of a decision is never blocked: the decision waits before it reads (decisions.ts).
+// 3. Long calls of collections wait and run here, too (`hold`). A write is also blocked if it touches one of their keys.
 
 import { noop } from '../../base/empty.ts'
 import { Batch } from '../../bytes/batch.ts'
@@ -12,8 +12,8 @@ import { operationsOf } from '../../bytes/batch-reader.ts'
 import type { Turn } from '../read/turn.ts'
 import { textOf, textOfKey } from './transactions/pending.ts'
 
-/** The parked writes of one space. */
-export interface Parked {
+/** The blocked writes of one space. */
+export interface Blocked {
   /** Resolves when they have been submitted or refused. */
   last: Promise<void>
   /** For each key, the last of them that writes it. */
@@ -24,20 +24,20 @@ export interface Parked {
   write: Promise<void> | undefined
 }
 
-export interface Parkable {
+export interface Blockable {
   readonly id: number
-  parked: Parked | undefined
+  blocked: Blocked | undefined
 }
 
-/** The keys of one parked write, or of held work. */
-type Claims = Map<Parkable, string[]>
+/** The keys of one blocked write, or of held work. */
+type Claims = Map<Blockable, string[]>
 
 /** The cost of submitting an operation, in point reads. */
 const operationWeight = 8
 
-export class ParkedWrites {
+export class BlockedWrites {
   readonly #turn: Turn
-  readonly #guards = new Map<Promise<void>, Parkable>()
+  readonly #guards = new Map<Promise<void>, Blockable>()
   #last: Promise<void> | undefined
   /** The last held work. */
   #held: { readonly last: Promise<void>; readonly claims: Claims; isJoinable: boolean } | undefined
@@ -52,8 +52,8 @@ export class ParkedWrites {
     return (this.#guards.size > 0 || this.#last !== undefined) && !this.#isPassing
   }
 
-  /** Parks the puts into a space until `build` has settled. */
-  guard(space: Parkable, build: Promise<unknown>): void {
+  /** Blocks the puts into a space until `build` has settled. */
+  guard(space: Blockable, build: Promise<unknown>): void {
     const ended: Promise<void> = build.then(noop, noop).then(() => void this.#guards.delete(ended))
     this.#guards.set(ended, space)
   }
@@ -64,16 +64,16 @@ export class ParkedWrites {
   }
 
   /** Resolves when a guard of the spaces has ended; undefined if there is none. Default: all spaces. */
-  guardOf(spaces?: readonly Parkable[]): Promise<void> | undefined {
+  guardOf(spaces?: readonly Blockable[]): Promise<void> | undefined {
     if (this.#guards.size === 0) return undefined
     for (const [ended, space] of this.#guards) if (spaces?.includes(space) ?? true) return ended
     return undefined
   }
 
-  /** Resolves when the parked writes of the spaces have been submitted; undefined if there are none. Default: all spaces. */
-  lastOf(spaces?: readonly Parkable[]): Promise<void> | undefined {
+  /** Resolves when the blocked writes of the spaces have been submitted; undefined if there are none. Default: all spaces. */
+  lastOf(spaces?: readonly Blockable[]): Promise<void> | undefined {
     if (this.#last === undefined) return undefined
-    if (spaces?.some(({ parked }) => parked !== undefined) === false) return undefined
+    if (spaces?.some(({ blocked }) => blocked !== undefined) === false) return undefined
     if (this.#held !== undefined) this.#held.isJoinable = false
     return this.#last
   }
@@ -83,7 +83,7 @@ export class ParkedWrites {
     return this.#held && this.lastOf()
   }
 
-  /** Runs `work` after the parked writes, and resolves when it has ended. Its writes have to `pass`. */
+  /** Runs `work` after the blocked writes, and resolves when it has ended. Its writes have to `pass`. */
   hold(work: () => Promise<void>): Promise<void> {
     const claims: Claims = new Map()
     const last = this.#add(claims, Promise.resolve(this.#last).then(work))
@@ -97,11 +97,11 @@ export class ParkedWrites {
   }
 
   /** Lets reads and writes of the keys wait for the work of the last `hold`. REQUIRES: it is joinable. */
-  claim(space: Parkable, keys: readonly string[]): void {
+  claim(space: Blockable, keys: readonly string[]): void {
     this.#claim(this.#held?.claims as Claims, space, keys)
   }
 
-  /** Runs `work`, whose writes are not parked. */
+  /** Runs `work`, whose writes are not blocked. */
   pass<Result>(work: () => Result): Result {
     const wasPassing = this.#isPassing
     this.#isPassing = true
@@ -113,7 +113,7 @@ export class ParkedWrites {
   }
 
   /** Lets `fill` write the operations and return their spaces, and passes both to `submit`, at once or later. */
-  write<Space extends Parkable>(
+  write<Space extends Blockable>(
     fill: (batch: Batch) => readonly Space[],
     submit: (batch: Batch, spaces: readonly Space[]) => Promise<void>,
     prepared: Batch | undefined
@@ -144,51 +144,51 @@ export class ParkedWrites {
     return last
   }
 
-  #claim(claims: Claims, space: Parkable, keys: readonly string[]): Parked {
+  #claim(claims: Claims, space: Blockable, keys: readonly string[]): Blocked {
     const last = this.#last as Promise<void>
-    space.parked ??= { last, keys: new Map(), range: undefined, write: undefined }
-    space.parked.last = last
+    space.blocked ??= { last, keys: new Map(), range: undefined, write: undefined }
+    space.blocked.last = last
     const claimed = claims.get(space) ?? []
     claims.set(space, claimed)
     for (const key of keys) {
-      if (space.parked.keys.get(key) !== last) claimed.push(key)
-      space.parked.keys.set(key, last)
+      if (space.blocked.keys.get(key) !== last) claimed.push(key)
+      space.blocked.keys.set(key, last)
     }
-    return space.parked
+    return space.blocked
   }
 
-  #note(batch: Batch, spaces: readonly Parkable[], submitted: Promise<unknown>): void {
+  #note(batch: Batch, spaces: readonly Blockable[], submitted: Promise<unknown>): void {
     const claims: Claims = new Map()
     const last = this.#add(claims, submitted)
     for (const space of spaces) this.#claim(claims, space, []).write = last
     for (const operation of operationsOf(batch.openPayload())) {
-      const space = spaces.find(({ id }) => id === operation.space) as Parkable
+      const space = spaces.find(({ id }) => id === operation.space) as Blockable
       if (operation.type === 'deleteRange') this.#claim(claims, space, []).range = last
       else this.#claim(claims, space, [textOf(operation.key)])
     }
   }
 }
 
-function release(space: Parkable, keys: readonly string[], ended: Promise<void>): void {
-  const parked = space.parked as Parked
-  if (parked.last === ended) space.parked = undefined
-  else for (const key of keys) if (parked.keys.get(key) === ended) parked.keys.delete(key)
-  if (parked.range === ended) parked.range = undefined
-  if (parked.write === ended) parked.write = undefined
+function release(space: Blockable, keys: readonly string[], ended: Promise<void>): void {
+  const blocked = space.blocked as Blocked
+  if (blocked.last === ended) space.blocked = undefined
+  else for (const key of keys) if (blocked.keys.get(key) === ended) blocked.keys.delete(key)
+  if (blocked.range === ended) blocked.range = undefined
+  if (blocked.write === ended) blocked.write = undefined
 }
 
-function isBehind(batch: Batch, spaces: readonly Parkable[]): boolean {
-  if (spaces.every(({ parked }) => parked === undefined)) return false
-  if (spaces.some(({ parked }) => parked?.write !== undefined)) return true
+function isBehind(batch: Batch, spaces: readonly Blockable[]): boolean {
+  if (spaces.every(({ blocked }) => blocked === undefined)) return false
+  if (spaces.some(({ blocked }) => blocked?.write !== undefined)) return true
   for (const operation of operationsOf(batch.openPayload())) {
     const space = spaces.find(({ id }) => id === operation.space)
-    if (space?.parked === undefined) continue
-    if (operation.type === 'deleteRange' || parkedAt(space, operation.key) !== undefined) return true
+    if (space?.blocked === undefined) continue
+    if (operation.type === 'deleteRange' || blockedAt(space, operation.key) !== undefined) return true
   }
   return false
 }
 
-/** For a read of a key: resolves when the parked writes to it have been submitted; undefined if there are none. */
-export function parkedAt({ parked }: Parkable, key: string | Uint8Array): Promise<void> | undefined {
-  return parked?.range === undefined ? parked?.keys.get(textOfKey(key)) : parked.last
+/** For a read of a key: resolves when the blocked writes to it have been submitted; undefined if there are none. */
+export function blockedAt({ blocked }: Blockable, key: string | Uint8Array): Promise<void> | undefined {
+  return blocked?.range === undefined ? blocked?.keys.get(textOfKey(key)) : blocked.last
 }

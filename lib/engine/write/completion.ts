@@ -1,5 +1,5 @@
 // Completion: adds the derived operations to a batch. That reads the entries which the batch replaces. If these are not
-// in memory, the batch waits in the write lane while read threads fetch them.
+// in memory, the batch waits in the write queue while read threads fetch them.
 
 import type { Batch } from '../../bytes/batch.ts'
 import { addDerived, type Derived, type Fetches } from './derived.ts'

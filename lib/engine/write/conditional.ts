@@ -2,7 +2,7 @@
 // several (decide). Each decision and its write are one atomic step. Only the resulting puts and deletes are logged.
 
 import { invalid } from '../../base/errors.ts'
-import { Fetch, putFlags } from '../../base/source.ts'
+import { CacheMiss, putFlags } from '../../base/source.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import { holdsCollection, shownKey } from '../../bytes/explained.ts'
 import { isPaged } from '../../collections/structures/head.ts'
@@ -30,7 +30,7 @@ export interface SpaceKey {
 }
 
 /** The result of a decision: the operations to write, and the value that the caller receives. */
-export interface Outcome<Result> {
+export interface ConditionalOutcome<Result> {
   readonly result: Result
   /** Writes the operations to a batch; undefined if there is nothing to write. */
   readonly writeTo: ((batch: Batch, into: (space: KnownSpace) => void) => void) | undefined
@@ -74,10 +74,10 @@ export class Conditional {
     const { decisions } = this.#context
     const check = { type: 'key', space: space.id, key, expected } as const
     return this.#settled(
-      await decisions.run([space], (tier): Fetch | Decided<boolean> => {
+      await decisions.run([space], (tier): CacheMiss | Decided<boolean> => {
         checkNotDropped(space)
         const failed = decisions.firstFailed([check], tier)
-        if (failed instanceof Fetch) return failed
+        if (failed instanceof CacheMiss) return failed
         return failed === undefined ? { result: true, done: write() } : { result: false }
       })
     )
@@ -119,16 +119,16 @@ export class Conditional {
   async decide<Result>(
     space: KnownSpace,
     keys: readonly SpaceKey[],
-    decide: (entries: readonly (StoredEntry | undefined)[], nowMs: number) => Outcome<Result>,
+    decide: (entries: readonly (StoredEntry | undefined)[], nowMs: number) => ConditionalOutcome<Result>,
     sync: boolean
   ): Promise<Result> {
     const { spaces, decisions, time } = this.#context
     return this.#settled(
-      await decisions.run(undefined, (tier): Fetch | Decided<Result> => {
+      await decisions.run(undefined, (tier): CacheMiss | Decided<Result> => {
         checkNotDropped(space)
         const nowMs = time.now()
         const entries = this.#entriesOf(keys, nowMs, tier)
-        if (entries instanceof Fetch) return entries
+        if (entries instanceof CacheMiss) return entries
         const { result, writeTo } = decide(entries, nowMs)
         return writeTo === undefined ? { result } : { result, done: spaces.write(writeTo, sync) }
       })
@@ -141,7 +141,7 @@ export class Conditional {
     return result
   }
 
-  #entriesOf(keys: readonly SpaceKey[], nowMs: number, tier: Tier): (StoredEntry | undefined)[] | Fetch {
+  #entriesOf(keys: readonly SpaceKey[], nowMs: number, tier: Tier): (StoredEntry | undefined)[] | CacheMiss {
     const { entries } = this.#context
     const found: (StoredEntry | undefined)[] = []
     const absent: SpaceKey[] = []
@@ -152,7 +152,7 @@ export class Conditional {
     }
     if (absent.length === 0) return found
     const load = ({ space, key }: SpaceKey) => entries.getWholeInSlices(space.id, key, -1, this.#context.time.now)
-    return new Fetch(() => Promise.all(absent.map(load)))
+    return new CacheMiss(() => Promise.all(absent.map(load)))
   }
 
   #put(
@@ -170,10 +170,10 @@ export class Conditional {
 
   #onEntry<Result>({ space, key }: SpaceKey, decide: (entry: StoredEntry | undefined) => Result): Promise<Result> {
     const { decisions, entries, time } = this.#context
-    return decisions.run([space], (tier: Tier): Fetch | Result => {
+    return decisions.run([space], (tier: Tier): CacheMiss | Result => {
       checkNotDropped(space)
       const entry = entries.get(space.id, key, -1, time.now(), tier, true)
-      if (entry === diskNeeded) return new Fetch(() => entries.getFromDisk(space.id, key, -1, time.now()))
+      if (entry === diskNeeded) return new CacheMiss(() => entries.getFromDisk(space.id, key, -1, time.now()))
       return decide(entry)
     })
   }

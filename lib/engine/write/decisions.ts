@@ -2,9 +2,9 @@
 // between. This works without locks, because there is only one writer and these functions are synchronous. If a
 // function needs a block from the disk, the block is fetched first, and the function runs again from the start.
 
-import { Fetch } from '../../base/source.ts'
+import { CacheMiss } from '../../base/source.ts'
 import { diskNeeded, type Tier, tiers } from '../read/reader.ts'
-import type { Parkable, ParkedWrites } from './blocked-writes.ts'
+import type { Blockable, BlockedWrites } from './blocked-writes.ts'
 import type { Check, Checker } from './checks.ts'
 import type { Writer } from './writer.ts'
 
@@ -16,12 +16,12 @@ export const fetchesMax = 4
 
 export class Decisions {
   readonly #writer: Writer
-  readonly #parked: ParkedWrites
+  readonly #blocked: BlockedWrites
   readonly checker: Checker
 
-  constructor(writer: Writer, parked: ParkedWrites, checker: Checker) {
+  constructor(writer: Writer, blocked: BlockedWrites, checker: Checker) {
     this.#writer = writer
-    this.#parked = parked
+    this.#blocked = blocked
     this.checker = checker
   }
 
@@ -29,30 +29,33 @@ export class Decisions {
    * Runs `decide` when all earlier writes are visible. If `decide` writes, this is the next record in the log. `spaces`
    * are those into which it may write; undefined if they are not known.
    */
-  async run<Result>(spaces: readonly Parkable[] | undefined, decide: (tier: Tier) => Result | Fetch): Promise<Result> {
-    const parked = this.#parked
-    const earlier = parked.lastOf(spaces)
+  async run<Result>(
+    spaces: readonly Blockable[] | undefined,
+    decide: (tier: Tier) => Result | CacheMiss
+  ): Promise<Result> {
+    const blocked = this.#blocked
+    const earlier = blocked.lastOf(spaces)
     if (earlier !== undefined) await earlier
-    const obstacle = (): Promise<unknown> | undefined => parked.guardOf(spaces) ?? this.#writer.settle()
+    const obstacle = (): Promise<unknown> | undefined => blocked.guardOf(spaces) ?? this.#writer.drain()
     for (let fetches = 0; ; fetches++) {
       for (let waiting = obstacle(); waiting !== undefined; waiting = obstacle()) {
         await waiting
         // Writes that wait for the disk could follow one another without end.
-        this.#writer.settleDeferred()
+        this.#writer.drainDeferred()
       }
       // The database may have been closed while this decision waited.
       this.#writer.checkOpen()
-      const decided = parked.pass(() => decide(fetches < fetchesMax ? tiers.noWait : tiers.mayBlock))
-      if (!(decided instanceof Fetch)) return decided
+      const decided = blocked.pass(() => decide(fetches < fetchesMax ? tiers.noWait : tiers.mayBlock))
+      if (!(decided instanceof CacheMiss)) return decided
       await decided.fetch()
     }
   }
 
   /** Returns the first check that does not hold; undefined if all do. */
-  firstFailed(checks: Iterable<Check>, tier: Tier): Check | undefined | Fetch {
+  firstFailed(checks: Iterable<Check>, tier: Tier): Check | undefined | CacheMiss {
     for (const check of checks) {
       const holds = this.checker.holds(check, tier)
-      if (holds === diskNeeded) return new Fetch(() => this.checker.fetch(check))
+      if (holds === diskNeeded) return new CacheMiss(() => this.checker.fetch(check))
       if (!holds) return check
     }
     return undefined

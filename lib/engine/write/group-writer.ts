@@ -15,8 +15,8 @@ import type { IdleMaintenance } from '../compaction/idle-maintenance.ts'
 import type { Log } from '../log/log.ts'
 import type { Health } from '../tree/health.ts'
 import { Backpressure, type BackpressureContext } from './backpressure.ts'
-import type { Group } from './group.ts'
-import { WriteTap } from './observer.ts'
+import type { WriteGroup } from './group.ts'
+import { WriteObservers } from './observer.ts'
 
 export interface GroupWriterContext extends BackpressureContext {
   readonly engine: native.Engine
@@ -35,7 +35,7 @@ export class GroupWriter {
   readonly #isThreadWriting: () => boolean
   readonly #pending = new Set<Promise<unknown>>()
   readonly backpressure: Backpressure
-  readonly tap: WriteTap
+  readonly observers: WriteObservers
   readonly counts = { operations: 0, records: 0, payloadBytes: 0 }
   /** The error after which nothing more is written. A plain field, because each put reads it. */
   failure: Error | undefined = undefined
@@ -46,11 +46,11 @@ export class GroupWriter {
     this.#context = context
     this.#isThreadWriting = isThreadWriting
     this.backpressure = new Backpressure(context, (work) => this.track(work))
-    this.tap = new WriteTap(context.turn)
+    this.observers = new WriteObservers(context.turn)
   }
 
   /** Writes the group on the event loop, and empties the batch. */
-  write(group: Group, batch: Batch): void {
+  write(group: WriteGroup, batch: Batch): void {
     const { engine, log, clock } = this.#context
     try {
       const { frame, payloadBytes, operations } = batch
@@ -62,7 +62,7 @@ export class GroupWriter {
         this.#sealFullSegment(error)
         throw error
       }
-      this.tap.show(batch, group.isOwn)
+      this.observers.show(batch, group.isOwn)
       this.#noteWritten(group, batch, memtableBytes)
     } catch (error) {
       this.#fail(group, error)
@@ -74,22 +74,22 @@ export class GroupWriter {
   }
 
   /** Writes the group on a thread. Never rejects. The returned function ends the write on the event loop. */
-  async writeOnThread(group: Group, batch: Batch): Promise<() => void> {
+  async writeOnThread(group: WriteGroup, batch: Batch): Promise<() => void> {
     const { engine, log, clock } = this.#context
     const { frame, payloadBytes, operations } = batch
     try {
       log.expect(group.isDurable)
-      this.tap.expect(batch, group.isOwn)
+      this.observers.expect(batch, group.isOwn)
       const memtableBytes = await outcome(native.writeJob(engine, frame, payloadBytes, operations, clock()))
-      if (this.tap.isExpecting) await this.tap.showExpected()
-      this.tap.cancel()
+      if (this.observers.isExpecting) await this.observers.showExpected()
+      this.observers.cancel()
       batch.free()
       return () => {
         this.#noteWritten(group, batch, memtableBytes)
         this.answer(group)
       }
     } catch (error) {
-      this.tap.cancel()
+      this.observers.cancel()
       return () => {
         this.#sealFullSegment(error)
         this.#fail(group, error)
@@ -101,7 +101,7 @@ export class GroupWriter {
     if (nativeCode(error) === 'NO_SPACE') this.#context.log.sealActive()
   }
 
-  #noteWritten({ durable }: Group, { payloadBytes, operations }: Batch, memtableBytes: number): void {
+  #noteWritten({ durable }: WriteGroup, { payloadBytes, operations }: Batch, memtableBytes: number): void {
     const { log, tree, scheduler, idleMaintenance, durability, budget } = this.#context
     idleMaintenance.noteWrite()
     scheduler.yieldTo('writes')
@@ -120,7 +120,7 @@ export class GroupWriter {
   }
 
   /** Resolves the promises of a written group: after a sync for the callers that asked for one, else at once. */
-  answer(group: Group): void {
+  answer(group: WriteGroup): void {
     const { log, scheduler, health } = this.#context
     // While the log holds records in memory, the operating system does not have them yet. So callers with less than
     // 'sync' durability have to wait for the next sync as well.
@@ -146,13 +146,13 @@ export class GroupWriter {
   }
 
   // The number of operations that only wait for the sync; 0 if the process has also read since the last group.
-  #writesAlone({ weight }: Group): number {
+  #writesAlone({ weight }: WriteGroup): number {
     const { hasRead } = this
     this.hasRead = false
     return hasRead ? 0 : weight
   }
 
-  #fail(group: Group, cause: unknown): void {
+  #fail(group: WriteGroup, cause: unknown): void {
     const error = toVarveError(cause)
     // If the log cannot open its file again, it has written nothing.
     const isFinal = isPermanent(error) || (nativeCode(error) === 'IO_ERROR' && !isOutOfDescriptors(error))
@@ -174,14 +174,14 @@ export class GroupWriter {
     return error
   }
 
-  /** Makes `settled` wait for this work. */
+  /** Makes `idle` wait for this work. */
   track(work: Promise<unknown>): void {
     this.#pending.add(work)
     void work.catch(() => undefined).then(() => this.#pending.delete(work))
   }
 
   /** Resolves when all groups have been written and answered. */
-  async settled(): Promise<void> {
+  async idle(): Promise<void> {
     while (this.#pending.size > 0) await Promise.allSettled([...this.#pending])
   }
 }

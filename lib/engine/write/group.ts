@@ -1,7 +1,7 @@
-// Group: the writes of one event-loop turn, which share a record in the log, and the promises of their callers.
+// WriteGroup: the writes of one event-loop turn, which share a record in the log, and the promises of their callers.
 
 import { noop } from '../../base/empty.ts'
-export interface Group {
+export interface WriteGroup {
   /** The cost in point reads, for read/turn.ts. */
   weight: number
   readonly written: Promise<void>
@@ -17,7 +17,7 @@ export interface Group {
   rejectDurable: (error: Error) => void
 }
 
-export function newGroup(): Group {
+export function newGroup(): WriteGroup {
   let resolve: () => void = noop
   let reject: (error: Error) => void = noop
   const written = new Promise<void>((accept, refuse) => {
@@ -37,7 +37,7 @@ export function newGroup(): Group {
   }
 }
 
-export function durablePart(group: Group): Promise<void> {
+export function durablePart(group: WriteGroup): Promise<void> {
   group.durable ??= new Promise<void>((accept, refuse) => {
     group.resolveDurable = accept
     group.rejectDurable = refuse

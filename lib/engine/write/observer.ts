@@ -1,4 +1,4 @@
-// WriteTap: shows every operation that reaches the log to one listener, in order, whichever thread has made the write.
+// WriteObservers: shows every operation that reaches the log to one listener, in order, whichever thread has made the write.
 // An operation is shown once it is visible, and before a decision can run on it. A watcher sees those of some keys.
 
 import type { Batch } from '../../bytes/batch.ts'
@@ -6,7 +6,7 @@ import { type KeyFilter, type LoggedOperation, operationsOf } from '../../bytes/
 import { frameStartBytes } from '../../bytes/frame.ts'
 import type { Turn } from '../read/turn.ts'
 
-export interface TapListener {
+export interface WriteListener {
   /** Groups are decoded only while this is true. */
   readonly isListening: boolean
   /** `isOwn`: written within `Writer.own`. It must not throw or use the database, and has to copy what it keeps. */
@@ -14,7 +14,7 @@ export interface TapListener {
 }
 
 /** It does not see what is written within `Writer.own`. */
-export interface TapWatcher {
+export interface KeyWatcher {
   wants(batch: Batch): boolean
   readonly mayWant: KeyFilter
   /** It must not throw or use the database. */
@@ -24,8 +24,8 @@ export interface TapWatcher {
 interface Rest {
   readonly operations: Iterator<LoggedOperation, void>
   readonly isOwn: boolean
-  readonly listener: TapListener | undefined
-  readonly watcher: TapWatcher | undefined
+  readonly listener: WriteListener | undefined
+  readonly watcher: KeyWatcher | undefined
 }
 
 const payloadOf = ({ frame, payloadBytes }: Batch): Uint8Array =>
@@ -33,9 +33,9 @@ const payloadOf = ({ frame, payloadBytes }: Batch): Uint8Array =>
 
 const sliceOperations = 200
 
-export class WriteTap {
-  listener: TapListener | undefined
-  watcher: TapWatcher | undefined
+export class WriteObservers {
+  listener: WriteListener | undefined
+  watcher: KeyWatcher | undefined
   readonly #turn: Turn
   /** What is left to show of the last group. */
   #rest: Rest | undefined
@@ -62,7 +62,7 @@ export class WriteTap {
     return this.#rest !== undefined
   }
 
-  #expect(batch: Batch, isOwn: boolean, watcher: TapWatcher | undefined): void {
+  #expect(batch: Batch, isOwn: boolean, watcher: KeyWatcher | undefined): void {
     // A synchronous read writes later groups before the event loop has heard that the thread is done.
     while (this.#rest !== undefined) this.#showSlice()
     const listener = this.listener?.isListening === true ? this.listener : undefined
@@ -70,7 +70,7 @@ export class WriteTap {
       this.#rest = { operations: operationsOf(payloadOf(batch)), isOwn, listener, watcher }
   }
 
-  #watcherOf(batch: Batch, isOwn: boolean): TapWatcher | undefined {
+  #watcherOf(batch: Batch, isOwn: boolean): KeyWatcher | undefined {
     return !isOwn && this.watcher?.wants(batch) === true ? this.watcher : undefined
   }
 

@@ -1,10 +1,10 @@
-// WriteLane: applies large write groups on a thread, one at a time, so that they do not block the event loop. Later
+// WriteQueue: applies large write groups on a thread, one at a time, so that they do not block the event loop. Later
 // groups wait behind them, which keeps the order. Between two groups no thread uses the log or the memtable, so both
 // can be replaced at that moment, even if large groups follow one another.
 
 import type { Turn } from '../read/turn.ts'
 
-export interface LaneGroup {
+export interface QueuedGroup {
   /** The number of operations. */
   readonly weight: number
   /** Only for a large group: writes it on a thread. Never rejects. The returned function ends the write. */
@@ -16,19 +16,19 @@ export interface LaneGroup {
 }
 
 interface Queued {
-  readonly group: LaneGroup
+  readonly group: QueuedGroup
   readonly resolve: () => void
   /** The reads that were called after this group and before the next one. */
   readonly reads: (() => void)[]
 }
 
-export class WriteLane {
+export class WriteQueue {
   readonly #turn: Turn
   #queue: Queued[] = []
   /** Number of groups that are not written yet. */
   #left = 0
   #last: Promise<void> = Promise.resolve()
-  #isDraining = false
+  #isProcessing = false
   #isOccupied = false
   /** The group that a thread is writing. */
   #onThread: Queued | undefined
@@ -49,17 +49,17 @@ export class WriteLane {
   }
 
   /** Resolves when the group has been written or has failed. */
-  add(group: LaneGroup): Promise<void> {
+  add(group: QueuedGroup): Promise<void> {
     this.#left++
     this.#last = new Promise((resolve) => {
       this.#queue.push({ group, resolve, reads: [] })
     })
-    if (!this.#isDraining) void this.#drain()
+    if (!this.#isProcessing) void this.#process()
     return this.#last
   }
 
-  async #drain(): Promise<void> {
-    this.#isDraining = true
+  async #process(): Promise<void> {
+    this.#isProcessing = true
     for (let next = this.#queue[0]; next !== undefined; next = this.#queue[0]) {
       const { group } = next
       const preparing = group.prepare?.()
@@ -79,7 +79,7 @@ export class WriteLane {
       // Even without a pause, the calls that have waited for this group continue before the next one is written.
       await this.#turn.spend(group.start === undefined ? group.weight : 1)
     }
-    this.#isDraining = false
+    this.#isProcessing = false
   }
 
   #end({ resolve, reads }: Queued, end: () => void): void {
@@ -106,7 +106,7 @@ export class WriteLane {
     return runFrom(this.isWriting || this.#isOccupied ? this.#between : undefined, work)
   }
 
-  /** Makes `whenFree` wait for other work. REQUIRES: the lane has no groups, as in a member of a cluster. */
+  /** Makes `whenFree` wait for other work. REQUIRES: the write queue has no groups, as in a member of a cluster. */
   async occupy(work: () => Promise<void>): Promise<void> {
     this.#isOccupied = true
     try {

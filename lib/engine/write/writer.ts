@@ -11,10 +11,10 @@ import { Batch } from '../../bytes/batch.ts'
 import { limits } from '../../options/options.ts'
 import { Completion } from './completion.ts'
 import type { Derived } from './derived.ts'
-import { durablePart, type Group, newGroup } from './group.ts'
+import { durablePart, newGroup, type WriteGroup } from './group.ts'
 import { GroupWriter, type GroupWriterContext } from './group-writer.ts'
-import type { WriteTap } from './observer.ts'
-import { WriteLane } from './write-queue.ts'
+import type { WriteObservers } from './observer.ts'
+import { WriteQueue } from './write-queue.ts'
 
 export interface WriterContext extends GroupWriterContext {
   /** Why all direct writes are refused: in a cluster member, writes go through its group. */
@@ -23,7 +23,7 @@ export interface WriterContext extends GroupWriterContext {
 
 // A reaction to this promise is a microtask. It is cheaper than queueMicrotask, which creates an async_hooks resource
 // per call.
-const settled = Promise.resolve()
+const resolved = Promise.resolve()
 
 /** The cost of an operation on an indexed space, in point reads. */
 const deferredWeight = 8
@@ -31,17 +31,17 @@ const deferredWeight = 8
 export class Writer {
   readonly #context: WriterContext
   #batch = new Batch()
-  #group: Group | undefined
+  #group: WriteGroup | undefined
   /** Groups that are too large for the event loop, and the groups behind them. */
-  readonly #lane: WriteLane
+  readonly #queue: WriteQueue
   readonly #groups: GroupWriter
-  /** The last sequence of the groups in the lane. */
-  #laneSequence = 0
-  /** The number of batches in the lane whose derived operations are not known yet. */
+  /** The last sequence of the groups in the write queue. */
+  #queuedSequence = 0
+  /** The number of batches in the write queue whose derived operations are not known yet. */
   #deferred = 0
   #isOwn = false
   #closed = false
-  /** Whether work that was deferred is running. Everything before it is applied, and its writes bypass the lane. */
+  /** Whether work that was deferred is running. Everything before it is applied, and its writes bypass the write queue. */
   #isAtFront = false
   #frontBatch: Batch | undefined
   /** Is called once, before the next read or write. It submits the writes that its owner has held back. */
@@ -49,16 +49,16 @@ export class Writer {
 
   constructor(context: WriterContext) {
     this.#context = context
-    this.#lane = new WriteLane(context.turn)
-    this.#groups = new GroupWriter(context, () => this.#lane.isWriting)
+    this.#queue = new WriteQueue(context.turn)
+    this.#groups = new GroupWriter(context, () => this.#queue.isWriting)
   }
 
   get failure(): Error | undefined {
     return this.#groups.failure
   }
 
-  get tap(): WriteTap {
-    return this.#groups.tap
+  get observers(): WriteObservers {
+    return this.#groups.observers
   }
 
   get isStalled(): boolean {
@@ -143,7 +143,7 @@ export class Writer {
     const refusal = this.#refusal()
     if (refusal !== undefined) return Promise.reject(refusal)
     // Deriving reads the result of the open group.
-    const isNext = this.settle() === undefined
+    const isNext = this.drain() === undefined
     const batch = begun ?? this.#batch
     if (begun === undefined) batch.beginBatch()
     try {
@@ -165,7 +165,7 @@ export class Writer {
     return this.#join(sync)
   }
 
-  /** Gives the writes of the call groups of their own, which the listener of the tap recognises. */
+  /** Gives the writes of the call groups of their own, which the listener of the observers recognises. */
   own<Result>(write: () => Result): Result {
     this.#submit()
     this.#isOwn = true
@@ -190,7 +190,7 @@ export class Writer {
         if (this.failure !== undefined) throw this.failure
         completion.finish()
         batch.finish()
-        this.#laneSequence += batch.operations
+        this.#queuedSequence += batch.operations
         this.#groups.write(group, batch)
       } catch (error) {
         group.reject(error as Error)
@@ -199,25 +199,25 @@ export class Writer {
     }
     // Many small batches may wait at once.
     this.#batch = new Batch(512)
-    this.#laneSequence = this.#submittedSequence()
+    this.#queuedSequence = this.#submittedSequence()
     this.#deferred++
-    this.#groups.track(this.#lane.add({ weight: group.weight, prepare: () => completion.prepare(true), writeNow }))
+    this.#groups.track(this.#queue.add({ weight: group.weight, prepare: () => completion.prepare(true), writeNow }))
     return result
   }
 
   /**
-   * Gives work that reads and writes its place in the lane. It is called when the earlier writes are applied, and again
+   * Gives work that reads and writes its place in the write queue. It is called when the earlier writes are applied, and again
    * after each promise that it returns. With `isForced` it has to finish, because a synchronous read waits for it.
    */
   defer(work: (isForced: boolean) => Promise<unknown> | undefined): void {
-    this.settle()
-    this.#laneSequence = this.#submittedSequence()
+    this.drain()
+    this.#queuedSequence = this.#submittedSequence()
     this.#deferred++
     const writeNow = (): void => {
       this.#deferred--
       this.#atFront(() => work(true))
     }
-    this.#groups.track(this.#lane.add({ weight: 1, prepare: () => this.#atFront(() => work(false)), writeNow }))
+    this.#groups.track(this.#queue.add({ weight: 1, prepare: () => this.#atFront(() => work(false)), writeNow }))
   }
 
   // The writes of later calls are set aside meanwhile.
@@ -251,62 +251,62 @@ export class Writer {
    * Submits the open group, so that a read that begins next sees it. Returns a promise if a thread still has to apply
    * it.
    */
-  settle(): Promise<unknown> | undefined {
+  drain(): Promise<unknown> | undefined {
     this.interrupt()
     this.#groups.hasRead = true
     if (this.#group !== undefined) this.#submit()
-    return this.#isAtFront ? undefined : this.#lane.last
+    return this.#isAtFront ? undefined : this.#queue.last
   }
 
   /**
-   * For a read to which `settle` has just returned a promise: runs it after the earlier writes and before all later
+   * For a read to which `drain` has just returned a promise: runs it after the earlier writes and before all later
    * ones. A reaction to that promise could come too late, because a synchronous read applies all writes at once.
    */
   inOrder<Result>(read: () => Result | Promise<Result>, _snapshot: object | undefined): Promise<Result> {
-    return this.#lane.inOrder(read)
+    return this.#queue.inOrder(read)
   }
 
-  /** `settle` for synchronous reads: blocks until all earlier writes are applied. */
-  settleSync(): void {
+  /** `drain` for synchronous reads: blocks until all earlier writes are applied. */
+  drainSync(): void {
     this.interrupt()
     this.#groups.hasRead = true
     if (this.#group !== undefined) this.#submit()
-    if (this.#lane.last === undefined || this.#isAtFront) return
+    if (this.#queue.last === undefined || this.#isAtFront) return
     native.waitForWrites(this.#context.engine)
-    this.#lane.writeNow()
+    this.#queue.writeNow()
   }
 
   /** Blocks until the batches are applied that wait for their derived operations. */
-  settleDeferred(): void {
-    if (this.#deferred > 0) this.settleSync()
+  drainDeferred(): void {
+    if (this.#deferred > 0) this.drainSync()
   }
 
   /** The sequence of the last write call. It may not be applied yet. */
   lastSequence(): number {
-    this.settle()
-    this.settleDeferred()
+    this.drain()
+    this.drainDeferred()
     return this.#submittedSequence()
   }
 
   // The last sequence of the submitted groups.
   #submittedSequence(): number {
-    const isApplied = this.#lane.last === undefined || this.#isAtFront
-    return isApplied ? native.visibleSequence(this.#context.engine) : this.#laneSequence
+    const isApplied = this.#queue.last === undefined || this.#isAtFront
+    return isApplied ? native.visibleSequence(this.#context.engine) : this.#queuedSequence
   }
 
   /** Runs `work` while no thread uses the log or the memtable: at once, or after the large group in progress. */
   whenFree<Result>(work: () => Result): Promise<Result> {
-    return this.#lane.whenFree(work)
+    return this.#queue.whenFree(work)
   }
 
   /** Makes `whenFree` wait for work that fills the memtable over several turns of the event loop. */
   occupy(work: () => Promise<void>): Promise<void> {
-    return this.#lane.occupy(work)
+    return this.#queue.occupy(work)
   }
 
   /** Whether a thread is writing. Calls that need the log or the memtable would block until it is done. */
   get isWriting(): boolean {
-    return this.#lane.isWriting
+    return this.#queue.isWriting
   }
 
   /** Throws VARVE_CLOSED after close. */
@@ -325,7 +325,7 @@ export class Writer {
     if (group === undefined) {
       group = newGroup()
       this.#group = group
-      void settled.then(() => {
+      void resolved.then(() => {
         if (this.#group === group) this.#submit()
       })
     }
@@ -349,15 +349,15 @@ export class Writer {
       return
     }
     const isLarge = batch.operations > limits.slicedOperations || batch.payloadBytes > limits.slicedBytes
-    if (this.#isAtFront) this.#laneSequence += batch.operations
-    if (!this.#isAtFront && (isLarge || this.#lane.last !== undefined)) this.#submitToLane(group, batch, isLarge)
+    if (this.#isAtFront) this.#queuedSequence += batch.operations
+    if (!this.#isAtFront && (isLarge || this.#queue.last !== undefined)) this.#enqueue(group, batch, isLarge)
     else this.#groups.write(group, batch)
   }
 
-  #submitToLane(group: Group, batch: Batch, isLarge: boolean): void {
+  #enqueue(group: WriteGroup, batch: Batch, isLarge: boolean): void {
     this.#batch = new Batch()
-    this.#laneSequence = this.#submittedSequence() + batch.operations
-    const written = this.#lane.add({
+    this.#queuedSequence = this.#submittedSequence() + batch.operations
+    const written = this.#queue.add({
       weight: batch.operations,
       start: isLarge ? () => this.#groups.writeOnThread(group, batch) : undefined,
       writeNow: () => this.#groups.write(group, batch)
@@ -375,6 +375,6 @@ export class Writer {
     this.interrupt()
     if (this.#group !== undefined) this.#submit()
     this.#closed = true
-    await this.#groups.settled()
+    await this.#groups.idle()
   }
 }

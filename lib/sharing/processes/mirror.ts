@@ -17,7 +17,7 @@ import type { Time } from '../../engine/log/time.ts'
 import { KeptView } from '../../engine/read/kept-view.ts'
 import type { Pins } from '../../engine/read/pins.ts'
 import { carriedOver, lineageOf } from '../../engine/tree/lineage.ts'
-import type { OpenedTable, Tree } from '../../engine/tree/lsm-tree.ts'
+import type { LsmTree, OpenedTable } from '../../engine/tree/lsm-tree.ts'
 import { manifestNameIn } from '../../engine/tree/manifest.ts'
 import { ManifestTail } from '../../engine/tree/manifest-tail.ts'
 import { identityOf, type TableFile, type Version } from '../../engine/tree/version.ts'
@@ -27,7 +27,7 @@ export interface MirrorContext {
   readonly directory: string
   readonly recovered: { readonly disk: Disk }
   readonly engine: native.Engine
-  readonly tree: Tree
+  readonly tree: LsmTree
   readonly pins: Pins
   readonly time: Time
 }

@@ -257,7 +257,7 @@ export class Owner {
     const pinning = pinned.get(copy)
     pinned.delete(copy)
     await pinning?.then(({ unpin }) => unpin(), noop)
-    if (!this.components.isClosed) await this.components.sweeper.sweep()
+    if (!this.components.isClosed) await this.components.fileGc.collect()
   }
 
   #forget(peer: Peer): void {

@@ -13,7 +13,7 @@ import { identityName } from '../../disk/files.ts'
 import { Disk } from '../../disk/fs.ts'
 import { checkIdentity } from '../../disk/identity.ts'
 import { KeptView } from '../../engine/read/kept-view.ts'
-import { Tree } from '../../engine/tree/lsm-tree.ts'
+import { LsmTree } from '../../engine/tree/lsm-tree.ts'
 import { ManifestTail } from '../../engine/tree/manifest-tail.ts'
 import { MemtableSize } from '../../engine/tree/memtable-size.ts'
 import { IndexedSpace } from '../../indexes/indexed-space.ts'
@@ -36,7 +36,7 @@ class FollowedHistory extends History {
 }
 
 export class FollowingComponents extends Components {
-  declare tree: Tree
+  declare tree: LsmTree
   readonly #context: LiveContext
   #last: Promise<void> = Promise.resolve()
   /** The refresh that has not begun yet. All calls until then share it. */
@@ -107,7 +107,7 @@ export class FollowingComponents extends Components {
     this.#keepForReaders()
     adoptLog(engine, state)
     const memtableSize = new MemtableSize(settings, () => undefined)
-    this.tree = new Tree(
+    this.tree = new LsmTree(
       { ...settings, engine, directory, cacheSize, memtableSize },
       state.version,
       state.tables,

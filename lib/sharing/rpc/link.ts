@@ -163,7 +163,7 @@ export class Link {
   }
 
   /** Resolves when all earlier requests are answered; undefined if there are none. */
-  settle(): Promise<unknown> | undefined {
+  drain(): Promise<unknown> | undefined {
     if (this.#waiters.length > 0) this.#send()
     return this.#sent.size === 0 ? undefined : this.#answered
   }
@@ -219,7 +219,7 @@ export class Link {
   async close(): Promise<void> {
     this.#refusal ??= new VarveError('VARVE_CLOSED', 'The database is closed.')
     this.#rejectQuestions(this.#refusal)
-    await this.settle()
+    await this.drain()
     if (this.#later.size > 0) await new Promise<void>((resolve) => (this.#whenNoneLater = resolve))
   }
 }

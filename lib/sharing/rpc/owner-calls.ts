@@ -2,7 +2,7 @@
 // indexes as it does for the owner's own writes.
 
 import { VarveError } from '../../base/errors.ts'
-import { Fetch, putFlags } from '../../base/source.ts'
+import { CacheMiss, putFlags } from '../../base/source.ts'
 import { Batch } from '../../bytes/batch.ts'
 import { type LoggedOperation, operationsOf } from '../../bytes/batch-reader.ts'
 import type { CollectionRequest } from '../../collections/api/backend.ts'
@@ -84,7 +84,7 @@ export class OwnerCalls {
     }
     if (call.type === 'drop') return spaces.drop(call.name, sync)
     // A write that began before the thread attached does not tell it of new spaces, so it has to end first.
-    if (call.type === 'attach') return Promise.resolve(writer.settle()).then(() => this.#context.allowsCollections)
+    if (call.type === 'attach') return Promise.resolve(writer.drain()).then(() => this.#context.allowsCollections)
     if (call.type === 'prepareCollections') return this.#context.prepareCollections()
     const [first, second] = [...operationsOf(request.payload, true)] as [Put | Del, Put]
     const place = { space: this.#spaceOf(first.space, request), key: first.key }
@@ -145,11 +145,11 @@ export class OwnerCalls {
     copied: Copied | undefined
   ): Promise<boolean> {
     const { decisions, time } = this.#context
-    const written = await decisions.run(undefined, (tier): Fetch | { readonly done: Promise<void> } | undefined => {
+    const written = await decisions.run(undefined, (tier): CacheMiss | { readonly done: Promise<void> } | undefined => {
       const checks = call.checks.map((check) => receivedCheck(check, this.#idOf(check[0], request)))
       // An entry that had expired for the sender is no conflict, even if the clock of the owner is behind.
       const failed = time.preview(call.timeMs, () => decisions.firstFailed(checks, tier))
-      if (failed instanceof Fetch) return failed
+      if (failed instanceof CacheMiss) return failed
       return failed === undefined ? { done: this.#write(request, copied) } : undefined
     })
     await written?.done

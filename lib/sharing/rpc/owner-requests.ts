@@ -175,7 +175,7 @@ export class OwnerRequests<Sender> {
       })
     this.#waits.set(from, waits.set(question, ending))
     this.#replying.add(replying)
-    await this.#context.writer.settle()?.catch(() => undefined)
+    await this.#context.writer.drain()?.catch(() => undefined)
   }
 
   /** Answers the requests that have begun. So a request without an answer has written nothing. */

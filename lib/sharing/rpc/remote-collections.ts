@@ -52,7 +52,7 @@ export class RemoteCollectionCalls extends CollectionCalls {
       checkNotDropped(call.space)
       this.answerFromSnapshot(call)
     }
-    const waiting = this.parts.writer.settle()
+    const waiting = this.parts.writer.drain()
     if (waiting === undefined) read()
     else waiting.then(read).catch(call.reject)
     return true

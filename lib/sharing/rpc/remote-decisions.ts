@@ -7,8 +7,8 @@ import type { Expected } from '../../engine/write/checks.ts'
 import {
   Conditional,
   type ConditionalContext,
+  type ConditionalOutcome,
   checkAddend,
-  type Outcome,
   type SpaceKey
 } from '../../engine/write/conditional.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
@@ -110,19 +110,19 @@ export class RemoteConditional extends Conditional {
   ): Promise<Answer> {
     const { spaces } = this.#context
     const request = (): Promise<Answer> => spaces.request(call, each, sync)
-    return spaces.parked.lastOf([space])?.then(request) ?? request()
+    return spaces.blocked.lastOf([space])?.then(request) ?? request()
   }
 
   /** Calls `decide` again if another thread has changed an entry. Decisions of this thread run one after the other. */
   override decide<Result>(
     space: KnownSpace,
     keys: readonly SpaceKey[],
-    decide: (entries: readonly (StoredEntry | undefined)[], nowMs: number) => Outcome<Result>,
+    decide: (entries: readonly (StoredEntry | undefined)[], nowMs: number) => ConditionalOutcome<Result>,
     sync: boolean
   ): Promise<Result> {
     const { spaces, writer, time, turn } = this.#context
     const once = async (): Promise<{ readonly result: Result } | undefined> => {
-      await writer.settle()
+      await writer.drain()
       this.#context.checkOpen()
       checkNotDropped(space)
       const nowMs = time.now()
@@ -137,7 +137,7 @@ export class RemoteConditional extends Conditional {
       return (await spaces.request({ type: 'commit', checks, timeMs: nowMs }, each, sync)) ? { result } : undefined
     }
     const decided = this.#deciding.then(async () => {
-      await spaces.parked.lastOf()
+      await spaces.blocked.lastOf()
       for (let conflicts = 0; ; conflicts++) {
         const outcome = await (conflicts < conflictsMax ? once() : this.#context.withCommitLease(once))
         if (outcome !== undefined) return outcome.result

@@ -4,7 +4,7 @@ import { noop } from '../../base/empty.ts'
 import { operationsOf } from '../../bytes/batch-reader.ts'
 import type { ChangeSource, LogReader, Position, Slice } from '../../changes/source.ts'
 import type { Lineage } from '../../engine/tree/lineage.ts'
-import type { Tree } from '../../engine/tree/lsm-tree.ts'
+import type { LsmTree } from '../../engine/tree/lsm-tree.ts'
 import type { Writer } from '../../engine/write/writer.ts'
 import type { Link } from './link.ts'
 import type { SentSlice, SourceCall, SourceGreeting } from './messages.ts'
@@ -12,7 +12,7 @@ import type { SentSlice, SourceCall, SourceGreeting } from './messages.ts'
 export interface RemoteSourceContext {
   readonly writer: Writer
   /** It is empty in an attached thread. In a shared database it has the lineage of the present owner. */
-  readonly tree: Tree
+  readonly tree: LsmTree
   /** Also moves the thread to the latest state of the owner. */
   checkOpen(): void
 }

@@ -34,18 +34,18 @@ export class RemoteWriter extends Writer {
     return this.#link.single(sync, (batch) => batch.del(space, key))
   }
 
-  // `settleSync` does not wait for the owner, which may itself be waiting for this thread.
-  override settle(): Promise<unknown> | undefined {
-    const settled = this.#link.settle()?.then(this.#checkView)
+  // `drainSync` does not wait for the owner, which may itself be waiting for this thread.
+  override drain(): Promise<unknown> | undefined {
+    const drained = this.#link.drain()?.then(this.#checkView)
     // Some callers only ask whether they would have to wait.
-    settled?.catch(() => undefined)
-    return settled
+    drained?.catch(() => undefined)
+    return drained
   }
 
   // The owner applies writes while this thread runs, so the read may also see later ones. A snapshot needs no
   // unanswered write, and its state would be lost if the caller closed it during the wait.
   override async inOrder<Result>(read: () => Result | Promise<Result>, snapshot: object | undefined): Promise<Result> {
-    if (snapshot === undefined) await this.settle()
+    if (snapshot === undefined) await this.drain()
     return read()
   }
 
@@ -75,7 +75,7 @@ export class RemoteSpaces extends Spaces {
   }
 
   override write(each: Each, sync: boolean, prepared?: Batch): Promise<void> {
-    return this.parked.isActive ? super.write(each, sync, prepared) : this.request(write, each, sync, prepared)
+    return this.blocked.isActive ? super.write(each, sync, prepared) : this.request(write, each, sync, prepared)
   }
 
   /** `write` for any call. `each` also calls `into` for the spaces that the call only reads. */

@@ -5,13 +5,13 @@ import native from '#native'
 import type { IdleMaintenance } from '../../engine/compaction/idle-maintenance.ts'
 import type { Pins } from '../../engine/read/pins.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
-import type { Sweeper } from '../../engine/tree/file-gc.ts'
+import type { FileGc } from '../../engine/tree/file-gc.ts'
 import { OwnerRequests, type OwnerRequestsContext } from '../rpc/owner-requests.ts'
 
 export interface ThreadOwnerContext extends OwnerRequestsContext {
   readonly engine: native.Engine
   readonly pins: Pins
-  readonly sweeper: Sweeper
+  readonly fileGc: FileGc
   readonly idleMaintenance: IdleMaintenance
   position(): { readonly timeMs: number }
 }
@@ -46,7 +46,7 @@ export class ThreadOwner {
 
   // Attached threads release views and snapshots without a message.
   #tick(): void {
-    void this.#context.sweeper.sweep()
+    void this.#context.fileGc.collect()
     this.#context.idleMaintenance.noteClosed()
     if (this.#requests?.hasSenders === true) this.#alarm.set(tickMs)
   }

@@ -1,7 +1,7 @@
 // `varve bench`: measures the throughput of a server and the percentiles of its latency. All its keys begin with
 // `varve-bench:`; it removes them at the end.
 import { Command, InvalidArgumentError } from 'commander'
-import type { RequestPart } from '../../protocol/resp-requests.ts'
+import type { RequestArgument } from '../../protocol/resp-requests.ts'
 import { addClientFlags, type ClientFlags, targetOf } from '../connection/address.ts'
 import { prefixEnd } from '../connection/range.ts'
 import { ShardRouter } from '../connection/shard-routing.ts'
@@ -144,7 +144,7 @@ async function measured(shares: readonly Share[], test: TestName, flags: BenchFl
 const mgetKeys = 10
 const rangeEntries = 100
 
-function requestsOf(test: TestName, share: Share, { size, seed }: BenchFlags): () => readonly RequestPart[] {
+function requestsOf(test: TestName, share: Share, { size, seed }: BenchFlags): () => readonly RequestArgument[] {
   const value = Buffer.alloc(size, 'x')
   let state = seed >>> 0
   // A linear congruential generator: its cost is negligible beside that of a request.

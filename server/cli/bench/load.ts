@@ -2,7 +2,7 @@
 // next batch. redis-benchmark does the same, so the figures are comparable.
 import type { Socket } from 'node:net'
 import { ReplyError, ReplyParser } from '../../protocol/resp-replies.ts'
-import { encodeRequest, type RequestPart } from '../../protocol/resp-requests.ts'
+import { encodeRequest, type RequestArgument } from '../../protocol/resp-requests.ts'
 import { dial, type Target, Wire } from '../connection/wire.ts'
 import { Latencies } from './latency.ts'
 
@@ -17,7 +17,7 @@ export interface Load {
 export interface Site {
   readonly target: Target
   /** Makes the parts of its next request. */
-  readonly next: () => readonly RequestPart[]
+  readonly next: () => readonly RequestArgument[]
 }
 
 export interface Outcome {
@@ -63,7 +63,7 @@ async function openLoggedIn(target: Target): Promise<Socket> {
 }
 
 /** Sends one request. If it is refused, the error has this code. */
-async function prepare(socket: Socket, request: readonly RequestPart[], code: string): Promise<void> {
+async function prepare(socket: Socket, request: readonly RequestArgument[], code: string): Promise<void> {
   const parser = new ReplyParser()
   socket.write(encodeRequest(request))
   await new Promise<void>((resolve, reject) => {

@@ -1,8 +1,8 @@
 // Writes at the member that the user has named. A follower refuses, unless it has `cluster.writes: forward`.
-import type { RequestPart } from '../../protocol/resp-requests.ts'
+import type { RequestArgument } from '../../protocol/resp-requests.ts'
 import { isReplyError, type Wire } from './wire.ts'
 
-export async function writeDirectly(wire: Wire, ...request: readonly RequestPart[]): Promise<void> {
+export async function writeDirectly(wire: Wire, ...request: readonly RequestArgument[]): Promise<void> {
   // If this fails for a reason that matters, the write fails too.
   wire.call('CLIENT', 'CAPA', 'redirect').catch(() => undefined)
   try {

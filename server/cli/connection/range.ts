@@ -2,7 +2,7 @@
 import { Option } from 'commander'
 import { printable, textOrBase64 } from '../../protocol/printable.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import type { RequestPart } from '../../protocol/resp-requests.ts'
+import type { RequestArgument } from '../../protocol/resp-requests.ts'
 import type { RedisType } from '../../protocol/type-names.ts'
 import type { Framing } from '../../transfer/rdb/output.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
@@ -128,7 +128,7 @@ export const isUnknownOption = (error: unknown): boolean =>
   isReplyError(error) && error.message.includes('syntax error')
 
 /** Returns the items of a page that includes collections, unless the server is of a version without them. */
-export async function callPage(wire: Wire, ...words: readonly RequestPart[]): Promise<readonly ReplyValue[]> {
+export async function callPage(wire: Wire, ...words: readonly RequestArgument[]): Promise<readonly ReplyValue[]> {
   try {
     if (!withoutTypes.has(wire)) return itemsIn(await wire.call('PAGE', ...words, 'COLLECTIONS'))
   } catch (error) {
@@ -148,7 +148,7 @@ export async function* pagesOf(
   range: KeyRange,
   content: PageContent,
   options: readonly string[] = [],
-  askPage = (...words: readonly RequestPart[]) => callPage(wire, ...words)
+  askPage = (...words: readonly RequestArgument[]) => callPage(wire, ...words)
 ): AsyncGenerator<readonly PageEntry[]> {
   let { from, to, limit } = range
   while (limit > 0) {

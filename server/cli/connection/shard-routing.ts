@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { mergedPage, shareOf } from '../../client/shards/merged-page.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import type { RequestPart } from '../../protocol/resp-requests.ts'
+import type { RequestArgument } from '../../protocol/resp-requests.ts'
 import { mergeMaps, rangeOf, type Shard, type ShardMap, shardOf } from '../../topology/shards/map.ts'
 import { slotOf } from '../../topology/slots.ts'
 import { connectionExit, exit, exitCodes } from '../terminal/exit.ts'
@@ -78,7 +78,7 @@ export class ShardRouter {
   }
 
   /** Like `callPage`, for the keys of all shards. */
-  readonly page = async (...words: readonly RequestPart[]): Promise<readonly ReplyValue[]> => {
+  readonly page = async (...words: readonly RequestArgument[]): Promise<readonly ReplyValue[]> => {
     const parts = ['PAGE', ...words, 'COLLECTIONS']
     for (const endMs = performance.now() + patienceMs; performance.now() < endMs; await sleep(pauseMs)) {
       const { owners } = this

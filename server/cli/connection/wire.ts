@@ -9,7 +9,7 @@ import { realClock } from '../../client/clock.ts'
 import { connectOptionsOf, endpointText, socketPathFault } from '../../net/addresses.ts'
 import { withKeepAlive } from '../../net/keep-alive.ts'
 import { ReplyError, type ReplyValue } from '../../protocol/resp-replies.ts'
-import { encodeRequest, type RequestPart } from '../../protocol/resp-requests.ts'
+import { encodeRequest, type RequestArgument } from '../../protocol/resp-requests.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 import { connectTls, handshakeExit } from './tls.ts'
 
@@ -80,18 +80,18 @@ export class Wire {
   }
 
   /** Sends a request and resolves with its reply. Rejects with ERR_REPLY if the reply is an error. */
-  call(...parts: readonly RequestPart[]): Promise<ReplyValue> {
+  call(...parts: readonly RequestArgument[]): Promise<ReplyValue> {
     return this.request(parts)
   }
 
   /** `call` for any number of parts. */
-  request(parts: readonly RequestPart[]): Promise<ReplyValue> {
+  request(parts: readonly RequestArgument[]): Promise<ReplyValue> {
     if (this.#end !== undefined) return Promise.reject(this.#end)
     return new Promise((resolve, reject) => this.#channel.send({ bytes: encodeRequest(parts), resolve, reject }))
   }
 
   /** `request` for a blocking command, without a time limit. The signal closes the connection. */
-  async wait(parts: readonly RequestPart[], signal: AbortSignal): Promise<ReplyValue> {
+  async wait(parts: readonly RequestArgument[], signal: AbortSignal): Promise<ReplyValue> {
     if (this.#end !== undefined) throw this.#end
     signal.addEventListener('abort', () => void this.close(), { once: true })
     return new Promise((resolve, reject) => this.#channel.send({ bytes: encodeRequest(parts), resolve, reject }, true))
@@ -101,7 +101,11 @@ export class Wire {
    * Sends a last request, such as SUBSCRIBE, and passes on all that arrives. Closes the connection and resolves when the
    * signal is aborted, and rejects if the connection ends before.
    */
-  listen(parts: readonly RequestPart[], onMessage: (message: ReplyValue) => void, signal: AbortSignal): Promise<void> {
+  listen(
+    parts: readonly RequestArgument[],
+    onMessage: (message: ReplyValue) => void,
+    signal: AbortSignal
+  ): Promise<void> {
     if (this.#end !== undefined) return Promise.reject(this.#end)
     return new Promise((resolve, reject) => {
       const stop = (): void => this.#channel.destroy(new ChannelError('ERR_CLOSED', 'the connection is closed'))

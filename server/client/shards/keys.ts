@@ -1,13 +1,14 @@
 // Where the requests have their first key. A test compares it with the server's table of commands.
 import { keyBytesMax } from '../../../lib/base/keys.ts'
-import type { RequestPart } from '../../protocol/resp-requests.ts'
+import type { RequestArgument } from '../../protocol/resp-requests.ts'
 import { slotOf } from '../../topology/slots.ts'
 
-type Parts = readonly RequestPart[]
+type Parts = readonly RequestArgument[]
 
-const bytesOf = (part: RequestPart = ''): Uint8Array => (typeof part === 'object' ? part : Buffer.from(String(part)))
+const bytesOf = (part: RequestArgument = ''): Uint8Array =>
+  typeof part === 'object' ? part : Buffer.from(String(part))
 
-export const wordOf = (part: RequestPart = ''): string =>
+export const wordOf = (part: RequestArgument = ''): string =>
   String(typeof part === 'object' ? Buffer.from(part.subarray(0, 32)) : part).toUpperCase()
 
 const afterCount = (at: number) => (parts: Parts) => (wordOf(parts[at]) === '0' ? undefined : parts[at + 1])
@@ -18,7 +19,7 @@ const afterWord = (word: string, from: number) => (parts: Parts) =>
 const keylessLengths: Readonly<Record<string, number>> = { SYNC: 1, EPOCH: 2, DELRANGE: 3 }
 
 /** The ranges that an APPLY deletes before it names a key, and that key. */
-export function startOfApply(parts: Parts): { ranges: Parts[]; key: RequestPart | undefined } {
+export function startOfApply(parts: Parts): { ranges: Parts[]; key: RequestArgument | undefined } {
   const ranges: Parts[] = []
   for (let at = 1; ; ) {
     const word = wordOf(parts[at])
@@ -29,7 +30,7 @@ export function startOfApply(parts: Parts): { ranges: Parts[]; key: RequestPart 
   }
 }
 
-const exceptions: Readonly<Record<string, (parts: Parts) => RequestPart | undefined>> = {
+const exceptions: Readonly<Record<string, (parts: Parts) => RequestArgument | undefined>> = {
   'ACL BGSAVE CLIENT CLUSTER COMMAND CONFIG DEBUG ECHO FAILOVER FUNCTION INFO LATENCY MODULE PING PUBLISH PUBSUB': () =>
     undefined,
   'SCRIPT SENTINEL SHUTDOWN SLOWLOG VARVE.CLUSTER VARVE.SESSION VARVE.SHARDS WAIT WAITAOF': () => undefined,
@@ -46,19 +47,20 @@ const finders = new Map(
   Object.entries(exceptions).flatMap(([names, find]) => names.split(' ').map((name) => [name, find] as const))
 )
 
-export function firstKeyOf(parts: Parts): RequestPart | undefined {
+export function firstKeyOf(parts: Parts): RequestArgument | undefined {
   const find = finders.get(wordOf(parts[0]))
   return find === undefined ? parts[1] : find(parts)
 }
 
 export const noSlot = -1
 
-export const slotOfKey = (key: RequestPart | undefined): number => (key === undefined ? noSlot : slotOf(bytesOf(key)))
+export const slotOfKey = (key: RequestArgument | undefined): number =>
+  key === undefined ? noSlot : slotOf(bytesOf(key))
 
 /** Such texts have the order of their bytes, and are compared faster. */
-const textOf = (part?: RequestPart): string => Buffer.from(bytesOf(part)).toString('latin1')
+const textOf = (part?: RequestArgument): string => Buffer.from(bytesOf(part)).toString('latin1')
 
-const mayBeKey = (part: RequestPart, at: number): boolean =>
+const mayBeKey = (part: RequestArgument, at: number): boolean =>
   at > 0 && (typeof part === 'number' || part.length <= keyBytesMax)
 
 const argumentTexts = new WeakMap<Parts, readonly string[]>()

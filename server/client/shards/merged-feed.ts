@@ -6,7 +6,7 @@
 // before the feed began. A `~` follows while the feed passes over what a group did before it got its first slots.
 import { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../../../lib/base/resume-token.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import { encodeRequest, type RequestPart } from '../../protocol/resp-requests.ts'
+import { encodeRequest, type RequestArgument } from '../../protocol/resp-requests.ts'
 import { parseSlots, type Slots } from '../../topology/shards/slot-set.ts'
 import { listOf, numberOf } from '../answers.ts'
 import { ChangePages, type FeedRequest } from '../change-pages.ts'
@@ -266,7 +266,7 @@ export class MergedFeed {
   }
 }
 
-function isAmong(key: RequestPart, slots: Slots): boolean {
+function isAmong(key: RequestArgument, slots: Slots): boolean {
   const slot = slotOfKey(key)
   return slots.some(([first, last]) => first <= slot && slot <= last)
 }

@@ -1,12 +1,12 @@
 // Answers one PAGE from the pages of all shards. Each of those names the slots that its snapshot has. They count only if every
 // slot is in exactly one of them, so a move neither hides nor doubles a key. Nothing is kept from one page to the next.
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import type { RequestPart } from '../../protocol/resp-requests.ts'
+import type { RequestArgument } from '../../protocol/resp-requests.ts'
 import { parseSlots, sizeOf, unionOf } from '../../topology/shards/slot-set.ts'
 import { slotCount } from '../../topology/slots.ts'
 import { listOf } from '../answers.ts'
 
-type Parts = readonly RequestPart[]
+type Parts = readonly RequestArgument[]
 
 const firstOption = 3
 

@@ -1,6 +1,6 @@
 // Shards: answers the requests of a client from a sharded cluster, with the replies that a single server would give.
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import { encodeRequest, type RequestPart } from '../../protocol/resp-requests.ts'
+import { encodeRequest, type RequestArgument } from '../../protocol/resp-requests.ts'
 import { forEachShard, forOneShard } from '../../protocol/shard-scopes.ts'
 import { allSlots, intersectionOf, parseSlots, type Slots, slotsText, without } from '../../topology/shards/slot-set.ts'
 import { listOf } from '../answers.ts'
@@ -15,7 +15,7 @@ import { Limits } from './limits.ts'
 import { mergedPage, shareOf } from './merged-page.ts'
 import { Lanes, type Outcome, overtaken, type Precedence } from './slot-queues.ts'
 
-type Parts = readonly RequestPart[]
+type Parts = readonly RequestArgument[]
 
 /** The place of some work among the calls of the client. */
 export interface Turn extends Precedence {
@@ -181,7 +181,7 @@ export class Shards {
     const start = name === 'ENTRIES' ? 1 : 0
     const all = new Array<ReplyValue>(start + keys.length)
     const read = async (positions: readonly number[]): Promise<void> => {
-      const parts = [name, ...positions.map((at) => keys[at] as RequestPart)]
+      const parts = [name, ...positions.map((at) => keys[at] as RequestArgument)]
       const items = listOf(await this.#lanes.submit(withParts(request, parts)))
       if (start > 0) all[0] = items[0] ?? null
       for (const [i, at] of positions.entries()) all[start + at] = items[start + i] ?? null

@@ -1,5 +1,5 @@
 // What the commands of all types of collections share: opening a collection, changing it and notifying.
-import { slotOf } from '../../../lib/base/hash.ts'
+import { cacheBucketOf } from '../../../lib/base/hash.ts'
 import {
   type AnyCollection,
   classes,
@@ -10,7 +10,7 @@ import {
 import type { Collection } from '../../../lib/collections/structures/collection.ts'
 import { type CollectionType, typeOf } from '../../../lib/collections/structures/head.ts'
 import { each } from '../../../lib/collections/structures/store.ts'
-import { type Arguments, argument, type Flag, type Group, oneKey } from '../../protocol/description.ts'
+import { type Arguments, argument, type CommandGroup, type Flag, oneKey } from '../../protocol/description.ts'
 import { integerReply, type Reply } from '../../protocol/reply.ts'
 import { redisNameOf } from '../../protocol/type-names.ts'
 import type { Entry, Key } from '../../store/store.ts'
@@ -37,7 +37,7 @@ export function openerOf<Type extends CollectionType>(type: Type): Opener<Of<Typ
     if (entry === undefined) return new Kind(db.collections, key, undefined) as Of<Type>
     if (typeOf(entry) !== type) refuse(wrongType)
     const { opened } = db
-    const bucket = slotOf(key)
+    const bucket = cacheBucketOf(key)
     if (opened[bucket]?.isSavedAs(key, entry) !== true) opened[bucket] = new Kind(db.collections, key, entry)
     return opened[bucket] as Of<Type>
   }
@@ -72,7 +72,9 @@ export function putMovedEntry(db: Keyspace, key: Key, entry: Entry): void {
 type Basics = Pick<Command, 'flags' | 'keyFlags' | 'keys' | 'group'>
 
 /** The common members of commands with one key. `use` are its key flags. */
-export function basicsOf(group: Group): Record<'reads' | 'adds' | 'removes', (use: string, speed?: 'fast') => Basics> {
+export function basicsOf(
+  group: CommandGroup
+): Record<'reads' | 'adds' | 'removes', (use: string, speed?: 'fast') => Basics> {
   const of = (flags: readonly Flag[]) => (use: string, speed?: 'fast') => ({
     flags: speed === undefined ? flags : [...flags, speed],
     keyFlags: [use],
@@ -115,7 +117,7 @@ function notify(db: Keyspace, { key, exists }: Collection<unknown>, event: strin
   if (!exists) db.notify('del', key)
 }
 
-/** Up to this number of steps a command is no generator, which is faster. After a Fetch it runs again as a whole. */
+/** Up to this number of steps a command is no generator, which is faster. After a CacheMiss it runs again as a whole. */
 const fewStepsMax = 4
 
 interface Changes {

@@ -1,7 +1,7 @@
 // Commands with subcommands, such as CLIENT ID and CONFIG GET. Arity and key positions count both words, as in Redis;
 // the functions of a subcommand get only the arguments after them. Each container has a HELP subcommand made of the
 // summaries.
-import type { Arguments, Group } from '../../protocol/description.ts'
+import type { Arguments, CommandGroup } from '../../protocol/description.ts'
 import { arrayReply } from '../../protocol/reply.ts'
 import type { Command } from './command.ts'
 
@@ -30,7 +30,7 @@ const afterBothWords = ({ run, serve, inScript, ...command }: Command): Command 
   ...(inScript && { inScript: (db, args) => inScript(db, args.slice(1)) })
 })
 
-function helpOf(name: string, group: Group, subcommands: readonly Command[]): Command {
+function helpOf(name: string, group: CommandGroup, subcommands: readonly Command[]): Command {
   const lines = [`${name} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`]
   for (const each of subcommands) {
     const usage = each.usage === undefined ? '' : ` ${each.usage}`

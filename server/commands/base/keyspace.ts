@@ -3,7 +3,14 @@
 //
 // A command that may take long is a generator. It yields whenever `isSliceOver`, and the helpers below do that for it.
 
-import { Fetch, type Page, type PageLimits, type PageRange, type Pair, type Steps } from '../../../lib/base/source.ts'
+import {
+  CacheMiss,
+  type Page,
+  type PageLimits,
+  type PageRange,
+  type Pair,
+  type Steps
+} from '../../../lib/base/source.ts'
 import type { Collection } from '../../../lib/collections/structures/collection.ts'
 import type { CollectionStore } from '../../../lib/collections/structures/store.ts'
 import type { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
@@ -153,9 +160,9 @@ export function* eachKey(db: Keyspace, keys: readonly Buffer[], visit: (key: Buf
       db.forget()
       i++
     } catch (error) {
-      if (!(error instanceof Fetch)) throw error
+      if (!(error instanceof CacheMiss)) throw error
       const ahead = keys.slice(i + 1, i + prefetchedKeys)
-      yield new Fetch(() => Promise.all([error.fetch(), db.workspace.prefetch(db.database, ahead)]), error.isLong)
+      yield new CacheMiss(() => Promise.all([error.fetch(), db.workspace.prefetch(db.database, ahead)]), error.isLong)
     }
     if (db.isSliceOver) yield
   }
@@ -180,7 +187,7 @@ export function* eachPage(db: Keyspace, walk: Walk, visit: (entries: readonly Pa
       limit -= page.entries.length
       rest = page.rest
     } catch (error) {
-      if (!(error instanceof Fetch)) throw error
+      if (!(error instanceof CacheMiss)) throw error
       yield error
     }
     if (db.isSliceOver) yield

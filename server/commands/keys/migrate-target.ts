@@ -2,7 +2,7 @@
 import { connect, type Socket } from 'node:net'
 import { bareHost } from '../../net/addresses.ts'
 import { withKeepAlive } from '../../net/keep-alive.ts'
-import { encodeRequest, type RequestPart } from '../../protocol/resp-requests.ts'
+import { encodeRequest, type RequestArgument } from '../../protocol/resp-requests.ts'
 
 export class TargetError extends Error {
   readonly code: 'ERR' | 'IOERR'
@@ -30,7 +30,7 @@ export class MigrateTarget {
   }
 
   /** Rejects with a TargetError unless the reply is OK. */
-  async call(...parts: readonly RequestPart[]): Promise<void> {
+  async call(...parts: readonly RequestArgument[]): Promise<void> {
     this.#socket.setTimeout(this.#timeoutMs).write(encodeRequest(parts))
     const line = await this.#readLine().catch((error: Error) => {
       throw new TargetError('IOERR', `error or timeout reading from target instance: ${error.message}`)

@@ -5,7 +5,7 @@ import type { Identity } from '../../auth/users.ts'
 import type { Connection } from '../../net/connection.ts'
 import { MemorySocket } from '../../net/memory-socket.ts'
 import { ReplyParser, type ReplyValue } from '../../protocol/resp-replies.ts'
-import { encodeRequest, type RequestPart } from '../../protocol/resp-requests.ts'
+import { encodeRequest, type RequestArgument } from '../../protocol/resp-requests.ts'
 
 export type Accept = (socket: Connection, identity: Identity) => void
 
@@ -38,7 +38,7 @@ export class PageConnection {
     accept(Object.assign(server, { remoteAddress, remotePort, localAddress, localPort }), identity)
   }
 
-  send(words: readonly RequestPart[]): void {
+  send(words: readonly RequestArgument[]): void {
     this.#socket.write(encodeRequest(words))
   }
 

@@ -4,11 +4,11 @@ import { randomBytes } from 'node:crypto'
 import { Refusal } from '../../http/answer.ts'
 import { scoreText } from '../../protocol/printable.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import type { RequestPart } from '../../protocol/resp-requests.ts'
+import type { RequestArgument } from '../../protocol/resp-requests.ts'
 import type { KeyType } from '../data/reading.ts'
 import { bytesIn, countIn, type Fields } from '../request.ts'
 
-type Words = readonly RequestPart[]
+type Words = readonly RequestArgument[]
 
 export interface Check {
   readonly read: Words

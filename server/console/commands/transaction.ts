@@ -3,12 +3,12 @@
 
 import { Refusal } from '../../http/answer.ts'
 import { ReplyError, type ReplyValue } from '../../protocol/resp-replies.ts'
-import type { RequestPart } from '../../protocol/resp-requests.ts'
+import type { RequestArgument } from '../../protocol/resp-requests.ts'
 import type { Connect } from './connection.ts'
 import type { Plan } from './edits.ts'
 
 /** There are fewer replies than requests if the connection closes. */
-type Ask = (requests: readonly (readonly RequestPart[])[]) => Promise<readonly ReplyValue[]>
+type Ask = (requests: readonly (readonly RequestArgument[])[]) => Promise<readonly ReplyValue[]>
 
 const attemptsMax = 20
 const timeoutMs = 30_000

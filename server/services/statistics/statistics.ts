@@ -5,7 +5,7 @@
 // It is the time that the server took for the reply, including the store.
 
 import type { Reply } from '../../protocol/reply.ts'
-import type { AnsweredRun, Executed, ObservedClient, ObservedRequest, Observer } from '../observers.ts'
+import type { AnsweredBurst, Executed, ObservedClient, ObservedRequest, Observer } from '../observers.ts'
 import { ExpiringKeys } from './expiring-keys.ts'
 import { Samples } from './samples.ts'
 import type { ScriptCounts } from './script-counts.ts'
@@ -126,7 +126,7 @@ export class Statistics implements Observer {
     }
   }
 
-  answeredRun({ command: { name }, count, replies }: AnsweredRun, _: ObservedClient, micros: number): void {
+  answeredBurst({ command: { name }, count, replies }: AnsweredBurst, _: ObservedClient, micros: number): void {
     const [first] = replies
     if (first?.kind !== 'encoded') for (const reply of replies) this.#ran(name, micros, reply)
     else {

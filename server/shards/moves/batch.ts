@@ -82,7 +82,7 @@ export interface Destination {
   readonly record: ShardRecord
 }
 
-/** It may throw a Fetch. */
+/** It may throw a CacheMiss. */
 export function writePiece(bytes: Uint8Array, destination: Destination): void {
   const { workspace } = destination
   writeMoved(workspace, () => {

@@ -1,6 +1,6 @@
 // Tests the blocking commands on one server: their order, what wakes them, and what ends them.
 import { describe, expect, test, vi } from 'vitest'
-import { Fetch } from '../../../lib/base/source.ts'
+import { CacheMiss } from '../../../lib/base/source.ts'
 import { VarveError } from '../../../lib/index.ts'
 import type { ServerOptions } from '../../../server/server.ts'
 import { systemDatabase } from '../../../server/store/store.ts'
@@ -116,7 +116,7 @@ describe('serving', () => {
       const made = source(...given)
       const get = made.get.bind(made)
       made.get = (space, key, wantsValue) => {
-        if (endFetch === undefined && space === systemDatabase) throw new Fetch(fetch)
+        if (endFetch === undefined && space === systemDatabase) throw new CacheMiss(fetch)
         return get(space, key, wantsValue)
       }
       return made

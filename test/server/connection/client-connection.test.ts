@@ -199,7 +199,7 @@ describe('many requests', () => {
       requests += 'QUIT\n'
       isError = [...isError, '+OK', '']
       const raw = await client(server)
-      for (const piece of fragments(Buffer.from(requests, 'latin1'), random, 200)) await raw.sent(piece)
+      for (const chunk of fragments(Buffer.from(requests, 'latin1'), random, 200)) await raw.sent(chunk)
       const replies = (await raw.rest()).split(/\r?\n/)
       expect(replies.map((reply, i) => (isError[i] === true ? /^-(ERR|TOO_LARGE) /.test(reply) : reply))).toEqual(
         isError

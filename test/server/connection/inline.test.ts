@@ -20,8 +20,8 @@ test.each([
   ['are not taken from an HTTP request', 'POST / HTTP/1.1\r\nHost: a\r\n\r\nSET a b\r\n', ''],
   ['need their line break', 'INCR n\nINCR n', ':1\r\n-ERR the last line has no line break, it was not executed\n']
 ])('inline commands %s', async (_, requests, replies) => {
-  for (const pieceBytesMax of [1, 1_000]) {
-    const client = await clientOf(await served({ store: await databaseStore(), limits: { pieceBytesMax } }))
+  for (const chunkBytesMax of [1, 1_000]) {
+    const client = await clientOf(await served({ store: await databaseStore(), limits: { chunkBytesMax } }))
     client.send(requests)
     client.end()
     expect(await client.rest()).toBe(replies)

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import type { Spans } from '../../../lib/base/spans.ts'
 import { Inbox } from '../../../server/connection/inbox.ts'
 import { Lookahead } from '../../../server/connection/lookahead.ts'
-import { type Run, runAt } from '../../../server/protocol/resp-bursts.ts'
+import { type Burst, burstAt } from '../../../server/protocol/resp-bursts.ts'
 import type { Framed, Reads } from '../../../server/store/store.ts'
 import { RespPeer, requestOf } from '../support/resp-peer.ts'
 import { atEnd, databaseStore, respOf, served } from '../support/served.ts'
@@ -14,10 +14,10 @@ import { stopTurnClock } from '../support/turns.ts'
 
 const limits = { lineBytesMax: 0, bulkBytesMax: 100_000, argumentsMax: 16, requestBytesMax: 200_000 }
 
-function runOf(...keys: string[]): Run {
-  const found = runAt(Buffer.concat(keys.map((key) => respOf('GET', key))), 0, limits)
-  if (found === undefined) throw new Error('there is no run')
-  return found.run
+function burstOf(...keys: string[]): Burst {
+  const found = burstAt(Buffer.concat(keys.map((key) => respOf('GET', key))), 0, limits)
+  if (found === undefined) throw new Error('there is no burst')
+  return found.burst
 }
 
 /** Replies to each key with the key in brackets, up to the key "stop". */
@@ -45,9 +45,9 @@ function storeOf() {
 /** A lookahead, and what it has passed on as "count text". */
 function aheadOf() {
   const ahead = new Lookahead(() => {})
-  const asker = { lookedUp: (_: Run, count: number, bytes: Buffer) => void replies.push(`${count} ${bytes}`) }
+  const asker = { lookedUp: (_: Burst, count: number, bytes: Buffer) => void replies.push(`${count} ${bytes}`) }
   const replies: string[] = []
-  const add = (store: Reads, keys: string[], version: 2 | 3 = 2) => ahead.add(runOf(...keys), store, version, asker)
+  const add = (store: Reads, keys: string[], version: 2 | 3 = 2) => ahead.add(burstOf(...keys), store, version, asker)
   const lookUp = () => {
     ahead.lookUp()
     return replies.splice(0)
@@ -55,7 +55,7 @@ function aheadOf() {
   return { add, lookUp }
 }
 
-test('each run gets its own replies from a common lookup', () => {
+test('each burst gets its own replies from a common lookup', () => {
   const { calls, store } = storeOf()
   const { add, lookUp } = aheadOf()
   const long = 'k'.repeat(100)
@@ -75,7 +75,7 @@ test('values that are not in memory, and all after them, are left to their sessi
   expect(lookUp()).toEqual([])
 })
 
-test('runs that do not match and runs that do not fit are not looked up', () => {
+test('bursts that do not match and bursts that do not fit are not looked up', () => {
   const { store } = storeOf()
   const { add, lookUp } = aheadOf()
   expect(add(store, ['a'])).toBe(true)
@@ -145,7 +145,7 @@ test('many connections share few lookups and read current values', async () => {
   }
 })
 
-test('an inbox returns its input in pieces, and by lines on request', () => {
+test('an inbox returns its input in chunks, and by lines on request', () => {
   const inbox = new Inbox()
   expect(inbox.next(10, false)).toBe(undefined)
   inbox.push(Buffer.from('one\ntwo'))

@@ -1,7 +1,7 @@
-// Tests that runs of plain requests have the same replies as single requests, whatever comes between them.
+// Tests that bursts of plain requests have the same replies as single requests, whatever comes between them.
 import { expect, test } from 'vitest'
 import { NotGranted } from '../../../server/auth/access.ts'
-import { requestsOf, runAt } from '../../../server/protocol/resp-bursts.ts'
+import { burstAt, requestsOf } from '../../../server/protocol/resp-bursts.ts'
 import type { Store } from '../../../server/store/store.ts'
 import { RespPeer, requestOf } from '../support/resp-peer.ts'
 import { atEnd, clientOf, databaseStore, respOf, served } from '../support/served.ts'
@@ -18,7 +18,7 @@ async function peerOf(store: Store, options = {}): Promise<RespPeer> {
   return peer
 }
 
-/** Counts the store calls that answer runs. */
+/** Counts the store calls that answer bursts. */
 async function countedStore() {
   const store = await databaseStore()
   const calls = { reads: 0, puts: 0 }
@@ -35,27 +35,27 @@ async function countedStore() {
   return { store, calls }
 }
 
-test('a run ends before the first request that differs or is incomplete', () => {
+test('a burst ends before the first request that differs or is incomplete', () => {
   const bytes = Buffer.concat([respOf('GET', 'a'), respOf('get', ''), respOf('SET', 'k', 'v\r\n'), respOf('GET', 'b')])
-  const first = runAt(bytes, 0, limits)
-  expect(first?.run).toMatchObject({ name: 'GET' })
-  expect(first && requestsOf(first.run).map(({ args }) => args.map(String))).toEqual([['a'], ['']])
-  const second = runAt(bytes, first?.end ?? 0, limits)
-  expect(second && requestsOf(second.run).map(({ args }) => args.map(String))).toEqual([['k', 'v\r\n']])
+  const first = burstAt(bytes, 0, limits)
+  expect(first?.burst).toMatchObject({ name: 'GET' })
+  expect(first && requestsOf(first.burst).map(({ args }) => args.map(String))).toEqual([['a'], ['']])
+  const second = burstAt(bytes, first?.end ?? 0, limits)
+  expect(second && requestsOf(second.burst).map(({ args }) => args.map(String))).toEqual([['k', 'v\r\n']])
   for (let cut = 0; cut < respOf('GET', 'a').length; cut++)
-    expect(runAt(bytes.subarray(0, cut), 0, limits)).toBe(undefined)
+    expect(burstAt(bytes.subarray(0, cut), 0, limits)).toBe(undefined)
 })
 
-test('requests above the limits are not part of a run', () => {
-  const at = (...words: string[]) => runAt(respOf(...words), 0, limits)
+test('requests above the limits are not part of a burst', () => {
+  const at = (...words: string[]) => burstAt(respOf(...words), 0, limits)
   expect(at('SET', 'k', 'v'.repeat(1_000))).toBeDefined()
   expect(at('SET', 'k', 'v'.repeat(1_001))).toBe(undefined)
-  expect(runAt(respOf('GET', 'k'.repeat(65_536)), 0, { ...limits, bulkBytesMax: 2 ** 20 })).toBe(undefined)
-  expect(runAt(Buffer.from('*2\r\n$3\r\nGET\r\n$01\r\na\r\n'), 0, limits)).toBe(undefined)
-  expect(runAt(Buffer.from('*2\r\n$3\r\nGET\r\n$1\r\naXX'), 0, limits)).toBe(undefined)
+  expect(burstAt(respOf('GET', 'k'.repeat(65_536)), 0, { ...limits, bulkBytesMax: 2 ** 20 })).toBe(undefined)
+  expect(burstAt(Buffer.from('*2\r\n$3\r\nGET\r\n$01\r\na\r\n'), 0, limits)).toBe(undefined)
+  expect(burstAt(Buffer.from('*2\r\n$3\r\nGET\r\n$1\r\naXX'), 0, limits)).toBe(undefined)
 })
 
-test('runs and the requests between them are answered in order', async () => {
+test('bursts and the requests between them are answered in order', async () => {
   const { store, calls } = await countedStore()
   const peer = await peerOf(store)
   const long = 'l'.repeat(100_000)
@@ -95,7 +95,7 @@ test('expired entries are not returned', async () => {
   expect(await peer.ask([get('gone'), get('stays')])).toEqual(['$-1\r\n', '$1\r\nx\r\n'])
 })
 
-test('requests of a user with grants are not answered as runs', async () => {
+test('requests of a user with grants are not answered as bursts', async () => {
   const { store, calls } = await countedStore()
   const peer = await peerOf(store, { users: await usersWith('ann', '+@write ~a*') })
   const refused = /^-NOPERM .*\r\n$/
@@ -106,7 +106,7 @@ test('requests of a user with grants are not answered as runs', async () => {
   expect(calls).toEqual({ reads: 0, puts: 0 })
 })
 
-test('statistics and the slow log include the requests of runs', async () => {
+test('statistics and the slow log include the requests of bursts', async () => {
   const { store } = await countedStore()
   const peer = await peerOf(store)
   await peer.ask([requestOf('CONFIG', 'SET', 'slowlog-log-slower-than', '0'), requestOf('CONFIG', 'RESETSTAT')])
@@ -118,7 +118,7 @@ test('statistics and the slow log include the requests of runs', async () => {
   expect(slow).toContain('$3\r\nset\r\n$1\r\nb\r\n$1\r\n2\r\n')
 })
 
-test('each request of a refused run gets its own reply', async () => {
+test('each request of a refused burst gets its own reply', async () => {
   const store = await databaseStore()
   store.putPlaced = () => Promise.reject(new NotGranted())
   store.reads.getFramed = () => {

@@ -1,14 +1,14 @@
-// Tests what the command path offers to every command, with commands that exist only here: savepoints, replies in pieces,
+// Tests what the command path offers to every command, with commands that exist only here: savepoints, replies in chunks,
 // and results in several batches.
 import { describe, expect, test } from 'vitest'
-import { Fetch } from '../../../lib/base/source.ts'
+import { CacheMiss } from '../../../lib/base/source.ts'
 import { Caller } from '../../../server/commands/base/caller.ts'
 import type { Command } from '../../../server/commands/base/command.ts'
 import { commands } from '../../../server/commands/table.ts'
-import { admitRun } from '../../../server/execute/fast-path.ts'
+import { admitBurst } from '../../../server/execute/fast-path.ts'
 import { argument, oneKey } from '../../../server/protocol/description.ts'
 import { arrayReply, ok, valueReply } from '../../../server/protocol/reply.ts'
-import type { Run } from '../../../server/protocol/resp-bursts.ts'
+import type { Burst } from '../../../server/protocol/resp-bursts.ts'
 import { Server } from '../../../server/server.ts'
 import { type Observer, observersOf } from '../../../server/services/observers.ts'
 import type { Snapshot } from '../../../server/store/store.ts'
@@ -70,7 +70,7 @@ async function start() {
 function cold(source: Snapshot): Snapshot {
   const get = source.get.bind(source)
   source.get = () => {
-    throw new Fetch(async () => (source.get = get))
+    throw new CacheMiss(async () => (source.get = get))
   }
   return source
 }
@@ -152,10 +152,10 @@ test('an observer turns the fast path off, unless it accounts for runs or ignore
   const { view } = (await start()).server
   const admits = (observer: Observer) =>
     ['GET', 'SET'].filter((name) =>
-      admitRun({ name } as Run, Caller.detached({ ...view, observers: observersOf([observer]) }, view.users.guest))
+      admitBurst({ name } as Burst, Caller.detached({ ...view, observers: observersOf([observer]) }, view.users.guest))
     )
   expect(admits({ executing() {} })).toEqual([])
-  expect(admits({ executing() {}, answeredRun() {} })).toEqual(['GET', 'SET'])
+  expect(admits({ executing() {}, answeredBurst() {} })).toEqual(['GET', 'SET'])
   expect(admits({ executing() {}, ignores: (_, { name }) => name === 'GET' })).toEqual(['GET'])
 })
 

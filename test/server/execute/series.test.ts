@@ -1,6 +1,6 @@
 // Consecutive requests with the same command and key share work. Nothing but their speed may show it.
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { Fetch } from '../../../lib/base/source.ts'
+import { CacheMiss } from '../../../lib/base/source.ts'
 import { Collection } from '../../../lib/collections/structures/collection.ts'
 import { CommandCollections } from '../../../server/execute/collections.ts'
 import { StoreError } from '../../../server/store/store.ts'
@@ -60,7 +60,7 @@ test.each([0, 7])(
     const spy = vi.spyOn(CommandCollections.prototype, 'getSubEntry')
     onTestFinished(() => spy.mockRestore())
     spy.mockImplementation(function (this: CommandCollections, key, wantsValue) {
-      if (++reads % cold === 0) throw new Fetch(async () => {})
+      if (++reads % cold === 0) throw new CacheMiss(async () => {})
       return getSubEntry.call(this, key, wantsValue)
     })
     expect({ replies: await pipelined(ask, lines), events: await events() }).toEqual(expected)

@@ -1,10 +1,10 @@
-// Tests that long replies that are sent in pieces have the same bytes as whole ones, reach slow clients completely, and
+// Tests that long replies that are sent in chunks have the same bytes as whole ones, reach slow clients completely, and
 // take little memory.
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
 import { BulkStrings } from '../../../server/protocol/bulk-strings.ts'
-import { piecesOf, respPartsOf } from '../../../server/protocol/chunks.ts'
+import { encodeInChunks, splitReplies } from '../../../server/protocol/chunks.ts'
 import { arrayReply, integerReply, ok, type Reply, valueReply } from '../../../server/protocol/reply.ts'
 import { RespCodec } from '../../../server/protocol/resp.ts'
 import { encodeResp } from '../../../server/protocol/resp-encoder.ts'
@@ -33,25 +33,25 @@ const someReplies = (): Reply[] => [
   { kind: 'many', replies: [value('b'), { kind: 'entries', entries: [] }] }
 ]
 
-function inPieces(pieces: Iterator<Buffer, void>): Buffer[] {
+function collected(chunks: Iterator<Buffer, void>): Buffer[] {
   const all: Buffer[] = []
-  for (let next = pieces.next(); next.done !== true; next = pieces.next()) all.push(next.value)
+  for (let next = chunks.next(); next.done !== true; next = chunks.next()) all.push(next.value)
   return all
 }
 
-test.each([1, 10, 100, 10_000])('pieces of about %i bytes have the same bytes as one whole reply', (bytes) => {
+test.each([1, 10, 100, 10_000])('chunks of about %i bytes have the same bytes as one whole reply', (bytes) => {
   for (const version of [2, 3] as const) {
     const codec = new RespCodec(limits)
     codec.version = version
     const parts: Reply[] = []
-    const pieces = inPieces(codec.pieces(someReplies(), bytes, (part) => void parts.push(part)))
-    expect(Buffer.concat(pieces)).toEqual(encodeResp(someReplies(), version))
+    const chunks = collected(codec.chunks(someReplies(), bytes, (part) => void parts.push(part)))
+    expect(Buffer.concat(chunks)).toEqual(encodeResp(someReplies(), version))
     expect(parts.length).toBeGreaterThan(100)
-    expect(pieces.length > 1).toBe(bytes < 10_000)
+    expect(chunks.length > 1).toBe(bytes < 10_000)
   }
   const line = new LineCodec(limits, () => undefined)
   const lines = () => someReplies().filter(({ kind }) => kind !== 'array' && kind !== 'bulk-strings')
-  expect(Buffer.concat(inPieces(line.pieces(lines(), bytes))).toString()).toBe(line.encode(lines()).toString())
+  expect(Buffer.concat(collected(line.chunks(lines(), bytes))).toString()).toBe(line.encode(lines()).toString())
 })
 
 test('bulk strings are encoded like an array of values and released as they are sent', () => {
@@ -64,19 +64,19 @@ test('bulk strings are encoded like an array of values and released as they are 
   const encoded = encodeResp([arrayReply(values.map(valueReply))], 3)
   expect(encodeResp([{ kind: 'bulk-strings', values: all }], 3).equals(encoded)).toBe(true)
   expect([all.count, all.bytes]).toEqual([values.length, encoded.length - `*${values.length}\r\n`.length])
-  const pieces = new RespCodec(limits).pieces([{ kind: 'bulk-strings', values: all }], 1_000)
-  expect(Buffer.concat(inPieces(pieces)).equals(encoded)).toBe(true)
+  const chunks = new RespCodec(limits).chunks([{ kind: 'bulk-strings', values: all }], 1_000)
+  expect(Buffer.concat(collected(chunks)).equals(encoded)).toBe(true)
   expect(new Set(all.chunks)).toEqual(new Set([undefined]))
 })
 
-test('a piece is encoded when it is requested', () => {
+test('a chunk is encoded when it is requested', () => {
   let made = 0
-  const pieces = piecesOf(respPartsOf([arrayReply(new Array<Reply>(1_000).fill(value('v')))]), 100, (parts) => {
+  const chunks = encodeInChunks(splitReplies([arrayReply(new Array<Reply>(1_000).fill(value('v')))]), 100, (parts) => {
     made++
     return encodeResp(parts, 2)
   })
   expect(made).toBe(0)
-  pieces.next()
+  chunks.next()
   expect(made).toBe(1)
 })
 
@@ -93,11 +93,11 @@ const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`
 test('encoded parts are released', () => {
   const items = Array.from({ length: 100 }, (_, i) => value(`v${i}`))
   const replies: Reply[] = [arrayReply(items), ok]
-  const pieces = new RespCodec(limits).pieces(replies, 100)
-  pieces.next()
+  const chunks = new RespCodec(limits).chunks(replies, 100)
+  chunks.next()
   expect(items.filter((item) => item === undefined).length).toBeGreaterThan(0)
   expect(items.at(-1)).not.toBe(undefined)
-  inPieces(pieces)
+  collected(chunks)
   expect(new Set([...items, ...replies])).toEqual(new Set([undefined]))
 })
 
@@ -166,11 +166,11 @@ test('a long reply to a fast client does not block the event loop', async () => 
   sample()
   expect(found?.length).toBeGreaterThan(500_000)
   expect(sent).toBe(found?.length)
-  // One piece in each turn of the event loop.
+  // One chunk in each turn of the event loop.
   expect(sentMax).toBeLessThan(150_000)
 })
 
-test('published messages that are sent in pieces arrive in order', async () => {
+test('published messages that are sent in chunks arrive in order', async () => {
   const { server } = await filled()
   const subscriber = await RespPeer.connect(server.address)
   const publisher = await RespPeer.connect(server.address)

@@ -9,7 +9,7 @@ import {
   ReplyParser,
   type ReplyValue
 } from '../../../server/protocol/resp-replies.ts'
-import { encodeParts, encodeRequest, prefixRequest } from '../../../server/protocol/resp-requests.ts'
+import { encodeArguments, encodeRequest, prefixRequest } from '../../../server/protocol/resp-requests.ts'
 import { campaign, report, seedOf } from '../../support/campaign.ts'
 import { fragments, type Random, randomOf } from '../support/random.ts'
 
@@ -110,7 +110,7 @@ describe('bounds', () => {
     expect([counted.heldBytes, counted.isUnfinished]).toEqual([0, true])
   })
 
-  test('a long blob in many pieces is held in at most twice its bytes', () => {
+  test('a long blob in many chunks is held in at most twice its bytes', () => {
     const parser = new ReplyParser()
     const blob = Buffer.alloc(2 ** 20, 'x')
     const all = Buffer.concat([Buffer.from(`$${blob.length}\r\n`), blob, Buffer.from('\r\n')])
@@ -140,7 +140,7 @@ test('the server decodes the encoded requests', () => {
 test.each([1, 5, 6, 96, 1_000])('parts can be put in front of an encoded request of %i parts', (count) => {
   const parts = Array.from({ length: count }, (_, i) => `part ${i}`)
   for (const number of [0, 9, 10, 999_999_999, 10 ** 9, 2 ** 48]) {
-    const prefixed = prefixRequest(encodeParts(['A', 'grün']), [number, 1], encodeRequest(parts))
+    const prefixed = prefixRequest(encodeArguments(['A', 'grün']), [number, 1], encodeRequest(parts))
     expect(String(prefixed)).toBe(String(encodeRequest(['A', 'grün', number, 1, ...parts])))
   }
 })
@@ -186,17 +186,17 @@ test('replies of the server are decoded in any fragmentation, and malformed byte
     const whole = parse(bytes)
     expect(whole.length).toBe(replies.length)
     const parser = new ReplyParser()
-    const pieces = fragments(bytes, random, 1 + random.below(40))
-    expect(pieces.flatMap((piece) => parser.push(piece))).toEqual(whole)
+    const split = fragments(bytes, random, 1 + random.below(40))
+    expect(split.flatMap((chunk) => parser.push(chunk))).toEqual(whole)
     const spoilt = Buffer.from(bytes)
     spoilt[random.below(spoilt.length)] = random.below(256)
     const outcomes = [1, 1_000].map((lengthMax) => {
       const careful = new ReplyParser({ blobBytesMax: 1_000, itemsMax: 1_000 })
       const found: ReplyValue[] = []
       try {
-        for (const piece of fragments(spoilt, random, lengthMax)) {
+        for (const chunk of fragments(spoilt, random, lengthMax)) {
           chunks++
-          found.push(...careful.push(piece))
+          found.push(...careful.push(chunk))
         }
         return { found, isBroken: false }
       } catch (error) {

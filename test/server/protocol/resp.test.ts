@@ -13,21 +13,21 @@ const limits: RequestLimits = { lineBytesMax: 64, bulkBytesMax: 4_096, arguments
 
 const shown = (decoded: readonly Decoded[]): string[] =>
   decoded.flatMap((request) => {
-    if (request.kind === 'run') return shown(requestsOf(request))
+    if (request.kind === 'burst') return shown(requestsOf(request))
     if (request.kind === 'fatal') return `fatal ${request.reason}`
     if (request.kind !== 'request') return request.kind
     return JSON.stringify([request.name, ...request.args.map((arg) => arg.toString('latin1'))])
   })
 
-let inRuns = 0
+let inBursts = 0
 
 const decode = (
   chunks: readonly Buffer[],
-  findsRuns = false
+  findsBursts = false
 ): { readonly requests: string[]; readonly isUnfinished: boolean } => {
-  const codec = new RespCodec(limits, { findsRuns })
+  const codec = new RespCodec(limits, { findsBursts })
   const decoded = chunks.flatMap((chunk) => codec.push(chunk))
-  for (const item of decoded) if (item.kind === 'run') inRuns += item.count - item.from
+  for (const item of decoded) if (item.kind === 'burst') inBursts += item.count - item.from
   const requests = shown(decoded)
   return { requests, isUnfinished: codec.isUnfinished }
 }
@@ -74,7 +74,7 @@ function plainly(bytes: Buffer): { readonly requests: string[]; readonly isFault
 
 const words = ['GET', 'set', 'Mget', '', 'x'.repeat(200), 'a\r\nb', '$3', '*1\r\n', '\xff\x00', 'y'.repeat(100)]
 
-/** Plain requests, which the codec returns as runs. */
+/** Plain requests, which the codec returns as bursts. */
 function plainRequests(random: Random): Buffer {
   const word = () => Buffer.from(random.pick(words), 'latin1')
   const one = () =>
@@ -145,7 +145,7 @@ describe('fragmentation', () => {
     expect(decode([...session].map((byte) => Buffer.of(byte)))).toEqual(whole)
   })
 
-  test('a long argument in small pieces costs no more than its length', () => {
+  test('a long argument in small chunks costs no more than its length', () => {
     const codec = new RespCodec({ ...limits, bulkBytesMax: 2 ** 24, requestBytesMax: 2 ** 25 })
     const bytes = respOf('SET', 'k', Buffer.alloc(4 * 2 ** 20, 'v'))
     let count = 0
@@ -192,11 +192,11 @@ test('random bytes in random fragments are decoded like the whole input and like
   let faulty = 0
   while (chunks < chunksMin) {
     const bytes = anyBytes(random)
-    const pieces = fragments(bytes, random, random.pick([3, 20, 200]))
-    chunks += pieces.length
+    const split = fragments(bytes, random, random.pick([3, 20, 200]))
+    chunks += split.length
     const whole = decode([bytes])
-    expect(decode(pieces), JSON.stringify(bytes.toString('latin1'))).toEqual(whole)
-    expect(decode(pieces, true), JSON.stringify(bytes.toString('latin1'))).toEqual(whole)
+    expect(decode(split), JSON.stringify(bytes.toString('latin1'))).toEqual(whole)
+    expect(decode(split, true), JSON.stringify(bytes.toString('latin1'))).toEqual(whole)
     expect(decode([bytes], true), JSON.stringify(bytes.toString('latin1'))).toEqual(whole)
     const plain = plainly(bytes)
     const read = whole.requests.filter((request) => !request.startsWith('fatal'))
@@ -207,6 +207,6 @@ test('random bytes in random fragments are decoded like the whole input and like
     }
   }
   expect(faulty).toBeGreaterThan(0)
-  expect(inRuns).toBeGreaterThan(chunks / 500)
-  report('RESP fuzz', { chunks, faulty, inRuns })
+  expect(inBursts).toBeGreaterThan(chunks / 500)
+  report('RESP fuzz', { chunks, faulty, inBursts })
 })

@@ -22,9 +22,9 @@ function shown(decoded: readonly Decoded[]): string[] {
   })
 }
 
-function decode(pieces: readonly (string | Buffer)[], lineBytesMax = 1_000): string[] {
+function decode(chunks: readonly (string | Buffer)[], lineBytesMax = 1_000): string[] {
   const decoder = codec(lineBytesMax)
-  return pieces.flatMap((piece) => shown(decoder.push(Buffer.from(piece as string, 'latin1'))))
+  return chunks.flatMap((chunk) => shown(decoder.push(Buffer.from(chunk as string, 'latin1'))))
 }
 
 describe('requests', () => {
@@ -98,14 +98,14 @@ describe('fragmentation', () => {
     const session = Buffer.from('PUT a b\r\nGET a\n')
     const whole = decode([session])
     for (let cuts = 0; cuts < 2 ** (session.length - 1); cuts++) {
-      const pieces: Buffer[] = []
+      const chunks: Buffer[] = []
       let start = 0
       for (let i = 1; i <= session.length; i++) {
         if (i < session.length && ((cuts >> (i - 1)) & 1) === 0) continue
-        pieces.push(session.subarray(start, i))
+        chunks.push(session.subarray(start, i))
         start = i
       }
-      expect(decode(pieces)).toEqual(whole)
+      expect(decode(chunks)).toEqual(whole)
     }
   })
 
@@ -127,15 +127,15 @@ describe('fragmentation', () => {
     const { chunks } = campaign('line protocol fuzz', { short: { chunks: 20_000 }, long: { chunks: 10_000_000 } })
     for (let count = 0; count < chunks; ) {
       const bytes = randomSession(random)
-      const pieces = fragments(bytes, random, 1 + random.below(40))
-      count += pieces.length
+      const chunks = fragments(bytes, random, 1 + random.below(40))
+      count += chunks.length
       const whole = decode([bytes], 30)
-      expect(decode(pieces, 30)).toEqual(whole)
+      expect(decode(chunks, 30)).toEqual(whole)
       expect(whole).toEqual(readPlainly(bytes.toString('latin1'), 30))
     }
   })
 
-  test('a long line in single bytes costs no more than in one piece', () => {
+  test('a long line in single bytes costs no more than in one chunk', () => {
     const splitter = new LineSplitter(2 ** 20)
     const byte = Buffer.from('x')
     for (let i = 0; i < 2 ** 20; i++) splitter.push(byte, () => expect.unreachable())

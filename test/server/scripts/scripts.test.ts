@@ -1,6 +1,6 @@
 // What scripts promise beyond their replies: atomicity, grants, isolation and limits.
 import { describe, expect, test, vi } from 'vitest'
-import { Fetch } from '../../../lib/base/source.ts'
+import { CacheMiss } from '../../../lib/base/source.ts'
 import { connectTo } from '../support/ask.ts'
 import { requestOf } from '../support/resp-peer.ts'
 import { usersWith } from '../support/users.ts'
@@ -188,7 +188,7 @@ describe('a script without an end', () => {
     const { reads } = server.view.store
     const cold = reads.latest()
     cold.get = () => {
-      throw new Fetch(async () => {})
+      throw new CacheMiss(async () => {})
     }
     vi.spyOn(reads, 'latest').mockReturnValueOnce(cold)
     expect(await other('EVAL_RO', "return redis.call('get', 'k')", 0)).toBe('$1 v')

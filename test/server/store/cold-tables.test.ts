@@ -2,7 +2,7 @@
 // the disk, also right after a fetch.
 import { expect, test, vi } from 'vitest'
 import native from '#native'
-import { Fetch, type PageRange, type Source } from '../../../lib/base/source.ts'
+import { CacheMiss, type PageRange, type Source } from '../../../lib/base/source.ts'
 import { outcome } from '../../../lib/disk/jobs.ts'
 import { EntryReader } from '../../../lib/engine/read/entry.ts'
 import { tiers } from '../../../lib/engine/read/reader.ts'
@@ -52,13 +52,13 @@ async function damage(fs: native.FileSystem): Promise<void> {
   }
 }
 
-/** Repeats a read from its start after each Fetch. */
+/** Repeats a read from its start after each CacheMiss. */
 async function repeated<Result>(read: () => Result, fetchesMax: number): Promise<Result> {
   for (let fetches = 0; ; fetches++) {
     try {
       return read()
     } catch (error) {
-      if (!(error instanceof Fetch)) throw error
+      if (!(error instanceof CacheMiss)) throw error
       expect(fetches).toBeLessThan(fetchesMax)
       await error.fetch()
     }
@@ -72,7 +72,7 @@ test('a snapshot needs one fetch for each cold entry, and does not show later wr
   const source = snapshot()
   await store.write([{ type: 'deleteRange', range: {} }])
   await store.databases.flush()
-  expect(() => read(source, 0)).toThrow(Fetch)
+  expect(() => read(source, 0)).toThrow(CacheMiss)
   const some = [0, 7, 107, 150, 299]
   expect(await repeated(() => some.map((i) => read(source, i)), some.length)).toEqual(some.map(valueAt))
 })
@@ -84,7 +84,7 @@ test('each read of a fetched value gets memory of its own, and forget frees it',
   store.discard(one as Buffer)
   expect([one?.length, String(other)]).toEqual([0, valueAt(7)])
   source.forget()
-  expect(() => read(source, 7)).toThrow(Fetch)
+  expect(() => read(source, 7)).toThrow(CacheMiss)
 })
 
 test.each([false, true])('each fetch of a page brings entries (reverse: %s)', async (reverse) => {
@@ -106,7 +106,7 @@ test('a read of several cold pages makes progress', async () => {
   const firsts = () => keys.map((gte) => source.page(0, { gte }, limits).entries[0]?.[0])
   expect(await repeated(firsts, keys.length)).toEqual(keys)
   source.forget()
-  for (const gte of keys) expect(() => source.page(0, { gte }, limits)).toThrow(Fetch)
+  for (const gte of keys) expect(() => source.page(0, { gte }, limits)).toThrow(CacheMiss)
 })
 
 test('a fetch is kept until it is read, although an earlier step of the read calls forget', async () => {

@@ -1,6 +1,6 @@
 // Tests requests that need the disk, on a store whose fetches end only when the test lets them.
 import { describe, expect, test, vi } from 'vitest'
-import { Fetch } from '../../../lib/base/source.ts'
+import { CacheMiss } from '../../../lib/base/source.ts'
 import { StoredSource } from '../../../lib/engine/write/workspace/stored-source.ts'
 import { Lua } from '../../../server/lua/lua.ts'
 import { WriteLock } from '../../../server/store/write-lock.ts'
@@ -18,7 +18,7 @@ function coolDisk() {
   const spy = vi.spyOn(StoredSource.prototype, 'get').mockImplementation(function (this: StoredSource, ...args) {
     const name = Buffer.from(args[1]).toString('latin1')
     if (warm.has(name) || !(name.startsWith('cold') || args[1][0] === 1)) return get.apply(this, args)
-    throw new Fetch(async () => {
+    throw new CacheMiss(async () => {
       const error = await new Promise<Error | undefined>((resolve) => waiting.push(resolve))
       if (error !== undefined) throw error
       warm.add(name)

@@ -1,7 +1,7 @@
 // Tests the decision queue with a fake database, which can delay its decisions and its reads.
 
 import { expect, test } from 'vitest'
-import { Fetch, type Source } from '../../../lib/base/source.ts'
+import { CacheMiss, type Source } from '../../../lib/base/source.ts'
 import type { Spans } from '../../../lib/base/spans.ts'
 import type { Write } from '../../../lib/engine/write/workspace/write-set.ts'
 import { writeDecision } from '../../../server/store/decisions.ts'
@@ -33,7 +33,7 @@ class FakeDatabase implements QueuedDatabase {
     return { warm: () => end(), fail: end }
   }
 
-  storeDraft = (): Promise<void> => Promise.reject(new Error('No test has a long draft.'))
+  commitInSlices = (): Promise<void> => Promise.reject(new Error('No test has a long workspace.'))
   refusalOf = (): undefined => undefined
   roomBytes = (): number => 2 ** 26
 
@@ -46,7 +46,7 @@ class FakeDatabase implements QueuedDatabase {
     const get = (_: number, key: Uint8Array): undefined => {
       const cold = this.#cold
       if (options.mayBlock) this.blockingReads.push(String(key))
-      else if (cold !== undefined || !this.hasCache) throw new Fetch(async () => cold)
+      else if (cold !== undefined || !this.hasCache) throw new CacheMiss(async () => cold)
     }
     const page = () => ({ entries: [], rest: undefined })
     const { writes } = run({ nowMs: 0, get, page, prefetch: async () => {}, forget: () => {} })

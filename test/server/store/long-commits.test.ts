@@ -1,4 +1,4 @@
-// Tests long runs that end with many writes: they are stored in slices, and atomically.
+// Tests sliced executions that end with many writes: they are stored in slices, and atomically.
 import { describe, expect, test, vi } from 'vitest'
 import { Batch } from '../../../lib/bytes/batch.ts'
 import { subBatchOperationsMax } from '../../../lib/bytes/sub-batches.ts'
@@ -109,8 +109,8 @@ describe.each([
 test('a request begins again if the program changes what it has read while its writes are encoded', async () => {
   const { db, stores, connect } = await withSharedHandle()
   const { databases } = stores[0] as DatabaseStore
-  const encode = databases.encodeDraft.bind(databases)
-  vi.spyOn(databases, 'encodeDraft').mockImplementationOnce((...args) =>
+  const encode = databases.encodeInSlices.bind(databases)
+  vi.spyOn(databases, 'encodeInSlices').mockImplementationOnce((...args) =>
     db.put('k7', 'own').then(() => encode(...args))
   )
   const ask = await connect()

@@ -1,6 +1,6 @@
 // A store in a map for tests of connections. It counts its calls, can delay them and can be told to fail.
 import { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
-import { type Outcome, runDecision } from '../../../server/store/decisions.ts'
+import { type DecisionOutcome, runDecision } from '../../../server/store/decisions.ts'
 import type { Decision, Snapshot, StoreStatus } from '../../../server/store/store.ts'
 import { Entries } from './entries.ts'
 import { MockStore } from './mock-store.ts'
@@ -60,7 +60,7 @@ export class MemoryStore extends MockStore {
 
   async decide<Result>(decision: Decision<Result>): Promise<Result> {
     const workspace = new Workspace(this.#entries.source(Date.now()))
-    const outcome = runDecision(workspace, decision) as Outcome
+    const outcome = runDecision(workspace, decision) as DecisionOutcome
     if ('error' in outcome) throw outcome.error
     if (workspace.writes.length > 0 || workspace.order !== undefined) {
       this.batches.push(workspace.writes.length)

@@ -7,7 +7,7 @@
 // the cluster.
 import { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
 import type { Write } from '../../../lib/engine/write/workspace/write-set.ts'
-import { type Outcome, runDecision } from '../../../server/store/decisions.ts'
+import { type DecisionOutcome, runDecision } from '../../../server/store/decisions.ts'
 import { type Decision, type Snapshot, StoreError, type StoreStatus } from '../../../server/store/store.ts'
 import { type Batch, Entries } from './entries.ts'
 import { Member } from './member.ts'
@@ -63,7 +63,7 @@ export class ThreeMembers extends MockStore {
   decide<Result>(decision: Decision<Result>): Promise<Result> {
     return this.#onLeader((resolve, reject) => {
       const workspace = new Workspace(this.#ahead.source(this.#nowMs()))
-      const outcome = runDecision(workspace, decision) as Outcome
+      const outcome = runDecision(workspace, decision) as DecisionOutcome
       const tell = () => {
         workspace.written()
         return 'error' in outcome ? reject(outcome.error as Error) : resolve(outcome.result)

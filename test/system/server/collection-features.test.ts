@@ -95,8 +95,8 @@ test.each(types)('a long %s reaches a slow reader in pieces, as it was when the 
   const pieces = { bytes: 0, bytesMax: 0 }
   const { endSlice } = Execution.prototype
   const spy = vi.spyOn(Execution.prototype, 'endSlice').mockImplementation(function (this: Execution) {
-    pieces.bytes += sizeOf(this.pieces)
-    pieces.bytesMax = Math.max(pieces.bytesMax, sizeOf(this.pieces))
+    pieces.bytes += sizeOf(this.chunks)
+    pieces.bytesMax = Math.max(pieces.bytesMax, sizeOf(this.chunks))
     endSlice.call(this)
   })
   onTestFinished(() => spy.mockRestore())

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Wire } from '../../../server/cli/connection/wire.ts'
-import type { RequestPart } from '../../../server/protocol/resp-requests.ts'
+import type { RequestArgument } from '../../../server/protocol/resp-requests.ts'
 import { startServer } from '../../server/cli/support/local-server.ts'
 import { serveConsole } from '../../server/console/support/console.ts'
 import { isLong, report } from '../../support/campaign.ts'
@@ -114,7 +114,7 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
     })
 
     /** Logs in to a stand-alone server that has slow requests and these keys, and shows the route. */
-    async function showKeys(route: string, ...commands: (readonly RequestPart[])[]): Promise<Wire> {
+    async function showKeys(route: string, ...commands: (readonly RequestArgument[])[]): Promise<Wire> {
       const local = await startServer()
       const http = await serveConsole(local)
       await local.server.view.users.seed('default', Buffer.from(password))

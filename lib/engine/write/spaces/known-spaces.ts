@@ -9,7 +9,7 @@ export class KnownSpaces<Space extends { readonly name: string }> {
   readonly #unwritten = new Map<string, WeakRef<Space>>()
   // Watches a dummy object, which is garbage-collected at about the same time as unused spaces. The names of these
   // spaces are then removed.
-  readonly #collections = new FinalizationRegistry<undefined>(() => void this.#sweep())
+  readonly #finalizer = new FinalizationRegistry<undefined>(() => void this.#prune())
   #isWatching = false
 
   constructor(turn: Turn) {
@@ -52,10 +52,10 @@ export class KnownSpaces<Space extends { readonly name: string }> {
   #watch(): void {
     if (this.#isWatching) return
     this.#isWatching = true
-    this.#collections.register({}, undefined)
+    this.#finalizer.register({}, undefined)
   }
 
-  async #sweep(): Promise<void> {
+  async #prune(): Promise<void> {
     for (const [name, reference] of this.#unwritten) {
       if (reference.deref() === undefined) this.#unwritten.delete(name)
       const pause = this.#turn.spend(2)

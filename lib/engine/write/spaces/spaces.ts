@@ -25,8 +25,8 @@ import { EntryIterator, type IteratorContext } from '../../read/iterator.ts'
 import { Reader } from '../../read/reader.ts'
 import type { Slabs } from '../../read/slabs.ts'
 import type { Turn } from '../../read/turn.ts'
-import type { Tree } from '../../tree/lsm-tree.ts'
-import { type Parked, ParkedWrites } from '../blocked-writes.ts'
+import type { LsmTree } from '../../tree/lsm-tree.ts'
+import { type Blocked, BlockedWrites } from '../blocked-writes.ts'
 import type { Derived } from '../derived.ts'
 import type { Writer } from '../writer.ts'
 import { KnownSpaces } from './known-spaces.ts'
@@ -67,12 +67,12 @@ export interface KnownSpace {
   /** The indexes of the space. If there are any, each write has to go through `Spaces.write`. */
   derived: Derived | undefined
   /** The writes that wait for a build. If there are any, each write has to go through `Spaces.write`. */
-  parked: Parked | undefined
+  blocked: Blocked | undefined
 }
 
 export interface SpacesContext {
   readonly engine: native.Engine
-  readonly tree: Tree
+  readonly tree: LsmTree
   readonly writer: Writer
   readonly turn: Turn
   readonly slabs: Slabs
@@ -85,7 +85,7 @@ export interface SpacesContext {
 
 export class Spaces {
   onDrop: ((name: string) => void) | undefined
-  readonly parked: ParkedWrites
+  readonly blocked: BlockedWrites
   readonly #context: SpacesContext
   readonly #known: KnownSpaces<KnownSpace>
   /** The names of the existing spaces. They are updated with each state, because `spaces()` must not sort them. */
@@ -102,7 +102,7 @@ export class Spaces {
   constructor(context: SpacesContext) {
     this.#context = context
     this.#known = new KnownSpaces(context.turn)
-    this.parked = new ParkedWrites(context.turn)
+    this.blocked = new BlockedWrites(context.turn)
   }
 
   /**
@@ -180,7 +180,7 @@ export class Spaces {
   }
 
   #knownAs(name: string, id: number, state: KnownSpace['state'], replaces?: KnownSpace): KnownSpace {
-    return { owner: this, name, id, state, replaces, derived: undefined, parked: undefined }
+    return { owner: this, name, id, state, replaces, derived: undefined, blocked: undefined }
   }
 
   setDerived(space: KnownSpace, derived: Derived | undefined): void {
@@ -275,7 +275,7 @@ export class Spaces {
     sync: boolean,
     prepared?: Batch
   ): Promise<void> {
-    if (this.parked.isActive) return this.#writeOrPark(each, sync, prepared)
+    if (this.blocked.isActive) return this.#writeOrBlock(each, sync, prepared)
     let begun: Set<KnownSpace> | undefined
     let derived: Map<number, Derived> | undefined
     const { writer } = this.#context
@@ -299,7 +299,7 @@ export class Spaces {
     return written
   }
 
-  #writeOrPark(each: Parameters<Spaces['write']>[0], sync: boolean, prepared: Batch | undefined): Promise<void> {
+  #writeOrBlock(each: Parameters<Spaces['write']>[0], sync: boolean, prepared: Batch | undefined): Promise<void> {
     const fill = (batch: Batch): KnownSpace[] => {
       const spaces = new Set<KnownSpace>()
       each(batch, (space) => {
@@ -308,7 +308,7 @@ export class Spaces {
       })
       return [...spaces]
     }
-    return this.parked.write(
+    return this.blocked.write(
       fill,
       (batch, spaces) => this.write((_, into) => spaces.forEach(into), sync, batch),
       prepared
@@ -406,8 +406,8 @@ export function checkNotDropped(space: KnownSpace): void {
 }
 
 /** Whether a write needs nothing of `Spaces.write`. */
-export const isPlain = ({ state, derived, parked }: KnownSpace): boolean =>
-  state === 'stored' && derived === undefined && parked === undefined
+export const isPlain = ({ state, derived, blocked }: KnownSpace): boolean =>
+  state === 'stored' && derived === undefined && blocked === undefined
 
 function exists({ state }: KnownSpace): boolean {
   return state === 'stored' || state === 'begun'
@@ -439,8 +439,8 @@ function storedNames(context: Pick<IteratorContext, 'engine' | 'slabs' | 'clock'
       slabs,
       clock,
       view: () => 0,
-      settle: () => undefined,
-      settleSync: () => undefined,
+      drain: () => undefined,
+      drainSync: () => undefined,
       onClose: () => undefined
     },
     { prefix: namePrefix },

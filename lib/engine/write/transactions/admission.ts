@@ -8,22 +8,22 @@
 
 import { timers } from '../../../base/timers.ts'
 
-const aloneMsMax = 1000
+const exclusiveMsMax = 1000
 
 export class Admission {
   #last: Promise<void> | undefined
 
   /** Resolves when no transaction runs exclusively. Returns undefined if there is none at the call. */
   wait(): Promise<void> | undefined {
-    return this.#last === undefined ? undefined : this.#whileAlone()
+    return this.#last === undefined ? undefined : this.#whileExclusive()
   }
 
-  async #whileAlone(): Promise<void> {
+  async #whileExclusive(): Promise<void> {
     while (this.#last !== undefined) await this.#last
   }
 
   /** Runs `work` exclusively, after the exclusive transactions that were requested before. */
-  async alone<Result>(work: () => Promise<Result>): Promise<Result> {
+  async exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
     const before = this.#last
     let resolve: () => void = () => {}
     const mine = new Promise<void>((accept) => {
@@ -35,7 +35,7 @@ export class Admission {
       resolve()
     }
     await before
-    const timer = timers.after(aloneMsMax, leave, true)
+    const timer = timers.after(exclusiveMsMax, leave, true)
     try {
       return await work()
     } finally {

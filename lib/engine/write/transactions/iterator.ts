@@ -72,11 +72,11 @@ export class TransactionIterator<Item> {
 
   /** Resolves to the next item, or undefined at the end. */
   next(): Promise<Item | undefined> {
-    return this.#inTurn(() => this.#next())
+    return this.#inOrder(() => this.#next())
   }
 
   // Answers overlapping calls in their order, each with the items that follow the previous answer.
-  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
+  #inOrder<Result>(work: () => Promise<Result>): Promise<Result> {
     const answer = this.#lastCall === undefined ? work() : this.#lastCall.then(work, work)
     this.#lastCall = answer
     const over = (): void => {
@@ -169,12 +169,12 @@ export class TransactionIterator<Item> {
   async nextv(count: number): Promise<Item[]> {
     if (!Number.isSafeInteger(count) || count < 1)
       throw invalid(`nextv takes a count of at least 1, not ${String(count)}.`)
-    return this.#inTurn(() => this.#gather(count))
+    return this.#inOrder(() => this.#gather(count))
   }
 
   /** Resolves to all remaining items, and closes the iterator. */
   all(): Promise<Item[]> {
-    return this.#inTurn(async () => {
+    return this.#inOrder(async () => {
       try {
         return await this.#gather(Number.POSITIVE_INFINITY)
       } finally {
@@ -198,7 +198,7 @@ export class TransactionIterator<Item> {
     this.#reads.check()
     const bytes = keyBytes(this.#access.keyEncoding, key)
     if (this.#lastCall === undefined) this.#seekTo(bytes)
-    else this.#inTurn(async () => this.#seekTo(bytes)).catch(() => undefined)
+    else this.#inOrder(async () => this.#seekTo(bytes)).catch(() => undefined)
   }
 
   #seekTo(bytes: Uint8Array): void {
@@ -256,7 +256,7 @@ export class TransactionIterator<Item> {
 
   /** Closes the iterator after all earlier calls have been answered. Later calls return no items. */
   close(): Promise<void> {
-    return this.#inTurn(() => this.#close())
+    return this.#inOrder(() => this.#close())
   }
 
   async #close(): Promise<void> {

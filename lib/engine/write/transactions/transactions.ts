@@ -2,7 +2,7 @@
 // runs exclusively (admission.ts).
 
 import { VarveError } from '../../../base/errors.ts'
-import { Fetch } from '../../../base/source.ts'
+import { CacheMiss } from '../../../base/source.ts'
 import type { Batch } from '../../../bytes/batch.ts'
 import type { Snapshot } from '../../read/snapshot.ts'
 import type { Turn } from '../../read/turn.ts'
@@ -69,7 +69,7 @@ export class Transactions {
       if (conflicts >= retriesMax) throw conflict(conflicts)
     }
     this.counts.alone++
-    return this.#admission.alone(async () => {
+    return this.#admission.exclusively(async () => {
       for (let conflicts = conflictsMax; ; conflicts++) {
         const once = () => this.#once(work, options.sync === true, undefined)
         const outcome = await (this.#context.withCommitLease?.(once) ?? once())
@@ -88,12 +88,12 @@ export class Transactions {
   ): Promise<{ readonly result: Result } | undefined> {
     await admission?.wait()
     const { writer, spaces, now, entriesMax, turn } = this.#context
-    if (spaces.parked.held !== undefined) await spaces.parked.held
-    for (let waiting = writer.settle(); waiting !== undefined; waiting = writer.settle()) {
+    if (spaces.blocked.held !== undefined) await spaces.blocked.held
+    for (let waiting = writer.drain(); waiting !== undefined; waiting = writer.drain()) {
       await waiting
       // The snapshot of an attached thread leaves out the writes that were made meanwhile.
       if (this.#context.commit !== undefined) break
-      writer.settleDeferred()
+      writer.drainDeferred()
     }
     const snapshot = this.#context.snapshot()
     try {
@@ -129,10 +129,10 @@ export class Transactions {
     }
     const written = await decisions.run(
       attempt.writtenSpaces(),
-      (tier): Fetch | { readonly done: Promise<void> | undefined } => {
+      (tier): CacheMiss | { readonly done: Promise<void> | undefined } => {
         const isUntouched = attempt.readSet.isTimeless && lastSequence() === attempt.sequence
         const failed = isUntouched ? undefined : decisions.firstFailed(attempt.readSet.checks(), tier)
-        if (failed instanceof Fetch) return failed
+        if (failed instanceof CacheMiss) return failed
         if (failed !== undefined) return { done: undefined }
         const writeTo = (batch: Batch, into: (space: KnownSpace) => void): void =>
           attempt.writeTo(batch, into, prepared !== undefined)

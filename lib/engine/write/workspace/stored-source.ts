@@ -3,10 +3,10 @@
 // whatever the caches hold.
 import native from '#native'
 import { isCorruption, type VarveError } from '../../../base/errors.ts'
-import { slotCount, slotOf } from '../../../base/hash.ts'
+import { cacheBucketOf, cacheBuckets } from '../../../base/hash.ts'
 import {
+  CacheMiss,
   type Entry,
-  Fetch,
   isEmpty,
   type Page,
   type PageLimits,
@@ -27,8 +27,8 @@ import { PageReader } from '../../read/page-reader.ts'
 import { diskNeeded, type Tier, tiers } from '../../read/reader.ts'
 import type { Slabs } from '../../read/slabs.ts'
 import type { Snapshot } from '../../read/snapshot.ts'
-import type { Sweeper } from '../../tree/file-gc.ts'
-import type { Tree } from '../../tree/lsm-tree.ts'
+import type { FileGc } from '../../tree/file-gc.ts'
+import type { LsmTree } from '../../tree/lsm-tree.ts'
 import type { Applier } from '../applier.ts'
 import { never } from '../expiry.ts'
 import { textOf } from '../transactions/pending.ts'
@@ -40,8 +40,8 @@ export interface SourceContext {
   readonly entries: EntryReader
   readonly slabs: Slabs
   readonly time: Time
-  readonly tree: Tree
-  readonly sweeper: Sweeper
+  readonly tree: LsmTree
+  readonly fileGc: FileGc
   readonly writer: Writer
   readonly applier: Applier | undefined
   readonly keyCounts: KeyCounts
@@ -53,7 +53,7 @@ export interface SourceOptions {
   readonly idOf: (space: number) => number | undefined
   /** The source closes it. */
   readonly snapshot?: Snapshot | undefined
-  /** `blocking`: reads wait for the disk instead of throwing a Fetch. `short`: they also throw one for a long value. */
+  /** `blocking`: reads wait for the disk instead of throwing a CacheMiss. `short`: they also throw one for a long value. */
   readonly mode?: 'blocking' | 'short' | undefined
   /** Pages leave out the entries that expire up to this time, although `get` returns them. */
   readonly dueMs?: number | undefined
@@ -84,7 +84,7 @@ const lastPage: Page = { entries: [], rest: undefined }
 
 export class StoredSource implements Source {
   readonly nowMs: number
-  readonly #parts: SourceContext
+  readonly #context: SourceContext
   readonly #options: SourceOptions
   readonly #sequence: number
   readonly #timeMs: number
@@ -95,15 +95,15 @@ export class StoredSource implements Source {
   /** Heads and missing keys that were read lately. Scripts and pipelines ask for the same few again and again. */
   #recent: (Recent | undefined)[] | undefined
 
-  constructor(parts: SourceContext, options: SourceOptions) {
+  constructor(context: SourceContext, options: SourceOptions) {
     const { snapshot, mode, dueMs } = options
-    this.#parts = parts
+    this.#context = context
     this.#options = options
     this.#checkOpen()
-    this.#unapplied = parts.writer.settle()
+    this.#unapplied = context.writer.drain()
     // A member applies long entries on a thread, also during synchronous reads.
-    this.#sequence = snapshot?.sequence ?? (parts.applier === undefined ? -1 : native.visibleSequence(parts.engine))
-    this.#timeMs = snapshot?.timeMs ?? parts.time.now()
+    this.#sequence = snapshot?.sequence ?? (context.applier === undefined ? -1 : native.visibleSequence(context.engine))
+    this.#timeMs = snapshot?.timeMs ?? context.time.now()
     this.nowMs = dueMs ?? this.#timeMs
     this.#tier = mode === 'blocking' ? tiers.mayBlock : tiers.noWait
   }
@@ -111,31 +111,31 @@ export class StoredSource implements Source {
   get(space: number, key: Uint8Array, wantsValue: boolean): Entry | undefined {
     const id = this.#idOf(space)
     if (id === undefined) return undefined
-    const kept = this.#fetched?.get(nameOf(id, key, wantsValue))
+    const kept = this.#fetched?.get(entryNameOf(id, key, wantsValue))
     if (kept !== undefined) {
       // The caller may free a value, so it gets each buffer once.
       const { entry, isTaken } = kept
       kept.isTaken = true
       return entry && entryOf(isTaken ? { ...entry, value: Buffer.from(entry.value) } : entry)
     }
-    const slot = slotOf(key)
-    const recent = this.#recent?.[slot]
+    const bucket = cacheBucketOf(key)
+    const recent = this.#recent?.[bucket]
     if (recent?.id === id && (recent.key === key || compareKeys(recent.key, key) === 0)) return recent.entry
     const isShortOnly = this.#options.mode === 'short'
     const entry = this.#reader.get(id, key, this.#sequence, this.#timeMs, this.#tier, wantsValue, isShortOnly)
     if (typeof entry !== 'symbol') {
       const found = entry && entryOf(entry)
       if (found === undefined ? this.#options.snapshot === undefined : wantsValue && found.isTyped === true) {
-        this.#recent ??= new Array(slotCount)
-        this.#recent[slot] = { id, key, entry: found }
+        this.#recent ??= new Array(cacheBuckets)
+        this.#recent[bucket] = { id, key, entry: found }
       }
       return found
     }
-    throw new Fetch(async () => {
+    throw new CacheMiss(async () => {
       const fetched = await this.#reader.getFromDisk(id, key, this.#sequence, this.#timeMs, wantsValue)
       if (this.#options.snapshot === undefined) return
       this.#fetched ??= new Map()
-      this.#fetched.set(nameOf(id, key, wantsValue), { entry: fetched, isTaken: false })
+      this.#fetched.set(entryNameOf(id, key, wantsValue), { entry: fetched, isTaken: false })
     }, entry === longValue)
   }
 
@@ -160,18 +160,18 @@ export class StoredSource implements Source {
     } finally {
       reader.close()
     }
-    throw new Fetch(() => this.#fetchPage(id, range, limits), limits.entriesMax > shortPageEntriesMax)
+    throw new CacheMiss(() => this.#fetchPage(id, range, limits), limits.entriesMax > shortPageEntriesMax)
   }
 
   async count(space: number, range: Range): Promise<number> {
     const request = await this.#countRequest(space, range)
-    return request === undefined ? 0 : (await this.#parts.keyCounts.count(request)).keys
+    return request === undefined ? 0 : (await this.#context.keyCounts.count(request)).keys
   }
 
   /** @see KeyCounts.countBriefly */
   async countBriefly(space: number, readMax: number): Promise<KeyCount | undefined> {
     const request = await this.#countRequest(space, {})
-    return request === undefined ? noKeys : this.#parts.keyCounts.countBriefly(request, readMax)
+    return request === undefined ? noKeys : this.#context.keyCounts.countBriefly(request, readMax)
   }
 
   async #countRequest(space: number, range: Range): Promise<CountRequest | undefined> {
@@ -189,7 +189,7 @@ export class StoredSource implements Source {
       this.#reader.getFromDisk(id, key, this.#sequence, this.#timeMs, false)
     await Promise.allSettled(
       keys.map(async (key) => {
-        this.#parts.checkOpen()
+        this.#context.checkOpen()
         const id = this.#options.idOf(space)
         return id !== undefined && load(id, key)
       })
@@ -208,18 +208,18 @@ export class StoredSource implements Source {
 
   #checkOpen(): void {
     if (this.#options.outlastsClose === true) this.#options.snapshot?.check()
-    else this.#parts.checkOpen()
+    else this.#context.checkOpen()
   }
 
   get #reader(): EntryReader {
     const engine = this.#options.snapshot?.engine
-    return engine === undefined ? this.#parts.entries : new EntryReader(engine)
+    return engine === undefined ? this.#context.entries : new EntryReader(engine)
   }
 
   #idOf(space: number): number | undefined {
     const unapplied = this.#unapplied
     if (unapplied !== undefined) {
-      throw new Fetch(async () => {
+      throw new CacheMiss(async () => {
         await unapplied
         this.#unapplied = undefined
       })
@@ -229,7 +229,7 @@ export class StoredSource implements Source {
   }
 
   #pageReader(id: number, range: PageRange, { entriesMax }: PageLimits): PageReader<[Buffer, Buffer | undefined]> {
-    const { engine, slabs, time } = this.#parts
+    const { engine, slabs, time } = this.#context
     return new PageReader(
       { engine: this.#options.snapshot?.engine ?? engine, space: id, slabs, clock: time.local, view: () => 0 },
       {
@@ -277,12 +277,12 @@ export class StoredSource implements Source {
     } finally {
       reader.close()
       // The scan may have been the last user of files that a compaction has replaced meanwhile.
-      if (this.#parts.tree.obsolete.size > 0) void this.#parts.sweeper.sweep()
+      if (this.#context.tree.obsolete.size > 0) void this.#context.fileGc.collect()
     }
   }
 }
 
-const nameOf = (id: number, key: Uint8Array, wantsValue: boolean): string => `${id} ${wantsValue} ${textOf(key)}`
+const entryNameOf = (id: number, key: Uint8Array, wantsValue: boolean): string => `${id} ${wantsValue} ${textOf(key)}`
 
 const pageNameOf = (id: number, { gte, lt, reverse, values, collections }: PageRange, limits: PageLimits): string =>
   JSON.stringify([

@@ -7,8 +7,8 @@
 // 3. Keys and values are not copied. They must not change until the writes are stored.
 // 4. Writes carry the number that their space has in the source. A swap only changes `order`.
 import {
+  CacheMiss,
   type Entry,
-  Fetch,
   type Page,
   type PageLimits,
   type PageRange,
@@ -277,7 +277,7 @@ export class Workspace implements Source {
 }
 
 /** Each repetition of the read sorts further writes. */
-const unsorted = new Fetch(async () => {}, true)
+const unsorted = new CacheMiss(async () => {}, true)
 
 const noBytes = Buffer.alloc(0)
 

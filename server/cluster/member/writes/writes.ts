@@ -10,7 +10,7 @@
 // 3. A decision that writes nothing is answered once the writes that it saw are committed and a quorum has confirmed
 //    that this member still led when it decided. If it saw an entry as expired, an empty record commits that first.
 
-import { Fetch, type Source } from '../../../../lib/base/source.ts'
+import { CacheMiss, type Source } from '../../../../lib/base/source.ts'
 import type { Spans } from '../../../../lib/base/spans.ts'
 import type { Workspace } from '../../../../lib/engine/write/workspace/workspace.ts'
 import { addWrite, type Write } from '../../../../lib/engine/write/workspace/write-set.ts'
@@ -80,7 +80,7 @@ export class LeaderWrites {
     const deciding: QueuedDatabase = {
       putPlaced: (runs) => this.#propose(runs),
       decide: (run, { mayBlock }) => this.#decide(run, mayBlock),
-      storeDraft: (draft, check) => this.#storeDraft(draft, check),
+      commitInSlices: (workspace, check) => this.#commitInSlices(workspace, check),
       refusalOf: (bytes) => disks.refusal ?? disks.refusalOf(bytes),
       ownership: this.#ownership,
       roomBytes: () => this.#backlog.roomBytes
@@ -187,14 +187,14 @@ export class LeaderWrites {
   }
 
   /** The lock is held until the entry is applied, so no decision needs its writes before that. */
-  async #storeDraft(draft: Workspace, check: () => void): Promise<void> {
+  async #commitInSlices(workspace: Workspace, check: () => void): Promise<void> {
     const { term } = this.#driver.status
     const { leadMs } = this.#time
     const idOfIn = (batch: Batch): IdOf => {
       this.#checkLeads(term)
       return this.#databases.idOfIn(batch)
     }
-    const batch = await this.#databases.encodeDraft(draft, idOfIn, (writes) => shiftExpiries(writes, leadMs))
+    const batch = await this.#databases.encodeInSlices(workspace, idOfIn, (writes) => shiftExpiries(writes, leadMs))
     this.#checkLeads(term)
     check()
     await this.#proposals.wait(this.#append(batch, this.#time.isSet ? this.#time.dueMs() : undefined))
@@ -238,7 +238,7 @@ export class LeaderWrites {
       dueMs,
       mayBeDue: () => !this.#unapplied.isEmpty || this.#member.mayExpireBy(dueMs),
       onDue: () => {
-        if (!time.isSet) throw new Fetch(() => time.reach(0))
+        if (!time.isSet) throw new CacheMiss(() => time.reach(0))
         hasExpired = true
       }
     }

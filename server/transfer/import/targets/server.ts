@@ -4,7 +4,7 @@ import { type AnyElement, itemsOf } from '../../../../lib/collections/structures
 import { type Part, scoreText } from '../../../cli/connection/collections.ts'
 import { isReplyError, replyError, type Wire } from '../../../cli/connection/wire.ts'
 import { ReplyError } from '../../../protocol/resp-replies.ts'
-import type { RequestPart } from '../../../protocol/resp-requests.ts'
+import type { RequestArgument } from '../../../protocol/resp-requests.ts'
 import { type FileEntry, type FileLibrary, isLastPart } from '../entry.ts'
 import { type Item, isCommand, isEntry } from '../read.ts'
 import { isSelect } from '../read-redis.ts'
@@ -82,7 +82,7 @@ export async function loadLibrary(wires: readonly Wire[], { code, onRefused }: F
   }
 }
 
-export type Request = readonly RequestPart[]
+export type Request = readonly RequestArgument[]
 
 export function requestsOf(entry: FileEntry): Request[] {
   const [{ key, part }, expiresAt] = [entry, expiryOfPart(entry)]
@@ -110,7 +110,7 @@ const inOrder = ({ type, offset, elements }: Part): readonly AnyElement[] =>
     ? [...elements.map((one) => (isMinusZero(one) ? { ...one, score: 1 } : one)), ...elements.filter(isMinusZero)]
     : elements
 
-const wordsOf = (element: AnyElement): readonly RequestPart[] =>
+const wordsOf = (element: AnyElement): readonly RequestArgument[] =>
   'score' in element ? [scoreText(element.score), element.member] : itemsOf(element)
 
 function setOf({ key, value, expiresAt }: FileEntry): (string | number | Buffer)[] {

@@ -1,10 +1,10 @@
 // A CollectionStore in memory, whose reads can fail at random as if they needed the disk.
-import { contains, type Entry, Fetch, putFlags, rangeAfter, type Steps } from '../../../../lib/base/source.ts'
+import { CacheMiss, contains, type Entry, putFlags, rangeAfter, type Steps } from '../../../../lib/base/source.ts'
 import { type CollectionStore, defaultThresholds } from '../../../../lib/collections/structures/store.ts'
 import { randomOf } from '../../../support/random.mjs'
 
 const textOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1')
-const cold = new Fetch(async () => {})
+const cold = new CacheMiss(async () => {})
 
 export class MemoryStore implements CollectionStore {
   readonly heads = new Map<string, Entry>()
@@ -13,7 +13,7 @@ export class MemoryStore implements CollectionStore {
   spaceName = ''
   thresholds = defaultThresholds
   isSliceOver = false
-  /** The share of reads that throw a Fetch. */
+  /** The share of reads that throw a CacheMiss. */
   coldShare = 0
   counts = { reads: 0, writes: 0, ranges: 0, flushes: 0, growing: 0 }
   #sorted: string[] | undefined
@@ -112,13 +112,13 @@ export function finish<Result>(steps: Steps<Result>): Result {
   for (let step = steps.next(); ; step = steps.next()) if (step.done === true) return step.value
 }
 
-/** Repeats one step after each Fetch. */
+/** Repeats one step after each CacheMiss. */
 export function retried<Result>(step: () => Result): Result {
   for (;;) {
     try {
       return step()
     } catch (error) {
-      if (!(error instanceof Fetch)) throw error
+      if (!(error instanceof CacheMiss)) throw error
     }
   }
 }

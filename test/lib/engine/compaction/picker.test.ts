@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { LeveledPicker, pickManual } from '../../../../lib/engine/compaction/leveled.ts'
 import { type Compaction, outputBytesOf } from '../../../../lib/engine/compaction/picker.ts'
-import { pickCollection, pickWanted } from '../../../../lib/engine/compaction/value-gc.ts'
+import { pickValueGc, pickWanted } from '../../../../lib/engine/compaction/value-gc.ts'
 import { garbageBacklogOf, garbageMax } from '../../../../lib/engine/tree/garbage.ts'
 import { emptyVersion, overlaps, type TableFile, type Version } from '../../../../lib/engine/tree/version.ts'
 import { limits as levelLimits } from '../../../../lib/options/options.ts'
@@ -320,7 +320,7 @@ function afterExpiry({ expiresFirstMs, expiresLastMs, expiring }: TableFile, tim
   return { expiresFirstMs: Math.max(expiresFirstMs, timeMs + 1) }
 }
 
-describe('a collection', () => {
+describe('a value GC', () => {
   const limits = { garbage: garbageMax.busy, outputBytes: 2000, spaceBytes: Number.POSITIVE_INFINITY }
   const keys = table(99, 0, 999, { fileBytes: 10, referredBytes: 1, sequenceFirst: 0, sequenceLast: 0 })
   /** Value files with these bytes of garbage, numbered from 0. */
@@ -345,7 +345,7 @@ describe('a collection', () => {
     { rule: 'leaves out what a damaged table may refer to', garbage: [1000, 900], busy: [keys.number], picked: [1] },
     { rule: 'is not due for garbage that has to stay', garbage: [1000, 10], busy: [keys.number], picked: undefined }
   ])('$rule', ({ garbage, busy, spaceBytes = limits.spaceBytes, picked }) => {
-    expect(filesOf(pickCollection(withGarbage(garbage), new Set(busy), { ...limits, spaceBytes }))).toEqual(picked)
+    expect(filesOf(pickValueGc(withGarbage(garbage), new Set(busy), { ...limits, spaceBytes }))).toEqual(picked)
   })
 
   test.each([
@@ -354,11 +354,11 @@ describe('a collection', () => {
     { has: 'later entries', damaged: { ...keys, sequenceFirst: 1, sequenceLast: 1 } }
   ])('does not wait for a damaged table with $has', ({ damaged }) => {
     const version = versionOf(withGarbage([1000]).levels.with(6, [damaged]))
-    expect(filesOf(pickCollection(version, new Set([damaged.number]), limits))).toEqual([0])
+    expect(filesOf(pickValueGc(version, new Set([damaged.number]), limits))).toEqual([0])
   })
 
   test('merges small files when there are eight in a row', () => {
-    const pick = (files: number) => pickCollection(withGarbage(new Array(files).fill(0), 100), new Set(), limits)
+    const pick = (files: number) => pickValueGc(withGarbage(new Array(files).fill(0), 100), new Set(), limits)
     expect(pick(7)).toBeUndefined()
     expect(filesOf(pick(8))).toHaveLength(8)
   })

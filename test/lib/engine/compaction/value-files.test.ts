@@ -1,4 +1,4 @@
-// Large values are stored in value files, which compactions do not copy and collections free of garbage.
+// Large values are stored in value files, which compactions do not copy and the value GC clears of garbage.
 import { beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
 import { restoreIn } from '../../../../lib/backup/copies/restore.ts'
@@ -79,7 +79,7 @@ describe('without further calls, value files shrink by the values that are', () 
   })
 })
 
-describe('a collection', () => {
+describe('a value GC', () => {
   /** Half of the first value file is overwritten after `before`. */
   async function overwritten<Result>(world: ValueWorld, before: () => Promise<Result>): Promise<Result> {
     world.put(0, 40)

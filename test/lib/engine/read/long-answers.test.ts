@@ -18,9 +18,9 @@ class EagerTurn extends Turn {
 }
 
 describe('a LongAnswer', () => {
-  const answerOf = (...pieces: number[][]): LongAnswer<number> => {
+  const answerOf = (...chunks: number[][]): LongAnswer<number> => {
     const answer = new LongAnswer<number>()
-    for (const piece of pieces) answer.add(piece)
+    for (const chunk of chunks) answer.add(chunk)
     return answer
   }
 
@@ -32,13 +32,13 @@ describe('a LongAnswer', () => {
     expect(turn.pauses).toBe(0)
   })
 
-  test('is joined piece by piece if it is long', async () => {
+  test('is joined chunk by chunk if it is long', async () => {
     const turn = new EagerTurn()
-    const pieces = Array.from({ length: 100 }, (_, i) => Array.from({ length: 1000 }, (__, j) => i * 1000 + j))
-    const answer = answerOf(...pieces)
+    const chunks = Array.from({ length: 100 }, (_, i) => Array.from({ length: 1000 }, (__, j) => i * 1000 + j))
+    const answer = answerOf(...chunks)
     expect(answer.length).toBe(100_000)
-    expect(await answer.join(turn)).toEqual(pieces.flat())
-    expect(turn.pauses).toBe(pieces.length)
+    expect(await answer.join(turn)).toEqual(chunks.flat())
+    expect(turn.pauses).toBe(chunks.length)
   })
 })
 

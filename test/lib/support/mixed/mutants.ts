@@ -79,7 +79,7 @@ export const mixedMutants: readonly MixedMutant[] = [
     'accepts duplicates during a build',
     [unique],
     'lib/indexes/indexed-space.ts',
-    'space.owner.parked.guard(space, live.built)',
+    'space.owner.blocked.guard(space, live.built)',
     'void 0'
   ),
   mutant(

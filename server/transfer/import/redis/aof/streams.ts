@@ -27,7 +27,7 @@ function* allGroupsOf(stream: StoredStream): Steps<StoredGroup[]> {
   return groups
 }
 
-/** Returns whether the entry may be removed. It can be repeated after a Fetch. */
+/** Returns whether the entry may be removed. It can be repeated after a CacheMiss. */
 function release(groups: readonly StoredGroup[], id: StreamId, policy: string): boolean {
   if (policy === 'DELREF') for (const group of groups) group.acknowledge(id)
   return policy !== 'ACKED' || groups.every((group) => compareIds(id, group.lastId) <= 0 && !group.pendingAt(id))

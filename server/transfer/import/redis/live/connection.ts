@@ -6,10 +6,10 @@ import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from '../../../
 import { endpointText } from '../../../../net/addresses.ts'
 import { certificateCause, handshakeCause } from '../../../../net/tls-causes.ts'
 import { ReplyError, ReplyParser, type ReplyValue } from '../../../../protocol/resp-replies.ts'
-import { encodeRequest, type RequestPart } from '../../../../protocol/resp-requests.ts'
+import { encodeRequest, type RequestArgument } from '../../../../protocol/resp-requests.ts'
 import { passwordVariable, type Source } from './source.ts'
 
-export type Request = readonly RequestPart[]
+export type Request = readonly RequestArgument[]
 
 /** The connection has ended, or the source is silent. */
 export class Lost extends Error implements Exit {

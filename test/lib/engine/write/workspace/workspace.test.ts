@@ -1,7 +1,7 @@
 // Compares workspaces, and the write sets below them, with a plain model in random runs.
 import { expect, test } from 'vitest'
 import {
-  Fetch,
+  CacheMiss,
   type PageRange,
   type Pair,
   putFlags,
@@ -253,11 +253,11 @@ test('without room, puts are refused and leave no trace, and deletes succeed', (
 })
 
 test('a value that was read before its workspace was absorbed still counts as read, so that it is not freed', () => {
-  const [batch, draft] = [new Workspace(empty), new Workspace(empty)]
-  draft.put(0, key, value)
-  expect(draft.isRead).toBe(false)
-  draft.get(0, key)
-  batch.absorb(draft)
+  const [batch, other] = [new Workspace(empty), new Workspace(empty)]
+  other.put(0, key, value)
+  expect(other.isRead).toBe(false)
+  other.get(0, key)
+  batch.absorb(other)
   expect(batch.isRead).toBe(true)
 })
 
@@ -294,7 +294,7 @@ test('many keys are found and sorted, also after a part of them was taken back',
     try {
       return workspace.page(0, range, { entriesMax: 1e6, bytesMax: 1e9 }).entries.map(([name]) => textOf(name))
     } catch (error) {
-      if (error instanceof Fetch) return sorted(range)
+      if (error instanceof CacheMiss) return sorted(range)
       throw error
     }
   }
