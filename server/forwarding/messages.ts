@@ -57,7 +57,7 @@ export function plain(reply: Reply): Reply {
 }
 
 const plainItemsMax = 256
-const pieceBytesMax = 128 * 2 ** 10
+const chunkBytesMax = 128 * 2 ** 10
 const noItems: readonly Reply[] = []
 
 const itemsOf = (reply: Reply): readonly Reply[] =>
@@ -67,7 +67,7 @@ export const hasLongArray = (reply: Reply): boolean =>
   itemsOf(reply).length > plainItemsMax || itemsOf(reply).some(hasLongArray)
 
 /**
- * Encodes the long arrays in the replies as RESP, a piece in each turn. As JSON, each item would take 50 more bytes, and
+ * Encodes the long arrays in the replies as RESP, a chunk in each turn. As JSON, each item would take 50 more bytes, and
  * both members would convert all items at once. The reply of a transaction stays an array, because the follower completes it.
  */
 export async function encodeLongArrays(
@@ -81,10 +81,10 @@ export async function encodeLongArrays(
     else if (reply.kind === 'array' && (isTransaction || reply.items.length <= plainItemsMax))
       all.push({ ...reply, items: await encodeLongArrays(reply.items, version) })
     else {
-      const pieces: Reply[] = []
-      for (const bytes of encodeInChunks(splitReplies([reply]), pieceBytesMax, (parts) => encodeResp(parts, version)))
-        pieces.push(await setImmediate<Reply>({ kind: 'encoded', bytes, count: 0 }))
-      all.push({ kind: 'many', replies: pieces })
+      const chunks: Reply[] = []
+      for (const bytes of encodeInChunks(splitReplies([reply]), chunkBytesMax, (parts) => encodeResp(parts, version)))
+        chunks.push(await setImmediate<Reply>({ kind: 'encoded', bytes, count: 0 }))
+      all.push({ kind: 'many', replies: chunks })
     }
   }
   return all

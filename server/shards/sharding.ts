@@ -30,16 +30,16 @@ export interface Sharding {
 }
 
 async function checkForLoss({ node, config, onLoss }: ShardingOptions): Promise<LossCheck | undefined> {
-  const { store, shardLane } = node
+  const { store, shardChannel } = node
   const isShard = (): boolean => store.shard.ownership !== undefined
   if (config.etcd.endpoints.length === 0 || isShard()) return undefined
   const hadKeys = await findsKey(store).catch(() => true)
   if (isShard()) return undefined
   const check = new LossCheck({ store, config, clock, hadKeys, onLoss })
-  shardLane.onDialled = () => check.called()
+  shardChannel.onDialled = () => check.called()
   const stop = store.shard.onChange(() => {
     stop()
-    shardLane.onDialled = undefined
+    shardChannel.onDialled = undefined
     check.close()
   })
   return check
@@ -48,8 +48,8 @@ async function checkForLoss({ node, config, onLoss }: ShardingOptions): Promise<
 export async function openSharding(options: ShardingOptions): Promise<Sharding> {
   const { node, config, log, isOverQuota } = options
   const lossCheck = await checkForLoss(options)
-  const { store, view, shardLane: lane } = node
-  const links = new Links({ store, state: store.shard, view, lane, clock, log })
+  const { store, view, shardChannel: channel } = node
+  const links = new Links({ store, state: store.shard, view, channel, clock, log })
   const moves = new Moves({ store, calls: links.calls, clock, log, isOverQuota })
   const shards = Object.assign(links, { moves })
   const control = new Control({ store, shards, config, clock, log })

@@ -191,9 +191,9 @@ async function nodeOptions(
     joinToken: config.cluster.joinToken,
     onWarning: (sentence) => log.warn(sentence),
     onWaiting: (sentence) => log.info(sentence),
-    onNotice: ({ peer, lane, kind, fault }) => {
+    onNotice: ({ peer, channel, kind, fault }) => {
       const level = kind === 'failed' || kind === 'ended' ? 'debug' : 'warn'
-      log[level]({ peer, lane, kind, why: fault.message }, 'a connection between members')
+      log[level]({ peer, lane: channel, kind, why: fault.message }, 'a connection between members')
     },
     snapshotBytesPerSecond: replication.snapshotBytesPerSecond,
     onSnapshot: ({ kind, ...details }) => log[kind === 'failed' ? 'warn' : 'info'](details, snapshotMessages[kind]),

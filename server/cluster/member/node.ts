@@ -14,7 +14,7 @@ import { type InstallSnapshot, none, type RaftConfig } from '../raft/types.ts'
 import type { Address } from '../transport/address.ts'
 import type { Identity, MemberInfo } from '../transport/identity.ts'
 import type { TransportTls } from '../transport/security.ts'
-import type { ShardLane } from '../transport/shards/lane.ts'
+import type { ShardChannel } from '../transport/shards/shard-channel.ts'
 import { Transport } from '../transport/transport.ts'
 import type { Notice } from '../transport/wiring.ts'
 import type { Plan } from './bootstrap/bootstrap.ts'
@@ -85,7 +85,7 @@ const timing: Omit<RaftConfig, 'id' | 'electionTicks' | 'electionSeed' | 'readId
 export interface ClusterNode {
   readonly store: ClusterMember
   readonly view: MemberView
-  readonly shardLane: ShardLane
+  readonly shardChannel: ShardChannel
   /** The address on which other members reach the node. */
   readonly address: Address
   /**
@@ -248,8 +248,8 @@ class NodeParts {
     this.#timer = setInterval(() => setImmediate(() => store.tick()), tickMs)
     if (plan?.firstCampaigner === this.#id) store.campaignFirst()
     else if (plan !== undefined) store.waitForFirst(firstTicks)
-    const { address, shardLane } = transport
-    return { store, view, address, shardLane, handOver: () => this.handOver(), close: () => this.close() }
+    const { address, shardChannel } = transport
+    return { store, view, address, shardChannel, handOver: () => this.handOver(), close: () => this.close() }
   }
 
   /** Transfers leadership before the node stops, so that the cluster need not wait for an election timeout. */

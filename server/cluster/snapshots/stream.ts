@@ -85,7 +85,7 @@ async function readPart(bytes: Chunks): Promise<Buffer> {
   return bytes.take(length)
 }
 
-/** Reads the received chunks in pieces of other sizes. */
+/** Reads any number of bytes at a time from the received chunks. */
 export class Chunks {
   readonly #chunks: AsyncIterator<Uint8Array>
   #held: Uint8Array = new Uint8Array(0)

@@ -5,13 +5,14 @@
 import { once } from 'node:events'
 import type { AddressInfo, Server, Socket } from 'node:net'
 import { ByteReader } from './bytes.ts'
+import type { Channel } from './channels.ts'
 import { Connection } from './connection.ts'
 import { badBytes, faultOf, TransportFault } from './fault.ts'
 import { frameKinds } from './frames.ts'
 import {
   checkHello,
+  type HandshakeRefusal,
   type Hello,
-  type Refusal,
   readHello,
   refusalFrame,
   type ShardRoute,
@@ -19,15 +20,14 @@ import {
   welcomeFrame
 } from './handshake.ts'
 import type { MemberInfo } from './identity.ts'
-import type { Lane } from './lanes.ts'
-import type { Admission } from './shards/lane.ts'
+import type { Admission } from './shards/shard-channel.ts'
 import { tlsFault } from './tls-failures.ts'
 import { certificateNames, type Wiring } from './wiring.ts'
 
 /** A connection whose handshake was accepted. */
 export interface Accepted {
   readonly connection: Connection
-  readonly lane: Lane
+  readonly channel: Channel
   /** The identity from the peer's hello. */
   readonly peer: MemberInfo
   readonly clusterId: string
@@ -39,7 +39,7 @@ export interface Accepted {
 export interface AcceptorEvents {
   admitShard(route: ShardRoute): Admission
   /** Returns undefined if the hello is accepted. */
-  refusalOf(hello: Hello): Refusal | undefined
+  refusalOf(hello: Hello): HandshakeRefusal | undefined
   /** The handler must call `become` on the connection before it returns. */
   onAccepted(accepted: Accepted): void
   /** An accepted connection has ended. */
@@ -55,7 +55,7 @@ export class Acceptor {
   /** The connections whose handshake is not complete. */
   readonly #handshaking = new Set<Connection>()
   /**
-   * The last refusal of each peer and lane. Refused nodes retry all the time, and the same refusal is logged only once.
+   * The last refusal of each peer and channel. Refused nodes retry all the time, and the same refusal is logged only once.
    */
   readonly #lastRefusals = new Map<string, string>()
 
@@ -129,7 +129,7 @@ export class Acceptor {
     const hello = readHello(new ByteReader(payload))
     const { versions, security } = this.#wiring
     const { clusterId, id, name, addresses } = hello.identity
-    const { lane, route } = hello
+    const { channel, route } = hello
     const admission =
       route === undefined ? { names: certificateNames(this.#wiring.directory(), name) } : this.#events.admitShard(route)
     if ('sentence' in admission) return this.#refuse(connection, hello, from, admission)
@@ -142,13 +142,13 @@ export class Acceptor {
     const verdict = this.#events.refusalOf(hello) ?? checkHello(hello, identity, versions, this.#wiring.directory())
     if ('sentence' in verdict) return this.#refuse(connection, hello, from, verdict)
     connection.begin(welcomeFrame({ ...verdict, identity }))
-    return { connection, lane, route, clusterId, version: versionIn(verdict), peer: { id, name, addresses } }
+    return { connection, channel, route, clusterId, version: versionIn(verdict), peer: { id, name, addresses } }
   }
 
-  #refuse(connection: Connection, hello: Hello, from: string, refusal: Refusal): undefined {
+  #refuse(connection: Connection, hello: Hello, from: string, refusal: HandshakeRefusal): undefined {
     connection.begin(refusalFrame(refusal))
     // Each new shard is a stranger for a moment. It logs the refusal itself if that lasts.
-    if (hello.lane !== 'shard' || refusal.code !== 'stranger') this.#notifyRefusal(hello, from, refusal)
+    if (hello.channel !== 'shard' || refusal.code !== 'stranger') this.#notifyRefusal(hello, from, refusal)
     connection.closeAfterFlush()
   }
 
@@ -162,15 +162,15 @@ export class Acceptor {
     this.#wiring.tlsFailures.report(`from ${host ?? 'an unknown address'}`, fault)
   }
 
-  #notifyRefusal({ identity: { name }, lane }: Hello, from: string, { sentence }: Refusal): void {
-    const key = `${name} ${lane}`
+  #notifyRefusal({ identity: { name }, channel }: Hello, from: string, { sentence }: HandshakeRefusal): void {
+    const key = `${name} ${channel}`
     if (this.#lastRefusals.get(key) === sentence) return
     if (this.#lastRefusals.size >= refusalsMax) this.#lastRefusals.clear()
     this.#lastRefusals.set(key, sentence)
-    this.#notify(`${name} at ${from}`, 'refusing', new TransportFault('REFUSED', sentence), lane)
+    this.#notify(`${name} at ${from}`, 'refusing', new TransportFault('REFUSED', sentence), channel)
   }
 
-  #notify(peer: string, kind: 'refusing' | 'failed', fault: TransportFault, lane?: Lane): void {
-    this.#wiring.onNotice({ peer, lane, kind, fault })
+  #notify(peer: string, kind: 'refusing' | 'failed', fault: TransportFault, channel?: Channel): void {
+    this.#wiring.onNotice({ peer, channel, kind, fault })
   }
 }

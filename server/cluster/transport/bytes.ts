@@ -14,23 +14,23 @@ import { badBytes } from './fault.ts'
 
 /** Longer byte arrays are not copied: their memory is passed to the socket. */
 const copiedBytesMax = 2048
-const firstPieceBytes = 256
+const firstChunkBytes = 256
 const tooLarge = 'a number is too large'
 
 export class ByteWriter {
-  #piece = Buffer.allocUnsafe(firstPieceBytes)
+  #chunk = Buffer.allocUnsafe(firstChunkBytes)
   #start = 0
   #at = 0
   readonly #parts: Uint8Array[] = []
 
   uint8(value: number): void {
     this.#reserve(1)
-    this.#piece[this.#at++] = value
+    this.#chunk[this.#at++] = value
   }
 
   uint32(value: number): void {
     this.#reserve(4)
-    this.#at = this.#piece.writeUInt32LE(value, this.#at)
+    this.#at = this.#chunk.writeUInt32LE(value, this.#at)
   }
 
   varint(value: number): void {
@@ -39,10 +39,10 @@ export class ByteWriter {
     this.#reserve(8)
     let rest = value
     while (rest >= 128) {
-      this.#piece[this.#at++] = (rest % 128) | 128
+      this.#chunk[this.#at++] = (rest % 128) | 128
       rest = Math.floor(rest / 128)
     }
-    this.#piece[this.#at++] = rest
+    this.#chunk[this.#at++] = rest
   }
 
   flag(value: boolean): void {
@@ -61,30 +61,30 @@ export class ByteWriter {
   /** Writes bytes whose length the reader knows. */
   raw(value: Uint8Array): void {
     if (value.length > copiedBytesMax) {
-      this.#finishPiece()
+      this.#finishChunk()
       this.#parts.push(value)
       return
     }
     this.#reserve(value.length)
-    this.#piece.set(value, this.#at)
+    this.#chunk.set(value, this.#at)
     this.#at += value.length
   }
 
   /** Returns what was written, as a list of parts. Nothing may be written afterwards. */
   finish(): Uint8Array[] {
-    this.#finishPiece()
+    this.#finishChunk()
     return this.#parts
   }
 
-  #finishPiece(): void {
-    if (this.#at > this.#start) this.#parts.push(this.#piece.subarray(this.#start, this.#at))
+  #finishChunk(): void {
+    if (this.#at > this.#start) this.#parts.push(this.#chunk.subarray(this.#start, this.#at))
     this.#start = this.#at
   }
 
   #reserve(bytes: number): void {
-    if (this.#at + bytes <= this.#piece.length) return
-    this.#finishPiece()
-    this.#piece = Buffer.allocUnsafe(Math.max(2 * this.#piece.length, bytes))
+    if (this.#at + bytes <= this.#chunk.length) return
+    this.#finishChunk()
+    this.#chunk = Buffer.allocUnsafe(Math.max(2 * this.#chunk.length, bytes))
     this.#start = 0
     this.#at = 0
   }

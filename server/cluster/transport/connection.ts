@@ -1,4 +1,4 @@
-// One connection: it sends and receives frames, and reports how it ended. It knows nothing of lanes and members.
+// One connection: it sends and receives frames, and reports how it ended. It knows nothing of channels and members.
 //
 // Invariants:
 // - `onEnd` is called once, and no callback follows it. The cause 'remote' means that the other process closed the
@@ -81,7 +81,7 @@ export class Connection {
     return this.socket.writableLength
   }
 
-  /** Replaces the frame handler and the size limit once the lane is known. */
+  /** Replaces the frame handler and the size limit once the channel is known. */
   become(payloadBytesMax: number, onFrame: ConnectionOptions['onFrame']): void {
     this.#reader.payloadBytesMax = payloadBytesMax
     this.#onFrame = onFrame

@@ -4,17 +4,17 @@ import { TLSSocket } from 'node:tls'
 import { handshakeCause } from '../../net/tls-causes.ts'
 import { type Address, addressText } from './address.ts'
 import { ByteReader } from './bytes.ts'
+import { type Channel, isForMembers } from './channels.ts'
 import { Connection, type EndCause } from './connection.ts'
 import { badBytes, faultOf, TransportFault } from './fault.ts'
 import { frameKinds } from './frames.ts'
 import { checkWelcome, type DialTarget, helloFrame, readRefusal, readWelcome, type Welcome } from './handshake.ts'
-import { isForMembers, type Lane } from './lanes.ts'
 import { tlsFault } from './tls-failures.ts'
 import { certificateNames, type Wiring } from './wiring.ts'
 
 export interface DialOptions {
   readonly address: Address
-  readonly lane: Lane
+  readonly channel: Channel
   readonly target: DialTarget
   /** The peer has accepted the handshake. The caller now owns the connection and must call `become` on it. */
   readonly onReady: (connection: Connection, welcome: Welcome) => void
@@ -25,7 +25,7 @@ export interface DialOptions {
 /** Returns a function that aborts the attempt. It has no effect once the connection is ready or has ended. */
 export function dial(wiring: Wiring, options: DialOptions): () => void {
   const { clock, limits, security } = wiring
-  const { address, lane, target, onReady, onEnd } = options
+  const { address, channel, target, onReady, onEnd } = options
   let connection: Connection | undefined
   let isOver = false
   let isGivenUp = false
@@ -53,7 +53,7 @@ export function dial(wiring: Wiring, options: DialOptions): () => void {
       const fault = security.handshakeFault(socket, 'listening')
       const { id: recipient = 0, route } = target
       if (fault !== undefined) connection?.bye('own', fault)
-      else connection?.begin(helloFrame({ ...wiring.versions, identity: wiring.identity(), lane, recipient, route }))
+      else connection?.begin(helloFrame({ ...wiring.versions, identity: wiring.identity(), channel, recipient, route }))
     })
     socket.once('connect', () => {
       isInTlsHandshake = socket instanceof TLSSocket
@@ -88,7 +88,7 @@ export function dial(wiring: Wiring, options: DialOptions): () => void {
 /** Handles the first frame of the dialled node. Throws unless it is the welcome of the expected node. */
 function takeAnswer(
   wiring: Wiring,
-  { address, lane, target }: DialOptions,
+  { address, channel, target }: DialOptions,
   socket: Connection['socket'],
   kind: number,
   payload: Buffer
@@ -100,13 +100,13 @@ function takeAnswer(
   }
   if (kind !== frameKinds.welcome) throw badBytes(`a frame of kind ${kind} arrived before the welcome`)
   const welcome = readWelcome(reader)
-  checkWelcome(welcome, wiring.identity(), lane, target)
+  checkWelcome(welcome, wiring.identity(), channel, target)
   // An older member that was offline during a forced upgrade must not receive records that it cannot read.
-  const outdated = isForMembers(lane) ? wiring.versionFault(welcome) : undefined
+  const outdated = isForMembers(channel) ? wiring.versionFault(welcome) : undefined
   if (outdated !== undefined) throw new TransportFault('REFUSED', outdated)
   const { name } = welcome.identity
   const names =
-    lane === 'shard' ? [name, address.host] : certificateNames(wiring.directory(), name, [addressText(address)])
+    channel === 'shard' ? [name, address.host] : certificateNames(wiring.directory(), name, [addressText(address)])
   const fault = wiring.security.certificateFault(socket, names)
   if (fault !== undefined) throw tlsFault(`node "${name}" could not be authenticated: ${fault}`)
   return welcome

@@ -42,7 +42,7 @@ export function exchange(
     }
     let hangUp = dial(wiring, {
       address,
-      lane: 'bootstrap',
+      channel: 'bootstrap',
       target: { name },
       onEnd: (_, fault) => end(fault),
       onReady: (connection, { identity, features }) => {

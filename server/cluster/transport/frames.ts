@@ -5,7 +5,7 @@
 // Numbers are little-endian. `length` is that of the payload, `crc` the CRC32C of everything before it. A frame that
 // announces more than the connection's limit is rejected before its payload is read. Memory is allocated in proportion
 // to the bytes received (at most sixteen times as much), whatever length was announced. A payload that arrives in one
-// piece is a view of that piece.
+// chunk is a view of that chunk.
 //
 //   heartbeat (kind 8) of commit 300 and round 5, in term 2:   04 00 00 00 · 08 · 02 ac 02 05 · crc
 import native from '#native'
@@ -63,8 +63,8 @@ export type OnFrame = (kind: number, payload: Buffer) => void
 
 /** The memory allocated for a payload is at most this many times the bytes received so far. */
 const allocationFactor = 16
-/** More pieces are merged into one, because each piece has a fixed cost. */
-const piecesMax = 1024
+/** More chunks are merged into one, because each chunk has a fixed cost. */
+const chunksMax = 1024
 
 /** Decodes frames from chunks of any size. */
 export class FrameReader {
@@ -76,8 +76,8 @@ export class FrameReader {
   #tailLength = 0
   #payloadLeft = 0
   #crc = 0
-  /** The received part of the payload: a list of pieces, or the first bytes of `#whole`. */
-  #pieces: Buffer[] = []
+  /** The received part of the payload: a list of chunks, or the first bytes of `#whole`. */
+  #chunks: Buffer[] = []
   #whole: Buffer | undefined
   #heldBytes = 0
   #length = 0
@@ -101,7 +101,7 @@ export class FrameReader {
   /** Ignores the rest of the chunk and all later ones. */
   stop(): void {
     this.#isStopped = true
-    this.#pieces = []
+    this.#chunks = []
     this.#whole = undefined
   }
 
@@ -135,11 +135,11 @@ export class FrameReader {
       this.#crc = native.crc32c(this.#head)
     }
     if (this.#payloadLeft > 0 && at < chunk.length) {
-      const piece = chunk.subarray(at, at + this.#payloadLeft)
-      this.#crc = native.crc32c(piece, this.#crc)
-      this.#payloadLeft -= piece.length
-      this.#addPiece(piece)
-      at += piece.length
+      const received = chunk.subarray(at, at + this.#payloadLeft)
+      this.#crc = native.crc32c(received, this.#crc)
+      this.#payloadLeft -= received.length
+      this.#addChunk(received)
+      at += received.length
     }
     if (this.#payloadLeft > 0) return at
     const taken = chunk.copy(this.#tail, this.#tailLength, at)
@@ -150,44 +150,44 @@ export class FrameReader {
 
   #finish(onFrame: OnFrame): void {
     if (this.#crc >>> 0 !== this.#tail.readUInt32LE(0)) throw damaged(this.#length)
-    const [only] = this.#pieces
-    const isOne = this.#whole === undefined && this.#pieces.length === 1
-    const payload = isOne && only !== undefined ? only : (this.#whole ?? this.#joinPieces())
+    const [only] = this.#chunks
+    const isOne = this.#whole === undefined && this.#chunks.length === 1
+    const payload = isOne && only !== undefined ? only : (this.#whole ?? this.#joinChunks())
     this.#headLength = 0
     this.#tailLength = 0
-    this.#pieces = []
+    this.#chunks = []
     this.#heldBytes = 0
     this.#whole = undefined
     onFrame(this.#head[4] ?? 0, payload)
   }
 
   /**
-   * Collects pieces until a sixteenth of the payload has arrived. Then memory for the whole payload is allocated and
-   * each piece is copied on arrival: copying 8 MiB at once would block the event loop for milliseconds.
+   * Collects chunks until a sixteenth of the payload has arrived. Then memory for the whole payload is allocated and
+   * each chunk is copied on arrival: copying 8 MiB at once would block the event loop for milliseconds.
    */
-  #addPiece(piece: Buffer): void {
-    if (this.#whole !== undefined) piece.copy(this.#whole, this.#heldBytes)
-    else this.#pieces.push(piece)
-    this.#heldBytes += piece.length
+  #addChunk(chunk: Buffer): void {
+    if (this.#whole !== undefined) chunk.copy(this.#whole, this.#heldBytes)
+    else this.#chunks.push(chunk)
+    this.#heldBytes += chunk.length
     if (this.#whole !== undefined || this.#payloadLeft === 0) return
-    if (this.#heldBytes * allocationFactor >= this.#length || this.#pieces.length >= piecesMax) this.#mergePieces()
+    if (this.#heldBytes * allocationFactor >= this.#length || this.#chunks.length >= chunksMax) this.#mergeChunks()
   }
 
-  /** Allocates memory for the whole payload. If a sender sends very small pieces, they are merged into one instead. */
-  #mergePieces(): void {
+  /** Allocates memory for the whole payload. If a sender sends very small chunks, they are merged into one instead. */
+  #mergeChunks(): void {
     if (this.#heldBytes * allocationFactor < this.#length) {
-      this.#pieces = [Buffer.concat(this.#pieces)]
+      this.#chunks = [Buffer.concat(this.#chunks)]
       return
     }
-    this.#whole = this.#joinPieces()
-    this.#pieces = []
+    this.#whole = this.#joinChunks()
+    this.#chunks = []
   }
 
-  #joinPieces(): Buffer {
+  #joinChunks(): Buffer {
     const whole = Buffer.allocUnsafeSlow(this.#length)
     native.preferHugePages(whole)
     let at = 0
-    for (const piece of this.#pieces) at += piece.copy(whole, at)
+    for (const chunk of this.#chunks) at += chunk.copy(whole, at)
     return whole
   }
 

@@ -1,9 +1,9 @@
-// The handshake: the dialling node sends its identity and the lane that it wants, and the dialled node accepts
+// The handshake: the dialling node sends its identity and the channel that it wants, and the dialled node accepts
 // (welcome) or refuses it. Versions and features are negotiated only here.
 //
 //   both sides begin with the eight bytes "varvpeer"
-//   hello    := protocolMin varint · protocolMax varint · features varint · clusterId text · member · lane uint8 · recipient varint · [route]
-//   route    := mapId text · fromId text · generation varint · toId text, only in the lane `shard`
+//   hello    := protocolMin varint · protocolMax varint · features varint · clusterId text · member · channel uint8 · recipient varint · [route]
+//   route    := mapId text · fromId text · generation varint · toId text, only in the channel `shard`
 //   welcome  := protocol varint · features varint · clusterId text · member
 //   refusal  := code text · sentence text
 //
@@ -12,11 +12,11 @@
 // acknowledgements, so it must join as a new member.
 import type { NodeId } from '../raft/types.ts'
 import type { ByteReader } from './bytes.ts'
+import { type Channel, channels, isForMembers } from './channels.ts'
 import { badBytes, TransportFault } from './fault.ts'
 import { encodeFrame, type Frame, frameKinds } from './frames.ts'
 import { clusterIdBytesMax, type Directory, type Identity, type MemberInfo } from './identity.ts'
 import { readMember, writeMember } from './identity-codec.ts'
-import { isForMembers, type Lane, lanes } from './lanes.ts'
 
 export const magic = Buffer.from('varvpeer')
 
@@ -46,7 +46,7 @@ export interface ShardRoute {
 
 export interface Hello extends Versions {
   readonly identity: Identity
-  readonly lane: Lane
+  readonly channel: Channel
   readonly recipient: NodeId
   readonly route?: ShardRoute | undefined
 }
@@ -75,12 +75,12 @@ const refusalCodes = [
   'certificate',
   /** This node does not belong to a cluster yet, or has not read its roster. */
   'bootstrapping',
-  /** This node does not accept this lane. */
+  /** This node does not accept this channel. */
   'lane'
 ] as const
 export type RefusalCode = (typeof refusalCodes)[number]
 
-export interface Refusal {
+export interface HandshakeRefusal {
   readonly code: RefusalCode
   readonly sentence: string
 }
@@ -88,8 +88,13 @@ export interface Refusal {
 const sentenceBytesMax = 2048
 
 /** Decides whether a hello is accepted. */
-export function checkHello(hello: Hello, own: Identity, versions: Versions, directory: Directory): Agreement | Refusal {
-  const { identity, lane, recipient } = hello
+export function checkHello(
+  hello: Hello,
+  own: Identity,
+  versions: Versions,
+  directory: Directory
+): Agreement | HandshakeRefusal {
+  const { identity, channel, recipient } = hello
   const protocol = Math.min(hello.protocolMax, versions.protocolMax)
   if (protocol < Math.max(hello.protocolMin, versions.protocolMin)) {
     const range = ({ protocolMin, protocolMax }: Versions) => `${protocolMin} to ${protocolMax}`
@@ -99,11 +104,11 @@ export function checkHello(hello: Hello, own: Identity, versions: Versions, dire
   if (recipient !== 0 && recipient !== own.id) {
     return { code: 'recipient', sentence: `This is ${quoted(own)}, member ${own.id}, and not member ${recipient}.` }
   }
-  const refusal = isForMembers(lane) ? refusalOfMember(identity, own, directory.members) : undefined
+  const refusal = isForMembers(channel) ? refusalOfMember(identity, own, directory.members) : undefined
   return refusal ?? { protocol, features: commonBits(hello.features, versions.features) }
 }
 
-function refusalOfMember(peer: Identity, own: Identity, members: readonly MemberInfo[]): Refusal | undefined {
+function refusalOfMember(peer: Identity, own: Identity, members: readonly MemberInfo[]): HandshakeRefusal | undefined {
   if (own.clusterId === '') {
     return { code: 'bootstrapping', sentence: `${quoted(own)} belongs to no cluster yet.` }
   }
@@ -134,7 +139,7 @@ function refusalOfMember(peer: Identity, own: Identity, members: readonly Member
 }
 
 /** Throws if the node that answered is not the one that was dialled. */
-export function checkWelcome({ identity }: Welcome, own: Identity, lane: Lane, target: DialTarget): void {
+export function checkWelcome({ identity }: Welcome, own: Identity, channel: Channel, target: DialTarget): void {
   const { id, name } = target
   if (name !== undefined && identity.name !== name) {
     throw new TransportFault('IDENTITY', `Node "${name}" was dialled, and ${quoted(identity)} answered.`)
@@ -142,7 +147,7 @@ export function checkWelcome({ identity }: Welcome, own: Identity, lane: Lane, t
   if (id !== undefined && identity.id !== id) {
     throw new TransportFault('IDENTITY', `Member ${id} was dialled, and member ${identity.id} answered.`)
   }
-  if (isForMembers(lane) && identity.clusterId !== own.clusterId) {
+  if (isForMembers(channel) && identity.clusterId !== own.clusterId) {
     throw new TransportFault('IDENTITY', `${quoted(identity)} belongs to cluster ${identity.clusterId}.`)
   }
 }
@@ -154,14 +159,14 @@ export interface DialTarget {
   readonly route?: ShardRoute | undefined
 }
 
-export function helloFrame({ protocolMin, protocolMax, features, identity, lane, recipient, route }: Hello): Frame {
+export function helloFrame({ protocolMin, protocolMax, features, identity, channel, recipient, route }: Hello): Frame {
   return encodeFrame(frameKinds.hello, (writer) => {
     writer.varint(protocolMin)
     writer.varint(protocolMax)
     writer.varint(features)
     writer.text(identity.clusterId)
     writeMember(identity, writer)
-    writer.uint8(lanes.indexOf(lane))
+    writer.uint8(channels.indexOf(channel))
     writer.varint(recipient)
     if (route === undefined) return
     writer.text(route.mapId)
@@ -175,10 +180,10 @@ export function helloFrame({ protocolMin, protocolMax, features, identity, lane,
 export function readHello(reader: ByteReader): Hello {
   const versions = { protocolMin: reader.varint(), protocolMax: reader.varint(), features: reader.varint() }
   const identity = readIdentity(reader)
-  const lane = lanes[reader.uint8()]
-  if (lane === undefined) throw badBytes('the hello names an unknown lane')
-  const hello = { ...versions, identity, lane, recipient: reader.varint() }
-  if (lane !== 'shard') return hello
+  const channel = channels[reader.uint8()]
+  if (channel === undefined) throw badBytes('the hello names an unknown lane')
+  const hello = { ...versions, identity, channel, recipient: reader.varint() }
+  if (channel !== 'shard') return hello
   const id = (): string => reader.text(clusterIdBytesMax)
   return { ...hello, route: { mapId: id(), fromId: id(), generation: reader.varint(), toId: id() } }
 }
@@ -196,14 +201,14 @@ export function readWelcome(reader: ByteReader): Welcome {
   return { protocol: reader.varint(), features: reader.varint(), identity: readIdentity(reader) }
 }
 
-export function refusalFrame({ code, sentence }: Refusal): Frame {
+export function refusalFrame({ code, sentence }: HandshakeRefusal): Frame {
   return encodeFrame(frameKinds.refusal, (writer) => {
     writer.text(code)
     writer.text(sentence)
   })
 }
 
-export function readRefusal(reader: ByteReader): Refusal {
+export function readRefusal(reader: ByteReader): HandshakeRefusal {
   const code = reader.text(sentenceBytesMax)
   const known = refusalCodes.find((one) => one === code)
   // An unknown code of a later version still is a refusal.

@@ -1,4 +1,4 @@
-// Receives the messages of the peers in the steady lanes. If a peer opens a new connection in a lane, the previous one
+// Receives the messages of the peers in the steady channels. If a peer opens a new connection in a channel, the previous one
 // is closed.
 //
 // The core trusts the `from` field of a message, so this field is set from the handshake, not from the received bytes.
@@ -6,9 +6,9 @@
 import type { NodeId, PeerMessage as RaftMessage } from '../raft/types.ts'
 import type { Accepted } from './acceptor.ts'
 import { ByteReader } from './bytes.ts'
+import { channelOf, peerMessageChannel, type SteadyChannel } from './channels.ts'
 import { badBytes, TransportFault } from './fault.ts'
 import { frameKinds } from './frames.ts'
-import { laneOf, peerMessageLane, type SteadyLane } from './lanes.ts'
 import { messageKindOf } from './message-codec.ts'
 import type { Wiring } from './wiring.ts'
 
@@ -16,7 +16,7 @@ export class Inbound {
   readonly #wiring: Wiring
   readonly #onMessage: (message: RaftMessage) => void
   readonly #onPeerMessage: (peer: NodeId, message: Buffer) => void
-  readonly #byLane: Readonly<Record<SteadyLane, Map<NodeId, Accepted>>> = { control: new Map(), log: new Map() }
+  readonly #byChannel: Readonly<Record<SteadyChannel, Map<NodeId, Accepted>>> = { control: new Map(), log: new Map() }
 
   constructor(
     wiring: Wiring,
@@ -28,33 +28,33 @@ export class Inbound {
     this.#onPeerMessage = onPeerMessage
   }
 
-  take(accepted: Accepted, lane: SteadyLane): void {
+  take(accepted: Accepted, channel: SteadyChannel): void {
     const { connection, peer } = accepted
-    const byPeer = this.#byLane[lane]
+    const byPeer = this.#byChannel[channel]
     const before = byPeer.get(peer.id)
     byPeer.set(peer.id, accepted)
     before?.connection.bye('own', new TransportFault('CLOSED', 'A newer connection replaces it.'))
     const { limits, codec } = this.#wiring
     const route = { from: peer.id, to: this.#wiring.identity().id }
-    connection.become(lane === 'control' ? limits.controlBytesMax : limits.logBytesMax, (kind, payload) => {
-      if (kind === frameKinds.peerMessage && lane === peerMessageLane) {
+    connection.become(channel === 'control' ? limits.controlBytesMax : limits.logBytesMax, (kind, payload) => {
+      if (kind === frameKinds.peerMessage && channel === peerMessageChannel) {
         this.#onPeerMessage(peer.id, payload)
         return
       }
       const name = messageKindOf(kind)
-      if (name === undefined || laneOf(name) !== lane) {
-        throw badBytes(`a frame of kind ${kind} came over the ${lane} lane`)
+      if (name === undefined || channelOf(name) !== channel) {
+        throw badBytes(`a frame of kind ${kind} came over the ${channel} lane`)
       }
       this.#onMessage(codec.decode(name, new ByteReader(payload), route))
     })
   }
 
-  has(id: NodeId, lane: SteadyLane): boolean {
-    return this.#byLane[lane].has(id)
+  has(id: NodeId, channel: SteadyChannel): boolean {
+    return this.#byChannel[channel].has(id)
   }
 
-  ended(accepted: Accepted, lane: SteadyLane): void {
-    const byPeer = this.#byLane[lane]
+  ended(accepted: Accepted, channel: SteadyChannel): void {
+    const byPeer = this.#byChannel[channel]
     if (byPeer.get(accepted.peer.id) === accepted) byPeer.delete(accepted.peer.id)
   }
 
@@ -78,6 +78,6 @@ export class Inbound {
   }
 
   #all(): Accepted[] {
-    return [...this.#byLane.control.values(), ...this.#byLane.log.values()]
+    return [...this.#byChannel.control.values(), ...this.#byChannel.log.values()]
   }
 }

@@ -14,7 +14,7 @@ export interface TransportLimits {
   /** The delay between two attempts to reach a peer, which doubles with each failure. */
   readonly backoffMsMin: number
   readonly backoffMsMax: number
-  /** The maximum payload of one frame in each lane. */
+  /** The maximum payload of one frame in each channel. */
   readonly helloBytesMax: number
   readonly controlBytesMax: number
   readonly logBytesMax: number

@@ -1,4 +1,4 @@
-// A link sends this node's messages to one peer in one lane. It keeps a connection open, and drops messages that cannot
+// A link sends this node's messages to one peer in one channel. It keeps a connection open, and drops messages that cannot
 // be sent at once: Raft repeats them, and a late message is worse than a lost one.
 //
 //   waiting ──▶ dialling ──▶ ready
@@ -11,13 +11,13 @@
 import type { PeerMessage as RaftMessage } from '../raft/types.ts'
 import { type Address, parseAddress } from './address.ts'
 import { backoffMs } from './backoff.ts'
+import type { SteadyChannel } from './channels.ts'
 import type { Connection, EndCause } from './connection.ts'
 import { dial } from './dial.ts'
 import { badBytes, TransportFault } from './fault.ts'
 import { encodeFrame, type Frame, frameKinds, frameOverheadBytes } from './frames.ts'
 import type { Welcome } from './handshake.ts'
 import type { MemberInfo } from './identity.ts'
-import type { SteadyLane } from './lanes.ts'
 import type { Wiring } from './wiring.ts'
 
 export interface LinkEvents {
@@ -37,7 +37,7 @@ export interface LinkStatus {
 }
 
 export class Link {
-  readonly lane: SteadyLane
+  readonly channel: SteadyChannel
   #peer: MemberInfo
   readonly #wiring: Wiring
   readonly #events: LinkEvents
@@ -58,14 +58,14 @@ export class Link {
   #overflowed = 0
   #isClosed = false
 
-  constructor(lane: SteadyLane, peer: MemberInfo, wiring: Wiring, events: LinkEvents) {
+  constructor(channel: SteadyChannel, peer: MemberInfo, wiring: Wiring, events: LinkEvents) {
     const { limits } = wiring
-    this.lane = lane
+    this.channel = channel
     this.#peer = peer
     this.#wiring = wiring
     this.#events = events
-    this.#queueBytesMax = lane === 'control' ? limits.controlQueueBytesMax : limits.logQueueBytesMax
-    this.#frameBytesMax = lane === 'control' ? limits.controlBytesMax : limits.logBytesMax
+    this.#queueBytesMax = channel === 'control' ? limits.controlQueueBytesMax : limits.logQueueBytesMax
+    this.#frameBytesMax = channel === 'control' ? limits.controlBytesMax : limits.logBytesMax
     this.#dial()
   }
 
@@ -183,7 +183,7 @@ export class Link {
   /** Returns undefined if the frame is longer than the peer accepts. */
   #fitting(frame: Frame): Frame | undefined {
     if (frame.bytes - frameOverheadBytes <= this.#frameBytesMax) return frame
-    const sentence = `A message of ${frame.bytes} bytes exceeds the limit of the ${this.lane} lane.`
+    const sentence = `A message of ${frame.bytes} bytes exceeds the limit of the ${this.channel} lane.`
     this.#notify('failed', new TransportFault('BYTES', sentence))
     return undefined
   }
@@ -205,7 +205,7 @@ export class Link {
     this.#dialledMs = this.#wiring.clock.nowMs()
     this.#cancel = dial(this.#wiring, {
       address,
-      lane: this.lane,
+      channel: this.channel,
       target: { id, name },
       onReady: (connection, welcome) => this.#ready(connection, welcome),
       onEnd: (cause, fault) => this.#ended(cause, fault)
@@ -252,6 +252,6 @@ export class Link {
   }
 
   #notify(kind: 'ended' | 'refused' | 'failed', fault: TransportFault): void {
-    this.#wiring.onNotice({ peer: this.#peer.name, lane: this.lane, kind, fault })
+    this.#wiring.onNotice({ peer: this.#peer.name, channel: this.channel, kind, fault })
   }
 }

@@ -1,8 +1,8 @@
 // PeerHandshakes: the versions and addresses from the handshakes of peers, and the refusals that follow from them.
 import type { NodeId } from '../raft/types.ts'
 import type { Accepted } from './acceptor.ts'
-import { type Hello, type Refusal, versionIn, type Welcome } from './handshake.ts'
-import { isForMembers } from './lanes.ts'
+import { isForMembers } from './channels.ts'
+import { type HandshakeRefusal, type Hello, versionIn, type Welcome } from './handshake.ts'
 
 export class PeerHandshakes {
   readonly #versions = new Map<NodeId, number>()
@@ -40,8 +40,8 @@ export class PeerHandshakes {
   }
 
   /** `isReached`: this node has an open connection to the member with the id of the hello. */
-  refusalOf(hello: Hello, isReached: boolean): Refusal | undefined {
-    if (!isForMembers(hello.lane)) return undefined
+  refusalOf(hello: Hello, isReached: boolean): HandshakeRefusal | undefined {
+    if (!isForMembers(hello.channel)) return undefined
     const { id, name, addresses } = hello.identity
     const outdated = this.versionFault(hello)
     if (outdated !== undefined) return { code: 'protocol', sentence: outdated }

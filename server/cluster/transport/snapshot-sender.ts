@@ -85,7 +85,7 @@ async function open(wiring: Wiring, peer: MemberInfo): Promise<Opened> {
         ended.catch(() => {})
         dial(wiring, {
           address,
-          lane: 'snapshot',
+          channel: 'snapshot',
           target: { id: peer.id, name: peer.name },
           onReady: (connection) => resolve({ connection, ended }),
           onEnd: (_, error) => {
@@ -123,9 +123,9 @@ async function sendOver(
     bytes += chunk.length
     bytesOfTurn += chunk.length
     crc = native.crc32c(chunk, crc) >>> 0
-    for (const piece of pieces(chunk, wiring.limits.chunkBytesMax)) {
+    for (const slice of split(chunk, wiring.limits.chunkBytesMax)) {
       if (isOver) break
-      connection.write(encodeFrame(frameKinds.chunk, (writer) => writer.raw(piece)).parts)
+      connection.write(encodeFrame(frameKinds.chunk, (writer) => writer.raw(slice)).parts)
       await connection.drained()
     }
     if (isOver) break
@@ -159,6 +159,6 @@ function resultOver({ limits }: Wiring, connection: Connection): Promise<void> {
   })
 }
 
-function* pieces(bytes: Uint8Array, lengthMax: number): Generator<Uint8Array> {
+function* split(bytes: Uint8Array, lengthMax: number): Generator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += lengthMax) yield bytes.subarray(at, at + lengthMax)
 }

@@ -8,7 +8,7 @@
 //   await transport.close()
 //
 // Invariants:
-// - Messages may be lost, and may overtake messages of another lane. They are never altered, and the sender of a
+// - Messages may be lost, and may overtake messages of another channel. They are never altered, and the sender of a
 //   message is always the peer that the handshake has identified.
 // - `send` never calls a callback before it returns.
 // - `onLost` is called once each time a peer is lost: its process closed or reset its connections without a `bye`, none
@@ -21,20 +21,20 @@ import { invariant } from '../raft/invariant.ts'
 import type { InstallSnapshot, NodeId, PeerMessage as RaftMessage } from '../raft/types.ts'
 import { type Accepted, Acceptor } from './acceptor.ts'
 import type { Address } from './address.ts'
+import { channelOf, peerMessageChannel, type SteadyChannel, steadyChannels } from './channels.ts'
 import type { EndCause } from './connection.ts'
 import { type Answer, answer, exchange, type OnStatement } from './exchange.ts'
 import { TransportFault } from './fault.ts'
-import { type Hello, ownVersions, type Refusal, type Versions } from './handshake.ts'
+import { type HandshakeRefusal, type Hello, ownVersions, type Versions } from './handshake.ts'
 import type { Directory, ExpectedPeer, Identity, MemberInfo } from './identity.ts'
 import { Inbound } from './inbound.ts'
-import { laneOf, peerMessageLane, type SteadyLane, steadyLanes } from './lanes.ts'
 import { defaultTransportLimits, type TransportLimits } from './limits.ts'
 import { Link, type LinkStatus } from './link.ts'
 import { MessageCodec, type PayloadCodec } from './message-codec.ts'
 import { MessageFrames } from './message-frames.ts'
 import { PeerHandshakes } from './peer-handshakes.ts'
 import { Security, type TransportTls } from './security.ts'
-import { ShardLane } from './shards/lane.ts'
+import { ShardChannel } from './shards/shard-channel.ts'
 import { type OnSnapshot, SnapshotReceiver } from './snapshot-receiver.ts'
 import { type SendingSnapshot, type SnapshotSource, sendSnapshot } from './snapshot-sender.ts'
 import { TlsFailures } from './tls-failures.ts'
@@ -79,7 +79,7 @@ export interface TransportOptions extends TransportEvents {
   readonly lookup?: LookupFunction | undefined
 }
 
-export type PeerStatus = Readonly<Record<SteadyLane, LinkStatus>> & {
+export type PeerStatus = Readonly<Record<SteadyChannel, LinkStatus>> & {
   readonly name: string
   /** Whether the peer's own connections to this node are open. */
   readonly isInboundOpen: boolean
@@ -88,10 +88,10 @@ export type PeerStatus = Readonly<Record<SteadyLane, LinkStatus>> & {
 /** Writes above this size count as long. */
 const longBytes = 2 ** 20
 
-type Links = Readonly<Record<SteadyLane, Link>>
+type Links = Readonly<Record<SteadyChannel, Link>>
 
 export class Transport {
-  readonly shardLane: ShardLane
+  readonly shardChannel: ShardChannel
   readonly #wiring: Wiring
   readonly #events: TransportEvents
   readonly #acceptor: Acceptor
@@ -134,9 +134,9 @@ export class Transport {
     this.#inbound = new Inbound(this.#wiring, options.onMessage, (peer, message) =>
       options.onPeerMessage?.(peer, message)
     )
-    this.shardLane = new ShardLane(this.#wiring)
+    this.shardChannel = new ShardChannel(this.#wiring)
     this.#acceptor = new Acceptor(this.#wiring, {
-      admitShard: (route) => this.shardLane.admit(route),
+      admitShard: (route) => this.shardChannel.admit(route),
       refusalOf: (hello) => this.#refusalOf(hello),
       onAccepted: (accepted) => this.#accepted(accepted),
       onEnd: (accepted, cause, fault) => this.#inboundEnded(accepted, cause, fault)
@@ -184,11 +184,11 @@ export class Transport {
     for (const [id, links] of this.#links) {
       if (ids.has(id)) continue
       this.#links.delete(id)
-      for (const lane of steadyLanes) links[lane].close(true)
+      for (const channel of steadyChannels) links[channel].close(true)
     }
     for (const peer of peers) {
       const links = this.#links.get(peer.id)
-      if (links !== undefined) for (const lane of steadyLanes) links[lane].update(peer)
+      if (links !== undefined) for (const channel of steadyChannels) links[channel].update(peer)
       else this.#links.set(peer.id, { control: this.#link('control', peer), log: this.#link('log', peer) })
     }
   }
@@ -196,9 +196,9 @@ export class Transport {
   /** Sends a message at the end of this turn, or drops it if it cannot be sent then. Snapshots need `sendSnapshot`. */
   send(message: RaftMessage): void {
     if (this.#isClosed) return
-    const lane = laneOf(message.kind)
-    invariant(lane !== 'snapshot', 'a snapshot cannot be sent as a message')
-    const isQueued = this.#links.get(message.to)?.[lane].send(message) ?? false
+    const channel = channelOf(message.kind)
+    invariant(channel !== 'snapshot', 'a snapshot cannot be sent as a message')
+    const isQueued = this.#links.get(message.to)?.[channel].send(message) ?? false
     if (!isQueued) this.#unreachable.add(message.to)
     this.#planFlush()
   }
@@ -208,7 +208,7 @@ export class Transport {
    * because other bytes are waiting and the total would exceed `queueBytesMax`. The message arrives at most once.
    */
   sendPeerMessage(to: NodeId, message: Uint8Array, queueBytesMax: number): boolean {
-    if (this.#isClosed || this.#links.get(to)?.[peerMessageLane].sendPeerMessage(message, queueBytesMax) !== true)
+    if (this.#isClosed || this.#links.get(to)?.[peerMessageChannel].sendPeerMessage(message, queueBytesMax) !== true)
       return false
     this.#planFlush()
     return true
@@ -250,7 +250,7 @@ export class Transport {
   /** Whether messages can travel to a member and back. */
   isConnected(id: NodeId): boolean {
     const links = this.#links.get(id)
-    return steadyLanes.every((lane) => links?.[lane].isReady === true && this.#inbound.has(id, lane))
+    return steadyChannels.every((channel) => links?.[channel].isReady === true && this.#inbound.has(id, channel))
   }
 
   status(): ReadonlyMap<NodeId, PeerStatus> {
@@ -270,10 +270,10 @@ export class Transport {
     this.#cancelKeepAlive()
     const fault = new TransportFault('CLOSED', 'The transport was closed.')
     for (const sending of this.#sending) sending.stop(fault)
-    for (const links of this.#links.values()) for (const lane of steadyLanes) links[lane].close()
+    for (const links of this.#links.values()) for (const channel of steadyChannels) links[channel].close()
     for (const receiver of this.#receiving.values()) receiver.close()
     this.#inbound.close()
-    this.shardLane.close()
+    this.shardChannel.close()
     this.#wiring.security.close()
     await this.#acceptor.close()
   }
@@ -282,8 +282,8 @@ export class Transport {
     await this.close()
   }
 
-  #link(lane: SteadyLane, peer: MemberInfo): Link {
-    return new Link(lane, peer, this.#wiring, {
+  #link(channel: SteadyChannel, peer: MemberInfo): Link {
+    return new Link(channel, peer, this.#wiring, {
       onReady: (_, welcome) => this.#handshakes.welcomed(welcome),
       onEnd: (link, cause) => {
         if (this.#isClosed) return
@@ -294,64 +294,64 @@ export class Transport {
     })
   }
 
-  #refusalOf(hello: Hello): Refusal | undefined {
-    const { lane, identity } = hello
+  #refusalOf(hello: Hello): HandshakeRefusal | undefined {
+    const { channel, identity } = hello
     const { onSnapshot, onStatement } = this.#events
-    const handler = lane === 'snapshot' ? onSnapshot : lane === 'bootstrap' ? onStatement : true
+    const handler = channel === 'snapshot' ? onSnapshot : channel === 'bootstrap' ? onStatement : true
     const isReached = this.#links.get(identity.id)?.control.isReady === true
     if (handler !== undefined) return this.#handshakes.refusalOf(hello, isReached)
-    return { code: 'lane', sentence: `Node "${this.#identity.name}" accepts no connections on the ${lane} lane.` }
+    return { code: 'lane', sentence: `Node "${this.#identity.name}" accepts no connections on the ${channel} lane.` }
   }
 
   #accepted(accepted: Accepted): void {
-    const { lane, peer } = accepted
+    const { channel, peer } = accepted
     const { onSnapshot, onStatement } = this.#events
-    if (lane === 'bootstrap') {
+    if (channel === 'bootstrap') {
       if (onStatement !== undefined) answer(this.#wiring, accepted, onStatement)
-    } else if (lane === 'shard') {
-      if (accepted.route !== undefined) this.shardLane.take(accepted.connection, accepted.route)
-    } else if (lane === 'snapshot') {
+    } else if (channel === 'shard') {
+      if (accepted.route !== undefined) this.shardChannel.take(accepted.connection, accepted.route)
+    } else if (channel === 'snapshot') {
       if (onSnapshot !== undefined) {
         this.#receiving.set(accepted, new SnapshotReceiver(this.#wiring, accepted, onSnapshot))
       }
     } else {
-      this.#inbound.take(accepted, lane)
+      this.#inbound.take(accepted, channel)
       this.#handshakes.accepted(accepted)
       // Nodes of version 1 state the IP address on which they listen, not the configured host.
       if (accepted.version > 1) this.#events.onAddresses?.(peer)
       // A peer that dials this node can be dialled too.
       const links = this.#links.get(peer.id)
-      if (links !== undefined) for (const steady of steadyLanes) links[steady].wake()
+      if (links !== undefined) for (const steady of steadyChannels) links[steady].wake()
     }
   }
 
   #inboundEnded(accepted: Accepted, cause: EndCause, fault: TransportFault): void {
-    const { lane, peer } = accepted
-    if (lane === 'snapshot') {
+    const { channel, peer } = accepted
+    if (channel === 'snapshot') {
       this.#receiving.get(accepted)?.ended(fault)
       this.#receiving.delete(accepted)
-    } else if (lane === 'shard') {
-      this.shardLane.ended(accepted.connection)
-    } else if (lane !== 'bootstrap') {
-      this.#inbound.ended(accepted, lane)
-      if (cause === 'bytes') this.#wiring.onNotice({ peer: peer.name, lane, kind: 'ended', fault })
+    } else if (channel === 'shard') {
+      this.shardChannel.ended(accepted.connection)
+    } else if (channel !== 'bootstrap') {
+      this.#inbound.ended(accepted, channel)
+      if (cause === 'bytes') this.#wiring.onNotice({ peer: peer.name, channel, kind: 'ended', fault })
       this.#steadyEnded(peer.id, cause)
     }
   }
 
   /**
-   * Handles the end of a connection in a steady lane. The peer is lost only once no such connection is left, so its
-   * last messages in the other lane are handled first: an append handled after the loss would make the peer look like a
+   * Handles the end of a connection in a steady channel. The peer is lost only once no such connection is left, so its
+   * last messages in the other channel are handled first: an append handled after the loss would make the peer look like a
    * live leader again.
    */
   #steadyEnded(id: NodeId, cause: EndCause): void {
     const links = this.#links.get(id)
     if (this.#isClosed || cause !== 'remote' || links === undefined) return
-    const isConnected = (lane: SteadyLane) => links[lane].isReady || this.#inbound.has(id, lane)
-    if (!steadyLanes.some(isConnected)) this.#events.onLost?.(id)
+    const isConnected = (channel: SteadyChannel) => links[channel].isReady || this.#inbound.has(id, channel)
+    if (!steadyChannels.some(isConnected)) this.#events.onLost?.(id)
   }
 
-  /** Sends all messages of this turn at its end, in one write for each peer and lane. */
+  /** Sends all messages of this turn at its end, in one write for each peer and channel. */
   #planFlush(): void {
     if (this.#isFlushPlanned) return
     this.#isFlushPlanned = true
@@ -361,8 +361,8 @@ export class Transport {
   #flush(): void {
     this.#isFlushPlanned = false
     if (this.#isClosed) return
-    // `steadyLanes` begins with the urgent lane.
-    for (const lane of steadyLanes) this.#flushLane(lane)
+    // `steadyChannels` begins with the urgent channel.
+    for (const channel of steadyChannels) this.#flushChannel(channel)
     this.#wiring.frames.forget()
     const unreachable = [...this.#unreachable]
     this.#unreachable.clear()
@@ -370,9 +370,9 @@ export class Transport {
   }
 
   /** Long writes block the event loop: after the first one, the others wait for the next turn. */
-  #flushLane(lane: SteadyLane): void {
+  #flushChannel(channel: SteadyChannel): void {
     let hasLong = false
-    for (const { [lane]: link } of this.#links.values()) {
+    for (const { [channel]: link } of this.#links.values()) {
       const isLong = link.queuedBytes > longBytes
       if (isLong && hasLong) setImmediate(() => link.flush())
       else link.flush()
@@ -390,7 +390,8 @@ export class Transport {
     const nowMs = this.#wiring.clock.nowMs()
     // This process was blocked, so the silence of its peers proves nothing.
     const wasBlocked = nowMs - this.#lastKeepAliveMs > 2 * this.#wiring.limits.keepAliveMs
-    for (const links of this.#links.values()) for (const lane of steadyLanes) links[lane].keepAlive(nowMs, wasBlocked)
+    for (const links of this.#links.values())
+      for (const channel of steadyChannels) links[channel].keepAlive(nowMs, wasBlocked)
     this.#inbound.keepAlive(nowMs, wasBlocked)
     for (const receiver of this.#receiving.values()) receiver.keepAlive(nowMs, wasBlocked)
     for (const sending of this.#sending) sending.keepAlive(nowMs, wasBlocked)

@@ -15,7 +15,7 @@ import type { TlsFailures } from './tls-failures.ts'
 export interface Notice {
   /** The name of a member, or an address. */
   readonly peer: string
-  readonly lane?: string | undefined
+  readonly channel?: string | undefined
   readonly fault: TransportFault
   /** refused: the other side refuses this node; refusing: this node refuses the other side; tls: a handshake failed. */
   readonly kind: 'refused' | 'refusing' | 'failed' | 'ended' | 'tls'

@@ -12,7 +12,7 @@ import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
 import { withinMs } from '../../net/clock.ts'
 import { countOf, fieldsOf } from '../../peers/calls.ts'
 import type { ShardClients } from '../../topology/shards/view.ts'
-import type { Channels, Recipient } from './channels.ts'
+import type { Recipient, ShardConnections } from './connections.ts'
 import type { LinksContext } from './context.ts'
 import type { LiveMap } from './live-map.ts'
 
@@ -30,7 +30,7 @@ const closingMsMax = 500
 export class Broadcast {
   readonly #context: LinksContext
   readonly #live: LiveMap
-  readonly #channels: Channels
+  readonly #connections: ShardConnections
   readonly #clients: ShardClients
   readonly #run = randomBytes(6).toString('base64')
   readonly #startedMs: number
@@ -41,10 +41,10 @@ export class Broadcast {
   #batches = 0
   #lastSent: Promise<unknown> | undefined
 
-  constructor(context: LinksContext, live: LiveMap, channels: Channels, clients: ShardClients) {
+  constructor(context: LinksContext, live: LiveMap, connections: ShardConnections, clients: ShardClients) {
     this.#context = context
     this.#live = live
-    this.#channels = channels
+    this.#connections = connections
     this.#clients = clients
     this.#startedMs = context.clock.nowMs()
   }
@@ -122,7 +122,7 @@ export class Broadcast {
       const lostAgoMs = loss && Math.round(nowMs - loss.lostMs)
       const head = { name: 'publish', member: view.ownId, run: this.#run, after: this.#batches, lostAgoMs }
       try {
-        await this.#channels.call(recipient, { head, bytes })
+        await this.#connections.call(recipient, { head, bytes })
         if (this.#losses.get(id) === loss) this.#losses.delete(id)
         return true
       } catch {

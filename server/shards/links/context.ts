@@ -1,5 +1,5 @@
 // What the parts of the links get from their member.
-import type { ShardLane } from '../../cluster/transport/shards/lane.ts'
+import type { ShardChannel } from '../../cluster/transport/shards/shard-channel.ts'
 import type { Log } from '../../logging/log.ts'
 import type { Clock } from '../../net/clock.ts'
 import type { ShardState } from '../../store/shard-state.ts'
@@ -11,7 +11,7 @@ export interface LinksContext {
   readonly store: Store
   readonly state: ShardState
   readonly view: ClusterView
-  readonly lane: ShardLane
+  readonly channel: ShardChannel
   readonly clock: Clock
   readonly log: Log
   /** The members of this group, as this one sees them. */

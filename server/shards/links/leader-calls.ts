@@ -11,7 +11,7 @@ import type { ShardCalls, ShardMessage } from '../../topology/shards/calls.ts'
 import type { Shard, ShardMember } from '../../topology/shards/map.ts'
 import { parseMember } from '../../topology/shards/map-parser.ts'
 import { leaderOf, leads } from '../../topology/view.ts'
-import { answerMsMax, type Channels, type Recipient } from './channels.ts'
+import { answerMsMax, type Recipient, type ShardConnections } from './connections.ts'
 import type { LinksContext } from './context.ts'
 import type { LiveMap } from './live-map.ts'
 
@@ -30,16 +30,16 @@ const ownSilence = `This member has not finished the request within ${answerMsMa
 export class LeaderCalls implements ShardCalls {
   readonly #context: LinksContext
   readonly #live: LiveMap
-  readonly #channels: Channels
+  readonly #connections: ShardConnections
   readonly #handlers = new Map<unknown, Handler>()
   /** The member to try first, for as long as the description of its shard has this stamp. */
   readonly #guesses = new Map<string, { readonly stamp: string; readonly member: ShardMember | undefined }>()
   readonly #waiting = new Map<Waiting, Shard>()
 
-  constructor(context: LinksContext, live: LiveMap, channels: Channels) {
+  constructor(context: LinksContext, live: LiveMap, connections: ShardConnections) {
     this.#context = context
     this.#live = live
-    this.#channels = channels
+    this.#connections = connections
     live.onChange(() => this.#mapChanged())
   }
 
@@ -115,7 +115,7 @@ export class LeaderCalls implements ShardCalls {
     return new Promise((resolve, reject) => {
       const waiting: Waiting = { ...recipient, reject }
       this.#waiting.set(waiting, shard)
-      void this.#channels
+      void this.#connections
         .call(recipient, request)
         .then(resolve, reject)
         .then(() => {

@@ -6,7 +6,7 @@ import type { ShardClients, ShardLinks } from '../../topology/shards/view.ts'
 import { leads } from '../../topology/view.ts'
 import { Announcer } from './announcer.ts'
 import { Broadcast } from './broadcast.ts'
-import { Channels } from './channels.ts'
+import { ShardConnections } from './connections.ts'
 import type { LinksContext } from './context.ts'
 import { found, join, left } from './join.ts'
 import { LeaderCalls } from './leader-calls.ts'
@@ -18,7 +18,7 @@ export class Links implements ShardLinks {
   readonly calls: LeaderCalls
   readonly #context: LinksContext
   readonly #live: LiveMap
-  readonly #channels: Channels
+  readonly #connections: ShardConnections
   readonly #announcer: Announcer
   #clients: ShardClients | undefined
   #broadcast: Broadcast | undefined
@@ -30,8 +30,8 @@ export class Links implements ShardLinks {
     const context = { ...options, members: () => this.#members() }
     this.#context = context
     this.#live = new LiveMap(context)
-    this.#channels = new Channels(context.lane, this.#live)
-    this.calls = new LeaderCalls(context, this.#live, this.#channels)
+    this.#connections = new ShardConnections(context.channel, this.#live)
+    this.calls = new LeaderCalls(context, this.#live, this.#connections)
     this.#announcer = new Announcer(context, this.#live, this.calls)
   }
 
@@ -45,11 +45,11 @@ export class Links implements ShardLinks {
 
   /** Begins to answer and to announce, once the server listens. */
   start(clients: ShardClients): void {
-    const { lane, view, clock } = this.#context
+    const { channel, view, clock } = this.#context
     this.#clients = clients
-    this.#broadcast = new Broadcast(this.#context, this.#live, this.#channels, clients)
-    lane.host = {
-      admit: (route) => this.#channels.admit(route),
+    this.#broadcast = new Broadcast(this.#context, this.#live, this.#connections, clients)
+    channel.host = {
+      admit: (route) => this.#connections.admit(route),
       answer: (request, { fromId }) => this.#answer(request, fromId)
     }
     const update = (): void => {
@@ -99,9 +99,9 @@ export class Links implements ShardLinks {
     for (const stop of this.#stops) stop()
     this.#cancelSweep?.()
     this.#announcer.close()
-    this.#context.lane.close()
+    this.#context.channel.close()
     await this.#broadcast?.close()
-    this.#channels.close()
+    this.#connections.close()
     this.#live.close()
   }
 
@@ -115,7 +115,7 @@ export class Links implements ShardLinks {
   #sweep(): void {
     this.#cancelSweep = this.map && this.#context.clock.after(sweepMs, () => this.#sweep())
     this.#guarded(() => {
-      this.#channels.sweep()
+      this.#connections.sweep()
       this.#broadcast?.sweep()
       this.#announcer.sweep()
       this.#live.save()

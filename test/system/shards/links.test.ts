@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { expect, test, vi } from 'vitest'
 import { certify } from '../../../server/cli/certificates/directory.ts'
-import type { ShardLane } from '../../../server/cluster/transport/shards/lane.ts'
+import type { ShardChannel } from '../../../server/cluster/transport/shards/shard-channel.ts'
 import { systemClock } from '../../../server/net/clock.ts'
 import { Announcer } from '../../../server/shards/links/announcer.ts'
 import { shardOf } from '../../../server/topology/shards/map.ts'
@@ -118,12 +118,12 @@ test.each([0, 1])('a subscriber is disconnected if a message is lost after %i ot
   const [ask, listening] = [await connectTo({ port: a.port }), await connectTo({ port: b.port })]
   await listening('SUBSCRIBE news')
   if (before > 0) await Promise.all([ask('PUBLISH news first'), listening.next()])
-  const lane = b.serving.served.node?.shardLane as ShardLane
-  const { host } = lane
-  lane.close()
+  const channel = b.serving.served.node?.shardChannel as ShardChannel
+  const { host } = channel
+  channel.close()
   await ask('PUBLISH news lost')
   await until(() => a.serving.server.cluster?.relayed?.dropped)
-  lane.host = host
+  channel.host = host
   await expect(listening.next()).rejects.toThrow('the connection ended')
 })
 

@@ -1,4 +1,4 @@
-// The frames of the lane `shard`. The dialling side sends requests, and each answer has the id of its request.
+// The frames of the channel `shard`. The dialling side sends requests, and each answer has the id of its request.
 //
 //   call := id varint · head as JSON text · has bytes flag · bytes
 import { ByteReader } from '../bytes.ts'

@@ -41,7 +41,7 @@ describe('the handshake', () => {
   const hello = (changes: Partial<Hello> = {}): Hello => ({
     ...ownVersions,
     identity: identityOf(b),
-    lane: 'control',
+    channel: 'control',
     recipient: 1,
     ...changes
   })
@@ -67,10 +67,10 @@ describe('the handshake', () => {
     })
   })
 
-  test('only the bootstrap lane is open before a cluster exists', () => {
+  test('only the bootstrap channel is open before a cluster exists', () => {
     const before = identityOf(a, '')
     expect(checkHello(hello(), before, ownVersions, directory)).toMatchObject({ code: 'bootstrapping' })
-    expect(checkHello(hello({ lane: 'bootstrap' }), before, ownVersions, directory)).toMatchObject({ protocol: 1 })
+    expect(checkHello(hello({ channel: 'bootstrap' }), before, ownVersions, directory)).toMatchObject({ protocol: 1 })
   })
 
   test('a member that has not read its roster yet says that it is starting', () => {
@@ -104,7 +104,7 @@ describe('the handshake', () => {
     const second = await transportOf(2, 'b')
     first.transport.become(identityOf(first.member, 'one'), [first.member])
     second.transport.become(identityOf(second.member, 'two'), [first.member, second.member])
-    // The peer is refused again and again; each side reports it once for each lane.
+    // The peer is refused again and again; each side reports it once for each channel.
     await second.seen.until(() => second.seen.notices.filter(({ kind }) => kind === 'refused').length === 2)
     await first.seen.until(() => first.seen.notices.filter(({ kind }) => kind === 'refusing').length === 2)
     const sentence = 'Node "a" belongs to cluster one, Node "b" to cluster two.'
@@ -202,7 +202,7 @@ describe('a lost peer', () => {
       limits: { backoffMsMin: 3_600_000, backoffMsMax: 3_600_000 }
     })
     transport.become(identityOf(member), [member, peer])
-    const stateOf = (lane: 'control' | 'log') => transport.status().get(2)?.[lane].state
+    const stateOf = (channel: 'control' | 'log') => transport.status().get(2)?.[channel].state
     await seen.until(() => stateOf('control') === 'ready' && stateOf('log') === 'ready')
     const [first, second] = sockets as [Socket, Socket]
     first.destroy()
@@ -216,7 +216,7 @@ describe('a lost peer', () => {
   test('is not reported after a bye or after a connection was replaced', async () => {
     const [a, b] = (await groupOf(2)) as [Opened, Opened]
     // This connection replaces the control connection from B to A.
-    const hello = helloFrame({ ...ownVersions, identity: identityOf(b.member), lane: 'control', recipient: 1 })
+    const hello = helloFrame({ ...ownVersions, identity: identityOf(b.member), channel: 'control', recipient: 1 })
     const socket = connect(a.transport.address.port, '127.0.0.1')
     atEnd(() => void socket.destroy())
     socket.write(Buffer.concat([magic, ...hello.parts]))
@@ -287,7 +287,7 @@ describe('reconnecting', () => {
     const before = attempts
     const socket = connect(transport.address.port, '127.0.0.1')
     atEnd(() => void socket.destroy())
-    const hello = helloFrame({ ...ownVersions, identity: identityOf(memberOf(2, 'b')), lane: 'log', recipient: 1 })
+    const hello = helloFrame({ ...ownVersions, identity: identityOf(memberOf(2, 'b')), channel: 'log', recipient: 1 })
     socket.write(Buffer.concat([magic, ...hello.parts]))
     await seen.until(() => attempts === before + 2)
     expect(only([...transport.status().keys()])).toBe(2)

@@ -1,15 +1,15 @@
-// ShardLane: the connections between the members of a sharded cluster, which carry calls. The host decides which shards
+// ShardChannel: the connections between the members of a sharded cluster, which carry calls. The host decides which shards
 // belong to the cluster, and is asked again for each request.
 import type { Address } from '../address.ts'
 import type { Connection } from '../connection.ts'
 import { TransportFault } from '../fault.ts'
-import type { DialTarget, Refusal, ShardRoute } from '../handshake.ts'
+import type { DialTarget, HandshakeRefusal, ShardRoute } from '../handshake.ts'
 import type { Wiring } from '../wiring.ts'
 import { type CallMessage, callFrame, readCall } from './call-frames.ts'
-import { Channel } from './channel.ts'
+import { ShardConnection } from './connection.ts'
 
 /** The certificate of the dialling node must be issued for one of `names`. */
-export type Admission = { readonly names: readonly string[] } | Refusal
+export type Admission = { readonly names: readonly string[] } | HandshakeRefusal
 
 export interface ShardHost {
   /** The certificate is checked again whenever the result is another object. */
@@ -18,9 +18,9 @@ export interface ShardHost {
   answer(request: CallMessage, route: ShardRoute): Promise<CallMessage>
 }
 
-const noShard: Refusal = { code: 'stranger', sentence: 'The node is starting or stopping.' }
+const noShard: HandshakeRefusal = { code: 'stranger', sentence: 'The node is starting or stopping.' }
 
-export class ShardLane {
+export class ShardChannel {
   host: ShardHost | undefined
   /** A node takes this one for a member of a shard. It has not been authenticated. */
   onDialled: (() => void) | undefined
@@ -31,9 +31,9 @@ export class ShardLane {
     this.#wiring = wiring
   }
 
-  /** The caller has to close the channel. */
-  open(address: Address, target: DialTarget): Channel {
-    return new Channel(this.#wiring, address, target)
+  /** The caller has to close the connection. */
+  open(address: Address, target: DialTarget): ShardConnection {
+    return new ShardConnection(this.#wiring, address, target)
   }
 
   admit(route: ShardRoute): Admission {

@@ -1,9 +1,10 @@
-// Tests messages over real sockets: independent lanes, full queues, fragmented frames, invalid bytes.
+// Tests messages over real sockets: independent channels, full queues, fragmented frames, invalid bytes.
 import { once } from 'node:events'
 import { connect, isIP, type Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import { ByteReader } from '../../../../server/cluster/transport/bytes.ts'
+import type { Channel } from '../../../../server/cluster/transport/channels.ts'
 import { encodeFrame, FrameReader, frameKinds } from '../../../../server/cluster/transport/frames.ts'
 import {
   helloFrame,
@@ -12,7 +13,6 @@ import {
   readHello,
   welcomeFrame
 } from '../../../../server/cluster/transport/handshake.ts'
-import type { Lane } from '../../../../server/cluster/transport/lanes.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import {
@@ -32,19 +32,19 @@ import {
 } from '../support/transports.ts'
 
 /** A peer made of plain sockets that accepts every handshake. Bytes after the hello go to `onBytes`. */
-async function barePeer(onBytes: (bytes: Buffer, lane: Lane, socket: Socket) => void): Promise<Opened['member']> {
+async function barePeer(onBytes: (bytes: Buffer, channel: Channel, socket: Socket) => void): Promise<Opened['member']> {
   const member = memberOf(2, 'b')
   const port = await bareServer((socket) => {
-    let lane: Lane | undefined
+    let channel: Channel | undefined
     const reader = new FrameReader(2 ** 16)
     socket.on('data', (bytes) => {
-      if (lane !== undefined) {
-        onBytes(bytes, lane, socket)
+      if (channel !== undefined) {
+        onBytes(bytes, channel, socket)
         return
       }
       reader.push(bytes.subarray(magic.length), (kind, payload) => {
         expect(kind).toBe(frameKinds.hello)
-        lane = readHello(new ByteReader(payload)).lane
+        channel = readHello(new ByteReader(payload)).channel
         const welcome = welcomeFrame({ protocol: 1, features: 0, identity: identityOf(member) })
         socket.write(Buffer.concat([magic, ...welcome.parts]))
       })
@@ -54,10 +54,10 @@ async function barePeer(onBytes: (bytes: Buffer, lane: Lane, socket: Socket) => 
 }
 
 /** Connects in the way member 2 of the cluster does. */
-async function bareClient(to: Opened, lane: Lane): Promise<Socket> {
+async function bareClient(to: Opened, channel: Channel): Promise<Socket> {
   const socket = connect(to.transport.address.port, '127.0.0.1')
   atEnd(() => void socket.destroy())
-  const hello = helloFrame({ ...ownVersions, identity: identityOf(memberOf(2, 'b')), lane, recipient: 0 })
+  const hello = helloFrame({ ...ownVersions, identity: identityOf(memberOf(2, 'b')), channel, recipient: 0 })
   socket.on('error', () => {})
   socket.write(Buffer.concat([magic, ...hello.parts]))
   await once(socket, 'data')
@@ -65,7 +65,7 @@ async function bareClient(to: Opened, lane: Lane): Promise<Socket> {
 }
 
 describe('messages', () => {
-  test('reach their recipient, name their sender and keep the order within a lane', async () => {
+  test('reach their recipient, name their sender and keep the order within a channel', async () => {
     const nodes = await groupOf(3)
     for (const { transport, member } of nodes) {
       for (const peer of nodes) {
@@ -113,8 +113,8 @@ describe('messages', () => {
 
   test('of one turn are sent in one write', async () => {
     const chunks: Buffer[] = []
-    const peer = await barePeer((bytes, lane) => {
-      if (lane === 'control') chunks.push(bytes)
+    const peer = await barePeer((bytes, channel) => {
+      if (channel === 'control') chunks.push(bytes)
     })
     const { transport, seen, member } = await transportOf(1, 'a', { limits: { keepAliveMs: 3_600_000 } })
     transport.become(identityOf(member), [member, peer])
@@ -139,10 +139,10 @@ describe('messages', () => {
     expect(transport.status().get(2)?.control.dropped).toBe(10)
   })
 
-  test('for a peer that does not read are dropped once the queue is full, and the other lane still works', async () => {
+  test('for a peer that does not read are dropped once the queue is full, and the other channel still works', async () => {
     let heard = 0
-    const peer = await barePeer((bytes, lane, socket) => {
-      if (lane === 'log') socket.pause()
+    const peer = await barePeer((bytes, channel, socket) => {
+      if (channel === 'log') socket.pause()
       else heard += bytes.length
     })
     const limits = { logQueueBytesMax: 2 ** 20 }
@@ -163,7 +163,7 @@ describe('messages', () => {
     await seen.until(() => heard > before)
   })
 
-  test('of 8 MiB on the log lane are overtaken by heartbeats that are sent after them', async () => {
+  test('of 8 MiB on the log channel are overtaken by heartbeats that are sent after them', async () => {
     const [a, b] = (await groupOf(2)) as [Opened, Opened]
     const ref = Buffer.alloc(2 ** 23, 7)
     for (let round = 0; round < 8; round++) {
@@ -207,10 +207,10 @@ test('messages survive any fragmentation of the byte stream', async () => {
 })
 
 describe('bad bytes', () => {
-  const cases: readonly (readonly [string, Lane, Buffer])[] = [
+  const cases: readonly (readonly [string, Channel, Buffer])[] = [
     ['a damaged frame', 'control', Buffer.concat([...encodeFrame(8, (to) => to.varint(1)).parts]).fill(1, 6, 7)],
-    ['a heartbeat over the log lane', 'log', bytesOf(8, 1, 1, 1)],
-    ['an append over the control lane', 'control', bytesOf(1, 1, 1, 1, 1, 0)],
+    ['a heartbeat over the log channel', 'log', bytesOf(8, 1, 1, 1)],
+    ['an append over the control channel', 'control', bytesOf(1, 1, 1, 1, 1, 0)],
     ['a message that ends too early', 'control', bytesOf(8, 1)],
     ['an acknowledgement of a storage, which has no number', 'control', bytesOf(15, 1, 1)],
     ['a second hello', 'control', bytesOf(frameKinds.hello, 1)],
@@ -225,12 +225,12 @@ describe('bad bytes', () => {
     )
   }
 
-  test.each(cases)('%s closes its own connection only', async (_, lane, bytes) => {
+  test.each(cases)('%s closes its own connection only', async (_, channel, bytes) => {
     const a = await transportOf(1, 'a', { members: [memberOf(2, 'b')] })
     const good = await bareClient(a, 'control')
-    const bad = await bareClient(a, lane === 'control' ? 'log' : lane)
-    if (lane === 'control') {
-      // This needs a connection of its own, because only the newest connection in a lane is used.
+    const bad = await bareClient(a, channel === 'control' ? 'log' : channel)
+    if (channel === 'control') {
+      // This needs a connection of its own, because only the newest connection in a channel is used.
       const badControl = await bareClient(a, 'control')
       badControl.write(bytes)
       await once(badControl, 'close')

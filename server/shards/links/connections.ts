@@ -1,11 +1,11 @@
-// Channels: the connections of this member to the members of all shards, and the rule for accepting theirs. A connection
+// ShardConnections: the connections of this member to the members of all shards, and the rule for accepting theirs. A connection
 // is opened by its first call, and closed after a minute without one.
 import { hostsOf, parseAddress } from '../../cluster/transport/address.ts'
 import { TransportFault } from '../../cluster/transport/fault.ts'
 import type { ShardRoute } from '../../cluster/transport/handshake.ts'
 import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
-import type { Channel } from '../../cluster/transport/shards/channel.ts'
-import type { Admission, ShardLane } from '../../cluster/transport/shards/lane.ts'
+import type { ShardConnection } from '../../cluster/transport/shards/connection.ts'
+import type { Admission, ShardChannel } from '../../cluster/transport/shards/shard-channel.ts'
 import type { Shard, ShardMember } from '../../topology/shards/map.ts'
 import type { LiveMap } from './live-map.ts'
 
@@ -22,24 +22,24 @@ export const answerMsMax = 5_000
 const bytesPerMs = 1_000
 const stopping = 'This member is stopping.'
 
-export class Channels {
-  readonly #lane: ShardLane
+export class ShardConnections {
+  readonly #channel: ShardChannel
   readonly #live: LiveMap
-  readonly #open = new Map<string, Channel>()
+  readonly #open = new Map<string, ShardConnection>()
   readonly #admissions = new WeakMap<Shard, Admission>()
   /** A removed shard is missing from its own map, and still has to announce that. */
   #generation = 0
   #dials = 0
   #isClosed = false
 
-  constructor(lane: ShardLane, live: LiveMap) {
-    this.#lane = lane
+  constructor(channel: ShardChannel, live: LiveMap) {
+    this.#channel = channel
     this.#live = live
   }
 
   /** Rejects with a TransportFault. Its code is UNREACHABLE if the request was not sent. */
   async call(recipient: Recipient, request: CallMessage): Promise<CallMessage> {
-    return this.#channelTo(recipient).call(request, answerMsMax + (request.bytes?.length ?? 0) / bytesPerMs)
+    return this.#connectionTo(recipient).call(request, answerMsMax + (request.bytes?.length ?? 0) / bytesPerMs)
   }
 
   /**
@@ -64,18 +64,18 @@ export class Channels {
   }
 
   sweep(): void {
-    for (const [key, channel] of this.#open) {
-      if (channel.idleMs > idleMsMax || this.#live.map === undefined) channel.close('The connection was idle.')
-      if (channel.isEnded) this.#open.delete(key)
+    for (const [key, connection] of this.#open) {
+      if (connection.idleMs > idleMsMax || this.#live.map === undefined) connection.close('The connection was idle.')
+      if (connection.isEnded) this.#open.delete(key)
     }
   }
 
   close(): void {
     this.#isClosed = true
-    for (const channel of this.#open.values()) channel.close(stopping)
+    for (const connection of this.#open.values()) connection.close(stopping)
   }
 
-  #channelTo({ shardId, member: { name, peer }, kind }: Recipient): Channel {
+  #connectionTo({ shardId, member: { name, peer }, kind }: Recipient): ShardConnection {
     const { map, ownId } = this.#live
     if (this.#isClosed) throw new TransportFault('CLOSED', stopping)
     if (map === undefined || ownId === undefined) throw new TransportFault('CLOSED', 'This cluster is not sharded.')
@@ -86,8 +86,8 @@ export class Channels {
     if (address === undefined) throw new TransportFault('UNREACHABLE', `Member ${name} has no valid address.`)
     this.#generation = this.#live.own?.stamp[0] ?? this.#generation
     const route = { mapId: map.id, fromId: ownId, generation: this.#generation, toId: shardId }
-    const channel = this.#lane.open(address, { name, route })
-    this.#open.set(key, channel)
-    return channel
+    const connection = this.#channel.open(address, { name, route })
+    this.#open.set(key, connection)
+    return connection
   }
 }

@@ -1,5 +1,5 @@
-// Channel: one connection to a member of a shard, with the calls that wait for their answers. Requests arrive in order.
-// It has no pings, because a member may have hundreds of channels: it ends when it is silent for the time of a call.
+// ShardConnection: one connection to a member of a shard, with the calls that wait for their answers. Requests arrive in order.
+// It has no pings, because a member may have hundreds of them: it ends when it is silent for the time of a call.
 import type { Address } from '../address.ts'
 import type { Connection } from '../connection.ts'
 import { dial } from '../dial.ts'
@@ -14,7 +14,7 @@ interface Pending {
   readonly end: (outcome: CallMessage | TransportFault) => void
 }
 
-export class Channel {
+export class ShardConnection {
   readonly #wiring: Wiring
   readonly #pending = new Map<number, Pending>()
   readonly #cancelDial: () => void
@@ -30,7 +30,7 @@ export class Channel {
     this.#cancelDial = dial(wiring, {
       address,
       target,
-      lane: 'shard',
+      channel: 'shard',
       onReady: (connection) => this.#begin(connection),
       onEnd: (_, fault) => this.#ended(fault.message)
     })
