@@ -59,7 +59,7 @@ export class Leadership {
     if (this.#isReady && !this.#isHolding && this.#waiting.count === 0) return undefined
     return new Promise((resolve, reject) => {
       this.#waiting.add({ resolve, reject }, this.#context.nowMs())
-      this.#settle()
+      this.#answerWaiting()
     })
   }
 
@@ -70,21 +70,21 @@ export class Leadership {
   /** Makes further calls of `whenReady` wait although this member leads, at most until it loses the leadership. */
   hold(isHolding: boolean): void {
     this.#isHolding = isHolding
-    this.#settle()
+    this.#answerWaiting()
   }
 
   roleChanged({ leader, role }: SoftState): void {
     this.#leader = role === 'leader' ? this.#context.id : leader
     if (this.#leader !== none) this.#last = this.#leader
     if (role !== 'leader') this.#isReady = this.#isHolding = false
-    this.#settle()
+    this.#answerWaiting()
   }
 
   /** Called when an entry of this term is applied, and with it all entries of earlier terms. */
   ready(): void {
     if (!this.isLeader) return
     this.#isReady = true
-    this.#settle()
+    this.#answerWaiting()
   }
 
   tick(): void {
@@ -104,7 +104,7 @@ export class Leadership {
     return this.#notLeader
   }
 
-  #settle(): void {
+  #answerWaiting(): void {
     const isElsewhere = this.#leader !== none && !this.isLeader
     if (this.#isHolding || (!this.#isReady && !isElsewhere)) return
     for (let call = this.#waiting.shift(); call !== undefined; call = this.#waiting.shift()) {

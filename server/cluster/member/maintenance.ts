@@ -1,4 +1,4 @@
-// Maintenance: the periodic duties of a member. It repeats the first campaign of a new cluster, decides how much of the
+// Maintenance: the periodic tasks of a member. It repeats the first campaign of a new cluster, decides how much of the
 // log is retained for other members, and transfers leadership away from a member with a slow disk or a damaged table.
 import type { Member } from '../../../lib/member/member.ts'
 import { type LogIndex, none } from '../raft/types.ts'

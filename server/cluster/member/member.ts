@@ -537,6 +537,6 @@ export class ClusterMember implements Store {
     if (changesSystem) this.shard.update()
     if (changesSystem) this.#records.changed()
     this.#readIndex.applied(index)
-    this.time.settle()
+    this.time.answerWaiting()
   }
 }

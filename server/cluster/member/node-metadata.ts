@@ -7,7 +7,7 @@ import { mkdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type NodeId, none } from '../raft/types.ts'
 import type { BootstrapRecord } from './bootstrap/bootstrap.ts'
-import { isRoster, ownVersion, type Roster } from './membership/member-list.ts'
+import { isMemberList, type MemberList, ownVersion } from './membership/member-list.ts'
 import { replaceFile } from './replace-file.ts'
 
 const fileName = 'cluster.json'
@@ -19,8 +19,8 @@ interface MetadataState {
   readonly lastLeader: NodeId
   /** The node may have voted or acknowledged entries under this id. */
   readonly hasRun?: boolean | undefined
-  /** The newest known roster, with the last known addresses. */
-  readonly known?: { readonly clusterId: string; readonly roster: Roster } | undefined
+  /** The newest known member list, with the last known addresses. */
+  readonly known?: { readonly clusterId: string; readonly roster: MemberList } | undefined
   /** The members whose addresses in `known` are from before this node moved. */
   readonly unconfirmed?: readonly NodeId[] | undefined
   /** Why this id must not be used again. */
@@ -137,5 +137,5 @@ function stateOf(text: string, path: string): MetadataState {
   }
   if (!Number.isSafeInteger(memberId) || (memberId as number) < 1)
     throw new Error(`${path} is damaged: it has no memberId.`)
-  return { ...others, memberId: memberId as number, lastLeader, known: isRoster(known?.roster) ? known : undefined }
+  return { ...others, memberId: memberId as number, lastLeader, known: isMemberList(known?.roster) ? known : undefined }
 }

@@ -24,10 +24,10 @@ import { ClusterMember } from './member.ts'
 import { readAcknowledgements } from './membership/acknowledgement-file.ts'
 import { type Arrival, arrivalAt } from './membership/arrival.ts'
 import { Contacts } from './membership/contacts.ts'
-import { decodeInquiry, encodeInquiry, isInquiry } from './membership/discovery.ts'
+import { decodeDiscoveryRequest, encodeDiscovery, isDiscoveryRequest } from './membership/discovery.ts'
 import { asExclusion, Excluded } from './membership/exclusion.ts'
-import { Entering, type EnteringOptions, mustSeed } from './membership/join.ts'
-import { rosterOf } from './membership/member-list.ts'
+import { Join, type JoinOptions, mustSeed } from './membership/join.ts'
+import { memberListOf } from './membership/member-list.ts'
 import { Reachability } from './membership/reachability.ts'
 import type { NodeMetadata } from './node-metadata.ts'
 import { type PeerServiceOptions, PeerServices, peerLinkOf } from './peer-services.ts'
@@ -35,7 +35,7 @@ import { removeWorkingCopies } from './recovery/working-copy.ts'
 import { catchUpBytesPerTick, tickMs, timeoutsOf } from './timing.ts'
 import { MemberView } from './view.ts'
 
-export interface NodeOptions extends PeerServiceOptions, EnteringOptions {
+export interface NodeOptions extends PeerServiceOptions, JoinOptions {
   readonly directory: string
   readonly name: string
   /** The address on which the node listens for other members. */
@@ -104,7 +104,7 @@ export async function startNode(options: NodeOptions): Promise<ClusterNode> {
   const parts = new NodeParts(options, arrival)
   try {
     const transport = await parts.listen(arrival.clusterId)
-    const plan = arrival.clusterId === '' ? await parts.enter(transport) : undefined
+    const plan = arrival.clusterId === '' ? await parts.joinCluster(transport) : undefined
     return await parts.begin(plan)
   } catch (error) {
     await parts.close()
@@ -116,7 +116,7 @@ export async function startNode(options: NodeOptions): Promise<ClusterNode> {
 }
 
 class NodeParts {
-  readonly entering: Entering
+  readonly join: Join
   readonly #options: NodeOptions
   readonly #metadata: NodeMetadata
   readonly #id: number
@@ -133,7 +133,7 @@ class NodeParts {
     this.#options = options
     this.#metadata = arrival.metadata
     this.#id = arrival.id
-    this.entering = new Entering(options, arrival, this.#identity(''))
+    this.join = new Join(options, arrival, this.#identity(''))
   }
 
   get #members(): readonly MemberInfo[] {
@@ -168,23 +168,23 @@ class NodeParts {
   }
 
   /** The signal also ends the exchanges, so that a silent peer does not delay the end. */
-  enter(transport: Transport): Promise<Plan | undefined> {
+  joinCluster(transport: Transport): Promise<Plan | undefined> {
     const { signal } = this.#options
     const abort = (): void => {
-      this.entering.stop()
+      this.join.stop()
       transport.endExchanges()
     }
     signal?.addEventListener('abort', abort)
-    return this.entering.run(transport).finally(() => signal?.removeEventListener('abort', abort))
+    return this.join.run(transport).finally(() => signal?.removeEventListener('abort', abort))
   }
 
   #answer(statement: Buffer, peer: MemberInfo): Uint8Array {
-    if (!isInquiry(statement)) return this.entering.answer(statement, peer)
-    const { joins, token } = decodeInquiry(statement)
-    this.entering.inquiredBy(peer)
+    if (!isDiscoveryRequest(statement)) return this.join.answer(statement, peer)
+    const { joins, token } = decodeDiscoveryRequest(statement)
+    this.join.askedBy(peer)
     const changes = joins === this.#view?.clusterId ? this.#store?.participation?.changes : undefined
     const verdict = changes?.admit(peer, token, () => this.#reachability?.verdictOn(peer))
-    return encodeInquiry({ ...this.#contacts?.finding, verdict })
+    return encodeDiscovery({ ...this.#contacts?.discoveryResponse, verdict })
   }
 
   async begin(plan: Plan | undefined): Promise<ClusterNode> {
@@ -260,7 +260,7 @@ class NodeParts {
 
   async close(): Promise<void> {
     await this.handOver()
-    this.entering.stop()
+    this.join.stop()
     this.#services?.close()
     try {
       await (this.#store ?? this.#member)?.close()
@@ -294,7 +294,7 @@ class NodeParts {
       identity: this.#identity(clusterId),
       transport,
       metadata: this.#metadata,
-      applied: rosterOf(applied.membership),
+      applied: memberListOf(applied.membership),
       saved: isFounder ? undefined : await readAcknowledgements(this.#options.directory, clusterId),
       hasLeader: () => this.#store?.leadership.leader !== none,
       onChange: () => this.#view?.changed(),
@@ -335,7 +335,7 @@ class NodeParts {
       applied: () => store.status().commitIndex,
       isConnected: (id) => transport.isConnected(id),
       versionOf: (id) => transport.versionOf(id),
-      roster: () => rosterOf(this.#member?.applied.membership),
+      memberList: () => memberListOf(this.#member?.applied.membership),
       clock: this.#options.clock,
       lastLeader: () =>
         store.leadership.lastLeader === none ? this.#metadata.lastLeader : store.leadership.lastLeader,

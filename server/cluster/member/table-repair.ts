@@ -8,7 +8,7 @@
 import type { IncomingSnapshot, Member } from '../../../lib/member/member.ts'
 import { StoreError } from '../../store/store.ts'
 import { type LogIndex, type NodeId, none } from '../raft/types.ts'
-import { rosterOf } from './membership/member-list.ts'
+import { memberListOf } from './membership/member-list.ts'
 
 export interface TableRepairContext {
   readonly member: Member
@@ -125,7 +125,7 @@ export class TableRepair {
     try {
       if (index < member.applied.index || member.log.term(index) !== term) return false
       // A membership entry must not be skipped. It is applied before the next request.
-      if (rosterOf(incoming.flushed.membership).index > member.applied.index) return false
+      if (memberListOf(incoming.flushed.membership).index > member.applied.index) return false
       await member.replaceTables(incoming)
     } finally {
       resume()

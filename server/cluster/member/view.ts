@@ -16,14 +16,14 @@ import type {
 } from '../../topology/view.ts'
 import { isVoter } from '../raft/membership.ts'
 import { type NodeId, none, type Status } from '../raft/types.ts'
-import { ownVersion, type Roster, type RosterMember } from './membership/member-list.ts'
+import { type ListedMember, type MemberList, ownVersion } from './membership/member-list.ts'
 
 export interface MemberViewContext {
   readonly clusterId: string
   readonly ownId: NodeId
-  readonly members: () => readonly RosterMember[]
-  /** The roster of the last applied entry. */
-  readonly roster?: () => Roster
+  readonly members: () => readonly ListedMember[]
+  /** The member list of the last applied entry. */
+  readonly memberList?: () => MemberList
   readonly versionOf?: (id: NodeId) => number | undefined
   readonly status: () => Status
   readonly applied: () => number
@@ -79,15 +79,15 @@ export class MemberView implements ClusterView {
   }
 
   get version(): number {
-    return this.#context.roster?.().version ?? 1
+    return this.#context.memberList?.().version ?? 1
   }
 
   get recoveries(): readonly Recovery[] {
-    return this.#context.roster?.().recoveries ?? []
+    return this.#context.memberList?.().recoveries ?? []
   }
 
   get invitations(): readonly OpenInvitation[] {
-    const { invitations = [], members = [] } = this.#context.roster?.() ?? {}
+    const { invitations = [], members = [] } = this.#context.memberList?.() ?? {}
     const { time } = this
     if (time === undefined) return []
     return invitations

@@ -13,10 +13,10 @@ export type Offer = ReadonlyMap<string, number>
 /** More unsynced data would delay the syncs of the log on the same disk. */
 const syncEveryBytes = 2 << 20
 
-const nameOf = ({ id }: TableFile): string => `${Buffer.from(id).toString('hex')}.sst`
+const stagedFileName = ({ id }: TableFile): string => `${Buffer.from(id).toString('hex')}.sst`
 
 export const offerOf = ({ levels }: Version): Offer =>
-  new Map(levels.flat().map((table) => [nameOf(table), table.fileBytes]))
+  new Map(levels.flat().map((table) => [stagedFileName(table), table.fileBytes]))
 
 export class Staging {
   readonly #member: Member
@@ -49,7 +49,7 @@ export class Staging {
   async #linkTables(offer: Offer): Promise<void> {
     const { version, unpin } = this.#member.pin()
     for (const table of version.levels.flat()) {
-      const name = nameOf(table)
+      const name = stagedFileName(table)
       if (offer.has(name)) await link(this.#member.pathOf(table), join(this.#path, name)).catch(() => undefined)
     }
     unpin()
@@ -60,7 +60,7 @@ export class Staging {
     const tables: IncomingTable[] = []
     for (const [level, files] of version.levels.entries()) {
       for (const table of files) {
-        const path = join(this.#path, nameOf(table))
+        const path = join(this.#path, stagedFileName(table))
         await append(path, offsets[tables.length] ?? 0, table.fileBytes, bytes)
         await this.#removeUnless(this.#member.verifyTable(path, table), path)
         tables.push({ level, table, path })

@@ -73,7 +73,7 @@ const refusalCodes = [
   'recipient',
   /** The certificate does not belong to the member. */
   'certificate',
-  /** This node does not belong to a cluster yet, or has not read its roster. */
+  /** This node does not belong to a cluster yet, or has not read its member list. */
   'bootstrapping',
   /** This node does not accept this channel. */
   'lane'

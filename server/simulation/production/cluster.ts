@@ -1,6 +1,6 @@
 // ProductionCluster: the nodes of a run of production code with their hosts and network, and the events from outside.
 import type { FlushedState } from '../../../lib/member/member.ts'
-import { ownVersion, type Roster, rosterOf, storedOf } from '../../cluster/member/membership/member-list.ts'
+import { type MemberList, memberListOf, ownVersion, storedOf } from '../../cluster/member/membership/member-list.ts'
 import type { Report } from '../../cluster/member/membership/peers.ts'
 import { emptyMembership } from '../../cluster/raft/membership.ts'
 import type { InstallSnapshot, LogIndex, NodeId, PeerMessage, Status, Term } from '../../cluster/raft/types.ts'
@@ -39,8 +39,8 @@ export class ProductionCluster {
   readonly network: Network
   /** The nodes that have not left the cluster. */
   nodes: readonly ProductionNode[] = []
-  /** The newest roster that a node has applied. */
-  roster: Roster
+  /** The newest member list that a node has applied. */
+  memberList: MemberList
   readonly addNode: (id: NodeId) => ProductionNode
   /** The receipts of all acknowledged changes. */
   readonly receipts = new Set<string>()
@@ -78,7 +78,7 @@ export class ProductionCluster {
     })
     const voters = Array.from({ length: settings.voters }, (_, at) => firstId + at)
     const members = voters.map((id) => memberInfoOf(id))
-    this.roster = rosterOf(storedOf({ ...emptyMembership, voters }, { members, version: ownVersion }))
+    this.memberList = memberListOf(storedOf({ ...emptyMembership, voters }, { members, version: ownVersion }))
     const context = { ...this.#nodeContext(settings, time), startShard }
     this.addNode = (id) => {
       const host = new Host({ scheduler, time, random: random.stream(`host ${id}`), settings: settings.disk })
@@ -104,14 +104,14 @@ export class ProductionCluster {
     this.nodes = this.nodes.filter((other) => other !== node)
   }
 
-  /** A new cluster continues from the only voter of this roster. */
-  recovered(roster: Roster): void {
+  /** A new cluster continues from the only voter of this member list. */
+  recovered(memberList: MemberList): void {
     this.counts.recoveries++
-    this.roster = roster
+    this.memberList = memberList
     this.#leaders.clear()
     for (const node of this.nodes) {
       node.peers.saved = []
-      if (!roster.founding.voters.includes(node.id)) this.retire(node)
+      if (!memberList.founding.voters.includes(node.id)) this.retire(node)
     }
   }
 
@@ -183,10 +183,10 @@ export class ProductionCluster {
       scheduler: this.scheduler,
       trace: this.trace,
       settings: settings.node,
-      roster: () => this.roster,
+      memberList: () => this.memberList,
       isConnected: (from, to) => this.#isConnected(from, to),
       sendReport: (from, to, report) => this.#sendReport(from, to, report),
-      rosterApplied: (roster) => this.#rosterApplied(roster),
+      memberListApplied: (memberList) => this.#memberListApplied(memberList),
       retire: (node) => this.retire(node),
       send: (messages) => {
         for (const message of messages) this.network.send(message, sent(message))
@@ -235,11 +235,11 @@ export class ProductionCluster {
   }
 
   // A removed node stops at the earliest moment at which it could learn of its removal.
-  #rosterApplied(roster: Roster): void {
-    if (roster.index <= this.roster.index) return
-    this.roster = roster
+  #memberListApplied(memberList: MemberList): void {
+    if (memberList.index <= this.memberList.index) return
+    this.memberList = memberList
     for (const node of this.nodes) {
-      if (!roster.members.some(({ id }) => id === node.id)) this.chore(async () => this.retire(node))
+      if (!memberList.members.some(({ id }) => id === node.id)) this.chore(async () => this.retire(node))
     }
   }
 

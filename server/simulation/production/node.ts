@@ -92,7 +92,7 @@ export class ProductionNode {
 
   /** Initializes the directory as that of a member, without virtual time passing. */
   async found(): Promise<void> {
-    const { founding, members, version } = this.#context.roster()
+    const { founding, members, version } = this.#context.memberList()
     const membership = storedOf(founding, { version, members: founding.voters.includes(this.id) ? members : [] })
     const member = { clusterId, memberId: this.id, membership }
     await this.host.drain(becomeMember(directory, member, this.options(), this.host.environment))
@@ -326,7 +326,7 @@ export class ProductionNode {
     const server = new SimulatedServer({
       id: this.id,
       store,
-      roster: context.roster,
+      memberList: context.memberList,
       isConnected: context.isConnected,
       nowMs: () => epochMs + context.scheduler.nowMs,
       later: (ms, task) => {

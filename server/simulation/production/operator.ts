@@ -3,7 +3,12 @@
 import { Survivor } from '../../../lib/member/survivor.ts'
 import type { MembershipChanges } from '../../cluster/member/membership/changes.ts'
 import { storedOf } from '../../cluster/member/membership/member-list.ts'
-import { isBehind, type Remains, recoveredRoster, remainsOf } from '../../cluster/member/recovery/surviving-log.ts'
+import {
+  isBehind,
+  recoveredMemberList,
+  type SurvivingLog,
+  survivingLogOf
+} from '../../cluster/member/recovery/surviving-log.ts'
 import { isVoter } from '../../cluster/raft/membership.ts'
 import type { FaultEffect } from '../timetable.ts'
 import { Violation } from '../violation.ts'
@@ -33,7 +38,7 @@ export class Operator {
   /** Promotes the replica if there is one, and otherwise adds a node. */
   grow(as: 'voter' | 'replica'): FaultEffect {
     const cluster = this.#cluster
-    const replica = () => cluster.roster.members.find(({ standing }) => standing === 'replica')?.name
+    const replica = () => cluster.memberList.members.find(({ standing }) => standing === 'replica')?.name
     const name = replica() ?? String(this.#lastId + 1)
     if (replica() !== undefined)
       return this.#begin(() =>
@@ -47,7 +52,7 @@ export class Operator {
       const invitation = { name, as, token: `token ${name}`, validMs: 100 * yearMs }
       await this.#ask(
         (changes) => changes.invite(invitation),
-        () => cluster.roster.invitations.some((one) => one.name === name)
+        () => cluster.memberList.invitations.some((one) => one.name === name)
       )
       await this.#join(name, invitation.token)
     })
@@ -55,7 +60,7 @@ export class Operator {
 
   shrink(target: ProductionNode): FaultEffect {
     const cluster = this.#cluster
-    const others = cluster.roster.members.filter(({ id, standing }) => id !== target.id && standing === undefined)
+    const others = cluster.memberList.members.filter(({ id, standing }) => id !== target.id && standing === undefined)
     if (others.length < 3) return 'nothing'
     const name = this.#nameOf(target)
     const remove = (changes: MembershipChanges): Promise<void> => {
@@ -63,7 +68,7 @@ export class Operator {
       return changes.remove(name)
     }
     const isLeaving = (): boolean =>
-      !cluster.roster.members.some(({ id, standing }) => id === target.id && standing !== 'leaving')
+      !cluster.memberList.members.some(({ id, standing }) => id === target.id && standing !== 'leaving')
     return this.#begin(() => this.#ask(remove, isLeaving))
   }
 
@@ -97,17 +102,17 @@ export class Operator {
     const cluster = this.#cluster
     return this.#begin(async () => {
       await this.#whileStopped([...cluster.nodes], () => this.#refound())
-      for (const { id, name } of cluster.roster.members) if (cluster.node(id) === undefined) await this.#join(name)
+      for (const { id, name } of cluster.memberList.members) if (cluster.node(id) === undefined) await this.#join(name)
     })
   }
 
   async #refound(): Promise<void> {
     const cluster = this.#cluster
-    const all: Remains[] = []
-    for (const node of cluster.nodes) all.push(await withSurvivor(node, async (survivor) => remainsOf(survivor)))
+    const all: SurvivingLog[] = []
+    for (const node of cluster.nodes) all.push(await withSurvivor(node, async (survivor) => survivingLogOf(survivor)))
     const best = all.filter((one) => one.isVoter).reduce((one, other) => (isBehind(one, other) ? other : one))
     const { id, clusterId, commitIndex, lastIndex } = best
-    const roster = recoveredRoster(best, {
+    const memberList = recoveredMemberList(best, {
       timeMs: 0,
       user: '',
       formerClusterId: clusterId,
@@ -116,9 +121,9 @@ export class Operator {
       lastIndex
     })
     await withSurvivor(cluster.node(id) as ProductionNode, (survivor) =>
-      survivor.refound(`${clusterId}+`, storedOf(roster.founding, roster))
+      survivor.refound(`${clusterId}+`, storedOf(memberList.founding, memberList))
     )
-    cluster.recovered(roster)
+    cluster.recovered(memberList)
   }
 
   #begin(work: () => Promise<void>): FaultEffect {
@@ -133,16 +138,16 @@ export class Operator {
     return undefined
   }
 
-  /** Whether every node has applied the roles that the roster asks for. */
+  /** Whether every node has applied the roles that the member list asks for. */
   #isSettled(): boolean {
-    const { nodes, roster } = this.#cluster
-    const voters = roster.members
+    const { nodes, memberList } = this.#cluster
+    const voters = memberList.members
       .flatMap(({ id, standing }) => (standing === 'replica' ? [] : id))
       .sort((a, b) => a - b)
     return nodes.every(({ store, applied }) => {
       const membership = store?.raftStatus.membership
       return (
-        applied >= roster.index &&
+        applied >= memberList.index &&
         String(membership?.voters) === String(voters) &&
         membership?.votersOutgoing.length === 0
       )
@@ -150,7 +155,7 @@ export class Operator {
   }
 
   #nameOf(node: ProductionNode): string {
-    return this.#cluster.roster.members.find(({ id }) => id === node.id)?.name ?? ''
+    return this.#cluster.memberList.members.find(({ id }) => id === node.id)?.name ?? ''
   }
 
   #replace(node: ProductionNode): Promise<void> {
@@ -161,12 +166,12 @@ export class Operator {
   async #join(name: string, token?: string): Promise<void> {
     const cluster = this.#cluster
     const id = ++this.#lastId
-    const own = () => cluster.roster.members.find((one) => one.id === id)
+    const own = () => cluster.memberList.members.find((one) => one.id === id)
     await this.#ask(
       async (changes) => void changes.admit(memberInfoOf(id, name), token),
       () => own() !== undefined
     )
-    const admittedIndex = cluster.roster.index
+    const admittedIndex = cluster.memberList.index
     const node = cluster.addNode(id)
     await this.#whileStopped([node], () => node.found())
     cluster.counts.joins++

@@ -1,16 +1,16 @@
 // SimulatedPeers: the surroundings of a member (cluster/member/membership/peers.ts) on the virtual network. Every node
-// knows the newest roster at once, and saved acknowledgements survive every crash.
+// knows the newest member list at once, and saved acknowledgements survive every crash.
 
-import { ownVersion, type Roster } from '../../cluster/member/membership/member-list.ts'
+import { type MemberList, ownVersion } from '../../cluster/member/membership/member-list.ts'
 import type { Acknowledgement, Peers, Report } from '../../cluster/member/membership/peers.ts'
 import type { NodeId } from '../../cluster/raft/types.ts'
 import type { MemberInfo } from '../../cluster/transport/identity.ts'
 
 export interface PeersContext {
-  roster(): Roster
+  memberList(): MemberList
   isConnected(from: NodeId, to: NodeId): boolean
   sendReport(from: NodeId, to: NodeId, report: Report): void
-  rosterApplied(roster: Roster): void
+  memberListApplied(memberList: MemberList): void
 }
 
 export const memberInfoOf = (id: NodeId, name = String(id)): MemberInfo => ({
@@ -34,7 +34,7 @@ export class SimulatedPeers implements Peers {
   }
 
   members(): readonly MemberInfo[] {
-    return this.#context.roster().members
+    return this.#context.memberList().members
   }
 
   isConnected(id: NodeId): boolean {
@@ -49,7 +49,7 @@ export class SimulatedPeers implements Peers {
     this.#context.sendReport(this.#id, to, report)
   }
 
-  onRoster(roster: Roster): void {
-    this.#context.rosterApplied(roster)
+  onMemberList(memberList: MemberList): void {
+    this.#context.memberListApplied(memberList)
   }
 }

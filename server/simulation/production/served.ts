@@ -19,7 +19,7 @@ export interface ShardParts extends Pick<ServedShards, 'map' | 'calls' | 'start'
   close(): void
 }
 
-export interface ServerContext extends Pick<PeersContext, 'roster' | 'isConnected'> {
+export interface ServerContext extends Pick<PeersContext, 'memberList' | 'isConnected'> {
   readonly id: NodeId
   readonly store: ClusterMember
   readonly nowMs: () => number
@@ -37,7 +37,17 @@ export class SimulatedServer {
   readonly #server: Server
   readonly #connections = new Set<MemoryConnection>()
 
-  constructor({ id, store, roster, isConnected, nowMs, later, sendPeerMessage, startShard, onFault }: ServerContext) {
+  constructor({
+    id,
+    store,
+    memberList,
+    isConnected,
+    nowMs,
+    later,
+    sendPeerMessage,
+    startShard,
+    onFault
+  }: ServerContext) {
     const timer = (ms: number, call: () => void, repeats: boolean): (() => void) => {
       let isCancelled = false
       const fire = (): void => {
@@ -58,8 +68,8 @@ export class SimulatedServer {
     this.view = new MemberView({
       clusterId: 'lakes',
       ownId: id,
-      members: () => roster().members,
-      roster,
+      members: () => memberList().members,
+      memberList,
       status: () => store.raftStatus,
       applied: () => store.status().commitIndex,
       isConnected: (peer) => isConnected(id, peer),

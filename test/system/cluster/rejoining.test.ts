@@ -132,8 +132,8 @@ test('a member that has moved needs no token at its new address', async () => {
   await site.stop(3)
   site.ports[3] = site.ports[7] as number
   await site.start(3)
-  const rosterIndex = async () => (await NodeMetadata.read(site.directory(3)))?.state.known?.roster.index
-  await expect.poll(rosterIndex, { timeout: 60_000 }).toBeGreaterThan(0)
+  const memberListIndex = async () => (await NodeMetadata.read(site.directory(3)))?.state.known?.roster.index
+  await expect.poll(memberListIndex, { timeout: 60_000 }).toBeGreaterThan(0)
   await site.put('second', '2')
   await site.stop(3)
   site.wipe(3)

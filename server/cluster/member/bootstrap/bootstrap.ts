@@ -71,14 +71,14 @@ export type BootstrapOutcome =
   | { readonly kind: 'refused'; readonly sentence: string }
   | { readonly kind: 'waiting'; readonly sentence: string }
 
-interface Slot {
+interface ExpectedPeer {
   readonly expectedName: string | undefined
   heard: Statement | undefined
 }
 
 export class Bootstrap {
   readonly #self: Candidate
-  readonly #slots: readonly Slot[]
+  readonly #peers: readonly ExpectedPeer[]
   readonly #mintClusterId: () => string
   #record: BootstrapRecord | undefined
   #wanted: BootstrapRecord | undefined
@@ -88,7 +88,7 @@ export class Bootstrap {
 
   constructor({ self, expected, record, mintClusterId }: BootstrapOptions) {
     this.#self = self
-    this.#slots = expected.map((expectedName) => ({ expectedName, heard: undefined }))
+    this.#peers = expected.map((expectedName) => ({ expectedName, heard: undefined }))
     this.#record = record
     this.#mintClusterId = mintClusterId
     this.#advance()
@@ -97,7 +97,7 @@ export class Bootstrap {
   statement(): Statement {
     return {
       candidate: this.#self,
-      count: this.#slots.length + 1,
+      count: this.#peers.length + 1,
       record: this.#record,
       fault: this.#isOwnFault ? undefined : this.#fault
     }
@@ -111,20 +111,20 @@ export class Bootstrap {
 
   /** Handles the statement of the expected peer number `peer`. */
   hear(peer: number, statement: Statement): void {
-    const slot = this.#slots[peer]
-    if (slot === undefined) return
-    slot.heard = statement
+    const expected = this.#peers[peer]
+    if (expected === undefined) return
+    expected.heard = statement
     this.#advance()
   }
 
   /** Handles a statement that this node has not requested. It counts if it comes from an expected peer. */
   overhear(statement: Statement): void {
     const { name } = statement.candidate
-    const slot = this.#slots.find(({ heard, expectedName }) => (heard?.candidate.name ?? expectedName) === name)
-    if (slot !== undefined) {
-      slot.heard = statement
+    const expected = this.#peers.find(({ heard, expectedName }) => (heard?.candidate.name ?? expectedName) === name)
+    if (expected !== undefined) {
+      expected.heard = statement
       this.#advance()
-    } else if (this.#slots.some(({ heard, expectedName }) => heard === undefined && expectedName === undefined)) {
+    } else if (this.#peers.some(({ heard, expectedName }) => heard === undefined && expectedName === undefined)) {
       // The sender may be an expected peer without a configured name, and may stop before this node asks it.
       if (statement.fault !== undefined) this.#fault ??= statement.fault
     }
@@ -144,15 +144,15 @@ export class Bootstrap {
 
   #advance(): void {
     if (this.#wanted !== undefined || this.#fault !== undefined || this.#record?.isFormed === true) return
-    const statements = this.#slots.flatMap(({ heard }) => heard ?? [])
+    const statements = this.#peers.flatMap(({ heard }) => heard ?? [])
     for (const statement of statements) {
       if (statement.record?.isFormed === true) {
         this.#hearFormed(statement.candidate, statement.record.plan)
         if (this.#wanted !== undefined || this.#fault !== undefined) return
       }
     }
-    this.#fault = faultAmong(this.#self, this.#slots.length + 1, statements)
-    if (this.#fault !== undefined || statements.length < this.#slots.length) return
+    this.#fault = faultAmong(this.#self, this.#peers.length + 1, statements)
+    if (this.#fault !== undefined || statements.length < this.#peers.length) return
     const all = [this.#self, ...statements.map(({ candidate }) => candidate)].sort(byName)
     if (all[0]?.name === this.#self.name) this.#lead(all, statements)
     else this.#follow(all, statements)
@@ -229,7 +229,7 @@ export class Bootstrap {
   }
 
   #waitingFor(): string {
-    const missing = this.#slots.flatMap(({ heard, expectedName }, number) =>
+    const missing = this.#peers.flatMap(({ heard, expectedName }, number) =>
       heard === undefined ? (expectedName ?? `peer ${number + 1}`) : []
     )
     if (missing.length > 0) return `Waiting for ${missing.join(', ')} to be there.`

@@ -60,7 +60,7 @@ export class Bootstrapping {
   /** The handler for `onStatement` of the transport. */
   readonly answer: OnStatement = (bytes, peer) => {
     this.#machine.overhear(checkedStatement(bytes, peer))
-    this.#settle()
+    this.#advance()
     return encodeStatement(this.#machine.statement())
   }
 
@@ -73,7 +73,7 @@ export class Bootstrapping {
     const over = new Promise<void>((resolve, reject) => {
       this.#finish = { resolve, reject }
     })
-    this.#settle()
+    this.#advance()
     for (const [number, peer] of this.#peers.entries()) void this.#poll(number, peer, exchange)
     try {
       await over
@@ -104,7 +104,7 @@ export class Bootstrapping {
         const statement = await this.#ask(peer, exchange)
         if (this.#isOver) return
         this.#machine.hear(number, statement)
-        this.#settle()
+        this.#advance()
       } catch (error) {
         // The peer is asked again, because it may not have been started yet.
         if (!(error instanceof TransportFault)) this.#fail(error)
@@ -130,7 +130,7 @@ export class Bootstrapping {
   }
 
   /** Persists the next record, one at a time, and then checks whether the bootstrap is complete. */
-  #settle(): void {
+  #advance(): void {
     if (this.#isPersisting || this.#isOver) return
     const record = this.#machine.toPersist()
     if (record !== undefined) {
@@ -141,7 +141,7 @@ export class Bootstrapping {
           this.#machine.persisted(record)
           // The statement has changed, so the peers are asked again at once.
           this.#wakeAll()
-          this.#settle()
+          this.#advance()
         },
         (error: unknown) => this.#fail(error)
       )

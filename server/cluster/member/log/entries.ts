@@ -45,18 +45,18 @@ export function toEntry(logged: LogEntry): Entry {
   return { kind: 'normal', index, term, payload: payloadOf(logged) }
 }
 
-interface ChangeLine extends Omit<MembershipChange, 'payload'> {
+interface StoredChange extends Omit<MembershipChange, 'payload'> {
   readonly payload?: string
 }
 
 export function encodeChange({ version, transition, changes, payload }: MembershipChange): Buffer {
   const said = payload === undefined ? {} : { payload: Buffer.from(payload.ref as Uint8Array).toString('base64url') }
-  const line: ChangeLine = { version, transition, changes, ...said }
-  return Buffer.from(JSON.stringify(line))
+  const stored: StoredChange = { version, transition, changes, ...said }
+  return Buffer.from(JSON.stringify(stored))
 }
 
 export function decodeChange(bytes: Uint8Array): MembershipChange {
-  const { payload, ...change } = JSON.parse(Buffer.from(bytes).toString('utf8')) as ChangeLine
+  const { payload, ...change } = JSON.parse(Buffer.from(bytes).toString('utf8')) as StoredChange
   if (payload === undefined) return change
   return { ...change, payload: changePayloadOf(Buffer.from(payload, 'base64url')) }
 }

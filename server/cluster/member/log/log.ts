@@ -150,7 +150,7 @@ export class MemberLog implements LogStorage {
     return !this.#member.database.allowsCollections && entries.some((entry) => holdsHeads(toLogEntry(entry)))
   }
 
-  // Writes that arrive during the installation wait for their turn.
+  // Writes that arrive during the installation wait for its end.
   #appendAfterInstalling(append: StorageAppend): Promise<void> {
     const { snapshot } = append
     const before = this.#installing ?? Promise.resolve()
@@ -160,12 +160,12 @@ export class MemberLog implements LogStorage {
     })
     // Continues before the write is durable, so that the next write can start.
     const written = installed.then(() => ({ synced: this.#write(append) }))
-    const turn = written.then(() => {
-      if (this.#installing === turn) this.#installing = undefined
+    const installing = written.then(() => {
+      if (this.#installing === installing) this.#installing = undefined
     })
     // A rejected promise stays in `#installing`, so that every later call rejects too.
-    turn.catch(() => undefined)
-    this.#installing = turn
+    installing.catch(() => undefined)
+    this.#installing = installing
     return written.then(({ synced }) => synced)
   }
 
@@ -213,11 +213,11 @@ export class MemberLog implements LogStorage {
   // membership. The commit index is therefore written before a membership entry.
   #appendEntries(entries: readonly Entry[]): void {
     const { log } = this.#member
-    for (const run of runsOf(entries)) {
-      const commit = Math.min(this.#latestState.commit, (run[0]?.index ?? 0) - 1)
-      const isMembership = run.at(-1)?.kind === 'membership'
+    for (const batch of splitAtMemberships(entries)) {
+      const commit = Math.min(this.#latestState.commit, (batch[0]?.index ?? 0) - 1)
+      const isMembership = batch.at(-1)?.kind === 'membership'
       if (isMembership && commit > log.hardState.commit) log.setHardState({ ...this.#latestState, commit })
-      log.append(run.map(toLogEntry))
+      log.append(batch.map(toLogEntry))
     }
   }
 
@@ -254,11 +254,11 @@ export class MemberLog implements LogStorage {
   }
 
   async #apply(entries: readonly Entry[], applyMembership: ApplyMembership): Promise<void> {
-    for (const run of runsOf(entries)) {
-      const last = run.at(-1)
+    for (const batch of splitAtMemberships(entries)) {
+      const last = batch.at(-1)
       if (last?.kind === 'membership') await this.#saveCommit(last.index)
       const stored = last?.kind === 'membership' ? applyMembership(last, this.storedMembership) : undefined
-      await this.#member.apply(run.map(toLogEntry), stored)
+      await this.#member.apply(batch.map(toLogEntry), stored)
     }
   }
 }
@@ -268,14 +268,14 @@ function storedMembershipOf({ membership }: FlushedState): StoredMembership {
 }
 
 // Splits the entries after each membership entry.
-function runsOf(entries: readonly Entry[]): (readonly Entry[])[] {
-  const runs: (readonly Entry[])[] = []
+function splitAtMemberships(entries: readonly Entry[]): (readonly Entry[])[] {
+  const batches: (readonly Entry[])[] = []
   let from = 0
   for (const [at, { kind }] of entries.entries()) {
     if (kind !== 'membership') continue
-    runs.push(entries.slice(from, at + 1))
+    batches.push(entries.slice(from, at + 1))
     from = at + 1
   }
-  if (from < entries.length) runs.push(entries.slice(from))
-  return runs
+  if (from < entries.length) batches.push(entries.slice(from))
+  return batches
 }

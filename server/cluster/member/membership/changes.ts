@@ -1,5 +1,5 @@
 // MembershipChanges: the leader proposes the steps of rules.ts, one at a time. All that remains to be done follows from
-// the roster, so the next leader continues where this one stops.
+// the member list, so the next leader continues where this one stops.
 import type { Member } from '../../../../lib/member/member.ts'
 import { StoreError } from '../../../store/store.ts'
 import { ChangeRefused, type InvitationRequest, type MembershipControl } from '../../../topology/membership.ts'
@@ -9,8 +9,8 @@ import type { MemberInfo } from '../../transport/identity.ts'
 import type { Driver } from '../driver.ts'
 import type { Leadership } from '../leadership.ts'
 import { Proposals } from '../writes/proposals.ts'
-import { Moves } from './address-changes.ts'
-import { changeTo, rosterOf, withAddresses } from './member-list.ts'
+import { AddressChanges } from './address-changes.ts'
+import { changeTo, memberListOf, withAddresses } from './member-list.ts'
 import type { Peers } from './peers.ts'
 import * as rules from './rules.ts'
 
@@ -36,7 +36,7 @@ const leavingTicks = 60
 export class MembershipChanges implements MembershipControl {
   readonly #context: ChangesContext
   readonly #proposals = new Proposals()
-  readonly moves = new Moves()
+  readonly addressChanges = new AddressChanges()
   readonly #requests: Request[] = []
   /** A learner has caught up if it gets all entries up to `index` within an election timeout. */
   #round: { readonly index: LogIndex; ticks: number } | undefined
@@ -64,7 +64,7 @@ export class MembershipChanges implements MembershipControl {
   }
 
   /**
-   * Handles the request of a node to join. The node repeats it until it finds its id in the roster, or is refused.
+   * Handles the request of a node to join. The node repeats it until it finds its id in the member list, or is refused.
    * `objection` is only asked about a node that the rules admit.
    */
   admit(
@@ -74,7 +74,7 @@ export class MembershipChanges implements MembershipControl {
   ): rules.Verdict | undefined {
     if (!this.#mayPropose()) return undefined
     const situation = this.#situation()
-    if (situation.roster.members.some(({ id }) => id === node.id)) return undefined
+    if (situation.memberList.members.some(({ id }) => id === node.id)) return undefined
     const outcome = rules.admit(situation, node, token)
     if ('sentence' in outcome) return outcome
     const verdict = objection?.()
@@ -122,24 +122,27 @@ export class MembershipChanges implements MembershipControl {
   #situation(): rules.Situation {
     const { member, driver, peers } = this.#context
     const { id: leader, membership } = driver.status
-    const recorded = rosterOf(member.applied.membership)
+    const recorded = memberListOf(member.applied.membership)
     return {
       leader,
       voters: membership.voters,
       // A cluster of version 1 cannot record moves.
-      roster: recorded.version < 2 ? withAddresses(recorded, peers.members()) : recorded,
+      memberList: recorded.version < 2 ? withAddresses(recorded, peers.members()) : recorded,
       nowMs: this.#context.time.nowMs(),
       isOnline: (id) => id === leader || peers.isConnected(id),
       versionOf: (id) => peers.versionOf(id)
     }
   }
 
-  /** Returns whether it has proposed a roster with new addresses. */
+  /** Returns whether it has proposed a member list with new addresses. */
   #recordMoves(): boolean {
     const { member, leadership, peers } = this.#context
-    const roster = rosterOf(member.applied.membership)
-    const moved = roster.version < 2 ? [] : this.moves.confirmed(leadership.leader, roster.members, peers.members())
-    if (moved.length > 0) this.#attempt({ roster: withAddresses(roster, moved), changes: [] })
+    const memberList = memberListOf(member.applied.membership)
+    const moved =
+      memberList.version < 2
+        ? []
+        : this.addressChanges.confirmed(leadership.leader, memberList.members, peers.members())
+    if (moved.length > 0) this.#attempt({ memberList: withAddresses(memberList, moved), changes: [] })
     return moved.length > 0
   }
 
@@ -148,12 +151,14 @@ export class MembershipChanges implements MembershipControl {
     if (learners.length === 0) return
     this.#flushFor(learners)
     const situation = this.#situation()
-    const { roster } = situation
-    const candidates = roster.members.filter(({ id }) => learners.includes(id))
+    const { memberList } = situation
+    const candidates = memberList.members.filter(({ id }) => learners.includes(id))
     const leaving = candidates.find(({ standing }) => standing === 'leaving')
-    const ready = candidates.find(({ id, standing }) => standing === undefined && this.#hasCaughtUp(id, roster.index))
+    const ready = candidates.find(
+      ({ id, standing }) => standing === undefined && this.#hasCaughtUp(id, memberList.index)
+    )
     if (leaving !== undefined && this.#hasLeft(leaving.id)) this.#attempt(rules.endRemoval(situation, leaving))
-    else if (ready !== undefined) this.#attempt({ roster, changes: [{ kind: 'voter', id: ready.id }] })
+    else if (ready !== undefined) this.#attempt({ memberList, changes: [{ kind: 'voter', id: ready.id }] })
   }
 
   #hasLeft(id: NodeId): boolean {
@@ -161,18 +166,18 @@ export class MembershipChanges implements MembershipControl {
     return ++this.#leaving.ticks > leavingTicks || !this.#context.peers.isConnected(id)
   }
 
-  #hasCaughtUp(id: NodeId, rosterIndex: LogIndex): boolean {
+  #hasCaughtUp(id: NodeId, memberListIndex: LogIndex): boolean {
     const { driver, peers } = this.#context
     const { commit, progress } = driver.status
     this.#round ??= { index: commit, ticks: 0 }
     const match = progress.find((peer) => peer.id === id)?.match ?? 0
-    return peers.isConnected(id) && match >= Math.max(this.#round.index, rosterIndex)
+    return peers.isConnected(id) && match >= Math.max(this.#round.index, memberListIndex)
   }
 
   /** A learner accepts only a snapshot whose membership names it. */
   #flushFor(learners: readonly NodeId[]): void {
     const { member } = this.#context
-    const { members } = rosterOf(member.flushed.membership)
+    const { members } = memberListOf(member.flushed.membership)
     if (this.#isFlushing || learners.every((learner) => members.some(({ id }) => id === learner))) return
     this.#isFlushing = true
     const end = (): void => {
@@ -186,9 +191,9 @@ export class MembershipChanges implements MembershipControl {
     this.#propose(step).catch(() => undefined)
   }
 
-  async #propose({ roster, changes }: rules.Step): Promise<void> {
+  async #propose({ memberList, changes }: rules.Step): Promise<void> {
     const { driver } = this.#context
-    const result = driver.proposeMembership(changeTo(roster, changes))
+    const result = driver.proposeMembership(changeTo(memberList, changes))
     if (driver.isStopped) throw new StoreError('OUTCOME_UNKNOWN', 'This member failed during the change.')
     if (result?.status !== 'appended')
       throw new ChangeRefused('The leader is overloaded or is handing over. Try again.')

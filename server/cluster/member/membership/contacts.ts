@@ -1,7 +1,7 @@
 // Contacts: the members that a running node talks to, and their present addresses.
 //
-// 1. The roster is the newest one that this node has applied or heard of. A node that was away could not get it from the
-//    log, because it would refuse a leader that it does not know. It inquires while it misses a member or a leader.
+// 1. The member list is the newest one that this node has applied or heard of. A node that was away could not get it from the
+//    log, because it would refuse a leader that it does not know. It sends discovery requests while it misses a member or a leader.
 // 2. Each member states its own addresses, so they can change without a leader. The log follows later (address-changes.ts).
 // 3. A node whose own address has changed dials only its configured peers and the addresses that they confirm. A copy
 //    of a whole cluster thus leaves the original alone.
@@ -13,9 +13,9 @@ import type { ExpectedPeer, Identity, MemberInfo } from '../../transport/identit
 import type { Transport } from '../../transport/transport.ts'
 import type { NodeMetadata } from '../node-metadata.ts'
 import { AcknowledgementFile } from './acknowledgement-file.ts'
-import { type Answered, type Finding, inquire } from './discovery.ts'
+import { type Answered, type DiscoveryResponse, discover } from './discovery.ts'
 import { Excluded } from './exclusion.ts'
-import { type Roster, type RosterMember, withAddresses } from './member-list.ts'
+import { type ListedMember, type MemberList, withAddresses } from './member-list.ts'
 import type { Acknowledgement, Peers, Report } from './peers.ts'
 import { advertiseAdvice } from './reachability.ts'
 
@@ -26,8 +26,8 @@ export interface ContactsContext {
   readonly metadata: NodeMetadata
   readonly peers: readonly ExpectedPeer[]
   readonly clock: Clock
-  /** The roster of the last applied entry. */
-  readonly applied: Roster
+  /** The member list of the last applied entry. */
+  readonly applied: MemberList
   readonly saved: Peers['saved']
   readonly hasLeader: () => boolean
   readonly onChange: () => void
@@ -36,8 +36,8 @@ export interface ContactsContext {
   readonly onExcluded: (error: Error) => void
 }
 
-const inquiryMs = 500
-/** A member that this node has reached dials back at once. After this many rounds of inquiries it has failed to. */
+const discoveryEveryMs = 500
+/** A member that this node has reached dials back at once. After this many rounds of discovery requests it has failed to. */
 const undialledRoundsMax = 8
 const reportQueueBytesMax = 64 << 20
 
@@ -47,10 +47,10 @@ export class Contacts implements Peers {
   readonly #file: AcknowledgementFile
   /** The members whose stored addresses are not dialled. */
   readonly #unconfirmed = new Set<NodeId>()
-  /** The addresses with an inquiry in progress. */
+  /** The addresses with a discovery request in progress. */
   readonly #asked = new Set<string>()
   #undialledRounds = 0
-  #roster: Roster
+  #memberList: MemberList
   #cancel = (): void => {}
   #isClosed = false
 
@@ -60,7 +60,7 @@ export class Contacts implements Peers {
     this.#context = context
     this.saved = context.saved
     this.#file = new AcknowledgementFile(directory, identity.clusterId, clock)
-    this.#roster = known?.clusterId === identity.clusterId ? known.roster : applied
+    this.#memberList = known?.clusterId === identity.clusterId ? known.roster : applied
   }
 
   /** Records that this id is in use. It must be called before the member sends a message. */
@@ -71,36 +71,36 @@ export class Contacts implements Peers {
     await metadata.save({
       memberId: identity.id,
       hasRun: true,
-      known: { clusterId: identity.clusterId, roster: this.#roster }
+      known: { clusterId: identity.clusterId, roster: this.#memberList }
     })
   }
 
   /** Dials the members. */
   start(): void {
     const { identity, applied, metadata } = this.#context
-    const { members } = this.#roster
+    const { members } = this.#memberList
     const before = members.find(({ id }) => id === identity.id)?.addresses.peer
     const hasMoved = String(before) !== String(identity.addresses.peer)
     for (const { id } of members) {
       if (id !== identity.id && (hasMoved || metadata.state.unconfirmed?.includes(id))) this.#unconfirmed.add(id)
     }
-    this.#roster = withAddresses(this.#roster, [identity])
+    this.#memberList = withAddresses(this.#memberList, [identity])
     this.#connect()
-    this.onRoster(applied)
-    this.#inquire()
+    this.onMemberList(applied)
+    this.#discover()
   }
 
-  get roster(): Roster {
-    return this.#roster
+  get memberList(): MemberList {
+    return this.#memberList
   }
 
-  get finding(): Finding {
-    const reached = this.#roster.members.map(({ id }) => id).filter((id) => this.isConnected(id))
-    return { roster: { ...this.#roster, members: this.#dialled(), invitations: [], recoveries: [] }, reached }
+  get discoveryResponse(): DiscoveryResponse {
+    const reached = this.#memberList.members.map(({ id }) => id).filter((id) => this.isConnected(id))
+    return { roster: { ...this.#memberList, members: this.#dialled(), invitations: [], recoveries: [] }, reached }
   }
 
-  members(): readonly RosterMember[] {
-    return this.#roster.members
+  members(): readonly ListedMember[] {
+    return this.#memberList.members
   }
 
   isConnected(id: NodeId): boolean {
@@ -119,14 +119,15 @@ export class Contacts implements Peers {
     this.#file.save(acknowledgements)
   }
 
-  onRoster(roster: Roster): void {
+  onMemberList(memberList: MemberList): void {
     if (this.#isClosed) return
     const { identity, onExcluded, onChange } = this.#context
     const { id, name } = identity
-    // The roles may have changed although the roster is known already.
-    if (roster.index <= this.#roster.index) onChange()
-    else if (roster.members.some((one) => one.id === id)) this.#set(withAddresses(roster, this.#roster.members))
-    else if (roster.members.some((one) => one.name === name))
+    // The roles may have changed although the member list is known already.
+    if (memberList.index <= this.#memberList.index) onChange()
+    else if (memberList.members.some((one) => one.id === id))
+      this.#set(withAddresses(memberList, this.#memberList.members))
+    else if (memberList.members.some((one) => one.name === name))
       onExcluded(new Excluded('MUST_REJOIN', `Member "${name}" was replaced.`))
     else onExcluded(new Excluded('MEMBER_REMOVED', `Member "${name}" was removed from the cluster.`))
   }
@@ -134,8 +135,8 @@ export class Contacts implements Peers {
   /** A member is at these addresses. */
   found(member: MemberInfo): void {
     if (this.#isClosed || member.id === this.#context.identity.id) return
-    const roster = withAddresses(this.#roster, [member])
-    if (this.#unconfirmed.delete(member.id) || !isDeepStrictEqual(roster, this.#roster)) this.#set(roster)
+    const memberList = withAddresses(this.#memberList, [member])
+    if (this.#unconfirmed.delete(member.id) || !isDeepStrictEqual(memberList, this.#memberList)) this.#set(memberList)
   }
 
   async close(): Promise<void> {
@@ -144,12 +145,12 @@ export class Contacts implements Peers {
     await this.#file.close()
   }
 
-  #set(roster: Roster): void {
+  #set(memberList: MemberList): void {
     const { metadata, identity, onChange } = this.#context
-    this.#roster = roster
+    this.#memberList = memberList
     // If this fails, the next process learns the same from the log and from its peers.
     metadata
-      .save({ known: { clusterId: identity.clusterId, roster }, unconfirmed: [...this.#unconfirmed] })
+      .save({ known: { clusterId: identity.clusterId, roster: memberList }, unconfirmed: [...this.#unconfirmed] })
       .catch(() => undefined)
     this.#connect()
     onChange()
@@ -157,25 +158,25 @@ export class Contacts implements Peers {
 
   #connect(): void {
     const { transport, identity } = this.#context
-    transport.become(identity, this.#dialled(), this.#roster.version)
+    transport.become(identity, this.#dialled(), this.#memberList.version)
   }
 
   #dialled(): readonly MemberInfo[] {
-    return this.#roster.members.map((member) =>
+    return this.#memberList.members.map((member) =>
       this.#unconfirmed.has(member.id) ? { ...member, addresses: { ...member.addresses, peer: [] } } : member
     )
   }
 
-  #inquire(): void {
+  #discover(): void {
     const { clock, identity, peers, transport, hasLeader } = this.#context
-    this.#cancel = clock.after(inquiryMs, () => this.#inquire())
+    this.#cancel = clock.after(discoveryEveryMs, () => this.#discover())
     this.#checkDialled()
     const others = this.#dialled().filter(({ id }) => id !== identity.id)
     if (hasLeader() && others.every(({ id }) => this.isConnected(id))) return
     for (const address of [...peers.flatMap((one) => one.addresses), ...others.flatMap((one) => one.addresses.peer)]) {
       if (this.#asked.has(address)) continue
       this.#asked.add(address)
-      void inquire(transport, address, {}).then((answer) => {
+      void discover(transport, address, {}).then((answer) => {
         this.#asked.delete(address)
         if ('peer' in answer && answer.peer.clusterId === identity.clusterId) this.#learn(answer)
       })
@@ -193,13 +194,13 @@ export class Contacts implements Peers {
       onWarning?.(`No other member reaches this node at ${identity.addresses.peer}. ${advertiseAdvice}`)
   }
 
-  #learn({ peer, roster, reached = [] }: Answered): void {
-    if (roster === undefined) {
+  #learn({ peer, roster: memberList, reached = [] }: Answered): void {
+    if (memberList === undefined) {
       if (this.#unconfirmed.has(peer.id)) this.found(peer)
       return
     }
-    if (roster.index > this.#roster.index) this.onRoster(roster)
-    for (const member of roster.members) {
+    if (memberList.index > this.#memberList.index) this.onMemberList(memberList)
+    for (const member of memberList.members) {
       if (!this.isConnected(member.id) && (member.id === peer.id || reached.includes(member.id))) this.found(member)
     }
   }

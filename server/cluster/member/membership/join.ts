@@ -1,4 +1,4 @@
-// Entering: makes a node that is not a member into one. It founds a cluster with its peers (bootstrap/bootstrapping.ts), unless it
+// Join: makes a node that is not a member into one. It founds a cluster with its peers (bootstrap/bootstrapping.ts), unless it
 // has a join token, has been a member before, or finds that a peer belongs to a cluster already. Then it asks to join.
 import { randomUUID } from 'node:crypto'
 import { becomeMember, type MemberOptions } from '../../../../lib/member/member.ts'
@@ -12,10 +12,10 @@ import type { Transport } from '../../transport/transport.ts'
 import type { Plan } from '../bootstrap/bootstrap.ts'
 import { Bootstrapping } from '../bootstrap/bootstrapping.ts'
 import { type Arrival, setAside } from './arrival.ts'
-import { type Answered, inquire } from './discovery.ts'
-import { ownVersion, type Roster, storedOf } from './member-list.ts'
+import { type Answered, discover } from './discovery.ts'
+import { type MemberList, ownVersion, storedOf } from './member-list.ts'
 
-export interface EnteringOptions {
+export interface JoinOptions {
   readonly directory: string
   readonly wantsToLead: boolean
   readonly peers: readonly ExpectedPeer[]
@@ -33,25 +33,25 @@ export interface EnteringOptions {
 }
 
 const pollMs = 100
-/** Each inquiry costs a handshake, in addition to those of the bootstrap. */
+/** Each discovery request costs a handshake, in addition to those of the bootstrap. */
 const watchMs = 1_000
-/** The members of a cluster inquire twice a second at the address of a member that they miss. */
+/** The members of a cluster send a discovery request twice a second to the address of a member that they miss. */
 export const aloneMs = 1_200
 /** As many as a cluster has members. */
-const inquirersMax = 64
+const addressesMax = 64
 const alone = 'This node knows no other member. Name one in peers, or restore a backup if it was the only member.'
 
-/** Ends the entering before any other node has seen a plan. The node has to call `seed`, and start again without it. */
+/** Ends the join before any other node has seen a plan. The node has to call `seed`, and start again without it. */
 export const mustSeed: Error = new Error('The new cluster has no data yet.')
 
-export class Entering {
-  readonly #options: EnteringOptions
+export class Join {
+  readonly #options: JoinOptions
   readonly #arrival: Arrival
   readonly #bootstrapping: Bootstrapping | undefined
   readonly #addresses: Set<string>
   #lastReason = ''
 
-  constructor(options: EnteringOptions, arrival: Arrival, self: MemberInfo) {
+  constructor(options: JoinOptions, arrival: Arrival, self: MemberInfo) {
     const { peers, clock, wantsToLead, onWaiting, joinToken } = options
     const { metadata, clusterId, holdsData, loss } = arrival
     const { bootstrap: record, known } = metadata.state
@@ -81,9 +81,9 @@ export class Entering {
     return this.#bootstrapping.answer(statement, peer)
   }
 
-  /** Another node has inquired. A node without peers has no other way to learn of a cluster that it belongs to. */
-  inquiredBy({ addresses }: MemberInfo): void {
-    if (this.#options.peers.length > 0 || this.#addresses.size >= inquirersMax) return
+  /** Another node has sent a discovery request. A node without peers has no other way to learn of a cluster that it belongs to. */
+  askedBy({ addresses }: MemberInfo): void {
+    if (this.#options.peers.length > 0 || this.#addresses.size >= addressesMax) return
     for (const address of addresses.peer.slice(0, 1)) this.#addresses.add(address)
   }
 
@@ -108,7 +108,7 @@ export class Entering {
     let isOver = false
     let exists = false
     const look = async (): Promise<void> => {
-      const answers = await Promise.all([...this.#addresses].map((address) => inquire(transport, address, {})))
+      const answers = await Promise.all([...this.#addresses].map((address) => discover(transport, address, {})))
       exists ||= answers.some(
         (one) => 'peer' in one && one.roster?.founding.voters.includes(this.#arrival.id) === false
       )
@@ -151,31 +151,32 @@ export class Entering {
     await this.#become(known.clusterId, storedOf(known.roster.founding, { members: [], version: known.roster.version }))
   }
 
-  /** Asks all known members until one of them has this node in its roster. */
-  async #admission(transport: Transport): Promise<{ clusterId: string; roster: Roster }> {
+  /** Asks all known members until one of them has this node in its member list. */
+  async #admission(transport: Transport): Promise<{ clusterId: string; roster: MemberList }> {
     const { joinToken: token } = this.#options
     const { metadata, id, loss } = this.#arrival
     // Without a token, a former member gives up its files only for the cluster that they came from.
     let joins = token === undefined ? metadata.clusterId : undefined
     for (; ; await this.#sleep()) {
-      const inquiry = joins === undefined ? {} : { joins, token }
-      const all = await Promise.all([...this.#addresses].map((address) => inquire(transport, address, inquiry)))
+      const request = joins === undefined ? {} : { joins, token }
+      const all = await Promise.all([...this.#addresses].map((address) => discover(transport, address, request)))
       const answers = all.filter((one): one is Answered => 'peer' in one && one.roster !== undefined)
       joins ??= answers[0]?.peer.clusterId
       let isFault = all.length === 0
       let reason = all.flatMap((one) =>
         'peer' in one || !['REFUSED', 'IDENTITY', 'INSECURE', 'TLS'].includes(one.code) ? [] : one.message
       )[0]
-      for (const { peer, roster, verdict, reached = [] } of answers) {
-        if (roster === undefined || peer.clusterId !== joins) {
+      for (const { peer, roster: memberList, verdict, reached = [] } of answers) {
+        if (memberList === undefined || peer.clusterId !== joins) {
           reason ??= `Node "${peer.name}" belongs to another cluster. To join that one, empty the data directory.`
           continue
         }
-        if (roster.members.some((member) => member.id === id)) return { clusterId: peer.clusterId, roster }
+        if (memberList.members.some((member) => member.id === id))
+          return { clusterId: peer.clusterId, roster: memberList }
         if (verdict?.kind === 'refused') throw new Error(`${loss ?? ''} ${verdict.sentence}`.trim())
         if (verdict !== undefined) reason = verdict.sentence
         isFault ||= verdict?.kind === 'unreachable'
-        const online = roster.members.filter((member) => reached.includes(member.id))
+        const online = memberList.members.filter((member) => reached.includes(member.id))
         for (const address of online.flatMap(({ addresses }) => addresses.peer)) this.#addresses.add(address)
       }
       if (all.length === 0) reason = alone

@@ -1,5 +1,5 @@
-// Roster: what a cluster has agreed about itself in addition to Raft's voters and learners: names and addresses, the
-// cluster version, and open invitations. A membership entry carries the whole next roster as JSON, and the roster of
+// MemberList: what a cluster has agreed about itself in addition to Raft's voters and learners: names and addresses, the
+// cluster version, and open invitations. A membership entry carries the whole next member list as JSON, and the member list of
 // the last applied entry is stored with the tables.
 import type { Recovery } from '../../../topology/membership.ts'
 import { invariant } from '../../raft/invariant.ts'
@@ -10,12 +10,12 @@ import { changePayloadOf } from '../log/entries.ts'
 import type { StoredMembership } from '../log/log.ts'
 
 /**
- * The highest cluster version that this varve supports. Version 2 adds rosters and files of format 2,
+ * The highest cluster version that this varve supports. Version 2 adds member lists and files of format 2,
  * version 3 collections and the user records of version 2, and version 4 the record of a shard.
  */
 export const ownVersion = 4
 
-export interface RosterMember extends MemberInfo {
+export interface ListedMember extends MemberInfo {
   /** Without it, the member votes, or will vote once it has caught up. */
   readonly standing?: 'replica' | 'leaving' | undefined
 }
@@ -28,34 +28,34 @@ export interface Invitation {
   readonly isReplica: boolean
 }
 
-export interface Roster {
-  /** The entry that has set this roster; 0 for the first roster of a cluster. */
+export interface MemberList {
+  /** The entry that has set this member list; 0 for the first member list of a cluster. */
   readonly index: LogIndex
   readonly version: number
-  readonly members: readonly RosterMember[]
+  readonly members: readonly ListedMember[]
   /** The membership before the first entry. A new member starts with it, because it may be sent the whole log. */
   readonly founding: Membership
   readonly invitations: readonly Invitation[]
   readonly recoveries: readonly Recovery[]
 }
 
-/** Clusters of version 1 store only `details`. */
-interface StoredRoster extends StoredMembership {
-  readonly details?: readonly RosterMember[]
-  readonly roster?: Partial<Omit<Roster, 'members'>>
+/** Clusters of version 1 store only `details`, the members. `roster` has the rest of the member list. */
+interface StoredMemberList extends StoredMembership {
+  readonly details?: readonly ListedMember[]
+  readonly roster?: Partial<Omit<MemberList, 'members'>>
 }
 
-/** Returns the roster in the `membership` of an applied or flushed state. */
-export function rosterOf(stored: unknown): Roster {
-  const { membership = emptyMembership, details = [], roster } = (stored ?? {}) as Partial<StoredRoster>
-  return { index: 0, version: 1, founding: membership, invitations: [], recoveries: [], ...roster, members: details }
+/** Returns the member list in the `membership` of an applied or flushed state. */
+export function memberListOf(stored: unknown): MemberList {
+  const { membership = emptyMembership, details = [], roster: rest } = (stored ?? {}) as Partial<StoredMemberList>
+  return { index: 0, version: 1, founding: membership, invitations: [], recoveries: [], ...rest, members: details }
 }
 
 export function storedOf(
   membership: Membership,
-  { members, ...roster }: Partial<Roster> & Pick<Roster, 'members'>
-): StoredRoster {
-  return { membership, details: members, roster }
+  { members, ...rest }: Partial<MemberList> & Pick<MemberList, 'members'>
+): StoredMemberList {
+  return { membership, details: members, roster: rest }
 }
 
 /** Returns the stored membership after an entry. */
@@ -64,13 +64,14 @@ export function storedAfter(stored: StoredMembership, { index, change }: Members
   invariant(result.fault === undefined, `the membership entry ${index} cannot be applied`)
   // The entry that leaves a joint membership has no payload.
   const bytes = change.payload?.ref as Uint8Array | undefined
-  const roster = bytes === undefined ? rosterOf(stored) : (JSON.parse(Buffer.from(bytes).toString()) as Roster)
-  return storedOf(result.membership, { ...roster, index })
+  const memberList =
+    bytes === undefined ? memberListOf(stored) : (JSON.parse(Buffer.from(bytes).toString()) as MemberList)
+  return storedOf(result.membership, { ...memberList, index })
 }
 
-/** Makes the change that sets a roster. Changes of roles go through a joint membership. */
-export function changeTo(roster: Roster, changes: readonly PeerChange[]): MembershipChange {
-  const payload = changePayloadOf(Buffer.from(JSON.stringify(roster)))
+/** Makes the change that sets a member list. Changes of roles go through a joint membership. */
+export function changeTo(memberList: MemberList, changes: readonly PeerChange[]): MembershipChange {
+  const payload = changePayloadOf(Buffer.from(JSON.stringify(memberList)))
   return changes.length === 0
     ? { version: 2, transition: 'auto', changes: [{ kind: 'update', id: 0 }], payload }
     : { version: 2, transition: 'implicit', changes, payload }
@@ -78,10 +79,10 @@ export function changeTo(roster: Roster, changes: readonly PeerChange[]): Member
 
 const isTexts = (value: unknown): boolean => Array.isArray(value) && value.every((item) => typeof item === 'string')
 
-/** Checks a roster that does not come from the log. */
-export function isRoster(value: unknown): value is Roster {
-  const { index, version, members, founding, recoveries } = (value ?? {}) as Partial<Roster>
-  const isMember = (one: Partial<RosterMember> | null): boolean =>
+/** Checks a member list that does not come from the log. */
+export function isMemberList(value: unknown): value is MemberList {
+  const { index, version, members, founding, recoveries } = (value ?? {}) as Partial<MemberList>
+  const isMember = (one: Partial<ListedMember> | null): boolean =>
     Number.isSafeInteger(one?.id) &&
     isTexts([one?.name]) &&
     isTexts(one?.addresses?.peer) &&
@@ -94,11 +95,11 @@ export function isRoster(value: unknown): value is Roster {
   )
 }
 
-/** Returns the roster with the addresses that `present` has for its members. */
-export function withAddresses(roster: Roster, present: readonly MemberInfo[]): Roster {
-  const members = roster.members.map((member) => ({
+/** Returns the member list with the addresses that `present` has for its members. */
+export function withAddresses(memberList: MemberList, present: readonly MemberInfo[]): MemberList {
+  const members = memberList.members.map((member) => ({
     ...member,
     addresses: (present.find(({ id }) => id === member.id) ?? member).addresses
   }))
-  return { ...roster, members }
+  return { ...memberList, members }
 }

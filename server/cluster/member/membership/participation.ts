@@ -2,7 +2,7 @@
 import type { Entry, PeerMessage as RaftMessage } from '../../raft/types.ts'
 import { Acknowledgements, type AcknowledgementsContext } from './acknowledgements.ts'
 import { type ChangesContext, MembershipChanges } from './changes.ts'
-import { rosterOf } from './member-list.ts'
+import { memberListOf } from './member-list.ts'
 
 export class Participation {
   readonly changes: MembershipChanges
@@ -19,7 +19,7 @@ export class Participation {
 
   /** Whether the core may be given this message. */
   admits(message: RaftMessage): boolean {
-    if (message.kind === 'heartbeatResponse') this.changes.moves.answered(message.from)
+    if (message.kind === 'heartbeatResponse') this.changes.addressChanges.answered(message.from)
     return this.acknowledgements.admits(message)
   }
 
@@ -34,6 +34,6 @@ export class Participation {
     this.changes.entriesApplied(entries)
     if (member.applied.membership === this.#stored) return
     this.#stored = member.applied.membership
-    peers.onRoster(rosterOf(this.#stored))
+    peers.onMemberList(memberListOf(this.#stored))
   }
 }

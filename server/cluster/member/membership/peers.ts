@@ -2,7 +2,7 @@
 // The server provides it with sockets and files, the simulator in memory.
 import type { LogIndex, NodeId, Term } from '../../raft/types.ts'
 import type { MemberInfo } from '../../transport/identity.ts'
-import type { Roster } from './member-list.ts'
+import type { MemberList } from './member-list.ts'
 
 /** What a member is known to have on disk: it has reached `term`, and has acknowledged the committed entry `index`. */
 export interface Acknowledgement {
@@ -34,5 +34,5 @@ export interface Peers {
   /** The report may be lost. */
   send(to: NodeId, report: Report): void
   /** This member has applied a membership entry or installed a snapshot. */
-  onRoster(roster: Roster): void
+  onMemberList(memberList: MemberList): void
 }

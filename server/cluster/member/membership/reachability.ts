@@ -2,7 +2,7 @@
 // reached there would use up its token, or replace a member, and then never catch up.
 import type { MemberInfo } from '../../transport/identity.ts'
 import type { Transport } from '../../transport/transport.ts'
-import { inquire } from './discovery.ts'
+import { discover } from './discovery.ts'
 import type { Verdict } from './rules.ts'
 
 interface Attempt {
@@ -42,9 +42,9 @@ export class Reachability {
   async #dial({ id, addresses }: MemberInfo, attempt: Attempt): Promise<void> {
     const [address = ''] = addresses.peer
     attempt.isRunning = true
-    const answer = await inquire(this.#transport, address, {})
+    const answer = await discover(this.#transport, address, {})
     attempt.isRunning = false
-    // Until it has the roster, a node refuses the certificate of a leader that its `peers` do not name.
+    // Until it has the member list, a node refuses the certificate of a leader that its `peers` do not name.
     if ('peer' in answer ? answer.peer.id === id : answer.code === 'REFUSED') attempt.outcome = 'reached'
     else {
       const cause = 'peer' in answer ? `Node "${answer.peer.name}" answers there` : answer.message.replace(/\.$/, '')

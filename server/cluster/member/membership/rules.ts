@@ -1,4 +1,4 @@
-// The rules for changes of the members, as pure functions from the leader's situation to the next roster.
+// The rules for changes of the members, as pure functions from the leader's situation to the next member list.
 //
 //   invited ─▶ learner ─▶ (caught up) ─▶ voter ─▶ leaving learner ─▶ removed
 //
@@ -8,19 +8,19 @@ import { createHash } from 'node:crypto'
 import { ChangeRefused, type InvitationRequest } from '../../../topology/membership.ts'
 import type { NodeId, PeerChange } from '../../raft/types.ts'
 import type { MemberInfo } from '../../transport/identity.ts'
-import { ownVersion, type Roster, type RosterMember } from './member-list.ts'
+import { type ListedMember, type MemberList, ownVersion } from './member-list.ts'
 
 export interface Situation {
   readonly leader: NodeId
   readonly voters: readonly NodeId[]
-  readonly roster: Roster
+  readonly memberList: MemberList
   readonly nowMs: number
   readonly isOnline: (id: NodeId) => boolean
   readonly versionOf: (id: NodeId) => number | undefined
 }
 
 export interface Step {
-  readonly roster: Roster
+  readonly memberList: MemberList
   readonly changes: readonly PeerChange[]
 }
 
@@ -41,44 +41,44 @@ const named = <Item extends { readonly name: string }>(items: readonly Item[], n
 const without = <Item extends { readonly name: string }>(items: readonly Item[], name: string): Item[] =>
   items.filter((item) => item.name !== name)
 
-function existing(roster: Roster, name: string): RosterMember {
-  if (roster.version < 2) throw new ChangeRefused(notFinalized)
-  const member = named(roster.members, name)
+function existing(memberList: MemberList, name: string): ListedMember {
+  if (memberList.version < 2) throw new ChangeRefused(notFinalized)
+  const member = named(memberList.members, name)
   if (member !== undefined) return member
   throw new ChangeRefused(
-    `There is no member ${name}. The members are ${roster.members.map((one) => one.name).join(', ')}.`
+    `There is no member ${name}. The members are ${memberList.members.map((one) => one.name).join(', ')}.`
   )
 }
 
-const withStanding = (roster: Roster, id: NodeId, standing: RosterMember['standing']): Roster => ({
-  ...roster,
-  members: roster.members.map((member) => (member.id === id ? { ...member, standing } : member))
+const withStanding = (memberList: MemberList, id: NodeId, standing: ListedMember['standing']): MemberList => ({
+  ...memberList,
+  members: memberList.members.map((member) => (member.id === id ? { ...member, standing } : member))
 })
 
-export function invite({ roster, nowMs }: Situation, { name, as, token, validMs }: InvitationRequest): Step {
-  if (roster.version < 2) throw new ChangeRefused(notFinalized)
-  if (as !== 'successor' && named(roster.members, name) !== undefined) {
+export function invite({ memberList, nowMs }: Situation, { name, as, token, validMs }: InvitationRequest): Step {
+  if (memberList.version < 2) throw new ChangeRefused(notFinalized)
+  if (as !== 'successor' && named(memberList.members, name) !== undefined) {
     throw new ChangeRefused(
       `${name} is a member already. Choose another node.id, or use "varve cluster replace ${name}".`
     )
   }
-  const isReplica = (as === 'successor' ? existing(roster, name).standing : as) === 'replica'
-  const open = without(roster.invitations, name).filter(({ expiresMs }) => expiresMs > nowMs)
-  if (as !== 'successor' && roster.members.length + open.length >= placesMax) {
+  const isReplica = (as === 'successor' ? existing(memberList, name).standing : as) === 'replica'
+  const open = without(memberList.invitations, name).filter(({ expiresMs }) => expiresMs > nowMs)
+  if (as !== 'successor' && memberList.members.length + open.length >= placesMax) {
     throw new ChangeRefused(`A cluster has at most ${placesMax} members and unused join tokens. Remove one first.`)
   }
   const invitation = { name, hash: hashOf(token), expiresMs: nowMs + validMs, isReplica }
-  return { roster: { ...roster, invitations: [...open, invitation] }, changes: [] }
+  return { memberList: { ...memberList, invitations: [...open, invitation] }, changes: [] }
 }
 
 /**
  * Admits a node as a learner. A node with the name and the recorded address of a member needs no token: the handshake
  * has asked of it all that it asks of that member.
  */
-export function admit({ roster, nowMs, isOnline }: Situation, node: MemberInfo, token?: string): Step | Verdict {
+export function admit({ memberList, nowMs, isOnline }: Situation, node: MemberInfo, token?: string): Step | Verdict {
   const { id, name, addresses } = node
-  const former = named(roster.members, name)
-  const offered = named(roster.invitations, name)
+  const former = named(memberList.members, name)
+  const offered = named(memberList.invitations, name)
   const isValid = token !== undefined && offered?.hash === hashOf(token) && offered.expiresMs > nowMs
   const isBack = former?.standing !== 'leaving' && String(former?.addresses.peer) === String(addresses.peer)
   if (!isValid && (former === undefined || !isBack)) {
@@ -89,26 +89,26 @@ export function admit({ roster, nowMs, isOnline }: Situation, node: MemberInfo, 
     const command = `varve cluster ${former === undefined ? 'add' : 'replace'} ${name}`
     return { kind: 'refused', sentence: `${cause} Get a token with "${command}", and set cluster.join_token.` }
   }
-  if (roster.version < 2) return { kind: 'waiting', sentence: notFinalized }
+  if (memberList.version < 2) return { kind: 'waiting', sentence: notFinalized }
   if (former !== undefined && isOnline(former.id)) {
     return { kind: 'waiting', sentence: `Waiting for the former member "${name}" to stop.` }
   }
   const isReplica = isValid ? offered.isReplica : former?.standing === 'replica'
-  const member: RosterMember = { id, name, addresses, standing: isReplica ? 'replica' : undefined }
-  const members = [...without(roster.members, name), member].sort((a, b) => (a.name < b.name ? -1 : 1))
+  const member: ListedMember = { id, name, addresses, standing: isReplica ? 'replica' : undefined }
+  const members = [...without(memberList.members, name), member].sort((a, b) => (a.name < b.name ? -1 : 1))
   const removal: PeerChange[] = former === undefined ? [] : [{ kind: 'remove', id: former.id }]
   return {
-    roster: { ...roster, members, invitations: without(roster.invitations, name) },
+    memberList: { ...memberList, members, invitations: without(memberList.invitations, name) },
     changes: [...removal, { kind: 'learner', id }]
   }
 }
 
-export function beginRemoval({ roster, leader, voters, isOnline }: Situation, name: string): Step {
-  const uninvited = { ...roster, invitations: without(roster.invitations, name) }
-  if (named(roster.members, name) === undefined && named(roster.invitations, name) !== undefined) {
-    return { roster: uninvited, changes: [] }
+export function beginRemoval({ memberList, leader, voters, isOnline }: Situation, name: string): Step {
+  const uninvited = { ...memberList, invitations: without(memberList.invitations, name) }
+  if (named(memberList.members, name) === undefined && named(memberList.invitations, name) !== undefined) {
+    return { memberList: uninvited, changes: [] }
   }
-  const { id } = existing(roster, name)
+  const { id } = existing(memberList, name)
   const remaining = voters.filter((voter) => voter !== id)
   const online = remaining.filter(isOnline).length
   if (remaining.length === 0) throw new ChangeRefused(`${name} is the only voter. Add another one first.`)
@@ -119,23 +119,26 @@ export function beginRemoval({ roster, leader, voters, isOnline }: Situation, na
   }
   if (id === leader) throw new ChangeRefused(`${name} is the leader. Transfer the leadership first.`)
   return {
-    roster: withStanding(uninvited, id, 'leaving'),
+    memberList: withStanding(uninvited, id, 'leaving'),
     changes: voters.includes(id) ? [{ kind: 'learner', id }] : []
   }
 }
 
-export function endRemoval({ roster }: Situation, { id, name }: RosterMember): Step {
-  return { roster: { ...roster, members: without(roster.members, name) }, changes: [{ kind: 'remove', id }] }
+export function endRemoval({ memberList }: Situation, { id, name }: ListedMember): Step {
+  return {
+    memberList: { ...memberList, members: without(memberList.members, name) },
+    changes: [{ kind: 'remove', id }]
+  }
 }
 
-export function promote({ roster }: Situation, name: string): Step {
-  const { id, standing } = existing(roster, name)
+export function promote({ memberList }: Situation, name: string): Step {
+  const { id, standing } = existing(memberList, name)
   if (standing === 'leaving') throw new ChangeRefused(`${name} is being removed. Add it again afterwards.`)
-  return { roster: withStanding(roster, id, undefined), changes: [] }
+  return { memberList: withStanding(memberList, id, undefined), changes: [] }
 }
 
-export function finalize({ roster, leader, isOnline, versionOf }: Situation, isForced: boolean): Step {
-  const others = roster.version >= ownVersion ? [] : roster.members.filter(({ id }) => id !== leader)
+export function finalize({ memberList, leader, isOnline, versionOf }: Situation, isForced: boolean): Step {
+  const others = memberList.version >= ownVersion ? [] : memberList.members.filter(({ id }) => id !== leader)
   for (const { id, name } of others) {
     if (isOnline(id) && (versionOf(id) ?? 1) < ownVersion) {
       throw new ChangeRefused(`Member ${name} runs an older varve. Upgrade it first.`)
@@ -146,5 +149,5 @@ export function finalize({ roster, leader, isOnline, versionOf }: Situation, isF
       )
     }
   }
-  return { roster: { ...roster, version: Math.max(roster.version, ownVersion) }, changes: [] }
+  return { memberList: { ...memberList, version: Math.max(memberList.version, ownVersion) }, changes: [] }
 }

@@ -104,14 +104,14 @@ export class MemberReads implements Reads {
     try {
       const isCurrent = ((await this.barrier()) ?? applied) <= applied
       if (wasDue || isDue()) await this.#reach(time.isSet || member.mayExpireBy(dueMs) ? dueMs : 0)
-      else if (source !== undefined && isCurrent) return this.#settled(source)
+      else if (source !== undefined && isCurrent) return this.#withoutDueEntries(source)
     } catch (error) {
       source?.close()
       throw error
     }
     source?.close()
     source = this.#whole(databases).source(true)
-    return this.#settled(source)
+    return this.#withoutDueEntries(source)
   }
 
   async recover(error: unknown): Promise<boolean> {
@@ -121,7 +121,7 @@ export class MemberReads implements Reads {
   }
 
   /** A source whose due entries are committed. */
-  #settled(source: Snapshot): Snapshot {
+  #withoutDueEntries(source: Snapshot): Snapshot {
     return new TimedSource(() => source, this.#context.time, { dueMs: 0, mayBeDue: () => false, onDue: () => {} })
   }
 

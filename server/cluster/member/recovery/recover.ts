@@ -8,10 +8,10 @@ import { Survivor } from '../../../../lib/member/survivor.ts'
 import { ChangeRefused, type Recovery } from '../../../topology/membership.ts'
 import { parseAddress } from '../../transport/address.ts'
 import { readAcknowledgements } from '../membership/acknowledgement-file.ts'
-import { type Roster, storedOf, withAddresses } from '../membership/member-list.ts'
+import { type MemberList, storedOf, withAddresses } from '../membership/member-list.ts'
 import type { Acknowledgement } from '../membership/peers.ts'
 import { NodeMetadata } from '../node-metadata.ts'
-import { isBehind, type Remains, recoveredRoster, remainsOf } from './surviving-log.ts'
+import { isBehind, recoveredMemberList, type SurvivingLog, survivingLogOf } from './surviving-log.ts'
 
 export interface RecoverOptions {
   /** The directory from which the cluster continues. */
@@ -34,7 +34,7 @@ export interface Recovered extends Recovery {
   readonly knownMissing: number
 }
 
-interface Examined extends Remains {
+interface Examined extends SurvivingLog {
   readonly directory: string
   readonly survivor: Survivor
   readonly metadata: NodeMetadata
@@ -64,25 +64,28 @@ export async function recoverCluster(options: RecoverOptions): Promise<Recovered
 }
 
 async function examine(directory: string, survivor: Survivor, metadata: NodeMetadata): Promise<Examined> {
-  const remains = remainsOf(survivor)
-  const known = metadata.state.known?.roster ?? remains.roster
-  const roster =
-    known.index > remains.roster.index
-      ? { ...remains.roster, members: known.members }
-      : withAddresses(remains.roster, known.members)
-  const acknowledgements = await readAcknowledgements(directory, remains.clusterId)
-  return { ...remains, roster, directory, survivor, metadata, acknowledgements }
+  const log = survivingLogOf(survivor)
+  const known = metadata.state.known?.roster ?? log.memberList
+  const memberList =
+    known.index > log.memberList.index
+      ? { ...log.memberList, members: known.members }
+      : withAddresses(log.memberList, known.members)
+  const acknowledgements = await readAcknowledgements(directory, log.clusterId)
+  return { ...log, memberList, directory, survivor, metadata, acknowledgements }
 }
 
 async function recoverFrom(chosen: Examined, others: readonly Examined[], options: RecoverOptions): Promise<Recovered> {
   const { metadata, survivor } = chosen
   const interrupted = metadata.state.recoveringTo === undefined ? undefined : metadata.state.known
-  const known = interrupted ?? { clusterId: options.clusterId, roster: await checkedRoster(chosen, others, options) }
-  const { clusterId, roster } = known
-  const recovery = roster.recoveries.at(-1) as Recovery
+  const known = interrupted ?? {
+    clusterId: options.clusterId,
+    roster: await checkedMemberList(chosen, others, options)
+  }
+  const { clusterId, roster: memberList } = known
+  const recovery = memberList.recoveries.at(-1) as Recovery
   if (!options.isDryRun) {
     await metadata.save({ known, recoveringTo: clusterId, bootstrap: undefined, lastLeader: chosen.id })
-    await survivor.refound(clusterId, storedOf(roster.founding, roster))
+    await survivor.refound(clusterId, storedOf(memberList.founding, memberList))
     const retired = `The cluster was recovered from member "${recovery.member}".`
     for (const other of others) {
       if (other.clusterId === recovery.formerClusterId) await other.metadata.save({ known, retired })
@@ -98,14 +101,18 @@ async function recoverFrom(chosen: Examined, others: readonly Examined[], option
   }
 }
 
-async function checkedRoster(chosen: Examined, others: readonly Examined[], options: RecoverOptions): Promise<Roster> {
-  const { id, clusterId: formerClusterId, commitIndex, lastIndex, roster } = chosen
-  const fault = faultOf(chosen, others) ?? (await runningFault(roster, options.lost))
+async function checkedMemberList(
+  chosen: Examined,
+  others: readonly Examined[],
+  options: RecoverOptions
+): Promise<MemberList> {
+  const { id, clusterId: formerClusterId, commitIndex, lastIndex, memberList } = chosen
+  const fault = faultOf(chosen, others) ?? (await runningFault(memberList, options.lost))
   if (fault !== undefined) throw new ChangeRefused(fault)
   await chosen.survivor.verify(options.onProgress)
-  const member = roster.members.find((one) => one.id === id)?.name ?? String(id)
+  const member = memberList.members.find((one) => one.id === id)?.name ?? String(id)
   const { timeMs, user } = options
-  return recoveredRoster(chosen, { timeMs, user, formerClusterId, member, commitIndex, lastIndex })
+  return recoveredMemberList(chosen, { timeMs, user, formerClusterId, member, commitIndex, lastIndex })
 }
 
 function faultOf(chosen: Examined, others: readonly Examined[]): string | undefined {
@@ -131,7 +138,7 @@ function faultOf(chosen: Examined, others: readonly Examined[]): string | undefi
 }
 
 /** Even one running member forbids a recovery: it may have a longer log, or make a majority with the survivors. */
-async function runningFault({ members }: Roster, lost: readonly string[]): Promise<string | undefined> {
+async function runningFault({ members }: MemberList, lost: readonly string[]): Promise<string | undefined> {
   const places = members.flatMap(({ name, addresses }) =>
     lost.includes(name) ? [] : addresses.peer.map((at) => ({ name, at }))
   )

@@ -1,13 +1,13 @@
-// Remains: what the log of a surviving member holds, and the roster of a cluster that continues from it.
+// SurvivingLog: what the log of a surviving member holds, and the member list of a cluster that continues from it.
 import type { Survivor } from '../../../../lib/member/survivor.ts'
 import type { Recovery } from '../../../topology/membership.ts'
 import { emptyMembership, isVoter } from '../../raft/membership.ts'
 import type { LogIndex, NodeId, Term } from '../../raft/types.ts'
 import { toEntry } from '../log/entries.ts'
 import type { StoredMembership } from '../log/log.ts'
-import { ownVersion, type Roster, rosterOf, storedAfter } from '../membership/member-list.ts'
+import { type MemberList, memberListOf, ownVersion, storedAfter } from '../membership/member-list.ts'
 
-export interface Remains {
+export interface SurvivingLog {
   readonly id: NodeId
   readonly clusterId: string
   readonly term: Term
@@ -16,10 +16,10 @@ export interface Remains {
   readonly lastTerm: Term
   /** These two hold after the last entry. */
   readonly isVoter: boolean
-  readonly roster: Roster
+  readonly memberList: MemberList
 }
 
-export function remainsOf(survivor: Survivor): Remains {
+export function survivingLogOf(survivor: Survivor): SurvivingLog {
   const { identity, applied, log } = survivor.member
   let stored = applied.membership as StoredMembership
   for (const entries of survivor.unapplied()) {
@@ -35,20 +35,20 @@ export function remainsOf(survivor: Survivor): Remains {
     lastIndex,
     lastTerm,
     isVoter: isVoter(stored.membership, identity.memberId),
-    roster: rosterOf(stored)
+    memberList: memberListOf(stored)
   }
 }
 
 /** Compares two logs as an election does. */
-export const isBehind = (one: Remains, other: Remains): boolean =>
+export const isBehind = (one: SurvivingLog, other: SurvivingLog): boolean =>
   one.lastTerm === other.lastTerm ? one.lastIndex < other.lastIndex : one.lastTerm < other.lastTerm
 
 /**
  * The survivor is the only voter. The others stay as learners, so that empty nodes at their addresses can take their
  * places. Their old directories are refused, because the cluster's id changes.
  */
-export function recoveredRoster({ id, roster }: Remains, recovery: Recovery): Roster {
-  const members = roster.members.map((one) => (one.id === id ? { ...one, standing: undefined } : one))
+export function recoveredMemberList({ id, memberList }: SurvivingLog, recovery: Recovery): MemberList {
+  const members = memberList.members.map((one) => (one.id === id ? { ...one, standing: undefined } : one))
   const learners = members.flatMap((one) => (one.id === id ? [] : one.id)).sort((a, b) => a - b)
   return {
     index: 0,
@@ -56,6 +56,6 @@ export function recoveredRoster({ id, roster }: Remains, recovery: Recovery): Ro
     members,
     founding: { ...emptyMembership, voters: [id], learners },
     invitations: [],
-    recoveries: [...roster.recoveries, recovery]
+    recoveries: [...memberList.recoveries, recovery]
   }
 }

@@ -111,7 +111,7 @@ export class LogTime {
     if (this.#closed !== undefined) return Promise.reject(this.#closed)
     return new Promise((resolve, reject) => {
       this.#waiting.push({ untilMs, sinceMs: this.#context.monotonicMs(), timeoutMs, resolve, reject })
-      if (this.#waiting.length === 1) this.settle()
+      if (this.#waiting.length === 1) this.answerWaiting()
     })
   }
 
@@ -126,7 +126,7 @@ export class LogTime {
     const nowMs = this.#context.monotonicMs()
     this.#measure()
     if (Math.abs(nowMs - this.#askedMs) >= (this.#clock.isSet ? askEveryMs : retryMs)) this.#askVoters(nowMs)
-    this.settle()
+    this.answerWaiting()
     const isLed = this.isSet && this.#context.leadership.leader !== none
     this.#waiting = this.#waiting.filter(({ sinceMs, timeoutMs, reject }) => {
       const isLate = nowMs - sinceMs >= (isLed ? timeoutMs : waitMsMax)
@@ -153,7 +153,7 @@ export class LogTime {
   }
 
   /** Answers the calls whose time is reached, and asks for a record for the others. Call it after each apply. */
-  settle(): void {
+  answerWaiting(): void {
     const { storage, leadership, isOutdated } = this.#context
     if (this.#pending !== undefined && this.#pending.timeMs <= storage.timeMs) this.#pending = undefined
     this.#propose()
@@ -222,7 +222,7 @@ export class LogTime {
       for (const call of this.#waiting) if (call.sinceMs <= askedMs) call.untilMs = Math.min(call.untilMs, logMs)
     }
     this.#measure()
-    this.settle()
+    this.answerWaiting()
   }
 
   // Log time would start at a clock that is behind, and its later jump would expire the entries written until then.

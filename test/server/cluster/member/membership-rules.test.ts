@@ -1,16 +1,16 @@
 // Tests which changes of the members the leader refuses.
 import { expect, test } from 'vitest'
-import { rosterOf, storedOf } from '../../../../server/cluster/member/membership/member-list.ts'
+import { memberListOf, storedOf } from '../../../../server/cluster/member/membership/member-list.ts'
 import * as rules from '../../../../server/cluster/member/membership/rules.ts'
 import { emptyMembership } from '../../../../server/cluster/raft/membership.ts'
 
 const nodeOf = (id: number, name = String(id)) => ({ id, name, addresses: { peer: [`node${name}:1`], client: [] } })
 
 function situationOf({ voters = [1, 2, 3], offline = 0, version = 2 } = {}): rules.Situation {
-  const roster = rosterOf(
+  const memberList = memberListOf(
     storedOf({ ...emptyMembership, voters }, { version, members: voters.map((id) => nodeOf(id)) })
   )
-  return { leader: 1, voters, roster, nowMs: 0, isOnline: (id) => id !== offline, versionOf: () => 4 }
+  return { leader: 1, voters, memberList, nowMs: 0, isOnline: (id) => id !== offline, versionOf: () => 4 }
 }
 
 const request = { name: '4', as: 'voter', token: 'secret', validMs: 10 } as const
@@ -62,8 +62,8 @@ test('finalizing needs the newer varve on all members, except on offline ones if
   const old = situationOf({ version: 1, offline: 3 })
   expect(() => rules.finalize({ ...old, versionOf: () => 1 }, true)).toThrow('Member 2 runs an older varve')
   expect(() => rules.finalize(old, false)).toThrow('Member 3 is offline')
-  expect(rules.finalize(old, true).roster.version).toBe(4)
+  expect(rules.finalize(old, true).memberList.version).toBe(4)
   const second = situationOf({ version: 2 })
   expect(() => rules.finalize({ ...second, versionOf: () => 2 }, true)).toThrow('Member 2 runs an older varve')
-  expect(rules.finalize(second, false).roster.version).toBe(4)
+  expect(rules.finalize(second, false).memberList.version).toBe(4)
 })

@@ -1,6 +1,6 @@
 // Tests the reply of a member to peer messages while no server listens, and its list of join tokens.
 import { expect, test } from 'vitest'
-import { rosterOf } from '../../../../server/cluster/member/membership/member-list.ts'
+import { memberListOf } from '../../../../server/cluster/member/membership/member-list.ts'
 import { MemberView, type MemberViewContext } from '../../../../server/cluster/member/view.ts'
 import { decodeForwardResponse } from '../../../../server/forwarding/messages.ts'
 import { encodePeerMessage } from '../../../../server/peers/messages.ts'
@@ -37,12 +37,15 @@ test('the join tokens are listed until they expire, with the time of the clients
     expiresMs,
     isReplica
   })
-  const roster = {
-    ...rosterOf(undefined),
+  const memberList = {
+    ...memberListOf(undefined),
     members: [{ id: 7, name: '3', addresses: { peer: [], client: [] } }],
     invitations: [invitationOf('3', 2_000), invitationOf('4', 1_100), invitationOf('5', 3_000, true)]
   }
-  const view = new MemberView({ ownId: 1, roster: () => roster } as Partial<MemberViewContext> as MemberViewContext)
+  const view = new MemberView({
+    ownId: 1,
+    memberList: () => memberList
+  } as Partial<MemberViewContext> as MemberViewContext)
   view.time = { clientMs: () => 1_000, leadMs: 100, offsets: new Map() }
   expect(view.invitations).toEqual([
     { name: '3', as: 'successor', expiresMs: 1_900 },

@@ -1,6 +1,6 @@
 // ServedMembers: a server with real sockets on each of three members in memory (members.ts). The clocks of the servers
 // follow the ticks of the members.
-import { rosterOf } from '../../../../server/cluster/member/membership/member-list.ts'
+import { memberListOf } from '../../../../server/cluster/member/membership/member-list.ts'
 import { MemberView } from '../../../../server/cluster/member/view.ts'
 import type { NodeId } from '../../../../server/cluster/raft/types.ts'
 import type { Clock } from '../../../../server/net/server-clock.ts'
@@ -105,7 +105,7 @@ function viewOf(
 ): MemberView {
   const { members } = cluster
   const store = members.store(id)
-  const roster = ids.map((one) => ({
+  const memberList = ids.map((one) => ({
     id: one,
     name: `${one}`,
     addresses: { peer: [], client: [`member-${one}:6379`] }
@@ -113,8 +113,8 @@ function viewOf(
   return new MemberView({
     clusterId: 'lakes',
     ownId: id,
-    members: () => roster,
-    roster: () => ({ ...rosterOf(undefined), version }),
+    members: () => memberList,
+    memberList: () => ({ ...memberListOf(undefined), version }),
     status: () => store.raftStatus,
     applied: () => store.status().commitIndex,
     isConnected: (to) => !members.isCut(id, to),

@@ -73,7 +73,7 @@ describe('the handshake', () => {
     expect(checkHello(hello({ channel: 'bootstrap' }), before, ownVersions, directory)).toMatchObject({ protocol: 1 })
   })
 
-  test('a member that has not read its roster yet says that it is starting', () => {
+  test('a member that has not read its member list yet says that it is starting', () => {
     expect(checkHello(hello(), own, ownVersions, { members: [], expected: [] })).toEqual({
       code: 'bootstrapping',
       sentence: 'Node "a" is still opening its data directory.'

@@ -159,7 +159,7 @@ export const productionMutants: readonly SimulatedMutant[] = [
     edits: [
       {
         file: 'server/cluster/member/membership/changes.ts',
-        find: ' && match >= Math.max(this.#round.index, rosterIndex)',
+        find: ' && match >= Math.max(this.#round.index, memberListIndex)',
         replace: ''
       }
     ]

@@ -1,7 +1,7 @@
 // Tests WATCH on servers of members with real storage: on every member, across changes of the leader and snapshots.
 import { expect, test } from 'vitest'
 import type { ClusterMember } from '../../../../../server/cluster/member/member.ts'
-import { ownVersion, rosterOf, storedOf } from '../../../../../server/cluster/member/membership/member-list.ts'
+import { memberListOf, ownVersion, storedOf } from '../../../../../server/cluster/member/membership/member-list.ts'
 import { MemberView } from '../../../../../server/cluster/member/view.ts'
 import { emptyMembership } from '../../../../../server/cluster/raft/membership.ts'
 import { systemClock } from '../../../../../server/net/clock.ts'
@@ -19,14 +19,18 @@ async function start() {
   await members.elected()
   const storeOf = (id: number) => members.node(id).store as ClusterMember
   const held: { forwarded?: (() => void)[] } = {}
-  const roster = [1, 2, 3].map((id) => ({ id, name: String(id), addresses: { peer: [], client: [`member:${id}`] } }))
-  const views: MemberView[] = roster.map(({ id }) => {
+  const memberList = [1, 2, 3].map((id) => ({
+    id,
+    name: String(id),
+    addresses: { peer: [], client: [`member:${id}`] }
+  }))
+  const views: MemberView[] = memberList.map(({ id }) => {
     const store = storeOf(id)
     const view = new MemberView({
       clusterId: 'lakes',
       ownId: id,
-      members: () => roster,
-      roster: () => rosterOf(storedOf(emptyMembership, { members: roster, version: ownVersion })),
+      members: () => memberList,
+      memberList: () => memberListOf(storedOf(emptyMembership, { members: memberList, version: ownVersion })),
       status: () => store.raftStatus,
       applied: () => store.status().commitIndex,
       isConnected: () => true,
@@ -45,9 +49,9 @@ async function start() {
     store.cluster = view
     return view
   })
-  const servers = await Promise.all(roster.map(({ id }) => served({ store: storeOf(id), forwardsWrites: true })))
+  const servers = await Promise.all(memberList.map(({ id }) => served({ store: storeOf(id), forwardsWrites: true })))
   const changed = async (leader: number) => {
-    await members.until(() => roster.every(({ id }) => storeOf(id).raftStatus.leader === leader))
+    await members.until(() => memberList.every(({ id }) => storeOf(id).raftStatus.leader === leader))
     for (const view of views) view.changed()
   }
   await changed(1)
