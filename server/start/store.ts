@@ -6,7 +6,7 @@ import type { ServerConfig } from '../config/config.ts'
 import type { Effective } from '../config/load.ts'
 import { storedOptionsOf } from '../config/stored-options.ts'
 import type { Log } from '../logging/log.ts'
-import { refuseRestoredSet, refuseShard, refuseShardAt, refuseUnsettled } from '../shards/copies/directory.ts'
+import { refuseRestoredSet, refuseShard, refuseShardAt, refuseUnassigned } from '../shards/copies/directory.ts'
 import { groupPlace } from '../shards/copies/folders.ts'
 import type { Store, SystemRecords } from '../store/store.ts'
 import type { ClusterEvents } from '../topology/events.ts'
@@ -114,7 +114,7 @@ async function openMember(directory: string, context: StoreContext): Promise<Ser
   const archive = archiveOptionsOf(context)
   const mayBeShard = config.shards.etcd.endpoints.length > 0
   const seed = archive?.restoreIfMissing ? () => restoreMissing(directory, archive, mayBeShard) : undefined
-  const checkData = () => refuseUnsettled(directory)
+  const checkData = () => refuseUnassigned(directory)
   let placeIn = async (place: string): Promise<string> => place
   const onOpen: NodeOptions['onOpen'] = ({ database, identity, archiver }) => {
     placeIn = groupPlace(database, identity.clusterId, mayBeShard)

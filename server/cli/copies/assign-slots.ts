@@ -2,8 +2,14 @@
 import { readdir } from 'node:fs/promises'
 import { open } from '../../../lib/index.ts'
 import { ownerOf } from '../../../lib/member/member.ts'
-import { type Living, nameOf, obstacleTo, type Settled, settleInto } from '../../shards/copies/assign-slots.ts'
-import { recordAt, settleDirectory } from '../../shards/copies/directory.ts'
+import {
+  type Assignment,
+  assignSlotsInCluster,
+  type Living,
+  obstacleTo,
+  shardNameOf
+} from '../../shards/copies/assign-slots.ts'
+import { applyAssignment, recordAt } from '../../shards/copies/directory.ts'
 import { slotsIn } from '../../topology/shards/map.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
 import { slotsText } from '../../topology/shards/slot-set.ts'
@@ -19,15 +25,15 @@ export interface RejoinFlags extends ClientFlags {
   readonly empty?: readonly string[]
 }
 
-export async function settleWithProgress(
+export async function applyWithProgress(
   dir: string,
-  settled: Parameters<typeof settleDirectory>[1],
+  assignment: Parameters<typeof applyAssignment>[1],
   signal?: AbortSignal
 ): Promise<number> {
   const progress = new Progress('check keys')
   const onProgress = (done: number, total: number): void => progress.update({ done, total })
   try {
-    return await settleDirectory(dir, settled, { onProgress, ...(signal && { signal }) })
+    return await applyAssignment(dir, assignment, { onProgress, ...(signal && { signal }) })
   } catch (error) {
     throw databaseExit(error)
   } finally {
@@ -83,15 +89,20 @@ export async function rejoin(dirs: readonly string[], flags: RejoinFlags): Promi
   records.push(...(flags.empty ?? []).map((name) => emptyRecordOf(name, living, flags)))
   const obstacle = obstacleTo(records, living)
   if (obstacle !== undefined) throw exit(exitCodes.failed, obstacle)
-  const { shards, faults } = settleInto(records, living, flags.empty)
+  const { shards, faults } = assignSlotsInCluster(records, living, flags.empty)
   if (faults.length > 0 && !flags.acceptLoss) throw exit(exitCodes.failed, [...faults, lossAdvice].join('\n'))
   for (const fault of faults) say(`Warning: ${fault}`)
   for (const dir of newDirs) await (await open(dir).catch((error) => Promise.reject(databaseExit(error)))).close()
   const done = []
   for (const [at, dir] of dirs.entries()) {
-    const settled = shards[at] as Settled
-    const deletedKeys = await settleWithProgress(dir, settled)
-    done.push({ name: nameOf(settled.record), dir, slots: slotsText(slotsIn(settled.record.owned)), deletedKeys })
+    const assignment = shards[at] as Assignment
+    const deletedKeys = await applyWithProgress(dir, assignment)
+    done.push({
+      name: shardNameOf(assignment.record),
+      dir,
+      slots: slotsText(slotsIn(assignment.record.owned)),
+      deletedKeys
+    })
   }
   if (flags.json) return printJson({ shards: done })
   for (const { dir, slots, deletedKeys } of done) print(lineOf(dir, slots, deletedKeys))
@@ -102,7 +113,7 @@ export async function rejoin(dirs: readonly string[], flags: RejoinFlags): Promi
 
 export async function detach(dir: string, { json }: JsonFlag): Promise<void> {
   const kept = slotsIn((await recordOfCopy(dir)).owned)
-  const deletedKeys = await settleWithProgress(dir, { record: undefined, kept })
+  const deletedKeys = await applyWithProgress(dir, { record: undefined, kept })
   if (json) printJson({ dir, slots: slotsText(kept), deletedKeys })
   else print(`${lineOf(dir, slotsText(kept), deletedKeys)} It is a database without shards.`)
 }

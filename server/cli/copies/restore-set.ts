@@ -14,7 +14,7 @@ import {
   restore
 } from '../../../lib/index.ts'
 import { syncDirectory } from '../../cluster/member/sync-directory.ts'
-import { nameOf, type Settled, settleSet } from '../../shards/copies/assign-slots.ts'
+import { type Assignment, assignSlotsInSet, shardNameOf } from '../../shards/copies/assign-slots.ts'
 import { recordAt, refuseRestoredSet, stagingName } from '../../shards/copies/directory.ts'
 import { fileNameOf } from '../../shards/copies/folders.ts'
 import { mergeMaps, slotsIn } from '../../topology/shards/map.ts'
@@ -23,7 +23,7 @@ import { slotsText } from '../../topology/shards/slot-set.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 import { say } from '../terminal/output.ts'
 import { Progress } from '../terminal/progress.ts'
-import { settleWithProgress } from './assign-slots.ts'
+import { applyWithProgress } from './assign-slots.ts'
 import { shardPlacesOf, unlessMissing } from './places.ts'
 
 export interface SetFlags {
@@ -146,7 +146,7 @@ function backupAt(listed: readonly BackupInfo[], time: number | undefined): Back
 
 /**
  * The first half is random, because two restores of the same copies must not meet in etcd or in an archive. The second
- * half shows whether shards that are restored one by one are settled with the same copies.
+ * half shows whether shards that are restored one by one get their slots from the same copies.
  */
 function idOf(copies: readonly Copy[], given: string | undefined): string {
   const random = given?.slice(0, 16) ?? randomBytes(8).toString('hex')
@@ -166,10 +166,10 @@ async function restoreCopies(
   options: ListBackupsOptions
 ): Promise<RestoredShard[]> {
   const records = copies.map(({ record }) => record)
-  const { shards, faults } = settleSet(records, idOf(copies, clusterId))
+  const { shards, faults } = assignSlotsInSet(records, idOf(copies, clusterId))
   if (faults.length > 0 && !acceptLoss) throw exit(exitCodes.failed, [...faults, advice].join('\n'))
-  if (shard !== undefined && !records.map(nameOf).includes(shard))
-    throw exit(exitCodes.usage, `The set has no shard "${shard}". It has ${records.map(nameOf).join(', ')}.`)
+  if (shard !== undefined && !records.map(shardNameOf).includes(shard))
+    throw exit(exitCodes.usage, `The set has no shard "${shard}". It has ${records.map(shardNameOf).join(', ')}.`)
   for (const fault of faults) say(`Warning: ${fault}`)
   for (const { id, name } of records.map(({ map }) => map).reduce(mergeMaps).shards) {
     if (!records.some(({ shardId }) => shardId === id))
@@ -177,24 +177,24 @@ async function restoreCopies(
   }
   const restored: RestoredShard[] = []
   for (const [at, copy] of copies.entries()) {
-    if (shard !== undefined && shard !== nameOf(copy.record)) continue
+    if (shard !== undefined && shard !== shardNameOf(copy.record)) continue
     const path = shard === undefined ? join(dir, fileNameOf(copy.record)) : dir
-    restored.push(await restoreShard(copy, shards[at] as Settled, path, options))
+    restored.push(await restoreShard(copy, shards[at] as Assignment, path, options))
   }
   return restored
 }
 
 async function restoreShard(
   { place, moment, timeMs }: Copy,
-  settled: Settled,
+  assignment: Assignment,
   dir: string,
   options: ListBackupsOptions
 ): Promise<RestoredShard> {
-  const { record } = settled
-  const name = nameOf(record)
+  const { record } = assignment
+  const name = shardNameOf(record)
   const progress = new Progress(`restore ${name}`)
   const onProgress = (done: number, total: number): void => progress.update({ done, total, isBytes: true })
   const restored = await restore(place, dir, { ...options, ...moment, onProgress }).finally(() => progress.end())
-  await settleWithProgress(dir, settled, options.signal)
+  await applyWithProgress(dir, assignment, options.signal)
   return { name, dir, clusterId: record.map.id, slots: slotsText(slotsIn(record.owned)), ...restored, timeMs }
 }

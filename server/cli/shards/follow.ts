@@ -1,6 +1,6 @@
 // Shows the progress of an operation until it has ended. The cluster does the work, so the command may end at any time.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { isActive, type Operation, titleOf } from '../../topology/shards/operation.ts'
+import { isActive, type ShardOperation, titleOf } from '../../topology/shards/operation.ts'
 import type { ShardsStatus } from '../../topology/shards/status.ts'
 import { exit, interruptedExitCode, isExit } from '../terminal/exit.ts'
 import { say } from '../terminal/output.ts'
@@ -16,7 +16,7 @@ const obstaclesOf = ({ operation, map, etcd }: ShardsStatus): string[] => [
 ]
 
 /** Resolves with the ended operation, or with undefined if a later one has already replaced it. */
-export async function follow(cluster: ShardedCluster, operation: Operation): Promise<Operation | undefined> {
+export async function follow(cluster: ShardedCluster, operation: ShardOperation): Promise<ShardOperation | undefined> {
   const isCancel = operation.state === 'cancelling'
   const title = isCancel ? 'cancellation' : titleOf(operation)
   const ways = isCancel ? '' : ', or "varve shards cancel" to end it'
@@ -40,9 +40,9 @@ export async function follow(cluster: ShardedCluster, operation: Operation): Pro
 
 async function poll(
   cluster: ShardedCluster,
-  { id, serial }: Operation,
+  { id, serial }: ShardOperation,
   progress: Progress
-): Promise<Operation | undefined> {
+): Promise<ShardOperation | undefined> {
   let doneBefore: number | undefined
   for (let said: string[] = []; ; await sleep(Math.min(pollMsMax, pollMs + progress.elapsedMs / 20))) {
     const status = await cluster.status('PROGRESS')

@@ -1,6 +1,6 @@
 // The text of `varve shards status`, and of the moves in a plan.
 import { type ShardMap, shardOf } from '../../topology/shards/map.ts'
-import { type Operation, titleOf } from '../../topology/shards/operation.ts'
+import { type ShardOperation, titleOf } from '../../topology/shards/operation.ts'
 import { intersectionOf, type Slots, sizeOf, slotsText } from '../../topology/shards/slot-set.ts'
 import type { ShardStatus, ShardsStatus, Transfer } from '../../topology/shards/status.ts'
 import { slotCount } from '../../topology/slots.ts'
@@ -13,7 +13,7 @@ const shownRangesMax = 4
 
 const percent = (share: number): string => `${Math.floor(100 * share)} %`
 
-export const rateText = ({ bytesPerSecond }: Operation): string => `${sizeText(bytesPerSecond)}/s`
+export const rateText = ({ bytesPerSecond }: ShardOperation): string => `${sizeText(bytesPerSecond)}/s`
 
 export function moveText({ sourceId, targetId, slots }: Transfer, map: ShardMap): string {
   const [source, target] = [sourceId, targetId].map((id) => shardOf(map, id)?.name ?? id)

@@ -2,11 +2,11 @@
 // that the flags name.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ShardMap } from '../../topology/shards/map.ts'
-import type { Operation } from '../../topology/shards/operation.ts'
+import type { ShardOperation } from '../../topology/shards/operation.ts'
 import {
-  type Entered,
-  type Entrance,
   isRefusal,
+  type Joined,
+  type JoinRequest,
   notSharded,
   refusal,
   type ShardChange,
@@ -80,8 +80,8 @@ export async function groupAt(target: Target): Promise<Leader> {
   return Leader.at(target)
 }
 
-export const enter = (group: Leader, entrance: Entrance, waitMs: number): Promise<Entered> =>
-  persist(waitMs, () => group.use((wire) => request(wire, 'ENTER', entrance) as Promise<Entered>))
+export const joinCluster = (group: Leader, joinRequest: JoinRequest, waitMs: number): Promise<Joined> =>
+  persist(waitMs, () => group.use((wire) => request(wire, 'ENTER', joinRequest) as Promise<Joined>))
 
 export const copySettings = (source: Leader, group: Leader, waitMs: number): Promise<void> =>
   persist(waitMs, () => source.use((from) => group.use((to) => copyUsersAndFunctions(from, to).catch(rethrow))))
@@ -118,8 +118,8 @@ export class ShardedCluster {
     return persist(this.#waitMs, () => this.#ask(word) as Promise<ShardsStatus>)
   }
 
-  change(change: ShardChange): Promise<Operation | undefined> {
-    return persist(this.#waitMs, () => this.#ask<Operation>('CHANGE', change))
+  change(change: ShardChange): Promise<ShardOperation | undefined> {
+    return persist(this.#waitMs, () => this.#ask<ShardOperation>('CHANGE', change))
   }
 
   async #ask<Result>(word: string, argument?: object): Promise<Result | undefined> {

@@ -4,7 +4,7 @@ import { Command, InvalidArgumentError } from 'commander'
 import { parseEndpoint, rate } from '../../config/readers.ts'
 import { hasTls } from '../../topology/shards/map.ts'
 import { isActive, type PlannedMove, titleOf } from '../../topology/shards/operation.ts'
-import { type Entered, refusal, type ShardChange } from '../../topology/shards/status.ts'
+import { type Joined, refusal, type ShardChange } from '../../topology/shards/status.ts'
 import { addClientFlags, type ClientFlags, parseEndpointFlag, targetOf } from '../connection/address.ts'
 import { targetOfMember } from '../connection/shards.ts'
 import { type Address, exit, exitCodes, isExit } from '../terminal/exit.ts'
@@ -13,7 +13,7 @@ import { checkSubcommand } from './check.ts'
 import { detachSubcommand, rejoinSubcommand } from './copies.ts'
 import { follow } from './follow.ts'
 import { moveText, rateText, shardLines, statusLines } from './report.ts'
-import { copySettings, enter, groupAt, persist, ShardedCluster } from './requests.ts'
+import { copySettings, groupAt, joinCluster, persist, ShardedCluster } from './requests.ts'
 
 interface ChangeFlags extends ClientFlags {
   readonly dryRun?: boolean
@@ -71,7 +71,7 @@ function conclude({ json, dryRun = false }: ChangeFlags, fields: object, ...line
   else print(lines.join('\n'))
 }
 
-function concludeEntrance(flags: ChangeFlags, subject: string, { name, isNew }: Entered, rest: string): void {
+function concludeJoin(flags: ChangeFlags, subject: string, { name, isNew }: Joined, rest: string): void {
   const verb = !isNew ? 'is already' : flags.dryRun ? 'would become' : 'is'
   conclude(flags, { changed: isNew, name }, `${subject} ${verb} the shard ${name}${isNew ? rest : '.'}`)
 }
@@ -82,9 +82,9 @@ const initSubcommand = (): Command =>
     .option('--name <name>', 'name of the shard (default: shard1)')
     .addHelpText('after', examples('varve shards init --dry-run', 'varve shards init --name a'))
     .action(async (flags: ChangeFlags) => {
-      const entrance = { name: flags.name, map: undefined, isDryRun: flags.dryRun === true }
-      const entered = await enter(await groupAt(await targetOf(flags)), entrance, flags.wait * 1_000)
-      concludeEntrance(flags, 'This cluster', entered, ', with all slots. "varve shards add" adds another.')
+      const joinRequest = { name: flags.name, map: undefined, isDryRun: flags.dryRun === true }
+      const joined = await joinCluster(await groupAt(await targetOf(flags)), joinRequest, flags.wait * 1_000)
+      concludeJoin(flags, 'This cluster', joined, ', with all slots. "varve shards add" adds another.')
     })
 
 const addSubcommand = (): Command =>
@@ -94,23 +94,23 @@ const addSubcommand = (): Command =>
     .option('--name <name>', 'name of the shard (default: shard2, shard3 and so on)')
     .addHelpText('after', examples('varve shards add 127.0.0.1:9010', 'varve shards add 127.0.0.1:9020 --name c'))
     .action(async (address: string, flags: ChangeFlags) => {
-      concludeEntrance(flags, address, await add(address, flags), '. "varve shards rebalance" gives it slots.')
+      concludeJoin(flags, address, await add(address, flags), '. "varve shards rebalance" gives it slots.')
     })
 
-async function add(address: string, flags: ChangeFlags): Promise<Entered> {
+async function add(address: string, flags: ChangeFlags): Promise<Joined> {
   const waitMs = flags.wait * 1_000
   const cluster = await clusterOf(flags)
   // This changes nothing. It needs the rights of an administrator, etcd and a controller.
   await cluster.change({ kind: 'cancel', isDryRun: true })
   const member = { ...(parseEndpoint(address) as Address), tls: cluster.map.shards.some(hasTls) }
   const group = await groupAt(targetOfMember(member, cluster.target))
-  const entrance = { name: flags.name, map: cluster.map }
-  const planned = await enter(group, { ...entrance, isDryRun: true }, waitMs).catch((error: unknown) => {
+  const joinRequest = { name: flags.name, map: cluster.map }
+  const planned = await joinCluster(group, { ...joinRequest, isDryRun: true }, waitMs).catch((error: unknown) => {
     throw isExit(error) ? exit(error.exitCode, `${address} cannot be added. ${error.message}`) : error
   })
   if (flags.dryRun) return planned
   if (planned.isNew) await copySettings(await groupAt(cluster.target), group, waitMs)
-  const { name } = await enter(group, { ...entrance, isDryRun: false }, waitMs)
+  const { name } = await joinCluster(group, { ...joinRequest, isDryRun: false }, waitMs)
   await persist(waitMs, async () => {
     const shard = (await cluster.status()).shards.find((each) => each.name === name)
     if (shard?.isReachable) return

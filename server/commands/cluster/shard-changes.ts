@@ -5,7 +5,7 @@ import { type Fields, fieldsOf } from '../../peers/calls.ts'
 import { type Arguments, argument } from '../../protocol/description.ts'
 import { errorReply, missing, type Reply, textValue } from '../../protocol/reply.ts'
 import { parseMap } from '../../topology/shards/map-parser.ts'
-import { type Entrance, isRefusal, refusal, type ShardChange } from '../../topology/shards/status.ts'
+import { isRefusal, type JoinRequest, refusal, type ShardChange } from '../../topology/shards/status.ts'
 import type { ShardsView } from '../../topology/shards/view.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
@@ -42,7 +42,7 @@ function requestIn<Request>(args: Arguments, read: (fields: Fields) => Request):
   }
 }
 
-function entranceOf({ name, map, isDryRun }: Fields): Entrance {
+function parseJoinRequest({ name, map, isDryRun }: Fields): JoinRequest {
   if (name !== undefined && typeof name !== 'string') throw new Error('name must be a text.')
   return { name, map: map === undefined ? undefined : parseMap(map), isDryRun: Boolean(isDryRun) }
 }
@@ -73,7 +73,7 @@ const progress: Command = {
   serve: (caller) => answer(caller, ({ control }) => control.status(false))
 }
 
-const enter: Command = {
+const joinCluster: Command = {
   name: 'VARVE.SHARDS ENTER',
   arity: 3,
   flags: ['admin', 'dangerous', 'alone'],
@@ -81,7 +81,7 @@ const enter: Command = {
   group: 'varve',
   usage: 'json',
   summary: 'Makes this group a shard, for varve shards init and add. Send it to the leader.',
-  serve: (caller, args) => answer(caller, ({ control }) => control.enter(requestIn(args, entranceOf)))
+  serve: (caller, args) => answer(caller, ({ control }) => control.joinCluster(requestIn(args, parseJoinRequest)))
 }
 
 const change: Command = {
@@ -95,4 +95,4 @@ const change: Command = {
   serve: (caller, args) => answer(caller, ({ control }) => control.change(requestIn(args, changeOf)))
 }
 
-export const shardChanges: readonly Command[] = [status, progress, enter, change]
+export const shardChanges: readonly Command[] = [status, progress, joinCluster, change]

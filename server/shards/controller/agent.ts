@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import type { Fields } from '../../peers/calls.ts'
 import { dataBytesOf } from '../../store/store.ts'
 import { mergeMaps } from '../../topology/shards/map.ts'
-import { type Operation, plannedIdOf } from '../../topology/shards/operation.ts'
+import { plannedIdOf, type ShardOperation } from '../../topology/shards/operation.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
 import { notSharded } from '../../topology/shards/status.ts'
 import { type ControlContext, serially } from './context.ts'
@@ -21,7 +21,7 @@ function abortsOf({ ended, shardId }: ShardRecord): Report['aborts'] {
 
 export class Agent {
   readonly #context: ControlContext
-  readonly #inTurn = serially()
+  readonly #serially = serially()
   #refusal: string | undefined
 
   constructor(context: ControlContext) {
@@ -34,8 +34,8 @@ export class Agent {
         fields: { ...((await answer(fields)) as Fields) }
       }))
     handle('report', ({ serial, hasSizes }) => this.#report(Number(serial), hasSizes === true))
-    handle('announce', ({ operation }) => this.#inTurn(() => this.#adopt(operation as Operation)))
-    handle('begin', ({ id }) => this.#inTurn(() => this.#begin(String(id))))
+    handle('announce', ({ operation }) => this.#serially(() => this.#adopt(operation as ShardOperation)))
+    handle('begin', ({ id }) => this.#serially(() => this.#begin(String(id))))
   }
 
   /** The barrier keeps a deposed leader from answering with an old record. */
@@ -67,7 +67,7 @@ export class Agent {
     return { ...report, keys, bytes: dataBytesOf(store) }
   }
 
-  async #adopt(operation: Operation): Promise<void> {
+  async #adopt(operation: ShardOperation): Promise<void> {
     const { store, shards } = this.#context
     const removedIds = removedBy(operation)
     const before = await this.#record()

@@ -1,7 +1,7 @@
 // Decides what a request for a change does to the operation of the cluster.
 import { randomBytes } from 'node:crypto'
 import { type ShardMap, shardOf, slotsIn, slotsOfShard } from '../../topology/shards/map.ts'
-import { isActive, type Operation, type PlannedMove, titleOf } from '../../topology/shards/operation.ts'
+import { isActive, type PlannedMove, type ShardOperation, titleOf } from '../../topology/shards/operation.ts'
 import { intersectionOf, sizeOf, slotsText, without } from '../../topology/shards/slot-set.ts'
 import { refusal, type ShardChange, type Transfer } from '../../topology/shards/status.ts'
 import { slotCount } from '../../topology/slots.ts'
@@ -23,7 +23,7 @@ function requireAnswers(survey: Survey, ids = survey.map.shards.map(({ id }) => 
 }
 
 /** Returns the next operation, the current one if it stays as it is, or undefined if there is nothing to do. */
-export function decideChange(change: ShardChange, survey: Survey, defaultRate: number): Operation | undefined {
+export function decideChange(change: ShardChange, survey: Survey, defaultRate: number): ShardOperation | undefined {
   const active = isActive(survey.operation) ? survey.operation : undefined
   if (change.kind === 'cancel') return active && cancelled(active, change.sourceId)
   const { map } = survey
@@ -34,7 +34,7 @@ export function decideChange(change: ShardChange, survey: Survey, defaultRate: n
     throw refusal(`The ${titleOf(active)} is being cancelled. Wait for its end.`, true)
   if (active !== undefined && (active.kind !== kind || active.shard?.id !== leaving?.id))
     throw refusal(`The ${titleOf(active)} is in progress. Wait for its end, or run "varve shards cancel".`, true)
-  const empty: Operation = {
+  const empty: ShardOperation = {
     id: newId(),
     serial: 0,
     kind,
@@ -46,13 +46,13 @@ export function decideChange(change: ShardChange, survey: Survey, defaultRate: n
   if (change.kind === 'migrate') return extended(active ?? empty, change.transfers, survey)
   if (active !== undefined) return active
   const moves = planned(planTransfers(map, leaving?.id), map)
-  requireSettled(survey, moves.length > 0)
+  requireStable(survey, moves.length > 0)
   if (leaving !== undefined) return { ...empty, moves, shard: { id: leaving.id, name: leaving.name } }
   return moves.length === 0 ? undefined : { ...empty, moves }
 }
 
 /** A shard that does not answer has no slots if the others serve them all. So a lost, empty shard can be removed. */
-function requireSettled(survey: Survey, needsAll: boolean): void {
+function requireStable(survey: Survey, needsAll: boolean): void {
   const reports = [...survey.reports.values()]
   const isCovered = sizeOf(slotsIn(reports.flatMap(({ owned }) => owned))) === slotCount
   if (needsAll || !isCovered) requireAnswers(survey)
@@ -61,7 +61,7 @@ function requireSettled(survey: Survey, needsAll: boolean): void {
   if (!isCovered) throw refusal('Some slots have no owner. See "varve shards status".', true)
 }
 
-function cancelled(operation: Operation, sourceId: string | undefined): Operation | undefined {
+function cancelled(operation: ShardOperation, sourceId: string | undefined): ShardOperation | undefined {
   if (operation.state === 'cancelling') return operation
   const isMeant = (move: PlannedMove): boolean => sourceId === undefined || move.sourceId === sourceId
   if (sourceId !== undefined && !operation.moves.some(isMeant)) return undefined
@@ -70,7 +70,7 @@ function cancelled(operation: Operation, sourceId: string | undefined): Operatio
 }
 
 /** Adds the moves of CLUSTER MIGRATESLOTS to those that have not ended. */
-function extended(operation: Operation, transfers: readonly Transfer[], survey: Survey): Operation {
+function extended(operation: ShardOperation, transfers: readonly Transfer[], survey: Survey): ShardOperation {
   const { map } = survey
   const ended = statusOfOperation(operation, survey).moves.map(hasEnded)
   const kept = operation.moves.filter((_, i) => !ended[i])

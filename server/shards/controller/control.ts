@@ -1,18 +1,18 @@
 // Control: ShardControl on any member. It sends changes on to the controller.
 import type { Fields } from '../../peers/calls.ts'
 import { type Shard, slotsIn, slotsOfShard } from '../../topology/shards/map.ts'
-import { isActive, type Operation } from '../../topology/shards/operation.ts'
+import { isActive, type ShardOperation } from '../../topology/shards/operation.ts'
 import { sizeOf, without } from '../../topology/shards/slot-set.ts'
 import {
   type ControlFigures,
-  type Entered,
-  type Entrance,
   isRefusal,
+  type Joined,
+  type JoinRequest,
   type Migration,
-  type Refusal,
   refusal,
   type ShardChange,
   type ShardControl,
+  type ShardRefusal,
   type ShardStatus,
   type ShardsStatus
 } from '../../topology/shards/status.ts'
@@ -21,12 +21,12 @@ import { blameOf } from '../etcd/errors.ts'
 import { Etcd } from '../etcd/etcd.ts'
 import { Agent } from './agent.ts'
 import { type ControlContext, isLeader, joinedMapOf, mapOf } from './context.ts'
-import { enter } from './join.ts'
+import { joinCluster } from './join.ts'
 import { controllerKey, holderIn } from './layout.ts'
 import { migrationsIn } from './migrations.ts'
 import { byName } from './plan.ts'
 import { statusOfOperation } from './progress.ts'
-import { Presence } from './registration.ts'
+import { Registration } from './registration.ts'
 import { type Survey, surveyShards } from './survey.ts'
 
 /** How long the release of the office may go on in the background after `close`. */
@@ -34,7 +34,7 @@ const resignMsMax = 200
 const noController = 'The shards are electing their controller.'
 const passingCodes = ['NOT_LEADER', 'NO_LEADER', 'OUTCOME_UNKNOWN', 'BUSY']
 
-function refusalOf(error: unknown): Refusal {
+function refusalOf(error: unknown): ShardRefusal {
   if (isRefusal(error)) return error
   const { message, code = '' } = error as NodeJS.ErrnoException
   const blame = blameOf(error)
@@ -56,7 +56,7 @@ export class Control implements ShardControl {
   readonly #context: ControlContext
   readonly #etcd: Etcd
   readonly #stops: readonly ((() => void) | undefined)[]
-  #presence: Presence | undefined
+  #registration: Registration | undefined
 
   constructor(context: ControlContext) {
     const { shards, store, config, clock } = context
@@ -69,12 +69,12 @@ export class Control implements ShardControl {
   }
 
   get figures(): ControlFigures {
-    const presence = this.#presence
+    const registration = this.#registration
     const operation = this.#context.store.shard?.record?.operation
     return {
-      isEtcdAvailable: presence !== undefined && presence.error === undefined,
-      hasController: presence?.holder !== undefined,
-      isController: presence?.controller !== undefined,
+      isEtcdAvailable: registration !== undefined && registration.error === undefined,
+      hasController: registration?.holder !== undefined,
+      isController: registration?.controller !== undefined,
       operation: isActive(operation) ? operation : undefined
     }
   }
@@ -93,7 +93,7 @@ export class Control implements ShardControl {
     if (ownId === undefined) return undefined
     const survey = await surveyShards(this.#context, hasSizes)
     const operation = survey.operation && statusOfOperation(survey.operation, survey)
-    const { holder, error } = this.#presence ?? { error: 'This group has been removed from the cluster.' }
+    const { holder, error } = this.#registration ?? { error: 'This group has been removed from the cluster.' }
     return {
       ownId,
       map: survey.map,
@@ -104,15 +104,15 @@ export class Control implements ShardControl {
     }
   }
 
-  enter(entrance: Entrance): Promise<Entered> {
+  joinCluster(joinRequest: JoinRequest): Promise<Joined> {
     if (!isLeader(this.#context)) return Promise.reject(refusal('This member does not lead its group.', true))
-    return enter(this.#context, this.#etcd, entrance).catch((error) => Promise.reject(refusalOf(error)))
+    return joinCluster(this.#context, this.#etcd, joinRequest).catch((error) => Promise.reject(refusalOf(error)))
   }
 
-  async change(change: ShardChange): Promise<Operation | undefined> {
+  async change(change: ShardChange): Promise<ShardOperation | undefined> {
     const key = controllerKey(mapOf(this.#context).id)
     const holder = holderIn(await this.#etcd.get(key).catch((error) => Promise.reject(refusalOf(error))))
-    if (holder === undefined) throw refusal(this.#presence?.error ?? noController, true)
+    if (holder === undefined) throw refusal(this.#registration?.error ?? noController, true)
     const { fields } = await this.#context.shards.calls
       .call(holder.shardId, 'control.change', { fields: change })
       .catch(({ message }: Error) => {
@@ -120,22 +120,22 @@ export class Control implements ShardControl {
       })
     const { operation, refused, isTemporary } = fields
     if (typeof refused === 'string') throw refusal(refused, isTemporary === true)
-    return operation as Operation | undefined
+    return operation as ShardOperation | undefined
   }
 
   close(): void {
     for (const stop of this.#stops) stop?.()
     const cancel = this.#context.clock.after(resignMsMax, () => this.#etcd.close())
-    void Promise.resolve(this.#presence?.close()).then(() => {
+    void Promise.resolve(this.#registration?.close()).then(() => {
       cancel()
       this.#etcd.close()
     })
-    this.#presence = undefined
+    this.#registration = undefined
   }
 
   async #answer(change: ShardChange): Promise<Fields> {
     try {
-      const controller = this.#presence?.controller
+      const controller = this.#registration?.controller
       if (controller === undefined) throw refusal(noController, true)
       return { operation: await controller.change(change) }
     } catch (error) {
@@ -146,10 +146,10 @@ export class Control implements ShardControl {
 
   #follow(): void {
     const id = joinedMapOf(this.#context)?.id
-    if (id !== this.#presence?.clusterId) {
-      void this.#presence?.close()
-      this.#presence = id === undefined ? undefined : new Presence(this.#context, this.#etcd, id)
+    if (id !== this.#registration?.clusterId) {
+      void this.#registration?.close()
+      this.#registration = id === undefined ? undefined : new Registration(this.#context, this.#etcd, id)
     }
-    this.#presence?.wake()
+    this.#registration?.wake()
   }
 }

@@ -3,7 +3,7 @@
 // Each change of the operation, and each order, follows a write to etcd that requires the lease of this term. The
 // operation is then announced to all shards, from which it returns if etcd loses it.
 import { type ShardMap, shardOf, slotsOfShard } from '../../topology/shards/map.ts'
-import { isActive, type Operation, plannedIdOf, titleOf } from '../../topology/shards/operation.ts'
+import { isActive, plannedIdOf, type ShardOperation, titleOf } from '../../topology/shards/operation.ts'
 import { slotsText, unionOf, without } from '../../topology/shards/slot-set.ts'
 import { type MoveStatus, refusal, type ShardChange } from '../../topology/shards/status.ts'
 import type { Etcd } from '../etcd/etcd.ts'
@@ -27,7 +27,7 @@ const idleMs = 5_000
 const backoffMsMin = 500
 const backoffMsMax = 60_000
 
-function wantedOf(map: ShardMap, operation: Operation | undefined): Wanted {
+function wantedOf(map: ShardMap, operation: ShardOperation | undefined): Wanted {
   const removedIds = [...new Set([...map.removedIds, ...removedBy(operation)])].sort()
   const staying = map.shards.filter(({ id }) => !removedIds.includes(id))
   const slots = Object.fromEntries(staying.map(({ id }) => [id, slotsOfShard(map, id)]))
@@ -40,7 +40,7 @@ function wantedOf(map: ShardMap, operation: Operation | undefined): Wanted {
 }
 
 /** The shard has an older operation, or has recorded a cancellation without acting on it. */
-const isBehind = ({ serial, move }: Report, operation: Operation): boolean =>
+const isBehind = ({ serial, move }: Report, operation: ShardOperation): boolean =>
   serial < operation.serial ||
   (move?.step === 'copying' && operation.moves.some(({ id, isCancelled }) => isCancelled && id === plannedIdOf(move)))
 
@@ -48,10 +48,10 @@ export class Controller {
   readonly office: Office
   readonly #context: ControlContext
   readonly #rounds: Rounds
-  readonly #inTurn = serially()
+  readonly #serially = serially()
   /** When each move may be ordered again, by its id. */
   readonly #retries = new Map<string, { readonly aborts: number; readonly atMs: number }>()
-  #operation: Operation | undefined
+  #operation: ShardOperation | undefined
   /** The highest serial that was sent to etcd, where it may have arrived despite an error. */
   #serial = 0
   #hasLoaded = false
@@ -63,10 +63,10 @@ export class Controller {
     this.#rounds = new Rounds(context.clock, () => this.#round())
   }
 
-  async change(change: ShardChange): Promise<Operation | undefined> {
+  async change(change: ShardChange): Promise<ShardOperation | undefined> {
     await this.#load()
     const survey = await this.#survey()
-    const next = await this.#inTurn(async () => {
+    const next = await this.#serially(async () => {
       const current = { ...survey, map: mapOf(this.#context), operation: this.#operation }
       const decided = decideChange(change, current, this.#context.config.moveBytesPerSecond)
       if (decided === undefined || decided === this.#operation || change.isDryRun) return decided
@@ -104,7 +104,7 @@ export class Controller {
   async #advance(): Promise<void> {
     if (!this.#hasLoaded) await this.#load()
     const survey = await this.#survey()
-    const orders = await this.#inTurn(() => this.#decide(survey))
+    const orders = await this.#serially(() => this.#decide(survey))
     await this.#announce(survey)
     await Promise.all(orders.map(({ sourceId, id }) => ask(this.#context, sourceId, 'begin', { id })))
   }
@@ -159,7 +159,7 @@ export class Controller {
     return clock.nowMs() >= (this.#retries.get(id)?.atMs ?? 0)
   }
 
-  async #record(next: Operation): Promise<Operation> {
+  async #record(next: ShardOperation): Promise<ShardOperation> {
     this.#serial = Math.max(this.#serial, this.#operation?.serial ?? 0) + 1
     const operation = { ...next, serial: this.#serial }
     await this.#store(operation, true)
@@ -169,7 +169,7 @@ export class Controller {
   }
 
   /** The last shard becomes a cluster without shards, and frees the prefix. Its office has ended by then. */
-  async #dissolve(removal: Operation): Promise<Operation> {
+  async #dissolve(removal: ShardOperation): Promise<ShardOperation> {
     const [{ shards, config, log }, { etcd, clusterId }] = [this.#context, this.office]
     await this.#store(this.#operation, true)
     await shards.leave()
@@ -181,7 +181,7 @@ export class Controller {
   }
 
   /** Brings etcd up to date. With `mustWrite`, it always writes, and so proves that this member is the controller. */
-  async #store(operation: Operation | undefined, mustWrite: boolean): Promise<void> {
+  async #store(operation: ShardOperation | undefined, mustWrite: boolean): Promise<void> {
     const { etcd, mirror, clusterId, lease } = this.office
     const [put, value] = [wantedKey(clusterId), wantedOf(mapOf(this.#context), operation)]
     const stale = value.removedIds.map((id) => shardKey(clusterId, id)).filter((key) => mirror.entries.has(key))

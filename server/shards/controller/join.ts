@@ -1,41 +1,41 @@
 // Makes a group the first shard of a new cluster, or a further shard of an existing one. A lock in etcd keeps two groups
 // from taking the same prefix or the same name.
 import { mergeMaps, type ShardMap, shardOf } from '../../topology/shards/map.ts'
-import { type Entered, type Entrance, refusal } from '../../topology/shards/status.ts'
+import { type Joined, type JoinRequest, refusal } from '../../topology/shards/status.ts'
 import type { Etcd } from '../etcd/etcd.ts'
 import { type ControlContext, joinedMapOf, mapOf } from './context.ts'
-import { clusterOfShardKey, enteringKey, folderOf, ifGone, mapIn, shardKey } from './layout.ts'
+import { clusterOfShardKey, folderOf, ifGone, joinLockKey, mapIn, shardKey } from './layout.ts'
 
 const lockSeconds = 10
 
-export async function enter(context: ControlContext, etcd: Etcd, entrance: Entrance): Promise<Entered> {
+export async function joinCluster(context: ControlContext, etcd: Etcd, joinRequest: JoinRequest): Promise<Joined> {
   const { store, shards } = context
-  if (entrance.name !== undefined && !/^[a-z\d][\w.-]{0,62}$/i.test(entrance.name))
+  if (joinRequest.name !== undefined && !/^[a-z\d][\w.-]{0,62}$/i.test(joinRequest.name))
     throw refusal('The name of a shard begins with a letter or a digit, and has up to 63 of these, dots and hyphens.')
   await store.reads.barrier()
-  if (joinedMapOf(context) !== undefined) return enteredBefore(context, entrance)
-  const become = async (): Promise<Entered> => {
-    const { name, map } = await admit(context, etcd, entrance)
-    await (map === undefined ? shards.found(name, entrance.isDryRun) : shards.join(name, map, entrance.isDryRun))
+  if (joinedMapOf(context) !== undefined) return joinedBefore(context, joinRequest)
+  const become = async (): Promise<Joined> => {
+    const { name, map } = await admit(context, etcd, joinRequest)
+    await (map === undefined ? shards.found(name, joinRequest.isDryRun) : shards.join(name, map, joinRequest.isDryRun))
     return { name, isNew: true }
   }
-  if (entrance.isDryRun) return become()
-  const lease = await etcd.acquire(enteringKey, store.cluster?.clusterId, lockSeconds)
+  if (joinRequest.isDryRun) return become()
+  const lease = await etcd.acquire(joinLockKey, store.cluster?.clusterId, lockSeconds)
   if (lease === undefined) throw refusal('Another group is becoming a shard at this moment.', true)
   try {
-    if (joinedMapOf(context) !== undefined) return enteredBefore(context, entrance)
-    const entered = await become()
+    if (joinedMapOf(context) !== undefined) return joinedBefore(context, joinRequest)
+    const joined = await become()
     const shard = shardOf(mapOf(context), shards.ownId)
     const key = shardKey(mapOf(context).id, shards.ownId ?? '')
-    // The group is a shard by now, and Presence repeats this write.
+    // The group is a shard by now, and Registration repeats this write.
     await etcd.transact([{ key, revision: 0 }], [{ put: key, value: shard }]).catch(() => {})
-    return entered
+    return joined
   } finally {
     await etcd.revoke(lease)
   }
 }
 
-function enteredBefore(context: ControlContext, { name, map }: Entrance): Entered {
+function joinedBefore(context: ControlContext, { name, map }: JoinRequest): Joined {
   const own = mapOf(context)
   if (map !== undefined && map.id !== own.id)
     throw refusal('This group is a shard of another cluster. Remove it there, or start it with empty data directories.')
@@ -50,7 +50,7 @@ function enteredBefore(context: ControlContext, { name, map }: Entrance): Entere
 async function admit(
   { config }: ControlContext,
   etcd: Etcd,
-  { name, map: given }: Entrance
+  { name, map: given }: JoinRequest
 ): Promise<{ readonly name: string; readonly map?: ShardMap }> {
   const { prefix } = config.etcd
   const { entries } = await etcd.list(given === undefined ? '' : folderOf(given.id))

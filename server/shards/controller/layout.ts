@@ -9,7 +9,7 @@
 import { fieldsOf } from '../../peers/calls.ts'
 import type { Shard, ShardMap } from '../../topology/shards/map.ts'
 import { parseMap, parseShard } from '../../topology/shards/map-parser.ts'
-import type { Operation } from '../../topology/shards/operation.ts'
+import type { ShardOperation } from '../../topology/shards/operation.ts'
 import { type Slots, unionOf } from '../../topology/shards/slot-set.ts'
 import type { ControllerStatus } from '../../topology/shards/status.ts'
 import { slotCount } from '../../topology/slots.ts'
@@ -26,10 +26,10 @@ export interface Wanted {
   /** The slots of each shard after the operation, by its id. */
   readonly slots: Readonly<Record<string, Slots>>
   readonly removedIds: readonly string[]
-  readonly operation?: Operation | undefined
+  readonly operation?: ShardOperation | undefined
 }
 
-export const enteringKey = 'entering'
+export const joinLockKey = 'entering'
 export const folderOf = (clusterId: string): string => `${clusterId}/`
 export const controllerKey = (clusterId: string): string => `${clusterId}/controller`
 export const wantedKey = (clusterId: string): string => `${clusterId}/wanted`
@@ -58,11 +58,11 @@ function isMove(move: unknown): boolean {
   return slots.every(isRange) && String(unionOf(slots)) === String(slots)
 }
 
-export function operationIn(entry: EtcdEntry | undefined): Operation | undefined {
+export function operationIn(entry: EtcdEntry | undefined): ShardOperation | undefined {
   const { operation } = fieldsOf(entry?.value)
   const { id, kind, state, serial, bytesPerSecond, moves } = fieldsOf(operation)
   const isValid = areTexts(id, kind, state) && [serial, bytesPerSecond].every(Number.isSafeInteger)
-  return isValid && Array.isArray(moves) && moves.every(isMove) ? (operation as Operation) : undefined
+  return isValid && Array.isArray(moves) && moves.every(isMove) ? (operation as ShardOperation) : undefined
 }
 
 /** The shards that etcd knows. The map has no slots, because only the shards themselves tell what they own. */

@@ -1,6 +1,6 @@
 // Derives the state of an operation from the reports of the shards. No progress is stored, so any controller can continue.
 import { type OwnedRange, rangeOf, shardOf } from '../../topology/shards/map.ts'
-import { isActive, type Operation, type PlannedMove, plannedIdOf } from '../../topology/shards/operation.ts'
+import { isActive, type PlannedMove, plannedIdOf, type ShardOperation } from '../../topology/shards/operation.ts'
 import { sizeOf } from '../../topology/shards/slot-set.ts'
 import type { MoveStatus, OperationStatus } from '../../topology/shards/status.ts'
 import type { Report, Survey } from './survey.ts'
@@ -16,7 +16,7 @@ export const isAtSource = (move: PlannedMove, ranges: readonly OwnedRange[]): bo
 
 export const hasEnded = ({ state }: MoveStatus): boolean => state === 'done' || state === 'cancelled'
 
-export const removedBy = (operation: Operation | undefined): string[] =>
+export const removedBy = (operation: ShardOperation | undefined): string[] =>
   operation?.state === 'done' && operation.shard !== undefined ? [operation.shard.id] : []
 
 /** Describes the first of these shards that has not answered. */
@@ -28,7 +28,7 @@ export function silenceOf({ errors, map }: Survey, ids: readonly string[]): stri
 const isWorkingOn = (report: Report | undefined, { id }: PlannedMove): boolean =>
   report?.move !== undefined && plannedIdOf(report.move) === id
 
-function stageOf(move: PlannedMove, operation: Operation, survey: Survey): [MoveStatus['state'], share: number] {
+function stageOf(move: PlannedMove, operation: ShardOperation, survey: Survey): [MoveStatus['state'], share: number] {
   if (!isActive(operation)) return [move.isCancelled ? 'cancelled' : 'done', 1]
   const source = survey.reports.get(move.sourceId)
   const isAtTarget = isWorkingOn(survey.reports.get(move.targetId), move)
@@ -48,7 +48,7 @@ function stageOf(move: PlannedMove, operation: Operation, survey: Survey): [Move
   return (source?.serial ?? 0) >= operation.serial && !isAtTarget ? ['cancelled', 1] : ['cleaning', copyShare]
 }
 
-function moveStatusOf(move: PlannedMove, operation: Operation, survey: Survey): MoveStatus {
+function moveStatusOf(move: PlannedMove, operation: ShardOperation, survey: Survey): MoveStatus {
   const [state, share] = stageOf(move, operation, survey)
   const ids = [move.sourceId, move.targetId]
   const abort = survey.reports.get(move.sourceId)?.aborts[move.id]
@@ -60,7 +60,7 @@ function moveStatusOf(move: PlannedMove, operation: Operation, survey: Survey): 
   return { ...status, obstacle: silenceOf(survey, ids) ?? working?.progress?.obstacle ?? refused ?? aborted }
 }
 
-export function statusOfOperation(operation: Operation, survey: Survey): OperationStatus {
+export function statusOfOperation(operation: ShardOperation, survey: Survey): OperationStatus {
   const moves = operation.moves.map((move) => moveStatusOf(move, operation, survey))
   const total = moves.reduce((sum, { slots }) => sum + sizeOf(slots), 0)
   const done = moves.reduce((sum, { slots, share }) => sum + sizeOf(slots) * share, 0)
@@ -68,7 +68,11 @@ export function statusOfOperation(operation: Operation, survey: Survey): Operati
 }
 
 /** The operation as it is recorded at its end; undefined if it goes on. */
-export function endOf(operation: Operation, { moves }: OperationStatus, { reports }: Survey): Operation | undefined {
+export function endOf(
+  operation: ShardOperation,
+  { moves }: OperationStatus,
+  { reports }: Survey
+): ShardOperation | undefined {
   if (!moves.every(hasEnded)) return undefined
   const ended = operation.moves.map((move, i) => ({ ...move, isCancelled: moves[i]?.state === 'cancelled' }))
   // A shard that was replaced by a copy meanwhile may have slots that the plan does not cover.

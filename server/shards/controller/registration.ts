@@ -1,4 +1,4 @@
-// Presence: the part that a member of a shard has in etcd. Every member learns the addresses of the shards from there.
+// Registration: the part that a member of a shard has in etcd. Every member learns the addresses of the shards from there.
 // A leader also registers its shard, and campaigns for the office of the controller.
 //
 // A controller that reaches no other shard cannot tell whether it is cut off or the only survivor. So it only notes in its
@@ -17,7 +17,7 @@ const renewMs = 1_000
 /** Within this time the controller notices that a shard is back. */
 const takeoverMs = 3_000
 
-export class Presence {
+export class Registration {
   readonly clusterId: string
   /** Only while this member has the office. */
   controller: Controller | undefined

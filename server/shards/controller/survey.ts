@@ -3,7 +3,7 @@ import { withinMs } from '../../net/clock.ts'
 import type { Fields } from '../../peers/calls.ts'
 import { mergeRanges, type ShardMap } from '../../topology/shards/map.ts'
 import type { MoveProgress } from '../../topology/shards/moves.ts'
-import type { Operation } from '../../topology/shards/operation.ts'
+import type { ShardOperation } from '../../topology/shards/operation.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
 import { type ControlContext, mapOf } from './context.ts'
 
@@ -11,7 +11,7 @@ export interface Report extends Pick<ShardRecord, 'owned' | 'move'> {
   /** Of the shard's operation; 0 without one. */
   readonly serial: number
   /** Only if it is newer than that of the caller. */
-  readonly operation?: Operation | undefined
+  readonly operation?: ShardOperation | undefined
   /** The latest aborted attempt of each move out of this shard, by the id of the planned move. */
   readonly aborts: Readonly<Record<string, { readonly count: number; readonly reason?: string | undefined }>>
   /** Why the shard could not begin the last move that was ordered. */
@@ -27,13 +27,13 @@ export interface Survey {
   readonly reports: ReadonlyMap<string, Report>
   readonly errors: ReadonlyMap<string, string>
   /** The newest one that any shard knows. */
-  readonly operation: Operation | undefined
+  readonly operation: ShardOperation | undefined
 }
 
 /** A change needs a survey and an announcement within the time limit of one call. */
 const answerMsMax = 2_000
 
-export const newestOf = (...operations: readonly (Operation | undefined)[]): Operation | undefined =>
+export const newestOf = (...operations: readonly (ShardOperation | undefined)[]): ShardOperation | undefined =>
   operations.reduce((newest, each) => ((each?.serial ?? 0) > (newest?.serial ?? 0) ? each : newest))
 
 export async function ask(

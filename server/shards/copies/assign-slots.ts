@@ -13,22 +13,22 @@ import type { ShardRecord } from '../../topology/shards/record.ts'
 import { allSlots, intersectionOf, type Slots, slotsText, unionOf, without } from '../../topology/shards/slot-set.ts'
 import type { ShardsStatus } from '../../topology/shards/status.ts'
 
-export interface Settled {
+export interface Assignment {
   readonly record: ShardRecord
   /** The keys of all other slots have to be deleted, also where `record` owns the slot. */
   readonly kept: Slots
 }
 
-export interface Settlement {
+export interface Assignments {
   /** In the order of the copies. */
-  readonly shards: readonly Settled[]
+  readonly shards: readonly Assignment[]
   /** Sentences about slots with two owners or none. `shards` gives them to the later owner, or leaves them empty. */
   readonly faults: readonly string[]
 }
 
 const nameIn = (map: ShardMap, id: string): string => shardOf(map, id)?.name ?? id
 
-export const nameOf = ({ map, shardId }: ShardRecord): string => nameIn(map, shardId)
+export const shardNameOf = ({ map, shardId }: ShardRecord): string => nameIn(map, shardId)
 
 const within = (ranges: readonly OwnedRange[], slots: Slots): OwnedRange[] =>
   ranges.flatMap((range) =>
@@ -61,7 +61,7 @@ function claimOf({ owned, move }: ShardRecord, records: readonly ShardRecord[]):
 }
 
 /** Makes a new sharded cluster with this id. REQUIRES: there is at least one record, and each is of another shard. */
-export function settleSet(records: readonly ShardRecord[], id: string): Settlement {
+export function assignSlotsInSet(records: readonly ShardRecord[], id: string): Assignments {
   const known = knownTo(records)
   const ids = records.map(({ shardId }) => shardId)
   const claims = records.map((record) => ({ record, slots: claimOf(record, records) }))
@@ -70,7 +70,7 @@ export function settleSet(records: readonly ShardRecord[], id: string): Settleme
       const both = slotsText(intersectionOf(one.slots, other.slots))
       return both === ''
         ? []
-        : `The slots ${both} have two owners, "${nameOf(one.record)}" and "${nameOf(other.record)}".`
+        : `The slots ${both} have two owners, "${shardNameOf(one.record)}" and "${shardNameOf(other.record)}".`
     })
   )
   const claimed = mergeRanges(...claims.map(({ record, slots }) => within(record.owned, slots)))
@@ -83,11 +83,11 @@ export function settleSet(records: readonly ShardRecord[], id: string): Settleme
   const empty = lost.map((range) => (ids.includes(range.shardId) ? range : { ...range, shardId: ids[0] as string }))
   const shards = known.shards.filter((shard) => ids.includes(shard.id)).map(renewed)
   const map = { id, shards, removedIds: [], ranges: mergeRanges(claimed, empty) }
-  const settled = ids.map((shardId) => ({
+  const assignments = ids.map((shardId) => ({
     record: recordOf(shardId, map),
     kept: slotsOfShard({ ...map, ranges: claimed }, shardId)
   }))
-  return { shards: settled, faults }
+  return { shards: assignments, faults }
 }
 
 export type Living = Pick<ShardsStatus, 'map' | 'shards'>
@@ -96,7 +96,7 @@ export type Living = Pick<ShardsStatus, 'map' | 'shards'>
 export function obstacleTo(records: readonly ShardRecord[], { map, shards }: Living): string | undefined {
   const ids = records.map(({ shardId }) => shardId)
   for (const [at, record] of records.entries()) {
-    const [name, shard] = [nameOf(record), shards.find(({ id }) => id === record.shardId)]
+    const [name, shard] = [shardNameOf(record), shards.find(({ id }) => id === record.shardId)]
     if (record.map.id !== map.id)
       return `The copy of "${name}" belongs to another sharded cluster. Restore the folder of this shard, not the whole set.`
     if (ids.indexOf(record.shardId) < at) return `Two directories are copies of "${name}". Name only one.`
@@ -112,7 +112,11 @@ export function obstacleTo(records: readonly ShardRecord[], { map, shards }: Liv
 }
 
 /** Replaces lost shards of a living cluster; those named in `empty` have no copy. REQUIRES: there is no `obstacleTo` that. */
-export function settleInto(records: readonly ShardRecord[], living: Living, empty: readonly string[] = []): Settlement {
+export function assignSlotsInCluster(
+  records: readonly ShardRecord[],
+  living: Living,
+  empty: readonly string[] = []
+): Assignments {
   const ids = records.map(({ shardId }) => shardId)
   // A running shard keeps what it serves, whatever a copy says: a survivor's log may end with uncommitted entries.
   const served = unionOf(
@@ -128,13 +132,14 @@ export function settleInto(records: readonly ShardRecord[], living: Living, empt
     ranges: mergeRanges(within(knownTo(records).ranges, without(allSlots, served)), living.map.ranges)
   }
   const faults: string[] = []
-  const shards = records.map((record): Settled => {
+  const shards = records.map((record): Assignment => {
     const { shardId } = record
     const [slots, had] = [slotsOfShard(map, shardId), slotsIn(record.owned)]
     const lost = slotsText(without(slots, had))
-    if (empty.includes(nameOf(record))) faults.push(`The keys of "${nameOf(record)}" are lost. It starts empty.`)
+    if (empty.includes(shardNameOf(record)))
+      faults.push(`The keys of "${shardNameOf(record)}" are lost. It starts empty.`)
     else if (lost !== '')
-      faults.push(`The slots ${lost} have no owner: the copy of "${nameOf(record)}" is from before it got them.`)
+      faults.push(`The slots ${lost} have no owner: the copy of "${shardNameOf(record)}" is from before it got them.`)
     return { record: recordOf(shardId, map), kept: intersectionOf(slots, had) }
   })
   return { shards, faults }

@@ -1,6 +1,6 @@
 // The data directory of a shard, or a copy of it, outside a running member.
 //
-// A copy has the slots and addresses of its moment, so no server starts with it until it is settled. The mark for that is
+// A copy has the slots and addresses of its moment, so no server starts with it until its slots are assigned. The mark for that is
 // a file and not a record, because later copies must not inherit it.
 import { existsSync } from 'node:fs'
 import { readdir, rm, writeFile } from 'node:fs/promises'
@@ -14,7 +14,7 @@ import { slotsIn } from '../../topology/shards/map.ts'
 import { parseRecord, type ShardRecord, shardRecordKey } from '../../topology/shards/record.ts'
 import { maskOf, type Slots, without } from '../../topology/shards/slot-set.ts'
 import { slotOf } from '../../topology/slots.ts'
-import { nameOf } from './assign-slots.ts'
+import { shardNameOf } from './assign-slots.ts'
 
 const markName = 'shard.settled'
 /** Holds restored shards until all are complete, so that a killed restore leaves no part of a cluster to start. */
@@ -37,11 +37,11 @@ export async function recordAt(directory: string): Promise<ShardRecord | undefin
 }
 
 export const copyAdvice = (directory: string, record: ShardRecord): string =>
-  `${directory} is a copy of the shard "${nameOf(record)}". To replace that shard in its cluster, run ` +
+  `${directory} is a copy of the shard "${shardNameOf(record)}". To replace that shard in its cluster, run ` +
   `"varve shards rejoin ${directory}". To use its keys without shards, run "varve shards detach ${directory}".`
 
 /** For a directory with which a new group is about to be founded. */
-export async function refuseUnsettled(directory: string): Promise<void> {
+export async function refuseUnassigned(directory: string): Promise<void> {
   const record = existsSync(join(directory, markName)) ? undefined : await recordAt(directory)
   if (record !== undefined) throw invalid(copyAdvice(directory, record))
 }
@@ -77,7 +77,7 @@ export async function refuseShardAt(directory: string): Promise<void> {
  * Deletes the keys of the slots that are not kept, and replaces the record, or removes it. Returns the number of deleted
  * keys. After an interruption the directory is still a copy, and the call can be repeated.
  */
-export async function settleDirectory(
+export async function applyAssignment(
   directory: string,
   { record, kept }: { readonly record: ShardRecord | undefined; readonly kept: Slots },
   options: CopyOptions = {}

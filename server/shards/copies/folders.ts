@@ -13,12 +13,12 @@ import type { BucketOptions, Database } from '../../../lib/index.ts'
 import { Databases } from '../../store/databases.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
-import { nameOf } from './assign-slots.ts'
+import { shardNameOf } from './assign-slots.ts'
 import { recordIn } from './directory.ts'
 
 const short = (id: string): string => id.replace(/\W/g, '').slice(0, 12)
 
-export const fileNameOf = (record: ShardRecord): string => nameOf(record).replace(/^\.|[^\w.-]/g, '_')
+export const fileNameOf = (record: ShardRecord): string => shardNameOf(record).replace(/^\.|[^\w.-]/g, '_')
 
 export const folderOfShard = (record: ShardRecord): string =>
   record.map.removedIds.includes(record.shardId)

@@ -18,7 +18,7 @@ const isEmpty = ({ owned, move }: ShardRecord): boolean => owned.length === 0 &&
 const isRemoved = (record: ShardRecord, map = record.map): boolean =>
   isEmpty(record) && map.removedIds.includes(record.shardId)
 
-const nameOf = ({ map, shardId }: ShardRecord): string => shardOf(map, shardId)?.name ?? shardId
+const shardNameOf = ({ map, shardId }: ShardRecord): string => shardOf(map, shardId)?.name ?? shardId
 
 function newShard({ view, members }: LinksContext, name: string): Shard {
   if ((view.version ?? 1) < clusterVersionMin) {
@@ -39,7 +39,7 @@ export async function found(context: LinksContext, name: string, isDryRun: boole
   await context.state.change((record) => {
     if (record === undefined || isRemoved(record))
       return isDryRun ? record : { formatVersion: 1, shardId: shard.id, owned, ended: [], map }
-    if (nameOf(record) !== name) throw refusal(`This group is the shard ${nameOf(record)} already.`)
+    if (shardNameOf(record) !== name) throw refusal(`This group is the shard ${shardNameOf(record)} already.`)
     return record
   })
 }
@@ -74,15 +74,15 @@ export async function join(context: LinksContext, name: string, given: ShardMap,
 function joined(record: ShardRecord | undefined, shard: Shard, given: ShardMap): ShardRecord {
   const former = record?.map.id === given.id ? record : undefined
   if (record !== undefined && former === undefined && !isRemoved(record))
-    throw refusal(`The group is the shard ${nameOf(record)} of another cluster. Remove it there first.`)
+    throw refusal(`The group is the shard ${shardNameOf(record)} of another cluster. Remove it there first.`)
   const others = given.shards.filter(({ id }) => id !== former?.shardId)
   if (others.some(({ name }) => name === shard.name))
     throw refusal(`The cluster has a shard with the name ${shard.name} already. Choose another name.`)
   if (former !== undefined && !isRemoved(former) && !isRemoved(former, given)) {
-    if (nameOf(former) === shard.name) return former
+    if (shardNameOf(former) === shard.name) return former
     // A group whose addition was interrupted before the cluster heard of it may take another name.
     if (!isEmpty(former) || shardOf(given, former.shardId) !== undefined)
-      throw refusal(`The group is the shard ${nameOf(former)} of this cluster already.`)
+      throw refusal(`The group is the shard ${shardNameOf(former)} of this cluster already.`)
   }
   const original = others.find(({ members }) => members.some(({ id }) => shard.members.some((own) => own.id === id)))
   if (original !== undefined)
@@ -103,11 +103,11 @@ export async function findsKey(store: Store): Promise<boolean> {
 /** `live` may be newer than the map in the record. */
 export function left(record: ShardRecord | undefined, live: ShardMap | undefined): ShardRecord | undefined {
   if (record === undefined || isRemoved(record)) return record
-  if (record.move !== undefined) throw refusal(`Shard ${nameOf(record)} has not finished its move.`, true)
+  if (record.move !== undefined) throw refusal(`Shard ${shardNameOf(record)} has not finished its move.`, true)
   const known = live?.id === record.map.id ? live : record.map
   const map = mergeMaps(record.map, { ...known, removedIds: [...known.removedIds, record.shardId] })
   const slots = sizeOf(slotsIn(record.owned))
   if (slots === 0) return { ...record, map }
   if (slots === slotCount && map.shards.length === 0) return undefined
-  throw refusal(`Shard ${nameOf(record)} still has ${slots} slots. Move them to the other shards first.`)
+  throw refusal(`Shard ${shardNameOf(record)} still has ${slots} slots. Move them to the other shards first.`)
 }

@@ -1,4 +1,4 @@
-// The content of a piece: a batch in the format of the log (lib/bytes/batch.ts) that is valid in any shard.
+// The content of a batch: a batch in the format of the log (lib/bytes/batch.ts) that is valid in any shard.
 //
 // - A space is the number of a database, or `systemDatabase` for sub-entries and owners
 //   (lib/collections/structures/sub-entries.ts).
@@ -25,7 +25,7 @@ import type { ShardRecord } from '../../topology/shards/record.ts'
 
 type Value = Partial<Pick<Entry, 'expiresAt' | 'isTyped'>> & { readonly value?: Uint8Array }
 
-export class PieceContent {
+export class BatchContent {
   readonly batch: Batch
   readonly leadMs: number
   #hasOwners = false
@@ -83,7 +83,7 @@ export interface Destination {
 }
 
 /** It may throw a CacheMiss. */
-export function writePiece(bytes: Uint8Array, destination: Destination): void {
+export function writeBatch(bytes: Uint8Array, destination: Destination): void {
   const { workspace } = destination
   writeMoved(workspace, () => {
     for (const operation of operationsOf(bytes, true)) {

@@ -14,8 +14,8 @@ export interface MovesContext {
   readonly log: Pick<Log, 'info' | 'warn'>
   /** Whether the data of this shard exceeds `maxmemory`. */
   readonly isOverQuota?: (() => boolean) | undefined
-  /** The most that a piece takes from the log, and the most that it takes from the stored entries. */
-  readonly pieceLimits?: PageLimits | undefined
+  /** The most that a batch takes from the log, and the most that it takes from the stored entries. */
+  readonly batchLimits?: PageLimits | undefined
 }
 
 /** A move is aborted if the clocks of its shards differ by more, because its keys would expire at the wrong time. */

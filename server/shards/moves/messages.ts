@@ -13,7 +13,7 @@ import { slotCount } from '../../topology/slots.ts'
 export const callNames = {
   begin: 'move.begin',
   fragment: 'move.fragment',
-  piece: 'move.piece',
+  batch: 'move.piece',
   abort: 'move.abort',
   ask: 'move.ask'
 } as const
@@ -25,7 +25,7 @@ export interface MoveName extends Identity {
   readonly slot: number
 }
 
-export const nameOf = ({ id, sourceId, epoch, startedAt, slots }: Move): MoveName => ({
+export const moveNameOf = ({ id, sourceId, epoch, startedAt, slots }: Move): MoveName => ({
   id,
   sourceId,
   epoch,
@@ -52,18 +52,18 @@ export interface Position {
   readonly bytes: number
 }
 
-/** Where the bytes of a message belong in a piece. Only a long value makes a piece longer than one message. */
+/** Where the bytes of a message belong in a batch. Only a long value makes a batch longer than one message. */
 export interface Fragment {
-  /** Two leaders may read different pieces for one number. */
+  /** Two leaders may read different batches for one number. */
   readonly pieceId: string
   readonly offset: number
   readonly length: number
 }
 
-export interface Piece {
-  /** The number of earlier pieces. */
+export interface BatchHeader {
+  /** The number of earlier batches. */
   readonly number: number
-  /** After the piece. */
+  /** After the batch. */
   readonly position: Position
   /** What was subtracted from log time to get its expiry times. */
   readonly leadMs: number
@@ -81,7 +81,7 @@ export interface Fence {
 export type Receiving = {
   readonly state: 'receiving'
   readonly pieces: number
-  /** Missing before the first piece. */
+  /** Missing before the first batch. */
   readonly position?: Position | undefined
   /** By the clocks of the target's majority. */
   readonly timeMs: number

@@ -2,7 +2,7 @@
 // of the shard asks for. Each step is committed before the other shard hears of it.
 //
 //   source   copying ──────────────▶ fenced ─────────────▶ released, cleaning ─▶ cleaned
-//               │ begin, pieces        │ pieces, fence       ▲ done
+//               │ begin, batches        │ batches, fence       ▲ done
 //   target      └─▶ receiving ─────────┴─────────────────▶ owned
 //                       └─▶ aborted, cleaning ─▶ cleaned
 import type { Fields } from '../../peers/calls.ts'
@@ -14,10 +14,10 @@ import { maskOf, slotsText, without } from '../../topology/shards/slot-set.ts'
 import { refusal } from '../../topology/shards/status.ts'
 import { Cleanup } from './cleanup.ts'
 import { decideOnRecord, type MovesContext } from './context.ts'
-import { callNames, isSame, type MoveName, nameOf, parseName, parseOrder, type SourceState } from './messages.ts'
+import { callNames, isSame, type MoveName, moveNameOf, parseName, parseOrder, type SourceState } from './messages.ts'
 import { abortFromSource, MoveSource } from './source.ts'
 import { MoveTarget } from './target.ts'
-import { Duty } from './task.ts'
+import { MoveTask } from './task.ts'
 
 /** During a move, a member checks at this interval whether it leads. */
 const checkEveryMs = 25
@@ -28,7 +28,7 @@ export class Moves implements MoveControl {
   readonly #target: MoveTarget
   readonly #stopListening: () => void
   #record: ShardRecord | undefined
-  #duty: Duty | undefined
+  #task: MoveTask | undefined
   #cancelTimer: (() => void) | undefined
   #isClosed = false
 
@@ -38,7 +38,7 @@ export class Moves implements MoveControl {
     this.#target = target
     this.#record = context.store.shard.record
     this.#handle(callNames.begin, (name, { fields }) => target.begin(name, fields))
-    this.#handle(callNames.piece, (name, message) => target.receive(name, message))
+    this.#handle(callNames.batch, (name, message) => target.receive(name, message))
     this.#handle(callNames.abort, (name, { fields: { reason } }) => target.abort(name, String(reason)))
     this.#handle(callNames.fragment, async (name, { fields: { fragment }, bytes }) => {
       target.collect(name, fragment, bytes)
@@ -50,8 +50,8 @@ export class Moves implements MoveControl {
   }
 
   get progress(): MoveProgress | undefined {
-    const duty = this.#duty
-    return duty?.isOver === false ? { ...duty.progress, obstacle: duty.obstacle } : undefined
+    const task = this.#task
+    return task?.isOver === false ? { ...task.progress, obstacle: task.obstacle } : undefined
   }
 
   async begin(given: MoveOrder): Promise<void> {
@@ -65,7 +65,7 @@ export class Moves implements MoveControl {
   async cancel(id: string): Promise<void> {
     const move = await decideOnRecord(this.#context.store, (record) => ({ result: record.move }))
     if (move?.id !== id || move.step === 'cleaning') return
-    if (move.step === 'receiving') await this.#target.abort(nameOf(move), cancelled)
+    if (move.step === 'receiving') await this.#target.abort(moveNameOf(move), cancelled)
     else await abortFromSource(this.#context, move, cancelled)
   }
 
@@ -73,7 +73,7 @@ export class Moves implements MoveControl {
     this.#isClosed = true
     this.#stopListening()
     this.#cancelTimer?.()
-    this.#duty?.end()
+    this.#task?.end()
   }
 
   #handle(callName: string, handler: (name: MoveName, message: ShardMessage) => Promise<Fields>): void {
@@ -87,7 +87,7 @@ export class Moves implements MoveControl {
   #stateOf(asked: MoveName): Promise<SourceState> {
     return decideOnRecord<SourceState>(this.#context.store, ({ shardId, move, ended }) => {
       const name = { ...asked, sourceId: shardId }
-      if (isSame(move, name)) return { result: { step: move?.step, progress: this.#duty?.progress } }
+      if (isSame(move, name)) return { result: { step: move?.step, progress: this.#task?.progress } }
       return { result: { reason: ended.find((one) => isSame(one, name))?.reason } }
     })
   }
@@ -106,24 +106,24 @@ export class Moves implements MoveControl {
     const { store, clock, log } = this.#context
     if (this.#isClosed) return
     this.#cancelTimer?.()
-    if (this.#duty?.isOver === true) {
-      this.#duty.end()
-      this.#duty = undefined
+    if (this.#task?.isOver === true) {
+      this.#task.end()
+      this.#task = undefined
     }
     const move = store.shard.record?.move
     if (move === undefined) return
     this.#cancelTimer = clock.after(checkEveryMs, () => this.#check())
-    if (this.#duty !== undefined || !store.leadership.isReady) return
-    const duty = new Duty(this.#context, move)
-    this.#duty = duty
-    void this.#fulfil(duty)
+    if (this.#task !== undefined || !store.leadership.isReady) return
+    const task = new MoveTask(this.#context, move)
+    this.#task = task
+    void this.#runTask(task)
       .catch((err: unknown) => this.#isClosed || log.warn({ move: move.id, err }, 'a move of slots was interrupted'))
-      .finally(() => duty.end())
+      .finally(() => task.end())
   }
 
-  #fulfil(duty: Duty): Promise<void> {
-    if (duty.move.step === 'receiving') return this.#target.watch(duty)
-    return duty.move.step === 'cleaning' ? new Cleanup(duty).run() : new MoveSource(duty).run()
+  #runTask(task: MoveTask): Promise<void> {
+    if (task.move.step === 'receiving') return this.#target.watch(task)
+    return task.move.step === 'cleaning' ? new Cleanup(task).run() : new MoveSource(task).run()
   }
 }
 

@@ -14,7 +14,7 @@ import {
 import { fetched } from '../../store/reading.ts'
 import { databaseIndexes, type Key, type StoredDatabases, systemDatabase } from '../../store/store.ts'
 import { slotOf } from '../../topology/slots.ts'
-import type { PieceContent } from './batch.ts'
+import type { BatchContent } from './batch.ts'
 import type { Position } from './messages.ts'
 
 export const isScanned = ({ database }: Pick<Position, 'database'>): boolean => database > systemDatabase
@@ -24,7 +24,7 @@ export interface ScanContext {
   readonly databases: StoredDatabases
   /** @see maskOf */
   readonly mask: Uint8Array
-  readonly content: PieceContent
+  readonly content: BatchContent
 }
 
 /** The work for a key of another slot, and for the beginning of a collection, as a number of copied entries. */

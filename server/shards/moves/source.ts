@@ -1,4 +1,4 @@
-// MoveSource: the leader of the source sends one piece at a time, commits the fence, and records what the target decides.
+// MoveSource: the leader of the source sends one batch at a time, commits the fence, and records what the target decides.
 // It always continues at the position of the target's last answer.
 
 import { noop } from '../../../lib/base/empty.ts'
@@ -12,23 +12,23 @@ import { sizeOf } from '../../topology/shards/slot-set.ts'
 import { decideOnRecord, type MovesContext, skewMsMax, skewReason } from './context.ts'
 import {
   type Answer,
+  type BatchHeader,
   callNames,
   type Fence,
   isSame,
-  nameOf,
-  type Piece,
+  moveNameOf,
   type Position,
   type Receiving
 } from './messages.ts'
 import { isScanned } from './scan.ts'
-import { BrokenStream, MoveStream, type ReadPiece } from './stream.ts'
-import type { Duty } from './task.ts'
-import { Brake } from './throttle.ts'
+import { BrokenStream, MoveStream, type ReadBatch } from './stream.ts'
+import type { MoveTask } from './task.ts'
+import { Throttle } from './throttle.ts'
 
 const fragmentBytes = 2 ** 20
 /** While the rate allows no page, changes are sent at this interval. */
 const changesEveryMs = 50
-/** The fence waits for a moment at which one piece can take the rest of the log, but only for this many pieces. */
+/** The fence waits for a moment at which one batch can take the rest of the log, but only for this many batches. */
 const delaysMax = 8
 
 /** Before the fence the source decides alone. After it, this only asks the target. */
@@ -38,16 +38,16 @@ export async function abortFromSource({ store, calls }: MovesContext, move: Move
     if (record.move?.step === 'fenced') return { result: true }
     return { result: false, next: abortedIn(record, reason, view.nowMs) }
   })
-  const told = calls.call(move.targetId, callNames.abort, { fields: { name: nameOf(move), reason } })
+  const told = calls.call(move.targetId, callNames.abort, { fields: { name: moveNameOf(move), reason } })
   // A target that misses the call asks later.
   if (isFenced) await told
   else told.catch(noop)
 }
 
 export class MoveSource {
-  readonly #duty: Duty
+  readonly #task: MoveTask
   readonly #stream: MoveStream
-  readonly #brake: Brake
+  readonly #throttle: Throttle
   /** Undefined if the target has to be asked. */
   #target: Receiving | undefined
   #fence: Fence | undefined
@@ -55,28 +55,28 @@ export class MoveSource {
   #sent = 0
   #delays = 0
 
-  constructor(duty: Duty) {
-    this.#duty = duty
-    this.#stream = new MoveStream(duty)
-    this.#brake = new Brake(duty.context)
+  constructor(task: MoveTask) {
+    this.#task = task
+    this.#stream = new MoveStream(task)
+    this.#throttle = new Throttle(task.context)
   }
 
   async run(): Promise<void> {
-    const { context, move } = this.#duty
-    await this.#duty.repeat(() =>
+    const { context, move } = this.#task
+    await this.#task.repeat(() =>
       this.#step().catch((error: unknown) => {
         this.#target = undefined
-        this.#brake.reset()
+        this.#throttle.reset()
         if (error instanceof BrokenStream) return abortFromSource(context, move, error.message)
         throw error
       })
     )
-    this.#brake.reset()
+    this.#throttle.reset()
     this.#stream.close()
   }
 
   async #step(): Promise<void> {
-    const { context, move } = this.#duty
+    const { context, move } = this.#task
     const { shard, database, time } = context.store
     if (!time.isSet) return time.reach(0)
     if (shard.record?.move?.step === 'fenced') {
@@ -84,59 +84,65 @@ export class MoveSource {
       this.#fence ??= { sequence, timeMs }
     }
     if (this.#target !== undefined && this.#target.waitMs === undefined) return this.#copy(this.#target)
-    await this.#duty.sleep(this.#target?.waitMs ?? 0)
-    await (this.#fence === undefined ? this.#call(callNames.begin, { move }) : this.#call(callNames.piece, {}))
+    await this.#task.sleep(this.#target?.waitMs ?? 0)
+    await (this.#fence === undefined ? this.#call(callNames.begin, { move }) : this.#call(callNames.batch, {}))
   }
 
-  async #copy({ pieces, position: from }: Receiving): Promise<void> {
-    const duty = this.#duty
+  async #copy({ pieces: batchCount, position: from }: Receiving): Promise<void> {
+    const task = this.#task
     this.#entries ??= await this.#estimateEntries()
     const read = await this.#stream.read(from)
-    await this.#send(read, pieces)
+    await this.#send(read, batchCount)
     const position = this.#target?.position
     if (position === undefined) return
     const share = isScanned(position) ? 1 : Math.min(0.99, position.scanned / Math.max(1, this.#entries))
-    duty.progress = { keys: position.keys, bytes: position.bytes, share }
+    task.progress = { keys: position.keys, bytes: position.bytes, share }
     if (this.#fence !== undefined) return
     if (!read.isCurrent)
-      return this.#brake.behind(position.sequence - (from ?? position).sequence, this.#lagOf(position))
-    this.#brake.reset()
-    if (!isScanned(position)) await duty.sleep(Math.min(duty.restMs, changesEveryMs))
+      return this.#throttle.behind(position.sequence - (from ?? position).sequence, this.#lagOf(position))
+    this.#throttle.reset()
+    if (!isScanned(position)) await task.sleep(Math.min(task.restMs, changesEveryMs))
     else await this.#commitFence(position)
   }
 
   #lagOf({ sequence }: Position): number {
-    return this.#duty.context.store.database.history.end.sequence - sequence
+    return this.#task.context.store.database.history.end.sequence - sequence
   }
 
   /** The decision checks the lag itself, because it may have waited for a long write. */
   #commitFence(position: Position): Promise<void> {
-    return this.#duty.change((record, move, view) => {
+    return this.#task.change((record, move, view) => {
       if (move.step !== 'copying') return record
-      if (this.#lagOf(position) > this.#duty.pieceLimits.entriesMax && ++this.#delays <= delaysMax) return record
+      if (this.#lagOf(position) > this.#task.batchLimits.entriesMax && ++this.#delays <= delaysMax) return record
       putMarker(view.workspace, { type: 'slotsOut', moveId: move.id, slots: move.slots, shardId: move.targetId })
       return { ...record, move: { ...move, step: 'fenced' } }
     })
   }
 
-  async #send({ content, position }: ReadPiece, number: number): Promise<void> {
-    const { context, move, term } = this.#duty
+  async #send({ content, position }: ReadBatch, number: number): Promise<void> {
+    const { context, move, term } = this.#task
     const bytes = content.batch.openPayload()
     let fragment = { pieceId: `${term}.${this.#sent++}`, offset: 0, length: bytes.length }
     for (let end = fragmentBytes; end < bytes.length; end += fragmentBytes) {
-      const message = { fields: { name: nameOf(move), fragment }, bytes: bytes.subarray(fragment.offset, end) }
+      const message = { fields: { name: moveNameOf(move), fragment }, bytes: bytes.subarray(fragment.offset, end) }
       await context.calls.call(move.targetId, callNames.fragment, message)
       fragment = { ...fragment, offset: end }
     }
-    const piece: Piece = { number, position, leadMs: content.leadMs, hasCollections: content.hasCollections, fragment }
-    await this.#call(callNames.piece, { piece }, bytes.subarray(fragment.offset))
+    const header: BatchHeader = {
+      number,
+      position,
+      leadMs: content.leadMs,
+      hasCollections: content.hasCollections,
+      fragment
+    }
+    await this.#call(callNames.batch, { piece: header }, bytes.subarray(fragment.offset))
   }
 
   async #call(callName: string, request: Fields, bytes?: Uint8Array): Promise<void> {
-    const { context, move } = this.#duty
+    const { context, move } = this.#task
     const { time } = context.store
     const sentMs = time.clientMs()
-    const fields = { ...request, name: nameOf(move), ...(this.#fence && { fence: this.#fence }) }
+    const fields = { ...request, name: moveNameOf(move), ...(this.#fence && { fence: this.#fence }) }
     const answer = (await context.calls.call(move.targetId, callName, { fields, bytes })).fields as Answer
     this.#target = answer.state === 'receiving' ? answer : undefined
     if (answer.state !== 'receiving') return this.#conclude(answer)
@@ -146,8 +152,8 @@ export class MoveSource {
 
   /** Nothing else lifts the fence. */
   #conclude(answer: Exclude<Answer, Receiving>): Promise<void> {
-    this.#brake.reset()
-    return this.#duty.change((record, move, { nowMs }) => {
+    this.#throttle.reset()
+    return this.#task.change((record, move, { nowMs }) => {
       if (answer.state === 'aborted') return abortedIn(record, answer.reason, nowMs)
       if (answer.state !== 'done') throw new Error('The answer of the target has an unknown form. Upgrade varve.')
       if (move.step === 'fenced') return completedIn(record, move, nowMs)
@@ -156,9 +162,9 @@ export class MoveSource {
   }
 
   async #estimateEntries(): Promise<number> {
-    const { context, move } = this.#duty
+    const { context, move } = this.#task
     const { shard, database } = context.store
     const share = sizeOf(move.slots) / Math.max(1, sizeOf(slotsIn(shard.record?.owned ?? [])))
-    return share * database.systemBytes.estimateCount(allSubEntries) + (await this.#duty.estimateKeys())
+    return share * database.systemBytes.estimateCount(allSubEntries) + (await this.#task.estimateKeys())
   }
 }

@@ -1,7 +1,7 @@
-// MoveStream: reads the piece that follows a position: the next changes of the moving slots from the log, and then the
-// next page of the scan. Its snapshot lasts only for that piece.
+// MoveStream: reads the batch that follows a position: the next changes of the moving slots from the log, and then the
+// next page of the scan. Its snapshot lasts only for that batch.
 //
-// 1. A page is never older than the changes before it. It may be newer, because later pieces repeat the changes between the
+// 1. A page is never older than the changes before it. It may be newer, because later batches repeat the changes between the
 //    two, and each operation of the log replaces a whole entry. So the copy is exact once the log is read up to the fence.
 // 2. Changes of entries that the scan has not reached are left out.
 // 3. The slot of a collection's id never changes, so the present owner tells the slot of a logged sub-entry. Without an
@@ -22,16 +22,16 @@ import { fetched } from '../../store/reading.ts'
 import { type Key, systemDatabase } from '../../store/store.ts'
 import { maskOf } from '../../topology/shards/slot-set.ts'
 import { slotOf } from '../../topology/slots.ts'
-import { PieceContent } from './batch.ts'
+import { BatchContent } from './batch.ts'
 import type { Position } from './messages.ts'
 import { isScanned, Scan } from './scan.ts'
-import type { Duty } from './task.ts'
+import type { MoveTask } from './task.ts'
 
 /** No leader can continue the stream, so the move has to be aborted. */
 export class BrokenStream extends Error {}
 
-export interface ReadPiece {
-  readonly content: PieceContent
+export interface ReadBatch {
+  readonly content: BatchContent
   readonly position: Position
   /** It has all changes that were applied when it was begun. */
   readonly isCurrent: boolean
@@ -39,7 +39,7 @@ export interface ReadPiece {
 
 interface Reading {
   readonly snapshot: Source
-  readonly content: PieceContent
+  readonly content: BatchContent
   readonly scan: Scan
   /** Whether a collection moves, by its id. */
   readonly moving: Map<string, boolean>
@@ -47,39 +47,39 @@ interface Reading {
   readonly databases: Map<number, number>
 }
 
-/** A piece examines up to this many times as much of the log as it may contain. */
+/** A batch examines up to this many times as much of the log as it may contain. */
 const examinedFactor = 16
 const slicesPerTurn = 4
 const gap = 'The log of the source lacks changes that the target has not received. Repeat the move.'
 
 export class MoveStream {
-  readonly #duty: Duty
+  readonly #task: MoveTask
   readonly #mask: Uint8Array
   /** It also keeps the log from being dropped. */
   #cursor: Cursor | undefined
 
-  constructor(duty: Duty) {
-    this.#duty = duty
-    this.#mask = maskOf(duty.move.slots)
+  constructor(task: MoveTask) {
+    this.#task = task
+    this.#mask = maskOf(task.move.slots)
   }
 
-  /** Without a position, it reads the first piece. There is a page only if the rate allows it. */
-  async read(from: Position | undefined): Promise<ReadPiece> {
-    const duty = this.#duty
-    const { database, databases, time } = duty.context.store
+  /** Without a position, it reads the first batch. There is a page only if the rate allows it. */
+  async read(from: Position | undefined): Promise<ReadBatch> {
+    const task = this.#task
+    const { database, databases, time } = task.context.store
     const end = database.history.end.sequence
     const start = from ?? { sequence: end, database: 0, from: '', scanned: 0, keys: 0, bytes: 0 }
     if (start.sequence > end) throw new Error('Another leader of this shard has continued the move.')
     const snapshot = databases.source(true, 'short')
     try {
-      const hasPage = duty.restMs === 0 && !isScanned(start)
-      const content = new PieceContent(time.leadMs, hasPage ? duty.pageLimits.bytesMax : 0)
+      const hasPage = task.restMs === 0 && !isScanned(start)
+      const content = new BatchContent(time.leadMs, hasPage ? task.pageLimits.bytesMax : 0)
       const scan = new Scan({ snapshot, databases, mask: this.#mask, content }, start)
       const cursor = this.#cursorAt(start.sequence)
       await this.#readLog(cursor, end, { snapshot, content, scan, moving: new Map(), databases: new Map() })
       // Two values of the maximal size would not fit into one batch.
-      if (hasPage && content.batch.payloadBytes < 2 ** 26) await scan.readPage(duty.pageLimits)
-      duty.spend(scan.readBytes)
+      if (hasPage && content.batch.payloadBytes < 2 ** 26) await scan.readPage(task.pageLimits)
+      task.spend(scan.readBytes)
       const position = { ...scan.position, sequence: cursor.sequence, bytes: start.bytes + content.batch.payloadBytes }
       return { content, position, isCurrent: cursor.sequence >= end }
     } catch (error) {
@@ -90,26 +90,26 @@ export class MoveStream {
   }
 
   close(): void {
-    const { history } = this.#duty.context.store.database
+    const { history } = this.#task.context.store.database
     this.#cursor?.close()
     this.#cursor = undefined
     history.keep(this, undefined)
   }
 
   #cursorAt(sequence: number): Cursor {
-    const { history } = this.#duty.context.store.database
+    const { history } = this.#task.context.store.database
     if (this.#cursor?.sequence !== sequence) {
       const cursor = new Cursor(history, sequence)
       this.#cursor?.close()
       this.#cursor = cursor
     }
-    // The piece may be lost, and is then read again.
+    // The batch may be lost, and is then read again.
     history.keep(this, this.#cursor.neededIndex)
     return this.#cursor
   }
 
   async #readLog(cursor: Cursor, end: number, reading: Reading): Promise<void> {
-    const { entriesMax, bytesMax } = this.#duty.pieceLimits
+    const { entriesMax, bytesMax } = this.#task.batchLimits
     const [{ content }, { work }] = [reading, cursor]
     const last = {
       operations: work.operations + examinedFactor * entriesMax,
@@ -121,7 +121,7 @@ export class MoveStream {
       if (cursor.isAtEnd) throw new BrokenStream(gap)
       await this.#addChanges(cursor.take(Math.min(end - cursor.sequence, entriesMax)), reading)
       if (slices % slicesPerTurn === 0) await new Promise(setImmediate)
-      this.#duty.context.store.database.history.context.checkOpen()
+      this.#task.context.store.database.history.context.checkOpen()
     }
   }
 
@@ -137,7 +137,7 @@ export class MoveStream {
       } else if (operation.type === 'deleteRange')
         throw new BrokenStream('A range of keys was deleted in the source. Repeat the move.')
       else if (this.#mask[slotOf(operation.key)] === 1) {
-        const database = databases.get(space) ?? this.#duty.context.store.databases.databaseOf(space)
+        const database = databases.get(space) ?? this.#task.context.store.databases.databaseOf(space)
         databases.set(space, database)
         if (database >= 0 && scan.hasReached(database, operation.key)) content.add(database, operation)
       }

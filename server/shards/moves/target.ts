@@ -1,4 +1,4 @@
-// MoveTarget: the leader of the target stores the pieces in their order, and decides the outcome of a fenced move.
+// MoveTarget: the leader of the target stores the batches in their order, and decides the outcome of a fenced move.
 
 import { noBytes } from '../../../lib/base/empty.ts'
 import { VarveError } from '../../../lib/index.ts'
@@ -11,38 +11,38 @@ import { abortedIn, completedIn } from '../../topology/shards/move-steps.ts'
 import type { Move } from '../../topology/shards/moves.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
 import { intersectionOf } from '../../topology/shards/slot-set.ts'
-import { writePiece } from './batch.ts'
+import { writeBatch } from './batch.ts'
 import { type Decided, decideOnRecord, type MovesContext, skewMsMax, skewReason } from './context.ts'
 import {
   type Answer,
+  type BatchHeader,
   callNames,
   type Fence,
   isSame,
   type MoveName,
-  nameOf,
-  type Piece,
+  moveNameOf,
   parseOrder,
   type Receiving,
   type SourceState
 } from './messages.ts'
 import { isScanned } from './scan.ts'
-import type { Duty } from './task.ts'
+import type { MoveTask } from './task.ts'
 
-/** The system record `move:position`, which is written with each piece. */
+/** The system record `move:position`, which is written with each batch. */
 interface Received extends Pick<Receiving, 'pieces' | 'position'> {
   /** The most that was added to an expiry time on its way from the log time of the source to that of the target. */
   readonly shiftMs?: number
 }
 
 const receivedKey = Buffer.from('move:position')
-const pieceBytesMax = 2 ** 30
+const batchBytesMax = 2 ** 30
 const askEveryMs = 1_000
 const overQuota = 'The data of the target exceeds maxmemory. Raise that limit, or choose another target.'
 const diskFull = 'The disks of the target are full. Free some space, or choose another target.'
 
 export class MoveTarget {
   readonly #context: MovesContext
-  #partial: { readonly pieceId: unknown; readonly bytes: Buffer; filled: number } | undefined
+  #partial: { readonly id: string; readonly bytes: Buffer; filled: number } | undefined
 
   constructor(context: MovesContext) {
     this.#context = context
@@ -67,17 +67,17 @@ export class MoveTarget {
     })
   }
 
-  /** Returns the bytes of the piece once they are complete. */
+  /** Returns the bytes of the batch once they are complete. */
   collect(name: MoveName, fragment: unknown, bytes: Uint8Array = noBytes): Uint8Array | undefined {
     const { pieceId, offset, length } = fieldsOf(fragment)
     if (length === bytes.length) return bytes
     if (!isReceiving(this.#context.store.shard.record?.move, name)) return undefined
-    if (countOf(length) > pieceBytesMax) throw new Error('A piece of the move is too long.')
+    if (countOf(length) > batchBytesMax) throw new Error('A piece of the move is too long.')
     const id = JSON.stringify([name, pieceId])
-    if (offset === 0 && this.#partial?.pieceId !== id)
-      this.#partial = { pieceId: id, bytes: Buffer.allocUnsafe(countOf(length)), filled: 0 }
+    if (offset === 0 && this.#partial?.id !== id)
+      this.#partial = { id, bytes: Buffer.allocUnsafe(countOf(length)), filled: 0 }
     const partial = this.#partial
-    if (partial?.pieceId !== id || partial.filled !== offset) return undefined
+    if (partial?.id !== id || partial.filled !== offset) return undefined
     partial.bytes.set(bytes, partial.filled)
     partial.filled += bytes.length
     if (partial.filled < partial.bytes.length) return undefined
@@ -87,19 +87,19 @@ export class MoveTarget {
 
   async receive(name: MoveName, message: ShardMessage): Promise<Answer> {
     const { store, isOverQuota } = this.#context
-    const { piece, fence } = message.fields as { readonly piece?: Piece; readonly fence?: Fence }
-    const bytes = piece && this.collect(name, piece.fragment, message.bytes)
+    const { piece: header, fence } = message.fields as { readonly piece?: BatchHeader; readonly fence?: Fence }
+    const bytes = header && this.collect(name, header.fragment, message.bytes)
     if (isOverQuota?.() === true) return this.abort(name, overQuota)
     try {
-      if (piece?.hasCollections === true) await store.databases.prepareCollections()
+      if (header?.hasCollections === true) await store.databases.prepareCollections()
       return await decideOnRecord(store, (record, view): Decided<Answer> => {
         const { move } = record
         let received = receivedIn(view)
-        const isWanted = isReceiving(move, name) && piece?.number === received.pieces
-        if (isWanted && piece !== undefined && bytes !== undefined) {
+        const isWanted = isReceiving(move, name) && header?.number === received.pieces
+        if (isWanted && header !== undefined && bytes !== undefined) {
           const { workspace } = view
-          writePiece(bytes, { workspace, record, databases: store.databases })
-          received = receivedWith(received, piece, store.time.leadMs)
+          writeBatch(bytes, { workspace, record, databases: store.databases })
+          received = receivedWith(received, header, store.time.leadMs)
           workspace.put(systemDatabase, receivedKey, Buffer.from(JSON.stringify(received)))
         }
         if (!isReceiving(move, name)) return { result: outcomeIn(record, name) }
@@ -145,14 +145,14 @@ export class MoveTarget {
   }
 
   /** Aborts the move if the source has given it up. */
-  async watch(duty: Duty): Promise<void> {
-    const name = nameOf(duty.move)
-    await duty.repeat(async () => {
-      await duty.sleep(askEveryMs)
-      if (duty.isOver) return
+  async watch(task: MoveTask): Promise<void> {
+    const name = moveNameOf(task.move)
+    await task.repeat(async () => {
+      await task.sleep(askEveryMs)
+      if (task.isOver) return
       const { step, reason = 'The source does not know this move.', progress } = await this.#ask(name)
       if (step !== 'copying' && step !== 'fenced') await this.abort(name, reason)
-      duty.progress = progress ?? duty.progress
+      task.progress = progress ?? task.progress
     })
     this.#partial = undefined
   }
@@ -170,9 +170,9 @@ function receivedIn({ workspace }: DecisionView): Received {
   return stored === undefined ? { pieces: 0 } : JSON.parse(stored.value.toString())
 }
 
-function receivedWith({ pieces, shiftMs }: Received, piece: Piece, leadMs: number): Received {
-  const ownMs = leadMs - countOf(piece.leadMs)
-  return { pieces: pieces + 1, position: piece.position, shiftMs: Math.max(ownMs, shiftMs ?? ownMs) }
+function receivedWith({ pieces, shiftMs }: Received, header: BatchHeader, leadMs: number): Received {
+  const ownMs = leadMs - countOf(header.leadMs)
+  return { pieces: pieces + 1, position: header.position, shiftMs: Math.max(ownMs, shiftMs ?? ownMs) }
 }
 
 const answerOf = ({ pieces, position }: Received, view: DecisionView): Receiving => ({

@@ -1,4 +1,4 @@
-// Duty: the part that one leader has in a move, or in its cleanup, during one term. It keeps nothing that the next leader
+// MoveTask: the part that one leader has in a move, or in its cleanup, during one term. It keeps nothing that the next leader
 // needs.
 import type { PageLimits } from '../../../lib/base/source.ts'
 import { type DecisionView, databaseIndexes } from '../../store/store.ts'
@@ -7,19 +7,19 @@ import type { ShardRecord } from '../../topology/shards/record.ts'
 import { decideOnRecord, type MovesContext } from './context.ts'
 import { isSame } from './messages.ts'
 
-/** Both leaders handle such a piece in a few milliseconds. */
-const defaultPieceLimits: PageLimits = { entriesMax: 512, bytesMax: 256 * 2 ** 10 }
+/** Both leaders handle such a batch in a few milliseconds. */
+const defaultBatchLimits: PageLimits = { entriesMax: 512, bytesMax: 256 * 2 ** 10 }
 const retryMs = { min: 10, max: 250 } as const
 /** An obstacle is logged once it has lasted for this many attempts, which is longer than an election. */
 const quietFailures = 16
 /** The rate holds for each interval of this length, so a move does not make up for the time in which a shard was busy. */
 const burstMs = 16
 
-export class Duty {
+export class MoveTask {
   readonly context: MovesContext
-  /** As it was when the duty began. */
+  /** As it was when the task began. */
   readonly move: Move
-  readonly pieceLimits: PageLimits
+  readonly batchLimits: PageLimits
   /** The limits of one step at the rate of the move. */
   readonly pageLimits: PageLimits
   progress: MoveProgress = { keys: 0, bytes: 0, share: 0 }
@@ -32,9 +32,9 @@ export class Duty {
   constructor(context: MovesContext, move: Move) {
     this.context = context
     this.move = move
-    this.pieceLimits = context.pieceLimits ?? defaultPieceLimits
-    const bytesMax = Math.min(this.pieceLimits.bytesMax, Math.ceil((move.bytesPerSecond * burstMs) / 1000))
-    this.pageLimits = { ...this.pieceLimits, bytesMax }
+    this.batchLimits = context.batchLimits ?? defaultBatchLimits
+    const bytesMax = Math.min(this.batchLimits.bytesMax, Math.ceil((move.bytesPerSecond * burstMs) / 1000))
+    this.pageLimits = { ...this.batchLimits, bytesMax }
     this.term = context.store.status().term
     this.#dueMs = context.clock.nowMs()
   }
@@ -54,7 +54,7 @@ export class Duty {
     this.#wake?.()
   }
 
-  /** Repeats the step until the duty is over, and with pauses while it fails. */
+  /** Repeats the step until the task is over, and with pauses while it fails. */
   async repeat(step: () => Promise<unknown>): Promise<void> {
     for (let failures = 0; !this.isOver; ) {
       try {
@@ -70,7 +70,7 @@ export class Duty {
     }
   }
 
-  /** Makes the change only if the duty is not over when its turn comes. An answer may be older than a later duty's fence. */
+  /** Makes the change only if the task is not over when its turn comes. An answer may be older than a later task's fence. */
   change(change: (record: ShardRecord, move: Move, view: DecisionView) => ShardRecord): Promise<void> {
     return decideOnRecord(this.context.store, (record, view) => ({
       result: undefined,
@@ -78,7 +78,7 @@ export class Duty {
     }))
   }
 
-  /** Ends early with the duty. */
+  /** Ends early with the task. */
   async sleep(ms: number): Promise<void> {
     if (ms <= 0 || this.#isEnded) return
     await new Promise<void>((resolve) => {

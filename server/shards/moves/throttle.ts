@@ -1,18 +1,18 @@
-// Brake: slows down all writes of the source while they outrun the stream, which could otherwise never reach the fence.
+// Throttle: slows down all writes of the source while they outrun the stream, which could otherwise never reach the fence.
 // Until the stream has caught up, clients may add half as many operations to the log as it takes from there.
 import { noop } from '../../../lib/base/empty.ts'
 import { WriteLock } from '../../store/write-lock.ts'
 import type { MovesContext } from './context.ts'
 
-/** A burst that the stream passes within this many pieces is not slowed down. */
-const freePieces = 16
+/** A burst that the stream passes within this many batches is not slowed down. */
+const freeBatches = 16
 /** Writes go on after this time even if the target does not answer. */
 const holdMsMax = 100
 
-export class Brake {
+export class Throttle {
   readonly #context: MovesContext
   /** Since the stream was at the end of the log. */
-  #pieces = 0
+  #batches = 0
   #allowedLag = 0
   #release: (() => void) | undefined
 
@@ -20,15 +20,15 @@ export class Brake {
     this.#context = context
   }
 
-  /** A piece has passed `taken` operations of the log without reaching its end, which is `lag` operations away. */
+  /** A batch has passed `taken` operations of the log without reaching its end, which is `lag` operations away. */
   behind(taken: number, lag: number): void {
-    this.#allowedLag = ++this.#pieces <= freePieces ? lag : this.#allowedLag - taken / 2
+    this.#allowedLag = ++this.#batches <= freeBatches ? lag : this.#allowedLag - taken / 2
     if (lag <= this.#allowedLag) this.#release?.()
     else if (this.#release === undefined) this.#hold()
   }
 
   reset(): void {
-    this.#pieces = 0
+    this.#batches = 0
     this.#release?.()
   }
 

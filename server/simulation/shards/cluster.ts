@@ -41,7 +41,7 @@ export class ShardedCluster {
   readonly owners = new Owners()
   /** Is called before the next event when a member has applied a new record. */
   onStep: () => void = () => {}
-  /** The most entries that a command of the run writes. They take one piece or a few. */
+  /** The most entries that a command of the run writes. They take one batch or a few. */
   readonly bulkCount: number
   readonly #random: Random
   readonly #moves = new Map<ProductionNode, Moves>()
@@ -152,7 +152,7 @@ export class ShardedCluster {
       calls,
       clock,
       log: { info: note, warn: note },
-      pieceLimits: {
+      batchLimits: {
         entriesMax: Math.ceil(this.bulkCount / this.#random.oneOf([1, 5])),
         bytesMax: this.#random.oneOf([8_192, 65_536])
       }

@@ -1,4 +1,4 @@
-// Operation: the moves that lead to the wanted map. A cluster has one at a time. etcd and the record of each shard keep the
+// ShardOperation: the moves that lead to the wanted map. A cluster has one at a time. etcd and the record of each shard keep the
 // latest one, and the higher serial wins, so an old copy of etcd cannot start an operation again.
 import type { Slots } from './slot-set.ts'
 
@@ -13,7 +13,7 @@ export interface PlannedMove {
   readonly isCancelled?: boolean | undefined
 }
 
-export interface Operation {
+export interface ShardOperation {
   readonly id: string
   /** Grows with each change, also from one operation to the next. */
   readonly serial: number
@@ -27,11 +27,11 @@ export interface Operation {
   readonly startedAt: number
 }
 
-export const isActive = (operation: Pick<Operation, 'state'> | undefined): boolean =>
+export const isActive = (operation: Pick<ShardOperation, 'state'> | undefined): boolean =>
   operation?.state === 'running' || operation?.state === 'cancelling'
 
 /** The id of the planned move of which a move is an attempt. */
 export const plannedIdOf = ({ id }: { readonly id: string }): string => id.split('.', 1)[0] ?? id
 
-export const titleOf = ({ kind, shard }: Pick<Operation, 'kind' | 'shard'>): string =>
+export const titleOf = ({ kind, shard }: Pick<ShardOperation, 'kind' | 'shard'>): string =>
   kind === 'remove' ? `removal of ${shard?.name}` : kind === 'migrate' ? 'migration of slots' : kind

@@ -3,7 +3,7 @@ import { fieldsOf } from '../../peers/calls.ts'
 import type { OwnedRange, ShardMap } from './map.ts'
 import { parseMap, parseRanges } from './map-parser.ts'
 import type { EndedMove, Move } from './moves.ts'
-import type { Operation } from './operation.ts'
+import type { ShardOperation } from './operation.ts'
 
 export const shardRecordKey = 'shard'
 
@@ -16,7 +16,7 @@ export interface ShardRecord {
   /** The latest moves whose outcome is decided, the newest one last. */
   readonly ended: readonly EndedMove[]
   /** The latest operation of the cluster that the controller has announced to this shard. */
-  readonly operation?: Operation | undefined
+  readonly operation?: ShardOperation | undefined
   /** The last known map. */
   readonly map: ShardMap
 }

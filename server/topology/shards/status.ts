@@ -1,7 +1,7 @@
 // ShardControl: the state of a sharded cluster, and the requests that change it.
 import type { ShardMap } from './map.ts'
 import type { Move, MoveProgress } from './moves.ts'
-import type { Operation, PlannedMove } from './operation.ts'
+import type { PlannedMove, ShardOperation } from './operation.ts'
 import type { Slots } from './slot-set.ts'
 
 export interface ShardStatus {
@@ -34,7 +34,7 @@ export interface MoveStatus extends PlannedMove {
   readonly obstacle?: string | undefined
 }
 
-export interface OperationStatus extends Operation {
+export interface OperationStatus extends ShardOperation {
   readonly moves: readonly MoveStatus[]
   /** An estimate from 0 to 1. */
   readonly share: number
@@ -78,7 +78,7 @@ export interface ControlFigures {
   readonly hasController: boolean
   readonly isController: boolean
   /** The operation in progress. */
-  readonly operation: Operation | undefined
+  readonly operation: ShardOperation | undefined
 }
 
 export type Transfer = Pick<PlannedMove, 'sourceId' | 'targetId' | 'slots'>
@@ -100,7 +100,7 @@ export type ShardChange = { readonly isDryRun?: boolean; readonly bytesPerSecond
   | { readonly kind: 'cancel'; readonly sourceId?: string }
 )
 
-export interface Entrance {
+export interface JoinRequest {
   /** By default, shard1, shard2 and so on. */
   readonly name: string | undefined
   /** The cluster to join. Without it, the group becomes the first shard of a new one. */
@@ -108,21 +108,21 @@ export interface Entrance {
   readonly isDryRun: boolean
 }
 
-export interface Entered {
+export interface Joined {
   readonly name: string
   /** False if the group was a shard before. */
   readonly isNew: boolean
 }
 
 /** The message is for the user. A request that is refused for a temporary reason may succeed when it is repeated. */
-export interface Refusal extends Error {
+export interface ShardRefusal extends Error {
   readonly isTemporary: boolean
 }
 
-export const refusal = (message: string, isTemporary = false): Refusal =>
+export const refusal = (message: string, isTemporary = false): ShardRefusal =>
   Object.assign(new Error(message), { isTemporary })
 
-export const isRefusal = (error: unknown): error is Refusal => error instanceof Error && 'isTemporary' in error
+export const isRefusal = (error: unknown): error is ShardRefusal => error instanceof Error && 'isTemporary' in error
 
 export const notSharded = 'This cluster has no shards. Run "varve shards init" first.'
 
@@ -134,7 +134,7 @@ export interface ShardControl {
   /** Asks the leaders of all shards, for at most 2 s. It needs no etcd. Undefined if the cluster is not sharded. */
   status(hasSizes?: boolean): Promise<ShardsStatus | undefined>
   /** Makes this group a shard. It needs the leader. */
-  enter(entrance: Entrance): Promise<Entered>
+  joinCluster(joinRequest: JoinRequest): Promise<Joined>
   /** Resolves once the controller has recorded the operation; with undefined if there is nothing to do. */
-  change(change: ShardChange): Promise<Operation | undefined>
+  change(change: ShardChange): Promise<ShardOperation | undefined>
 }

@@ -8,7 +8,7 @@ import type { ShardControl } from './status.ts'
 
 /**
  * `found`, `join` and `leave` need the leader, can be repeated, and resolve once the record is applied. They reject
- * with a Refusal or a StoreError.
+ * with a ShardRefusal or a StoreError.
  */
 export interface ShardLinks {
   /** A removed shard keeps its id and the map, in whose `removedIds` it is. */

@@ -5,8 +5,13 @@ import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { backups, open, verify } from '../../../lib/index.ts'
 import { Backups } from '../../../server/backup/backups.ts'
-import { type Living, obstacleTo, settleInto, settleSet } from '../../../server/shards/copies/assign-slots.ts'
-import { recordAt, refuseUnsettled } from '../../../server/shards/copies/directory.ts'
+import {
+  assignSlotsInCluster,
+  assignSlotsInSet,
+  type Living,
+  obstacleTo
+} from '../../../server/shards/copies/assign-slots.ts'
+import { recordAt, refuseUnassigned } from '../../../server/shards/copies/directory.ts'
 import { folderOfShard, groupPlace } from '../../../server/shards/copies/folders.ts'
 import { restoreMissing } from '../../../server/start/archive.ts'
 import { serve } from '../../../server/start/index.ts'
@@ -64,7 +69,7 @@ const target = { idle: recordOf(b, before), receiving: recordOf(b, before, 'rece
 test('every pair of moments of a move gives the slots to a shard with all their keys, or is a fault', () => {
   const outcomes = Object.entries(source).map(([step, ofSource]) => {
     const row = Object.values(target).map((ofTarget) => {
-      const { shards, faults } = settleSet([ofSource, ofTarget], 'new')
+      const { shards, faults } = assignSlotsInSet([ofSource, ofTarget], 'new')
       const records = shards.map(({ record }) => record)
       expect(unionOf(...records.map(({ owned }) => slotsIn(owned)))).toEqual(allSlots)
       expect(JSON.stringify(records)).not.toMatch(/"move"|127\.0|ccc/)
@@ -101,7 +106,7 @@ describe('a copy that rejoins', () => {
     ['does not abort a move that the map shows as done', target.idle, livingOf(source.fenced, after), '', b, 1]
   ])('%s', (_, copy, living, kept, owner, faultCount) => {
     expect(obstacleTo([copy], living)).toBeUndefined()
-    const { shards, faults } = settleInto([copy], living)
+    const { shards, faults } = assignSlotsInCluster([copy], living)
     expect(shards.map((one) => [slotsText(one.kept), one.record.map.ranges.at(-1)?.shardId, one.record.move])).toEqual([
       [kept, owner, undefined]
     ])
@@ -167,7 +172,7 @@ test('varve restore refuses a set with a slot that has no owner, and never resto
   expect(await restore('b', ...second, '--time', String(timeMs))).toMatchObject({ code: 0 })
   expect([await keysAt(join(dir, 'a')), await keysAt(join(dir, 'b'))]).toEqual([['{a}', '{b}', '{a}hash'], []])
   expect((await recordAt(join(dir, 'a')))?.map).toEqual((await recordAt(join(dir, 'b')))?.map)
-  await refuseUnsettled(join(dir, 'a'))
+  await refuseUnassigned(join(dir, 'a'))
 
   expect(JSON.parse((await run(['backups', place, '--json'])).stdout).places).toMatchObject([
     { backups: [{}, {}] },
@@ -219,7 +224,7 @@ test('the copy of one shard can be checked and exported, and is served only once
     expect(await run([...words, dir])).toMatchObject({ code: 0 })
   expect(readFileSync(file, 'utf8')).toBe('{"key":"{b}","value":"stays"}\n')
   expect(await run(['import', file, '--dir', dir])).toMatchObject(failure('shards detach'))
-  await expect(refuseUnsettled(dir)).rejects.toThrow('shards rejoin')
+  await expect(refuseUnassigned(dir)).rejects.toThrow('shards rejoin')
   const archive = scratch()
   await expect(serve({ path: dir })).rejects.toThrow('shards detach')
   await expect(serve({ path: dir, config: { archive: { url: pathToFileURL(archive).href } } })).rejects.toThrow(

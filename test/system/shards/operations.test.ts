@@ -51,7 +51,7 @@ describe.runIf(skipUnless(...needsEtcd))('operations', () => {
       const call = shards.calls.call.bind(shards.calls)
       vi.spyOn(shards.calls, 'call').mockImplementation(async (to, name, request) => {
         if (isCut && (shardId === a.shardId) !== (to === a.shardId)) throw new Error('The network is cut.')
-        if (name === callNames.piece) await until(() => sending.add(shardId).size >= 2)
+        if (name === callNames.batch) await until(() => sending.add(shardId).size >= 2)
         return call(to, name, request)
       })
     }

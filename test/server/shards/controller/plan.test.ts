@@ -6,7 +6,7 @@ import { endOf, startable, statusOfOperation } from '../../../../server/shards/c
 import type { Report, Survey } from '../../../../server/shards/controller/survey.ts'
 import { mergeRanges, type ShardMap, slotsOfShard } from '../../../../server/topology/shards/map.ts'
 import type { Move } from '../../../../server/topology/shards/moves.ts'
-import type { Operation, PlannedMove } from '../../../../server/topology/shards/operation.ts'
+import type { PlannedMove, ShardOperation } from '../../../../server/topology/shards/operation.ts'
 import { sizeOf, without } from '../../../../server/topology/shards/slot-set.ts'
 import type { ShardChange, Transfer } from '../../../../server/topology/shards/status.ts'
 
@@ -39,7 +39,7 @@ const sizesOf = (map: ShardMap): number[] => map.shards.map(({ id }) => sizeOf(s
 
 function surveyOf(
   map: ShardMap,
-  operation?: Operation,
+  operation?: ShardOperation,
   special: Record<string, Partial<Report> | 'down'> = {}
 ): Survey {
   const [reports, errors] = [new Map<string, Report>(), new Map<string, string>()]
@@ -51,14 +51,15 @@ function surveyOf(
   return { map, reports, errors, operation }
 }
 
-const decided = (change: ShardChange, survey: Survey): Operation => decideChange(change, survey, 1) as Operation
+const decided = (change: ShardChange, survey: Survey): ShardOperation =>
+  decideChange(change, survey, 1) as ShardOperation
 const rebalance = { kind: 'rebalance' } as const
 const attemptOf = (move: PlannedMove | undefined, step: Move['step']): Partial<Report> => ({
   move: { ...(move as PlannedMove), id: `${move?.id}.1.x`, step, epoch: 2, startedAt: 0, bytesPerSecond: 1 }
 })
 
 function outlookOf(survey: Survey): string | string[] {
-  const operation = survey.operation as Operation
+  const operation = survey.operation as ShardOperation
   const status = statusOfOperation(operation, survey)
   return (
     endOf(operation, status, survey)?.state ??

@@ -2,15 +2,15 @@ import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { deleteReplies } from '../../../../server/services/sessions/member-session.ts'
 import { systemDatabase } from '../../../../server/store/store.ts'
-import type { Operation } from '../../../../server/topology/shards/operation.ts'
+import type { ShardOperation } from '../../../../server/topology/shards/operation.ts'
 import { campaign, seedOf } from '../../../support/campaign.ts'
 import { randomOf } from '../../../support/random.mjs'
 import type { Ask } from '../../support/ask.ts'
-import { type Call, endsScan, isFenced, isSecondPiece, pieceOf, Shards, words } from './support/shards.ts'
+import { batchOf, type Call, endsScan, isFenced, isSecondBatch, Shards, words } from './support/shards.ts'
 
 const back = { sourceId: 'b', targetId: 'a' }
 const nothing = { keys: 0, subEntries: 0 }
-const largePieces = { pieceLimits: { entriesMax: 128, bytesMax: 2 ** 16 } }
+const largeBatches = { batchLimits: { entriesMax: 128, bytesMax: 2 ** 16 } }
 const hash = words(140, (i) => `f${i} ${'v'.repeat(70)}`)
 const abortedFor = (cause: RegExp) => ({ outcome: 'aborted', reason: expect.stringMatching(cause) })
 
@@ -40,7 +40,7 @@ describe('the steps', () => {
 
   test('are continued by new leaders of both shards', async () => {
     const { shards } = await filled({ groupSize: 3 })
-    const moments = [({ name }: Call) => name === 'move.begin', isSecondPiece, isFenced]
+    const moments = [({ name }: Call) => name === 'move.begin', isSecondBatch, isFenced]
     let elections: Promise<unknown> | undefined
     shards.carry = async (call) => {
       await elections
@@ -60,7 +60,7 @@ describe('the steps', () => {
 
   test('can be cancelled before and after the fence, and ignore old calls even of forgotten moves', async () => {
     const { shards, a, b } = await filled()
-    for (const moment of [({ name }: Call) => name === 'move.begin', isSecondPiece, isFenced]) {
+    for (const moment of [({ name }: Call) => name === 'move.begin', isSecondBatch, isFenced]) {
       const held = shards.hold(moment)
       const order = await shards.begin()
       const release = await held
@@ -160,7 +160,7 @@ describe('the steps', () => {
 
   test.each(disturbances)('are aborted by %s', async (_, cause, disturb) => {
     const { shards, a, b } = await filled({ engine: { memtableBytes: 2 ** 16 } })
-    const held = shards.hold(isSecondPiece)
+    const held = shards.hold(isSecondBatch)
     const order = await shards.begin()
     const release = await held
     await disturb({ shards, a, b })
@@ -172,7 +172,7 @@ describe('the steps', () => {
   test.each([true, false])('delay a removal for an element on its way, which arrives: %s', async (arrives) => {
     const { shards } = await filled()
     const [{ members }, store] = [shards, shards.store('a')]
-    const operation = { kind: 'remove', shard: { id: 'a', name: 'a' } } as Operation
+    const operation = { kind: 'remove', shard: { id: 'a', name: 'a' } } as ShardOperation
     await store.shard.change((record, { workspace }) => {
       workspace.put(systemDatabase, Buffer.from('client:wait:f:1'), Buffer.alloc(8))
       return record && { ...record, operation }
@@ -265,11 +265,11 @@ describe('the copy', () => {
   const first = seedOf('moves of all types')
 
   test.each(Array.from({ length: seeds }, (_, i) => first + i))(
-    'has all types as they are changed between lost and repeated pieces, there and back (seed %i)',
+    'has all types as they are changed between lost and repeated batches, there and back (seed %i)',
     async (seed) => {
       const random = randomOf(seed)
       const below = (count: number) => Math.floor(random() * count)
-      const shards = await Shards.start({ count: 3, pieceLimits: { entriesMax: 24, bytesMax: 2 ** 16 } })
+      const shards = await Shards.start({ count: 3, batchLimits: { entriesMax: 24, bytesMax: 2 ** 16 } })
       await shards.store('c').shard.change(() => undefined)
       const [a, b, model] = [await shards.connect('a'), await shards.connect('b'), await shards.connect('c')]
       await Promise.all([a('SWAPDB 0 3'), b('SWAPDB 15 0')])
@@ -281,7 +281,7 @@ describe('the copy', () => {
       }
       while (serial < 30) await change()
       shards.carry = async (call) => {
-        if (pieceOf(call) === undefined) return call.deliver()
+        if (batchOf(call) === undefined) return call.deliver()
         if (!isFenced(call)) await change()
         await shards.calls[below(shards.calls.length)]?.deliver().catch(() => undefined)
         const answer = below(10) > 0 && (await call.deliver())
@@ -302,7 +302,7 @@ describe('the copy', () => {
   )
 
   test('has all databases, and values that need several messages', async () => {
-    const { shards, a, b } = await filled(largePieces)
+    const { shards, a, b } = await filled(largeBatches)
     for (let database = 15; database >= 0; database--) {
       await a(`SELECT ${database}`)
       await a(`SET {b} ${database}`)
@@ -326,7 +326,7 @@ describe('the copy', () => {
   })
 
   test('keeps sub-entries from the orphan GC while their head is yet to come, or was prolonged only in the source', async () => {
-    const { shards, a, b } = await filled(largePieces)
+    const { shards, a, b } = await filled(largeBatches)
     await a(`SADD {b}set ${words(2_500, (i) => `m${i}`)}`)
     await a(`HSET {b}hash ${hash}`)
     await a('EXPIRE {b}hash 10')
@@ -334,8 +334,8 @@ describe('the copy', () => {
     const moved = shards.move()
     const release = await scanned
     expect([await a('COPY {b}set {b}built'), await a('PERSIST {b}hash')]).toEqual([':1', ':1'])
-    let pieces = 0
-    const halfBuilt = shards.hold((call) => pieceOf(call) !== undefined && ++pieces === 3)
+    let batches = 0
+    const halfBuilt = shards.hold((call) => batchOf(call) !== undefined && ++batches === 3)
     release()
     const goOn = await halfBuilt
     await shards.members.pass(21 * 40)

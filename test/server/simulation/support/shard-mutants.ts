@@ -30,7 +30,7 @@ export const shardMutants: readonly ShardMutant[] = [
         find: whileFenced,
         replace: `${whileFenced}
       if (time.nowMs() > this.#fence.timeMs + 2_000)
-        return this.#duty.change((record, _, { nowMs }) => abortedIn(record, 'The target is silent.', nowMs))`
+        return this.#task.change((record, _, { nowMs }) => abortedIn(record, 'The target is silent.', nowMs))`
       }
     ]
   },
@@ -44,14 +44,14 @@ export const shardMutants: readonly ShardMutant[] = [
       {
         file: source,
         find: whileFenced,
-        replace: `if (!this.hasFenced) return this.#duty.change((record) => ({ ...record, move: { ...move, step: 'copying' } }))
+        replace: `if (!this.hasFenced) return this.#task.change((record) => ({ ...record, move: { ...move, step: 'copying' } }))
       ${whileFenced}`
       },
       { file: source, find: 'putMarker(view.workspace, ', replace: 'this.hasFenced = true; putMarker(view.workspace, ' }
     ]
   },
   {
-    name: 'accepts pieces after it has taken over',
+    name: 'accepts batches after it has taken over',
     seedClass: 'orders',
     seed: 7,
     breaks: [...lostWrite, 'each key is in one shard'],

@@ -3,7 +3,7 @@ import { expect } from 'vitest'
 import type { PageLimits } from '../../../../../lib/base/source.ts'
 import { allOwners, allSubEntries } from '../../../../../lib/collections/structures/sub-entries.ts'
 import type { ClusterMember } from '../../../../../server/cluster/member/member.ts'
-import type { Piece } from '../../../../../server/shards/moves/messages.ts'
+import type { BatchHeader } from '../../../../../server/shards/moves/messages.ts'
 import { Moves } from '../../../../../server/shards/moves/moves.ts'
 import { databaseIndexes } from '../../../../../server/store/store.ts'
 import type { ShardCalls, ShardMessage } from '../../../../../server/topology/shards/calls.ts'
@@ -22,7 +22,7 @@ export interface Call extends ShardMessage {
 
 interface ShardsOptions extends MembersOptions {
   readonly count?: number
-  readonly pieceLimits?: PageLimits
+  readonly batchLimits?: PageLimits
 }
 
 const names = ['a', 'b', 'c']
@@ -87,10 +87,10 @@ export class Shards {
       }
     }
     const info = (fields: unknown) => void this.steps.push(`${own} ${(fields as { step: string }).step}`)
-    const { pieceLimits = { entriesMax: 8, bytesMax: 2 ** 16 } } = this.#options
+    const { batchLimits = { entriesMax: 8, bytesMax: 2 ** 16 } } = this.#options
     const context = { store: this.members.store(id), calls, clock: this.#clock, log: { info, warn: () => {} } }
     this.#moves.get(id)?.close()
-    const moves = new Moves({ ...context, pieceLimits, isOverQuota: () => this.overQuota.has(own) })
+    const moves = new Moves({ ...context, batchLimits, isOverQuota: () => this.overQuota.has(own) })
     this.#moves.set(id, moves)
     atEnd(() => moves.close())
   }
@@ -184,10 +184,10 @@ const copyOf = ({ fields, bytes }: ShardMessage): ShardMessage => ({
   bytes: bytes && Uint8Array.from(bytes)
 })
 
-export const pieceOf = ({ fields: { piece } }: Call) => piece as Piece | undefined
+export const batchOf = ({ fields: { piece } }: Call) => piece as BatchHeader | undefined
 export const isFenced = ({ fields }: Call): boolean => 'fence' in fields
-export const isSecondPiece = (call: Call): boolean => pieceOf(call)?.number === 1
-export const endsScan = (call: Call): boolean => pieceOf(call)?.position.database === 17
+export const isSecondBatch = (call: Call): boolean => batchOf(call)?.number === 1
+export const endsScan = (call: Call): boolean => batchOf(call)?.position.database === 17
 
 export const words = (count: number, wordsOf: (i: number) => string): string =>
   Array.from({ length: count }, (_, i) => wordsOf(i)).join(' ')
