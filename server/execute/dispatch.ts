@@ -15,7 +15,10 @@ import { mayWait, runWaiting } from './waiting.ts'
 
 /** Whether a request can be in one group with the first one. A `serve` request may change the meaning of the next. */
 export const joins = (first: AdmittedRequest, next: AdmittedRequest): boolean =>
-  first.kind === next.kind && !standsAlone(first) && first.requestId?.id === next.requestId?.id && !mayWait(next)
+  first.kind === next.kind &&
+  !standsAlone(first) &&
+  first.requestId?.sessionId === next.requestId?.sessionId &&
+  !mayWait(next)
 
 /** Whether the next request must not even be admitted before this one is answered. */
 export const standsAlone = (request: AdmittedRequest): boolean => request.kind === 'serve' || mayWait(request)

@@ -67,7 +67,7 @@ function rejection(leader: string, { isClusterClient, link, knowsRedirect, serve
     return movedReply(server.cluster?.ports.movedTo ?? leader, slot)
   }
   if (knowsRedirect) return errorReply(leader, 'REDIRECT')
-  return server.cluster?.watch.isSettling === true ? unanswered : errorReply(leader, 'NOT_LEADER')
+  return server.cluster?.watch.hasJustSwitched === true ? unanswered : errorReply(leader, 'NOT_LEADER')
 }
 
 export const movedReply = (leader: string, slot: number): Reply => errorReply(`${slot} ${leader}`, 'MOVED')

@@ -28,7 +28,7 @@ export function unwrapOnce(outer: AdmittedRequest, caller: Caller, clientName?: 
   return { ...inner, kind: 'write', reply: inner.reply ?? (isWrite ? undefined : notAWrite), requestId }
 }
 
-export function wrapOnce(inner: CommandRequest, { id, number, floor }: RequestId): CommandRequest {
+export function wrapOnce(inner: CommandRequest, { sessionId: id, number, floor }: RequestId): CommandRequest {
   const words = [id, number, floor, inner.name].map((word) => Buffer.from(String(word), 'latin1'))
   return { name: varveOnce.name, args: [...words, ...inner.args], clientName: inner.clientName }
 }

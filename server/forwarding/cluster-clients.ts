@@ -18,7 +18,7 @@ import type { ServedShards } from '../topology/shards/view.ts'
 import type { ForwarderContext } from './context.ts'
 import { Forwarder } from './forwarding.ts'
 import { Freshness } from './freshness.ts'
-import { Settling } from './sentinel-barrier.ts'
+import { SentinelBarrier } from './sentinel-barrier.ts'
 import { SentinelNotices } from './sentinel-notices.ts'
 
 interface ClusterClientsContext extends ForwarderContext {
@@ -56,7 +56,7 @@ export class ClusterClients {
   readonly served: ServedCluster
   readonly #context: ClusterClientsContext
   readonly #freshness: Freshness
-  readonly #settling: Settling
+  readonly #sentinelBarrier: SentinelBarrier
   readonly #notices: SentinelNotices
   readonly #stopFollowingSlots: (() => void) | undefined
   #isDrained = false
@@ -78,19 +78,19 @@ export class ClusterClients {
       },
       onSwitch: (change) => this.#notices.switched(change)
     })
-    this.deliveries = new Deliveries({ view, run: randomUUID(), onLoss: () => this.#disconnectSubscribers() })
+    this.deliveries = new Deliveries({ view, incarnation: randomUUID(), onLoss: () => this.#disconnectSubscribers() })
     this.relay = new Relay(view, broker, this.deliveries)
     this.#freshness = new Freshness(context.store.reads, context.onStale)
     this.forwarder = new Forwarder(context)
-    this.#settling = new Settling(context)
+    this.#sentinelBarrier = new SentinelBarrier(context)
     this.#stopFollowingSlots = this.#followSlots()
-    const settled = async (): Promise<void> => {
-      await Promise.all(this.#notices.formerLeaders.map((id) => this.#settling.wait(id)))
+    const sentinelBarrier = async (): Promise<void> => {
+      await Promise.all(this.#notices.formerLeaders.map((id) => this.#sentinelBarrier.wait(id)))
     }
     this.served = {
       view,
       shards: context.shards,
-      settled,
+      sentinelBarrier,
       watch: this.watch,
       ports: this.ports,
       masterName,
@@ -147,7 +147,8 @@ export class ClusterClients {
   }
 
   close(): void {
-    for (const part of [this.watch, this.relay, this.forwarder, this.ports, this.#settling, this.#notices]) part.close()
+    for (const part of [this.watch, this.relay, this.forwarder, this.ports, this.#sentinelBarrier, this.#notices])
+      part.close()
     this.deliveries.close()
     this.#stopFollowingSlots?.()
   }

@@ -21,7 +21,7 @@ export const tooLarge = errorReply(
 /** The body of a request to the leader. */
 export interface ForwardRequest {
   readonly id: number
-  /** The run id of the sending process, so that a restarted process ignores answers to the previous one. */
+  /** The incarnation of the sender, so that a restarted process ignores answers to the previous one. */
   readonly run: string
   readonly user: string
   readonly language: 'line' | 'resp'

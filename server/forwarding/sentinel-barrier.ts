@@ -1,4 +1,4 @@
-// Settling: waits until a former leader has answered the requests that it was serving.
+// SentinelBarrier: waits until a former leader has answered the requests that it was serving.
 //
 // After a change of leader, node-redis pauses its calls, asks SENTINEL MASTER, closes its connection to the former leader,
 // and repeats the calls that were unanswered. A write that was being forwarded would run twice. The reply to SENTINEL
@@ -9,7 +9,7 @@ import { fieldsOf } from '../peers/calls.ts'
 import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from '../peers/messages.ts'
 import { type ClusterView, memberOf } from '../topology/view.ts'
 
-interface SettlingContext {
+interface SentinelBarrierContext {
   readonly view: ClusterView
   readonly connections: ReadonlyMap<number, ClientConnection>
   readonly after: (ms: number, call: () => void) => () => void
@@ -19,13 +19,13 @@ interface SettlingContext {
 const waitMsMax = 500
 const queuedBytesMax = 32 << 20
 
-export class Settling {
-  readonly #context: SettlingContext
+export class SentinelBarrier {
+  readonly #context: SentinelBarrierContext
   readonly #waiting = new Map<unknown, () => void>()
   readonly #stop: (() => void) | undefined
   #lastId = 0
 
-  constructor(context: SettlingContext) {
+  constructor(context: SentinelBarrierContext) {
     this.#context = context
     this.#stop = context.view.peerMessages?.onMessage((from, message) => this.#receive(from, message))
   }

@@ -5,7 +5,7 @@
 // 2. If the count cannot be sent, the other members pass on that the receiver has lost a message.
 // 3. Members of earlier versions send no counts, so a loss of their messages goes unnoticed.
 //
-// The peer messages of the kind `deliveries` are { run, sent }, { tell: member } and { isLost: true }.
+// The peer messages of the kind `deliveries` are { run: incarnation, sent }, { tell: member } and { isLost: true }.
 
 import { type ClusterView, othersOf } from '../topology/view.ts'
 import { fieldsOf } from './calls.ts'
@@ -14,7 +14,7 @@ import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from './messa
 export interface DeliveriesContext {
   readonly view: ClusterView
   /** Differs after each start of this member. */
-  readonly run: string
+  readonly incarnation: string
   /** A message for the subscribers of this member was lost. */
   readonly onLoss: () => void
 }
@@ -26,7 +26,7 @@ interface Outgoing {
 }
 
 interface Incoming {
-  readonly run: string
+  readonly incarnation: string
   /** The last count of the sender. */
   readonly sent: number
   /** The messages that have arrived since. */
@@ -66,7 +66,7 @@ export class Deliveries {
 
   /** Has to be called about once a second. */
   sweep(): void {
-    const { view, run } = this.#context
+    const { view, incarnation } = this.#context
     const others = othersOf(view).map(({ id }) => id)
     for (const counts of [this.#outgoing, this.#incoming])
       for (const id of counts.keys()) if (!others.includes(id)) counts.delete(id)
@@ -74,7 +74,7 @@ export class Deliveries {
       const outgoing = this.#outgoingTo(id)
       const { sent, swept } = outgoing
       outgoing.swept = sent
-      if (this.#tell(id, { run, sent }) || sent === swept) continue
+      if (this.#tell(id, { run: incarnation, sent }) || sent === swept) continue
       for (const other of others) if (other !== id) this.#tell(other, { tell: id })
     }
   }
@@ -99,16 +99,17 @@ export class Deliveries {
 
   #receive(from: string, message: Buffer): void {
     if (peerMessageKindOf(message) !== 'deliveries') return
-    const { run, sent, tell, isLost } = fieldsOf(decodePeerMessage(message)?.body)
-    if (typeof run === 'string' && typeof sent === 'number') this.#compare(from, run, sent)
+    const { run: incarnation, sent, tell, isLost } = fieldsOf(decodePeerMessage(message)?.body)
+    if (typeof incarnation === 'string' && typeof sent === 'number') this.#compare(from, incarnation, sent)
     else if (typeof tell === 'string') this.#tell(tell, { isLost: true })
     else if (isLost === true) this.#context.onLoss()
   }
 
   /** The first count of a member includes the messages from before this server started, which no client has missed. */
-  #compare(from: string, run: string, sent: number): void {
+  #compare(from: string, incarnation: string, sent: number): void {
     const last = this.#incoming.get(from)
-    this.#incoming.set(from, { run, sent, received: 0 })
-    if (last !== undefined && sent - (last.run === run ? last.sent : 0) > last.received) this.#context.onLoss()
+    this.#incoming.set(from, { incarnation, sent, received: 0 })
+    if (last !== undefined && sent - (last.incarnation === incarnation ? last.sent : 0) > last.received)
+      this.#context.onLoss()
   }
 }

@@ -15,7 +15,7 @@ interface LeaderWatchOptions {
 }
 
 /** Clients whose requests arrive within this time after a change may still know the previous leader. */
-const settlingMs = 2_000
+const justSwitchedMs = 2_000
 /** After this time without a leader, the leader is reported as down. */
 const downAfterMs = 2_000
 
@@ -44,8 +44,8 @@ export class LeaderWatch {
   }
 
   /** Whether the leadership changed so recently that clients may still know the previous leader. */
-  get isSettling(): boolean {
-    return this.#options.nowMs() - this.#switchedMs < settlingMs
+  get hasJustSwitched(): boolean {
+    return this.#options.nowMs() - this.#switchedMs < justSwitchedMs
   }
 
   /** Whether no leader is known. */

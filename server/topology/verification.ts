@@ -13,8 +13,8 @@ export interface MemberDigest {
 }
 
 export interface Verification {
-  /** On the leader: makes all members compute their digests, and ends an earlier run. Resolves with the id of the run. */
+  /** On the leader: makes all members compute their digests, and ends an earlier verification. Resolves with its id. */
   start(): Promise<string>
-  /** The members give up a run for which this is not called any more. */
-  state(run: string): Promise<readonly MemberDigest[]>
+  /** The members give up a verification for which this is not called any more. */
+  state(id: string): Promise<readonly MemberDigest[]>
 }

@@ -1,8 +1,8 @@
 // Drains: lets one member at a time stop for maintenance.
 //
-// 1. A system record names the drained member and the run of its process, so a drain outlives a change of the leader.
+// 1. A system record names the drained member and its incarnation (one start of its process), so a drain outlives a change of the leader.
 // 2. Only the leader writes the record, one request at a time, and only in the term in which it has read it.
-// 3. The leader deletes the record once another run of that member is healthy, or the member is removed.
+// 3. The leader deletes the record once another incarnation of that member is healthy, or the member is removed.
 //
 // A member is *healthy* if it has room on its disk and can answer a linearizable read, which shows that it has caught up.
 
@@ -19,13 +19,14 @@ export interface DrainsContext {
   readonly calls: PeerCalls
   readonly clock: Clock
   /** Differs after each start of this member. */
-  readonly run: string
+  readonly incarnation: string
   /** Whether a peer runs a version of varve that answers no calls. */
   readonly isOutdated: (id: number) => boolean
 }
 
 interface Drain {
   readonly id: string
+  /** The incarnation of the member when it was drained. */
   readonly run: string
 }
 
@@ -33,8 +34,8 @@ const recordKey = 'drain'
 const pollMs = 250
 
 function drainIn(records: readonly (readonly [string, unknown])[] | undefined): Drain | undefined {
-  const { id, run } = fieldsOf(records?.find(([key]) => key === recordKey)?.[1])
-  return typeof id === 'string' && typeof run === 'string' ? { id, run } : undefined
+  const { id, run: incarnation } = fieldsOf(records?.find(([key]) => key === recordKey)?.[1])
+  return typeof id === 'string' && typeof incarnation === 'string' ? { id, run: incarnation } : undefined
 }
 
 export class Drains implements DrainControl {
@@ -47,16 +48,16 @@ export class Drains implements DrainControl {
   #cancelTimer: (() => void) | undefined
 
   constructor(context: DrainsContext) {
-    const { store, calls, run } = context
+    const { store, calls, incarnation } = context
     this.#context = context
     store.records.onChange?.(() => {
       this.#isStale = true
     })
-    calls.handle('run', () => ({ run }))
+    calls.handle('run', () => ({ run: incarnation }))
     calls.handle('healthy-run', async () => {
       if (store.isDamaged || store.database.health === 'stopped') throw new Error('The member cannot store writes.')
       await store.refresh()
-      return { run }
+      return { run: incarnation }
     })
     this.#poll()
   }
@@ -82,11 +83,12 @@ export class Drains implements DrainControl {
   drain(name: string): Promise<void> {
     return this.#change(async (drain) => {
       const { id } = this.#named(name)
-      const [obstacle, run] = await Promise.all([this.#obstacleFor(id, drain), this.#ask(id, 'run')])
+      const [obstacle, incarnation] = await Promise.all([this.#obstacleFor(id, drain), this.#ask(id, 'run')])
       if (obstacle !== undefined) throw new ChangeRefused(obstacle)
-      // Without the run, the return of the same process would look like its restart.
-      if (run === undefined) throw new ChangeRefused(`Member ${name} does not answer. If it is down, just start it.`)
-      return { id, run }
+      // Without the incarnation, the return of the same process would look like its restart.
+      if (incarnation === undefined)
+        throw new ChangeRefused(`Member ${name} does not answer. If it is down, just start it.`)
+      return { id, run: incarnation }
     })
   }
 
@@ -136,7 +138,7 @@ export class Drains implements DrainControl {
     return changed
   }
 
-  /** Resolves with the run of a member, or with undefined if the call fails. */
+  /** Resolves with the incarnation of a member, or with undefined if the call fails. */
   async #ask(id: string, call: 'run' | 'healthy-run'): Promise<string | undefined> {
     const { view, calls, isOutdated } = this.#context
     if (isOutdated(Number(id)))
@@ -145,8 +147,11 @@ export class Drains implements DrainControl {
     return answer && String(answer['run'])
   }
 
-  async #hasEnded({ id, run }: Drain): Promise<boolean> {
-    return memberOf(this.#context.view, id) === undefined || ((await this.#ask(id, 'healthy-run')) ?? run) !== run
+  async #hasEnded({ id, run: incarnation }: Drain): Promise<boolean> {
+    return (
+      memberOf(this.#context.view, id) === undefined ||
+      ((await this.#ask(id, 'healthy-run')) ?? incarnation) !== incarnation
+    )
   }
 
   async #obstacleFor(id: string, drain: Drain | undefined): Promise<string | undefined> {
@@ -159,8 +164,8 @@ export class Drains implements DrainControl {
     const others = voters.filter((voter) => voter.id !== id)
     if (2 * others.length <= voters.length)
       return 'A cluster of fewer than three voters needs all of them. Add a member first.'
-    const runs = await Promise.all(others.map((voter) => this.#ask(voter.id, 'healthy-run')))
-    const unhealthy = others.filter((_, i) => runs[i] === undefined).map(({ name }) => `member ${name}`)
+    const incarnations = await Promise.all(others.map((voter) => this.#ask(voter.id, 'healthy-run')))
+    const unhealthy = others.filter((_, i) => incarnations[i] === undefined).map(({ name }) => `member ${name}`)
     const healthy = others.length - unhealthy.length
     if (2 * healthy > voters.length) return undefined
     return `Only ${healthy} of ${voters.length} voters would be left, which is no majority. Wait for ${unhealthy.join(' and ')} to be online, up to date and able to store writes.`

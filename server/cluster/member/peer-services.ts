@@ -66,7 +66,7 @@ export class PeerServices {
       send: (message, bytes) => transport.sendSnapshot(message, bytes),
       onEvent: onSnapshot
     })
-    this.drains = new Drains({ view, store, calls, clock, isOutdated, run: newId() })
+    this.drains = new Drains({ view, store, calls, clock, isOutdated, incarnation: newId() })
     this.verifier = new Verifier({
       member,
       calls,

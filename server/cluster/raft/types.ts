@@ -79,12 +79,12 @@ export interface RaftConfig {
   readonly electionTicksMin?: number
   readonly heartbeatTicks: number
   /**
-   * The seed of the random election timeouts. It must differ between the nodes of a group, and between the runs of a
+   * The seed of the random election timeouts. It must differ between the nodes of a group, and between the incarnations of a
    * node.
    */
   readonly electionSeed: number
   /**
-   * The first id of a read; later ones count up from it. Ids must not repeat those of an earlier run of this node,
+   * The first id of a read; later ones count up from it. Ids must not repeat those of an earlier incarnation of this node,
    * which a random start below 2^52 ensures.
    */
   readonly readIdStart?: number

@@ -249,10 +249,10 @@ export interface ServedCluster {
   /** Missing in simulated servers. */
   readonly shards?: ShardsView | undefined
   readonly view: ClusterView
-  readonly watch: Pick<LeaderWatch, 'isSettling' | 'isLeaderless' | 'isDown' | 'switches'>
+  readonly watch: Pick<LeaderWatch, 'hasJustSwitched' | 'isLeaderless' | 'isDown' | 'switches'>
   readonly ports: Pick<ClusterPorts, 'of' | 'own' | 'movedTo'>
   /** Shortly after a change of leader, waits until the former one has answered the requests that it is serving. */
-  readonly settled: () => Promise<void> | undefined
+  readonly sentinelBarrier: () => Promise<void> | undefined
   /** `isStale`: this member has not been up to date for several seconds. */
   readonly freshness?: { readonly isStale: boolean }
   /** The name that clients of Sentinel use for the cluster. */

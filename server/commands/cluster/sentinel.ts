@@ -147,7 +147,7 @@ const oneMaster = subcommand('MASTER', {
   serve: async (caller, args, isInTransaction) => {
     caller.isSentinelClient = true
     // forwarding/sentinel-barrier.ts explains the wait.
-    if (!isInTransaction) await caller.server.cluster?.settled()
+    if (!isInTransaction) await caller.server.cluster?.sentinelBarrier()
     return describeMaster(caller, args)
   }
 })

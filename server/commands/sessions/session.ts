@@ -38,7 +38,7 @@ export const varveSession: Command = {
     if (word !== 'CLOSE' || args.length !== 2) return errorReply('VARVE.SESSION takes OPEN, or CLOSE and an id')
     const id = idOf(argument(args, 1))
     if (id === undefined) return invalidId
-    new SessionStep(db.workspace, { id, user: db.caller.user }).remove()
+    new SessionStep(db.workspace, { sessionId: id, user: db.caller.user }).remove()
     return ok
   }
 }

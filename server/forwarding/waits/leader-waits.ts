@@ -12,12 +12,12 @@ import { deleteOldReplies, deleteReplies, memberRequestId } from '../../services
 import { leaderOf } from '../../topology/view.ts'
 import type { ForwarderContext } from '../context.ts'
 import { plain, queuedBytesMax } from '../messages.ts'
-import { type Answers, type Calls, itemBytesMax, itemsMax, type Outcome, type SentWait } from './messages.ts'
+import { type Answers, type Calls, itemBytesMax, itemsMax, type SentWait, type WaitOutcome } from './messages.ts'
 import { lastingRefusalOf } from './put-back.ts'
 
 interface Link {
   readonly member: string
-  readonly run: string
+  readonly incarnation: string
   readonly number: number
   /** The numbers of messages in both directions. */
   received: number
@@ -25,7 +25,7 @@ interface Link {
   silentSweeps: number
   isEnded: boolean
   readonly attempts: Map<number, Attempt>
-  readonly outcomes: Outcome[]
+  readonly outcomes: WaitOutcome[]
 }
 
 interface Attempt {
@@ -79,7 +79,8 @@ export class LeaderWaits {
     }
     for (const number of calls.cancelled) this.#cancel(link.attempts.get(number))
     // What cannot be deleted here is deleted when it is old.
-    if (calls.received.length > 0) deleteReplies(this.#context.store, link.run, calls.received).catch(() => undefined)
+    if (calls.received.length > 0)
+      deleteReplies(this.#context.store, link.incarnation, calls.received).catch(() => undefined)
     if (calls.isPing) this.#answerSoon(link)
     if (!calls.hasMore && this.#gathering?.missing.delete(from) && this.#gathering.missing.size === 0) this.#gathered()
     this.#startAll()
@@ -125,14 +126,14 @@ export class LeaderWaits {
   }
 
   /** Undefined unless the message is the next one of a link that lasts. */
-  #linkOf(member: string, { run, link: number, sequence, term }: Calls): Link | undefined {
+  #linkOf(member: string, { run: incarnation, link: number, sequence, term }: Calls): Link | undefined {
     if (term === undefined || term !== this.#term) return undefined
-    const name = `${member} ${run}`
+    const name = `${member} ${incarnation}`
     let link = this.#links.get(name)
     if (link === undefined || link.number < number) {
       if (link !== undefined) this.#end(link)
       const counts = { received: 0, sent: 0, silentSweeps: 0 }
-      link = { member, run, number, ...counts, isEnded: false, attempts: new Map(), outcomes: [] }
+      link = { member, incarnation, number, ...counts, isEnded: false, attempts: new Map(), outcomes: [] }
       this.#links.set(name, link)
     }
     if (link.number > number) return undefined
@@ -217,12 +218,13 @@ export class LeaderWaits {
     const refusal = (): Reply | undefined => {
       if (attempt.isCancelled) return missingArray
       if (this.#isReachable(link)) return undefined
-      // The waiter is running, and must not be ended within its run.
+      // The waiter is running, and must not be ended before it returns.
       queueMicrotask(() => this.#end(link))
       return missingArray
     }
     const replyBytesMax = isOwn ? Number.POSITIVE_INFINITY : queuedBytesMax
-    const requestId = request.requestId ?? memberRequestId(link.run, wait.number, wait, { refusal, replyBytesMax })
+    const requestId =
+      request.requestId ?? memberRequestId(link.incarnation, wait.number, wait, { refusal, replyBytesMax })
     return { ...request, kind: 'write', reply: lastingRefusalOf(request), requestId }
   }
 
@@ -234,12 +236,18 @@ export class LeaderWaits {
   }
 
   #answer(link: Link): void {
-    const { member, run, number, outcomes, isEnded } = link
+    const { member, incarnation, number, outcomes, isEnded } = link
     let [count, bytes] = [0, 0]
     while (count < Math.min(outcomes.length, itemsMax) && bytes < itemBytesMax)
-      bytes += sizeOf([(outcomes[count++] as Outcome).reply])
+      bytes += sizeOf([(outcomes[count++] as WaitOutcome).reply])
     this.#due.delete(link)
-    const answers = { run, link: number, sequence: link.sent++, outcomes: outcomes.splice(0, count), isEnded }
+    const answers = {
+      run: incarnation,
+      link: number,
+      sequence: link.sent++,
+      outcomes: outcomes.splice(0, count),
+      isEnded
+    }
     if (!this.#send(member, answers)) this.#end(link)
     else if (outcomes.length > 0 && !this.#due.has(link)) {
       this.#due.add(link)

@@ -2,7 +2,7 @@
 // message is missing, and then asks its owner to send all waits again.
 import { leaderOf } from '../../topology/view.ts'
 import type { ForwarderContext } from '../context.ts'
-import { type Answers, type Calls, itemBytesMax, itemsMax, type Outcome, type SentWait } from './messages.ts'
+import { type Answers, type Calls, itemBytesMax, itemsMax, type SentWait, type WaitOutcome } from './messages.ts'
 
 export interface LinkedWait {
   readonly number: number
@@ -16,7 +16,7 @@ export interface LinkedWait {
 export interface LinkOwner {
   /** In the order of their arrival. */
   waits(): Iterable<LinkedWait>
-  finished(outcome: Outcome): void
+  finished(outcome: WaitOutcome): void
   send(to: string, calls: Calls): boolean
 }
 

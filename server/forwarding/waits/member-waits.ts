@@ -24,7 +24,7 @@ import { isInTransit } from '../../topology/shards/move-steps.ts'
 import type { ForwarderContext } from '../context.ts'
 import { queuedBytesMax, refused, tooLarge } from '../messages.ts'
 import { type LinkedWait, MemberLink } from './member-link.ts'
-import type { Calls, Outcome, SentWait } from './messages.ts'
+import type { Calls, SentWait, WaitOutcome } from './messages.ts'
 import { putBackOf } from './put-back.ts'
 import { isMisplaced, PutBackRelay } from './put-back-relay.ts'
 
@@ -210,7 +210,7 @@ export class MemberWaits {
     if (wait.blocking !== undefined) this.#cancel(wait, unknownOutcome)
   }
 
-  #finished({ number, reply: sent }: Outcome): void {
+  #finished({ number, reply: sent }: WaitOutcome): void {
     const wait = this.#waits.get(number)
     if (wait?.isOnLink !== true) return
     wait.isOnLink = false

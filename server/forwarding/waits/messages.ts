@@ -18,6 +18,7 @@ export interface SentWait {
 }
 
 interface OnLink {
+  /** The incarnation of the member: it differs after each start of its process. */
   readonly run: string
   /** Grows with each link of the process. */
   readonly link: number
@@ -39,14 +40,14 @@ export interface Calls extends OnLink {
   readonly isPing: boolean
 }
 
-export interface Outcome {
+export interface WaitOutcome {
   readonly number: number
   readonly reply: Reply
 }
 
 /** From the leader to a member. */
 export interface Answers extends OnLink {
-  readonly outcomes: readonly Outcome[]
+  readonly outcomes: readonly WaitOutcome[]
   /** The link has ended. Its waits take nothing more. */
   readonly isEnded: boolean
 }
@@ -56,11 +57,11 @@ export const itemsMax = 128
 export const itemBytesMax = 2 ** 20
 
 const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0
-const isRun = (value: unknown): value is string => typeof value === 'string' && /^[0-9a-f]{1,40}$/.test(value)
+const isIncarnation = (value: unknown): value is string => typeof value === 'string' && /^[0-9a-f]{1,40}$/.test(value)
 const fieldsOf = (value: unknown): Record<string, unknown> => (isObject(value) ? value : {})
 
 function isOnLink({ run, link, sequence }: Record<string, unknown>): boolean {
-  return isRun(run) && isCount(link) && isCount(sequence)
+  return isIncarnation(run) && isCount(link) && isCount(sequence)
 }
 
 function isWait(value: unknown): boolean {
@@ -91,5 +92,5 @@ export function decodeAnswers(message: Buffer): Answers | undefined {
 /** @see PutBackRelay */
 export function decodeRelayed(message: Buffer): { readonly run: string; readonly wait: SentWait } | undefined {
   const { run, wait } = fieldsOf(bodyOf(message))
-  return isRun(run) && isWait(wait) ? { run, wait: wait as SentWait } : undefined
+  return isIncarnation(run) && isWait(wait) ? { run, wait: wait as SentWait } : undefined
 }

@@ -41,7 +41,7 @@ export function memberRequestId(
 ): RequestId {
   const key = keyOf(incarnation, number)
   return {
-    id: incarnation,
+    sessionId: incarnation,
     number,
     floor: number,
     user,

@@ -11,7 +11,7 @@ import { bucketCount, keyOfBucket, ownerOf, SessionRecord } from './record.ts'
 
 export interface RequestId {
   /** `<bucket>-<random>` */
-  readonly id: string
+  readonly sessionId: string
   readonly number: number
   /** The lowest number whose reply the client lacks. */
   readonly floor: number
@@ -76,7 +76,7 @@ export function parseRequestId(
   if (id === undefined) return invalidId
   const number = numberOf(argument(args, 1))
   const floor = numberOf(argument(args, 2))
-  if (number >= floor && number < floor + sessionWindow) return { id, number, floor, user, version }
+  if (number >= floor && number < floor + sessionWindow) return { sessionId: id, number, floor, user, version }
   return errorReply(`number and floor count from 1, and number is from floor to floor + ${sessionWindow - 1}`)
 }
 
@@ -85,7 +85,7 @@ export class SessionStep implements Step {
   readonly #key: Buffer
   readonly #record: SessionRecord | undefined
 
-  constructor(workspace: Workspace, { id, user }: Pick<RequestId, 'id' | 'user'>) {
+  constructor(workspace: Workspace, { sessionId: id, user }: Pick<RequestId, 'sessionId' | 'user'>) {
     this.#system = new View(workspace, systemDatabase)
     this.#key = keyOfId(id)
     const record = SessionRecord.read(this.#system, this.#key)

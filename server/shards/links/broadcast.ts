@@ -5,7 +5,7 @@
 // 2. Batches are numbered, so a receiver notices a gap. A member that may have missed one is told the number once a
 //    second until it answers, with the age of the loss: its subscribers have missed nothing from before its start.
 //
-//   request  { name: 'publish', member, run, after, lostAgoMs } with the bytes (channel bytes · message bytes)*
+//   request  { name: 'publish', member, run: incarnation, after, lostAgoMs } with the bytes (channel bytes · message bytes)*
 import { randomBytes } from 'node:crypto'
 import { ByteReader, ByteWriter } from '../../cluster/transport/bytes.ts'
 import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
@@ -32,11 +32,11 @@ export class Broadcast {
   readonly #live: LiveMap
   readonly #connections: ShardConnections
   readonly #clients: ShardClients
-  readonly #run = randomBytes(6).toString('base64')
+  readonly #incarnation = randomBytes(6).toString('base64')
   readonly #startedMs: number
   /** Both have the ids of members as keys. */
   readonly #losses = new Map<unknown, Loss>()
-  readonly #received = new Map<unknown, { readonly run: unknown; readonly batches: number }>()
+  readonly #received = new Map<unknown, { readonly incarnation: unknown; readonly batches: number }>()
   #batch: { readonly writer: ByteWriter; count: number; bytes: number } | undefined
   #batches = 0
   #lastSent: Promise<unknown> | undefined
@@ -64,12 +64,12 @@ export class Broadcast {
 
   /** Throws if the request is invalid. */
   receive({ head, bytes }: CallMessage): void {
-    const { member, run, after, lostAgoMs } = fieldsOf(head)
+    const { member, run: incarnation, after, lostAgoMs } = fieldsOf(head)
     const known = this.#received.get(member)
-    const expected = known === undefined ? undefined : known.run === run ? known.batches : 0
+    const expected = known === undefined ? undefined : known.incarnation === incarnation ? known.batches : 0
     const batches = countOf(after)
     if (batches < (expected ?? 0)) return
-    this.#received.set(member, { run, batches: batches + Number(bytes !== undefined) })
+    this.#received.set(member, { incarnation, batches: batches + Number(bytes !== undefined) })
     const ageMs = this.#context.clock.nowMs() - this.#startedMs
     if (expected === undefined ? Number(lostAgoMs) < ageMs : batches > expected) this.#clients.onLoss()
     if (!Buffer.isBuffer(bytes)) return
@@ -120,7 +120,7 @@ export class Broadcast {
     let retryMs = loss?.retryMs ?? nowMs
     if (nowMs >= retryMs) {
       const lostAgoMs = loss && Math.round(nowMs - loss.lostMs)
-      const head = { name: 'publish', member: view.ownId, run: this.#run, after: this.#batches, lostAgoMs }
+      const head = { name: 'publish', member: view.ownId, run: this.#incarnation, after: this.#batches, lostAgoMs }
       try {
         await this.#connections.call(recipient, { head, bytes })
         if (this.#losses.get(id) === loss) this.#losses.delete(id)
