@@ -20,11 +20,11 @@ import { ClusterClients } from './forwarding/cluster-clients.ts'
 import type { ScriptMessage } from './lua/scripts.ts'
 import { Scripts } from './lua/scripts.ts'
 import { bareHost } from './net/addresses.ts'
+import { type ServerClock, systemClock } from './net/clock.ts'
 import { type Address, type Connection, endAndLinger, type Listener, type Place } from './net/connection.ts'
 import { keepAliveSecondsMax } from './net/keep-alive.ts'
 import { NodeListener } from './net/node-listener.ts'
 import { Reactor } from './net/reactor.ts'
-import { afterOnMachine, type Clock, systemClock } from './net/server-clock.ts'
 import { listenOnSocket, type SocketListener, type SocketOptions } from './net/socket-file.ts'
 import { TlsAcceptor, type TlsOptions } from './net/tls.ts'
 import { errorReply } from './protocol/reply.ts'
@@ -84,7 +84,7 @@ export interface ServerOptions extends Listening {
   readonly backups?: Backups | undefined
   /** Without it, connections are not encrypted. */
   readonly tls?: TlsOptions | undefined
-  readonly clock?: Clock
+  readonly clock?: ServerClock
   /** @see ServerView.loadingMs */
   readonly loadingMs?: number
   /** The RESP commands by name; all of varve's by default. */
@@ -118,7 +118,7 @@ export class Server {
   readonly #view: ServerView
   readonly #users: Users
   readonly #memory: Memory
-  readonly #clock: Clock
+  readonly #clock: ServerClock
   readonly #tlsAcceptor: TlsAcceptor | undefined
   readonly #broker = new Broker()
   readonly #activity: Activity
@@ -144,7 +144,7 @@ export class Server {
     )
     this.#tlsAcceptor = options.tls && this.#makeTlsAcceptor(options.tls)
     this.#clusterClients = this.#makeClusterClients(options)
-    this.#activity = new Activity(this.#store, this.#broker, this.#timers(), this.#clusterClients?.deliveries)
+    this.#activity = new Activity(this.#store, this.#broker, this.#clock, this.#clusterClients?.deliveries)
     this.#activity.notifications.setting = options.keyspaceEvents ?? ''
     this.#activity.quota.bytesMax = options.dataBytesMax ?? 0
     this.#view = this.#makeView(options)
@@ -180,7 +180,7 @@ export class Server {
       this.#view.waits.checkAccess()
     })
     this.#activity.pause.onEnd = () => this.#view.waits.wakeAll()
-    this.#stopCountingExpiries = this.#statistics.expiring.watch(store, this.#clock.nowMs)
+    this.#stopCountingExpiries = this.#statistics.expiring.watch(store, this.#clock.dateMs)
     this.#statistics.samples.take(this.#view)
   }
 
@@ -270,7 +270,7 @@ export class Server {
 
   /** Checks the time limits of all connections; cheaper than a timer for each. */
   #sweep(): void {
-    const nowMs = this.#clock.nowMs()
+    const nowMs = this.#clock.dateMs()
     for (const connection of this.#connections.values()) connection.sweep(nowMs)
     this.#clusterClients?.sweep()
     this.#activity.sweep()
@@ -350,12 +350,9 @@ export class Server {
       server: () => this.#view,
       forwards: forwardsWrites,
       onStale,
-      ...this.#timers()
+      nowMs: this.#clock.dateMs,
+      after: this.#clock.after
     })
-  }
-
-  #timers(): Required<Pick<Clock, 'nowMs' | 'after'>> {
-    return { nowMs: this.#clock.nowMs, after: (ms, call) => (this.#clock.after ?? afterOnMachine)(ms, call) }
   }
 
   #makeTlsAcceptor(options: TlsOptions): TlsAcceptor {
@@ -419,13 +416,13 @@ export class Server {
     const address = () => this.#listener?.address
     const socket = () => this.#socketListener
     const store = this.#store
-    const slowLog = new SlowLog(this.#clock.nowMs, onSlow)
+    const slowLog = new SlowLog(this.#clock.dateMs, onSlow)
     const { monitors, notifications, usage } = this.#activity
     return {
       nodeId: this.#nodeId,
       runId,
       version: version(),
-      startedMs: this.#clock.nowMs(),
+      startedMs: this.#clock.dateMs(),
       clients,
       commands,
       broker: this.#broker,
@@ -433,7 +430,7 @@ export class Server {
       scripts: new Scripts(store, this.#limits.scriptMs, onScriptLog),
       trackingTable: new TrackingTable(store.changes, this.#activity.expiries),
       observers: observersOf([monitors, trackers, notifications, usage, this.#statistics, slowLog, indexesOf(store)]),
-      waits: new Waits(store, this.#timers()),
+      waits: new Waits(store, this.#clock),
       store,
       ...readsOf(store, reads),
       exec,
@@ -467,7 +464,7 @@ export class Server {
       configFile,
       loadingMs,
       stalls,
-      nowMs: this.#clock.nowMs,
+      nowMs: this.#clock.dateMs,
       cursors: new CursorTable(Math.random),
       random: Math.random,
       status: () => store.status(),

@@ -7,27 +7,21 @@
 
 import native from '#native'
 import { about } from './addon.ts'
+import { type Cancel, type Clock, timerMsMax } from './clock.ts'
 
-export type Timer = native.Timer | NodeJS.Timeout
-
-export interface Timers {
-  /** Milliseconds from an arbitrary start, with fractions. The value never decreases. */
-  nowMs(): number
-  /** Calls back once after `ms`. The process may exit before that, unless `keepsAlive` is set. */
-  after(ms: number, call: () => void, keepsAlive?: boolean): Timer
-  cancel(timer: Timer | undefined): void
+/** The Clock of the engine. It has no date, because each database takes that from its option `clock`. */
+export interface Timers extends Omit<Clock, 'dateMs'> {
+  /** The process may exit before the timer fires, unless `keepsAlive` is set. */
+  after(ms: number, call: () => void, keepsAlive?: boolean): Cancel
   /** Calls back after the event loop has processed sockets and timers. */
   nextTurn(call: () => void): void
 }
 
-/** The longest delay that a timer accepts. */
-const msMax = 2 ** 31 - 1
-
 const ofTheLoop: Timers = {
-  nowMs: native.nowMs,
-  after: (ms, call, keepsAlive = false) => native.setTimer(Math.min(Math.ceil(ms), msMax), keepsAlive, call),
-  cancel: (timer) => {
-    if (timer !== undefined) native.cancelTimer(timer as native.Timer)
+  monotonicMs: native.nowMs,
+  after: (ms, call, keepsAlive = false) => {
+    const timer = native.setTimer(Math.min(Math.ceil(ms), timerMsMax), keepsAlive, call)
+    return () => native.cancelTimer(timer)
   },
   nextTurn: native.setImmediate
 }
@@ -35,19 +29,17 @@ const ofTheLoop: Timers = {
 const { setTimeout, clearTimeout, setImmediate } = globalThis
 
 const ofJavaScript: Timers = {
-  nowMs: native.nowMs,
+  monotonicMs: native.nowMs,
   after: (ms, call, keepsAlive = false) => {
-    const timer = setTimeout(call, Math.min(ms, msMax))
+    const timer = setTimeout(call, Math.min(ms, timerMsMax))
     if (!keepsAlive) timer.unref()
-    return timer
+    return () => clearTimeout(timer)
   },
-  cancel: (timer) => clearTimeout(timer as NodeJS.Timeout | undefined),
   nextTurn: (call) => void setImmediate(call)
 }
 
 /** The timers of this copy of the module. The simulator replaces them with Object.assign. */
 export const timers: Timers = { ...(about.hasTimers ? ofTheLoop : ofJavaScript) }
 
-/** @see Timers.after */
-export const sleep = (ms: number, keepsAlive = false): Promise<void> =>
-  new Promise((resolve) => void timers.after(ms, resolve, keepsAlive))
+/** `timers` with `keepsAlive` set, for the functions of clock.ts. */
+export const keepAliveTimers: Pick<Clock, 'after'> = { after: (ms, call) => timers.after(ms, call, true) }

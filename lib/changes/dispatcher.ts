@@ -7,7 +7,8 @@
 // 3. For that, the log keeps the records from `#older` on. Every queued operation lies after this mark.
 // 4. An error ends all subscriptions. Each reader then reads the log itself, and meets the error if it concerns it.
 
-import { sleep, type Timer, timers } from '../base/timers.ts'
+import { type Cancel, sleep } from '../base/clock.ts'
+import { timers } from '../base/timers.ts'
 import type { Turn } from '../engine/read/turn.ts'
 import { type Logged, sizeOf } from './cursor.ts'
 import { type ChangeSource, type LogReader, type Position, type Slice, waitMs } from './source.ts'
@@ -47,9 +48,9 @@ export class Dispatcher {
   #older: Mark
   #newer: Mark
   #bytesSinceNewer = 0
-  #syncTimer: Timer | undefined
+  #cancelSyncTimer: Cancel | undefined
   #waiters = 0
-  #keepingAlive: Timer | undefined
+  #cancelKeepAlive: Cancel | undefined
   /** The loop of a reader that was closed may still wait for the source. The next loop shares that wait. */
   #waiting: Promise<void> | undefined
 
@@ -82,8 +83,8 @@ export class Dispatcher {
     if (!this.#subscriptions.isEmpty) return
     this.#reader?.close()
     this.#reader = undefined
-    timers.cancel(this.#syncTimer)
-    this.#syncTimer = undefined
+    this.#cancelSyncTimer?.()
+    this.#cancelSyncTimer = undefined
   }
 
   /** The next operation of the subscription that is on disk. */
@@ -103,16 +104,16 @@ export class Dispatcher {
   /** Counts the subscribers that begin or cease to wait. The process stays alive while one waits. */
   noteWaiting(change: 1 | -1): void {
     this.#waiters += change
-    if (this.#waiters > 0) this.#keepingAlive ??= timers.after(waitMs, this.#tick, true)
+    if (this.#waiters > 0) this.#cancelKeepAlive ??= timers.after(waitMs, this.#tick, true)
     else {
-      timers.cancel(this.#keepingAlive)
-      this.#keepingAlive = undefined
+      this.#cancelKeepAlive?.()
+      this.#cancelKeepAlive = undefined
     }
   }
 
   // Dropping a space that was never written into leaves no operation that would wake its subscribers.
   readonly #tick = (): void => {
-    this.#keepingAlive = timers.after(waitMs, this.#tick, true)
+    this.#cancelKeepAlive = timers.after(waitMs, this.#tick, true)
     for (const { subscriber } of this.#subscriptions.all(({ state }) => state === 'dropped')) subscriber.onReady()
   }
 
@@ -135,13 +136,13 @@ export class Dispatcher {
     const concerned = await this.#distribute(slice, reader)
     if (this.#reader !== reader) return
     if (concerned.size > 0) await this.sync()
-    else if (this.#read !== this.#durable) this.#syncTimer ??= timers.after(syncDelayMs, this.#syncLate)
+    else if (this.#read !== this.#durable) this.#cancelSyncTimer ??= timers.after(syncDelayMs, this.#syncLate)
     for (const subscription of concerned) {
       subscription.subscriber.onReady()
       await this.turn.answer(undefined, 4)
     }
     if (!slice.isLast) return this.turn.answer(undefined, 16)
-    if (concerned.size === 0 && slice.operations.length > 0) await sleep(gatherMs)
+    if (concerned.size === 0 && slice.operations.length > 0) await sleep(timers, gatherMs)
     if (this.#reader !== reader) return
     this.#waiting ??= this.source.wait(slice.sequence).finally(() => {
       this.#waiting = undefined
@@ -183,7 +184,7 @@ export class Dispatcher {
   }
 
   readonly #syncLate = (): void => {
-    this.#syncTimer = undefined
+    this.#cancelSyncTimer = undefined
     // The sync of the next slice that concerns a subscriber reports the error.
     this.sync().catch(() => undefined)
   }

@@ -2,8 +2,9 @@
 // a sequence, and feeds resume after it as after any other change. The logger follows the log, which adds no work to the
 // path of writes, and keeps a schedule (expiry-schedule.ts).
 
+import { sleep } from '../base/clock.ts'
 import { toVarveError } from '../base/errors.ts'
-import { sleep, timers } from '../base/timers.ts'
+import { timers } from '../base/timers.ts'
 import type { Batch } from '../bytes/batch.ts'
 import { storedKey } from '../bytes/codec.ts'
 import type { StoredEntry } from '../engine/read/entry.ts'
@@ -54,7 +55,7 @@ export class ExpiryLogger {
       } catch (error) {
         if (closing.signal.aborted) return
         emit('background-error', { what: 'logging expiries', error: toVarveError(error) })
-        await sleep(retryMs)
+        await sleep(timers, retryMs)
       }
     }
   }
@@ -72,7 +73,7 @@ export class ExpiryLogger {
         const due = await store.page({ space: systemSpace, span: dueSpan(nowMs) }, stepEntries)
         store.context.checkOpen()
         await Promise.all(this.#step(cursor, due))
-        await (due.length > 0 || !cursor.isAtEnd ? turn.spend(stepEntries) : sleep(pollMs))
+        await (due.length > 0 || !cursor.isAtEnd ? turn.spend(stepEntries) : sleep(timers, pollMs))
       }
     } finally {
       cursor.close()
@@ -120,7 +121,7 @@ export class ExpiryLogger {
     const store = this.#store
     const writes: Promise<void>[] = []
     store.context.writer.drainSync()
-    for (const endMs = timers.nowMs() + stepMs; !cursor.isAtEnd; ) {
+    for (const endMs = timers.monotonicMs() + stepMs; !cursor.isAtEnd; ) {
       const slice = cursor.take().filter((logged) => this.#concerns(logged))
       if (slice.length > 0) {
         const { isWritten, done } = store.writeNow((batch) => note(slice, writerOf(batch)))
@@ -129,7 +130,7 @@ export class ExpiryLogger {
         writes.push(done)
         if (!isWritten) return writes
       }
-      if (timers.nowMs() > endMs && !cursor.isAtEnd) return writes
+      if (timers.monotonicMs() > endMs && !cursor.isAtEnd) return writes
     }
     if (due.length > 0) writes.push(store.writeNow((batch) => this.#expire(due, batch)).done)
     return writes

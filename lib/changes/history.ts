@@ -2,6 +2,7 @@
 // as engine/log/retention.ts allows, and wakes the readers that wait for a write.
 
 import native from '#native'
+import { sleep, WakeSignal } from '../base/clock.ts'
 import { VarveError } from '../base/errors.ts'
 import type { Emit } from '../base/events.ts'
 import type { ResumePoint } from '../base/resume-token.ts'
@@ -50,7 +51,7 @@ export class History {
   readonly #counts = new Map<number, number>()
   #firstNeeded = Number.POSITIVE_INFINITY
   #memberLineage: Lineage | undefined
-  readonly #sleepers = new Set<() => void>()
+  readonly #wakeSignal = new WakeSignal()
   /** The last record that is known to be on disk. */
   #syncedIndex = 0
 
@@ -185,25 +186,14 @@ export class History {
   }
 
   /** Resolves after the next write, after `wake`, or after `ms`. The process may end meanwhile. */
-  sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const end = (): void => {
-        this.#sleepers.delete(cancel)
-        resolve()
-      }
-      const timer = timers.after(ms, end)
-      const cancel = (): void => {
-        timers.cancel(timer)
-        end()
-      }
-      this.#sleepers.add(cancel)
-      // The owner of a member calls `wake` when entries are applied.
-      if (this.context.applier === undefined) this.context.log.onAppend = this.wake
-    })
+  sleep(ms: number): Promise<unknown> {
+    // The owner of a member calls `wake` when entries are applied.
+    if (this.context.applier === undefined) this.context.log.onAppend = this.wake
+    return sleep(timers, ms, this.#wakeSignal)
   }
 
   readonly wake = (): void => {
     this.context.log.onAppend = undefined
-    for (const cancel of this.#sleepers) cancel()
+    this.#wakeSignal.wake()
   }
 }

@@ -1,6 +1,7 @@
 // ChangePages: reads changes a page at a time, for readers that state their position with each request. The cursor of
 // a page is parked for the next one. That saves the search in the log, and keeps the records that its reader needs.
 
+import type { Cancel } from '../base/clock.ts'
 import { timers } from '../base/timers.ts'
 import { keyEncodingOf, valueEncodingOf } from '../bytes/encodings.ts'
 import type { Bounds } from '../engine/read/bounds.ts'
@@ -48,7 +49,7 @@ const parkedBytesMax = 64 << 20
 export class ChangePages {
   readonly #history: History
   /** In the order in which they were parked. */
-  readonly #parked = new Map<Cursor, ReturnType<typeof timers.after>>()
+  readonly #parked = new Map<Cursor, Cancel>()
 
   constructor(history: History) {
     this.#history = history
@@ -100,8 +101,7 @@ export class ChangePages {
   }
 
   #unpark(cursor: Cursor): Cursor {
-    const timer = this.#parked.get(cursor)
-    if (timer !== undefined) timers.cancel(timer)
+    this.#parked.get(cursor)?.()
     this.#parked.delete(cursor)
     return cursor
   }

@@ -2,8 +2,9 @@
 
 import { hostname } from 'node:os'
 import native from '#native'
+import { sleep } from '../base/clock.ts'
 import { lockAdvice, VarveError } from '../base/errors.ts'
-import { sleep, timers } from '../base/timers.ts'
+import { keepAliveTimers, timers } from '../base/timers.ts'
 import { join, lockName, parentOf } from './files.ts'
 import type { Disk } from './fs.ts'
 
@@ -36,16 +37,16 @@ export async function lockDirectory(
   timeoutMs = 0
 ): Promise<native.Lock> {
   const owner = `process ${process.pid} on ${hostname()}`
-  const endMs = timers.nowMs() + timeoutMs
+  const endMs = timers.monotonicMs() + timeoutMs
   for (;;) {
-    const isLast = timers.nowMs() >= endMs
+    const isLast = timers.monotonicMs() >= endMs
     try {
       return await disk.lock(join(directory, lockName), exclusive, owner)
     } catch (error) {
       if (!(error instanceof VarveError) || error.code !== 'VARVE_LOCKED') throw error
       if (isLast) throw locked(directory, error)
     }
-    await sleep(Math.min(lockPauseMs, timeoutMs), true)
+    await sleep(keepAliveTimers, Math.min(lockPauseMs, timeoutMs))
   }
 }
 

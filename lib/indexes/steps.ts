@@ -35,9 +35,9 @@ export class Steps {
       const last = page.at(-1)
       if (last === undefined) return
       await this.write((batch) => {
-        const startMs = timers.nowMs()
+        const startMs = timers.monotonicMs()
         step(page, batch)
-        limit = timers.nowMs() - startMs > stepMs ? Math.ceil(limit / 2) : Math.min(limit * 2, stepKeysMax)
+        limit = timers.monotonicMs() - startMs > stepMs ? Math.ceil(limit / 2) : Math.min(limit * 2, stepKeysMax)
       })
       await this.store.context.turn.spend(stepKeysMax)
       yield page.length

@@ -39,12 +39,12 @@ export class ChangePages {
     const request = (since: RequestArgument | undefined, ...more: RequestArgument[]) =>
       encodeRequest(['CHANGES', 'SINCE', since ?? 'START', ...range, ...block, ...more])
     const [token, sequence] = typeof point === 'object' ? [encodeToken(point), point.sequence] : [point, point]
-    const endMs = environment.nowMs() + timeoutMs
+    const endMs = environment.monotonicMs() + timeoutMs
     for (let refusals = 0, knowsTokens = true; ; ) {
       signal.throwIfAborted()
       this.#pool ??= Pool.forReads(this.#settings)
       try {
-        const leftMs = Math.max(1, Math.ceil(endMs - environment.nowMs()))
+        const leftMs = Math.max(1, Math.ceil(endMs - environment.monotonicMs()))
         const bytes = knowsTokens ? request(token, ...newerWords) : request(sequence)
         return await this.#pool.submit(bytes, true, { signal, timeoutMs: leftMs })
       } catch (caught) {
@@ -56,7 +56,7 @@ export class ChangePages {
         const isPassing = error.code === 'UNREACHABLE' || isTransient(error)
         // Another member may have a longer history, or a later version of varve.
         const asksOthers = !isPassing && error.reply !== undefined && ++refusals < targets.length
-        if (!(isPassing || asksOthers) || environment.nowMs() >= endMs) throw error
+        if (!(isPassing || asksOthers) || environment.monotonicMs() >= endMs) throw error
         this.#pool.tryNextMember()
       }
     }

@@ -240,7 +240,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
   async #askNow(since: string | number): Promise<number> {
     const { timeoutMs, environment } = this.#settings
     const router = this.#router
-    const endMs = environment.nowMs() + timeoutMs
+    const endMs = environment.monotonicMs() + timeoutMs
     for (let leftMs = timeoutMs; router.shards === undefined || router.isClosed; ) {
       const options = { timeoutMs: leftMs, signal: this.#ending.signal }
       const reply = router.toLeader(['CHANGES', 'SINCE', 'NOW', ...this.#request.range], false, options)
@@ -250,7 +250,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
       } catch (caught) {
         const error = caught as ClientError
         if (error.code !== 'OUTCOME_UNKNOWN' && !isTransient(error) && error.reply !== 'CROSSSLOT') throw error
-        leftMs = Math.ceil(endMs - environment.nowMs())
+        leftMs = Math.ceil(endMs - environment.monotonicMs())
         // Another attempt would come after the writes that were made since, and the feed would miss them.
         if (leftMs > 0 && router.lastWrite === lastWrite && error.reply !== 'BUSY') continue
         throw new ClientError('UNREACHABLE', 'No server has told where the feed begins. Create it again.', {

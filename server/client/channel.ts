@@ -2,8 +2,9 @@
 // assigned to the requests in order. A channel ends once, and then returns its unanswered requests. The connections of
 // varve/client and of the command line are built on it.
 import type { Socket } from 'node:net'
+import type { Clock } from '../../lib/base/clock.ts'
 import { Push, ReplyError, ReplyParser, type ReplyValue } from '../protocol/resp-replies.ts'
-import { type Clock, nextTick } from './clock.ts'
+import { nextTick } from './clock.ts'
 import { Fifo } from './fifo.ts'
 
 export interface ChannelOptions<Request> {
@@ -166,7 +167,7 @@ export class Channel<Request extends { readonly bytes: Buffer }> {
   }
 
   #noteActivity(): void {
-    this.#activeMs = this.#options.clock.nowMs()
+    this.#activeMs = this.#options.clock.monotonicMs()
   }
 
   /** Ends the channel if requests are unanswered and the server is silent for `silenceMs`. */
@@ -176,7 +177,7 @@ export class Channel<Request extends { readonly bytes: Buffer }> {
     const look = (ms: number): void => {
       this.#stopWatching = clock.after(ms, () => {
         if (this.#isUploading) this.#noteActivity()
-        const leftMs = this.#activeMs + silenceMs - clock.nowMs()
+        const leftMs = this.#activeMs + silenceMs - clock.monotonicMs()
         if (leftMs > 0) look(Math.ceil(leftMs))
         else this.#endSilent()
       })

@@ -118,7 +118,7 @@ export class Client<Key = string, Value = string> {
   readonly #collections = new ClientBackend(
     (...request) => this.send(...request),
     (...request) => this.#router.wait(...request),
-    () => this.#settings.environment.nowMs()
+    () => this.#settings.environment.monotonicMs()
   )
   /** Is called by `close`. @internal */
   onClose: (() => void) | undefined
@@ -126,7 +126,11 @@ export class Client<Key = string, Value = string> {
   private constructor(settings: Settings, router: Router) {
     this.#settings = settings
     this.#router = router
-    this.#deciding = { send: router.toLeader, nowMs: settings.environment.nowMs, timeoutMs: settings.timeoutMs }
+    this.#deciding = {
+      send: router.toLeader,
+      monotonicMs: settings.environment.monotonicMs,
+      timeoutMs: settings.timeoutMs
+    }
   }
 
   /**

@@ -1,19 +1,16 @@
 // The clock and timers of the client. They are captured when the module is loaded, so that calls still end in time if a
 // test installs fake timers later.
 
-export interface Clock {
-  nowMs(): number
-  /** Calls `call` once after `ms` milliseconds. The returned function cancels it. */
-  after(ms: number, call: () => void): () => void
-}
+import type { Clock } from '../../lib/base/clock.ts'
 
 const { setTimeout, clearTimeout } = globalThis
-const nowMs = performance.now.bind(performance)
 /** Calls a function after the pending microtasks of this turn. */
 export const nextTick: typeof process.nextTick = process.nextTick.bind(process)
 
+/** Its timers keep the process alive. */
 export const realClock: Clock = {
-  nowMs,
+  monotonicMs: performance.now.bind(performance),
+  dateMs: Date.now,
   after: (ms, call) => {
     const timer = setTimeout(call, ms)
     return () => clearTimeout(timer)

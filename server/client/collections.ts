@@ -43,13 +43,13 @@ export class ClientBackend implements Backend {
   readonly readOptions = ['timeoutMs', 'signal']
   readonly writeOptions = ['sync', ...this.readOptions]
   readonly invalid = invalid
-  readonly nowMs: () => number
+  readonly monotonicMs: () => number
   readonly #send: Send
   readonly #wait: Waits['run']
   #decoded = 0
 
-  constructor(send: Send, wait: Waits['run'], nowMs: () => number) {
-    this.nowMs = nowMs
+  constructor(send: Send, wait: Waits['run'], monotonicMs: () => number) {
+    this.monotonicMs = monotonicMs
     this.#wait = wait
     this.#send = send
   }

@@ -26,21 +26,21 @@ export interface DecideOptions extends CallOptions {
 /** @internal */
 export interface Deciding {
   readonly send: Send
-  readonly nowMs: () => number
+  readonly monotonicMs: () => number
   /** Time limit for all attempts together. */
   readonly timeoutMs: number
 }
 
 /** @internal */
 export async function decide<Result>(
-  { send, nowMs, timeoutMs }: Deciding,
+  { send, monotonicMs, timeoutMs }: Deciding,
   keys: readonly (string | Uint8Array)[],
   make: (entries: Entries) => Made<Result>,
   { sync = false, signal }: DecideOptions
 ): Promise<Result> {
-  const endMs = nowMs() + timeoutMs
+  const endMs = monotonicMs() + timeoutMs
   for (let tries = 0; ; tries++) {
-    const leftMs = Math.ceil(endMs - nowMs())
+    const leftMs = Math.ceil(endMs - monotonicMs())
     if (leftMs <= 0) throw contended(tries)
     const options = { timeoutMs: leftMs, ...(signal === undefined ? {} : { signal }) }
     const seen = entriesOf(await send(['ENTRIES', ...keys], true, options))

@@ -1,8 +1,9 @@
 // The only place where the client uses a clock, randomness and sockets, so that tests can replace them.
 import { connect as connectPlain, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
+import type { Clock } from '../../lib/base/clock.ts'
 import { connectOptionsOf } from '../net/addresses.ts'
-import { type Clock, realClock } from './clock.ts'
+import { realClock } from './clock.ts'
 import type { Target } from './endpoints.ts'
 
 export interface Environment extends Clock {
@@ -22,16 +23,4 @@ export const realEnvironment: Environment = {
     const named = /^[\d.]+$|:/.test(host) ? {} : { servername: host }
     return connectTls({ ...named, ...tls, ...connectOptionsOf(target) })
   }
-}
-
-/**
- * Pause before the next attempt to connect: random, up to a limit that doubles with each attempt, so that clients do
- * not reconnect simultaneously.
- */
-export function backoffMs(
-  tries: number,
-  { firstMs, mostMs }: { firstMs: number; mostMs: number },
-  random: number
-): number {
-  return Math.round(Math.min(mostMs, firstMs * 2 ** Math.min(tries, 30)) * random)
 }

@@ -1,5 +1,6 @@
 // The options of a client, with all defaults and checks.
 import type { ConnectionOptions } from 'node:tls'
+import { timerMsMax } from '../../lib/base/clock.ts'
 import { bareHost, socketPathFault } from '../net/addresses.ts'
 import type { KeyEncoding, ValueEncoding } from './encoding.ts'
 import { type ShardPlace, type Target, targetsOf } from './endpoints.ts'
@@ -182,11 +183,8 @@ function routingOf(options: ClientOptions<KeyEncoding, ValueEncoding>): Pick<Set
   return { readFrom, exactlyOnce }
 }
 
-/** The longest time that timers of JavaScript support. */
-const timeMsMax = 2 ** 31 - 1
-
 /** @internal */
-export const time = (name: string, ms: number): number => whole(name, ms, 1, timeMsMax)
+export const time = (name: string, ms: number): number => whole(name, ms, 1, timerMsMax)
 
 function whole(name: string, value: number, min: number, max = Number.MAX_SAFE_INTEGER): number {
   if (Number.isSafeInteger(value) && value >= min && value <= max) return value

@@ -10,11 +10,12 @@
 // 4. When the leader changes, the old connections are retired: they close after their last reply. Nothing new is sent
 //    until then, which keeps the order of calls.
 import { onAbort } from '../../lib/base/abort.ts'
+import { backoffMs } from '../../lib/base/backoff.ts'
+import { sleep, WakeSignal } from '../../lib/base/clock.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import { Call, type CallOptions } from './call.ts'
 import { Connection } from './connection.ts'
 import { Endpoints } from './endpoints.ts'
-import { backoffMs } from './environment.ts'
 import { aborted, busy, ClientError, closedBefore, outcomeUnknown } from './errors.ts'
 import { Fifo } from './fifo.ts'
 import { type Settings, time } from './options.ts'
@@ -25,12 +26,12 @@ import { Sessions } from './sessions.ts'
 interface Slot {
   connection: Connection | undefined
   tries: number
-  stopWaiting: (() => void) | undefined
 }
 
 export class Pool {
   readonly #settings: Settings
   readonly #slots: readonly Slot[]
+  readonly #wakeSignal = new WakeSignal()
   readonly #endpoints: Endpoints
   readonly #waiting = new Fifo<Call>()
   /** Connections to a previous leader that still have unanswered calls. */
@@ -55,13 +56,12 @@ export class Pool {
   private constructor(settings: Settings, firstTarget = 0) {
     this.#settings = settings
     this.#endpoints = new Endpoints(settings.targets, firstTarget)
-    const nowMs = (): number => settings.environment.nowMs()
-    this.#sessions = new Sessions({ nowMs, onOpened: (error) => this.#onSessionOpened(error) })
+    const monotonicMs = (): number => settings.environment.monotonicMs()
+    this.#sessions = new Sessions({ monotonicMs, onOpened: (error) => this.#onSessionOpened(error) })
     this.#retries = new Retries(settings, this.#sessions)
     this.#slots = Array.from({ length: settings.poolSize }, () => ({
       connection: undefined,
-      tries: 0,
-      stopWaiting: undefined
+      tries: 0
     }))
   }
 
@@ -389,19 +389,10 @@ export class Pool {
     if (error.code === 'DENIED' && this.openConnections === 0) this.#rejectWaiting(error)
   }
 
-  #pause(slot: Slot): Promise<void> {
+  #pause(slot: Slot): Promise<unknown> {
     const { environment, reconnect } = this.#settings
-    const ms = backoffMs(slot.tries - 1, reconnect, environment.random())
-    return new Promise((resolve) => {
-      const stop = environment.after(ms, () => {
-        slot.stopWaiting = undefined
-        resolve()
-      })
-      slot.stopWaiting = () => {
-        stop()
-        resolve()
-      }
-    })
+    const ms = backoffMs(slot.tries, { ...reconnect, jitter: 1 }, environment.random())
+    return sleep(environment, Math.round(ms), this.#wakeSignal)
   }
 
   #rejectSome(isMeant: (call: Call) => boolean, error: ClientError): void {
@@ -416,7 +407,7 @@ export class Pool {
   }
 
   async #close(): Promise<void> {
-    for (const { stopWaiting } of this.#slots) stopWaiting?.()
+    this.#wakeSignal.wake()
     if (this.openConnections === 0) this.#rejectWaiting(closedBefore())
     await this.idle()
     this.#sessions.close(this.#writeConnection)

@@ -90,10 +90,10 @@ export class Retries {
     const isElsewhere = followsLeader(this.#settings) && (error.code === 'NOT_LEADER' || error.code === 'NO_LEADER')
     if (!isElsewhere && !(call.isInDoubt && isTransient(error))) return false
     const leader = leaderIn(reply)
-    if (call.moves++ === 0) call.movedMs = environment.nowMs()
+    if (call.moves++ === 0) call.movedMs = environment.monotonicMs()
     move(leader, leader === undefined || call.moves > 2)
     if (call.moves <= movesMax || (call.isInDoubt && reply.code !== 'READONLY')) return true
-    return leader !== undefined && environment.nowMs() - call.movedMs < electionMs
+    return leader !== undefined && environment.monotonicMs() - call.movedMs < electionMs
   }
 
   /**

@@ -67,7 +67,7 @@ export class Router {
     this.#send(this.#requestOf(parts, isRead, options, true))
 
   async wait(partsOf: WaitingParts, isRead: boolean, options: WaitOptions): Promise<ReplyValue> {
-    const endMs = this.settings.environment.nowMs() + options.waitMs
+    const endMs = this.settings.environment.monotonicMs() + options.waitMs
     return (
       this.shards?.wait(partsOf, isRead, options, endMs) ??
       this.#first.waits.run(partsOf, isRead, options).catch((error: ClientError) => {
@@ -94,7 +94,7 @@ export class Router {
   ): Request {
     const order = ++this.#lastOrder
     if (!isRead && parts[0] !== 'CHANGES') this.lastWrite = order
-    const startMs = this.settings.environment.nowMs()
+    const startMs = this.settings.environment.monotonicMs()
     return { parts, bytes: encodeRequest(parts), isRead, needsLeader, key, options, order, startMs }
   }
 

@@ -8,7 +8,7 @@ import { type ClientError, isTransient } from './errors.ts'
 import { ClientSession } from './session.ts'
 
 export interface SessionsContext {
-  nowMs(): number
+  monotonicMs(): number
   /** The attempt to open a session has ended. With an error, the server takes no writes at present. */
   onOpened(error?: ClientError): void
 }
@@ -70,8 +70,8 @@ export class Sessions {
 
   /** Asks for a session. Returns true if there is none to wait for. */
   #open(connection: Connection): boolean {
-    const { nowMs, onOpened } = this.#context
-    if (!connection.isResp3 || (this.#refused?.by === connection && nowMs() < this.#refused.untilMs)) return true
+    const { monotonicMs, onOpened } = this.#context
+    if (!connection.isResp3 || (this.#refused?.by === connection && monotonicMs() < this.#refused.untilMs)) return true
     if (this.#isOpening) return false
     this.#isOpening = true
     // The request can be repeated like a read, because an unused session does no harm.
@@ -80,7 +80,7 @@ export class Sessions {
       this.#isOpening = false
       const isPassing = error !== undefined && (error.reply === undefined || isTransient(error))
       if (Buffer.isBuffer(id)) this.#current = new ClientSession(id.toString('latin1'))
-      else if (!isPassing) this.#refused = { by: connection, untilMs: nowMs() + askAgainMs }
+      else if (!isPassing) this.#refused = { by: connection, untilMs: monotonicMs() + askAgainMs }
       onOpened(error !== undefined && isTransient(error) ? error : undefined)
     }
     call.promise.then(end, (error: ClientError) => end(null, error))

@@ -33,7 +33,7 @@ export class ClientStore implements BasicStore {
   private constructor(client: BufferClient, status: StoreStatus) {
     this.#client = client
     this.#status = status
-    this.#writes = new Writes({ send: client.send, nowMs: () => performance.now(), timeoutMs })
+    this.#writes = new Writes({ send: client.send, monotonicMs: () => performance.now(), timeoutMs })
   }
 
   /** Makes a store from a client whose keys and values are Buffers. The store closes the client. */

@@ -4,6 +4,7 @@
 // To end a wait early, the client ends its side of the connection. The request is then sent again like any write in doubt,
 // without time to wait, so an element that the server had just taken is not lost.
 import { onAbort } from '../../lib/base/abort.ts'
+import { timerMsMax } from '../../lib/base/clock.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../protocol/resp-requests.ts'
 import type { CallOptions } from './call.ts'
@@ -22,7 +23,6 @@ export interface WaitOptions extends CallOptions {
 /** A longer wait takes several requests, because only a reply shows that the server is alive. */
 const stepMs = 30_000
 const idlePoolsMax = 32
-const timerMsMax = 2 ** 31 - 1
 
 export class Waits {
   readonly #settings: Settings
@@ -58,17 +58,17 @@ export class Waits {
   }
 
   async #run(partsOf: WaitingParts, isRead: boolean, options: WaitOptions): Promise<ReplyValue> {
-    const { nowMs } = this.#settings.environment
-    const endMs = nowMs() + options.waitMs
+    const { monotonicMs } = this.#settings.environment
+    const endMs = monotonicMs() + options.waitMs
     this.#checkWanted(options)
     const pool = this.#idle.pop() ?? Pool.forReads(this.#settings)
     let isUsable = false
     try {
       let reply: ReplyValue
       do {
-        reply = await this.#step(pool, partsOf, isRead, { ...options, waitMs: Math.min(endMs - nowMs(), stepMs) })
+        reply = await this.#step(pool, partsOf, isRead, { ...options, waitMs: Math.min(endMs - monotonicMs(), stepMs) })
         if (reply === null) this.#checkWanted(options)
-      } while (reply === null && nowMs() < endMs)
+      } while (reply === null && monotonicMs() < endMs)
       isUsable = options.signal?.aborted !== true
       return reply
     } catch (error) {
@@ -84,10 +84,10 @@ export class Waits {
     const { environment, exactlyOnce } = this.#settings
     const { waitMs, signal, timeoutMs = this.#settings.timeoutMs } = options
     const givingUp = new AbortController()
-    let endMs = environment.nowMs() + waitMs
+    let endMs = environment.monotonicMs() + waitMs
     let isSent = false
     let cancelTimer: (() => void) | undefined
-    const bytesOf = (): Buffer => encodeRequest(partsOf(Math.max(1, Math.ceil(endMs - environment.nowMs()))))
+    const bytesOf = (): Buffer => encodeRequest(partsOf(Math.max(1, Math.ceil(endMs - environment.monotonicMs()))))
     const remake = (): Buffer => {
       isSent = true
       return bytesOf()

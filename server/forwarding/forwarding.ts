@@ -9,6 +9,7 @@
 //    client's connection.
 // 4. Blocking writes take another way (waits/), on which they can be sent again.
 
+import { sleep, WakeSignal } from '../../lib/base/clock.ts'
 import type { Forwarding } from '../commands/base/caller.ts'
 import { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
@@ -66,7 +67,7 @@ export class Forwarder implements Forwarding {
   readonly #pending = new Map<number, PendingRequest>()
   readonly #stops: (() => void)[]
   /** Functions that end the current pauses between attempts. */
-  readonly #pauses = new Set<() => void>()
+  readonly #wakeSignal = new WakeSignal()
   #lastId = 0
   #leads: boolean
   #isClosed = false
@@ -134,7 +135,7 @@ export class Forwarder implements Forwarding {
     this.#leaderQueue.close()
     this.#waits.close()
     this.#abandon(() => true)
-    for (const end of this.#pauses) end()
+    this.#wakeSignal.wake()
   }
 
   async #request(payload: ForwardPayload): Promise<readonly Reply[]> {
@@ -145,7 +146,7 @@ export class Forwarder implements Forwarding {
     while (replies.some(isRefused) && nowMs() < untilMs && !this.#isClosed) {
       const positions = repeatable(replies)
       if (positions.length === 0) break
-      if (view.epoch === epoch) await this.#pause(retryDelayMs)
+      if (view.epoch === epoch) await sleep(this.#context, retryDelayMs, this.#wakeSignal)
       epoch = view.epoch
       const { requests, watched } = payload
       const rest = watched === undefined ? positions.map((at) => requests[at] as CommandRequest) : requests
@@ -161,18 +162,6 @@ export class Forwarder implements Forwarding {
     return this.#leaderQueue
       .run(() => this.#attempt(payload).catch(() => repeated(unknownOutcome, count)))
       .catch(() => repeated(refused, count))
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const end = () => {
-        cancel()
-        this.#pauses.delete(end)
-        resolve()
-      }
-      const cancel = this.#context.after(ms, end)
-      this.#pauses.add(end)
-    })
   }
 
   async #attempt(payload: ForwardPayload): Promise<readonly Reply[]> {
@@ -223,7 +212,7 @@ export class Forwarder implements Forwarding {
       if (pending.to !== leader?.id) pending.untilMs = Math.min(pending.untilMs, nowMs() + formerLeaderMs)
     this.#waits.leaderChanged()
     this.#leaderQueue.release()
-    for (const end of this.#pauses) end()
+    this.#wakeSignal.wake()
   }
 
   #abandon(isOver: (pending: PendingRequest) => boolean): void {

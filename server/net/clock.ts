@@ -1,25 +1,25 @@
-// The time as a parameter, for parts whose tests must not wait for real time.
+// The Clock of a server and of a cluster member.
 import { performance } from 'node:perf_hooks'
+import type { Cancel, Clock } from '../../lib/base/clock.ts'
 
-export interface Clock {
-  /** A monotonic time in milliseconds, from an arbitrary start. */
-  nowMs(): number
-  /** Calls `call` once after `ms` milliseconds, unless the returned function was called before. */
-  after(ms: number, call: () => void): () => void
+export interface ServerClock extends Clock {
+  /**
+   * Calls back about once a second. A chain of `after` calls cannot replace this: it would break for good if a program
+   * that embeds the server used fake timers for a while.
+   */
+  everySecond(call: () => void): Cancel
 }
 
-/** The clock and timers of the machine. The timers do not keep the process running. */
-export const systemClock: Clock = {
-  nowMs: () => performance.now(),
+/** The clocks and timers of the machine. The timers do not keep the process alive. */
+export const systemClock: ServerClock = {
+  monotonicMs: () => performance.now(),
+  dateMs: Date.now,
   after: (ms, call) => {
     const timer = setTimeout(call, ms).unref()
     return () => clearTimeout(timer)
+  },
+  everySecond: (call) => {
+    const timer = setInterval(call, 1_000).unref()
+    return () => clearInterval(timer)
   }
-}
-
-/** Rejects with this message unless the work has ended in time. The work goes on. */
-export function withinMs<Result>(clock: Clock, ms: number, work: Promise<Result>, message: string): Promise<Result> {
-  return new Promise((resolve, reject) => {
-    void work.then(resolve, reject).then(clock.after(ms, () => reject(new Error(message))))
-  })
 }

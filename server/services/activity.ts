@@ -1,5 +1,6 @@
 // Activity: the parts of a server that observe or delay the requests of all its clients.
 
+import type { Clock } from '../../lib/base/clock.ts'
 import { defaultThresholds, type Thresholds } from '../../lib/collections/structures/store.ts'
 import type { Deliveries } from '../peers/deliveries.ts'
 import type { DatabaseSummary, Store } from '../store/store.ts'
@@ -12,7 +13,6 @@ import { Notifications } from './notifications/notifications.ts'
 import { Pause } from './pause.ts'
 import type { Broker } from './pubsub/broker.ts'
 import { Quota } from './quota.ts'
-import type { Timers } from './timers.ts'
 
 export class Activity {
   readonly monitors: Monitors
@@ -34,14 +34,14 @@ export class Activity {
   readonly #store: Store
   #summaries: readonly DatabaseSummary[] = []
 
-  constructor(store: Store, broker: Broker, timers: Timers, deliveries?: Deliveries) {
+  constructor(store: Store, broker: Broker, clock: Clock, deliveries?: Deliveries) {
     this.#store = store
-    this.monitors = new Monitors(timers.nowMs)
-    this.pause = new Pause(timers)
+    this.monitors = new Monitors(clock.dateMs)
+    this.pause = new Pause(clock)
     this.quota = new Quota(store)
-    this.crossSlots = new CrossSlots(timers.nowMs)
-    this.usage = new KeyUsage(timers.nowMs)
-    this.expiries = new Expiries(store, { ...timers, nowMs: () => store.cluster?.time?.clientMs() ?? timers.nowMs() })
+    this.crossSlots = new CrossSlots(clock.dateMs)
+    this.usage = new KeyUsage(clock.dateMs)
+    this.expiries = new Expiries(store, { ...clock, dateMs: () => store.cluster?.time?.clientMs() ?? clock.dateMs() })
     this.notifications = new Notifications(broker, this.expiries, store.cluster, deliveries, store.library?.changes)
   }
 

@@ -1,22 +1,19 @@
 // Pause: the state of CLIENT PAUSE. connection/pausing.ts decides which requests wait.
-import type { Timers } from './timers.ts'
+import { type Clock, timerMsMax } from '../../lib/base/clock.ts'
 
 export type PauseMode = 'ALL' | 'WRITE'
 
-/** The longest delay that a timer of Node.js supports, about 25 days. */
-const pauseMsMax = 2 ** 31 - 1
-
 export class Pause {
   onEnd: () => void = () => {}
-  readonly #timers: Timers
+  readonly #clock: Clock
   readonly #waiting = new Map<object, (value: undefined) => void>()
   #mode: PauseMode | undefined
   #untilMs = 0
   #cancel: (() => void) | undefined
   #isClosed = false
 
-  constructor(timers: Timers) {
-    this.#timers = timers
+  constructor(clock: Clock) {
+    this.#clock = clock
   }
 
   /** Undefined while there is no pause. */
@@ -32,11 +29,11 @@ export class Pause {
   begin(mode: PauseMode, ms: number): void {
     if (this.#isClosed) return
     if (this.#mode !== 'ALL') this.#mode = mode
-    const untilMs = this.#timers.nowMs() + ms
+    const untilMs = this.#clock.dateMs() + ms
     if (untilMs < this.#untilMs) return
     this.#untilMs = untilMs
     this.#cancel?.()
-    this.#cancel = this.#timers.after(Math.min(ms, pauseMsMax), () => this.end())
+    this.#cancel = this.#clock.after(Math.min(ms, timerMsMax), () => this.end())
   }
 
   end(): void {

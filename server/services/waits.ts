@@ -1,7 +1,7 @@
 // Waits: the clients that wait in a blocking command, and the connection between their wait queues
 // (lib/collections/waits/) and the store. It sees the writes in their order, and puts a decision that serves the ready
 // wait queues before all other decisions.
-import { afterAnyTime } from '../../lib/base/deadline.ts'
+import { afterAnyTime, type Clock } from '../../lib/base/clock.ts'
 import type { Spans } from '../../lib/base/spans.ts'
 import { type OpenBatch, Waiters } from '../../lib/collections/waits/waiters.ts'
 import { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
@@ -14,7 +14,6 @@ import {
   systemDatabase,
   type WriteObserver
 } from '../store/store.ts'
-import type { Timers } from './timers.ts'
 
 /** `release`: the connection closes without a reply. `timeout` and `error` are the replies of CLIENT UNBLOCK. */
 export type Ending = 'release' | 'timeout' | 'error'
@@ -45,16 +44,16 @@ export class Waits implements WriteObserver {
   /** Set on a member that does not lead, and so cannot decide. It has to call `serveReads`. */
   serveInstead: (() => void) | undefined
   readonly #store: Store
-  readonly #timers: Timers
+  readonly #clock: Clock
   readonly #clients = new Map<Client, ClientWait>()
   /** For each database, whether it has the space of a name. */
   readonly #isSpace = databaseIndexes.map((database) => (space: string) => space === this.spaceOf(database))
   #isPlanned = false
   #isClosed = false
 
-  constructor(store: Store, timers: Timers) {
+  constructor(store: Store, clock: Clock) {
     this.#store = store
-    this.#timers = timers
+    this.#clock = clock
     this.waiters = store.library?.waiters ?? new Waiters()
     store.writeObservers.add(this)
   }
@@ -89,7 +88,7 @@ export class Waits implements WriteObserver {
 
   /** @see afterAnyTime */
   after(ms: number, call: () => void): () => void {
-    return afterAnyTime(this.#timers.after, ms, call)
+    return afterAnyTime(this.#clock, ms, call)
   }
 
   /** The name under which the waiters of a database are queued. */

@@ -55,7 +55,7 @@ export async function openSharding(options: ShardingOptions): Promise<Sharding> 
   const control = new Control({ store, shards, config, clock, log })
   const controlled = Object.assign(shards, { control })
   const fence = new FenceAge()
-  const fenceMs = (): number => fence.measure(store.shard.record, clock.nowMs())
+  const fenceMs = (): number => fence.measure(store.shard.record, clock.monotonicMs())
   const stopMeasuring = store.shard.onChange(fenceMs)
   return {
     shards: Object.assign(controlled, { figures: () => figuresOf(controlled, store.shard.record, fenceMs()) }),

@@ -4,7 +4,6 @@ import type { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { invalid, VarveError } from '../../lib/base/errors.ts'
-import { sleep } from '../../lib/base/timers.ts'
 import { Client } from '../client/client.ts'
 import type { KeyEncoding, KeyOf, ValueEncoding, ValueOf } from '../client/encoding.ts'
 import type { Target } from '../client/endpoints.ts'
@@ -27,6 +26,8 @@ import '../../lib/database/other-stores.ts'
 import '../server.ts'
 /** @internal */
 import '../store/stand-alone.ts'
+import { sleep } from '../../lib/base/clock.ts'
+import { keepAliveTimers } from '../../lib/base/timers.ts'
 
 /** The options of `Client.connect` without those that say where the server is. */
 export type EmbeddedClientOptions<K extends KeyEncoding = 'utf8', V extends ValueEncoding = 'utf8'> = Omit<
@@ -185,7 +186,7 @@ export class EmbeddedServer {
     this.#closed ??= this.#closeClients().then(() => {
       this.#stopping.abort()
       // BullMQ cannot close a connection while ioredis waits to connect again, which takes one timer (ioredis.ts).
-      return this.#ended.finally(() => sleep(2, true))
+      return this.#ended.finally(() => sleep(keepAliveTimers, 2))
     })
     return this.#closed
   }

@@ -115,7 +115,7 @@ export class ChangeLog {
     const subscription = subscribe(this.#spaceOf(request.database), request.range)
     const all = [subscription]
     if (request.withMoves === true) all.push(subscribe(this.#markerSpace, { gte: markerKey, lt: keyAfter(markerKey) }))
-    const timer = timers.after(ms, wake, true)
+    const cancelTimer = timers.after(ms, wake, true)
     try {
       let position = since
       // The dispatcher may have read further than the page.
@@ -132,7 +132,7 @@ export class ChangeLog {
       this.#pages.leave(position)
       return reached
     } finally {
-      timers.cancel(timer)
+      cancelTimer()
       for (const one of all) dispatcher.unsubscribe(one)
     }
   }

@@ -158,6 +158,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   'server/connection': [...lib('base'), ...server('protocol net store auth services commands/base commands execute')],
   'server/forwarding': [
+    ...lib('base'),
     ...server('protocol topology peers store services commands/base commands/pubsub commands/cluster execute'),
     ...server('connection')
   ],
@@ -174,13 +175,13 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...lib('bytes sharing/readers/inspector.ts'),
     ...server('net store auth services http console')
   ],
-  'server/shards/links': server('net topology peers store logging cluster/transport'),
+  'server/shards/links': [...lib('base'), ...server('net topology peers store logging cluster/transport')],
   'server/shards': server('net topology shards/moves config logging shards/links shards/controller cluster/member'),
-  'server/shards/etcd': server('net peers config'),
-  'server/shards/controller': server('net topology peers config store logging shards/etcd'),
+  'server/shards/etcd': [...lib('base'), ...server('net peers config')],
+  'server/shards/controller': [...lib('base'), ...server('net topology peers config store logging shards/etcd')],
   'server/cluster/raft': [],
-  'server/cluster/transport': server('net cluster/raft'),
-  'server/cluster/snapshots': [...lib('member'), ...server('net peers cluster/raft cluster/transport')],
+  'server/cluster/transport': [...lib('base'), ...server('net cluster/raft')],
+  'server/cluster/snapshots': [...lib('base member'), ...server('net peers cluster/raft cluster/transport')],
   'server/cluster/member': [
     'lib',
     ...lib('base collections/structures engine/write changes member'),

@@ -3,7 +3,8 @@
 // directory again in the same way, and repeat their unanswered calls in order. The owner has written none of these,
 // unless its thread was terminated.
 
-import { sleep, timers } from '../../base/timers.ts'
+import { sleep } from '../../base/clock.ts'
+import { keepAliveTimers, timers } from '../../base/timers.ts'
 import { type Database, type ErrorCode, type OpenOptions, open, VarveError } from '../../index.ts'
 import { settingsOf } from '../../options/options.ts'
 import type { Inner } from './iterators.ts'
@@ -163,7 +164,7 @@ const waitMsMax = 30_000
 // A thread that is opening or closing the database has the lock, but accepts no other thread. So this function waits
 // for it, and for another process only as long as `lockTimeoutMs` says.
 async function ownOrAttach(path: string, options: OpenOptions): Promise<Opened> {
-  const startMs = timers.nowMs()
+  const startMs = timers.monotonicMs()
   const { lockTimeoutMs } = settingsOf(options)
   const mayAttach = !options.readOnly && !options.errorIfExists
   for (;;) {
@@ -178,7 +179,7 @@ async function ownOrAttach(path: string, options: OpenOptions): Promise<Opened> 
       if (!hasCode(error, 'VARVE_NOT_FOUND') && !hasCode(error, 'VARVE_CLOSED')) throw error
     }
     const holder = Number(/, by process (\d+) /.exec(locked.message)?.[1] ?? process.pid)
-    if (timers.nowMs() - startMs >= Math.max(lockTimeoutMs, holder === process.pid ? waitMsMax : 0)) throw locked
-    await sleep(pauseMs, true)
+    if (timers.monotonicMs() - startMs >= Math.max(lockTimeoutMs, holder === process.pid ? waitMsMax : 0)) throw locked
+    await sleep(keepAliveTimers, pauseMs)
   }
 }

@@ -2,12 +2,13 @@
 // base backups that are due (bases.ts). It repeats failed work, and reports its state. No write waits for it, and its
 // pauses do not keep the process alive.
 
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
+import { sleep, WakeSignal } from '../../base/clock.ts'
 import { noop } from '../../base/empty.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
 import type { Emit } from '../../base/events.ts'
 import { timers } from '../../base/timers.ts'
 import { readIdentity } from '../../disk/identity.ts'
-import { RetryPauses } from '../../engine/compaction/retry-pauses.ts'
 import type { ArchiveSettings } from '../../options/archive.ts'
 import type { Bucket } from '../buckets/bucket.ts'
 import type { CopySource } from '../copies/source.ts'
@@ -40,7 +41,8 @@ interface Waiter {
   readonly end: (error?: Error) => void
 }
 
-const pauseMs = { soon: 10, retryMax: 5000, standby: 10_000 } as const
+const pauseMs = { soon: 10, standby: 10_000 } as const
+const backoff: Backoff = { firstMs: 250, mostMs: 5_000 }
 /** A lasting failure is reported again after this time. */
 const reportMs = 60_000
 const handoverMs = 300
@@ -51,7 +53,7 @@ export class Archiver {
   readonly #context: ArchiverContext
   #place: Place
   #urlOf: (() => Promise<string>) | undefined
-  readonly #pauses = new RetryPauses()
+  readonly #wakeSignal = new WakeSignal()
   readonly #waiters = new Set<Waiter>()
   readonly #running: Promise<void>
   /** Aborted when the role changes, and at the end. */
@@ -123,7 +125,7 @@ export class Archiver {
 
   #wake(): void {
     this.#isWoken = true
-    this.#pauses.cut()
+    this.#wakeSignal.wake()
   }
 
   get #error(): Error | undefined {
@@ -169,14 +171,14 @@ export class Archiver {
       this.#place.uploader.measureLagMs()
       // A member may meet the timeline of its cluster later: the founder begins it.
       if (isConflict(this.#roundError) && !local.isMember) return
-      if (waitMs > 0 && !this.#isWoken) await this.#pauses.wait(waitMs)
+      if (waitMs > 0 && !this.#isWoken) await sleep(timers, waitMs, this.#wakeSignal)
     }
   }
 
   // Returns the pause before the next round.
   async #work(chain: Chain): Promise<number> {
     const { uploader, url } = this.#place
-    const beganMs = timers.nowMs()
+    const beganMs = timers.monotonicMs()
     const wanted = this.#urlOf === undefined ? url : await this.#urlOf()
     if (wanted !== url) return this.#moveTo(wanted).then(() => 0)
     if (!this.#isLeading) return uploader.follow(chain).then(() => pauseMs.standby)
@@ -192,7 +194,7 @@ export class Archiver {
       this.#context.emit('archive-recovered', { url: chain.bucket.url })
     }
     for (const waiter of this.#waiters) if (waiter.isDone()) waiter.end()
-    return isComplete ? this.#context.settings.intervalMs - (timers.nowMs() - beganMs) : 0
+    return isComplete ? this.#context.settings.intervalMs - (timers.monotonicMs() - beganMs) : 0
   }
 
   #noteFailure(error: Error): number {
@@ -202,7 +204,7 @@ export class Archiver {
     this.#report(error)
     if (!isConflict(error)) {
       this.#reject(error, this.#round)
-      return Math.min(pauseMs.retryMax, 250 * 2 ** this.#failuresInRow++)
+      return backoffMs(++this.#failuresInRow, backoff)
     }
     this.#context.local.keepFrom(Number.POSITIVE_INFINITY)
     this.#role.abort()
@@ -219,8 +221,8 @@ export class Archiver {
 
   #report(error: Error): void {
     this.#failures++
-    if (this.#reportedMs !== undefined && timers.nowMs() - this.#reportedMs < reportMs) return
-    this.#reportedMs = timers.nowMs()
+    if (this.#reportedMs !== undefined && timers.monotonicMs() - this.#reportedMs < reportMs) return
+    this.#reportedMs = timers.monotonicMs()
     this.#context.emit('archive-error', { error })
   }
 
@@ -235,12 +237,12 @@ export class Archiver {
     if (isConflict(this.#roundError)) return Promise.reject(this.#roundError)
     const { lastIndex } = this.#context.local
     return new Promise((resolve, reject) => {
-      const keepingAlive = timers.after(Number.MAX_SAFE_INTEGER, noop, true)
+      const cancelKeepAlive = timers.after(Number.MAX_SAFE_INTEGER, noop, true)
       const waiter: Waiter = {
         round: this.#round,
         isDone: () => this.#isRestorable(lastIndex) && !(alsoBase && this.#place.bases.isBusy),
         end: (error) => {
-          timers.cancel(keepingAlive)
+          cancelKeepAlive()
           this.#waiters.delete(waiter)
           if (error === undefined) resolve()
           else reject(error)
@@ -270,7 +272,7 @@ export class Archiver {
     } catch (error) {
       return error as Error
     } finally {
-      for (const timer of limits) timers.cancel(timer)
+      for (const cancel of limits) cancel?.()
     }
   }
 

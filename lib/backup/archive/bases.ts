@@ -1,6 +1,7 @@
 // Bases: makes the base backups of an archive, and prunes what no kept moment needs. One such task runs at a time, beside
 // the upload of the log.
 
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { toVarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
 import { bytesOf, type Version } from '../../engine/tree/version.ts'
@@ -30,7 +31,7 @@ const logObjectsMax = 10_000
 /** A log that has outgrown the data gets a new base only from this size and age on. */
 const outgrown = { bytesMin: 64 << 20, ageMsMin: 60_000 } as const
 const pruneIntervalMs = 3_600_000
-const retryMsMax = 60_000
+const backoff: Backoff = { firstMs: 1_000, mostMs: 60_000 }
 
 export class Bases {
   readonly #context: BasesContext
@@ -43,7 +44,7 @@ export class Bases {
   #waiting: { readonly index: number; readonly resume: () => void } | undefined
   #failuresInRow = 0
   #retryAtMs = 0
-  #pruneAtMs = timers.nowMs() + pruneIntervalMs
+  #pruneAtMs = timers.monotonicMs() + pruneIntervalMs
 
   constructor(context: BasesContext) {
     this.#context = context
@@ -64,11 +65,12 @@ export class Bases {
     if (uploader.base > 0 && uploader.base === tail.announced) this.newestMs = tail.announcedMs
     if (this.#waiting !== undefined && tail.last.index >= this.#waiting.index) this.#waiting.resume()
     const isUrgent = isAwaited && !uploader.isCovered
-    if (this.isBusy || (timers.nowMs() < this.#retryAtMs && !isUrgent)) return
+    if (this.isBusy || (timers.monotonicMs() < this.#retryAtMs && !isUrgent)) return
     if (this.#isDue(tail)) {
       const id = await uploader.announce(chain)
       if (id !== undefined) this.#start(chain, this.#make(chain, id))
-    } else if (timers.nowMs() >= this.#pruneAtMs || this.error !== undefined) this.#start(chain, this.#prune(chain))
+    } else if (timers.monotonicMs() >= this.#pruneAtMs || this.error !== undefined)
+      this.#start(chain, this.#prune(chain))
   }
 
   #isDue({ number, announced, announcedMs, logBytes }: Link): boolean {
@@ -85,7 +87,7 @@ export class Bases {
       this.#task = this.#waiting = undefined
       this.error = error
       this.#failuresInRow = error === undefined ? 0 : this.#failuresInRow + 1
-      this.#retryAtMs = error === undefined ? 0 : timers.nowMs() + Math.min(retryMsMax, 500 * 2 ** this.#failuresInRow)
+      this.#retryAtMs = error === undefined ? 0 : timers.monotonicMs() + backoffMs(this.#failuresInRow, backoff)
       this.#context.onEnd(error)
     }
     this.#task = work.then(
@@ -123,6 +125,6 @@ export class Bases {
     await withRepository(source.outside, chain.bucket, 'remove', { signal: chain.signal }, (repository) =>
       pruneBefore({ chain, repository }, nowMs - settings.keepMs, nowMs)
     )
-    this.#pruneAtMs = timers.nowMs() + pruneIntervalMs
+    this.#pruneAtMs = timers.monotonicMs() + pruneIntervalMs
   }
 }

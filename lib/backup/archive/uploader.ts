@@ -129,7 +129,7 @@ export class Uploader {
 
   /** Finds the place at which the upload continues. Resolves to false if that has to be tried again. */
   async attach(chain: Chain): Promise<boolean> {
-    if (this.#checkedMs !== undefined && timers.nowMs() - this.#checkedMs < checkMs) return true
+    if (this.#checkedMs !== undefined && timers.monotonicMs() - this.#checkedMs < checkMs) return true
     const { local } = this.#context
     const tail = await this.#readEnd(chain)
     if (tail?.lineage.line !== local.lineage.line) {
@@ -143,7 +143,7 @@ export class Uploader {
       if (!(await local.has(tail))) throw conflict(chain, 'diverged')
       this.#reach(tail)
     }
-    this.#checkedMs = timers.nowMs()
+    this.#checkedMs = timers.monotonicMs()
     return true
   }
 

@@ -3,8 +3,9 @@
 
 import native from '#native'
 import { abortedError, checkSignal, onAbort } from '../../base/abort.ts'
+import type { Cancel } from '../../base/clock.ts'
 import { VarveError } from '../../base/errors.ts'
-import { type Timer, timers } from '../../base/timers.ts'
+import { timers } from '../../base/timers.ts'
 import { Disk } from '../../disk/fs.ts'
 import { type BucketOptions, checkBucketOptions, parseKey, parseLocation } from '../../options/bucket.ts'
 import { type Environment, realEnvironment } from '../../options/options.ts'
@@ -222,18 +223,18 @@ export class Bucket {
     const stops = sources.map((source) => onAbort(source, () => own.abort(source.reason)))
     const working = work({ signal: own.signal, attempts })
     running.add(working)
-    let grace: Timer | undefined
+    let cancelGrace: Cancel | undefined
     try {
       return await new Promise<Result>((resolve, reject) => {
         void working.then(resolve, reject).then(() => running.delete(working))
         onAbort(own.signal, () => {
-          grace = timers.after(graceMs, reject)
+          cancelGrace = timers.after(graceMs, reject)
         })
       })
     } catch (error) {
       throw own.signal.aborted ? abortedError(what, own.signal) : error
     } finally {
-      timers.cancel(grace)
+      cancelGrace?.()
       for (const stop of stops) stop()
     }
   }

@@ -162,7 +162,7 @@ export interface Backend {
   /** Counts decoded elements. Returns a promise if the event loop has to continue first. */
   spend(count: number): Promise<void> | undefined
   /** A monotonic clock. */
-  nowMs(): number
+  monotonicMs(): number
   /** Whether a write that has failed in this way may have been executed, and the caller can go on. */
   isReplyLost?(error: unknown): boolean
   /** The error for an invalid argument. */

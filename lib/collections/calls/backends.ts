@@ -40,7 +40,7 @@ export function spaceBackend(components: Components, space: KnownSpace): Backend
     },
     iterate: (request, options) => components.collections.iterate(space, request, snapshotOf(options)),
     spend: (count) => components.turn.spend(count),
-    nowMs: () => timers.nowMs(),
+    monotonicMs: () => timers.monotonicMs(),
     isReplyLost: (error) => (error as VarveError).code === 'VARVE_OUTCOME_UNKNOWN',
     invalid
   }
@@ -61,7 +61,7 @@ export function transactionBackend(components: Components, space: KnownSpace, at
     write: (request) => calls().run(space, request, true) as Promise<never>,
     iterate: (request) => calls().iterate(space, request),
     spend: (count) => components.turn.spend(count),
-    nowMs: () => timers.nowMs(),
+    monotonicMs: () => timers.monotonicMs(),
     invalid
   }
 }

@@ -76,14 +76,14 @@ export class OrphanGc {
     let spentMs = 0
     const step = await decisions.run([], (tier) => {
       if (this.#parts.isClosed || this.isPaused?.() === true) return undefined
-      const [startMs, { records }] = [timers.nowMs(), writer.counts]
+      const [startMs, { records }] = [timers.monotonicMs(), writer.counts]
       try {
         return { records, ...this.#decide(tier === tiers.mayBlock) }
       } catch (error) {
         if (error instanceof CacheMiss) return error
         throw error
       } finally {
-        spentMs += timers.nowMs() - startMs
+        spentMs += timers.monotonicMs() - startMs
       }
     })
     if (step === undefined) return pauseMsMax

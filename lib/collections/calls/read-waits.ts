@@ -1,10 +1,11 @@
 // The wait of a call that only reads. A read-only database sees no write, so there it learns of them as change feeds do.
 import { checkSignal, unlessAborted } from '../../base/abort.ts'
-import { afterAnyTime } from '../../base/deadline.ts'
+import { afterAnyTime } from '../../base/clock.ts'
+import { keepAliveTimers } from '../../base/timers.ts'
 import type { Components } from '../../components/components.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { CollectionRequest } from '../api/backend.ts'
-import { after, somethingOf, type WaitLimits } from './waits.ts'
+import { somethingOf, type WaitLimits } from './waits.ts'
 
 /** All waits of a database share one wait for its source, which may poll files. */
 const sourceWaits = new WeakMap<Components, Promise<void>>()
@@ -40,7 +41,7 @@ export async function waitToRead(
   }
   let isOver = false
   let wake = (): void => {}
-  const cancelTimer = afterAnyTime(after, waitMs, () => {
+  const cancelTimer = afterAnyTime(keepAliveTimers, waitMs, () => {
     isOver = true
     wake()
   })

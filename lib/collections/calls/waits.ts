@@ -1,11 +1,11 @@
 // LibraryWaits: the calls of the library that wait, and the connection between all waiters (waits/) and its writes. Calls of
 // collections serve them in their own batch. After any other write, such as a commit, a batch of its own does.
 import { abortedError, checkSignal, onAbort } from '../../base/abort.ts'
-import { afterAnyTime } from '../../base/deadline.ts'
+import { afterAnyTime } from '../../base/clock.ts'
 import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { CacheMiss, type Steps } from '../../base/source.ts'
-import { timers } from '../../base/timers.ts'
+import { timers, keepAliveTimers } from '../../base/timers.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import type { KeyFilter, LoggedOperation } from '../../bytes/batch-reader.ts'
 import type { KeyWatcher } from '../../engine/write/observer.ts'
@@ -47,11 +47,6 @@ export const closedWhileWaiting = (): VarveError =>
 
 export const somethingOf = (answer: unknown): unknown =>
   Array.isArray(answer) && answer.length === 0 ? undefined : answer
-
-export function after(ms: number, call: () => void, keepsAlive = true): () => void {
-  const timer = timers.after(ms, call, keepsAlive)
-  return () => timers.cancel(timer)
-}
 
 export class LibraryWaits implements KeyWatcher {
   readonly #waiters = new Waiters()
@@ -175,8 +170,8 @@ export class LibraryWaits implements KeyWatcher {
 
   #limited(waiter: Waiter<unknown>, { waitMs, signal, onIdle }: WaitLimits): Waiter<unknown> {
     onIdle?.(true)
-    const timer: typeof after = (ms, call) => after(ms, call, onIdle === undefined)
-    const cancelTimer = afterAnyTime(timer, waitMs, () => waiter.end({ answer: timedOut }))
+    const clock = onIdle === undefined ? keepAliveTimers : timers
+    const cancelTimer = afterAnyTime(clock, waitMs, () => waiter.end({ answer: timedOut }))
     const abort = () => waiter.end({ error: abortedError('The wait', signal as AbortSignal) })
     const stopListening = signal && onAbort(signal, abort)
     this.#own.add(waiter)

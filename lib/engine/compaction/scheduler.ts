@@ -4,14 +4,16 @@
 // work is reported and tried again after growing delays. Writers wait meanwhile if too many memtables are frozen; on a
 // full disk they are refused instead.
 
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
+import { sleep, WakeSignal } from '../../base/clock.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
+import { timers } from '../../base/timers.ts'
 import { isFull, isPermanent } from '../../disk/fs.ts'
 import { Alarm } from '../tree/alarm.ts'
 import { Pacing } from '../tree/pacing.ts'
 import { bytesOf } from '../tree/version.ts'
 import { Flusher, type FlusherContext } from './flusher.ts'
 import { type Compaction, outputBytesOf, type Picker } from './picker.ts'
-import { RetryPauses } from './retry-pauses.ts'
 import { CompactionRunner, type CompactionRunnerContext } from './runner.ts'
 import { WriterGate } from './writer-gate.ts'
 
@@ -31,8 +33,7 @@ export interface BackgroundCounts {
   readonly compactionBytesWritten: number
 }
 
-const retryMsFirst = 20
-const retryMsMax = 5_000
+const backoff: Backoff = { firstMs: 20, mostMs: 5_000 }
 /** After this many failures (more than a second), the calls that wait for a flush reject with the error. */
 const toldTries = 7
 /** A merge of level 0 may be followed by that of another level, and by a value GC. */
@@ -45,7 +46,7 @@ export class Scheduler {
   readonly #compactions: CompactionRunner
   readonly #pacing: Pacing
   readonly #gate: WriterGate
-  readonly #pauses = new RetryPauses()
+  readonly #wakeSignal = new WakeSignal()
   readonly #firstWake = new Alarm(() => this.wake())
   #flushing: Promise<void> | undefined
   #compacting: Promise<void> | undefined
@@ -241,12 +242,12 @@ export class Scheduler {
   }
 
   async #retrying(what: string, work: () => Promise<void>, triesMax = Number.POSITIVE_INFINITY): Promise<void> {
-    let delayMs = retryMsFirst
     for (let tries = 1; ; tries++) {
       try {
         await work()
         return
       } catch (error) {
+        let failures = tries
         if (this.#closing) return
         this.#context.emit('background-error', { what, error: toVarveError(error) })
         if (this.#poisonIfPermanent(error) !== error) return
@@ -259,14 +260,13 @@ export class Scheduler {
           // Releases the delayed writers, because the flush or compaction that they wait for will not end soon. Their
           // writes are already in the log.
           this.#gate.release()
-          if (triesMax === 1) delayMs = Math.min(retryMsFirst * 2 ** this.#shortages++, retryMsMax)
+          if (triesMax === 1) failures = ++this.#shortages
         }
         // The flush may take long, so the calls that wait for it reject.
         if (tries >= (isFull(error) ? 2 : toldTries))
           for (const reject of this.#flushWaiters.splice(0)) reject(error as Error)
-        const goesOn = await this.#pauses.wait(delayMs)
-        if (!goesOn || tries >= triesMax) return
-        delayMs = Math.min(delayMs * 2, retryMsMax)
+        const end = await sleep(timers, backoffMs(failures, backoff), this.#wakeSignal)
+        if (end === 'interrupted' || tries >= triesMax) return
       }
     }
   }
@@ -281,7 +281,7 @@ export class Scheduler {
   /** There may be free space again: repeats failed work at once. */
   retryNow(): void {
     this.#shortages = 0
-    this.#pauses.cut()
+    this.#wakeSignal.wake()
     this.wake()
   }
 
@@ -291,7 +291,7 @@ export class Scheduler {
    */
   end(): void {
     this.#ending = true
-    this.#pauses.cut()
+    this.#wakeSignal.wake()
     this.#gate.disable()
   }
 
@@ -308,7 +308,7 @@ export class Scheduler {
   async close(): Promise<void> {
     this.#closing = true
     this.#firstWake.end()
-    this.#pauses.cut()
+    this.#wakeSignal.wake()
     this.#gate.disable()
     this.#compactions.close()
     await this.#flushing

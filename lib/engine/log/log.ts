@@ -13,9 +13,10 @@
 // segment records this position. Nothing is appended until there is a next segment.
 
 import native from '#native'
+import type { Cancel } from '../../base/clock.ts'
 import { noBytes } from '../../base/empty.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
-import { type Timer, timers } from '../../base/timers.ts'
+import { timers } from '../../base/timers.ts'
 import { join, walName } from '../../disk/files.ts'
 import { attempt, type Disk, isFull, isOutOfDescriptors, isPermanent } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
@@ -61,8 +62,8 @@ export class Log {
   readonly #options: LogOptions
   readonly #recycled: RecycledSegments
   readonly #buffering: WriteBuffering
-  readonly #syncSleep = new SyncSleep({ sleep: native.pauseForSync, nowMs: timers.nowMs })
-  readonly #choice = new SyncChoice(timers.nowMs)
+  readonly #syncSleep = new SyncSleep({ sleep: native.pauseForSync, monotonicMs: timers.monotonicMs })
+  readonly #choice = new SyncChoice(timers.monotonicMs)
   readonly #fullBytes: number
   #bytes: number
   #next: { readonly segment: native.Segment; readonly number: number } | undefined
@@ -70,7 +71,7 @@ export class Log {
   #running = false
   #syncBeganMs = 0
   #waiting: Waiter | undefined
-  #timer: Timer | undefined
+  #cancelTimer: Cancel | undefined
   #appended = false
   #longIndex: number | undefined = 0
   /** Resolves when the sync that has begun last is done. */
@@ -292,7 +293,7 @@ export class Log {
 
   /** For how long the running sync has waited for the disk; 0 if none is running. */
   get syncPendingMs(): number {
-    return this.#running ? timers.nowMs() - this.#syncBeganMs : 0
+    return this.#running ? timers.monotonicMs() - this.#syncBeganMs : 0
   }
 
   async #runSyncs(): Promise<void> {
@@ -301,7 +302,7 @@ export class Log {
       const group: Waiter = this.#waiting
       this.#waiting = undefined
       this.lastSync = group.promise
-      this.#syncBeganMs = timers.nowMs()
+      this.#syncBeganMs = timers.monotonicMs()
       this.#appended = false
       try {
         const isHeld = this.#buffering.isOn
@@ -322,9 +323,9 @@ export class Log {
 
   /** Starts a sync within the configured interval. If it fails, nothing more may be written. */
   syncSoon(): void {
-    if (this.#timer !== undefined || this.#closed) return
-    this.#timer = timers.after(this.#options.syncIntervalMs, () => {
-      this.#timer = undefined
+    if (this.#cancelTimer !== undefined || this.#closed) return
+    this.#cancelTimer = timers.after(this.#options.syncIntervalMs, () => {
+      this.#cancelTimer = undefined
       this.sync().then(
         () => this.#mark(),
         (error: Error) => this.#noteFailedSync(error)
@@ -484,8 +485,8 @@ export class Log {
 
   /** Syncs and marks the end of the log, and removes the prepared segments. */
   async close(): Promise<void> {
-    timers.cancel(this.#timer)
-    this.#timer = undefined
+    this.#cancelTimer?.()
+    this.#cancelTimer = undefined
     this.#openLogs?.remove(this)
     this.#openLogs = undefined
     await this.#closingFiles

@@ -14,7 +14,7 @@ const margin = Math.log(1.15)
 const newestShare = 1 / 8
 
 export class SyncChoice {
-  readonly #nowMs: () => number
+  readonly #monotonicMs: () => number
   #isQueued = true
   /**
    * Moving average of the logarithm of the sync time. The logarithm limits the effect of occasional stalls of the disk.
@@ -26,19 +26,19 @@ export class SyncChoice {
   #untilTrial: number = syncsBetweenTrials.least
   #beganMs = 0
 
-  constructor(nowMs: () => number) {
-    this.#nowMs = nowMs
+  constructor(monotonicMs: () => number) {
+    this.#monotonicMs = monotonicMs
   }
 
   /** A sync begins. Returns whether to submit it to the kernel's queue. */
   begin(): boolean {
-    this.#beganMs = this.#nowMs()
+    this.#beganMs = this.#monotonicMs()
     return this.#trialLeft > 0 ? !this.#isQueued : this.#isQueued
   }
 
   /** The sync has ended. */
   end(): void {
-    const time = Math.log(Math.max(0.001, this.#nowMs() - this.#beganMs))
+    const time = Math.log(Math.max(0.001, this.#monotonicMs() - this.#beganMs))
     if (this.#trialLeft > 0) {
       this.#trial += time / trialSyncs
       if (--this.#trialLeft === 0) this.#judge()

@@ -17,7 +17,7 @@ const syncsBetweenTries = 64
 export interface SyncSleepContext {
   /** Blocks until the running sync ends, or for this many microseconds. */
   readonly sleep: (us: number) => void
-  readonly nowMs: () => number
+  readonly monotonicMs: () => number
 }
 
 export class SyncSleep {
@@ -42,7 +42,8 @@ export class SyncSleep {
   /** A sync has started. `isDirect`: the kernel carries it out, so it blocks no thread of this process. */
   begin(isDirect: boolean): void {
     const writes = Math.max(0, this.#writes)
-    const isBusy = writes > 0 && writes + this.#lastWrites > 2 && this.#context.nowMs() - this.#endedMs < restMsMax
+    const isBusy =
+      writes > 0 && writes + this.#lastWrites > 2 && this.#context.monotonicMs() - this.#endedMs < restMsMax
     this.#lastWrites = writes
     this.#writes = 0
     this.#isSyncing = true
@@ -54,15 +55,15 @@ export class SyncSleep {
   /** The sync has ended. */
   end(): void {
     this.#isSyncing = false
-    this.#endedMs = this.#context.nowMs()
+    this.#endedMs = this.#context.monotonicMs()
   }
 
   #pause(): void {
     if (!this.#isSyncing) return
-    const { sleep, nowMs } = this.#context
-    const sinceMs = nowMs()
+    const { sleep, monotonicMs } = this.#context
+    const sinceMs = monotonicMs()
     sleep(pauseUs)
-    const isInTime = nowMs() - sinceMs < pauseUs / 1000
+    const isInTime = monotonicMs() - sinceMs < pauseUs / 1000
     this.#misses = isInTime ? 0 : this.#misses + 1
     if (this.#misses < missesMax) return
     this.#skips = syncsBetweenTries

@@ -15,7 +15,7 @@ export const weightOf = (bytes: number): number => bytes >>> 11
 
 export class Turn {
   #work = 0
-  #since = timers.nowMs()
+  #since = timers.monotonicMs()
   #pause: Promise<void> | undefined
 
   /**
@@ -36,14 +36,14 @@ export class Turn {
     this.#work += weight
     if (this.#work < checkEvery) return undefined
     this.#work = 0
-    return timers.nowMs() - this.#since > sliceMs ? this.#yield() : undefined
+    return timers.monotonicMs() - this.#since > sliceMs ? this.#yield() : undefined
   }
 
   #yield(): Promise<void> {
     this.#pause = new Promise((resolve) => {
       timers.nextTurn(() => {
         this.#pause = undefined
-        this.#since = timers.nowMs()
+        this.#since = timers.monotonicMs()
         resolve()
       })
     })

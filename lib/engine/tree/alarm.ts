@@ -1,10 +1,11 @@
 // Alarm: a timer for background work. It does not keep the process alive.
 
-import { type Timer, timers } from '../../base/timers.ts'
+import type { Cancel } from '../../base/clock.ts'
+import { timers } from '../../base/timers.ts'
 
 export class Alarm {
   readonly #ring: () => void
-  #timer: Timer | undefined
+  #cancelTimer: Cancel | undefined
   #isOver = false
 
   constructor(ring: () => void) {
@@ -12,21 +13,21 @@ export class Alarm {
   }
 
   get isSet(): boolean {
-    return this.#timer !== undefined
+    return this.#cancelTimer !== undefined
   }
 
   /** Rings once after `ms`. Has no effect if the alarm is already set. */
   set(ms: number): void {
-    if (this.#timer !== undefined || this.#isOver) return
-    this.#timer = timers.after(ms, () => {
-      this.#timer = undefined
+    if (this.#cancelTimer !== undefined || this.#isOver) return
+    this.#cancelTimer = timers.after(ms, () => {
+      this.#cancelTimer = undefined
       this.#ring()
     })
   }
 
   clear(): void {
-    timers.cancel(this.#timer)
-    this.#timer = undefined
+    this.#cancelTimer?.()
+    this.#cancelTimer = undefined
   }
 
   /** Clears the alarm, and ignores later calls of `set`. */

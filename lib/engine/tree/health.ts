@@ -19,6 +19,7 @@
 // somewhat more than the required space, and the log and the manifest can be written.
 
 import type native from '#native'
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { VarveError } from '../../base/errors.ts'
 import type { Emit, HealthState } from '../../base/events.ts'
 import { type Disk, isPermanent } from '../../disk/fs.ts'
@@ -56,8 +57,7 @@ interface Stop {
   neededBytes: number
 }
 
-const checkMsFirst = 50
-const checkMsMax = 5_000
+const checkBackoff: Backoff = { firstMs: 50, mostMs: 5_000 }
 /** Share of the disk space that the database uses or that is free. */
 const reserveShare = 1 / 8
 const slackShare = 1 / 8
@@ -69,7 +69,7 @@ export class Health {
   #freeBytes: number | undefined
   #stop: Stop | undefined
   #poison: Error | undefined
-  #checkDelayMs = checkMsFirst
+  #checks = 0
   #measuring: Promise<void> | undefined
   #checkingLock: Promise<void> | undefined
   #reported: HealthState = 'ok'
@@ -171,8 +171,8 @@ export class Health {
     } catch {
       // There is still no space. Other errors are reported by the next use of the log or manifest.
     } finally {
-      if (this.#stop !== undefined) this.#alarm.set(this.#checkDelayMs)
-      this.#checkDelayMs = Math.min(this.#checkDelayMs * 2, checkMsMax)
+      this.#checks++
+      if (this.#stop !== undefined) this.#alarm.set(backoffMs(this.#checks, checkBackoff))
     }
   }
 
@@ -194,7 +194,7 @@ export class Health {
   noteFreedSpace(): void {
     if (this.#stop !== undefined) {
       this.#stop.neededBytes = 0
-      this.#checkDelayMs = checkMsFirst
+      this.#checks = 0
       this.#alarm.clear()
     }
     this.check()
@@ -202,9 +202,9 @@ export class Health {
 
   #stopPuts(error: VarveError, neededBytes: number): void {
     this.#stop = { error, neededBytes }
-    this.#checkDelayMs = checkMsFirst
+    this.#checks = 0
     this.counts.stops++
-    this.#alarm.set(this.#checkDelayMs)
+    this.#alarm.set(checkBackoff.firstMs)
     this.#context.onStop(true)
     this.#context.emit('stall', { reason: 'disk', error, freeBytes: this.#freeBytes, reserveBytes: this.reserveBytes })
     this.reportChange()

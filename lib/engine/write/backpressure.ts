@@ -1,8 +1,9 @@
 // Backpressure: resolves the promises of written groups, and delays them while flushes and compactions do not keep up.
 // It never blocks the event loop.
 
+import { sleep } from '../../base/clock.ts'
 import type { Emit } from '../../base/events.ts'
-import { sleep, timers } from '../../base/timers.ts'
+import { keepAliveTimers, timers } from '../../base/timers.ts'
 import { limits } from '../../options/options.ts'
 import type { Scheduler } from '../compaction/scheduler.ts'
 import type { Turn } from '../read/turn.ts'
@@ -61,7 +62,7 @@ export class Backpressure {
     const bytesPerMs = most * rate.perTable ** Math.max(0, excess)
     const isMergeBehind = excess >= 0 && tree.backlog === tree.version.levels[0]?.length
     const cost = isMergeBehind ? mergeCostOf(bytes, operations) : bytes
-    const nowMs = timers.nowMs()
+    const nowMs = timers.monotonicMs()
     this.#paidUntilMs = Math.min(Math.max(this.#paidUntilMs, nowMs) + cost / bytesPerMs, nowMs + delayMsMax)
   }
 
@@ -89,8 +90,8 @@ export class Backpressure {
   }
 
   #slow(): Promise<void> | undefined {
-    const ms = Math.floor(this.#paidUntilMs - timers.nowMs())
-    return ms < 1 ? undefined : sleep(ms, true)
+    const ms = Math.floor(this.#paidUntilMs - timers.monotonicMs())
+    return ms < 1 ? undefined : sleep(keepAliveTimers, ms)
   }
 
   async #stall(): Promise<void> {

@@ -147,9 +147,9 @@ export class Channel {
    * The socket stays open until the peer closes it.
    */
   async end(): Promise<void> {
-    const timer = timers.after(lingerMs, () => this.destroy(), true)
+    const cancelTimer = timers.after(lingerMs, () => this.destroy(), true)
     await Promise.race([new Promise<void>((resolve) => this.#socket.end(resolve)), this.#closed])
-    timers.cancel(timer)
+    cancelTimer()
   }
 
   destroy(): void {

@@ -15,9 +15,9 @@ export class CommitLeases {
     const begun = this.#last.then(() => new Promise<void>((resolve) => timers.nextTurn(resolve)))
     const ended: Promise<void> = begun.then(async () => {
       if (holder.isGone) return
-      const timer = timers.after(leaseMsMax, () => this.end(holder), true)
+      const cancelTimer = timers.after(leaseMsMax, () => this.end(holder), true)
       await new Promise<void>((end) => (this.#present = { holder, ended, end }))
-      timers.cancel(timer)
+      cancelTimer()
       this.#present = undefined
     })
     this.#last = ended

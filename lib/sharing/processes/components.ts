@@ -134,10 +134,10 @@ export class SharedComponents extends LinkedComponents {
   /** Resolves to whether the mirror was behind. */
   async #followInSlices(): Promise<boolean> {
     if (!this.#mirror.begin()) return false
-    for (let sinceMs = timers.nowMs(); this.#mirror.step(); ) {
-      if (timers.nowMs() - sinceMs < sliceMs) continue
+    for (let sinceMs = timers.monotonicMs(); this.#mirror.step(); ) {
+      if (timers.monotonicMs() - sinceMs < sliceMs) continue
       await new Promise<void>((resolve) => timers.nextTurn(resolve))
-      sinceMs = timers.nowMs()
+      sinceMs = timers.monotonicMs()
     }
     if (this.#hasMirror && !this.#mirror.hasGoneBack) this.#followSystem()
     return true

@@ -216,9 +216,9 @@ export class Outbox implements Carrier {
   async finish(): Promise<void> {
     if (!this.#hasWritten || this.isVacant || this.#state === 'silent') return
     this.notify({ notice: 'closing' })
-    const timer = timers.after(this.#options.timeoutMs, () => this.#onClosed?.(), true)
+    const cancelTimer = timers.after(this.#options.timeoutMs, () => this.#onClosed?.(), true)
     await new Promise<void>((resolve) => (this.#onClosed = resolve))
-    timers.cancel(timer)
+    cancelTimer()
   }
 
   close(): void {

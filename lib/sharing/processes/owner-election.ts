@@ -1,10 +1,11 @@
 // OwnerElection: connects a process to the owner of a shared database, or makes it the owner. Only the lock of the directory
 // decides that, so there is never a second writer.
 
+import { sleep } from '../../base/clock.ts'
 import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { type EventName, published, warnIfUnheard } from '../../base/events.ts'
-import { sleep, timers } from '../../base/timers.ts'
+import { keepAliveTimers, timers } from '../../base/timers.ts'
 import type { Components } from '../../components/components.ts'
 import { join, restoringName } from '../../disk/files.ts'
 import { Disk } from '../../disk/fs.ts'
@@ -79,18 +80,18 @@ export class OwnerElection {
     const { directory, settings, recovered } = this.#context
     const limitMs = settings.lockTimeoutMs || settings.ownerTimeoutMs
     const ownFromMs = this.#ownFromMs(false)
-    for (let endMs = timers.nowMs() + limitMs; ; await sleep(pausesMs.locked, true)) {
+    for (let endMs = timers.monotonicMs() + limitMs; ; await sleep(keepAliveTimers, pausesMs.locked)) {
       try {
         const isConnected = await this.#connect()
         if (isConnected && settings.errorIfExists)
           throw new VarveError('VARVE_EXISTS', `There is a database in ${directory} already.`, { file: directory })
         if (isConnected) return
-        if (timers.nowMs() >= ownFromMs) return await this.#own({})
+        if (timers.monotonicMs() >= ownFromMs) return await this.#own({})
       } catch (error) {
         if (!isTaken(error as VarveError)) throw error
         // The process with the lock is restoring the archive.
-        if (await recovered.disk.statIfThere(join(directory, restoringName))) endMs = timers.nowMs() + limitMs
-        if (timers.nowMs() >= endMs) throw error
+        if (await recovered.disk.statIfThere(join(directory, restoringName))) endMs = timers.monotonicMs() + limitMs
+        if (timers.monotonicMs() >= endMs) throw error
       }
     }
   }
@@ -118,13 +119,13 @@ export class OwnerElection {
     const { outbox, emit } = this.#context
     await this.#owner?.leave().catch(noop)
     this.#owner = undefined
-    const startMs = timers.nowMs()
+    const startMs = timers.monotonicMs()
     const ownFromMs = this.#ownFromMs(defers || this.#lacksFunction())
     while (!this.#isClosed && outbox.isVacant) {
       try {
         await this.#checkPlace()
         if (await this.#connect()) return
-        if (timers.nowMs() < ownFromMs || this.#isClosed) await sleep(pausesMs.locked, true)
+        if (timers.monotonicMs() < ownFromMs || this.#isClosed) await sleep(keepAliveTimers, pausesMs.locked)
         else await this.#own({ createIfMissing: false, errorIfExists: false })
       } catch (cause) {
         const error = cause as VarveError
@@ -132,16 +133,16 @@ export class OwnerElection {
           emit('background-error', { what: 'taking over', error })
         this.obstacle = error
         this.#isUnable ||= !isTaken(error)
-        const isLate = timers.nowMs() - startMs >= limitMs
+        const isLate = timers.monotonicMs() - startMs >= limitMs
         if (isLate && error.code === 'VARVE_LOCKED') this.refusal = error
         if (isLate && !outbox.isNeeded) return
-        await sleep(isTaken(error) && !isLate ? pausesMs.locked : pausesMs.failed, true)
+        await sleep(keepAliveTimers, isTaken(error) && !isLate ? pausesMs.locked : pausesMs.failed)
       }
     }
   }
 
   #ownFromMs(defers: boolean): number {
-    return timers.nowMs() + (this.#candidacy.isGuest ? guestDeferMs : defers ? deferMs : 0)
+    return timers.monotonicMs() + (this.#candidacy.isGuest ? guestDeferMs : defers ? deferMs : 0)
   }
 
   #lacksFunction(): boolean {

@@ -3,8 +3,9 @@
 // A function cannot be sent, so the owner uses the one that its own program has declared. If it has none, it waits until
 // it has, or until the other process has declared all functions of the owner. That process then becomes the owner.
 
+import { sleep } from '../../base/clock.ts'
 import { VarveError } from '../../base/errors.ts'
-import { sleep } from '../../base/timers.ts'
+import { timers } from '../../base/timers.ts'
 import type { Components } from '../../components/components.ts'
 import { Definition, fieldEncodings } from '../../indexes/definition.ts'
 import { IndexedSpace } from '../../indexes/indexed-space.ts'
@@ -58,7 +59,7 @@ export class OwnerIndexes {
       const isAble = lacking === undefined && from.rank !== ranks.unable
       if (isAble && waitedMs > 0) from.takeOver()
       if (!isAble && waitedMs >= this.#components.settings.ownerTimeoutMs) throw noOwnerFor(index, lacking)
-      await sleep(pauseMs)
+      await sleep(timers, pauseMs)
     }
     return undefined
   }

@@ -78,7 +78,7 @@ async function admit(channel: Channel, directory: string, { isPrivate, pipeId }:
 /** 'absent': no owner listens, or it has closed the connection. 'silent': the owner has not answered in time. */
 export async function connect(directory: string, timeoutMs: number): Promise<Channel | 'absent' | 'silent'> {
   const late = new AbortController()
-  const timer = timers.after(timeoutMs, () => late.abort(), true)
+  const cancelTimer = timers.after(timeoutMs, () => late.abort(), true)
   try {
     return await withAddress(directory, async (path, pipeId) => {
       const socket = createConnection({ path })
@@ -100,7 +100,7 @@ export async function connect(directory: string, timeoutMs: number): Promise<Cha
     if (['ENOENT', 'ENOTSOCK', 'ECONNREFUSED', 'ECONNRESET', 'EPIPE'].includes(codeOf(error))) return 'absent'
     throw explained(error, directory, 'used')
   } finally {
-    timers.cancel(timer)
+    cancelTimer()
   }
 }
 

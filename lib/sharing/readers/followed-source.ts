@@ -43,7 +43,7 @@ export class FollowedSource extends LocalSource {
   /** Refreshes the database if its files may have changed. Resolves to the pause before the next call. */
   async poll(): Promise<number> {
     const files = await this.#describeFiles()
-    const nowMs = timers.nowMs()
+    const nowMs = timers.monotonicMs()
     if (files !== this.#files) this.#changedMs = nowMs
     // Until the resolution has passed, each refresh comes twice as long after the change as the one before.
     const checkedMs = this.#refreshedMs - this.#changedMs
@@ -52,7 +52,7 @@ export class FollowedSource extends LocalSource {
     await this.#refresh()
     this.#files = files
     this.#refreshedMs = nowMs
-    return Math.max(pollMs, (timers.nowMs() - nowMs) * pauseFactor)
+    return Math.max(pollMs, (timers.monotonicMs() - nowMs) * pauseFactor)
   }
 
   // The writer appends to one of the two newest segments, because it creates the next one in advance.

@@ -24,8 +24,8 @@ export class RemoteCollectionCalls extends CollectionCalls {
     sync: boolean,
     wait: WaitLimits
   ): Promise<unknown> {
-    const endMs = timers.nowMs() + wait.waitMs
-    for (let { waitMs, signal } = wait; ; waitMs = Math.max(1, endMs - timers.nowMs())) {
+    const endMs = timers.monotonicMs() + wait.waitMs
+    for (let { waitMs, signal } = wait; ; waitMs = Math.max(1, endMs - timers.monotonicMs())) {
       try {
         return await this.write(space, request, sync, { wait: { waitMs, signal } })
       } catch (error) {

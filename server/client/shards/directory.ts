@@ -1,5 +1,8 @@
 // Directory: the client's map of the shards, and a Group for each shard that it has used. It asks for the map after a
 // redirect, after a failed connection, and at intervals, so that an idle client outlasts the shards that it knew.
+
+import { type Backoff, backoffMs } from '../../../lib/base/backoff.ts'
+import { sleep, WakeSignal } from '../../../lib/base/clock.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import { encodeRequest } from '../../protocol/resp-requests.ts'
 import { hasTls, mergeMaps, rangeOf, type Shard, type ShardMap, shardOf } from '../../topology/shards/map.ts'
@@ -15,7 +18,7 @@ import { noSlot } from './keys.ts'
 
 const pollMs = 10_000
 const askAgainMs = 50
-const pauseMsMax = 500
+const backoff: Backoff = { firstMs: 10, mostMs: 500 }
 const mapRequest = encodeRequest(['VARVE.SHARDS', 'MAP'])
 
 /** Stands for a cluster whose last shard has become an ordinary cluster again. */
@@ -36,7 +39,7 @@ export class Directory {
   lastError: Error | undefined
   readonly #settings: Settings
   readonly #groups = new Map<string, Group>()
-  readonly #listeners = new Set<() => void>()
+  readonly #wakeSignal = new WakeSignal()
   /** The addresses that are being asked, or have just been. */
   readonly #asked = new Set<string>()
   /** The addresses that have failed to give this cluster's map since any other gave it. */
@@ -107,21 +110,13 @@ export class Directory {
   }
 
   /** Asks for the map, and resolves when it has changed, or after a pause that grows with `tries`. */
-  changed(tries: number, refusal?: ClientError): Promise<void> {
+  changed(tries: number, refusal?: ClientError): Promise<unknown> {
     const address = refusal?.reply === 'MOVED' ? refusal.message.split(' ').at(-1) : undefined
     const named =
       address === undefined ? undefined : targetOf(address, this.#tlsFor(this.map?.shards.some(hasTls) !== false))
     if (named !== undefined) void this.#ask(named)
     this.#askNext()
-    return new Promise((resolve) => {
-      const end = (): void => {
-        stop()
-        this.#listeners.delete(end)
-        resolve()
-      }
-      const stop = this.#settings.environment.after(Math.min(pauseMsMax, 10 * 2 ** tries), end)
-      this.#listeners.add(end)
-    })
+    return sleep(this.#settings.environment, backoffMs(tries + 1, backoff), this.#wakeSignal)
   }
 
   /** Resolves when any shard has told its present map. */
@@ -143,7 +138,7 @@ export class Directory {
 
   async close(): Promise<void> {
     this.#closed.abort()
-    for (const wake of this.#listeners) wake()
+    this.#wakeSignal.wake()
     await Promise.all([...this.#groups.values()].map((group) => group.close()))
   }
 
@@ -176,7 +171,7 @@ export class Directory {
   }
 
   #askNext(): void {
-    const nowMs = this.#settings.environment.nowMs()
+    const nowMs = this.#settings.environment.monotonicMs()
     if (nowMs < this.#nextTurnMs) return
     this.#nextTurnMs = nowMs + askAgainMs
     void this.#askInTurn()
@@ -239,7 +234,7 @@ export class Directory {
         void group.close()
       } else if (group.leader.isDown) group.leader.withdraw()
     }
-    for (const wake of this.#listeners) wake()
+    this.#wakeSignal.wake()
     return true
   }
 }

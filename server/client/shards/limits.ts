@@ -1,7 +1,7 @@
 // The time limit and the signal of a call that takes several requests.
 import { onAbort } from '../../../lib/base/abort.ts'
+import type { Clock } from '../../../lib/base/clock.ts'
 import type { CallOptions } from '../call.ts'
-import type { Clock } from '../clock.ts'
 import { aborted, ClientError } from '../errors.ts'
 import { type Settings, time } from '../options.ts'
 
@@ -13,7 +13,7 @@ export class Limits {
   readonly #timeoutMs: number
   readonly #endMs: number
 
-  constructor(settings: Settings, options: CallOptions, startMs = settings.environment.nowMs()) {
+  constructor(settings: Settings, options: CallOptions, startMs = settings.environment.monotonicMs()) {
     this.#clock = settings.environment
     this.#signal = options.signal
     this.#timeoutMs = time('timeoutMs', options.timeoutMs ?? settings.timeoutMs)
@@ -22,7 +22,7 @@ export class Limits {
 
   /** The options for the next request. */
   get left(): CallOptions & { readonly timeoutMs: number } {
-    const timeoutMs = Math.max(1, Math.min(this.#timeoutMs, Math.ceil(this.#endMs - this.#clock.nowMs())))
+    const timeoutMs = Math.max(1, Math.min(this.#timeoutMs, Math.ceil(this.#endMs - this.#clock.monotonicMs())))
     return this.#signal === undefined ? { timeoutMs } : { timeoutMs, signal: this.#signal }
   }
 

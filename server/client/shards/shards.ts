@@ -103,18 +103,18 @@ export class Shards {
   }
 
   async wait(partsOf: WaitingParts, isRead: boolean, options: WaitOptions, endMs: number): Promise<ReplyValue> {
-    const { nowMs } = this.#settings.environment
+    const { monotonicMs } = this.#settings.environment
     const slot = slotOfKey(firstKeyOf(partsOf(1)))
     for (let tries = 0; !this.#lanes.isClosing; tries++) {
       let refusal: ClientError | undefined
       try {
         const waits = this.directory.ownerOf(slot)?.waits
-        if (waits !== undefined) return await waits.run(partsOf, isRead, { ...options, waitMs: endMs - nowMs() })
+        if (waits !== undefined) return await waits.run(partsOf, isRead, { ...options, waitMs: endMs - monotonicMs() })
       } catch (error) {
         refusal = error as ClientError
         if (!this.#isPassing(refusal)) throw error
       }
-      if (nowMs() >= endMs) return null
+      if (monotonicMs() >= endMs) return null
       await this.directory.changed(tries, refusal)
     }
     throw closedBefore()
@@ -283,7 +283,7 @@ export class Shards {
     return isRedirect(error) || (error.code === 'CLOSED' && !this.#lanes.isClosing)
   }
 
-  #pause(limits: Limits, tries: number): Promise<void> {
+  #pause(limits: Limits, tries: number): Promise<unknown> {
     limits.obstacle ??= this.directory.lastError
     return limits.within(this.directory.changed(tries))
   }

@@ -6,7 +6,7 @@
 //
 // A member is *healthy* if it has room on its disk and can answer a linearizable read, which shows that it has caught up.
 
-import type { Clock } from '../../net/clock.ts'
+import type { Clock } from '../../../lib/base/clock.ts'
 import { fieldsOf, type PeerCalls } from '../../peers/calls.ts'
 import { StoreError } from '../../store/store.ts'
 import { ChangeRefused } from '../../topology/membership.ts'

@@ -6,8 +6,8 @@
 // made up for. After the event loop was blocked, the messages that arrived in the meantime are thus handled before a
 // peer is considered silent.
 import { randomBytes, randomInt, randomUUID } from 'node:crypto'
+import type { Clock } from '../../../lib/base/clock.ts'
 import { type Member, openMember } from '../../../lib/member/member.ts'
-import type { Clock } from '../../net/clock.ts'
 import { turn } from '../../net/turn.ts'
 import { encodePeerMessage } from '../../peers/messages.ts'
 import { type InstallSnapshot, none, type RaftConfig } from '../raft/types.ts'
@@ -219,7 +219,7 @@ class NodeParts {
       onClock: (id, offsetMs) =>
         this.#options.onClock?.(this.#members.find((one) => one.id === id)?.name ?? String(id), offsetMs),
       addressOf: (id) => this.#members.find((one) => one.id === id)?.addresses.client[0],
-      nowMs: () => clock.nowMs(),
+      nowMs: () => clock.monotonicMs(),
       tickMs,
       atEnd: (call) => turn.atEnd(call),
       freeBytes: () => freeBytesAt(directory),

@@ -73,7 +73,7 @@ export class PeerServices {
       members,
       isOutdated,
       newId,
-      nowMs: () => clock.nowMs(),
+      nowMs: () => clock.monotonicMs(),
       commitMarker: (key) => store.records.del(key),
       atMarker: (key, call) => store.atMarker(key, call)
     })

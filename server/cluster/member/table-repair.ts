@@ -5,6 +5,8 @@
 //
 // Applying is paused because the tables can only be replaced by ones that are at least as new as the applied state. The
 // log stays, because the member has acknowledged its entries.
+
+import { type Backoff, backoffMs } from '../../../lib/base/backoff.ts'
 import type { IncomingSnapshot, Member } from '../../../lib/member/member.ts'
 import { StoreError } from '../../store/store.ts'
 import { type LogIndex, type NodeId, none } from '../raft/types.ts'
@@ -33,15 +35,14 @@ const waitMsMax = 10_000
  * A request is repeated if no snapshot has begun to arrive after this time, which doubles with each attempt: the leader
  * may need long to prepare its tables.
  */
-const retryMsFirst = 5_000
-const retryMsMax = 80_000
+const backoff: Backoff = { firstMs: 5_000, mostMs: 80_000 }
 
 export class TableRepair {
   readonly #context: TableRepairContext
   #waiting: Waiting[] = []
   #isReported = false
   #requestedMs = Number.NEGATIVE_INFINITY
-  #retryMs = retryMsFirst
+  #requestsInRow = 1
   /** The leader that was asked last. A new one is asked at once. */
   #asked: NodeId = none
   #isReceiving = false
@@ -82,7 +83,8 @@ export class TableRepair {
     this.#waiting = this.#waiting.filter((one) => !late.includes(one))
     for (const { reject } of late) reject(new StoreError('NO_LEADER', unrepaired))
     const isNewLeader = otherLeader() !== this.#asked
-    if (!this.#isReceiving && (isNewLeader || now - this.#requestedMs >= this.#retryMs)) this.#request(now)
+    const isDue = now - this.#requestedMs >= backoffMs(this.#requestsInRow, backoff)
+    if (!this.#isReceiving && (isNewLeader || isDue)) this.#request(now)
   }
 
   #request(now: number): void {
@@ -90,7 +92,7 @@ export class TableRepair {
     // Entries are applied between two requests, so that the log does not grow if nothing answers.
     this.#endPause()
     const isRepeated = otherLeader() === this.#asked && Number.isFinite(this.#requestedMs)
-    this.#retryMs = isRepeated ? Math.min(2 * this.#retryMs, retryMsMax) : retryMsFirst
+    this.#requestsInRow = isRepeated ? this.#requestsInRow + 1 : 1
     this.#asked = otherLeader()
     if (this.#asked === none) return
     this.#requestedMs = now

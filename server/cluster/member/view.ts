@@ -1,6 +1,6 @@
 // MemberView: the state of the cluster as this member sees it, for its server and clients (cluster/view.ts).
 
-import type { Clock } from '../../net/clock.ts'
+import type { Clock } from '../../../lib/base/clock.ts'
 import { refusalTo } from '../../peers/messages.ts'
 import { StoreError } from '../../store/store.ts'
 import type { MembershipControl, OpenInvitation, Recovery } from '../../topology/membership.ts'

@@ -1,6 +1,7 @@
 // What the parts that send and receive snapshots need of their node.
+
+import type { Clock } from '../../../lib/base/clock.ts'
 import type { IncomingSnapshot, Member } from '../../../lib/member/member.ts'
-import type { Clock } from '../../net/clock.ts'
 import type { PeerCalls } from '../../peers/calls.ts'
 import type { InstallSnapshot, LogIndex, NodeId, Status } from '../raft/types.ts'
 
@@ -41,5 +42,3 @@ export interface SnapshotContext {
 export const transfersMax = 2
 /** For how long the tables and the log of an interrupted snapshot are kept by its sender. */
 export const resumableMs = 30_000
-
-export const delay = (clock: Clock, ms: number): Promise<void> => new Promise((resolve) => clock.after(ms, resolve))

@@ -1,10 +1,12 @@
 // Sender: sends the tables of this member to another one, by order of the leader, which may be this member. After a
 // failure it keeps the same tables for a while, so that the next attempt has only their rest to send.
+
+import { sleep } from '../../../lib/base/clock.ts'
 import type { Version } from '../../../lib/member/member.ts'
 import { countOf, type Fields } from '../../peers/calls.ts'
 import type { LogIndex, Membership, NodeId, Term } from '../raft/types.ts'
 import { TransportFault } from '../transport/fault.ts'
-import { delay, resumableMs, type SnapshotContext, transfersMax } from './context.ts'
+import { resumableMs, type SnapshotContext, transfersMax } from './context.ts'
 import { offerOf } from './staging.ts'
 import { offsetsOf, type Preamble, snapshotBytes } from './stream.ts'
 
@@ -125,10 +127,10 @@ export class Sender {
   async *#paced(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
     const { clock, bytesPerSecond, counts } = this.#context
     for await (const chunk of chunks) {
-      const nowMs = clock.nowMs()
+      const nowMs = clock.monotonicMs()
       const atMs = Math.max(this.#nextMs, nowMs - burstMs)
       this.#nextMs = atMs + (1_000 * chunk.length) / bytesPerSecond
-      if (atMs > nowMs) await delay(clock, atMs - nowMs)
+      if (atMs > nowMs) await sleep(clock, atMs - nowMs)
       counts.sentBytes += chunk.length
       yield chunk
     }

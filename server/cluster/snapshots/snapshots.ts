@@ -6,10 +6,12 @@
 //   source ══ the other bytes ═▶ receiver    which installs them as a snapshot of the leader
 //
 // A transfer from a follower continues if the leader fails, and the next leader turns to the same follower.
+
+import { sleep } from '../../../lib/base/clock.ts'
 import { fieldsOf } from '../../peers/calls.ts'
 import { decodePeerMessage } from '../../peers/messages.ts'
 import type { InstallSnapshot, NodeId } from '../raft/types.ts'
-import { delay, resumableMs, type SnapshotContext, transfersMax } from './context.ts'
+import { resumableMs, type SnapshotContext, transfersMax } from './context.ts'
 import { Receiver } from './receiver.ts'
 import { type Order, Sender } from './sender.ts'
 
@@ -43,7 +45,7 @@ export class Snapshots {
       this.#running++
       await this.#direct(message).finally(() => this.#running--)
     } catch (error) {
-      await delay(this.#context.clock, retryMs)
+      await sleep(this.#context.clock, retryMs)
       throw error
     }
   }
@@ -98,7 +100,7 @@ export class Snapshots {
     const { calls, clock } = this.#context
     await calls.call(source, 'snapshot.send', { ...order })
     for (;;) {
-      await delay(clock, pollMs)
+      await sleep(clock, pollMs)
       const { state } = await calls.call(source, 'snapshot.state', { to: order.to })
       if (state === 'done') return
       if (state !== 'running') throw new Error('The follower could not send its snapshot.')

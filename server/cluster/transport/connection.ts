@@ -5,7 +5,7 @@
 //   connection with FIN or RST and without a `bye`, which is how a crashed process appears.
 // - Invalid bytes end the connection. Other errors that a handler throws are not caught here.
 import type { Socket } from 'node:net'
-import type { Clock } from '../../net/clock.ts'
+import type { Clock } from '../../../lib/base/clock.ts'
 import { handshakeByte } from '../../net/tls.ts'
 import { ByteReader } from './bytes.ts'
 import { badBytes, faultOf, TransportFault } from './fault.ts'
@@ -62,7 +62,7 @@ export class Connection {
     this.#reader = new FrameReader(payloadBytesMax)
     this.#onFrame = onFrame
     this.#onEnd = onEnd
-    this.#heardMs = clock.nowMs()
+    this.#heardMs = clock.monotonicMs()
     socket.on('data', (chunk: Buffer) => this.#data(chunk))
     socket.on('end', () => this.end('remote', new TransportFault('LOST', 'The other side closed the connection.')))
     socket.on('error', (error: NodeJS.ErrnoException) => {
@@ -134,7 +134,7 @@ export class Connection {
   resume(): void {
     if (!this.#isPaused) return
     this.#isPaused = false
-    this.#heardMs = this.#clock.nowMs()
+    this.#heardMs = this.#clock.monotonicMs()
     this.socket.resume()
   }
 
@@ -193,7 +193,7 @@ export class Connection {
 
   #data(chunk: Buffer): void {
     if (this.#isEnded) return
-    this.#heardMs = this.#clock.nowMs()
+    this.#heardMs = this.#clock.monotonicMs()
     this.#yieldToOthers(chunk.length)
     try {
       const rest = this.#magicLeft > 0 ? this.#takeMagic(chunk) : chunk

@@ -8,9 +8,10 @@
 // The messages of one turn of the event loop are sent in one write. The size of the queue is limited and includes the
 // bytes that the operating system has not accepted yet. A message above this limit is accepted only if the queue is
 // empty.
+
+import { backoffMs } from '../../../lib/base/backoff.ts'
 import type { PeerMessage as RaftMessage } from '../raft/types.ts'
 import { type Address, parseAddress } from './address.ts'
-import { backoffMs } from './backoff.ts'
 import type { SteadyChannel } from './channels.ts'
 import type { Connection, EndCause } from './connection.ts'
 import { dial } from './dial.ts'
@@ -141,7 +142,7 @@ export class Link {
   wake(): void {
     if (this.#isClosed || this.#state === 'ready') return
     const { clock, limits } = this.#wiring
-    if (this.#state === 'dialling' && clock.nowMs() - this.#dialledMs < limits.dialMs / 4) return
+    if (this.#state === 'dialling' && clock.monotonicMs() - this.#dialledMs < limits.dialMs / 4) return
     this.#cancel()
     this.#failures = 0
     this.#dial()
@@ -202,7 +203,7 @@ export class Link {
     }
     const { id, name } = this.#peer
     this.#state = 'dialling'
-    this.#dialledMs = this.#wiring.clock.nowMs()
+    this.#dialledMs = this.#wiring.clock.monotonicMs()
     this.#cancel = dial(this.#wiring, {
       address,
       channel: this.channel,
@@ -248,7 +249,8 @@ export class Link {
     this.#fault = fault.message
     this.#state = 'waiting'
     const { clock, limits, random } = this.#wiring
-    this.#cancel = clock.after(backoffMs(this.#failures, limits, random()), () => this.#dial())
+    const backoff = { firstMs: limits.backoffMsMin, mostMs: limits.backoffMsMax, jitter: 0.5 }
+    this.#cancel = clock.after(backoffMs(this.#failures, backoff, random()), () => this.#dial())
   }
 
   #notify(kind: 'ended' | 'refused' | 'failed', fault: TransportFault): void {

@@ -1,6 +1,7 @@
 // TlsFailures: reports failed TLS handshakes. Members retry several times a second, and any machine can cause such a
 // failure, so each cause is reported once a minute for each peer, and the number of reports in a minute is limited.
-import type { Clock } from '../../net/clock.ts'
+
+import type { Clock } from '../../../lib/base/clock.ts'
 import { TransportFault } from './fault.ts'
 
 const periodMs = 60_000
@@ -24,7 +25,7 @@ export class TlsFailures {
 
   /** `peer` must be the same at each attempt, so it has no source port. */
   report(peer: string, fault: TransportFault): void {
-    const nowMs = this.#clock.nowMs()
+    const nowMs = this.#clock.monotonicMs()
     if (nowMs >= this.#periodEndMs) {
       this.#reported.clear()
       this.#periodEndMs = nowMs + periodMs

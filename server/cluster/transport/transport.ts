@@ -16,7 +16,7 @@
 //   connection is not lost.
 import { setMaxListeners } from 'node:events'
 import type { LookupFunction } from 'node:net'
-import type { Clock } from '../../net/clock.ts'
+import type { Clock } from '../../../lib/base/clock.ts'
 import { invariant } from '../raft/invariant.ts'
 import type { InstallSnapshot, NodeId, PeerMessage as RaftMessage } from '../raft/types.ts'
 import { type Accepted, Acceptor } from './acceptor.ts'
@@ -382,12 +382,12 @@ export class Transport {
 
   #planKeepAlive(): void {
     const { clock, limits } = this.#wiring
-    this.#lastKeepAliveMs = clock.nowMs()
+    this.#lastKeepAliveMs = clock.monotonicMs()
     this.#cancelKeepAlive = clock.after(limits.keepAliveMs, () => this.#keepAlive())
   }
 
   #keepAlive(): void {
-    const nowMs = this.#wiring.clock.nowMs()
+    const nowMs = this.#wiring.clock.monotonicMs()
     // This process was blocked, so the silence of its peers proves nothing.
     const wasBlocked = nowMs - this.#lastKeepAliveMs > 2 * this.#wiring.limits.keepAliveMs
     for (const links of this.#links.values())

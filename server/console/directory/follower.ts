@@ -4,7 +4,7 @@ import { stat, statfs } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ReadOnlyInspector } from '../../../lib/sharing/readers/inspector.ts'
-import type { Clock } from '../../net/server-clock.ts'
+import type { ServerClock } from '../../net/clock.ts'
 import { History } from '../../services/statistics/history.ts'
 import { tableBytesOf } from '../../services/statistics/trends.ts'
 import { Counts } from './counts.ts'
@@ -27,7 +27,7 @@ export class Follower {
   /** Why the last poll has failed. The inspector keeps its earlier state meanwhile. */
   fault: string | undefined
   freeBytes: number | undefined
-  readonly #clock: Clock
+  readonly #clock: ServerClock
   readonly #stopTicks: () => void
   #identity: string
   #isServed = false
@@ -36,16 +36,16 @@ export class Follower {
   #watchedUntilMs = 0
   #recorded: { readonly atMs: number; readonly sequence: number } | undefined
 
-  private constructor(path: string, identity: string, inspector: ReadOnlyInspector, clock: Clock) {
+  private constructor(path: string, identity: string, inspector: ReadOnlyInspector, clock: ServerClock) {
     this.path = path
     this.#identity = identity
     this.inspector = inspector
     this.#clock = clock
-    this.readMs = clock.nowMs()
+    this.readMs = clock.dateMs()
     this.#stopTicks = clock.everySecond(() => this.#tick())
   }
 
-  static async open(given: string, clock: Clock): Promise<Follower> {
+  static async open(given: string, clock: ServerClock): Promise<Follower> {
     const path = resolve(given)
     const follower = new Follower(path, await identityOf(path), await ReadOnlyInspector.open(path), clock)
     await follower.#lookAround()
@@ -59,7 +59,7 @@ export class Follower {
 
   /** A page is open. */
   watch(): void {
-    this.#watchedUntilMs = this.#clock.nowMs() + watchedMs
+    this.#watchedUntilMs = this.#clock.dateMs() + watchedMs
   }
 
   async catchUp(): Promise<void> {
@@ -79,12 +79,12 @@ export class Follower {
   }
 
   #tick(): void {
-    const nowMs = this.#clock.nowMs()
+    const nowMs = this.#clock.dateMs()
     if (nowMs < this.#watchedUntilMs || this.history.isDue(nowMs)) void this.#follow()
   }
 
   #follow(): Promise<void> | undefined {
-    if (Math.abs(this.#clock.nowMs() - this.readMs) < this.#pauseMs) return undefined
+    if (Math.abs(this.#clock.dateMs() - this.readMs) < this.#pauseMs) return undefined
     this.#polling ??= this.#poll()
       .catch((error: Error) => {
         this.fault = error.message
@@ -102,7 +102,7 @@ export class Follower {
     this.#pauseMs = pauseMs > freshMs ? Math.min(pauseMs, pauseMsMax) : 0
     await this.#lookAround()
     this.fault = undefined
-    this.readMs = this.#clock.nowMs()
+    this.readMs = this.#clock.dateMs()
     if (this.history.isDue(this.readMs)) this.#record()
     this.#count()
   }
@@ -132,7 +132,7 @@ export class Follower {
   #count(): void {
     const { database } = this.inspector
     const all = [...this.spaces, ...this.inspector.indexes()].map(({ entries }) => entries)
-    this.counts.update(database, all, this.#clock.nowMs())
+    this.counts.update(database, all, this.#clock.dateMs())
   }
 
   #record(): void {

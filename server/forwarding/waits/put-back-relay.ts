@@ -4,6 +4,8 @@
 // 2. A request runs only in the epoch of the slot that it names. So a refusal holds for its late copies too, even if the slot
 //    returns, and the next owner can be asked.
 // 3. A shard with stored replies delays its removal (shards/moves/cleanup.ts), because it cannot call or answer afterwards.
+
+import { sleep } from '../../../lib/base/clock.ts'
 import { Caller } from '../../commands/base/caller.ts'
 import { admitted } from '../../execute/accept.ts'
 import { run } from '../../execute/dispatch.ts'
@@ -47,7 +49,7 @@ export class PutBackRelay {
       const answer = await called?.catch(() => undefined)
       if (answer?.fields['isMisplaced'] === false) return true
       if (answer !== undefined) owner = undefined
-      await new Promise<void>((resolve) => after(retryDelayMs, resolve))
+      await sleep({ after }, retryDelayMs)
     }
     return false
   }

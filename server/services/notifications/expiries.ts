@@ -7,10 +7,10 @@
 // 4. Only the shard that owns a key reports it.
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
+import type { Clock } from '../../../lib/base/clock.ts'
 import type { Change } from '../../store/changes.ts'
 import { databaseIndexes, type Store } from '../../store/store.ts'
 import { ownsKey } from '../../topology/shards/move-steps.ts'
-import type { Timers } from '../timers.ts'
 import { ExpiryScan } from './expiry-scan.ts'
 import { bucketMs } from './expiry-schedule.ts'
 import { bytesOf, ExpiryTimes, latin1Key, type TimesContext } from './expiry-times.ts'
@@ -24,15 +24,15 @@ const gapsMax = 300
 export class Expiries {
   readonly #listeners = new Map<ExpiryListener, () => void>()
   readonly #store: Store
-  readonly #timers: Timers
+  readonly #clock: Clock
   readonly #bytesMax: number
   #watch: ExpiryWatch | undefined
   #stopChanges: (() => void) | undefined
   #vacated = Promise.resolve()
 
-  constructor(store: Store, timers: Timers, bytesMax = 64 * 2 ** 20) {
+  constructor(store: Store, clock: Clock, bytesMax = 64 * 2 ** 20) {
     this.#store = store
-    this.#timers = timers
+    this.#clock = clock
     this.#bytesMax = bytesMax
   }
 
@@ -76,7 +76,7 @@ export class Expiries {
     const directory = this.#store.databases?.directory
     this.#watch = new ExpiryWatch({
       store: this.#store,
-      timers: this.#timers,
+      clock: this.#clock,
       bytesMax: this.#bytesMax,
       path: directory && join(directory, 'expiries'),
       vacated: this.#vacated,
@@ -94,7 +94,7 @@ export class Expiries {
 
 interface WatchContext extends TimesContext {
   readonly store: Store
-  readonly timers: Timers
+  readonly clock: Clock
   readonly restart: () => void
   readonly onExpired: (database: number, key: string) => void
   readonly onGap: () => void
@@ -134,7 +134,7 @@ class ExpiryWatch {
     } else {
       const { database, isMoved } = change
       // The other shard reports the entry that a moved one replaces.
-      const timeMs = isMoved ? 0 : (change.timeMs ?? this.#context.timers.nowMs())
+      const timeMs = isMoved ? 0 : (change.timeMs ?? this.#context.clock.dateMs())
       const key = latin1Key(change.key)
       if (this.#reading.database === database) this.#reading.keys.delete(key)
       const formerMs = this.#times.take(database, key)
@@ -150,12 +150,12 @@ class ExpiryWatch {
     } catch {
       // The store cannot be read, for example while a cluster has no leader. The step is repeated after the timer.
     }
-    if (!this.#isClosed) this.#cancelTimer = this.#context.timers.after(bucketMs / 2, () => void this.#work())
+    if (!this.#isClosed) this.#cancelTimer = this.#context.clock.after(bucketMs / 2, () => void this.#work())
   }
 
   /** Returns whether there may be more to do. */
   async #step(): Promise<boolean> {
-    const nowMs = this.#context.timers.nowMs()
+    const nowMs = this.#context.clock.dateMs()
     if (!this.#isScanning) void this.#scanAll()
     this.#reportGaps(nowMs)
     this.#times.sweep()
@@ -192,14 +192,14 @@ class ExpiryWatch {
   }
 
   async #confirm(database: number, keys: readonly string[]): Promise<void> {
-    const { store, timers, onExpired } = this.#context
+    const { store, clock, onExpired } = this.#context
     this.#reading = { database, keys: new Set(keys) }
     const entries = await store.getEntries(keys.map(bytesOf), database)
     for (const [i, key] of keys.entries()) {
       if (!this.#reading.keys.has(key)) continue
       const entry = entries[i]
       // Either the clock of the store is behind, or the entry is that of a write that is not reported yet.
-      if (entry !== undefined) this.#times.postpone(database, key, Math.max(entry.expiresAt ?? 0, timers.nowMs() + 1))
+      if (entry !== undefined) this.#times.postpone(database, key, Math.max(entry.expiresAt ?? 0, clock.dateMs() + 1))
       else if (this.#times.take(database, key) !== undefined) onExpired(database, key)
     }
   }

@@ -1,7 +1,8 @@
 // What the parts of the control of a sharded cluster work with.
+
+import type { Clock } from '../../../lib/base/clock.ts'
 import type { ShardsConfig } from '../../config/config.ts'
 import type { Log } from '../../logging/log.ts'
-import type { Clock } from '../../net/clock.ts'
 import type { Store } from '../../store/store.ts'
 import type { ShardMap } from '../../topology/shards/map.ts'
 import { notSharded, refusal } from '../../topology/shards/status.ts'

@@ -2,6 +2,8 @@
 //
 // Each change of the operation, and each order, follows a write to etcd that requires the lease of this term. The
 // operation is then announced to all shards, from which it returns if etcd loses it.
+
+import { type Backoff, backoffMs } from '../../../lib/base/backoff.ts'
 import { type ShardMap, shardOf, slotsOfShard } from '../../topology/shards/map.ts'
 import { isActive, plannedIdOf, type ShardOperation, titleOf } from '../../topology/shards/operation.ts'
 import { slotsText, unionOf, without } from '../../topology/shards/slot-set.ts'
@@ -24,8 +26,7 @@ export interface Office {
 
 const activeMs = 200
 const idleMs = 5_000
-const backoffMsMin = 500
-const backoffMsMax = 60_000
+const backoff: Backoff = { firstMs: 500, mostMs: 60_000 }
 
 function wantedOf(map: ShardMap, operation: ShardOperation | undefined): Wanted {
   const removedIds = [...new Set([...map.removedIds, ...removedBy(operation)])].sort()
@@ -151,12 +152,12 @@ export class Controller {
     if (state !== 'waiting') return false
     const { clock, log } = this.#context
     if (aborts > (this.#retries.get(id)?.aborts ?? 0)) {
-      const waitMs = Math.min(backoffMsMax, backoffMsMin * 2 ** (aborts - 1))
-      this.#retries.set(id, { aborts, atMs: clock.nowMs() + waitMs })
+      const waitMs = backoffMs(aborts, backoff)
+      this.#retries.set(id, { aborts, atMs: clock.monotonicMs() + waitMs })
       const source = shardOf(map, sourceId)?.name
       log.warn({ source, slots: slotsText(slots), why: obstacle, waitMs }, 'an aborted move will be ordered again')
     }
-    return clock.nowMs() >= (this.#retries.get(id)?.atMs ?? 0)
+    return clock.monotonicMs() >= (this.#retries.get(id)?.atMs ?? 0)
   }
 
   async #record(next: ShardOperation): Promise<ShardOperation> {

@@ -117,7 +117,7 @@ export class Registration {
   }
 
   #hasBeenBetter(self: Holder, missed: Holder['unreachable']): boolean {
-    const nowMs = this.#context.clock.nowMs()
+    const nowMs = this.#context.clock.monotonicMs()
     const isBetter = missed.includes(self.shardId) && self.unreachable.length < missed.length
     this.#betterSinceMs = isBetter ? (this.#betterSinceMs ?? nowMs) : undefined
     return nowMs - (this.#betterSinceMs ?? nowMs) >= takeoverMs

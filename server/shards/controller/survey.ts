@@ -1,5 +1,6 @@
 // Asks the leaders of all shards for their state.
-import { withinMs } from '../../net/clock.ts'
+
+import { withinMs } from '../../../lib/base/clock.ts'
 import type { Fields } from '../../peers/calls.ts'
 import { mergeRanges, type ShardMap } from '../../topology/shards/map.ts'
 import type { MoveProgress } from '../../topology/shards/moves.ts'

@@ -1,5 +1,5 @@
 // Rounds: runs a function again and again, never twice at a time.
-import type { Clock } from '../../net/clock.ts'
+import type { Clock } from '../../../lib/base/clock.ts'
 
 export class Rounds {
   readonly #clock: Clock
@@ -20,7 +20,7 @@ export class Rounds {
   /** Shortens the current pause, or the one after the current round. */
   wake(withinMs = 0): void {
     if (this.#cancel === undefined) this.#pauseMsMax = Math.min(this.#pauseMsMax, withinMs)
-    else if (this.#clock.nowMs() + withinMs < this.#dueMs) this.#schedule(withinMs)
+    else if (this.#clock.monotonicMs() + withinMs < this.#dueMs) this.#schedule(withinMs)
   }
 
   close(): void {
@@ -31,7 +31,7 @@ export class Rounds {
   #schedule(ms: number): void {
     if (this.#isClosed) return
     this.#cancel?.()
-    this.#dueMs = this.#clock.nowMs() + ms
+    this.#dueMs = this.#clock.monotonicMs() + ms
     this.#cancel = () => {}
     if (ms === Number.POSITIVE_INFINITY) return
     this.#cancel = this.#clock.after(ms, () => {

@@ -107,7 +107,7 @@ export class Announcer {
     const live = this.#live
     do {
       const { owed } = contact
-      const startMs = this.#context.clock.nowMs()
+      const startMs = this.#context.clock.monotonicMs()
       contact.owed = undefined
       try {
         const fields = { digest: live.digest, map: owed && (owed === 'whole' ? live.map : this.#ownPart()) }
@@ -120,7 +120,8 @@ export class Announcer {
           this.#context.log.info({ shard: shard.name }, 'a shard is reachable again')
       } catch (error) {
         contact.failingSinceMs ??= startMs
-        if (this.#context.clock.nowMs() - contact.failingSinceMs >= unreachableMs) this.#lost(shard, error as Error)
+        if (this.#context.clock.monotonicMs() - contact.failingSinceMs >= unreachableMs)
+          this.#lost(shard, error as Error)
       }
     } while (contact.owed !== undefined && !this.#isClosed)
     contact.running = undefined

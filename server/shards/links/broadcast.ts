@@ -7,9 +7,9 @@
 //
 //   request  { name: 'publish', member, run: incarnation, after, lostAgoMs } with the bytes (channel bytes · message bytes)*
 import { randomBytes } from 'node:crypto'
+import { withinMs } from '../../../lib/base/clock.ts'
 import { ByteReader, ByteWriter } from '../../cluster/transport/bytes.ts'
 import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
-import { withinMs } from '../../net/clock.ts'
 import { countOf, fieldsOf } from '../../peers/calls.ts'
 import type { ShardClients } from '../../topology/shards/view.ts'
 import type { Recipient, ShardConnections } from './connections.ts'
@@ -46,7 +46,7 @@ export class Broadcast {
     this.#live = live
     this.#connections = connections
     this.#clients = clients
-    this.#startedMs = context.clock.nowMs()
+    this.#startedMs = context.clock.monotonicMs()
   }
 
   publish(channel: Buffer, message: Buffer): void {
@@ -70,7 +70,7 @@ export class Broadcast {
     const batches = countOf(after)
     if (batches < (expected ?? 0)) return
     this.#received.set(member, { incarnation, batches: batches + Number(bytes !== undefined) })
-    const ageMs = this.#context.clock.nowMs() - this.#startedMs
+    const ageMs = this.#context.clock.monotonicMs() - this.#startedMs
     if (expected === undefined ? Number(lostAgoMs) < ageMs : batches > expected) this.#clients.onLoss()
     if (!Buffer.isBuffer(bytes)) return
     for (const reader = new ByteReader(bytes); reader.left > 0; ) this.#clients.deliver(reader.bytes(), reader.bytes())
@@ -115,7 +115,7 @@ export class Broadcast {
   /** Resolves with whether the member has confirmed the request. */
   async #send(recipient: Recipient, bytes?: Buffer): Promise<boolean> {
     const { clock, view } = this.#context
-    const [{ id }, nowMs] = [recipient.member, clock.nowMs()]
+    const [{ id }, nowMs] = [recipient.member, clock.monotonicMs()]
     const loss = this.#losses.get(id)
     let retryMs = loss?.retryMs ?? nowMs
     if (nowMs >= retryMs) {
@@ -126,7 +126,7 @@ export class Broadcast {
         if (this.#losses.get(id) === loss) this.#losses.delete(id)
         return true
       } catch {
-        retryMs = clock.nowMs() + backoffMs
+        retryMs = clock.monotonicMs() + backoffMs
       }
     }
     if (bytes !== undefined) this.#losses.set(id, { lostMs: nowMs, retryMs })

@@ -1,7 +1,8 @@
 // What the parts of the links get from their member.
 import type { ShardChannel } from '../../cluster/transport/shards/shard-channel.ts'
+import type { Clock } from '../../../lib/base/clock.ts'
+
 import type { Log } from '../../logging/log.ts'
-import type { Clock } from '../../net/clock.ts'
 import type { ShardState } from '../../store/shard-state.ts'
 import type { Store } from '../../store/store.ts'
 import type { ShardMember } from '../../topology/shards/map.ts'

@@ -3,9 +3,10 @@
 //
 //   request  { name, fields }
 //   answer   { fields } or { error }; from a member that does not lead { isFollower: true, leader }
+
+import { withinMs } from '../../../lib/base/clock.ts'
 import { faultOf } from '../../cluster/transport/fault.ts'
 import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
-import { withinMs } from '../../net/clock.ts'
 import { fieldsOf } from '../../peers/calls.ts'
 import type { ShardCalls, ShardMessage } from '../../topology/shards/calls.ts'
 import type { Shard, ShardMember } from '../../topology/shards/map.ts'

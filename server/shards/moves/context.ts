@@ -1,8 +1,9 @@
 // What the parts of a move work with. They have no sockets, time or randomness of their own.
+
+import type { Clock } from '../../../lib/base/clock.ts'
 import type { PageLimits } from '../../../lib/base/source.ts'
 import type { ClusterMember } from '../../cluster/member/member.ts'
 import type { Log } from '../../logging/log.ts'
-import type { Clock } from '../../net/clock.ts'
 import type { DecisionView } from '../../store/store.ts'
 import type { ShardCalls } from '../../topology/shards/calls.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'

@@ -1,5 +1,8 @@
 // MoveTask: the part that one leader has in a move, or in its cleanup, during one term. It keeps nothing that the next leader
 // needs.
+
+import { type Backoff, backoffMs } from '../../../lib/base/backoff.ts'
+import { sleep, WakeSignal } from '../../../lib/base/clock.ts'
 import type { PageLimits } from '../../../lib/base/source.ts'
 import { type DecisionView, databaseIndexes } from '../../store/store.ts'
 import type { Move, MoveProgress } from '../../topology/shards/moves.ts'
@@ -9,7 +12,7 @@ import { isSame } from './messages.ts'
 
 /** Both leaders handle such a batch in a few milliseconds. */
 const defaultBatchLimits: PageLimits = { entriesMax: 512, bytesMax: 256 * 2 ** 10 }
-const retryMs = { min: 10, max: 250 } as const
+const backoff: Backoff = { firstMs: 10, mostMs: 250 }
 /** An obstacle is logged once it has lasted for this many attempts, which is longer than an election. */
 const quietFailures = 16
 /** The rate holds for each interval of this length, so a move does not make up for the time in which a shard was busy. */
@@ -27,7 +30,7 @@ export class MoveTask {
   readonly term: number
   #dueMs: number
   #isEnded = false
-  #wake: (() => void) | undefined
+  readonly #wakeSignal = new WakeSignal()
 
   constructor(context: MovesContext, move: Move) {
     this.context = context
@@ -36,7 +39,7 @@ export class MoveTask {
     const bytesMax = Math.min(this.batchLimits.bytesMax, Math.ceil((move.bytesPerSecond * burstMs) / 1000))
     this.pageLimits = { ...this.batchLimits, bytesMax }
     this.term = context.store.status().term
-    this.#dueMs = context.clock.nowMs()
+    this.#dueMs = context.clock.monotonicMs()
   }
 
   get isOver(): boolean {
@@ -51,7 +54,7 @@ export class MoveTask {
 
   end(): void {
     this.#isEnded = true
-    this.#wake?.()
+    this.#wakeSignal.wake()
   }
 
   /** Repeats the step until the task is over, and with pauses while it fails. */
@@ -65,7 +68,7 @@ export class MoveTask {
         this.obstacle = error instanceof Error ? error.message : String(error)
         if (++failures === quietFailures)
           this.context.log.warn({ move: this.move.id, obstacle: this.obstacle }, 'a move of slots does not advance')
-        await this.sleep(Math.min(retryMs.max, retryMs.min * 2 ** (failures - 1)))
+        await this.sleep(backoffMs(failures, backoff))
       }
     }
   }
@@ -81,22 +84,16 @@ export class MoveTask {
   /** Ends early with the task. */
   async sleep(ms: number): Promise<void> {
     if (ms <= 0 || this.#isEnded) return
-    await new Promise<void>((resolve) => {
-      const cancel = this.context.clock.after(Math.ceil(ms), resolve)
-      this.#wake = () => {
-        cancel()
-        resolve()
-      }
-    })
+    await sleep(this.context.clock, Math.ceil(ms), this.#wakeSignal)
   }
 
   /** The time until the rate allows more work. A timer may fire a millisecond early. */
   get restMs(): number {
-    return Math.max(0, Math.floor(this.#dueMs - this.context.clock.nowMs() - 1))
+    return Math.max(0, Math.floor(this.#dueMs - this.context.clock.monotonicMs() - 1))
   }
 
   spend(bytes: number): void {
-    const fromMs = Math.max(this.#dueMs, this.context.clock.nowMs() - burstMs)
+    const fromMs = Math.max(this.#dueMs, this.context.clock.monotonicMs() - burstMs)
     this.#dueMs = fromMs + (1000 * bytes) / this.move.bytesPerSecond
   }
 

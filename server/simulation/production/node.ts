@@ -4,13 +4,14 @@
 // A process starts by opening its directory, which takes virtual time, and ends by a power cut, a kill or a disk
 // failure. Events that were scheduled for one process do not reach the next one. A paused process does nothing and
 // handles everything that arrived when it resumes.
+
+import type { Clock } from '../../../lib/base/clock.ts'
 import type { FlushedState } from '../../../lib/member/member.ts'
 import { becomeMember, type Member, openMember } from '../../../lib/member/member.ts'
 import { ClusterMember } from '../../cluster/member/member.ts'
 import { Excluded } from '../../cluster/member/membership/exclusion.ts'
 import { storedOf } from '../../cluster/member/membership/member-list.ts'
 import type { InstallSnapshot, LogIndex, NodeId, PeerMessage, SoftState, Status } from '../../cluster/raft/types.ts'
-import type { Clock } from '../../net/clock.ts'
 import { StoreError, writtenNothing } from '../../store/store.ts'
 import type { Command } from '../machine.ts'
 import type { Answer } from '../node.ts'

@@ -2,10 +2,10 @@
 // commands and the forwarding to the leader as those of a socket do.
 import { createHash } from 'node:crypto'
 import { EventEmitter } from 'node:events'
+import type { Clock } from '../../../lib/base/clock.ts'
 import type { ClusterMember } from '../../cluster/member/member.ts'
 import { MemberView } from '../../cluster/member/view.ts'
 import type { NodeId } from '../../cluster/raft/types.ts'
-import type { Clock } from '../../net/clock.ts'
 import type { Connection } from '../../net/connection.ts'
 import { ReplyParser, type ReplyValue } from '../../protocol/resp-replies.ts'
 import { encodeRequest } from '../../protocol/resp-requests.ts'
@@ -61,7 +61,8 @@ export class SimulatedServer {
       }
     }
     const clock = {
-      nowMs,
+      monotonicMs: nowMs,
+      dateMs: nowMs,
       after: (ms: number, call: () => void) => timer(ms, call, false),
       everySecond: (call: () => void) => timer(1_000, call, true)
     }

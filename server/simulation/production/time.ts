@@ -3,7 +3,7 @@
 // So no part of a run depends on real time, and between two events all promises are settled.
 //
 // The replacements affect the whole process, so only one run is possible at a time.
-import { type Timer, timers } from '../../../lib/base/timers.ts'
+import { timers } from '../../../lib/base/timers.ts'
 import type { Scheduler } from '../scheduler.ts'
 
 /** The methods of a timer that the engine calls. */
@@ -64,9 +64,11 @@ export class VirtualTime {
     })
     performance.now = () => scheduler.nowMs
     Object.assign(timers, {
-      nowMs: () => scheduler.nowMs,
-      after: (ms: number, call: Call) => this.#set(Math.max(1, Math.ceil(ms)), call, []),
-      cancel: (timer: Timer | undefined) => cancel(timer),
+      monotonicMs: () => scheduler.nowMs,
+      after: (ms: number, call: Call) => {
+        const timer = this.#set(Math.max(1, Math.ceil(ms)), call, [])
+        return () => cancel(timer)
+      },
       nextTurn: (call: () => void) => void this.#turns.push(call)
     })
   }

@@ -30,9 +30,9 @@ describe('with the time of the machine', () => {
   })
 
   test('the clock of the engine follows the timers and not real time', async () => {
-    const startMs = timers.nowMs()
+    const startMs = timers.monotonicMs()
     await sleep(10)
     await new Machine(1).run(new Promise<void>((resolve) => timers.after(5_000, resolve)))
-    expect(timers.nowMs() - startMs).toBeCloseTo(5_000, 0)
+    expect(timers.monotonicMs() - startMs).toBeCloseTo(5_000, 0)
   })
 })

@@ -133,16 +133,16 @@ test('a consumer takes over an entry only when it has been idle, and looks for i
       const group = db.stream('s').group('g')
       const [ids] = await Promise.all([fill(db.stream('s'), 1), group.create()])
       await group.consumer('dead').read()
-      const startMs = timers.nowMs()
+      const startMs = timers.monotonicMs()
       const taken = group.consumer('heir').follow({ claimIdleMs: 10_000 }).next()
       await pass(100)
       const { sequence } = db.snapshot()
       await pass(9_000)
       expect(db.snapshot().sequence).toBe(sequence)
       expect((await taken).value.id).toBe(ids[0])
-      expect(timers.nowMs() - startMs).toBeLessThan(15_100)
+      expect(timers.monotonicMs() - startMs).toBeLessThan(15_100)
     },
-    { clock: () => 1 + timers.nowMs() }
+    { clock: () => 1 + timers.monotonicMs() }
   ))
 
 test('closing the database or dropping the space ends the loops', () =>

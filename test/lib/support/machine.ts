@@ -35,17 +35,18 @@ timers.nextTurn = (call) => {
 export function useMachineTime(): void {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   // The engine yields and delays writers by its clock, so that is replaced together with its timers.
-  let clockMs = Math.ceil(timers.nowMs())
-  const nowMs = (): number => (clockMs += msPerReading)
+  let clockMs = Math.ceil(timers.monotonicMs())
+  const monotonicMs = (): number => (clockMs += msPerReading)
   const after: Timers['after'] = (ms, call, keepsAlive = false) => {
     const dueMs = clockMs + ms
     const timer = setTimeout(() => {
       clockMs = Math.max(clockMs, dueMs)
       call()
     }, ms)
-    return keepsAlive ? timer : timer.unref()
+    if (!keepsAlive) timer.unref()
+    return () => clearTimeout(timer)
   }
-  Object.assign(timers, { nowMs, after, cancel: (timer: NodeJS.Timeout | undefined) => clearTimeout(timer) })
+  Object.assign(timers, { monotonicMs, after })
 }
 
 /** Thrown by `run` when the work cannot end: there is no job and no timer left, or there were too many timers. */

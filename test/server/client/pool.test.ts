@@ -1,6 +1,5 @@
 // The connections of the client: what it sends over which one, and what happens to calls when a connection breaks.
 import { describe, expect, test } from 'vitest'
-import { backoffMs } from '../../../server/client/environment.ts'
 import { FakeServer } from '../support/fake-server.ts'
 import { codeOf, connect, environment, listen, open, useFakeConnections } from './support/fake-connections.ts'
 
@@ -119,9 +118,6 @@ describe('a connection that breaks', () => {
 
   test('is replaced after a random pause that grows with each attempt', async () => {
     const times = { firstMs: 100, mostMs: 1_000 }
-    expect([0, 1, 2, 3, 4, 60].map((tries) => backoffMs(tries, times, 1))).toEqual([100, 200, 400, 800, 1_000, 1_000])
-    expect(backoffMs(2, times, 0.25)).toBe(100)
-    expect(backoffMs(2, times, 0)).toBe(0)
     const server = await listen()
     const client = await connect(server, { reconnect: times })
     const { port } = server

@@ -1,7 +1,7 @@
 // The table of features, first part: the commands on keys of any type. Each row runs with each type, packed and large.
 // The other files here and test/system/cluster/collection-features.test.ts have the other rows.
 import { expect, test } from 'vitest'
-import { systemClock } from '../../../server/net/server-clock.ts'
+import { systemClock } from '../../../server/net/clock.ts'
 import { stopClock } from '../../support/clock.ts'
 import { clientOf } from '../support/served.ts'
 import { type Call, outcomeOf, type Words } from './support/call.ts'
@@ -201,7 +201,7 @@ test('WRONGTYPE for the commands of collections on a string, also one with the b
 
 test('expiry', async () => {
   const pass = stopClock()
-  const { call } = await filledWorld({ clock: { ...systemClock, nowMs: Date.now } })
+  const { call } = await filledWorld({ clock: { ...systemClock, dateMs: Date.now } })
   await eachSample(async (sample) => {
     await call('PEXPIRE', sample.key, 1_000)
     pass(999)

@@ -42,7 +42,7 @@ function listen(store: Store, bytesMax?: number, nowMs = () => Date.now()) {
     const timer = setTimeout(call, 1)
     return () => clearTimeout(timer)
   }
-  const expiries = new Expiries(store, { nowMs, after }, bytesMax)
+  const expiries = new Expiries(store, { monotonicMs: () => 0, dateMs: nowMs, after }, bytesMax)
   const onGap = vi.fn()
   const stop = expiries.listen((_, key) => expired.push(String(key)), onGap)
   atEnd(async () => {

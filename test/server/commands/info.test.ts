@@ -1,5 +1,6 @@
 // Tests the figures of INFO through sockets. test/system/server/info-like-redis.test.ts holds Redis to the same cases.
 import { expect, test } from 'vitest'
+import { systemClock } from '../../../server/net/clock.ts'
 import { ExpiringKeys } from '../../../server/services/statistics/expiring-keys.ts'
 import { connectTo } from '../support/ask.ts'
 import { fieldsOf, hitCases, hitsOf } from '../support/hits.ts'
@@ -26,8 +27,8 @@ test('the reads of several connections in one turn, and those of the line protoc
 /** The engine keeps the time of the machine, so the keys are far from their end there. */
 async function withClock() {
   const clock = new FakeClock()
-  const startMs = Date.now() - clock.nowMs()
-  const shifted = { nowMs: () => startMs + clock.nowMs(), everySecond: clock.everySecond.bind(clock) }
+  const startMs = Date.now() - clock.dateMs()
+  const shifted = { ...systemClock, dateMs: () => startMs + clock.dateMs(), everySecond: clock.everySecond.bind(clock) }
   const server = await served({ store: await databaseStore(), clock: shifted })
   const ask = await connectTo(server.address)
   const send = (lines: string) => ask.peer.ask(lines.split('; ').map((line) => requestOf(...line.split(' '))))

@@ -189,8 +189,8 @@ test('other events are handled while DBSIZE counts', async () => {
   }
   setImmediate(turn)
   // The count pauses by the clock, which must not depend on the machine.
-  let nowMs = timers.nowMs()
-  const clock = vi.spyOn(timers, 'nowMs').mockImplementation(() => (nowMs += 0.2))
+  let nowMs = timers.monotonicMs()
+  const clock = vi.spyOn(timers, 'monotonicMs').mockImplementation(() => (nowMs += 0.2))
   const reply = await ask('DBSIZE').finally(() => clock.mockRestore())
   isCounting = false
   expect(reply).toEqual(integerReply(keys.length))

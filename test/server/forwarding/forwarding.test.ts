@@ -75,11 +75,11 @@ describe('a write on a follower', () => {
     const value = Buffer.alloc(2 ** 20, 'v')
     const pairs = Array.from({ length: 65 }, (_, i) => [`key${i}`, value]).flat()
     client.send(Buffer.concat([respOf('MSET', ...pairs), respOf('QUIT')]))
-    const startMs = clock.nowMs()
+    const startMs = clock.dateMs()
     expect(await client.rest()).toBe(
       '-TOO_LARGE a follower forwards at most 67108864 bytes at once; send the request to the leader\r\n+OK\r\n'
     )
-    expect(clock.nowMs()).toBe(startMs)
+    expect(clock.dateMs()).toBe(startMs)
   })
 
   test('is refused if forwarding is off', async () => {

@@ -7,7 +7,7 @@ function start() {
   const clock = new FakeClock()
   const state = { isReady: false }
   const made: string[] = []
-  const queue = new LeaderQueue({ nowMs: clock.nowMs, after: clock.after, isReady: () => state.isReady })
+  const queue = new LeaderQueue({ nowMs: clock.dateMs, after: clock.after, isReady: () => state.isReady })
   const told: string[] = []
   const call = (name: string, made_ = () => Promise.resolve(name)) => {
     const promise = queue.run(() => {

@@ -15,9 +15,8 @@ export class FakeEnvironment implements Environment {
   #wakers: (() => void)[] = []
   readonly dial = realEnvironment.dial
 
-  nowMs(): number {
-    return this.#nowMs
-  }
+  readonly monotonicMs = (): number => this.#nowMs
+  readonly dateMs = this.monotonicMs
 
   random(): number {
     return this.chance

@@ -33,12 +33,12 @@ export interface Group {
 }
 
 export interface MemberClock {
-  readonly nowMs: () => number
+  readonly monotonicMs: () => number
   readonly after: (ms: number, call: () => void) => () => void
 }
 
 /** Calls wait for a leader without a time limit, so that a slow machine fails none of them. */
-const patientClock: MemberClock = { nowMs: Date.now, after: () => () => {} }
+const patientClock: MemberClock = { monotonicMs: Date.now, after: () => () => {} }
 
 const readTriesMax = 1_000
 
@@ -59,7 +59,7 @@ export class MemberStore extends MockStore implements ClusterView {
     this.#group = group
     this.#at = at
     this.#clock = clock
-    this.#leaderQueue = new LeaderQueue({ ...clock, isReady: () => this.#isReady })
+    this.#leaderQueue = new LeaderQueue({ nowMs: clock.monotonicMs, after: clock.after, isReady: () => this.#isReady })
     this.#learn(group.members.leaderAt)
     group.members.onChange(() => this.#hear())
   }
@@ -155,7 +155,7 @@ export class MemberStore extends MockStore implements ClusterView {
 
   protected source(isSnapshot: boolean): Snapshot {
     const { entries } = this.#member
-    return (isSnapshot ? entries.copy() : entries).source(this.#clock.nowMs())
+    return (isSnapshot ? entries.copy() : entries).source(this.#clock.monotonicMs())
   }
 
   /** A follower has to ask for the commit index first. */

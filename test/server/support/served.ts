@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import type { Clock } from '../../../server/net/server-clock.ts'
+import type { ServerClock } from '../../../server/net/clock.ts'
 import type { ServerOptions } from '../../../server/server.ts'
 import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
@@ -44,12 +44,13 @@ export async function clientOf(server: Server): Promise<RawClient> {
 }
 
 /** A clock that the test advances. */
-export class FakeClock implements Clock {
+export class FakeClock implements ServerClock {
   #nowMs = 1_000_000
   readonly #calls = new Set<() => void>()
   #timers: { readonly atMs: number; readonly call: () => void }[] = []
 
-  readonly nowMs = (): number => this.#nowMs
+  readonly monotonicMs = (): number => this.#nowMs
+  readonly dateMs = (): number => this.#nowMs
 
   everySecond(call: () => void): () => void {
     this.#calls.add(call)

@@ -22,7 +22,8 @@ async function loopbackDelivered(): Promise<void> {
 /** For clients: a millisecond of a short delay takes one turn, and time limits never end. */
 export const turnEnvironment: Environment = {
   dial: realEnvironment.dial,
-  nowMs: () => 0,
+  monotonicMs: () => 0,
+  dateMs: () => 0,
   random: () => 0.5,
   after: (ms, call) => {
     let isCancelled = ms >= 1_000
@@ -40,7 +41,7 @@ export const turnEnvironment: Environment = {
 
 /** Stops `performance.now` until the end of the test, so that a pause of the machine ends no turn of a server early. */
 export function stopTurnClock(): void {
-  const nowMs = performance.now()
-  const now = vi.spyOn(performance, 'now').mockReturnValue(nowMs)
+  const monotonicMs = performance.now()
+  const now = vi.spyOn(performance, 'now').mockReturnValue(monotonicMs)
   onTestFinished(() => now.mockRestore())
 }

@@ -12,13 +12,13 @@ export interface HeldTime {
 
 /** Stops the date and the engine's timers until the end of the test. */
 export function holdTime(): HeldTime {
-  const [real, startMs, dateMs] = [{ ...timers }, Math.ceil(timers.nowMs()), Date.now()]
+  const [real, startMs, dateMs] = [{ ...timers }, Math.ceil(timers.monotonicMs()), Date.now()]
   const waiting = new Set<{ dueMs: number; call: () => void }>()
   const pauses: number[] = []
   let passedMs = 0
   const date = vi.spyOn(Date, 'now').mockImplementation(() => dateMs + passedMs)
   Object.assign(timers, {
-    nowMs: () => startMs + passedMs,
+    monotonicMs: () => startMs + passedMs,
     after(ms: number, call: () => void, keepsAlive = false) {
       if (keepsAlive && ms <= 10_000) {
         pauses.push(ms)
@@ -26,9 +26,8 @@ export function holdTime(): HeldTime {
       }
       const timer = { dueMs: passedMs + ms, call }
       waiting.add(timer)
-      return timer
-    },
-    cancel: (timer: never) => (typeof timer === 'object' ? waiting.delete(timer) : real.cancel(timer))
+      return () => waiting.delete(timer)
+    }
   })
   atEnd(() => {
     date.mockRestore()

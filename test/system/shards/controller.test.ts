@@ -1,8 +1,9 @@
 // Controllers on real etcd and on shards in memory. The test appoints and deposes them, and repeats their calls.
 import { describe, expect, test } from 'vitest'
+import type { Clock } from '../../../lib/base/clock.ts'
 import { startEtcd } from '../../../scripts/support/etcd.mjs'
 import { logToLogger } from '../../../server/logging/log.ts'
-import { type Clock, systemClock } from '../../../server/net/clock.ts'
+import { systemClock } from '../../../server/net/clock.ts'
 import { Agent } from '../../../server/shards/controller/agent.ts'
 import type { ControlContext } from '../../../server/shards/controller/context.ts'
 import { Controller } from '../../../server/shards/controller/controller.ts'
@@ -27,7 +28,8 @@ async function started() {
   const time = { nowMs: 0 }
   // Short pauses pass quickly, and time limits never end.
   const clock: Clock = {
-    nowMs: () => time.nowMs,
+    monotonicMs: () => time.nowMs,
+    dateMs: () => time.nowMs,
     after: (ms, call) => (ms < 1_000 ? systemClock.after(1, call) : () => {})
   }
   const etcd = new Etcd(config.etcd, clock)

@@ -7,8 +7,9 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { describe, expect, test } from 'vitest'
+import type { Clock } from '../../../lib/base/clock.ts'
 import type { EtcdConfig } from '../../../server/config/config.ts'
-import { type Clock, systemClock } from '../../../server/net/clock.ts'
+import { systemClock } from '../../../server/net/clock.ts'
 import { Etcd } from '../../../server/shards/etcd/etcd.ts'
 import { answerMsMax, Gateway } from '../../../server/shards/etcd/gateway.ts'
 import { checkMs, Mirror } from '../../../server/shards/etcd/mirror.ts'
@@ -21,7 +22,8 @@ import { cheapHashes, etcdOfTest, login, requireLogins } from './support/with-et
 
 class HeldClock implements Clock {
   readonly #held = new Map<() => void, number>()
-  readonly nowMs = (): number => 0
+  readonly monotonicMs = (): number => 0
+  readonly dateMs = this.monotonicMs
 
   after(ms: number, call: () => void): () => void {
     if (ms !== answerMsMax && ms !== checkMs) return systemClock.after(ms / 50, call)

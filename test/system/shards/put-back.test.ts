@@ -10,7 +10,8 @@ test('the new owner puts a long element back once', async () => {
   await site.move('a', 'b', [[0, 8_191]])
   const { view, store, shards, serving } = site.leader('a')
   const relay = new PutBackRelay({
-    ...systemClock,
+    nowMs: systemClock.dateMs,
+    after: systemClock.after,
     view,
     store,
     shards,

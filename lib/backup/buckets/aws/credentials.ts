@@ -39,7 +39,7 @@ export class Credentials {
   /** Waits for a renewal only if there are no valid credentials. */
   async get(): Promise<BucketCredentials> {
     const valid = this.#current !== undefined && this.#leftMs(this.#current) > 0 ? this.#current : undefined
-    if (valid !== undefined && timers.nowMs() < this.#dueMs) return valid
+    if (valid !== undefined && timers.monotonicMs() < this.#dueMs) return valid
     if (this.#renewal === undefined) {
       this.#renewal = this.#renew()
       this.#renewal.catch(() => undefined)
@@ -61,7 +61,7 @@ export class Credentials {
     const stop = onAbort(this.#context.signal, () => own.abort())
     // A request to a provider times out first, with a more exact message.
     const limitMs = 2 * this.#context.timeoutMs
-    const timer = timers.after(limitMs, () => own.abort(), true)
+    const cancelTimer = timers.after(limitMs, () => own.abort(), true)
     let nextMs = pauseMs
     try {
       const finding = find(this.#options, { ...this.#context, signal: own.signal })
@@ -72,8 +72,8 @@ export class Credentials {
       throw own.signal.aborted ? noCredentials('their provider', `it gave no answer within ${limitMs} ms`) : error
     } finally {
       stop()
-      timers.cancel(timer)
-      this.#dueMs = timers.nowMs() + nextMs
+      cancelTimer()
+      this.#dueMs = timers.monotonicMs() + nextMs
       this.#renewal = undefined
     }
   }

@@ -94,17 +94,17 @@ async function writeBody(request: ClientRequest, body: readonly Uint8Array[], on
 }
 
 function startWatchdog(timeoutMs: number, onTimeout: () => void): { reset(): void; stop(): void } {
-  let progressMs = timers.nowMs()
+  let progressMs = timers.monotonicMs()
   const check = (): void => {
-    const leftMs = progressMs + timeoutMs - timers.nowMs()
-    if (leftMs > 0) timer = timers.after(leftMs, check)
+    const leftMs = progressMs + timeoutMs - timers.monotonicMs()
+    if (leftMs > 0) cancelTimer = timers.after(leftMs, check)
     else onTimeout()
   }
-  let timer = timers.after(timeoutMs, check)
+  let cancelTimer = timers.after(timeoutMs, check)
   return {
     reset: () => {
-      progressMs = timers.nowMs()
+      progressMs = timers.monotonicMs()
     },
-    stop: () => timers.cancel(timer)
+    stop: () => cancelTimer()
   }
 }

@@ -2,12 +2,14 @@
 // refusals.
 
 import native from '#native'
-import { unlessAborted } from '../../../base/abort.ts'
+import { checkSignal, unlessAborted } from '../../../base/abort.ts'
+import { type Backoff, backoffMs } from '../../../base/backoff.ts'
+import { sleep } from '../../../base/clock.ts'
+import { keepAliveTimers } from '../../../base/timers.ts'
 import type { Disk } from '../../../disk/fs.ts'
 import { outcome as outcomeOfJob } from '../../../disk/jobs.ts'
 import { type BucketCredentials, type BucketOptions, isRegion, parseEndpoint } from '../../../options/bucket.ts'
 import { type Environment, systemClock } from '../../../options/options.ts'
-import { pause } from '../pause.ts'
 import { bucketError, type Call } from '../store.ts'
 import { Credentials } from './credentials.ts'
 import { bodyText, type HttpReply, type HttpRequest, reasonOf, send } from './http.ts'
@@ -36,8 +38,7 @@ type Outcome<Result> =
   | { readonly kind: 'done'; readonly result: Result }
   | { readonly kind: 'corrected' | 'passing' | 'lasting'; readonly error: unknown }
 
-const firstPauseMs = 200
-const pauseMsMax = 10_000
+const backoff: Backoff = { firstMs: 200, mostMs: 10_000, jitter: 0.5 }
 /** The region, the time and the credentials may all be wrong. */
 const correctionsMax = 3
 /** S3 tolerates 15 minutes, and STS 5. */
@@ -96,8 +97,9 @@ export class S3Client {
       if (outcome.kind === 'done') return outcome.result
       if (outcome.kind === 'corrected' && corrections++ < correctionsMax) continue
       if (outcome.kind !== 'passing' || ++failures >= attempts) throw outcome.error
-      const [jitter = 0] = this.#random(1)
-      await pause(Math.min(firstPauseMs * 2 ** (failures - 1), pauseMsMax) * (1 - jitter / 512), signal)
+      const [byte = 0] = this.#random(1)
+      await sleep(keepAliveTimers, backoffMs(failures, backoff, 1 - byte / 256), signal)
+      checkSignal('The request', signal)
     }
   }
 

@@ -1,14 +1,16 @@
 // The files of a repository in a bucket. Several backups may be added at once; leases (lease.ts) take the place of a lock.
 
 import native from '#native'
+import { checkSignal } from '../../../base/abort.ts'
 import { assert } from '../../../base/assert.ts'
+import { sleep } from '../../../base/clock.ts'
 import { VarveError } from '../../../base/errors.ts'
+import { keepAliveTimers } from '../../../base/timers.ts'
 import { join, tableName } from '../../../disk/files.ts'
 import type { Disk } from '../../../disk/fs.ts'
 import type { TableFile } from '../../../engine/tree/version.ts'
 import type { Bucket } from '../../buckets/bucket.ts'
 import { type Chunks, readChunks, writeChunks } from '../../buckets/chunks.ts'
-import { pause } from '../../buckets/pause.ts'
 import type { CopySource } from '../source.ts'
 import { checkTableSize, verifyTableOn } from '../tables.ts'
 import type { Access, RepositoryFiles, StoredFile } from './files.ts'
@@ -41,7 +43,8 @@ export class BucketFiles implements RepositoryFiles {
       for (let round = 0; await files.#lease.isHeld('remove'); round++) {
         const pauseMs = pausesMs[round]
         if (pauseMs === undefined) throw locked(bucket.url)
-        await pause(pauseMs, signal)
+        await sleep(keepAliveTimers, pauseMs, signal)
+        checkSignal('The request', signal)
       }
       return files
     } catch (error) {

@@ -5,7 +5,8 @@
 // and the holder stops long before that by its own. Readers take no lease, and need no right to write.
 
 import { onAbort } from '../../../base/abort.ts'
-import { type Timer, timers } from '../../../base/timers.ts'
+import type { Cancel } from '../../../base/clock.ts'
+import { timers } from '../../../base/timers.ts'
 import type { Bucket } from '../../buckets/bucket.ts'
 import { gather } from '../../buckets/chunks.ts'
 import { bucketError } from '../../buckets/store.ts'
@@ -26,8 +27,8 @@ export class Lease {
   /** Aborted when the lease has run out or is given up, or the caller's signal is aborted. */
   readonly #ended = new AbortController()
   readonly #stopListening: () => void
-  #endMs = timers.nowMs() + validMs
-  #timer: Timer | undefined
+  #endMs = timers.monotonicMs() + validMs
+  #cancelTimer: Cancel | undefined
 
   private constructor(repository: Bucket, kind: Kind, signal: AbortSignal) {
     this.#locks = repository.at('locks')
@@ -71,7 +72,7 @@ export class Lease {
 
   /** Stops renewing. Others respect the lease until it is abandoned. */
   leave(): void {
-    timers.cancel(this.#timer)
+    this.#cancelTimer?.()
     this.#stopListening()
     this.#ended.abort()
   }
@@ -81,24 +82,24 @@ export class Lease {
     this.leave()
     const limit = new AbortController()
     const hurry = (): void => {
-      this.#timer = timers.after(releaseMs, () => limit.abort())
+      this.#cancelTimer = timers.after(releaseMs, () => limit.abort())
     }
     if (this.#signal.aborted) hurry()
     const stopListening = onAbort(this.#signal, hurry)
     await this.#locks.delete(this.#name, { signal: limit.signal, attempts: 2 }).catch(() => undefined)
     stopListening()
-    timers.cancel(this.#timer)
+    this.#cancelTimer?.()
   }
 
   #check(): void {
-    if (timers.nowMs() < this.#endMs) return
+    if (timers.monotonicMs() < this.#endMs) return
     this.leave()
     throw bucketError(`The lease in ${this.#locks.url} could not be renewed for ${validMs / 1000} s. Try again.`)
   }
 
   async #renew(): Promise<void> {
-    const startMs = timers.nowMs()
-    this.#timer = timers.after(renewalMs, () => void this.#renew().catch(() => undefined))
+    const startMs = timers.monotonicMs()
+    this.#cancelTimer = timers.after(renewalMs, () => void this.#renew().catch(() => undefined))
     await this.whileValid((options) => this.#locks.put(this.#name, new Uint8Array(0), options))
     this.#endMs = Math.max(this.#endMs, startMs + validMs)
   }

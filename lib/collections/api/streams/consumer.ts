@@ -130,11 +130,11 @@ export class Consumer<Fields extends object = Record<string, string>> {
           lastId = rows.at(-1)?.[0] ?? lastId
         } else if (idle !== undefined && idleMs !== undefined && !signal.aborted) {
           ;({ rows, after: idle } = await this.#idlePage(idle, limit, idleMs, {}))
-          claimAtMs = backend.nowMs() + Math.max(claimPauseMsMin, idleMs / 2)
+          claimAtMs = backend.monotonicMs() + Math.max(claimPauseMsMin, idleMs / 2)
         } else {
-          rows = (await this.#takeNew(limit, { waitMs: Math.max(1, claimAtMs - backend.nowMs()), signal })) ?? []
+          rows = (await this.#takeNew(limit, { waitMs: Math.max(1, claimAtMs - backend.monotonicMs()), signal })) ?? []
           lastId = rows.at(-1)?.[0] ?? lastId
-          if (backend.nowMs() >= claimAtMs) idle = beforeAll
+          if (backend.monotonicMs() >= claimAtMs) idle = beforeAll
         }
       } catch (error) {
         // What the lost reply held is pending for this consumer.

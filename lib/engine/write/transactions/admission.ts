@@ -35,11 +35,11 @@ export class Admission {
       resolve()
     }
     await before
-    const timer = timers.after(exclusiveMsMax, leave, true)
+    const cancelTimer = timers.after(exclusiveMsMax, leave, true)
     try {
       return await work()
     } finally {
-      timers.cancel(timer)
+      cancelTimer()
       leave()
     }
   }

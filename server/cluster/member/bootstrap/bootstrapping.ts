@@ -7,7 +7,8 @@
 //
 // A node that has formed the cluster continues to answer, because another node may have stopped before it learned that
 // the cluster is formed.
-import type { Clock } from '../../../net/clock.ts'
+
+import { type Clock, sleep, WakeSignal } from '../../../../lib/base/clock.ts'
 import { type Address, parseAddress } from '../../transport/address.ts'
 import type { Answer, OnStatement } from '../../transport/exchange.ts'
 import { badBytes, TransportFault } from '../../transport/fault.ts'
@@ -41,7 +42,7 @@ export class Bootstrapping {
   readonly #clock: Clock
   readonly #pollMs: number
   readonly #onWaiting: (sentence: string) => void
-  readonly #sleeping = new Set<() => void>()
+  readonly #wakeSignal = new WakeSignal()
   #lastReason = ''
   #isPersisting = false
   #isOver = false
@@ -79,7 +80,7 @@ export class Bootstrapping {
       await over
     } finally {
       this.#isOver = true
-      this.#wakeAll()
+      this.#wakeSignal.wake()
     }
     const outcome = this.#machine.outcome()
     if (outcome.kind === 'formed') return outcome.plan
@@ -109,7 +110,7 @@ export class Bootstrapping {
         // The peer is asked again, because it may not have been started yet.
         if (!(error instanceof TransportFault)) this.#fail(error)
       }
-      if (!this.#isOver) await this.#sleep()
+      if (!this.#isOver) await sleep(this.#clock, this.#pollMs, this.#wakeSignal)
     }
   }
 
@@ -140,7 +141,7 @@ export class Bootstrapping {
           this.#isPersisting = false
           this.#machine.persisted(record)
           // The statement has changed, so the peers are asked again at once.
-          this.#wakeAll()
+          this.#wakeSignal.wake()
           this.#advance()
         },
         (error: unknown) => this.#fail(error)
@@ -154,22 +155,6 @@ export class Bootstrapping {
       this.#lastReason = outcome.sentence
       this.#onWaiting(outcome.sentence)
     }
-  }
-
-  #sleep(): Promise<void> {
-    return new Promise((resolve) => {
-      const wake = () => {
-        cancel()
-        this.#sleeping.delete(wake)
-        resolve()
-      }
-      const cancel = this.#clock.after(this.#pollMs, wake)
-      this.#sleeping.add(wake)
-    })
-  }
-
-  #wakeAll(): void {
-    for (const wake of this.#sleeping) wake()
   }
 }
 

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Clock } from '../../../net/clock.ts'
+import type { Clock } from '../../../../lib/base/clock.ts'
 import { replaceFile } from '../replace-file.ts'
 import type { Acknowledgement } from './peers.ts'
 

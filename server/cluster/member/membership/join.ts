@@ -1,8 +1,8 @@
 // Join: makes a node that is not a member into one. It founds a cluster with its peers (bootstrap/bootstrapping.ts), unless it
 // has a join token, has been a member before, or finds that a peer belongs to a cluster already. Then it asks to join.
 import { randomUUID } from 'node:crypto'
+import { type Clock, sleep } from '../../../../lib/base/clock.ts'
 import { becomeMember, type MemberOptions } from '../../../../lib/member/member.ts'
-import type { Clock } from '../../../net/clock.ts'
 import { emptyMembership } from '../../raft/membership.ts'
 import { none } from '../../raft/types.ts'
 import type { OnStatement } from '../../transport/exchange.ts'
@@ -196,7 +196,7 @@ export class Join {
   }
 
   async #sleep(ms = pollMs): Promise<void> {
-    await new Promise<void>((resolve) => this.#options.clock.after(ms, resolve))
+    await sleep(this.#options.clock, ms)
     this.#options.signal?.throwIfAborted()
   }
 }

@@ -41,14 +41,14 @@ export class ShardConnection {
   }
 
   get idleMs(): number {
-    return this.#pending.size > 0 ? 0 : this.#wiring.clock.nowMs() - this.#usedMs
+    return this.#pending.size > 0 ? 0 : this.#wiring.clock.monotonicMs() - this.#usedMs
   }
 
   /** Rejects with a TransportFault. Its code is UNREACHABLE if the request was not sent. REQUIRES: not `isEnded`. */
   call(request: CallMessage, timeoutMs: number): Promise<CallMessage> {
     const { clock, limits } = this.#wiring
     const [id, answers] = [++this.#lastId, this.#answers]
-    this.#usedMs = clock.nowMs()
+    this.#usedMs = clock.monotonicMs()
     return new Promise((resolve, reject) => {
       const queuedBytes = Math.max(this.#pendingBytes, this.#connection?.waitingBytes ?? 0)
       if (this.#pending.size >= limits.callsMax || queuedBytes > limits.callQueueBytesMax)

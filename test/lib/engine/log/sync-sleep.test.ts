@@ -13,7 +13,7 @@ function rush(syncUs: number) {
     // A sleep takes slightly longer than requested.
     nowMs += (Math.min(us, syncUs) + 1) / 1000
   }
-  const syncSleep = new SyncSleep({ sleep, nowMs: () => nowMs })
+  const syncSleep = new SyncSleep({ sleep, monotonicMs: () => nowMs })
   return {
     pass: (ms: number) => {
       nowMs += ms
@@ -58,7 +58,7 @@ test('the loop stays awake if the disk is slow, and tries to sleep again from ti
 
 test('the loop does not sleep after the sync has ended', async () => {
   let sleeps = 0
-  const syncSleep = new SyncSleep({ sleep: () => sleeps++, nowMs: () => 0 })
+  const syncSleep = new SyncSleep({ sleep: () => sleeps++, monotonicMs: () => 0 })
   for (let i = 0; i < 5; i++) {
     syncSleep.join(30)
     syncSleep.begin(true)

@@ -6,22 +6,22 @@ import { timers } from '../../../../lib/base/timers.ts'
 import { type Database, open } from '../../../../lib/index.ts'
 import { openMemory, scratch } from '../../support/databases.ts'
 
-const { nowMs, nextTurn } = timers
+const { monotonicMs, nextTurn } = timers
 let turns = 0
 
 // Each slice of work is over as soon as its clock is read.
 beforeEach(() => {
   let addedMs = 0
-  timers.nowMs = () => {
+  timers.monotonicMs = () => {
     addedMs += 2
-    return nowMs() + addedMs
+    return monotonicMs() + addedMs
   }
   timers.nextTurn = (call) => {
     turns++
     nextTurn(call)
   }
 })
-afterEach(() => void Object.assign(timers, { nowMs, nextTurn }))
+afterEach(() => void Object.assign(timers, { monotonicMs, nextTurn }))
 
 const keys = Array.from({ length: 40 }, (_, i) => `k${i}`)
 const texts = keys.map((key) => key.padEnd(100_000, '.'))

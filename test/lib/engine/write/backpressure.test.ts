@@ -15,10 +15,10 @@ afterEach(() => void vi.restoreAllMocks())
 /** How long a writer takes for these groups, one after the other, while level 0 has so many tables. */
 function msFor(level0: number, groups: number, bytes: number, entryBytes = 100): number {
   let nowMs = 0
-  vi.spyOn(timers, 'nowMs').mockImplementation(() => nowMs)
+  vi.spyOn(timers, 'monotonicMs').mockImplementation(() => nowMs)
   vi.spyOn(timers, 'after').mockImplementation((ms) => {
     nowMs += ms
-    return 0 as never
+    return () => {}
   })
   const tree = { pressure: () => 1, backlog: level0, version: { levels: [{ length: level0 }] } }
   const backpressure = new Backpressure({ tree, memtableBytes: 16 << 20, turn: { spend() {} } } as never, () => {})

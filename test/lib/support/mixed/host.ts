@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import native from '#native'
-import { type Timer, timers } from '../../../../lib/base/timers.ts'
+import { timers } from '../../../../lib/base/timers.ts'
 import { Disk } from '../../../../lib/disk/fs.ts'
 import { Machine, Waits } from '../machine.ts'
 
@@ -30,7 +30,7 @@ export class Host {
   readonly #real = { timers: { ...timers }, now: Date.now }
   readonly #alarms = new Set<Alarm>()
   readonly #scratch = mkdtempSync(join(tmpdir(), 'varve-mixed-'))
-  #clockMs = Math.ceil(timers.nowMs())
+  #clockMs = Math.ceil(timers.monotonicMs())
   #paths = 0
 
   /** Replaces the date and the timers of the engine until `end`. */
@@ -45,13 +45,12 @@ export class Host {
   #useVirtualTimers(): void {
     Object.assign(timers, {
       // Each reading advances the clock, so that long work still yields to the event loop.
-      nowMs: () => (this.#clockMs += 1 / 32),
+      monotonicMs: () => (this.#clockMs += 1 / 32),
       after: (ms: number, call: () => void) => {
         const alarm = { dueMs: this.#clockMs + ms, call }
         this.#alarms.add(alarm)
-        return alarm
-      },
-      cancel: (timer: Timer | undefined) => this.#alarms.delete(timer as unknown as Alarm)
+        return () => this.#alarms.delete(alarm)
+      }
     })
   }
 

@@ -4,6 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import type { Clock } from '../../../../lib/base/clock.ts'
 import {
   batchesOf,
   becomeMember,
@@ -16,7 +17,6 @@ import type { InstallSnapshot, Status } from '../../../../server/cluster/raft/ty
 import type { SnapshotStore } from '../../../../server/cluster/snapshots/context.ts'
 import { Snapshots } from '../../../../server/cluster/snapshots/snapshots.ts'
 import { TransportFault } from '../../../../server/cluster/transport/fault.ts'
-import type { Clock } from '../../../../server/net/clock.ts'
 import { PeerCalls } from '../../../../server/peers/calls.ts'
 import { noiseBytes } from '../../../support/layouts.ts'
 
@@ -52,7 +52,8 @@ let world = freshWorld()
 
 /** Short delays pass at once, and timeouts only when a test calls them. */
 const clock: Clock = {
-  nowMs: () => world.nowMs,
+  monotonicMs: () => world.nowMs,
+  dateMs: () => world.nowMs,
   after: (ms, call) => {
     if (ms >= 1_000) world.timeouts.add(call)
     else {

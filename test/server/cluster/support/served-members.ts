@@ -3,7 +3,7 @@
 import { memberListOf } from '../../../../server/cluster/member/membership/member-list.ts'
 import { MemberView } from '../../../../server/cluster/member/view.ts'
 import type { NodeId } from '../../../../server/cluster/raft/types.ts'
-import type { Clock } from '../../../../server/net/server-clock.ts'
+import type { ServerClock } from '../../../../server/net/clock.ts'
 import { peerMessageKindOf } from '../../../../server/peers/messages.ts'
 import type { Server, ServerOptions } from '../../../../server/server.ts'
 import { connectTo } from '../../support/ask.ts'
@@ -13,11 +13,12 @@ import { Members, type MembersOptions } from './members.ts'
 const tickMs = 25
 const ids = [1, 2, 3]
 
-export class TickClock implements Clock {
+export class TickClock implements ServerClock {
   #nowMs = 1_700_000_000_000
   readonly #timers = new Set<{ readonly atMs: number; readonly call: () => void }>()
 
-  readonly nowMs = (): number => this.#nowMs
+  readonly monotonicMs = (): number => this.#nowMs
+  readonly dateMs = (): number => this.#nowMs
 
   readonly after = (ms: number, call: () => void): (() => void) => {
     const timer = { atMs: this.#nowMs + ms, call }

@@ -3,8 +3,8 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { connect, Socket } from 'node:net'
 import { describe, expect, test, vi } from 'vitest'
+import type { Clock } from '../../../../lib/base/clock.ts'
 import { parseAddress } from '../../../../server/cluster/transport/address.ts'
-import { backoffMs } from '../../../../server/cluster/transport/backoff.ts'
 import { ByteReader } from '../../../../server/cluster/transport/bytes.ts'
 import { encodeFrame, FrameReader, frameKinds } from '../../../../server/cluster/transport/frames.ts'
 import {
@@ -17,7 +17,6 @@ import {
   welcomeFrame
 } from '../../../../server/cluster/transport/handshake.ts'
 import { defaultTransportLimits } from '../../../../server/cluster/transport/limits.ts'
-import type { Clock } from '../../../../server/net/clock.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import {
@@ -236,9 +235,8 @@ class HandClock implements Clock {
   #nowMs = 0
   readonly timers = new Set<{ readonly atMs: number; readonly ms: number; readonly call: () => void }>()
 
-  nowMs(): number {
-    return this.#nowMs
-  }
+  readonly monotonicMs = (): number => this.#nowMs
+  readonly dateMs = this.monotonicMs
 
   after(ms: number, call: () => void): () => void {
     const timer = { atMs: this.#nowMs + ms, ms, call }
@@ -256,13 +254,6 @@ class HandClock implements Clock {
 }
 
 describe('reconnecting', () => {
-  test('waits longer after each failure, up to a limit, with a random part', () => {
-    const limits = { backoffMsMin: 20, backoffMsMax: 500 }
-    const waits = (random: number) => [1, 2, 3, 5, 6, 40].map((failures) => backoffMs(failures, limits, random))
-    expect(waits(0)).toEqual([10, 20, 40, 160, 250, 250])
-    expect(waits(0.999_999).map(Math.round)).toEqual([20, 40, 80, 320, 500, 500])
-  })
-
   test('happens after the delay, or at once when the peer dials', async () => {
     const clock = new HandClock()
     let attempts = 0

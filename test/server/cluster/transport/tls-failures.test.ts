@@ -40,7 +40,7 @@ test.each([
   ['a node that does not dial with TLS yet', { ...good, mode: 'allow' }, good, /does not use TLS/]
 ] as const)('%s is reported by both sides, once a minute', async (_, dialling, dialled, cause) => {
   let nowMs = 0
-  const clock = { ...systemClock, nowMs: () => nowMs }
+  const clock = { ...systemClock, monotonicMs: () => nowMs }
   const a = await transportOf(1, 'a', { tls: dialling, clock })
   const expected = [{ addresses: a.member.addresses.peer }]
   const b = await transportOf(2, 'b', { tls: dialled, clock, expected, onStatement: (statement) => statement })

@@ -1,11 +1,13 @@
 // A clock for a server or a directory's console, whose seconds pass only when the test says so.
-import type { Clock } from '../../../../server/net/server-clock.ts'
+import { type ServerClock, systemClock } from '../../../../server/net/clock.ts'
 
-export class Ticks implements Clock {
+export class Ticks implements ServerClock {
   #nowMs = Date.now()
   readonly #calls = new Set<() => void>()
 
-  readonly nowMs = (): number => this.#nowMs
+  readonly monotonicMs = systemClock.monotonicMs
+  readonly after = systemClock.after
+  readonly dateMs = (): number => this.#nowMs
 
   everySecond(call: () => void): () => void {
     this.#calls.add(call)
