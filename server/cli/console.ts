@@ -6,8 +6,9 @@ import type { Follower } from '../console/directory/follower.ts'
 import { systemClock } from '../net/clock.ts'
 import { isLoopback } from '../net/loopback.ts'
 import { parseHost, parsePort } from './connection/address.ts'
+import { databaseExit } from './local/database-errors.ts'
 import { untilSignal } from './serve/signals.ts'
-import { codeOf, databaseExit, exit, exitCodes, messageOf } from './terminal/exit.ts'
+import { codeOf, exit, exitCodes, messageOf } from './terminal/exit.ts'
 import { examples, outliveReaders, print, printJson, say } from './terminal/output.ts'
 
 interface ConsoleFlags {

@@ -6,13 +6,7 @@ import { type FileEntry, isLastPart, type Mapping, shown, timeUnits } from '../t
 import type { Input } from '../transfer/import/input.ts'
 import { Preview } from '../transfer/import/preview.ts'
 import { type ImportFormat, importFormats, isEntry } from '../transfer/import/read.ts'
-import {
-  type Method,
-  methods,
-  refuseOptions,
-  type SourceFlags,
-  sourceOptions
-} from '../transfer/import/redis/live/source.ts'
+import { type Method, methods, type SourceFlags } from '../transfer/import/redis/live/source.ts'
 import { Report } from '../transfer/import/report.ts'
 import { type FileOptions, mayBeStore, openFile } from '../transfer/import/source.ts'
 import type { StoreOptions } from '../transfer/import/stores/input.ts'
@@ -21,12 +15,13 @@ import { ShardsTarget } from '../transfer/import/targets/shards.ts'
 import type { Failure, Target } from '../transfer/import/targets/target.ts'
 import { addClientFlags, type ClientFlags, targetOf } from './connection/address.ts'
 import { TypeCounts, type TypeReport, typeSentences } from './connection/collections.ts'
-import { isServerUrl } from './connection/server-url.ts'
 import { withServerOrShards } from './connection/shards.ts'
 import type { Target as Server } from './connection/wire.ts'
 import { refuseOtherStore, spaceNeedsDirectory, withDirectory } from './local/directory.ts'
+import { refuseOptions, sourceOptions } from './source-options.ts'
 import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from './terminal/exit.ts'
 import { examples, print, printJson, say } from './terminal/output.ts'
+import { isServerUrl } from './terminal/paths.ts'
 import { Progress, perSecond } from './terminal/progress.ts'
 
 interface ImportFlags extends ClientFlags, SourceFlags, Pick<Mapping, 'value' | 'ttlUnit' | 'timeUnit'> {

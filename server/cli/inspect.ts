@@ -1,7 +1,7 @@
 // `varve inspect wal|manifest|table|levels <dir>`: prints the files of a data directory as text. It only reads, and
 // needs no server.
 import { Command } from 'commander'
-import { databaseExit } from './terminal/exit.ts'
+import { databaseExit } from './local/database-errors.ts'
 import { examples, print } from './terminal/output.ts'
 
 type Inspection = typeof import('../../lib/repair/inspect.ts')

@@ -1,11 +1,11 @@
 // The `varve` program: registers all commands, and turns their errors into messages and exit codes.
 import { Command, CommanderError } from 'commander'
+import { version } from '../config/version.ts'
 import { exitCodes, isExit } from './terminal/exit.ts'
 import { withHelpSpeltOut } from './terminal/help-flags.ts'
 import { withFlagsLast } from './terminal/leading-flags.ts'
 import { examples, say } from './terminal/output.ts'
 import { refuseUrls } from './terminal/paths.ts'
-import { version } from './version.ts'
 
 const exitCodesHelp = `
 

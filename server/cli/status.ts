@@ -8,9 +8,8 @@ import { addClientFlags, withClient } from './connection/address.ts'
 import { pairsIn, textIn } from './connection/replies.ts'
 import { mapAt } from './connection/shards.ts'
 import { isReplyError, type Wire } from './connection/wire.ts'
-import { sizeText } from './doctor/finding.ts'
 import { capital } from './terminal/exit.ts'
-import { examples, print, printJson } from './terminal/output.ts'
+import { examples, print, printJson, sizeText } from './terminal/output.ts'
 
 interface Field {
   /** The name and the value in JSON. */

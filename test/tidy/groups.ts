@@ -204,11 +204,11 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...server('protocol net topology backup shards/copies config store auth client connection logging http console'),
     ...server('shards cluster/member')
   ],
-  'server/cli/terminal': ['lib', ...lib('base'), ...server('net start cli/local cli/connection')],
+  'server/cli/terminal': ['lib', ...lib('base'), ...server('net start')],
   'server/cli/local': [
     'lib',
-    ...lib('database backup/checkpoint-copies.ts'),
-    ...server('topology backup shards/copies config store cluster/member start cli/terminal transfer')
+    ...lib('base database backup/checkpoint-copies.ts'),
+    ...server('topology backup shards/copies config store cluster/member start cli/terminal')
   ],
   'server/cli/connection': [
     ...lib('collections/structures'),
@@ -219,7 +219,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server',
     ...lib('base bytes collections/structures collections/calls database'),
     ...server('protocol transfer/rdb net topology shards/copies config store auth lua commands/base'),
-    ...server('commands/streams commands execute start cli/terminal cli/local cli/connection cli')
+    ...server('commands/streams commands execute start cli/terminal cli/local cli/connection')
   ],
   'server/cli': [
     'lib',

@@ -16,8 +16,6 @@ export interface UrlFlags {
 /** The port of the scheme, so that a URL names the same server here as in an application. */
 const schemePort = 6379
 
-export const isServerUrl = (text: string): boolean => /^(redis|valkey)s?:\//i.test(text)
-
 /** The errors call the URL by `name`. They do not quote it, because it may contain a password. */
 export function flagsOfUrl(text: string, name = '--url', databases = databaseIndexes.length): UrlFlags {
   const url = URL.canParse(text) ? new URL(text) : undefined

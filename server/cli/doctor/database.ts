@@ -2,9 +2,11 @@
 // because they skip the entries of tables; `varve verify` reads every byte.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { lockedText } from '../local/database-errors.ts'
 import { isShared } from '../local/sharing.ts'
-import { codeOf, lockedText, messageOf } from '../terminal/exit.ts'
-import { bad, type Finding, sizeText, warning, well } from './finding.ts'
+import { codeOf, messageOf } from '../terminal/exit.ts'
+import { sizeText } from '../terminal/output.ts'
+import { bad, type Finding, warning, well } from './finding.ts'
 
 export async function databaseFindings(directory: string): Promise<readonly Finding[]> {
   if (!existsSync(join(directory, 'CURRENT'))) return [well('database', `${directory} has no database yet`)]

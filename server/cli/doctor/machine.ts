@@ -5,7 +5,8 @@ import { type FileHandle, open, rm, statfs } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { SyncWay } from '../../../lib/repair/inspect.ts'
 import { codeOf, messageOf } from '../terminal/exit.ts'
-import { bad, type Finding, sizeText, warning, well } from './finding.ts'
+import { sizeText } from '../terminal/output.ts'
+import { bad, type Finding, warning, well } from './finding.ts'
 
 /** If `directory` does not exist, the disk of its nearest existing parent is checked. */
 export async function machineFindings(directory: string): Promise<readonly Finding[]> {

@@ -5,9 +5,10 @@ import type { CopyOptions, Database, OpenOptions } from '../../../lib/index.ts'
 import { RequestError, takesRequests, withRequestedCheckpoint } from '../../backup/checkpoint-requests.ts'
 import { recordAt, recordIn } from '../../shards/copies/directory.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
-import { codeOf, databaseExit, exit, exitCodes, interruptedExitCode } from '../terminal/exit.ts'
+import { codeOf, exit, exitCodes, interruptedExitCode } from '../terminal/exit.ts'
 import { say } from '../terminal/output.ts'
 import { Progress } from '../terminal/progress.ts'
+import { databaseExit } from './database-errors.ts'
 import { openBeside } from './sharing.ts'
 
 type Library = typeof import('../../../lib/index.ts')

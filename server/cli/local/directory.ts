@@ -3,7 +3,8 @@
 import type { OtherStore } from '../../../lib/database/other-stores.ts'
 import type { Database } from '../../../lib/index.ts'
 import type { KeySpace } from '../../store/databases.ts'
-import { codeOf, databaseExit } from '../terminal/exit.ts'
+import { codeOf } from '../terminal/exit.ts'
+import { databaseExit } from './database-errors.ts'
 import { openBeside } from './sharing.ts'
 
 export const spaceNeedsDirectory = 'A server has no spaces: --space needs --dir with a data directory.'

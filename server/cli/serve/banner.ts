@@ -1,8 +1,9 @@
 // The banner that `varve serve` prints when it is listening: its addresses, and example commands to try.
+
+import { version } from '../../config/version.ts'
 import { endpointText } from '../../net/addresses.ts'
 import type { Address } from '../terminal/exit.ts'
 import { print } from '../terminal/output.ts'
-import { version } from '../version.ts'
 
 export interface Banner {
   /** Undefined if there is no TCP port. */

@@ -4,9 +4,8 @@ import { type ShardOperation, titleOf } from '../../topology/shards/operation.ts
 import { intersectionOf, type Slots, sizeOf, slotsText } from '../../topology/shards/slot-set.ts'
 import type { ShardStatus, ShardsStatus, Transfer } from '../../topology/shards/status.ts'
 import { slotCount } from '../../topology/slots.ts'
-import { sizeText } from '../doctor/finding.ts'
 import { plural } from '../local/copying.ts'
-import { alignedRows } from '../terminal/output.ts'
+import { alignedRows, sizeText } from '../terminal/output.ts'
 
 const pictureColumns = 32
 const shownRangesMax = 4

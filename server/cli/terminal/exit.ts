@@ -6,10 +6,8 @@
 //   3  no connection to a server or a bucket, or the server could not start (port in use, data directory locked)
 //   4  damaged data
 //   130  stopped by Ctrl-C
-import { lockAdvice } from '../../../lib/base/errors.ts'
 import { type Endpoint, endpointText } from '../../net/addresses.ts'
 import { codeOf, messageOf } from '../../start/errors.ts'
-import { isShared } from '../local/sharing.ts'
 
 export const exitCodes = { done: 0, failed: 1, usage: 2, connection: 3, damaged: 4 } as const
 
@@ -25,6 +23,10 @@ export interface Exit extends Error {
 export function exit(exitCode: ExitCode, sentence: string): Exit {
   return Object.assign(new Error(sentence), { exitCode })
 }
+
+/** An error in a file. `what` is a clause that continues "file:line: " and ends without a full stop. */
+export const badLine = (file: string, line: number, what: string): Exit =>
+  exit(exitCodes.failed, `${file}:${line}: ${what}.`)
 
 export function isExit(error: unknown): error is Exit {
   return error instanceof Error && 'exitCode' in error && typeof error.exitCode === 'number'
@@ -101,30 +103,6 @@ function tlsHintOf(error: unknown, tls: Dialled['tls']): string {
 function hintOf(error: unknown): string {
   const word = error instanceof Error && 'word' in error ? error.word : ''
   return word === 'NOAUTH' ? ' Log in with --user.' : ''
-}
-
-/** Turns an error of the database into a message for the user. */
-export function databaseExit(error: unknown): Exit {
-  if (isExit(error)) return error
-  const code = codeOf(error)
-  if (code === 'VARVE_INVALID_ARGUMENT' || code === 'VARVE_OTHER_STORE') return exit(exitCodes.usage, messageOf(error))
-  if (code === 'VARVE_ENCRYPTION_KEY')
-    return exit(
-      exitCodes.usage,
-      `${messageOf(error)} The key is set by --encryption-key-file or archive.encryption_key.`
-    )
-  if (code === 'VARVE_NOT_FOUND') return exit(exitCodes.failed, messageOf(error))
-  if (code === 'VARVE_LOCKED') return exit(exitCodes.connection, lockedText(error))
-  if (code === 'VARVE_CORRUPTION') return exit(exitCodes.damaged, messageOf(error))
-  if (code.startsWith('VARVE_') || code.startsWith('E')) return exit(exitCodes.connection, messageOf(error))
-  throw error
-}
-
-/** The message of VARVE_LOCKED for users of the command line, which has no options of `open`. */
-export function lockedText(error: unknown): string {
-  const { file } = error as { readonly file?: string }
-  const advice = ' This command needs the directory alone, so stop all processes that share it.'
-  return messageOf(error).replace(lockAdvice, file !== undefined && isShared(file) ? advice : '')
 }
 
 export const capital = (sentence: string): string => sentence.charAt(0).toUpperCase() + sentence.slice(1)

@@ -18,6 +18,15 @@ export const say = (line: string): void => {
   process.stderr.write(`${line}\n`)
 }
 
+/** A size as text, for example "1.5 GiB". */
+export function sizeText(bytes: number): string {
+  const units = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB']
+  let size = bytes
+  let unit = 0
+  for (; size >= 1024 && unit < units.length - 1; unit++) size /= 1024
+  return `${unit === 0 ? size : size.toFixed(1)} ${units[unit]}`
+}
+
 /** Pads the cells so that they form columns. */
 export function alignedRows(rows: readonly (readonly string[])[]): string[] {
   const widths = rows[0]?.map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0))) ?? []

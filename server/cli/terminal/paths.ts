@@ -2,10 +2,11 @@
 // An argument such as <file|url> also takes the URL of a server, and one such as <dest|bucket> that of a bucket.
 import type { Command } from 'commander'
 import { urlFault } from '../../../lib/base/urls.ts'
-import { isServerUrl } from '../connection/server-url.ts'
 import { exit, exitCodes } from './exit.ts'
 
 const placeholders = new Set(['dir', 'dest', 'target', 'others', 'file', 'config.yaml'])
+
+export const isServerUrl = (text: string): boolean => /^(redis|valkey)s?:\//i.test(text)
 
 export const isBucketUrl = (text: string): boolean => /^\s*(s3|file):\//i.test(text)
 

@@ -1,7 +1,7 @@
 // Writes databases and function libraries as an RDB file, which Redis and Valkey load.
 
 import type { PageEntry } from '../../cli/connection/range.ts'
-import { version } from '../../cli/version.ts'
+import { version } from '../../config/version.ts'
 import { RdbFileWriter } from '../rdb/write-file.ts'
 import type { Counts } from './counts.ts'
 

@@ -1,9 +1,9 @@
 // What an export reads from a sharded cluster: a snapshot of each shard, with the slots that it had at that moment.
 import { isDeepStrictEqual } from 'node:util'
+import { betweenHandovers } from '../../cli/connection/handovers.ts'
 import type { KeyRange } from '../../cli/connection/range.ts'
 import type { ShardWire } from '../../cli/connection/shards.ts'
 import type { Wire } from '../../cli/connection/wire.ts'
-import { betweenHandovers } from '../../cli/copies/ownership.ts'
 import { exit, exitCodes } from '../../cli/terminal/exit.ts'
 import { maskOf } from '../../topology/shards/slot-set.ts'
 import { slotOf } from '../../topology/slots.ts'

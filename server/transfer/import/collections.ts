@@ -3,8 +3,9 @@ import type { AnyElement } from '../../../lib/collections/structures/elements.ts
 import { elementAt, formOf } from '../../../lib/collections/structures/streams/elements.ts'
 import { type Part, scoreOf } from '../../cli/connection/collections.ts'
 import { printable } from '../../cli/connection/range.ts'
+import { badLine } from '../../cli/terminal/exit.ts'
 import { isRedisType, type RedisType } from '../../protocol/type-names.ts'
-import { bad, bytesOf, type FileEntry, isFirstPart, isLastPart, type Mapping, type Reading } from './entry.ts'
+import { bytesOf, type FileEntry, isFirstPart, isLastPart, type Mapping, type Reading } from './entry.ts'
 import type { ExactJson } from './exact-json.ts'
 
 type Fields = Readonly<Record<string, unknown>>
@@ -31,7 +32,7 @@ const forms: Readonly<Record<RedisType, string>> = {
 export function partOf(json: ExactJson, fields: Fields, line: number, reading: Reading): Part {
   const [type, given] = [fields['type'] as RedisType, fields['elements'] as readonly unknown[]]
   const refuse = (what: string): never => {
-    throw bad(reading.file, line, what)
+    throw badLine(reading.file, line, what)
   }
   const misshapen = (): never => refuse(`each element of a ${type} must be ${forms[type]}`)
   const itemOf = (item: unknown): Buffer => {
@@ -88,7 +89,11 @@ export class PartOrder {
       const isNext = part?.type === type && part.size === size && part.offset === offset + elements.length
       if (!isNext || !Buffer.from(key).equals(Buffer.from(this.#open.entry.key))) this.end()
     } else if (!isFirstPart(entry)) {
-      throw bad(this.#file, line, `the first elements of ${printable(Buffer.from(key))} are missing before this line`)
+      throw badLine(
+        this.#file,
+        line,
+        `the first elements of ${printable(Buffer.from(key))} are missing before this line`
+      )
     }
     this.#open = part === undefined || isLastPart(entry) ? undefined : { entry, part }
   }
@@ -97,6 +102,6 @@ export class PartOrder {
     if (this.#open === undefined) return
     const { entry, part } = this.#open
     const count = `${part.offset + part.elements.length} of its ${part.size} elements`
-    throw bad(this.#file, entry.line, `${printable(Buffer.from(entry.key))} is incomplete: it ends after ${count}`)
+    throw badLine(this.#file, entry.line, `${printable(Buffer.from(entry.key))} is incomplete: it ends after ${count}`)
   }
 }

@@ -1,7 +1,9 @@
 // Finds the columns of a table by the names in its header, and turns its rows into entries.
+
+import { badLine } from '../../cli/terminal/exit.ts'
 import { markColumn, marks, unprotect } from '../formulas.ts'
 import type { Row } from './csv.ts'
-import { bad, type FileEntry, isFence, type Mapping, type Reading } from './entry.ts'
+import { type FileEntry, isFence, type Mapping, type Reading } from './entry.ts'
 import { type ExpiryField, expiryFieldOf } from './expiry.ts'
 import { earlier, expiryIn } from './records.ts'
 
@@ -72,7 +74,7 @@ export class Table {
     if (cells.length === 1 && isFence(name, line, this.#reading)) return undefined
     this.#checkWidth(line, cells)
     if (name === '' && !isDeliberate(key)) {
-      throw bad(file, line, 'the key is empty; write "" if that is meant, or remove the row')
+      throw badLine(file, line, 'the key is empty; write "" if that is meant, or remove the row')
     }
     if (/^(grand )?(total|sum)s?:?$/i.test(name.trim())) report.note('rows that look like totals', line)
     let expiresAt: number | undefined
@@ -89,7 +91,7 @@ export class Table {
     const marked = marks.get(plain(cells[this.#markAt] ?? ''))
     if (marked === undefined) {
       this.#checkWidth(line, cells)
-      throw bad(file, line, `${markColumn} must be key, value, both or empty`)
+      throw badLine(file, line, `${markColumn} must be key, value, both or empty`)
     }
     if (marked.length === 0) return cells
     report.assume(`The apostrophes that the column ${markColumn} names are removed.`)
@@ -103,7 +105,7 @@ export class Table {
     // Spreadsheets may leave out an empty last cell.
     if (cells.length === width - 1 && this.#markAt === width - 1) return
     if (cells.length > width && cells.slice(width).every((cell) => cell.trim() === '')) return
-    throw bad(
+    throw badLine(
       this.#reading.file,
       line,
       `the row has ${cells.length === 1 ? '1 cell' : `${cells.length} cells`} and the header ${width}; ` +
@@ -140,6 +142,6 @@ function columnOf(names: readonly string[], wanted: string, line: number, { file
   const found = names.flatMap((name, at) => (plain(name) === plain(wanted) ? [at] : []))
   const exact = found.filter((at) => names[at] === wanted.trim())
   const [at, second] = exact.length > 0 ? exact : found
-  if (second !== undefined) throw bad(file, line, `several columns are called ${wanted}: rename all but one`)
+  if (second !== undefined) throw badLine(file, line, `several columns are called ${wanted}: rename all but one`)
   return at
 }

@@ -3,8 +3,9 @@
 //
 // The text arrives in pieces. A row that is not complete is parsed again from its beginning, but only after the text
 // has doubled, so that the time stays proportional to the length of a long cell.
+
+import { lineEndsIn } from '../../cli/local/encoding.ts'
 import type { Exit } from '../../cli/terminal/exit.ts'
-import { lineEndsIn } from './encoding.ts'
 
 export interface Row {
   /** The line in which the row begins. */

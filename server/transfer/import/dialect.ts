@@ -1,10 +1,10 @@
 // Finds out how a CSV file is written from its first rows: the separator, the line ends, and where the header is. The
 // header is the first row that names the wanted columns; the separator is the one with which there is such a row.
 
-import { exit, exitCodes } from '../../cli/terminal/exit.ts'
+import { badLine, exit, exitCodes } from '../../cli/terminal/exit.ts'
 import { headerRank, namesOf } from './columns.ts'
 import { type CsvFormat, CsvParser, type Row } from './csv.ts'
-import { bad, type Reading } from './entry.ts'
+import { type Reading } from './entry.ts'
 
 export interface Dialect {
   readonly format: CsvFormat
@@ -107,17 +107,17 @@ function headerFault(probes: readonly Probe[], reading: Reading): Error {
   const rows = probes[0]?.rows ?? []
   const widest = Math.max(0, ...rows.map(({ cells }) => namesOf(cells).length))
   const row = rows.find(({ cells }) => namesOf(cells).length === widest)
-  if (row === undefined || widest === 0) return bad(file, 1, 'the header "key,value" is missing')
+  if (row === undefined || widest === 0) return badLine(file, 1, 'the header "key,value" is missing')
   const names = namesOf(row.cells).join(', ')
   if (key === undefined && value === undefined) {
-    return bad(
+    return badLine(
       file,
       row.line,
       `the header must name key and value, not ${names}; --key and --value choose other columns`
     )
   }
   const wanted = [key ?? 'key', ...(value === undefined ? [] : [value])].join(' and ')
-  return bad(file, row.line, `no header names ${wanted}; the columns seem to be ${names}`)
+  return badLine(file, row.line, `no header names ${wanted}; the columns seem to be ${names}`)
 }
 
 /** Whether a space follows every separator, as in "key, value". Quoted cells are without their spaces already. */

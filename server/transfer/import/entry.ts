@@ -1,7 +1,7 @@
 // The entries of a file as an import stores them, and the errors of files, which name the line.
 import type { Part } from '../../cli/connection/collections.ts'
 import { printable } from '../../cli/connection/range.ts'
-import { type Exit, exit, exitCodes } from '../../cli/terminal/exit.ts'
+import { badLine } from '../../cli/terminal/exit.ts'
 import type { Report } from './report.ts'
 
 export interface FileEntry {
@@ -62,10 +62,6 @@ export interface Reading extends Mapping {
   readonly nowMs: number
 }
 
-/** An error in the file. `what` is a clause that continues "file:line: " and ends without a full stop. */
-export const bad = (file: string, line: number, what: string): Exit =>
-  exit(exitCodes.failed, `${file}:${line}: ${what}.`)
-
 const shownBytesMax = 80
 
 /** A key in a message. */
@@ -84,5 +80,5 @@ export function isFence(line: string, number: number, { report }: Pick<Reading, 
 export function bytesOf(text: string, name: string, line: number, { file }: Reading): Buffer {
   const bytes = Buffer.from(text, 'base64')
   if (bytes.toString('base64url') === text.replace(/[\s=]/g, '').replaceAll('+', '-').replaceAll('/', '_')) return bytes
-  throw bad(file, line, `"${name}" is not base64`)
+  throw badLine(file, line, `"${name}" is not base64`)
 }

@@ -1,8 +1,10 @@
 // Reads the entries of a CSV file. Its first rows decide how the whole file is read.
+
+import { badLine } from '../../cli/terminal/exit.ts'
 import { Table } from './columns.ts'
 import { CsvParser } from './csv.ts'
 import { type Dialect, dialectOf } from './dialect.ts'
-import { bad, type FileEntry, type Reading } from './entry.ts'
+import { type FileEntry, type Reading } from './entry.ts'
 
 /** The length of the text that the dialect is recognised from. */
 const sampleLength = 2 ** 16
@@ -38,7 +40,7 @@ class Rows {
   #rowsToSkip: number
 
   constructor({ format, header, headerAt, skippedLength }: Dialect, reading: Reading) {
-    const fault = (line: number, what: string) => bad(reading.file, line, what)
+    const fault = (line: number, what: string) => badLine(reading.file, line, what)
     this.#parser = new CsvParser(format, skippedLength === 0 ? 1 : 2, fault)
     this.#table = new Table(header, reading)
     this.#skippedLength = skippedLength

@@ -1,9 +1,10 @@
 // Reads the entries of JSON files: JSON lines with one object each, or one JSON value over several lines. The latter is
 // an array of such objects, or one object whose fields are the entries.
-import { messageOf } from '../../cli/terminal/exit.ts'
+
+import { lineEndsIn } from '../../cli/local/encoding.ts'
+import { badLine, messageOf } from '../../cli/terminal/exit.ts'
 import { isCollectionRecord } from './collections.ts'
-import { lineEndsIn } from './encoding.ts'
-import { bad, type FileEntry, isFence, type Reading } from './entry.ts'
+import { type FileEntry, isFence, type Reading } from './entry.ts'
 import { type ExactJson, parseExact, stringEnd } from './exact-json.ts'
 import { entryOfRecord } from './records.ts'
 
@@ -53,7 +54,7 @@ function parsed(text: string, line: number, { file }: Reading): ExactJson {
   } catch (error) {
     // Some messages quote the text around the error, with its line breaks.
     const message = messageOf(error).replace(/\s+/g, ' ')
-    throw bad(file, line + lineEndsIn(text.slice(0, faultAt(text, message))), `not JSON: ${message}`)
+    throw badLine(file, line + lineEndsIn(text.slice(0, faultAt(text, message))), `not JSON: ${message}`)
   }
 }
 

@@ -2,9 +2,10 @@
 // RESP arrays. Only SELECT and commands that write keys and their expiry are accepted; others are refused.
 
 import { databaseOf } from '../../cli/connection/databases.ts'
+import { badLine } from '../../cli/terminal/exit.ts'
 import { splitWords } from '../../protocol/inline.ts'
 import { slotOf } from '../../topology/slots.ts'
-import { bad, type Reading } from './entry.ts'
+import { type Reading } from './entry.ts'
 import { ArrayParser } from './resp-arrays.ts'
 
 export interface FileCommand {
@@ -103,8 +104,8 @@ export function commandsBySlot({ words }: FileCommand): Map<number, readonly Buf
 
 function databaseIn({ line, words }: FileCommand, { file, db }: Reading): number {
   const database = databaseOf(String(words[1]))
-  if (database === undefined) throw bad(file, line, 'SELECT takes a number from 0 to 15')
-  if (db !== undefined) throw bad(file, line, `the file selects database ${database}; leave out --db`)
+  if (database === undefined) throw badLine(file, line, 'SELECT takes a number from 0 to 15')
+  if (db !== undefined) throw badLine(file, line, `the file selects database ${database}; leave out --db`)
   return database
 }
 
@@ -118,7 +119,7 @@ function* checked({ line, words }: FileCommand, prefix: string, { file, report }
   const place = Object.hasOwn(keyPlaces, name) ? keyPlaces[name] : undefined
   if (first === undefined || place === undefined) {
     const shown = String(first).slice(0, 40)
-    throw bad(
+    throw badLine(
       file,
       line,
       `${shown} cannot be imported; commands that write keys can: SET, MSET, HSET, RPUSH, SADD, ZADD, XADD, DEL, EXPIRE and others${/\.aof$/i.test(file) ? '. If Redis wrote this file, add --format aof' : ''}`
@@ -198,6 +199,6 @@ class CommandParser {
   }
 
   #fault(what: string): Error {
-    return bad(this.#reading.file, this.#line, what)
+    return badLine(this.#reading.file, this.#line, what)
   }
 }

@@ -1,8 +1,9 @@
 // Reads the entries of YAML files: a mapping of keys to values, or a list of objects with key and value. Plain values
 // are stored as they are written, so 007, 1.10 and 2024-02-01 stay what they are; nested ones become JSON.
 import type { Alias, Document, LineCounter, Node, Pair, ParsedNode, Scalar, YAMLMap, YAMLSeq } from 'yaml'
+import { badLine } from '../../cli/terminal/exit.ts'
 import { yamlHint } from '../../config/yaml-hint.ts'
-import { bad, type FileEntry, type Reading } from './entry.ts'
+import { type FileEntry, type Reading } from './entry.ts'
 import { parseExact } from './exact-json.ts'
 import { entryOfRecord } from './records.ts'
 
@@ -20,7 +21,7 @@ function* entriesOf(yaml: Yaml, text: string, reading: Reading): Generator<FileE
     if (error !== undefined) {
       const line = error.linePos?.[0].line ?? 1
       const [sentence = ''] = error.message.split(/ at line |:?\n/)
-      throw bad(reading.file, line, `not YAML: ${sentence.replace(/\.$/, '')}${yamlHint(text, line)}`)
+      throw badLine(reading.file, line, `not YAML: ${sentence.replace(/\.$/, '')}${yamlHint(text, line)}`)
     }
     yield* new YamlDocument(yaml, document, lines, reading).entries()
   }
@@ -108,7 +109,7 @@ class YamlDocument {
   }
 
   #fault(node: Node, what: string): Error {
-    return bad(this.#reading.file, this.#lineOf(node), what)
+    return badLine(this.#reading.file, this.#lineOf(node), what)
   }
 }
 

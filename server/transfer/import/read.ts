@@ -1,7 +1,7 @@
 // Reads the entries of a file in any of the formats, and notes what users may not expect of their keys.
 import type { Readable } from 'node:stream'
+import { lineEndsIn, textOf, utf8Of } from '../../cli/local/encoding.ts'
 import { PartOrder } from './collections.ts'
-import { lineEndsIn, textOf, utf8Of } from './encoding.ts'
 import { type FileEntry, type FileLibrary, isFence, isFirstPart, type Reading } from './entry.ts'
 import { readCsv } from './read-csv.ts'
 import { readJson, readJsonLines } from './read-json.ts'

@@ -1,6 +1,8 @@
 // Turns records with named fields, such as the objects of JSON lines, into entries.
+
+import { badLine } from '../../cli/terminal/exit.ts'
 import { collectionFields, isCollectionRecord, partOf } from './collections.ts'
-import { bad, bytesOf, type FileEntry, type Reading } from './entry.ts'
+import { bytesOf, type FileEntry, type Reading } from './entry.ts'
 import type { ExactJson } from './exact-json.ts'
 import { type ExpiryField, expiryFieldOf, expiryOf } from './expiry.ts'
 
@@ -10,7 +12,7 @@ const known = new Set(['key', 'value', 'keyBase64', 'valueBase64'])
 export function entryOfRecord(json: ExactJson, value: unknown, line: number, reading: Reading): FileEntry {
   const { file } = reading
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    throw bad(file, line, 'not an object {"key": …, "value": …}')
+    throw badLine(file, line, 'not an object {"key": …, "value": …}')
   }
   const fields = value as Readonly<Record<string, unknown>>
   const key = keyOf(json, fields, line, reading)
@@ -34,7 +36,7 @@ function keyOf(
   if (reading.key === undefined && typeof keyBase64 === 'string') return bytesOf(keyBase64, 'keyBase64', line, reading)
   if (typeof key === 'string' || typeof key === 'number') return json.textOf(key)
   const hint = key === undefined && reading.key === undefined ? hintOf(fields) : ''
-  throw bad(reading.file, line, `the object needs a text "${name}"${hint}`)
+  throw badLine(reading.file, line, `the object needs a text "${name}"${hint}`)
 }
 
 /** The other fields, among which the key may be. */
@@ -60,7 +62,7 @@ function storedValueOf(
     return json.textOf(value)
   }
   if (reading.key === undefined || reading.value !== undefined) {
-    throw bad(reading.file, line, `the object needs a "${name}"`)
+    throw badLine(reading.file, line, `the object needs a "${name}"`)
   }
   report.assume('Each value is the whole object as JSON.')
   return json.textOf(fields)
@@ -105,6 +107,6 @@ export function expiryIn(
   reading: Reading
 ): number | undefined {
   const time = expiryOf(field, name, text.trim(), reading)
-  if (typeof time === 'object') throw bad(reading.file, line, time.wrong)
+  if (typeof time === 'object') throw badLine(reading.file, line, time.wrong)
   return time
 }

@@ -8,7 +8,8 @@ import { databaseIndexes, keyBytesMax } from '../../../store/store.ts'
 import { nodesOf, partOf, productOf } from '../../../transfer/import/redis/live/nodes.ts'
 import type { Source } from '../../../transfer/import/redis/live/source.ts'
 import { plural } from '../../local/copying.ts'
-import { bad, type Finding, sizeText, warning, well } from '../finding.ts'
+import { sizeText } from '../../terminal/output.ts'
+import { bad, type Finding, warning, well } from '../finding.ts'
 import { type Survey, surveyOf, type Tally } from './survey.ts'
 
 export async function serverFindings(source: Source, sampleKeys: number, isSingle = false): Promise<Finding[]> {

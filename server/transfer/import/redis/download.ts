@@ -3,10 +3,9 @@
 import { accessSync, closeSync, constants, openSync, statfsSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname } from 'node:path'
-import { sizeText } from '../../../cli/doctor/finding.ts'
 import { TemporaryDirectory } from '../../../cli/local/temporary-directory.ts'
 import { codeOf, type Exit, exit, exitCodes, messageOf } from '../../../cli/terminal/exit.ts'
-import { say } from '../../../cli/terminal/output.ts'
+import { say, sizeText } from '../../../cli/terminal/output.ts'
 
 /** A download does not take the last bytes of a disk, which the target may use too. */
 const reserveBytes = 64 * 2 ** 20

@@ -6,8 +6,8 @@
 //   file appendonly.aof.2.incr.aof seq 2 type i     incremental: loaded in the order of the lines
 import { isUtf8 } from 'node:buffer'
 import { printable } from '../../../../cli/connection/range.ts'
+import { badLine } from '../../../../cli/terminal/exit.ts'
 import { splitWords } from '../../../../protocol/inline.ts'
-import { bad } from '../../entry.ts'
 
 const form = 'a line of a manifest has the form: file <name> seq <number> type <b, h or i>'
 
@@ -21,7 +21,7 @@ export function namesInManifest(bytes: Buffer, file: string): string[] {
   for (const [index, line] of lines.entries()) {
     if (line.startsWith('#') || line.trim() === '') continue
     const refuse = (what: string): never => {
-      throw bad(file, index + 1, what)
+      throw badLine(file, index + 1, what)
     }
     const { name, number, type } = fieldsOf(Buffer.from(line, 'latin1')) ?? refuse(form)
     if (!isFileName(name)) refuse(`"${printable(name)}" is not the name of a file beside the manifest`)
@@ -33,7 +33,7 @@ export function namesInManifest(bytes: Buffer, file: string): string[] {
     } else if (type !== 'h') refuse(form)
   }
   const names = base === undefined ? increments : [base, ...increments]
-  if (names.length === 0) throw bad(file, Math.max(1, lines.length), 'the manifest names no file to load')
+  if (names.length === 0) throw badLine(file, Math.max(1, lines.length), 'the manifest names no file to load')
   return names
 }
 

@@ -2,7 +2,6 @@
 // that its login and certificates never mix with those of the target.
 import { isIP } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
-import { InvalidArgumentError, Option } from 'commander'
 import { contentOf } from '../../../../cli/connection/address.ts'
 import { askPassword, passwordOfEnvironment } from '../../../../cli/connection/password.ts'
 import { flagsOfUrl } from '../../../../cli/connection/server-url.ts'
@@ -34,33 +33,9 @@ export const methods = ['replica', 'scan'] as const
 export type Method = (typeof methods)[number]
 
 export const passwordVariable = 'VARVE_SOURCE_PASSWORD'
-const defaultTimeoutSeconds = 30
-const timeoutSecondsMax = 86_400
+export const defaultTimeoutSeconds = 30
 const timeoutsPerWait = 120
 const databaseCountMax = 2 ** 31
-
-export const sourceOptions = (): Option[] => [
-  new Option('--source-ca <file>', 'with rediss://: CA certificate of the source (default: those that Node.js trusts)'),
-  new Option('--source-cert <file>', 'with rediss://: client certificate for the source'),
-  new Option('--source-key <file>', 'private key of that certificate'),
-  new Option(
-    '--source-timeout <seconds>',
-    `give up if the source is silent for so long (default: ${defaultTimeoutSeconds})`
-  ).argParser(parseTimeout),
-  new Option('--single-node', 'read only the node of Redis Cluster that the URL names, not all masters')
-]
-
-function parseTimeout(text: string): number {
-  const seconds = Number(text)
-  if (seconds >= 0.001 && seconds <= timeoutSecondsMax) return seconds
-  throw new InvalidArgumentError(`It is a number of seconds above 0, and at most ${timeoutSecondsMax}.`)
-}
-
-/** For a command whose argument is not a URL. */
-export function refuseOptions(options: readonly Option[], flags: object): void {
-  const given = options.find((option) => option.attributeName() in flags)
-  if (given !== undefined) throw exit(exitCodes.usage, `${given.long} needs the URL of a server, such as redis://host.`)
-}
 
 export async function sourceOf(url: string, flags: SourceFlags): Promise<Source> {
   const { host, port, db, user, password, tls } = flagsOfUrl(url, 'the URL', databaseCountMax)

@@ -4,10 +4,12 @@
 // The decision is made at the first byte that is not ASCII, because all bytes before it mean the same in UTF-8 and
 // Windows-1252. So a stream is decoded as it arrives.
 import { isAscii, isUtf8 } from 'node:buffer'
-import { exit, exitCodes } from '../../cli/terminal/exit.ts'
-import { bad, type Reading } from './entry.ts'
+import { badLine, exit, exitCodes } from '../terminal/exit.ts'
 
-type Options = Pick<Reading, 'file' | 'report'> & {
+interface Options {
+  readonly file: string
+  /** Receives a sentence if the encoding is a guess or is not UTF-8. */
+  readonly report?: { assume(sentence: string): void }
   /** The encoding that the user chose. Any label that TextDecoder knows. */
   readonly encoding?: string | undefined
 }
@@ -65,7 +67,7 @@ function decoderOf(head: Buffer, { encoding, file, report }: Options): Decoder {
   const marked = marks.find(([mark]) => head.subarray(0, mark.length).equals(mark))?.[1]
   const found = marked ?? utf16Of(head)
   if (found === undefined) return new GuessingDecoder(file, report)
-  if (found !== 'utf-8') report.assume(`The text is ${found.toUpperCase().replace(/(LE|BE)$/, '')}.`)
+  if (found !== 'utf-8') report?.assume(`The text is ${found.toUpperCase().replace(/(LE|BE)$/, '')}.`)
   return new NamedDecoder(found, file)
 }
 
@@ -112,7 +114,7 @@ class NamedDecoder implements Decoder {
       return text
     } catch {
       const line = this.#line + lineEndsBefore(chunk, this.#encoding)
-      throw bad(this.#file, line, `the text is not ${this.#encoding}: name its encoding with --encoding`)
+      throw badLine(this.#file, line, `the text is not ${this.#encoding}: name its encoding with --encoding`)
     }
   }
 }
@@ -162,7 +164,7 @@ class GuessingDecoder implements Decoder {
     if (odd === null && this.#encoding !== 'utf-8') {
       const line = this.#line + lineEndsIn(text.slice(0, first?.index))
       if (this.#encoding === undefined) {
-        this.#report.assume(
+        this.#report?.assume(
           `The text is Windows-1252, because line ${line} is not UTF-8: ${this.#excerpt(text, first?.index)}`
         )
       }
@@ -171,7 +173,7 @@ class GuessingDecoder implements Decoder {
     const at = this.#encoding === 'utf-8' ? brokenAt(text) : (odd?.index ?? 0)
     const line = this.#line + lineEndsIn(text.slice(0, at))
     const others = this.#encoding === 'utf-8' || isMixed.test(text) ? ', though other lines are' : ''
-    throw bad(
+    throw badLine(
       this.#file,
       line,
       `this line is not UTF-8${others}, and Windows-1252 would be a guess: ${this.#excerpt(text, at)} ` +

@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { type OwnedRange, slotsIn } from '../../topology/shards/map.ts'
 import { allSlots, intersectionOf, type Slots, slotsText, unionOf, without } from '../../topology/shards/slot-set.ts'
-import { mapAt, type ShardWire } from '../connection/shards.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
+import { mapAt, type ShardWire } from './shards.ts'
 
 const pollMs = 50
 

@@ -1,0 +1,28 @@
+// Errors of a database as messages and exit codes of the command line.
+import { lockAdvice } from '../../../lib/base/errors.ts'
+import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from '../terminal/exit.ts'
+import { isShared } from './sharing.ts'
+
+/** Turns an error of the database into a message for the user. */
+export function databaseExit(error: unknown): Exit {
+  if (isExit(error)) return error
+  const code = codeOf(error)
+  if (code === 'VARVE_INVALID_ARGUMENT' || code === 'VARVE_OTHER_STORE') return exit(exitCodes.usage, messageOf(error))
+  if (code === 'VARVE_ENCRYPTION_KEY')
+    return exit(
+      exitCodes.usage,
+      `${messageOf(error)} The key is set by --encryption-key-file or archive.encryption_key.`
+    )
+  if (code === 'VARVE_NOT_FOUND') return exit(exitCodes.failed, messageOf(error))
+  if (code === 'VARVE_LOCKED') return exit(exitCodes.connection, lockedText(error))
+  if (code === 'VARVE_CORRUPTION') return exit(exitCodes.damaged, messageOf(error))
+  if (code.startsWith('VARVE_') || code.startsWith('E')) return exit(exitCodes.connection, messageOf(error))
+  throw error
+}
+
+/** The message of VARVE_LOCKED for users of the command line, which has no options of `open`. */
+export function lockedText(error: unknown): string {
+  const { file } = error as { readonly file?: string }
+  const advice = ' This command needs the directory alone, so stop all processes that share it.'
+  return messageOf(error).replace(lockAdvice, file !== undefined && isShared(file) ? advice : '')
+}
