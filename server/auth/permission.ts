@@ -10,12 +10,12 @@ import type { Denial } from './denials.ts'
 import { flagsAt, keyFlagsOf, needOf } from './key-flags.ts'
 
 /** An error reply that also says what was refused. */
-export type Refusal = Reply & { readonly denial: Denial }
+export type DenialReply = Reply & { readonly denial: Denial }
 
-export const isRefusal = (reply: Reply | undefined): reply is Refusal => reply !== undefined && 'denial' in reply
+export const isRefusal = (reply: Reply | undefined): reply is DenialReply => reply !== undefined && 'denial' in reply
 
 /** Undefined if the request is permitted. REQUIRES: the number of arguments is valid. */
-export function refusalOf(access: Access, command: CommandDescription, args: Arguments): Refusal | undefined {
+export function refusalOf(access: Access, command: CommandDescription, args: Arguments): DenialReply | undefined {
   if (access.isUnrestricted || command.flags.includes('noauth')) return undefined
   const forbidden = forbiddenCommand(access, command, args)
   if (forbidden !== undefined) {
@@ -28,14 +28,14 @@ export function refusalOf(access: Access, command: CommandDescription, args: Arg
   return channel === undefined ? undefined : refusalOfName('channel', channel)
 }
 
-const refusal = (action: string, denial: Denial): Refusal => ({
+const refusal = (action: string, denial: Denial): DenialReply => ({
   ...errorReply(`this user has no permissions to ${action}`, 'NOPERM'),
   denial
 })
 
 const shownBytesMax = 1_024
 
-function refusalOfName(reason: 'key' | 'channel', name: Uint8Array): Refusal {
+function refusalOfName(reason: 'key' | 'channel', name: Uint8Array): DenialReply {
   const object = Buffer.from(name.subarray(0, shownBytesMax)).toString('latin1')
   return refusal(`access one of the ${reason}s used as arguments`, { reason, object })
 }

@@ -21,14 +21,14 @@ export interface BackupsOptions {
   readonly placeIn?: ((dir: string) => Promise<string>) | undefined
   /** Other groups may write into `dir` itself, so only the backups of this database are removed there. */
   readonly isShared?: boolean
-  /** The number of backups that stay after each run. */
+  /** The number of backups that stay after each new one. */
   readonly keep: number
   /** Undefined: backups are only made on request. */
   readonly everyMs?: number | undefined
   readonly onEnd?: (outcome: BackupOutcome, place: string) => void
 }
 
-/** The result of a run. Runs are numbered from 1 in each process. */
+/** The result of an attempt to make a backup. Attempts are numbered from 1 in each process. */
 export type BackupOutcome = { readonly run: number; readonly durationMs: number } & (
   | { readonly backup: Backup; readonly error?: undefined }
   | { readonly backup?: undefined; readonly error: string }

@@ -3,7 +3,7 @@
 import { Command } from 'commander'
 import type { Effective } from '../config/load.ts'
 import { peersFault } from '../start/mode.ts'
-import { effectiveConfig, textOf } from './local/server-config.ts'
+import { effectiveConfig, readConfigFile } from './local/server-config.ts'
 import { exitCodes } from './terminal/exit.ts'
 import { examples, print, printJson, say } from './terminal/output.ts'
 
@@ -22,7 +22,7 @@ export const checkSubcommand = (): Command =>
     )
     .action(async (file: string, { json }: CheckFlags) => {
       const { parseConfig } = await import('../config/load.ts')
-      const result = parseConfig(textOf(file), file)
+      const result = parseConfig(readConfigFile(file), file)
       const faults = result.ok ? [] : result.faults
       const notes = result.ok ? [...result.notes, ...peersNotes(result), ...etcdNotes(result, file)] : []
       if (json) printJson({ ok: result.ok, file, faults, notes })

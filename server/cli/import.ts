@@ -237,7 +237,7 @@ async function load(input: Input, target: Target, reading: Reading): Promise<Sum
   } catch (error) {
     fault = error
   }
-  await target.settled()
+  await target.drain()
   const isWhole = target.failure === undefined && fault === undefined
   if (showsProgress) progress.update(isWhole ? { ...step(), done: total ?? 0 } : step())
   progress.end()

@@ -38,7 +38,7 @@ export const repairCommand = (): Command =>
 
 function linesOf({ name, error, lost, entriesLost }: DamagedFile): string[] {
   const counted = entriesLost === undefined || entriesLost === 0 ? '' : `, ${entriesLost} of its entries lost`
-  return [`damaged  ${name}: ${error}${counted}`, ...new Set(lost.map((one) => `  lost   ${textOf(one)}`))]
+  return [`damaged  ${name}: ${error}${counted}`, ...new Set(lost.map((one) => `  lost   ${lossText(one)}`))]
 }
 
 function lineOf(collection: RepairedCollection): string {
@@ -62,7 +62,7 @@ function lineOf(collection: RepairedCollection): string {
 
 const isPart = (bound: KeyBound | undefined): boolean => bound?.space === 0 && isSubEntryKey(bound.key)
 
-function textOf(lost: Lost): string {
+function lossText(lost: Lost): string {
   if (lost.kind === 'writes') {
     const { sequenceFirst, sequenceLast } = lost
     return sequenceLast === undefined

@@ -18,7 +18,7 @@ import type { Identity } from '../auth/users.ts'
 import { Caller } from '../commands/base/caller.ts'
 import { accept } from '../execute/accept.ts'
 import { dispatch } from '../execute/dispatch.ts'
-import { Refusal } from '../http/answer.ts'
+import { HttpError } from '../http/answer.ts'
 import type { Checks } from '../http/metrics/all.ts'
 import type { Store } from '../store/store.ts'
 import { type Accept, type Connect, PageConnection } from './commands/connection.ts'
@@ -93,7 +93,7 @@ export class ConsoleApi {
       case 'history':
         return this.#figures.historyFor(access, Number(fields['after']))
       case 'login':
-        if (!isSafe) throw new Refusal(403, needsTls)
+        if (!isSafe) throw new HttpError(403, needsTls)
         return {
           token: await this.#tokens.logIn(
             fields['user'] ?? '',
@@ -120,16 +120,17 @@ export class ConsoleApi {
       case 'command':
         return this.#sessions.run(fields, token, this.#connector(visitor, request))
       case 'usage':
-        if (visitor.identity === undefined) throw new Refusal(403, 'Log in first.')
+        if (visitor.identity === undefined) throw new HttpError(403, 'Log in first.')
         return { commands: usageOf(server.commands) }
       case 'disconnect':
         if (visitor.identity !== undefined) this.#sessions.close(token, fields['session'] ?? '')
         return {}
       case 'action':
-        if (user === undefined || !hasRole(access, 'admin')) throw new Refusal(403, 'Log in as an administrator first.')
+        if (user === undefined || !hasRole(access, 'admin'))
+          throw new HttpError(403, 'Log in as an administrator first.')
         return { result: await this.#act(fields, user) }
       default:
-        throw new Refusal(404, 'The console has no such call.')
+        throw new HttpError(404, 'The console has no such call.')
     }
   }
 
@@ -147,7 +148,7 @@ export class ConsoleApi {
   }
 
   #read<Result>(read: Read<Result>, fields: Fields, visitor: Visitor): Promise<Result> {
-    if (visitor.identity === undefined) throw new Refusal(403, visitor.writeObstacle ?? '')
+    if (visitor.identity === undefined) throw new HttpError(403, visitor.writeObstacle ?? '')
     const field = ['key', 'id'].find((name) => name in fields)
     if (field !== undefined) this.#shards.checkOwns(bytesIn(fields, field))
     return readData(read, fields, this.#spaces, visitor)
@@ -161,13 +162,13 @@ export class ConsoleApi {
   }
 
   #connector({ identity, writeObstacle }: Visitor, request: IncomingMessage): Connect {
-    if (identity === undefined || writeObstacle !== undefined) throw new Refusal(403, writeObstacle ?? '')
+    if (identity === undefined || writeObstacle !== undefined) throw new HttpError(403, writeObstacle ?? '')
     return (events) => new PageConnection(this.#sources.accept, identity, request, events)
   }
 
   async #act({ action = '', member = '' }: Fields, user: Identity): Promise<string> {
     if (!['compact', 'backup', 'transfer', 'add', 'remove'].includes(action))
-      throw new Refusal(400, 'The console has no such action.')
+      throw new HttpError(400, 'The console has no such action.')
     this.#sources.onAction({ user: user.name, action, member })
     if (action === 'backup') return this.#command(user, 'VARVE.BACKUP', 'START')
     if (action !== 'compact') return this.#command(user, 'VARVE.CLUSTER', action, member)
@@ -180,9 +181,9 @@ export class ConsoleApi {
     const caller = Caller.detached(this.#sources.server, user)
     const args = words.map((word) => Buffer.from(word))
     const [reply] = await dispatch([accept({ kind: 'request', name, args }, caller, 'resp')], caller)
-    if (reply?.kind === 'error') throw new Refusal(409, reply.message)
+    if (reply?.kind === 'error') throw new HttpError(409, reply.message)
     if (reply?.kind === 'unknown-outcome')
-      throw new Refusal(409, 'The leader has changed meanwhile. Check the list of members for the result.')
+      throw new HttpError(409, 'The leader has changed meanwhile. Check the list of members for the result.')
     return reply?.kind === 'value' ? Buffer.from(reply.value).toString() : ''
   }
 }

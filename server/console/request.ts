@@ -1,7 +1,7 @@
 // Reads the requests of the console's page, and decides whether their connection may carry secrets.
 import type { IncomingMessage } from 'node:http'
 import { TLSSocket } from 'node:tls'
-import { Refusal } from '../http/answer.ts'
+import { HttpError } from '../http/answer.ts'
 import { isLoopback } from '../net/loopback.ts'
 
 /** The JSON object of a request. All its values are texts. */
@@ -17,7 +17,7 @@ export const bytesIn = (fields: Fields, name: string): Buffer => Buffer.from(fie
 export function countIn(fields: Fields, name: string): number {
   const text = fields[name] ?? '0'
   if (/^\d{1,15}$/.test(text)) return Number(text)
-  throw new Refusal(400, `The field ${name} must be a whole number from 0 on, with at most 15 digits.`)
+  throw new HttpError(400, `The field ${name} must be a whole number from 0 on, with at most 15 digits.`)
 }
 
 const urlOf = (text: string): URL | undefined => (URL.canParse(text) ? new URL(text) : undefined)
@@ -39,10 +39,10 @@ export async function fieldsOf(request: IncomingMessage, bodyBytesMax: number = 
   const { origin, host, 'content-type': type, 'content-length': length } = request.headers
   const isForeign = ['cross-site', 'same-site'].includes(request.headers['sec-fetch-site'] ?? '')
   if (isForeign || (origin !== undefined && urlOf(origin)?.host !== host))
-    throw new Refusal(403, 'The request comes from another origin.')
-  if (type !== 'application/json') throw new Refusal(415, 'The content type must be application/json.')
+    throw new HttpError(403, 'The request comes from another origin.')
+  if (type !== 'application/json') throw new HttpError(415, 'The content type must be application/json.')
   if (!(Number(length) <= bodyBytesMax))
-    throw new Refusal(413, `The request must state a length of at most ${bodyBytesMax} bytes.`)
+    throw new HttpError(413, `The request must state a length of at most ${bodyBytesMax} bytes.`)
   const fields: unknown = await request
     .toArray()
     .then((chunks) => JSON.parse(Buffer.concat(chunks).toString()))
@@ -54,5 +54,5 @@ export async function fieldsOf(request: IncomingMessage, bodyBytesMax: number = 
   ) {
     return fields as Fields
   }
-  throw new Refusal(400, 'The body must be a JSON object whose values are strings.')
+  throw new HttpError(400, 'The body must be a JSON object whose values are strings.')
 }

@@ -5,7 +5,7 @@ import { createRequire } from 'node:module'
 import { extname } from 'node:path'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
-import { type Answer, Refusal } from '../http/answer.ts'
+import { type Answer, HttpError } from '../http/answer.ts'
 import type { ConsoleApi } from './api.ts'
 import { fieldsOf } from './request.ts'
 
@@ -80,7 +80,7 @@ async function answerCall(name: string, request: IncomingMessage, api: Api | str
     const fields = await fieldsOf(request, typeof api === 'string' ? undefined : api.bodyBytesMax?.(name, request))
     return typeof api === 'string' ? json(503, { error: api }) : json(200, await api.call(name, fields, request))
   } catch (error) {
-    if (error instanceof Refusal) return json(error.status, { error: error.message })
+    if (error instanceof HttpError) return json(error.status, { error: error.message })
     throw error
   }
 }

@@ -3,7 +3,7 @@ import { type Access, canAccessRange } from '../auth/access.ts'
 import { hasRole } from '../auth/command-rules.ts'
 import type { ServerView } from '../commands/base/caller.ts'
 import { fenceWaitMs } from '../commands/base/slots.ts'
-import { Refusal } from '../http/answer.ts'
+import { HttpError } from '../http/answer.ts'
 import { rangeOf, shardOf } from '../topology/shards/map.ts'
 import { titleOf } from '../topology/shards/operation.ts'
 import type { ShardsStatus } from '../topology/shards/status.ts'
@@ -31,12 +31,12 @@ export class ConsoleShards {
   }
 
   async statusFor(access: Access): Promise<object> {
-    if (!hasRole(access, 'read')) throw new Refusal(403, 'Log in as a user that may read, to see all shards.')
+    if (!hasRole(access, 'read')) throw new HttpError(403, 'Log in as a user that may read, to see all shards.')
     this.#status ??= this.#ask().finally(() => {
       setTimeout(() => (this.#status = undefined), statusKeptMs).unref()
     })
     const status = await this.#status
-    if (status === undefined) throw new Refusal(404, 'This server belongs to no sharded cluster.')
+    if (status === undefined) throw new HttpError(404, 'This server belongs to no sharded cluster.')
     const { map, ownId, operation, controller, etcd } = status
     const shards = status.shards.map(({ move: _move, progress: _progress, keys, ...shard }) => {
       const members = shardOf(map, shard.id)?.members ?? []
@@ -71,11 +71,11 @@ export class ConsoleShards {
     if (map === undefined) return
     const slot = slotOf(key)
     const owner = shardOf(map, rangeOf(map.ranges, slot)?.shardId)
-    if (owner === undefined) throw new Refusal(503, `This key belongs to slot ${slot}, which has no owner.`)
+    if (owner === undefined) throw new HttpError(503, `This key belongs to slot ${slot}, which has no owner.`)
     if (owner.id === ownId) return
     const leader = owner.members.find(({ id }) => id === owner.leaderId)
     const where = leader === undefined ? '' : ` Its leader serves clients at ${endpointOf(leader)}.`
-    throw new Refusal(
+    throw new HttpError(
       409,
       `This key belongs to the shard ${owner.name} (slot ${slot}). Use the console of a member of that shard.${where}`
     )

@@ -2,7 +2,7 @@
 // There is no cookie, so other web sites cannot act in the name of the user.
 import { randomBytes } from 'node:crypto'
 import type { Identity, Users } from '../auth/users.ts'
-import { Refusal } from '../http/answer.ts'
+import { HttpError } from '../http/answer.ts'
 
 interface Login {
   readonly name: string
@@ -25,7 +25,7 @@ export class Tokens {
   /** Failed attempts count towards the same limit as those on the port for clients. */
   async logIn(name: string, password: string, address: string): Promise<string> {
     if (this.#users.isOpen)
-      throw new Refusal(403, 'The server has no users. Set auth.password to create an administrator.')
+      throw new HttpError(403, 'The server has no users. Set auth.password to create an administrator.')
     const login = await this.#users.login(name, Buffer.from(password), address)
     if ('fault' in login) {
       const client = `addr=${address} name=console`
@@ -39,8 +39,8 @@ export class Tokens {
       })
     }
     if ('waitMs' in login)
-      throw new Refusal(429, `Too many logins have failed. Try again in ${Math.ceil(login.waitMs / 1_000)} s.`)
-    if ('fault' in login) throw new Refusal(401, 'The user name or the password is wrong.')
+      throw new HttpError(429, `Too many logins have failed. Try again in ${Math.ceil(login.waitMs / 1_000)} s.`)
+    if ('fault' in login) throw new HttpError(401, 'The user name or the password is wrong.')
     for (const token of this.#logins.keys()) if (this.identityOf(token) === undefined) this.logOut(token)
     const own = [...this.#logins].filter(([, each]) => each.name === name)
     for (const [token] of own.slice(0, 1 - loginsPerUserMax)) this.logOut(token)

@@ -8,7 +8,7 @@ export interface Answer {
 }
 
 /** A request is refused with this status. The message is meant for the user. */
-export class Refusal extends Error {
+export class HttpError extends Error {
   readonly status: number
 
   constructor(status: number, message: string) {

@@ -122,7 +122,7 @@ export function logToLogger(levelMin: LogLevel, logger: Partial<Record<LogLevel,
   const write = (line: string): void => {
     const { level, time: _, ...fields } = JSON.parse(line) as { readonly level: LogLevel; readonly time: string }
     try {
-      logger[level]?.(`varve: ${textOf(fields)}`)
+      logger[level]?.(`varve: ${messageWithFields(fields)}`)
     } catch {
       // Most lines come from timers and sockets, where an exception would end the process.
     }
@@ -132,10 +132,10 @@ export function logToLogger(levelMin: LogLevel, logger: Partial<Record<LogLevel,
 
 function textLine(line: string): string {
   const { level, time, ...fields } = JSON.parse(line) as Readonly<Record<string, unknown>>
-  return `${time} ${level} ${textOf(fields)}`
+  return `${time} ${level} ${messageWithFields(fields)}`
 }
 
-function textOf({ msg, err, ...others }: Readonly<Record<string, unknown>>): string {
+function messageWithFields({ msg, err, ...others }: Readonly<Record<string, unknown>>): string {
   const rest = Object.entries(others).map(([name, value]) => `${name}=${JSON.stringify(value)}`)
   const text = [msg, ...rest].join(' ')
   const stack = typeof err === 'object' && err !== null && 'stack' in err ? `\n${err.stack}` : ''

@@ -26,7 +26,7 @@ export const codeOf = ({ source }: Script): string => source.replace(/^#![^\n]*/
 const texts = new WeakMap<Script, WeakRef<Buffer>>()
 
 /** The source as bytes. Requests that are forwarded together get the same buffer, so their message has it only once. */
-export function textOf(script: Script): Buffer {
+export function scriptText(script: Script): Buffer {
   const known = texts.get(script)?.deref()
   if (known !== undefined) return known
   const text = Buffer.from(script.source, 'latin1')
@@ -95,7 +95,7 @@ export class ScriptCache {
     this.#remove(script.sha)
     this.#otherBytes += this.#insert(this.#others, script)
     if (this.#otherBytes <= cacheBytesMax) return
-    // A script that was used since its last turn goes to the end.
+    // A script that was used since its last check goes to the end.
     for (const [sha, entry] of this.#others) {
       if (this.#otherBytes <= cacheBytesMax) break
       if (entry.wasUsed && this.#others.delete(sha)) this.#others.set(sha, entry)

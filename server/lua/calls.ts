@@ -19,7 +19,7 @@ const roundTripMsMin = 0.02
 export class WrongGuess extends Error {}
 
 export class Calls {
-  readonly #exchange: (report: Report, parts: readonly Buffer[]) => Message<number>
+  readonly #exchange: (report: Report, buffers: readonly Buffer[]) => Message<number>
   /** By the name of the command: its last reply, and how often in a row it came. */
   readonly #last = new Map<string, { readonly reply: Buffer; count: number }>()
   #countMin = 16
@@ -37,7 +37,7 @@ export class Calls {
   #roundTripMs = 0
   #resumedMs = performance.now()
 
-  constructor(exchange: (report: Report, parts: readonly Buffer[]) => Message<number>) {
+  constructor(exchange: (report: Report, buffers: readonly Buffer[]) => Message<number>) {
     this.#exchange = exchange
   }
 
@@ -87,10 +87,10 @@ export class Calls {
   #send(report: Report, isAsking: boolean): Buffer {
     const sentMs = performance.now()
     this.#workMs += sentMs - this.#resumedMs
-    const { head: rightCount, parts } = this.#exchange(report, this.#batch)
+    const { head: rightCount, buffers } = this.#exchange(report, this.#batch)
     this.#resumedMs = performance.now()
     if (this.#guessCount === 0) this.#roundTripMs += (this.#resumedMs - sentMs - this.#roundTripMs) / 256
-    const [reply, wrongCount] = [parts[0] as Buffer, this.#guessCount - rightCount]
+    const [reply, wrongCount] = [buffers[0] as Buffer, this.#guessCount - rightCount]
     this.#batch = []
     this.#batchBytes = 0
     this.#guessCount = 0

@@ -140,7 +140,7 @@ local function register(chunk)
   return 'ERR Error registering functions: ' .. tostring(fault)
 end
 
--- Each run would repeat the growth of the stack and of the table of strings, so both grow beforehand.
+-- Each invocation would repeat the growth of the stack and of the table of strings, so both grow beforehand.
 local filler = 0
 local function make_room(strings, depth)
   for _ = 1, strings do filler = filler + 1 tostring(filler) end

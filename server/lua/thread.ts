@@ -16,7 +16,7 @@ export interface WorkerData {
   readonly memory: SharedArrayBuffer
 }
 
-/** A task in place of the reply to a command abandons the script. The parts of `run` are its keys and arguments. */
+/** A task in place of the reply to a command abandons the script. The buffers of `run` are its keys and arguments. */
 export type Task = { readonly user: string } & (
   | { readonly source: string; readonly isLibrary: boolean }
   | { readonly run: Pick<Invocation, 'script' | 'version'>; readonly keyCount: number }
@@ -84,11 +84,12 @@ export class LuaThread {
         while (!this.isStopped && !mailbox.wait(blockMsMax)) yield mailbox.arrival()
         if (this.isStopped) throw this.#stopReason
         isComputing = false
-        const { head, parts } = mailbox.receive()
-        if (head === 0) yield* this.#answer(parts)
+        const { head, buffers } = mailbox.receive()
+        if (head === 0) yield* this.#answer(buffers)
         else if (head.type === 'failed') throw new Error(head.message)
-        else if (head.type === 'done') return (head.result ?? { kind: 'encoded', bytes: parts[0], count: 1 }) as Result
-        else mailbox.send(0, [encodeResp([(yield head.type === 'log' ? head : { ...head, words: parts }) ?? ok], 2)])
+        else if (head.type === 'done')
+          return (head.result ?? { kind: 'encoded', bytes: buffers[0], count: 1 }) as Result
+        else mailbox.send(0, [encodeResp([(yield head.type === 'log' ? head : { ...head, words: buffers }) ?? ok], 2)])
       }
     } finally {
       if (isComputing) this.stop()

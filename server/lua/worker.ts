@@ -23,8 +23,8 @@ function receive(): Message<Task | number> {
   return mailbox.receive()
 }
 
-function exchange(report: Report, parts: readonly Buffer[]): Message<number> {
-  mailbox.send(report, parts)
+function exchange(report: Report, buffers: readonly Buffer[]): Message<number> {
+  mailbox.send(report, buffers)
   const message = receive()
   if (typeof message.head === 'number') return message as Message<number>
   next = message
@@ -48,14 +48,14 @@ function run(interpreter: Interpreter, invocation: Invocation): Reply {
   }
 }
 
-function perform(task: Task, parts: Buffer[]): void {
+function perform(task: Task, buffers: Buffer[]): void {
   // Scripts of different users never share a sandbox.
   if (last?.user !== task.user) last = { user: task.user, interpreter: new Interpreter(lua) }
   if ('source' in task) {
     mailbox.send({ type: 'done', result: last.interpreter.compile(task.source, task.isLibrary) })
     return
   }
-  const [keys, args] = [parts.slice(0, task.keyCount), parts.slice(task.keyCount)]
+  const [keys, args] = [buffers.slice(0, task.keyCount), buffers.slice(task.keyCount)]
   const result = run(last.interpreter, { ...task.run, keys, args })
   // Statistics count errors by their kind. The objects of a large result would hold up the main thread.
   if (result.kind === 'error') mailbox.send({ type: 'done', result })
@@ -63,10 +63,10 @@ function perform(task: Task, parts: Buffer[]): void {
 }
 
 for (;;) {
-  const { head, parts } = next ?? receive()
+  const { head, buffers } = next ?? receive()
   next = undefined
   try {
-    perform(head as Task, parts)
+    perform(head as Task, buffers)
   } catch (error) {
     const message = error instanceof Exhausted ? outOfMemory : `The script failed, and nothing was written: ${error}`
     if (next === undefined) mailbox.send({ type: 'failed', message })

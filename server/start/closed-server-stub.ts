@@ -1,4 +1,4 @@
-// The refuser stands in for a closed server, for clients that would wait for it forever. It answers each command with an
+// The closed-server stub answers clients that would wait forever for a closed server. It answers each command with an
 // error, and keeps the process alive only while an answer is due.
 //
 // BullMQ's workers are such clients. If their connection ends instead, `close()` of a worker with an active job repeats
@@ -15,7 +15,7 @@ const delayMs = 100
 const accepted = ['HELLO', 'AUTH', 'SELECT', 'CLIENT', 'QUIT']
 const closed = errorReply('The server is closed. Start another one with serve().')
 
-export function dialRefuser(): MemorySocket {
+export function dialClosedServerStub(): MemorySocket {
   const { client, server } = MemorySocket.pair()
   const codec = new RespCodec(defaultLimits)
   server.on('end', () => server.end())

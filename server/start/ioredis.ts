@@ -1,6 +1,6 @@
 // The options with which ioredis connects in memory. They need nothing of that package.
 import type { MemorySocket } from '../net/memory-socket.ts'
-import { dialRefuser } from './closed-server-stub.ts'
+import { dialClosedServerStub } from './closed-server-stub.ts'
 
 /** Options for `new Redis()` of ioredis, and for `connection` of BullMQ. */
 export interface ConnectionOptions {
@@ -46,7 +46,7 @@ export function connectionOptionsOf(dial: () => MemorySocket, isClosed: () => bo
       const isRefused = isClosed() && waitsForever
       // Nothing would catch the refusal.
       if (isRefused) this.#options.autoResubscribe = false
-      this.#socket = isRefused ? dialRefuser() : dial()
+      this.#socket = isRefused ? dialClosedServerStub() : dial()
       return this.#socket
     }
 

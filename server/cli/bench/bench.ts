@@ -9,7 +9,7 @@ import { type Target, Wire } from '../connection/wire.ts'
 import { connectionExit } from '../terminal/exit.ts'
 import { examples, print, printJson, say } from '../terminal/output.ts'
 import { Progress } from '../terminal/progress.ts'
-import { type Outcome, runLoad, withWire } from './load.ts'
+import { type LoadResult, runLoad, withWire } from './load.ts'
 
 interface BenchFlags extends ClientFlags {
   readonly clients: number
@@ -126,7 +126,7 @@ async function bench(server: Target, flags: BenchFlags): Promise<void> {
   }
 }
 
-async function measured(shares: readonly Share[], test: TestName, flags: BenchFlags): Promise<Outcome> {
+async function measured(shares: readonly Share[], test: TestName, flags: BenchFlags): Promise<LoadResult> {
   const { clients, pipeline, requests } = flags
   const progress = new Progress(test)
   const load = { clients: Math.min(clients, requests), pipeline, requests }
@@ -170,21 +170,21 @@ const keyOf = ({ start }: Share, number: number): string => `${start}${String(nu
 
 const quantiles = [0.5, 0.95, 0.99, 0.999] as const
 
-const nameOf = (share: number): string => `p${String(share * 100).replace('.', '')}`
+const percentileName = (share: number): string => `p${String(share * 100).replace('.', '')}`
 
 const columns = (cells: readonly string[]): string =>
   cells.map((cell, i) => (i === 0 ? cell.padEnd(8) : cell.padStart(12))).join('')
 
-const headLine = (): string => columns(['test', 'ops/s', 'mean ms', ...quantiles.map(nameOf), 'max ms'])
+const headLine = (): string => columns(['test', 'ops/s', 'mean ms', ...quantiles.map(percentileName), 'max ms'])
 
-function lineOf(test: TestName, { requests, seconds, latencies }: Outcome): string {
+function lineOf(test: TestName, { requests, seconds, latencies }: LoadResult): string {
   const times = [latencies.meanMs, ...quantiles.map((share) => latencies.percentileMs(share)), latencies.maxMs]
   return columns([test, String(Math.round(requests / seconds)), ...times.map((ms) => ms.toFixed(3))])
 }
 
-function resultOf(test: TestName, { requests, seconds, latencies }: Outcome, flags: BenchFlags): object {
+function resultOf(test: TestName, { requests, seconds, latencies }: LoadResult, flags: BenchFlags): object {
   const rounded = (ms: number): number => Math.round(ms * 1000) / 1000
-  const percentiles = quantiles.map((share) => [`${nameOf(share)}Ms`, rounded(latencies.percentileMs(share))])
+  const percentiles = quantiles.map((share) => [`${percentileName(share)}Ms`, rounded(latencies.percentileMs(share))])
   return {
     test,
     clients: flags.clients,

@@ -16,11 +16,11 @@ export interface Load {
 /** A server, which gets an equal share of the connections. */
 export interface Site {
   readonly target: Target
-  /** Makes the parts of its next request. */
+  /** Makes the arguments of its next request. */
   readonly next: () => readonly RequestArgument[]
 }
 
-export interface Outcome {
+export interface LoadResult {
   readonly requests: number
   readonly seconds: number
   readonly latencies: Latencies
@@ -30,7 +30,7 @@ export async function runLoad(
   sites: readonly Site[],
   load: Load,
   onProgress: (done: number) => void
-): Promise<Outcome> {
+): Promise<LoadResult> {
   const latencies = new Latencies()
   const state = { left: load.requests, done: 0 }
   const siteOf = (client: number): Site => sites[client % sites.length] as Site

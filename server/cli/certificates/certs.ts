@@ -2,9 +2,9 @@
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
 import { examples, print, printJson } from '../terminal/output.ts'
-import type { Described, Issued, Request } from './directory.ts'
+import type { CertificateRequest, Described, Issued } from './directory.ts'
 
-interface CertsFlags extends Omit<Request, 'hosts'> {
+interface CertsFlags extends Omit<CertificateRequest, 'hosts'> {
   readonly json?: boolean
 }
 

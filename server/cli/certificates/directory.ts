@@ -11,7 +11,7 @@ import { certificatesIn, explicitCurveFault } from '../../net/pem.ts'
 import { exit, exitCodes, messageOf } from '../terminal/exit.ts'
 import { type Authority, hostsOf, issue, newAuthority, newKey } from './issue.ts'
 
-export interface Request {
+export interface CertificateRequest {
   readonly hosts: readonly string[]
   /** Without any of the next four, the certificate is cert.pem, which all members can share. */
   readonly member?: string | undefined
@@ -42,7 +42,7 @@ const hostPattern = /^(?=.{1,253}$)(\*\.)?\w[\w-]{0,62}(\.\w[\w-]{0,62})*$/
 const refusal = (sentence: string): Error => exit(exitCodes.usage, sentence)
 
 /** Makes or renews a certificate. The first one in a directory also makes the CA. */
-export function certify(directory: string, request: Request): Issued {
+export function certify(directory: string, request: CertificateRequest): Issued {
   const { stem, commonName } = holderOf(request)
   const file = join(directory, `${stem ?? 'cert'}.pem`)
   const keyFile = join(directory, stem === undefined ? 'key.pem' : `${stem}-key.pem`)
@@ -84,7 +84,7 @@ export function listCertificates(directory: string): Described[] {
 }
 
 /** Members accept a certificate whose common name is a member's name, so that of a client is never a bare name. */
-function holderOf({ member, client, shard, etcdClient }: Request): {
+function holderOf({ member, client, shard, etcdClient }: CertificateRequest): {
   stem: string | undefined
   commonName: string | undefined
 } {
@@ -105,7 +105,7 @@ function checkName(name: string): void {
   )
 }
 
-function checkHosts(hosts: readonly string[], { client, etcdClient = false }: Request): void {
+function checkHosts(hosts: readonly string[], { client, etcdClient = false }: CertificateRequest): void {
   const isClient = client !== undefined || etcdClient
   if (isClient && hosts.length > 0) throw refusal('The certificate of a client has no hosts. Leave them out.')
   if (!isClient && hosts.length === 0) {

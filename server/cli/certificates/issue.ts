@@ -36,7 +36,7 @@ export const newKey = (): KeyObject => generateKeyPairSync('ec', { namedCurve: '
 export function newAuthority(days: number): Authority {
   const key = newKey()
   // While a CA is replaced, one file holds two. Some clients tell them apart only by their names.
-  const name = nameOf(`varve CA ${randomBytes(4).toString('hex')}`)
+  const name = distinguishedName(`varve CA ${randomBytes(4).toString('hex')}`)
   const usage = x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign
   const extensions = [
     extension(x509.id_ce_basicConstraints, new x509.BasicConstraints({ cA: true }), true),
@@ -68,7 +68,10 @@ export function issue(authority: Authority, { commonName, hosts, key }: Subject,
     extensions.push(extension(x509.id_ce_authorityKeyIdentifier, new x509.AuthorityKeyIdentifier({ keyIdentifier })))
   }
   const endMs = Math.min(Date.now() + days * dayMs, Date.parse(authority.certificate.validTo))
-  return signed({ subject: nameOf(commonName), issuer: issuer.subject, key, endMs, extensions }, authority.key)
+  return signed(
+    { subject: distinguishedName(commonName), issuer: issuer.subject, key, endMs, extensions },
+    authority.key
+  )
 }
 
 /** The DNS names and IP addresses for which a certificate is issued. */
@@ -135,7 +138,7 @@ const addressOf = (ip: string): string => (isIP(ip) === 6 ? new URL(`http://[${i
 const wholeSecond = (ms: number): Date => new Date(ms - (ms % 1000))
 
 /** A subject must not be empty, so one without a common name has an organization. */
-function nameOf(commonName: string | undefined): x509.Name {
+function distinguishedName(commonName: string | undefined): x509.Name {
   const type = commonName === undefined ? organizationId : commonNameId
   const value = new x509.AttributeValue({ utf8String: commonName ?? 'varve' })
   return new x509.Name([new x509.RelativeDistinguishedName([new x509.AttributeTypeAndValue({ type, value })])])

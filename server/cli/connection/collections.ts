@@ -23,7 +23,7 @@ export interface StoredCollection {
   readonly elementCount: number
   /** All elements in portions. It needs pages with expiry times from a snapshot. */
   portions(): AsyncIterable<readonly AnyElement[]> | Iterable<readonly AnyElement[]>
-  /** The pieces of its type and value in the RDB format. It needs pages of that format from a snapshot. */
+  /** The chunks of its type and value in the RDB format. It needs pages of that format from a snapshot. */
   encoded(framing: Framing): AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 }
 

@@ -106,9 +106,9 @@ function collectionIn(
     for await (const [items] of portionsAt(wire, key)) yield elementsIn(type, itemsIn(items))
   }
   async function* encoded(framing: Framing) {
-    for await (const [pieces, matters] of portionsAt(wire, key, framing.isNew ? 'NEWRDB' : 'RDB')) {
+    for await (const [chunks, matters] of portionsAt(wire, key, framing.isNew ? 'NEWRDB' : 'RDB')) {
       framing.matters ||= matters === 1
-      yield* itemsIn(pieces) as readonly Buffer[]
+      yield* itemsIn(chunks) as readonly Buffer[]
     }
   }
   return { key, collection: { ...stored, portions, encoded } }

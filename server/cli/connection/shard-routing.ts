@@ -79,12 +79,12 @@ export class ShardRouter {
 
   /** Like `callPage`, for the keys of all shards. */
   readonly page = async (...words: readonly RequestArgument[]): Promise<readonly ReplyValue[]> => {
-    const parts = ['PAGE', ...words, 'COLLECTIONS']
+    const args = ['PAGE', ...words, 'COLLECTIONS']
     for (const endMs = performance.now() + patienceMs; performance.now() < endMs; await sleep(pauseMs)) {
       const { owners } = this
       const atEach = <T>(work: (wire: Wire) => Promise<T>) =>
         Promise.all(owners.map(({ id }) => this.use(() => id, work)))
-      const page = mergedPage(parts, await atEach((wire) => wire.request(shareOf(parts, owners.length))))
+      const page = mergedPage(args, await atEach((wire) => wire.request(shareOf(args, owners.length))))
       if (page !== undefined) return page
       await atEach((wire) => this.#learnFrom(wire))
     }

@@ -91,15 +91,15 @@ export async function withShards<T>(
   }
 }
 
-/** Calls `sharded` if the server belongs to a sharded cluster, and else `alone`. */
+/** Calls `sharded` if the server belongs to a sharded cluster, and else `unsharded`. */
 export async function withServerOrShards<T>(
   flags: ClientFlags,
-  alone: (wire: Wire) => Promise<T>,
+  unsharded: (wire: Wire) => Promise<T>,
   sharded: (shards: readonly ShardWire[], map: ShardMap) => Promise<T>
 ): Promise<T> {
   const target = await targetOf(flags)
   return withTarget(target, async (wire) => {
     const map = (await mapAt(wire))?.map
-    return map === undefined ? alone(wire) : withShards(target, map, (shards) => sharded(shards, map))
+    return map === undefined ? unsharded(wire) : withShards(target, map, (shards) => sharded(shards, map))
   })
 }

@@ -80,21 +80,21 @@ export class Wire {
   }
 
   /** Sends a request and resolves with its reply. Rejects with ERR_REPLY if the reply is an error. */
-  call(...parts: readonly RequestArgument[]): Promise<ReplyValue> {
-    return this.request(parts)
+  call(...args: readonly RequestArgument[]): Promise<ReplyValue> {
+    return this.request(args)
   }
 
-  /** `call` for any number of parts. */
-  request(parts: readonly RequestArgument[]): Promise<ReplyValue> {
+  /** `call` for any number of arguments. */
+  request(args: readonly RequestArgument[]): Promise<ReplyValue> {
     if (this.#end !== undefined) return Promise.reject(this.#end)
-    return new Promise((resolve, reject) => this.#channel.send({ bytes: encodeRequest(parts), resolve, reject }))
+    return new Promise((resolve, reject) => this.#channel.send({ bytes: encodeRequest(args), resolve, reject }))
   }
 
   /** `request` for a blocking command, without a time limit. The signal closes the connection. */
-  async wait(parts: readonly RequestArgument[], signal: AbortSignal): Promise<ReplyValue> {
+  async wait(args: readonly RequestArgument[], signal: AbortSignal): Promise<ReplyValue> {
     if (this.#end !== undefined) throw this.#end
     signal.addEventListener('abort', () => void this.close(), { once: true })
-    return new Promise((resolve, reject) => this.#channel.send({ bytes: encodeRequest(parts), resolve, reject }, true))
+    return new Promise((resolve, reject) => this.#channel.send({ bytes: encodeRequest(args), resolve, reject }, true))
   }
 
   /**
@@ -102,7 +102,7 @@ export class Wire {
    * signal is aborted, and rejects if the connection ends before.
    */
   listen(
-    parts: readonly RequestArgument[],
+    args: readonly RequestArgument[],
     onMessage: (message: ReplyValue) => void,
     signal: AbortSignal
   ): Promise<void> {
@@ -112,7 +112,7 @@ export class Wire {
       this.#onEnd = (error) => (signal.aborted ? resolve() : reject(error))
       signal.addEventListener('abort', stop, { once: true })
       if (signal.aborted) stop()
-      else this.#channel.listen(encodeRequest(parts), onMessage)
+      else this.#channel.listen(encodeRequest(args), onMessage)
     })
   }
 

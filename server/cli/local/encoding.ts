@@ -21,7 +21,7 @@ const marks: readonly (readonly [mark: Buffer, encoding: string])[] = [
 ]
 
 /** Yields the text of a stream of bytes, without its byte order mark. */
-export async function* textOf(input: AsyncIterable<Buffer>, options: Options): AsyncGenerator<string> {
+export async function* decodeStream(input: AsyncIterable<Buffer>, options: Options): AsyncGenerator<string> {
   let decoder: Decoder | undefined
   let head = Buffer.alloc(0)
   for await (const chunk of input) {
@@ -48,10 +48,10 @@ export async function* utf8Of(input: AsyncIterable<Buffer>, options: Options): A
   })()
   const isMarked = marks.some(([mark]) => first.value.subarray(0, mark.length).equals(mark))
   if (options.encoding === undefined && !isMarked && utf16Of(first.value) === undefined) yield* all
-  else for await (const text of textOf(all, options)) yield Buffer.from(text)
+  else for await (const text of decodeStream(all, options)) yield Buffer.from(text)
 }
 
-/** Like `textOf`, for a short file. */
+/** Like `decodeStream`, for a short file. */
 export function decodeWhole(bytes: Buffer, options: Options): string {
   const decoder = decoderOf(bytes, options)
   return decoder.write(bytes) + decoder.end()

@@ -21,13 +21,13 @@ export async function effectiveConfig(file: string | undefined, use: ConfigUse):
   const { flags = {}, env = process.env, opensSecrets, secretsOf } = use
   const { loadConfig } = await import('../../config/load.ts')
   const readSecret = opensSecrets ? readTextFile : undefined
-  const named = file === undefined ? undefined : { name: file, text: textOf(file) }
+  const named = file === undefined ? undefined : { name: file, text: readConfigFile(file) }
   const result = loadConfig({ file: named, env, flags, readSecret, secretsOf })
   if (!result.ok) throw exit(exitCodes.usage, result.faults.join('\n'))
   return result
 }
 
-export function textOf(file: string): string {
+export function readConfigFile(file: string): string {
   try {
     return readTextFile(file)
   } catch (error) {

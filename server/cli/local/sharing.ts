@@ -1,4 +1,4 @@
-// Opens a data directory alone, or beside the processes that have it open with the option `shared`.
+// Opens a data directory exclusively, or beside the processes that have it open with the option `shared`.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Database, OpenOptions } from '../../../lib/index.ts'
@@ -15,11 +15,11 @@ export async function openBeside<Key, Value>(dir: string, options: OpenOptions):
   const { open, openShared } = await import('../../../lib/database/open.ts')
   const beside = (lockTimeoutMs = 0) =>
     options.readOnly ? open(dir, { ...options, lock: false }) : openShared(dir, { ...options, lockTimeoutMs }, true)
-  const alone = () =>
+  const exclusive = () =>
     open(dir, options).catch((error: unknown) => {
       if (codeOf(error) === 'VARVE_LOCKED' && existsSync(join(dir, 'POSITION')) && !takesRequests(dir))
         return beside(changeMs)
       throw error
     })
-  return (await (isShared(dir) ? beside() : alone())) as Database<Key, Value>
+  return (await (isShared(dir) ? beside() : exclusive())) as Database<Key, Value>
 }

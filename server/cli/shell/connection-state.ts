@@ -46,7 +46,7 @@ export class ConnectionState {
 
   /** `reply` is undefined if the server answered with an error. */
   note(words: readonly Buffer[], reply: ReplyValue | undefined): void {
-    const name = nameOf(words)
+    const name = commandName(words)
     if (name === 'EXEC' && Array.isArray(reply)) this.database = this.#queuedDatabase ?? this.database
     if (name === 'EXEC' || name === 'DISCARD' || name === 'RESET') this.isInTransaction = this.isBound = false
     if (this.isInTransaction) this.isBound = true
@@ -63,10 +63,10 @@ export class ConnectionState {
       if (this.isInTransaction) this.#queuedDatabase = database ?? this.#queuedDatabase
       else this.database = database ?? this.database
     } else if ((name === 'AUTH' || name === 'HELLO') && words.length > 1 && !this.isInTransaction) {
-      const isOther = (earlier: readonly Buffer[]) => nameOf(earlier) !== name || earlier.length !== words.length
+      const isOther = (earlier: readonly Buffer[]) => commandName(earlier) !== name || earlier.length !== words.length
       this.#greetings = [...this.#greetings.filter(isOther), words]
     }
   }
 }
 
-export const nameOf = ([first]: readonly Buffer[]): string => String(first).toUpperCase()
+export const commandName = ([first]: readonly Buffer[]): string => String(first).toUpperCase()

@@ -15,7 +15,7 @@ import { mapAt, targetOfMember } from '../connection/shards.ts'
 import { isReplyError, type Target, type Wire } from '../connection/wire.ts'
 import { codeOf, connectionExit, messageOf } from '../terminal/exit.ts'
 import { print, printJson, say } from '../terminal/output.ts'
-import { ConnectionState, nameOf } from './connection-state.ts'
+import { ConnectionState, commandName } from './connection-state.ts'
 import { requestOf } from './line-words.ts'
 
 const completionsMax = 50
@@ -131,7 +131,7 @@ export class Shell {
     } catch (error) {
       if (waiting?.signal.aborted === true) return 'done'
       // A server confirms SHUTDOWN by closing the connection.
-      if (nameOf(words) === 'SHUTDOWN' && wasOpen && codeOf(error) === 'ERR_CLOSED') {
+      if (commandName(words) === 'SHUTDOWN' && wasOpen && codeOf(error) === 'ERR_CLOSED') {
         this.#lose()
         return 'done'
       }
@@ -152,7 +152,7 @@ export class Shell {
   /** Prints the messages that follow a request. This uses up the connection, so the next line gets a new one. */
   async #listen(words: readonly Buffer[], redirects = 0): Promise<Outcome> {
     const listening = new AbortController()
-    const isEndless = streaming.test(nameOf(words))
+    const isEndless = streaming.test(commandName(words))
     const countMax = isEndless ? Number.POSITIVE_INFINITY : Math.max(words.length - 1, 1)
     let count = 0
     let refusal: ReplyError | undefined

@@ -13,7 +13,7 @@ const withValue = [
   '--cert',
   '--key'
 ]
-const alone = ['--tls', '--json']
+const withoutValue = ['--tls', '--json']
 
 /** Moves leading connection flags behind the arguments of the command, but before a `--`. */
 export function withFlagsLast(argv: readonly string[]): readonly string[] {
@@ -22,7 +22,10 @@ export function withFlagsLast(argv: readonly string[]): readonly string[] {
   for (;;) {
     const flag = args[end] ?? ''
     if (withValue.includes(flag)) end += 2
-    else if (alone.includes(flag) || withValue.some((name) => flag.startsWith(name.length === 2 ? name : `${name}=`)))
+    else if (
+      withoutValue.includes(flag) ||
+      withValue.some((name) => flag.startsWith(name.length === 2 ? name : `${name}=`))
+    )
       end += 1
     else break
   }

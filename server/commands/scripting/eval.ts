@@ -1,5 +1,5 @@
 // EVAL, EVALSHA, FCALL and their read-only forms, as in Redis. execute/scripts.ts runs the script.
-import { type Script, textOf } from '../../lua/cache.ts'
+import { type Script, scriptText } from '../../lua/cache.ts'
 import { type Arguments, argument, type CommandRequest } from '../../protocol/description.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import type { Caller } from '../base/caller.ts'
@@ -62,7 +62,7 @@ function withText({ name, args }: CommandRequest, caller: Caller, naming: Naming
   const script = naming.scriptOf(argument(args, 0), caller)
   if ('kind' in script) return { name, args }
   if (naming === byText) caller.server.scripts.lua.cache.add(script)
-  return { name: name.replace('SHA', ''), args: args.with(0, textOf(script)), clientName: name }
+  return { name: name.replace('SHA', ''), args: args.with(0, scriptText(script)), clientName: name }
 }
 
 function evalCommand(name: string, naming: Naming, summary: string): Command {

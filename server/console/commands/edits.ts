@@ -1,7 +1,7 @@
 // The edits that the view of keys offers, as the checks and writes of a transaction. The page names an edit in the field
 // `edit`, and sends what it showed: the `type` of the key, and the `oldName`, `oldValue` or `oldScore` of an element.
 import { randomBytes } from 'node:crypto'
-import { Refusal } from '../../http/answer.ts'
+import { HttpError } from '../../http/answer.ts'
 import { scoreText } from '../../protocol/printable.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import type { RequestArgument } from '../../protocol/resp-requests.ts'
@@ -50,14 +50,14 @@ function scoreIn(fields: Fields, name: string): number {
   const text = (fields[name] ?? '').trim()
   if (/^[+-]?inf(inity)?$/i.test(text)) return numberOf(text)
   if (/^[+-]?[\d.][\d.e+-]*$/i.test(text) && Number.isFinite(Number(text))) return Number(text)
-  throw new Refusal(400, 'The score must be a number, inf or -inf.')
+  throw new HttpError(400, 'The score must be a number, inf or -inf.')
 }
 
 function ttlIn(fields: Fields): number | undefined {
   if (fields['ttlMs'] === undefined) return undefined
   const ms = countIn(fields, 'ttlMs')
   if (ms > 0) return ms
-  throw new Refusal(400, 'The time to live must be above 0.')
+  throw new HttpError(400, 'The time to live must be above 0.')
 }
 
 /** The edits of the elements that have names: in hashes, sets and sorted sets. */
@@ -211,7 +211,7 @@ export function planOf(fields: Fields): Plan {
   const { edit = '' } = fields
   const key = bytesIn(fields, 'key')
   const creation = creations.find(({ type }) => type === fields['type'])
-  if (creation === undefined) throw new Refusal(400, 'The type must be string, hash, list, set, zset or stream.')
+  if (creation === undefined) throw new HttpError(400, 'The type must be string, hash, list, set, zset or stream.')
   if (edit === 'create') {
     const ms = ttlIn(fields)
     const writes = [...creation.edit.plan(key, fields).writes, ...(ms === undefined ? [] : [['PEXPIRE', key, ms]])]
@@ -219,7 +219,7 @@ export function planOf(fields: Fields): Plan {
   }
   const { type } = creation
   const edits = editsOf(type)
-  if (!Object.hasOwn(edits, edit)) throw new Refusal(400, `A key of the type ${type} has no such edit.`)
+  if (!Object.hasOwn(edits, edit)) throw new HttpError(400, `A key of the type ${type} has no such edit.`)
   const { watched = [key], checks = [], writes } = (edits[edit] as Edit).plan(key, fields)
   // Without this check, an addition would bring back an expired key, and without its expiry time.
   const fault = 'The key was deleted or replaced, or has expired.'

@@ -103,7 +103,7 @@ export class Session {
   }
 
   #receive(reply: ReplyValue, isCut: boolean): void {
-    const name = nameOf(this.#request)
+    const name = commandName(this.#request)
     const isAnswer = this.#isUnanswered && (!(reply instanceof Push) || name.endsWith('SUBSCRIBE'))
     if (isAnswer) this.#answered(name, reply)
     if (!isAnswer && (this.#outputs.length >= heldMax.outputs || this.#characters >= heldMax.characters)) {
@@ -144,7 +144,7 @@ export class Session {
   }
 
   #noteSelect(words: readonly Buffer[], reply: ReplyValue | undefined): void {
-    if (nameOf(words) === 'SELECT' && reply === 'OK') this.#database = Number(String(words[1]))
+    if (commandName(words) === 'SELECT' && reply === 'OK') this.#database = Number(String(words[1]))
   }
 
   #end(): void {
@@ -159,4 +159,4 @@ export class Session {
   }
 }
 
-const nameOf = ([first]: readonly Buffer[]): string => first?.toString('latin1', 0, 32).toUpperCase() ?? ''
+const commandName = ([first]: readonly Buffer[]): string => first?.toString('latin1', 0, 32).toUpperCase() ?? ''

@@ -2,7 +2,7 @@
 // and subscriptions work as in redis-cli. The page sends a `line`, and asks again without one while it `isWaiting`.
 import { randomBytes } from 'node:crypto'
 import { isSecret } from '../../commands/secret-lines.ts'
-import { Refusal } from '../../http/answer.ts'
+import { HttpError } from '../../http/answer.ts'
 import { wordsOf } from '../../protocol/shell-words.ts'
 import { databaseOf } from '../data/key-spaces.ts'
 import type { Fields } from '../request.ts'
@@ -29,7 +29,7 @@ export class Sessions {
     const { line } = fields
     const database = databaseOf(fields['space'] ?? '0')
     if (line !== undefined && line.length > lineMax)
-      throw new Refusal(413, `A line has at most ${lineMax} characters. Use the view of keys or redis-cli.`)
+      throw new HttpError(413, `A line has at most ${lineMax} characters. Use the view of keys or redis-cli.`)
     const secrecy = { isSecret: line !== undefined && isSecret(line) }
     const refused = (note: string): object => ({ ...secrecy, outputs: [{ note }], isRefused: true })
     const parsed = wordsOf(line ?? '')

@@ -1,7 +1,7 @@
 // Makes an edit as a client would: WATCH, the reads of its checks, and its writes between MULTI and EXEC. If another
 // client writes the key in between, it begins again, so a change of another element is no conflict.
 
-import { Refusal } from '../../http/answer.ts'
+import { HttpError } from '../../http/answer.ts'
 import { ReplyError, type ReplyValue } from '../../protocol/resp-replies.ts'
 import type { RequestArgument } from '../../protocol/resp-requests.ts'
 import type { Connect } from './connection.ts'
@@ -37,7 +37,7 @@ export async function runEdit(plan: Plan, database: number, connect: Connect): P
   try {
     if (database !== 0) throwError(await ask([['SELECT', database]]))
     for (let attempt = 0; attempt < attemptsMax; attempt++) if (await commits(plan, ask)) return
-    throw new Refusal(409, 'Other clients write this key all the time. Nothing was saved; use the command line.')
+    throw new HttpError(409, 'Other clients write this key all the time. Nothing was saved; use the command line.')
   } finally {
     clearTimeout(timer)
     connection.close()
@@ -49,19 +49,19 @@ async function commits({ watched, checks, writes }: Plan, ask: Ask): Promise<boo
   for (const [i, reply] of found.entries()) {
     throwError([reply])
     const check = checks[i - 1]
-    if (check?.holds(reply) === false) throw new Refusal(409, `${check.fault} Nothing was saved.`)
+    if (check?.holds(reply) === false) throw new HttpError(409, `${check.fault} Nothing was saved.`)
   }
-  if (found.length < checks.length + 2) throw new Refusal(503, 'The server gave no reply. Nothing was saved.')
+  if (found.length < checks.length + 2) throw new HttpError(503, 'The server gave no reply. Nothing was saved.')
   const replies = await ask([...writes, ['EXEC']])
   throwError(replies)
   const results = replies[writes.length]
   if (results === undefined)
-    throw new Refusal(503, 'The server gave no reply, so the change may or may not be saved. Reload the key.')
+    throw new HttpError(503, 'The server gave no reply, so the change may or may not be saved. Reload the key.')
   if (Array.isArray(results)) throwError(results)
   return results !== null
 }
 
 function throwError(replies: readonly ReplyValue[]): void {
   const error = replies.find((reply) => reply instanceof ReplyError)
-  if (error !== undefined) throw new Refusal(error.code === 'NOPERM' ? 403 : 409, `${error.code} ${error.message}`)
+  if (error !== undefined) throw new HttpError(error.code === 'NOPERM' ? 403 : 409, `${error.code} ${error.message}`)
 }

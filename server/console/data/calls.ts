@@ -1,7 +1,7 @@
 // The calls that read keys and values: `list` (listing.ts) and `value` (value.ts). They name bytes in base64.
 import type { Source } from '../../../lib/base/source.ts'
 import { NotGranted } from '../../auth/access.ts'
-import { Refusal } from '../../http/answer.ts'
+import { HttpError } from '../../http/answer.ts'
 import { collectionsIn, inTurns } from '../../store/snapshot-collections.ts'
 import type { Fields } from '../request.ts'
 import type { KeySpaces, Rights } from './key-spaces.ts'
@@ -23,7 +23,7 @@ export async function readData<Result>(
   try {
     return await spaces.read(fields['space'] ?? spaces.all[0]?.id ?? '', work)
   } catch (error) {
-    if (error instanceof NotGranted) throw new Refusal(403, 'Your user may not read this key.')
-    throw error instanceof Error && 'code' in error ? new Refusal(503, error.message) : error
+    if (error instanceof NotGranted) throw new HttpError(403, 'Your user may not read this key.')
+    throw error instanceof Error && 'code' in error ? new HttpError(503, error.message) : error
   }
 }

@@ -3,7 +3,7 @@
 
 import type { Source } from '../../../lib/base/source.ts'
 import type { Access } from '../../auth/access.ts'
-import { Refusal } from '../../http/answer.ts'
+import { HttpError } from '../../http/answer.ts'
 import { ownedPart } from '../../store/owned-keys.ts'
 import { onSnapshot } from '../../store/reading.ts'
 import { databaseIndexes, type Reads } from '../../store/store.ts'
@@ -14,7 +14,7 @@ export interface KeySpaces {
   /**
    * Runs `work` on a snapshot, in which the key space has the number `space`, and the sub-entries of collections have the
    * number `systemDatabase`. It may run it again.
-   * @throws Refusal if there is no such space
+   * @throws HttpError if there is no such space
    */
   read<Result>(id: string, work: (source: Source, space: number) => Promise<Result>): Promise<Result>
 }
@@ -26,12 +26,12 @@ export interface Rights {
 }
 
 export function checkMayRun(rights: Rights, command: string): void {
-  if (!rights.mayRun(command)) throw new Refusal(403, `Log in as a user that may run ${command}.`)
+  if (!rights.mayRun(command)) throw new HttpError(403, `Log in as a user that may run ${command}.`)
 }
 
 export function databaseOf(id: string): number {
   if (databaseIndexes.includes(Number(id))) return Number(id)
-  throw new Refusal(400, `The database must be a number from 0 to ${databaseIndexes.at(-1)}.`)
+  throw new HttpError(400, `The database must be a number from 0 to ${databaseIndexes.at(-1)}.`)
 }
 
 export const databasesOf = (reads: Reads): KeySpaces => ({

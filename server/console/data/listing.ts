@@ -9,7 +9,7 @@ import { isEmpty, keyAfter, type Pair, type Range, type Steps } from '../../../l
 import { fetched } from '../../../lib/collections/structures/store.ts'
 import { grantedPart } from '../../auth/access.ts'
 import { rangeOfPrefix } from '../../commands/keys/scan.ts'
-import { Refusal } from '../../http/answer.ts'
+import { HttpError } from '../../http/answer.ts'
 import type { Glob } from '../../protocol/glob.ts'
 import { isRedisType } from '../../protocol/type-names.ts'
 import { ownershipIn } from '../../store/shard-state.ts'
@@ -70,7 +70,7 @@ class Listing {
     this.#type = fields['type'] ?? ''
     this.#isTree = fields['tree'] === 'true'
     if (!['', 'string'].includes(this.#type) && !isRedisType(this.#type))
-      throw new Refusal(400, 'The type must be string, hash, list, set, zset or stream.')
+      throw new HttpError(400, 'The type must be string, hash, list, set, zset or stream.')
     const prefixes = [this.#prefix, this.#glob?.prefix ?? this.#prefix]
     this.#rest = prefixes.map(rangeOfPrefix).reduce(intersection, { gte: bytesIn(fields, 'from') })
   }

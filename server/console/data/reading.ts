@@ -2,7 +2,7 @@
 import type { Entry, Source, Steps } from '../../../lib/base/source.ts'
 import { sizeOf, typeOf } from '../../../lib/collections/structures/head.ts'
 import type { CollectionStore } from '../../../lib/collections/structures/store.ts'
-import { Refusal } from '../../http/answer.ts'
+import { HttpError } from '../../http/answer.ts'
 import { type Glob, globOf } from '../../protocol/glob.ts'
 import { type RedisType, redisNameOf } from '../../protocol/type-names.ts'
 import type { Fields } from '../request.ts'
@@ -45,6 +45,6 @@ export function summaryOf(entry: Entry, rights: Rights): Summary {
 const patternBytesMax = 256
 
 export function patternOf(bytes: Buffer): Glob | undefined {
-  if (bytes.length > patternBytesMax) throw new Refusal(400, `A pattern has at most ${patternBytesMax} bytes.`)
+  if (bytes.length > patternBytesMax) throw new HttpError(400, `A pattern has at most ${patternBytesMax} bytes.`)
   return bytes.length === 0 ? undefined : globOf(bytes)
 }

@@ -5,7 +5,7 @@ import { lagOf } from '../../../lib/collections/structures/streams/delivery.ts'
 import { findGroup, groupsOf, type Listing } from '../../../lib/collections/structures/streams/group.ts'
 import { highestId, lowestId, parseId, textOfId } from '../../../lib/collections/structures/streams/ids.ts'
 import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
-import { Refusal } from '../../http/answer.ts'
+import { HttpError } from '../../http/answer.ts'
 import { bytesIn, countIn, type Fields } from '../request.ts'
 import { checkMayRun, type Rights } from './key-spaces.ts'
 import { Rows, type RowsPage } from './rows.ts'
@@ -21,7 +21,7 @@ export function* streamRows(stream: StoredStream, fields: Fields, rights: Rights
   const { part } = fields
   const rows = new Rows(stream.store)
   if (part === undefined) return yield* entryRows(stream, fields, rows)
-  if (!Object.hasOwn(partCommands, part)) throw new Refusal(400, 'The part must be groups, consumers or pending.')
+  if (!Object.hasOwn(partCommands, part)) throw new HttpError(400, 'The part must be groups, consumers or pending.')
   checkMayRun(rights, partCommands[part] as string)
 
   function* listed<Element>(list: () => Listing<Element>, rowOf: (element: Element) => object): Steps<RowsPage> {
@@ -46,7 +46,7 @@ export function* streamRows(stream: StoredStream, fields: Fields, rights: Rights
       })
     )
   const group = yield* fetched(stream.store, () => findGroup(stream, bytesIn(fields, 'group')))
-  if (group === undefined) throw new Refusal(404, 'The stream has no such group.')
+  if (group === undefined) throw new HttpError(404, 'The stream has no such group.')
   if (part === 'consumers')
     return yield* listed(
       () => group.consumers(),
@@ -72,7 +72,7 @@ function* entryRows(stream: StoredStream, fields: Fields, rows: Rows): Steps<Row
   const isReverse = fields['reverse'] === 'true'
   const text = fields['from'] ?? bytesIn(fields, 'find').toString()
   const from = text === '' ? (isReverse ? highestId : lowestId) : parseId(text, isReverse)
-  if (from === undefined) throw new Refusal(400, 'An id has the form 1700000000000-0, or is a time in milliseconds.')
+  if (from === undefined) throw new HttpError(400, 'An id has the form 1700000000000-0, or is a time in milliseconds.')
   const { start, end } = yield* fetched(stream.store, () =>
     isReverse ? stream.ranksOfIds(lowestId, from) : stream.ranksOfIds(from, highestId)
   )

@@ -16,7 +16,7 @@ import { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.
 import { fetched, type Scanned } from '../../../lib/collections/structures/store.ts'
 import { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
 import { canAccessKey, NotGranted } from '../../auth/access.ts'
-import { Refusal } from '../../http/answer.ts'
+import { HttpError } from '../../http/answer.ts'
 import { beginningOf, scoreText } from '../../protocol/printable.ts'
 import { bytesIn, countIn, type Fields } from '../request.ts'
 import { checkMayRun } from './key-spaces.ts'
@@ -39,7 +39,7 @@ export function* readValue({ source, space, store, rights }: Reading, fields: Fi
   const key = bytesIn(fields, 'key')
   if (!canAccessKey(rights.access, key)) throw new NotGranted()
   const entry = yield* fetched(store, () => source.get(space, key, true))
-  if (entry === undefined) throw new Refusal(404, 'The key was deleted or has expired.')
+  if (entry === undefined) throw new HttpError(404, 'The key was deleted or has expired.')
   checkMayRun(rights, readCommands[keyTypeOf(entry)])
   const collection = collectionOf(store, key, entry)
   const page =

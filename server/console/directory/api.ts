@@ -1,7 +1,7 @@
 // DirectoryApi: answers the calls of the console's page for a directory. They are `state`, `history`, `list` and `value`
 // of ../api.ts, and `index`. Its state has no figures of a process, because the directory does not know them.
 import { VarveError } from '../../../lib/index.ts'
-import { Refusal } from '../../http/answer.ts'
+import { HttpError } from '../../http/answer.ts'
 import type { Fields } from '../request.ts'
 import { DirectoryData } from './data.ts'
 import type { Follower } from './follower.ts'
@@ -22,7 +22,7 @@ export class DirectoryApi {
     try {
       return await this.#answer(name, fields)
     } catch (error) {
-      throw error instanceof VarveError ? new Refusal(503, error.message) : error
+      throw error instanceof VarveError ? new HttpError(503, error.message) : error
     }
   }
 
@@ -38,7 +38,7 @@ export class DirectoryApi {
       case 'index':
         return this.#indexPage((await this.#data()).spaceOf(fields['space']), fields)
       default:
-        throw new Refusal(404, 'The console of a directory has no such call. It only reads.')
+        throw new HttpError(404, 'The console of a directory has no such call. It only reads.')
     }
   }
 
@@ -68,7 +68,7 @@ export class DirectoryApi {
   #indexPage({ storedName, entries }: ShownSpace, fields: Fields): Promise<object> {
     const { inspector } = this.#follower
     const index = inspector.indexes().find(({ space, name }) => space === storedName && name === fields['name'])
-    if (index === undefined) throw new Refusal(404, 'The space has no such index.')
+    if (index === undefined) throw new HttpError(404, 'The space has no such index.')
     return indexPageOf(inspector.database, entries, index, fields)
   }
 }

@@ -3,7 +3,7 @@
 import { encodeOrderedPrefix } from '../../../lib/bytes/ordered.ts'
 import type { Database } from '../../../lib/index.ts'
 import { fullAccess } from '../../auth/access.ts'
-import { Refusal } from '../../http/answer.ts'
+import { HttpError } from '../../http/answer.ts'
 import { systemDatabase } from '../../store/store.ts'
 import { dataCalls, readData } from '../data/calls.ts'
 import type { KeySpaces, Rights } from '../data/key-spaces.ts'
@@ -25,7 +25,7 @@ export class DirectoryData implements KeySpaces {
 
   spaceOf(id = this.all[0]?.id): ShownSpace {
     const space = this.all.find((each) => each.id === id)
-    if (space === undefined) throw new Refusal(404, 'The directory has no such space.')
+    if (space === undefined) throw new HttpError(404, 'The directory has no such space.')
     return space
   }
 

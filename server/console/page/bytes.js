@@ -17,7 +17,7 @@ const byteOfHex = (digits) => String.fromCharCode(Number.parseInt(digits, 16))
 const escapesOf = (bytes) => bytes.replace(/./gs, (byte) => shortEscapes[byte] ?? `\\x${hexOfByte(byte)}`)
 
 /** Undefined if the bytes are no UTF-8. With `isCut`, they may end within a character. */
-export function textOf(bytes, isCut = false) {
+export function decodeUtf8(bytes, isCut = false) {
   const array = new Uint8Array(bytes.length)
   for (let i = 0; i < bytes.length; i++) array[i] = bytes.charCodeAt(i)
   for (let left = 0; left <= (isCut ? 3 : 0); left++) {
@@ -36,19 +36,19 @@ export function bytesOf(text) {
 
 /** The text, if people would call the bytes text. */
 export function readableTextOf(bytes, isCut) {
-  const text = textOf(bytes, isCut)
+  const text = decodeUtf8(bytes, isCut)
   return text === undefined || /(?![\t\n\r])\p{Cc}/u.test(text) ? undefined : text
 }
 
 /** The text, if a field of a form shows all of it and gives it back unchanged. A browser turns \r into \n. */
 export function plainTextOf(bytes, hasLines) {
-  const text = textOf(bytes)
+  const text = decodeUtf8(bytes)
   return text?.search(hasLines ? hiddenInLines : hidden) === -1 ? text : undefined
 }
 
 export function escapedOf(bytes) {
   const doubled = bytes.replaceAll('\\', '\\\\')
-  return textOf(doubled)?.replace(hidden, (run) => escapesOf(bytesOf(run))) ?? doubled.replace(notAscii, escapesOf)
+  return decodeUtf8(doubled)?.replace(hidden, (run) => escapesOf(bytesOf(run))) ?? doubled.replace(notAscii, escapesOf)
 }
 
 /** Any other backslash stands for itself. */
@@ -89,7 +89,7 @@ function marked(text, runs, bytesOfRun) {
 export const textNodes = (text, hasLines = false) => marked(text, hasLines ? hiddenInLines : hidden, bytesOf)
 
 export function byteNodes(bytes, { hasLines = false, isCut = false } = {}) {
-  const text = textOf(bytes, isCut)
+  const text = decodeUtf8(bytes, isCut)
   return text === undefined ? marked(bytes, notAscii, (run) => run) : textNodes(text, hasLines)
 }
 

@@ -104,7 +104,7 @@ function picture(label, parts) {
   )
 }
 
-const nameOf = ({ name, fill }, suffix = '') =>
+const shardLabel = ({ name, fill }, suffix = '') =>
   element(
     'td',
     {},
@@ -116,7 +116,7 @@ function shardRow(shard, isOwn) {
   const { name, leader = '–', isReachable, online, members, keys, bytes } = shard
   const className = isReachable && online === members ? '' : 'bad'
   return row(
-    nameOf(shard, isOwn ? ' (this)' : ''),
+    shardLabel(shard, isOwn ? ' (this)' : ''),
     optionalCell(picture(`The slots of ${name}`, [shard])),
     optionalCell(leader),
     element('td', { className }, isReachable ? `${online} of ${members}` : 'No answer'),
@@ -149,8 +149,8 @@ function drawMoves(operation, shardOf) {
 
 const moveRow = ({ sourceId, targetId, slots, share, state, obstacle }, shardOf) =>
   row(
-    nameOf(shardOf(sourceId)),
-    nameOf(shardOf(targetId)),
+    shardLabel(shardOf(sourceId)),
+    shardLabel(shardOf(targetId)),
     optionalCell(count(slots.reduce((sum, [first, last]) => sum + last - first + 1, 0))),
     element('progress', { value: share, ariaLabel: 'Progress of the move' }),
     element('td', {}, moveStates[state], element('p', { className: 'note bad' }, ...(obstacle ? [obstacle] : [])))

@@ -36,9 +36,9 @@ export async function* rdbOf(content: RdbContent, counts: Counts, notes: RdbNote
       if (collection === undefined) file.string(key, value as Buffer, expiresAt)
       else {
         let isFirst = true
-        for await (const piece of collection.encoded(framing)) {
-          if (isFirst) file.collection(key, piece, expiresAt)
-          else file.append(piece)
+        for await (const chunk of collection.encoded(framing)) {
+          if (isFirst) file.collection(key, chunk, expiresAt)
+          else file.append(chunk)
           isFirst = false
           if (file.bytesHeld >= heldBytesMax) yield* file.take()
         }

@@ -1,7 +1,7 @@
 // CsvParser: splits text into the rows and cells of CSV. A row ends with LF or CRLF, and one file may contain both. In
 // files of old Macs, rows end with CR. Cells in quotes may contain anything; a quote in them is written twice.
 //
-// The text arrives in pieces. A row that is not complete is parsed again from its beginning, but only after the text
+// The text arrives in chunks. A row that is not complete is parsed again from its beginning, but only after the text
 // has doubled, so that the time stays proportional to the length of a long cell.
 
 import { lineEndsIn } from '../../cli/local/encoding.ts'

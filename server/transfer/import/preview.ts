@@ -21,7 +21,7 @@ export class Preview implements Target {
     if (this.#items.length < shownMax) this.#items.push(item as FileEntry | FileCommand)
   }
 
-  async settled(): Promise<void> {}
+  async drain(): Promise<void> {}
 
   /** The first entries as lines of JSON, or the first commands with the quotes of `varve shell`. */
   get lines(): readonly string[] {

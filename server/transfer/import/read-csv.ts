@@ -16,10 +16,10 @@ export async function* readCsv(
 ): AsyncGenerator<Iterable<FileEntry>> {
   let sample = ''
   let rows: Rows | undefined
-  for await (const piece of text) {
-    if (rows !== undefined) yield rows.push(piece)
+  for await (const chunk of text) {
+    if (rows !== undefined) yield rows.push(chunk)
     else {
-      sample += piece
+      sample += chunk
       if (sample.length < sampleLength) continue
       rows = new Rows(dialectOf(sample, separator, reading), reading)
       yield rows.push(sample)
@@ -47,8 +47,8 @@ class Rows {
     this.#rowsToSkip = headerAt + 1
   }
 
-  push(piece: string): Generator<FileEntry> {
-    const rows = this.#parser.push(piece.slice(this.#skippedLength))
+  push(chunk: string): Generator<FileEntry> {
+    const rows = this.#parser.push(chunk.slice(this.#skippedLength))
     this.#skippedLength = 0
     return this.#entriesOf(rows)
   }

@@ -16,10 +16,10 @@ export async function* readJsonLines(
   let number = 0
   let rest = ''
   let isArray: boolean | undefined
-  // A long line arrives in many pieces. It is searched for its end only when the text has doubled.
+  // A long line arrives in many chunks. It is searched for its end only when the text has doubled.
   let searchesFrom = 0
-  for await (const piece of text) {
-    rest += piece
+  for await (const chunk of text) {
+    rest += chunk
     isArray ??= /^\s*(\S)/.exec(rest)?.[1]?.startsWith('[')
     if (isArray === true || rest.length < searchesFrom) continue
     const lines = rest.split('\n')

@@ -64,7 +64,7 @@ class YamlDocument {
   #record(node: Node): FileEntry {
     // JSON would turn an empty value into null, and True into true.
     const value = this.#yaml.isMap(node) ? node.get(this.#reading.value ?? 'value', true) : undefined
-    if (this.#yaml.isScalar(value) && scalarJson(value) !== textOf(value)) value.value = textOf(value)
+    if (this.#yaml.isScalar(value) && scalarJson(value) !== scalarText(value)) value.value = scalarText(value)
     const json = parseExact(this.#json(node), true)
     return entryOfRecord(json, json.value, this.#lineOf(node), this.#reading)
   }
@@ -73,8 +73,8 @@ class YamlDocument {
     const name = this.#resolved(key)
     if (!this.#yaml.isScalar(name)) throw this.#fault(key, 'a key must be a plain text')
     const node = value === null ? null : this.#resolved(value)
-    const text = node === null ? '' : this.#yaml.isScalar(node) ? textOf(node) : this.#json(node)
-    return { line: this.#lineOf(key), key: textOf(name), value: text }
+    const text = node === null ? '' : this.#yaml.isScalar(node) ? scalarText(node) : this.#json(node)
+    return { line: this.#lineOf(key), key: scalarText(name), value: text }
   }
 
   #resolved(node: Node): Node {
@@ -100,8 +100,8 @@ class YamlDocument {
   #field({ key, value }: Pair<Node, Node | null>): string {
     const name = this.#resolved(key)
     if (!this.#yaml.isScalar(name)) throw this.#fault(key, 'a key must be a plain text')
-    if (textOf(name) === '<<') throw this.#fault(key, 'merged mappings (<<) are not read; write the fields out')
-    return `${JSON.stringify(textOf(name))}:${value === null ? 'null' : this.#json(value)}`
+    if (scalarText(name) === '<<') throw this.#fault(key, 'merged mappings (<<) are not read; write the fields out')
+    return `${JSON.stringify(scalarText(name))}:${value === null ? 'null' : this.#json(value)}`
   }
 
   #lineOf(node: Node): number {
@@ -114,7 +114,7 @@ class YamlDocument {
 }
 
 /** The text of a scalar as it is written; without its quotes, if it has some. */
-const textOf = (scalar: Scalar): string => (typeof scalar.value === 'string' ? scalar.value : (scalar.source ?? ''))
+const scalarText = (scalar: Scalar): string => (typeof scalar.value === 'string' ? scalar.value : (scalar.source ?? ''))
 
 const jsonNumber = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/
 
@@ -122,6 +122,6 @@ const jsonNumber = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/
 function scalarJson(scalar: Scalar): string {
   const { value } = scalar
   if (value === null || typeof value === 'boolean') return String(value)
-  const text = textOf(scalar)
+  const text = scalarText(scalar)
   return typeof value !== 'string' && jsonNumber.test(text) ? text : JSON.stringify(text)
 }

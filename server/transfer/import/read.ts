@@ -1,6 +1,6 @@
 // Reads the entries of a file in any of the formats, and notes what users may not expect of their keys.
 import type { Readable } from 'node:stream'
-import { lineEndsIn, textOf, utf8Of } from '../../cli/local/encoding.ts'
+import { decodeStream, lineEndsIn, utf8Of } from '../../cli/local/encoding.ts'
 import { PartOrder } from './collections.ts'
 import { type FileEntry, type FileLibrary, isFence, isFirstPart, type Reading } from './entry.ts'
 import { readCsv } from './read-csv.ts'
@@ -27,7 +27,7 @@ export const isCommand = (item: Item): item is FileCommand => 'words' in item
 export const isEntry = (item: Item): item is FileEntry => 'key' in item
 
 /**
- * Yields the items in groups, one for each piece of the file, because an asynchronous step for each item would take
+ * Yields the items in groups, one for each chunk of the file, because an asynchronous step for each item would take
  * longer than reading it. A group has to be used up before the next one.
  */
 export async function* readItems(
@@ -40,7 +40,7 @@ export async function* readItems(
   else {
     const keys = new RepeatedKeys()
     const order = new PartOrder(options.file)
-    const text = textOf(input as AsyncIterable<Buffer>, options)
+    const text = decodeStream(input as AsyncIterable<Buffer>, options)
     for await (const entries of entriesOf(format, text, options)) yield named(entries, keys, order, options)
     order.end()
   }
@@ -61,9 +61,9 @@ async function* entriesOf(
 
 /** The whole text. Line ends of old Macs become LF, so that lines can be counted. */
 async function wholeOf(text: AsyncIterable<string>, reading: Reading): Promise<string> {
-  const pieces: string[] = []
-  for await (const piece of text) pieces.push(piece)
-  const joined = pieces.join('')
+  const chunks: string[] = []
+  for await (const chunk of text) chunks.push(chunk)
+  const joined = chunks.join('')
   const whole = joined.includes('\n') ? joined : joined.replaceAll('\r', '\n')
   if (!whole.trimStart().startsWith('```')) return whole
   return whole.replace(/^[ \t]*```.*$/gm, (line, at: number) =>

@@ -13,7 +13,7 @@ export interface Counted {
 }
 
 /** A line, or a key as it is shown. */
-export type Place = number | string
+export type LineOrKey = number | string
 
 export class Report {
   readonly #assumed = new Set<string>()
@@ -26,12 +26,12 @@ export class Report {
   }
 
   /** Counts something that is not imported. */
-  skip(what: string, place: Place, count = 1): void {
+  skip(what: string, place: LineOrKey, count = 1): void {
     add(this.#skipped, what, place, count)
   }
 
   /** Counts something unusual that is imported as it is. */
-  note(what: string, place: Place): void {
+  note(what: string, place: LineOrKey): void {
     add(this.#kept, what, place, 1)
   }
 
@@ -54,7 +54,7 @@ export class Report {
 const sentenceOf = ({ what, count, line, key }: Counted): string =>
   `${what}: ${count}, the first ${key === undefined ? `in line ${line}` : `is ${key}`}.`
 
-function add(counted: Map<string, Counted>, what: string, place: Place, count: number): void {
+function add(counted: Map<string, Counted>, what: string, place: LineOrKey, count: number): void {
   const known = counted.get(what) ?? {
     what,
     count: 0,

@@ -109,7 +109,7 @@ export class ValueCheck {
       if (!value.isRead) this.#onRead()
       if (value.type === 'list') continue
       for (const element of elements) {
-        const name = nameOf(element as Buffer | StreamElement)
+        const name = elementName(element as Buffer | StreamElement)
         if (name === undefined) continue
         if (name.length > memberBytesMax)
           throw new RdbFault('tooLarge', `a member has ${name.length} bytes, and the limit is ${memberBytesMax}`)
@@ -122,7 +122,7 @@ export class ValueCheck {
   }
 }
 
-function nameOf(element: Buffer | StreamElement): Buffer | undefined {
+function elementName(element: Buffer | StreamElement): Buffer | undefined {
   if (element instanceof Uint8Array) return element
   return element.kind === 'group' ? element.group : element.kind === 'consumer' ? element.consumer : undefined
 }

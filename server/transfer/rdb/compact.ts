@@ -10,12 +10,12 @@
 import { noBytes } from '../../../lib/base/empty.ts'
 import { SlabBuffer } from '../../../lib/base/slab-buffer.ts'
 import { malformed } from './fault.ts'
-import { textOf } from './input.ts'
+import { decimalBytes } from './input.ts'
 
 /** A number is a safe integer. */
 export type Item = Buffer | number
 
-export const bytesOfItem = (item: Item): Buffer => (typeof item === 'number' ? textOf(item) : item)
+export const bytesOfItem = (item: Item): Buffer => (typeof item === 'number' ? decimalBytes(item) : item)
 
 const end = 0xff
 const uncounted = 0xffff

@@ -31,7 +31,7 @@ export const integerBytes = [1, 2, 4]
 const compressed = 0xc3
 
 /** The decimal text of a safe integer. */
-export function textOf(integer: number): Buffer {
+export function decimalBytes(integer: number): Buffer {
   let length = integer < 0 ? 2 : 1
   const size = Math.abs(integer)
   for (let power = 10; power <= size; power *= 10) length++
@@ -143,7 +143,7 @@ export class RdbInput {
     }
     const width = widthOf(first)
     const at = this.#advance(width)
-    return textOf(this.#window.readIntLE(at, width))
+    return decimalBytes(this.#window.readIntLE(at, width))
   }
 
   /** `string` with pauses. It is slower, and needed only if `isCompressed`. */

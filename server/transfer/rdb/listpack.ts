@@ -12,8 +12,8 @@ const copiedBytesMax = 2 ** 12
 
 export class Listpack {
   readonly #output: RdbOutput
-  readonly #pieces: Uint8Array[] = []
-  #piece: Buffer = Buffer.allocUnsafe(256)
+  readonly #chunks: Uint8Array[] = []
+  #chunk: Buffer = Buffer.allocUnsafe(256)
   #at = 0
   #bytes = headerBytes + 1
   #count = 0
@@ -26,18 +26,18 @@ export class Listpack {
   string(bytes: Uint8Array): void {
     const { length } = bytes
     const isCopied = length <= copiedBytesMax
-    const piece = this.#reserve(frameBytesMax + (isCopied ? length : 0))
+    const chunk = this.#reserve(frameBytesMax + (isCopied ? length : 0))
     const start = this.#at
-    if (length < 2 ** 6) this.#at = piece.writeUInt8(0x80 | length, start)
-    else if (length < 2 ** 12) this.#at = piece.writeUInt16BE(0xe000 | length, start)
-    else this.#at = piece.writeUInt32LE(length, piece.writeUInt8(0xf0, start))
+    if (length < 2 ** 6) this.#at = chunk.writeUInt8(0x80 | length, start)
+    else if (length < 2 ** 12) this.#at = chunk.writeUInt16BE(0xe000 | length, start)
+    else this.#at = chunk.writeUInt32LE(length, chunk.writeUInt8(0xf0, start))
     const itemBytes = this.#at - start + length
     if (isCopied) {
-      piece.set(bytes, this.#at)
+      chunk.set(bytes, this.#at)
       this.#at += length
     } else {
-      this.#cut(piece.subarray(this.#at))
-      this.#pieces.push(bytes)
+      this.#cut(chunk.subarray(this.#at))
+      this.#chunks.push(bytes)
     }
     this.#endItem(itemBytes)
   }
@@ -46,14 +46,14 @@ export class Listpack {
   integer(integer: number | bigint): void {
     const number = Number(integer)
     const magnitude = number < 0 ? -number - 1 : number
-    const piece = this.#reserve(frameBytesMax)
+    const chunk = this.#reserve(frameBytesMax)
     const start = this.#at
-    if (number >= 0 && number < 128) this.#at = piece.writeUInt8(number, start)
-    else if (magnitude < 2 ** 12) this.#at = piece.writeUInt16BE(0xc000 | (number & 0x1fff), start)
+    if (number >= 0 && number < 128) this.#at = chunk.writeUInt8(number, start)
+    else if (magnitude < 2 ** 12) this.#at = chunk.writeUInt16BE(0xc000 | (number & 0x1fff), start)
     else if (magnitude < 2 ** 31) {
       const width = magnitude < 2 ** 15 ? 2 : magnitude < 2 ** 23 ? 3 : 4
-      this.#at = piece.writeIntLE(number, piece.writeUInt8(0xef + width, start), width)
-    } else this.#at = piece.writeBigInt64LE(BigInt(integer), piece.writeUInt8(0xf4, start))
+      this.#at = chunk.writeIntLE(number, chunk.writeUInt8(0xef + width, start), width)
+    } else this.#at = chunk.writeBigInt64LE(BigInt(integer), chunk.writeUInt8(0xf4, start))
     this.#endItem(this.#at - start)
   }
 
@@ -62,7 +62,7 @@ export class Listpack {
     const header = Buffer.allocUnsafe(headerBytes)
     header.writeUInt16LE(Math.min(this.#count, uncounted), header.writeUInt32LE(this.#bytes))
     output.length(this.#bytes)
-    for (const piece of [header, ...this.#pieces, this.#piece.subarray(0, this.#at)]) output.raw(piece)
+    for (const chunk of [header, ...this.#chunks, this.#chunk.subarray(0, this.#at)]) output.raw(chunk)
     output.byte(0xff)
   }
 
@@ -76,20 +76,20 @@ export class Listpack {
     }
     this.#output.count(length + width)
     for (let i = 0; i < width; i++)
-      this.#piece[this.#at++] = ((length >>> (7 * (width - 1 - i))) & 127) | (i === 0 ? 0 : 128)
+      this.#chunk[this.#at++] = ((length >>> (7 * (width - 1 - i))) & 127) | (i === 0 ? 0 : 128)
     this.#bytes += length + width
     this.#count++
   }
 
-  /** Returns the piece, which it may have replaced. */
+  /** Returns the chunk, which it may have replaced. */
   #reserve(count: number): Buffer {
-    if (this.#at + count > this.#piece.length) this.#cut(Buffer.allocUnsafe(Math.max(count, 2 ** 11)))
-    return this.#piece
+    if (this.#at + count > this.#chunk.length) this.#cut(Buffer.allocUnsafe(Math.max(count, 2 ** 11)))
+    return this.#chunk
   }
 
   #cut(next: Buffer): void {
-    this.#pieces.push(this.#piece.subarray(0, this.#at))
-    this.#piece = next
+    this.#chunks.push(this.#chunk.subarray(0, this.#at))
+    this.#chunk = next
     this.#at = 0
   }
 }

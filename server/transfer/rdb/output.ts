@@ -1,8 +1,8 @@
 // RdbOutput: writes the lengths and strings of which the RDB format of Redis consists (input.ts).
 import { firstInteger, integerBytes } from './input.ts'
 
-/** Short strings are gathered in pieces of up to this size. Longer ones are pieces of their own, and are not copied. */
-const pieceBytesMax = 2 ** 16
+/** Short strings are gathered in chunks of up to this size. Longer ones are chunks of their own, and are not copied. */
+const chunkBytesMax = 2 ** 16
 const integerDigitsMax = 11
 
 /**
@@ -19,24 +19,24 @@ export class RdbOutput {
   framing: Framing = { isNew: false, matters: false }
   /** Is called with the size of what `RdbInput` counts against its limit, before that is written. */
   readonly count: (bytes: number) => void
-  readonly #write: (piece: Uint8Array) => void
-  #piece = Buffer.allocUnsafe(128)
+  readonly #write: (chunk: Uint8Array) => void
+  #chunk = Buffer.allocUnsafe(128)
   #at = 0
 
-  constructor(write: (piece: Uint8Array) => void, count: (bytes: number) => void = () => {}) {
+  constructor(write: (chunk: Uint8Array) => void, count: (bytes: number) => void = () => {}) {
     this.count = count
     this.#write = write
   }
 
   byte(byte: number): void {
     const at = this.#reserve(1)
-    this.#piece[at] = byte
+    this.#chunk[at] = byte
   }
 
   length(length: number): void {
     const width = length < 2 ** 6 ? 1 : length < 2 ** 14 ? 2 : 5
     const at = this.#reserve(width)
-    this.#piece.writeUIntBE(length + (width === 1 ? 0 : width === 2 ? 0x4000 : 0x80 * 2 ** 32), at, width)
+    this.#chunk.writeUIntBE(length + (width === 1 ? 0 : width === 2 ? 0x4000 : 0x80 * 2 ** 32), at, width)
   }
 
   /** A length of up to 64 bits. */
@@ -45,18 +45,18 @@ export class RdbOutput {
     else {
       this.byte(0x81)
       const at = this.#reserve(8)
-      this.#piece.writeBigUInt64BE(number, at)
+      this.#chunk.writeBigUInt64BE(number, at)
     }
   }
 
   double(number: number): void {
     const at = this.#reserve(8)
-    this.#piece.writeDoubleLE(number, at)
+    this.#chunk.writeDoubleLE(number, at)
   }
 
   time(ms: number): void {
     const at = this.#reserve(8)
-    this.#piece.writeBigInt64LE(BigInt(Math.floor(ms)), at)
+    this.#chunk.writeBigInt64LE(BigInt(Math.floor(ms)), at)
   }
 
   string(bytes: Uint8Array): void {
@@ -67,9 +67,9 @@ export class RdbOutput {
   }
 
   raw(bytes: Uint8Array): void {
-    if (bytes.length < pieceBytesMax) {
+    if (bytes.length < chunkBytesMax) {
       const at = this.#reserve(bytes.length)
-      this.#piece.set(bytes, at)
+      this.#chunk.set(bytes, at)
       return
     }
     this.flush()
@@ -78,8 +78,8 @@ export class RdbOutput {
 
   /** Passes on the bytes that are gathered. */
   flush(): void {
-    if (this.#at > 0) this.#write(this.#piece.subarray(0, this.#at))
-    this.#piece = this.#piece.subarray(this.#at)
+    if (this.#at > 0) this.#write(this.#chunk.subarray(0, this.#at))
+    this.#chunk = this.#chunk.subarray(this.#at)
     this.#at = 0
   }
 
@@ -93,16 +93,16 @@ export class RdbOutput {
     const width = integerBytes[kind] as number
     this.byte(firstInteger + kind)
     const at = this.#reserve(width)
-    this.#piece.writeIntLE(number, at, width)
+    this.#chunk.writeIntLE(number, at, width)
     return true
   }
 
-  /** Returns a position in the piece, which it may have replaced. */
+  /** Returns a position in the chunk, which it may have replaced. */
   #reserve(count: number): number {
-    if (this.#at + count > this.#piece.length) {
-      const bytes = Math.min(pieceBytesMax, 4 * (this.#piece.length + count))
+    if (this.#at + count > this.#chunk.length) {
+      const bytes = Math.min(chunkBytesMax, 4 * (this.#chunk.length + count))
       this.flush()
-      this.#piece = Buffer.allocUnsafe(bytes)
+      this.#chunk = Buffer.allocUnsafe(bytes)
     }
     this.#at += count
     return this.#at - count

@@ -7,14 +7,14 @@ import { stringType } from './read-value.ts'
 import { writeLibrary, writtenVersion } from './write-value.ts'
 
 export class RdbFileWriter {
-  /** The size of the pieces that `take` would return. */
+  /** The size of the chunks that `take` would return. */
   bytesHeld = 0
-  readonly #pieces: Uint8Array[] = []
+  readonly #chunks: Uint8Array[] = []
   readonly #checksum = new Checksum()
-  readonly #output = new RdbOutput((piece) => {
-    this.#checksum.update(piece)
-    this.#pieces.push(piece)
-    this.bytesHeld += piece.length
+  readonly #output = new RdbOutput((chunk) => {
+    this.#checksum.update(chunk)
+    this.#chunks.push(chunk)
+    this.bytesHeld += chunk.length
   })
 
   constructor(fields: Readonly<Record<string, string | number>>, libraries: readonly Uint8Array[]) {
@@ -38,26 +38,26 @@ export class RdbFileWriter {
     this.#output.string(value)
   }
 
-  /** Begins an entry with the first piece of its encoding (`Encoding`). The others have to follow by `append`. */
+  /** Begins an entry with the first chunk of its encoding (`Encoding`). The others have to follow by `append`. */
   collection(key: Uint8Array, first: Uint8Array, expiresAt: number | undefined): void {
     this.#begin(first[0] as number, key, expiresAt)
     this.append(first.subarray(1))
   }
 
-  append(piece: Uint8Array): void {
-    this.#output.raw(piece)
+  append(chunk: Uint8Array): void {
+    this.#output.raw(chunk)
   }
 
   end(): void {
     this.#output.byte(opcodes.end)
     this.#output.flush()
-    this.#pieces.push(this.#checksum.digest())
+    this.#chunks.push(this.#checksum.digest())
   }
 
-  /** Returns the next pieces of the file. Until `end`, the last bytes may be missing. */
+  /** Returns the next chunks of the file. Until `end`, the last bytes may be missing. */
   take(): Uint8Array[] {
     this.bytesHeld = 0
-    return this.#pieces.splice(0)
+    return this.#chunks.splice(0)
   }
 
   #begin(type: number, key: Uint8Array, expiresAt: number | undefined): void {

@@ -59,19 +59,19 @@ export class Encoding {
   isDone = false
   readonly framing: Framing
   readonly #steps: Steps<void>
-  readonly #pieces: Uint8Array[] = []
+  readonly #chunks: Uint8Array[] = []
   #bytes = 0
 
   constructor(collection: Collection<unknown>, framing: Framing = { isNew: false, matters: false }) {
-    const output = new RdbOutput((piece) => {
-      this.#pieces.push(piece)
-      this.#bytes += piece.length
+    const output = new RdbOutput((chunk) => {
+      this.#chunks.push(chunk)
+      this.#bytes += chunk.length
     })
     this.framing = output.framing = framing
     this.#steps = writeValue(output, collection)
   }
 
-  /** Returns the pieces of the next portion, none of which is empty. After an error it must not be called again. */
+  /** Returns the chunks of the next portion, none of which is empty. After an error it must not be called again. */
   *next(): Steps<Uint8Array[]> {
     while (!this.isDone && this.#bytes < portionBytes) {
       const step = this.#steps.next()
@@ -79,6 +79,6 @@ export class Encoding {
       else yield step.value
     }
     this.#bytes = 0
-    return this.#pieces.splice(0)
+    return this.#chunks.splice(0)
   }
 }

@@ -146,7 +146,7 @@ describe('repair', () => {
       const target = new DirectoryTarget(db as never, {})
       const part = { type: 'stream', elements, offset: 0, size: elements.length } as const
       target.send({ line: 1, key: 'stream', value: '', part })
-      await target.settled()
+      await target.drain()
       const all = subEntriesOfKind(await idAt(db, 'stream'), subEntryKinds.page)
       await db.writeBatch((batch) => batch.deleteRange(0, all.gte, all.lt), false)
       await putHead(db, 'short', { value: '\x05\0\0\0\0\0' })

@@ -31,7 +31,7 @@ test('slots move after an import has read the map, between the snapshots of an e
     for (const [line, text] of [...'123'].entries())
       for (const key of keys.slice(0, 50))
         target.send({ line, words: ['APPEND', key, text].map((word) => Buffer.from(word)) })
-    await target.settled()
+    await target.drain()
     expect([target.failure, target.stored]).toEqual([undefined, 2_600])
 
     const range = rangeOf({})

@@ -56,17 +56,17 @@ export class Download {
     throw this.#noRoom(`it needs ${sizeText(bytes)} more, and ${sizeText(bavail * bsize)} are free`)
   }
 
-  append(piece: Uint8Array): void {
-    this.writeAt(this.bytes, piece)
-    this.bytes += piece.length
+  append(chunk: Uint8Array): void {
+    this.writeAt(this.bytes, chunk)
+    this.bytes += chunk.length
     if (this.bytes - this.#checkedBytes < reserveBytes) return
     this.#checkedBytes = this.bytes
     this.expect(reserveBytes)
   }
 
-  writeAt(position: number, piece: Uint8Array): void {
-    for (let at = 0; at < piece.length; ) {
-      at += this.#onDisk(() => writeSync(this.#file, piece, at, piece.length - at, position + at))
+  writeAt(position: number, chunk: Uint8Array): void {
+    for (let at = 0; at < chunk.length; ) {
+      at += this.#onDisk(() => writeSync(this.#file, chunk, at, chunk.length - at, position + at))
     }
   }
 

@@ -22,8 +22,8 @@ function fill(descriptor: number, bytes: Buffer, offset: number): boolean {
 export function checksumOfFile(descriptor: number, end: number): Uint8Array {
   const [checksum, window] = [new Checksum(), Buffer.allocUnsafeSlow(windowBytes)]
   for (let at = 0; at < end; at += windowBytes) {
-    const piece = window.subarray(0, end - at)
-    if (fill(descriptor, piece, at)) checksum.update(piece)
+    const chunk = window.subarray(0, end - at)
+    if (fill(descriptor, chunk, at)) checksum.update(chunk)
   }
   return checksum.digest()
 }

@@ -19,5 +19,5 @@ export async function openRdbPipe(pipe: AsyncIterable<Buffer>, options: RdbOptio
 
 async function copy(pipe: AsyncIterable<Buffer>, path: string): Promise<void> {
   using file = new Download(path)
-  for await (const piece of pipe) file.append(piece)
+  for await (const chunk of pipe) file.append(chunk)
 }

@@ -96,7 +96,7 @@ export class DirectoryTarget implements Target {
     }
   }
 
-  async settled(): Promise<void> {
+  async drain(): Promise<void> {
     await this.#adding
     await this.#write()
     await this.#commit

@@ -47,7 +47,7 @@ export class ServerTarget implements Target {
   }
 
   /** Replies come in order, so the last one suffices. Earlier ones may need a few more steps until they are counted. */
-  async settled(): Promise<void> {
+  async drain(): Promise<void> {
     await this.#last
     await setImmediate()
   }
@@ -82,12 +82,12 @@ export async function loadLibrary(wires: readonly Wire[], { code, onRefused }: F
   }
 }
 
-export type Request = readonly RequestArgument[]
+export type WriteRequest = readonly RequestArgument[]
 
-export function requestsOf(entry: FileEntry): Request[] {
+export function requestsOf(entry: FileEntry): WriteRequest[] {
   const [{ key, part }, expiresAt] = [entry, expiryOfPart(entry)]
   if (part === undefined) return [setOf(entry)]
-  const requests: Request[] = part.offset === 0 ? [['DEL', key]] : []
+  const requests: WriteRequest[] = part.offset === 0 ? [['DEL', key]] : []
   requests.push([adders[part.type], key, ...inOrder(part).flatMap(wordsOf)])
   if (expiresAt !== undefined) requests.push(['PEXPIREAT', key, expiresAt])
   return requests

@@ -15,12 +15,12 @@ import { slotCount, slotOf } from '../../../topology/slots.ts'
 import { isLastPart } from '../entry.ts'
 import { type Item, isCommand, isEntry } from '../read.ts'
 import { commandsBySlot, isSelect } from '../read-redis.ts'
-import { loadLibrary, type Request, requestsOf } from './server.ts'
+import { loadLibrary, requestsOf, type WriteRequest } from './server.ts'
 import type { Failure, Target } from './target.ts'
 
 interface Write {
   readonly item: Item
-  readonly requests: readonly Request[]
+  readonly requests: readonly WriteRequest[]
   readonly bytes: number
   /** Whether it counts its item as stored. */
   readonly isLast: boolean
@@ -88,7 +88,7 @@ export class ShardsTarget implements Target {
     }
   }
 
-  async settled(): Promise<void> {
+  async drain(): Promise<void> {
     await this.#loading
     await this.#until(() => this.#open.writes === 0)
     await Promise.allSettled([...this.#wires.values()].flat().map(async (wire) => (await wire).close()))
@@ -113,18 +113,18 @@ export class ShardsTarget implements Target {
     if (this.failure === undefined || item.line < this.failure.item.line) this.failure = { item, error }
   }
 
-  #add(slot: number, item: Item, requests: readonly Request[], isLast: boolean): void {
+  #add(slot: number, item: Item, requests: readonly WriteRequest[], isLast: boolean): void {
     let bytes = 0
     for (const words of requests) for (const word of words) bytes += 8 + (typeof word === 'number' ? 0 : word.length)
     this.#open.writes++
     this.#open.bytes += bytes
     const write = { item, requests, bytes, isLast }
     const waiting = this.#waiting.get(this.#database * slotCount + slot)
-    if (waiting === undefined) void this.#drain(this.#database, slot, [write])
+    if (waiting === undefined) void this.#sendAll(this.#database, slot, [write])
     else waiting.push(write)
   }
 
-  async #drain(database: number, slot: number, waiting: Write[]): Promise<void> {
+  async #sendAll(database: number, slot: number, waiting: Write[]): Promise<void> {
     this.#waiting.set(database * slotCount + slot, waiting)
     for (let writesMax = Number.POSITIVE_INFINITY; waiting.length > 0; ) {
       const writes = waiting.splice(0, writesMax)
@@ -154,7 +154,7 @@ export class ShardsTarget implements Target {
   }
 
   /** Resolves to the error of each request, if it has one. */
-  async #deliver(database: number, slot: number, requests: readonly Request[]): Promise<readonly unknown[]> {
+  async #deliver(database: number, slot: number, requests: readonly WriteRequest[]): Promise<readonly unknown[]> {
     for (let endMs: number | undefined; ; endMs ??= performance.now() + patienceMs) {
       const route = this.#routes[slot] as string
       try {
@@ -193,8 +193,8 @@ const noErrors = (): readonly unknown[] => []
 const discarding = new WeakSet<Error>()
 
 /** Rejects with the first error, unless that is a part of the reply to EXEC. */
-function sendTogether(wire: Wire, requests: readonly Request[]): Promise<readonly unknown[]> {
-  if (requests.length === 1) return wire.request(requests[0] as Request).then(noErrors)
+function sendTogether(wire: Wire, requests: readonly WriteRequest[]): Promise<readonly unknown[]> {
+  if (requests.length === 1) return wire.request(requests[0] as WriteRequest).then(noErrors)
   const sent = [['MULTI'], ...requests, ['EXEC']].map((words) => wire.request(words))
   return Promise.all(sent).then(
     (replies) => itemsIn(replies.at(-1)).map((reply) => (reply instanceof ReplyError ? replyError(reply) : undefined)),

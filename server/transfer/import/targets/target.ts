@@ -16,7 +16,7 @@ export interface Target {
   room(): Promise<unknown> | undefined
   send(item: Item): void
   /** Resolves when all items are written or have failed. */
-  settled(): Promise<unknown>
+  drain(): Promise<unknown>
 }
 
 /** The request that stores a library of functions. */

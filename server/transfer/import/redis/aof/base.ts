@@ -82,7 +82,7 @@ export class Base {
         if (target.failure !== undefined) break
       }
     } finally {
-      await target.settled()
+      await target.drain()
     }
     if (target.failure !== undefined) throw scratchFault(target.failure.error)
   }

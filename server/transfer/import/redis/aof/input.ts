@@ -11,7 +11,7 @@ import { Findings, type RdbOptions } from '../rdb-check.ts'
 import { Base } from './base.ts'
 import { closeAll, type NamedFile, openFiles } from './files.ts'
 import { type Log, LogReader } from './log.ts'
-import { Outcome } from './outcome.ts'
+import { ReplayOutcome } from './outcome.ts'
 import { Replay, rewriteAdvice } from './replay.ts'
 import { Scratch } from './scratch.ts'
 
@@ -36,7 +36,7 @@ export async function openAof(path: string, options: RdbOptions): Promise<Input>
     replay.beginFile(first.name)
     await replay.run(base?.libraryLoads ?? [])
     await replayAll(replay, logs)
-    const outcome = new Outcome(await scratch.finish(), replay, options)
+    const outcome = new ReplayOutcome(await scratch.finish(), replay, options)
     await outcome.check(findings)
     options.report.assume(`Replayed ${plural(count, 'command')}.`)
     findings.conclude(basename(path), outcome.hasOneTarget, outcome.needsRewrite ? rewriteAdvice : undefined)

@@ -1,4 +1,4 @@
-// Outcome: the content of the scratch database after the replay, as the items of an import.
+// ReplayOutcome: the content of the scratch database after the replay, as the items of an import.
 import { noBytes } from '../../../../../lib/base/empty.ts'
 import { type PageEntry, type RangeFlags, rangeOf } from '../../../../cli/connection/range.ts'
 import { Databases, type KeySpace } from '../../../../store/databases.ts'
@@ -18,7 +18,7 @@ type Source = Omit<Input, 'close'>
 /** For the progress, a key of the scratch database counts as so many bytes of an RDB file. */
 const bytesPerKey = 100
 
-export class Outcome {
+export class ReplayOutcome {
   readonly hasOneTarget: boolean
   /** After `check`: whether a command is the reason why a key cannot be imported. */
   needsRewrite = false

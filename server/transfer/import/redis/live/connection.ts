@@ -1,5 +1,5 @@
 // SourceConnection: a connection to the source on which the caller reads the replies itself. Unlike a Wire, it can pass
-// on a snapshot or a payload in pieces, so its memory depends neither on their size nor on the lengths that they announce.
+// on a snapshot or a payload in chunks, so its memory depends neither on their size nor on the lengths that they announce.
 import type { Socket } from 'node:net'
 import { dial } from '../../../../cli/connection/wire.ts'
 import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from '../../../../cli/terminal/exit.ts'
@@ -9,7 +9,7 @@ import { ReplyError, ReplyParser, type ReplyValue } from '../../../../protocol/r
 import { encodeRequest, type RequestArgument } from '../../../../protocol/resp-requests.ts'
 import { passwordVariable, type Source } from './source.ts'
 
-export type Request = readonly RequestArgument[]
+export type SourceRequest = readonly RequestArgument[]
 
 /** The connection has ended, or the source is silent. */
 export class Lost extends Error implements Exit {
@@ -38,7 +38,7 @@ export class SourceConnection {
   readonly #socket: Socket
   readonly #chunks: AsyncIterator<Buffer>
   readonly #parser = new ReplyParser({ blobBytesMax: replyBytesMax })
-  #chunk: Buffer = Buffer.alloc(0)
+  #received: Buffer = Buffer.alloc(0)
   #at = 0
 
   private constructor(source: Source, socket: Socket) {
@@ -64,17 +64,17 @@ export class SourceConnection {
     }
   }
 
-  send(...requests: readonly Request[]): void {
+  send(...requests: readonly SourceRequest[]): void {
     this.#socket.write(Buffer.concat(requests.map(encodeRequest)))
   }
 
   /** An error reply is returned like any other. */
-  call(...request: Request): Promise<ReplyValue> {
+  call(...request: SourceRequest): Promise<ReplyValue> {
     this.send(request)
     return this.reply()
   }
 
-  async callAll(requests: readonly Request[]): Promise<ReplyValue[]> {
+  async callAll(requests: readonly SourceRequest[]): Promise<ReplyValue[]> {
     this.send(...requests)
     const replies: ReplyValue[] = []
     while (replies.length < requests.length) replies.push(await this.reply())
@@ -83,11 +83,11 @@ export class SourceConnection {
 
   async reply(): Promise<ReplyValue> {
     for (let bytes = 0; bytes <= replyBytesMax; ) {
-      if (this.#at === this.#chunk.length) await this.#receive()
+      if (this.#at === this.#received.length) await this.#receive()
       // Every reply ends with a line feed, so the parser gets no byte of the next one.
-      const piece = this.#takeToLineEnd()
-      bytes += piece.length + lineOverheadBytes
-      const [reply] = this.#parse(piece)
+      const chunk = this.#takeToLineEnd()
+      bytes += chunk.length + lineOverheadBytes
+      const [reply] = this.#parse(chunk)
       if (reply !== undefined) return reply
     }
     throw this.malformed(`a reply is larger than ${replyBytesMax / 2 ** 20} MiB`)
@@ -98,24 +98,24 @@ export class SourceConnection {
     let line = ''
     while (!line.endsWith('\n')) {
       if (line.length > lineBytesMax) throw this.malformed('a line is too long')
-      if (this.#at === this.#chunk.length) await this.#receive()
+      if (this.#at === this.#received.length) await this.#receive()
       line += this.#takeToLineEnd().toString()
     }
     return line.slice(0, line.endsWith('\r\n') ? -2 : -1)
   }
 
   /** At least one byte, and at most `bytesMax`. */
-  async piece(bytesMax = Number.POSITIVE_INFINITY): Promise<Buffer> {
-    if (this.#at === this.#chunk.length) await this.#receive()
-    return this.#take(Math.min(this.#at + bytesMax, this.#chunk.length))
+  async chunk(bytesMax = Number.POSITIVE_INFINITY): Promise<Buffer> {
+    if (this.#at === this.#received.length) await this.#receive()
+    return this.#take(Math.min(this.#at + bytesMax, this.#received.length))
   }
 
   /** Passes on exactly `bytes` bytes. */
-  async copy(bytes: number, onPiece: (piece: Buffer) => void): Promise<void> {
+  async copy(bytes: number, onChunk: (chunk: Buffer) => void): Promise<void> {
     for (let left = bytes; left > 0; ) {
-      const piece = await this.piece(left)
-      left -= piece.length
-      onPiece(piece)
+      const chunk = await this.chunk(left)
+      left -= chunk.length
+      onChunk(chunk)
     }
   }
 
@@ -164,22 +164,22 @@ export class SourceConnection {
     }
   }
 
-  #parse(piece: Buffer): readonly ReplyValue[] {
+  #parse(chunk: Buffer): readonly ReplyValue[] {
     try {
-      return this.#parser.push(piece)
+      return this.#parser.push(chunk)
     } catch (error) {
       throw this.malformed(messageOf(error).replace(/^[^:]*: |\.$/g, ''))
     }
   }
 
   #takeToLineEnd(): Buffer {
-    return this.#take(this.#chunk.indexOf(lineFeed, this.#at) + 1 || this.#chunk.length)
+    return this.#take(this.#received.indexOf(lineFeed, this.#at) + 1 || this.#received.length)
   }
 
   #take(end: number): Buffer {
-    const piece = this.#chunk.subarray(this.#at, end)
+    const chunk = this.#received.subarray(this.#at, end)
     this.#at = end
-    return piece
+    return chunk
   }
 
   async #receive(): Promise<void> {
@@ -190,7 +190,7 @@ export class SourceConnection {
     try {
       const { done, value } = await this.#chunks.next()
       if (done) throw new Lost(this.endpoint, 'it closed the connection')
-      this.#chunk = value
+      this.#received = value
       this.#at = 0
     } catch (error) {
       throw error instanceof Lost ? error : new Lost(this.endpoint, handshakeCause(error as Error))

@@ -84,8 +84,8 @@ async function receive(connection: SourceConnection, head: string, download: Dow
   const [, length, mark] = /^\$(?:(\d{1,15})|EOF:([!-~]{40}))$/.exec(head) ?? []
   const total = length === undefined ? undefined : Number(length)
   const progress = new Progress('download')
-  const store = (piece: Buffer): void => {
-    download.append(piece)
+  const store = (chunk: Buffer): void => {
+    download.append(chunk)
     progress.update({ done: download.bytes, total, bytes: download.bytes, isBytes: true })
   }
   try {
@@ -99,9 +99,9 @@ async function receive(connection: SourceConnection, head: string, download: Dow
   }
 }
 
-async function copyToMark(connection: SourceConnection, mark: Buffer, store: (piece: Buffer) => void): Promise<void> {
+async function copyToMark(connection: SourceConnection, mark: Buffer, store: (chunk: Buffer) => void): Promise<void> {
   for (let held = Buffer.alloc(0); ; ) {
-    const bytes = Buffer.concat([held, await connection.piece()])
+    const bytes = Buffer.concat([held, await connection.chunk()])
     const markAt = bytes.indexOf(mark)
     // The last bytes may be the beginning of the mark.
     const end = markAt === -1 ? Math.max(0, bytes.length - mark.length) : markAt

@@ -11,7 +11,7 @@ import { checksumBytes, opcodes } from '../../../rdb/read-file.ts'
 import { shown } from '../../entry.ts'
 import type { Report } from '../../report.ts'
 import type { Download } from '../download.ts'
-import { Lost, type Request, SourceConnection } from './connection.ts'
+import { Lost, SourceConnection, type SourceRequest } from './connection.ts'
 import { isForbidden, isKeyForbidden, keyCountsOf, pagesOfKeys, selectEach } from './keys.ts'
 import type { Node } from './nodes.ts'
 import type { Source } from './source.ts'
@@ -43,7 +43,7 @@ export async function downloadKeys(node: Node, download: Download, options: Scan
 }
 
 /** Some proxies close the connection at a command that they do not know, so it is tried on another one. */
-async function endsConnection(source: Source, request: Request): Promise<boolean> {
+async function endsConnection(source: Source, request: SourceRequest): Promise<boolean> {
   using connection = await SourceConnection.open(source)
   connection.send(request)
   try {
@@ -76,7 +76,7 @@ class Scan {
     this.#node = node
     this.#download = download
     this.#options = options
-    this.#output = new RdbOutput((piece) => download.append(piece))
+    this.#output = new RdbOutput((chunk) => download.append(chunk))
     const counts = [...keyCountsOf(node.info)].filter(([database]) => database === (node.source.database ?? database))
     this.#total = counts.reduce((sum, [, keys]) => sum + keys, 0) || undefined
   }
@@ -103,7 +103,7 @@ class Scan {
     const isEnding = await endsConnection(source, request)
     if (!isEnding) this.#connection.send(request)
     const head = isEnding ? new ReplyError('it closes the connection') : await this.#payloadHead()
-    if (typeof head === 'number') return await this.#copyPayload(head, (piece) => this.#output.raw(piece))
+    if (typeof head === 'number') return await this.#copyPayload(head, (chunk) => this.#output.raw(chunk))
     // Redis before 7.0 knows neither the command nor this field.
     const hasNone = info.size > 0 ? !Number(info.get('number_of_libraries')) : head?.code === 'ERR'
     if (head === null || hasNone) return
@@ -180,16 +180,16 @@ class Scan {
   }
 
   /** The key belongs behind the first byte of the payload, which is the type. */
-  #writerOf(key: Buffer): (piece: Buffer) => void {
+  #writerOf(key: Buffer): (chunk: Buffer) => void {
     const output = this.#output
     let hasKey = false
-    return (piece) => {
-      if (hasKey) return output.raw(piece)
-      const type = piece[0] as number
+    return (chunk) => {
+      if (hasKey) return output.raw(chunk)
+      const type = chunk[0] as number
       if (type >= opcodes.keyData) throw this.#connection.malformed(`the DUMP of ${shown(key)} has no type`)
       output.byte(type)
       output.string(key)
-      output.raw(piece.subarray(1))
+      output.raw(chunk.subarray(1))
       hasKey = true
     }
   }
@@ -217,15 +217,15 @@ class Scan {
     return bytes
   }
 
-  async #copyPayload(bytes: number, write: (piece: Buffer) => void): Promise<void> {
+  async #copyPayload(bytes: number, write: (chunk: Buffer) => void): Promise<void> {
     const checksum = new Checksum()
-    await this.#connection.copy(bytes - footerBytes, (piece) => {
-      checksum.update(piece)
-      write(piece)
+    await this.#connection.copy(bytes - footerBytes, (chunk) => {
+      checksum.update(chunk)
+      write(chunk)
     })
-    const pieces: Buffer[] = []
-    await this.#connection.copy(footerBytes + 2, (piece) => pieces.push(piece))
-    const footer = Buffer.concat(pieces)
+    const chunks: Buffer[] = []
+    await this.#connection.copy(footerBytes + 2, (chunk) => chunks.push(chunk))
+    const footer = Buffer.concat(chunks)
     checksum.update(footer.subarray(0, 2))
     if (
       !checksum.digest().equals(footer.subarray(2, footerBytes)) ||
