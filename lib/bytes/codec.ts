@@ -5,6 +5,7 @@
 // kind 'codec' and have functions for encoding and decoding. Keys are always compared as bytes.
 
 import { invalid, VarveError } from '../base/errors.ts'
+import { isAscii, textOf } from '../base/key-text.ts'
 import type {} from './buffer.ts'
 import { parseJson } from './json.ts'
 
@@ -67,6 +68,12 @@ export function freshBytes(key: string | Uint8Array): Uint8Array {
   if (typeof key !== 'string') return Uint8Array.prototype.slice.call(key)
   if (!isWellFormed(key)) throw invalid('A key has a lone surrogate, which utf8 cannot hold.')
   return Buffer.from(key, 'utf8')
+}
+
+/** `textOf` for a key that an encoding has returned. ASCII text is its own latin1 text. */
+export function textOfKey(key: string | Uint8Array): string {
+  if (typeof key !== 'string') return textOf(key)
+  return isAscii(key) ? key : textOf(freshBytes(key))
 }
 
 /** Returns the key as it is stored: the id of its space as a varint, then the user's bytes. */

@@ -5,6 +5,7 @@
 // 2. All keys are read again if the log lacks the writes, or if to read them there would take longer.
 // 3. Snapshots may come in any order: each range has the sequence of its last write.
 
+import { textOf } from '../base/key-text.ts'
 import type { Range } from '../base/source.ts'
 import { type LoggedOperation, operationsOf } from '../bytes/batch-reader.ts'
 import {
@@ -19,7 +20,6 @@ import {
 } from '../engine/read/counted-ranges.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { Lineage } from '../engine/tree/lineage.ts'
-import { textOf } from '../engine/write/transactions/pending.ts'
 import type { History, LogEnd, LogRecord } from './history.ts'
 
 export interface CountRequest {

@@ -1,11 +1,11 @@
 // Subscription: the operations that the dispatcher has found for one reader. Subscriptions: finds the readers that an
 // operation concerns.
 
+import { textOf } from '../base/key-text.ts'
 import type { LoggedOperation } from '../bytes/batch-reader.ts'
 import type { Bounds } from '../engine/read/bounds.ts'
 import { firstProvisionalId } from '../engine/write/spaces/space-records.ts'
 import type { KnownSpace } from '../engine/write/spaces/spaces.ts'
-import { textOf } from '../engine/write/transactions/pending.ts'
 import type { Logged } from './cursor.ts'
 import { noEnd, RangeTree, type TextRange } from './range-tree.ts'
 import type { Position } from './source.ts'

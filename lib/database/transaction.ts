@@ -1,7 +1,8 @@
 // Transaction: reads from a snapshot, sees its own writes, and commits all of them or none (engine/write/transactions/attempt.ts).
 
 import { invalid } from '../base/errors.ts'
-import { encodeKey, encodeValue, keyBytes, nameOf } from '../bytes/codec.ts'
+import { textOf } from '../base/key-text.ts'
+import { encodeKey, encodeValue, keyBytes, nameOf, textOfKey } from '../bytes/codec.ts'
 import {
   type CallEncodings,
   type Encodings,
@@ -24,13 +25,7 @@ import type { InSpace } from '../engine/write/operations.ts'
 import type { Access, Accessible } from '../engine/write/transactions/access.ts'
 import type { Attempt } from '../engine/write/transactions/attempt.ts'
 import { TransactionIterator } from '../engine/write/transactions/iterator.ts'
-import {
-  isPendingHead,
-  type Pending,
-  type PendingWrites,
-  textOf,
-  textOfKey
-} from '../engine/write/transactions/pending.ts'
+import { isPendingHead, type Pending, type PendingWrites } from '../engine/write/transactions/pending.ts'
 import { countMatches, hasConditions, queryEntries, queryPage } from '../indexes/query.ts'
 import type { Scope } from '../indexes/reading.ts'
 import { type Index, IndexReads } from '../indexes/secondary-index.ts'

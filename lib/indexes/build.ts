@@ -1,7 +1,7 @@
 // Build: adds the entries that existed before an index was declared.
 
+import { bytesOf, textOf } from '../base/key-text.ts'
 import type { Batch } from '../bytes/batch.ts'
-import { bytesOf, textOf } from '../engine/write/transactions/pending.ts'
 import { noteDuplicates } from './records.ts'
 import { everything } from './spans.ts'
 import type { Steps } from './steps.ts'

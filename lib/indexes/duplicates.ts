@@ -1,11 +1,11 @@
 // Finds and describes the entries that have the same key in a unique index.
 
 import { VarveError } from '../base/errors.ts'
+import { bytesOf } from '../base/key-text.ts'
 import { valueEncodingOf } from '../bytes/encodings.ts'
 import { shown } from '../bytes/explained.ts'
 import { decodeOrdered } from '../bytes/ordered.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
-import { bytesOf } from '../engine/write/transactions/pending.ts'
 import type { Definition } from './definition.ts'
 import { everything } from './spans.ts'
 import { type Target, termIn } from './target.ts'

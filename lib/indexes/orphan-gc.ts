@@ -2,9 +2,9 @@
 // the deleted entries, and so their terms. Where a crash has lost that snapshot, the orphan GC passes over the whole index.
 
 import native from '#native'
+import { bytesOf, textOf } from '../base/key-text.ts'
 import type { Batch } from '../bytes/batch.ts'
 import { Snapshot } from '../engine/read/snapshot.ts'
-import { bytesOf, textOf } from '../engine/write/transactions/pending.ts'
 import { putMark } from './records.ts'
 import { everything, type Span } from './spans.ts'
 import { report, Steps } from './steps.ts'

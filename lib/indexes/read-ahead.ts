@@ -2,11 +2,11 @@
 // the disk or cannot be read is left out. Its own read, when the entry is reached, then waits or reports the error.
 
 import native from '#native'
+import { bytesOf } from '../base/key-text.ts'
 import { SlabBuffer } from '../base/slab-buffer.ts'
 import { attempt } from '../disk/fs.ts'
 import { type Slabs, slabValueBytesMax } from '../engine/read/slabs.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
-import { bytesOf } from '../engine/write/transactions/pending.ts'
 import type { Stored } from './entry.ts'
 import type { Span } from './spans.ts'
 import type { Target } from './target.ts'

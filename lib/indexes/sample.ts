@@ -2,8 +2,8 @@
 // identify a function: all bound functions have the same text, and so do closures over different values.
 // REQUIRES, for all functions: earlier writes are applied.
 
+import { bytesOf, textOf } from '../base/key-text.ts'
 import type { StoredEntry } from '../engine/read/entry.ts'
-import { bytesOf, textOf } from '../engine/write/transactions/pending.ts'
 import type { Definition } from './definition.ts'
 import { beyond, everything, type Span } from './spans.ts'
 import type { IndexStore } from './store.ts'

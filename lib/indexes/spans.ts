@@ -2,10 +2,10 @@
 
 import { types } from 'node:util'
 import { invalid } from '../base/errors.ts'
+import { textOf } from '../base/key-text.ts'
 import type { Encoding } from '../bytes/codec.ts'
 import { encodeOrdered, encodeOrderedPrefix } from '../bytes/ordered.ts'
 import { boundsOf, type RangeOptions } from '../engine/read/bounds.ts'
-import { textOf } from '../engine/write/transactions/pending.ts'
 import type { IndexRange } from './types.ts'
 
 export interface Span {

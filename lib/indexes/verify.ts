@@ -1,10 +1,10 @@
 // Compares an index with the entries of its space, in both directions and at one snapshot.
 
+import { bytesOf } from '../base/key-text.ts'
 import { decodeBytes, type Encoding } from '../bytes/codec.ts'
 import { valueEncodingOf } from '../bytes/encodings.ts'
 import { decodeOrdered } from '../bytes/ordered.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
-import { bytesOf } from '../engine/write/transactions/pending.ts'
 import { findDuplicates } from './duplicates.ts'
 import type { LiveIndex } from './live-index.ts'
 import { everything } from './spans.ts'

@@ -2,8 +2,9 @@
 // that has run on the snapshot can be stored as if it had run at that moment.
 //
 // In doubt there is a conflict: the ranges of a database count as one that covers them all, and so do its keys above a limit.
+
+import { textOf } from '../../lib/base/key-text.ts'
 import type { Entry, Page, PageLimits, PageRange, Range, Source } from '../../lib/base/source.ts'
-import { textOf } from '../../lib/engine/write/transactions/pending.ts'
 import type { Change } from './changes.ts'
 
 /** The limit for the size of the keys that a footprint lists. */

@@ -7,12 +7,12 @@
 // 4. A read that is long or needs the disk continues on a snapshot, and delays nothing.
 // 5. The waiters whose keys were written are served before the next call runs.
 import { noBytes, noop } from '../../base/empty.ts'
+import { textOf } from '../../base/key-text.ts'
 import { CacheMiss } from '../../base/source.ts'
 import { Snapshot } from '../../engine/read/snapshot.ts'
 import { blockedAt } from '../../engine/write/blocked-writes.ts'
 import { fetchesMax } from '../../engine/write/decisions.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
-import { textOf } from '../../engine/write/transactions/pending.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
 import type { CollectionRequest, Cursor, Elements } from '../api/backend.ts'
 import type { CollectionsContext } from './context.ts'

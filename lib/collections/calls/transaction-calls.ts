@@ -4,11 +4,12 @@
 // Sub-entries stay in a workspace until the attempt ends. A call sees a key as it was at the call, even if it has to
 // wait for the disk.
 import { noop } from '../../base/empty.ts'
+import { textOf } from '../../base/key-text.ts'
 import { CacheMiss, type Entry } from '../../base/source.ts'
 import { never } from '../../engine/write/expiry.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
-import { type Draft, isPendingHead, type Pending, textOf } from '../../engine/write/transactions/pending.ts'
+import { type Draft, isPendingHead, type Pending } from '../../engine/write/transactions/pending.ts'
 import type { StoredSource } from '../../engine/write/workspace/stored-source.ts'
 import { unwritten, Workspace } from '../../engine/write/workspace/workspace.ts'
 import type { CollectionRequest, Cursor } from '../api/backend.ts'

@@ -7,10 +7,11 @@
 // 3. Long calls of collections wait and run here, too (`hold`). A write is also blocked if it touches one of their keys.
 
 import { noop } from '../../base/empty.ts'
+import { textOf } from '../../base/key-text.ts'
 import { Batch } from '../../bytes/batch.ts'
 import { operationsOf } from '../../bytes/batch-reader.ts'
+import { textOfKey } from '../../bytes/codec.ts'
 import type { Turn } from '../read/turn.ts'
-import { textOf, textOfKey } from './transactions/pending.ts'
 
 /** The blocked writes of one space. */
 export interface Blocked {

@@ -1,10 +1,10 @@
 // The write of a collection as a request to the owner. Each of its items is a put of the batch, and each key a delete.
 import { noBytes } from '../../base/empty.ts'
+import { textOf } from '../../base/key-text.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import { operationsOf } from '../../bytes/batch-reader.ts'
 import type { CollectionRequest, Item } from '../../collections/api/backend.ts'
 import type { Turn } from '../../engine/read/turn.ts'
-import { textOf } from '../../engine/write/transactions/pending.ts'
 
 export type SentRequest = Pick<CollectionRequest, 'name' | 'type' | 'flags'>
 

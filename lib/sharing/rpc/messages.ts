@@ -2,11 +2,12 @@
 // bytes are the batches of its requests, one after the other, in the format of the log.
 
 import { type ErrorCode, toVarveError, VarveError } from '../../base/errors.ts'
+import { bytesOf, textOf } from '../../base/key-text.ts'
+import { textOfKey } from '../../bytes/codec.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { readIdentity } from '../../disk/identity.ts'
 import type { Lineage } from '../../engine/tree/lineage.ts'
 import type { Check } from '../../engine/write/checks.ts'
-import { bytesOf, textOf, textOfKey } from '../../engine/write/transactions/pending.ts'
 import type { SentRequest } from './collection-messages.ts'
 
 /** What a key must have. 'value': the value of the second operation of the request. */

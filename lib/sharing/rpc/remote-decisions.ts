@@ -2,6 +2,7 @@
 // of transactions and of `decide` run in the attached thread, and the owner checks what they have read.
 
 import type { Batch } from '../../bytes/batch.ts'
+import { textOfKey } from '../../bytes/codec.ts'
 import type { StoredEntry } from '../../engine/read/entry.ts'
 import type { Expected } from '../../engine/write/checks.ts'
 import {
@@ -13,7 +14,6 @@ import {
 } from '../../engine/write/conditional.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
-import { textOfKey } from '../../engine/write/transactions/pending.ts'
 import { conflictsMax } from '../../engine/write/transactions/transactions.ts'
 import type { Writer } from '../../engine/write/writer.ts'
 import { type Call, type SentCheck, sentCheck } from './messages.ts'

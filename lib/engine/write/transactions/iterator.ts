@@ -4,6 +4,7 @@
 // contained. Changes in the part that was not consumed are no conflict.
 
 import { invalid } from '../../../base/errors.ts'
+import { bytesOf, textOf } from '../../../base/key-text.ts'
 import { decodeBytes, keyBytes } from '../../../bytes/codec.ts'
 import type { KeyEncoding, ValueEncoding } from '../../../bytes/encodings.ts'
 import { decodeValueAt } from '../../../bytes/explained.ts'
@@ -12,7 +13,7 @@ import { type EntryIterator, headsOf, type IteratorOptions } from '../../read/it
 import type { Turn } from '../../read/turn.ts'
 import type { RangeCheck } from '../checks.ts'
 import type { Access } from './access.ts'
-import { bytesOf, isPendingHead, type PendingWrites, textOf } from './pending.ts'
+import { isPendingHead, type PendingWrites } from './pending.ts'
 import type { ReadSet } from './read-set.ts'
 
 const pageEntries = 64

@@ -4,9 +4,9 @@
 // Keys are stored as latin1 text of their bytes, which compares like the bytes. Deleting a range discards earlier
 // writes in it; later ones are kept in `writes`. So writing the deleted ranges first gives the same result.
 
+import { bytesOf, isAscii, textOf } from '../../../base/key-text.ts'
 import { putFlags } from '../../../base/source.ts'
 import type { Batch } from '../../../bytes/batch.ts'
-import { freshBytes } from '../../../bytes/codec.ts'
 import { KeyMap } from '../workspace/key-map.ts'
 import type { Write } from '../workspace/write-set.ts'
 
@@ -173,18 +173,3 @@ const deleted: Pending = { type: 'del' }
 
 const pendingOf = (kept: Kept): Pending =>
   typeof kept === 'string' || kept instanceof Uint8Array ? { type: 'put', value: kept, expiresAtMs: 0 } : kept
-
-export function isAscii(text: string): boolean {
-  for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) > 127) return false
-  return true
-}
-
-/** `textOf` for a key that an encoding has returned. ASCII text is its own latin1 text. */
-export function textOfKey(key: string | Uint8Array): string {
-  if (typeof key !== 'string') return textOf(key)
-  return isAscii(key) ? key : textOf(freshBytes(key))
-}
-
-export const textOf = (key: Uint8Array): string =>
-  Buffer.from(key.buffer, key.byteOffset, key.length).latin1Slice(0, key.length)
-export const bytesOf = (key: string): Buffer => Buffer.from(key, 'latin1')

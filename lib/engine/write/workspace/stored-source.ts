@@ -4,6 +4,7 @@
 import native from '#native'
 import { isCorruption, type VarveError } from '../../../base/errors.ts'
 import { cacheBucketOf, cacheBuckets } from '../../../base/hash.ts'
+import { textOf } from '../../../base/key-text.ts'
 import {
   CacheMiss,
   type Entry,
@@ -31,7 +32,6 @@ import type { FileGc } from '../../tree/file-gc.ts'
 import type { LsmTree } from '../../tree/lsm-tree.ts'
 import type { Applier } from '../applier.ts'
 import { never } from '../expiry.ts'
-import { textOf } from '../transactions/pending.ts'
 import type { Writer } from '../writer.ts'
 import { compareKeys } from './key-index.ts'
 

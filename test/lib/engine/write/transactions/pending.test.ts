@@ -1,6 +1,8 @@
 // Pending writes of a transaction, whose keys are stored as latin1 text of their bytes.
 import { expect, test } from 'vitest'
-import { PendingWrites, textOf, textOfKey } from '../../../../../lib/engine/write/transactions/pending.ts'
+import { textOf } from '../../../../../lib/base/key-text.ts'
+import { textOfKey } from '../../../../../lib/bytes/codec.ts'
+import { PendingWrites } from '../../../../../lib/engine/write/transactions/pending.ts'
 import { open } from '../../../../../lib/index.ts'
 import { byBytes, failureOf, scratch } from '../../../support/databases.ts'
 
